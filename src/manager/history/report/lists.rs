@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Report;
 use super::ledger::LISTED_MIN_MS;
-use super::wording::{LATE_MARK, span_ms};
+use super::wording::span_ms;
 use crate::manager::display::locations::strip_connect_prefix;
 use crate::model::maintenance::Span;
 use crate::model::{Failure, Name, Wall};
@@ -87,9 +87,8 @@ impl Report {
                 if window.exclude { "excluded from the uptime" } else { "not excluded" }.into(),
             );
             if let Some(entered) = window.entered_afterwards {
-                let mark = if window.exclude { LATE_MARK } else { "" };
                 let entered = self.local(entered).date_and_minute();
-                notes.push(format!("entered afterwards{mark}, on {entered}"));
+                notes.push(format!("entered afterwards, on {entered}"));
             }
             let down = if window.down_ms > 0 { format_length(window.down_ms) } else { "no".into() };
             let names = window.targets.iter().map(Name::as_str).collect();

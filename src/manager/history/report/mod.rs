@@ -161,7 +161,8 @@ pub struct TargetReport {
     pub(crate) label: Name,
     /// Whether the target has been removed from the fleet.
     pub(crate) removed: bool,
-    /// Whether it was removed within [`SHORT_LIFE`] of being added.
+    /// Whether it was removed within [`SHORT_LIFE`] of being added. A removal after the report's
+    /// period doesn't count, because it would change a final verdict.
     is_short_lived: bool,
     /// The periods within the report's window in which the target existed and belonged to the
     /// selected groups.
@@ -377,11 +378,12 @@ fn target_report(
     // Older releases didn't record changes to tags. If the report's period ends before the upgrade
     // from such a release, use the tags that the target had at the time of the upgrade.
     let tagged_until = window.until.max(catalogue.started());
+    let removed_at = target.removed().filter(|at| *at <= window.until);
     let mut report = TargetReport {
         name: name.clone(),
         label: label.clone(),
         removed: !target.is_listed(),
-        is_short_lived: target.removed().is_some_and(|at| at.since(target.added()) <= SHORT_LIFE),
+        is_short_lived: removed_at.is_some_and(|at| at.since(target.added()) <= SHORT_LIFE),
         ledger: accountant.ledger(label, &existed),
         existed,
         group: group.cloned(),

@@ -36,7 +36,7 @@ impl Report {
 
         let folded = self.without_short_lived();
         let listed = folded.as_ref().map_or(self, |(report, _)| report);
-        if listed.outages.is_empty() && !self.is_for_provider() {
+        if self.outages.is_empty() && !self.is_for_provider() {
             out += "\nNo outage of a target was observed.\n";
         }
         out += &self.list_table("OUTAGE", listed.outage_entries());
@@ -81,7 +81,7 @@ impl Report {
             !entry.targets.is_empty()
         });
         let sentence = format!(
-            "Removed within an hour of being added, and counted only in totals and verdicts: {}, with {}.",
+            "Removed within an hour of being added, and counted only in totals: {}, with {}.",
             self.list_targets(names),
             pluralize(self.outages.len() - report.outages.len(), "outage")
         );

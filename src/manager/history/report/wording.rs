@@ -19,8 +19,6 @@ use crate::model::{Name, Wall};
 const TARGETS_LISTED_MAX: usize = 6;
 /// Maximum number of different periods that the note on partial coverage lists.
 const COVERAGES_LISTED_MAX: usize = 10;
-/// The footnote mark for a figure that was changed by a retroactive maintenance window.
-pub(super) const LATE_MARK: &str = "†";
 
 impl Report {
     pub(super) fn local(&self, at: Wall) -> LocalTime<'_> {

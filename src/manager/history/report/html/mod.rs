@@ -12,7 +12,6 @@ use std::collections::BTreeSet;
 
 use super::goal::{Verdict, uptime_digits};
 use super::part::Row;
-use super::wording::LATE_MARK;
 use super::{Report, ReportStats, UnobservedRule};
 use crate::base::html::{Html, ToHtml, element, html};
 use crate::base::units::{format_count, format_spaced_length, pluralize};
@@ -21,13 +20,15 @@ use crate::model::stats::Ratio;
 
 /// The document's only style sheet.
 pub(crate) const STYLE: &str = include_str!("report.css");
+/// The footnote mark for a figure that was changed by a retroactive maintenance window.
+const LATE_MARK: &str = "†";
 
 impl Report {
     /// Formats the report as HTML. The `navigation` markup appears above the report on screen, and
     /// is hidden when the page is printed.
     pub(crate) fn html(&self, navigation: Html) -> String {
         let (kind, name, main) = if self.is_for_provider() {
-            let main = self.notes_html(&[]) + self.sites_html();
+            let main = self.notes_html() + self.sites_html();
             ("Line report", Some(self.sites[0].name.as_str()), main)
         } else {
             let main =
@@ -82,15 +83,9 @@ impl Report {
         }
     }
 
-    /// Formats the headline statistics, followed by any caveats. In the report of a group that has
-    /// a goal, they leave out the targets that are exempt from it.
+    /// Formats the headline statistics, followed by any caveats.
     fn summary_html(&self) -> Html {
-        let has_one_goal = self.groups.len() == 1
-            && !self.group_goals.is_empty()
-            && self.rows().all(|row| row.part.group.is_some())
-            && self.rows().any(|row| row.part.goal.is_some());
-        let (rows, exempt): (Vec<Row<'_>>, Vec<Row<'_>>) =
-            self.rows().partition(|row| !has_one_goal || row.part.goal.is_some());
+        let rows: Vec<Row<'_>> = self.rows().collect();
         let total = sum_of(&rows);
 
         let target_count = count_targets(&rows);
@@ -104,7 +99,7 @@ impl Report {
             0 | 1 => (format!("of {targets}"), "in total".to_string()),
             _ => (format!("average of {targets}"), format!("sum of {targets}")),
         };
-        let goal = rows.first().and_then(|row| row.part.goal);
+        let goal = rows.iter().find_map(|row| row.part.goal);
 
         let mut figures = Vec::from_iter(self.goal_figure());
         figures.extend([
@@ -113,7 +108,7 @@ impl Report {
             figure("Downtime", length_or(total.time.down_ms, "None"), &sum_note),
             figure("Observed", percent_html(total.observed(), None), "of the time"),
         ]);
-        element("dl class=\"figures\"", Html::from_iter(figures)) + self.notes_html(&exempt)
+        element("dl class=\"figures\"", Html::from_iter(figures)) + self.notes_html()
     }
 
     /// Formats the headline verdict on all targets that have a goal, or returns `None` if none has.
@@ -137,8 +132,8 @@ impl Report {
         Some(figure(label.as_deref().unwrap_or("Goals"), word, &note))
     }
 
-    /// Formats the caveats. The `exempt` rows are left out of the headline figures.
-    fn notes_html(&self, exempt: &[Row<'_>]) -> Html {
+    /// Formats the caveats.
+    fn notes_html(&self) -> Html {
         let finality = self.describe_finality();
         let class = if self.is_final() && !self.has_lost_results { "final" } else { "open" };
         let mut notes = html!("<li class=\"{}\">{}</li>", class, finality);
@@ -149,10 +144,13 @@ impl Report {
                 LATE_MARK
             );
         }
-        if !exempt.is_empty() {
-            let names = self.list_targets(exempt.iter().map(|row| row.target.name.as_str()));
-            notes +=
-                html!("<li>Not counted towards the goal or the figures above: {}.</li>", names);
+        let exempt = self.rows().filter(|row| self.is_exempt(*row));
+        let names = self.list_targets(exempt.map(|row| row.target.name.as_str()));
+        if !names.is_empty() {
+            notes += html!(
+                "<li>Counted in the figures above, but not towards the goal: {}.</li>",
+                names
+            );
         }
         for caveat in self.caveats() {
             notes += element("li", caveat);

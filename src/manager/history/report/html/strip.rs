@@ -18,8 +18,6 @@ const DAYS_MAX: usize = 366;
 /// A chart is laid out for at least this many days, so that the bars of a short period are not too
 /// wide.
 const POSITIONS_MIN: usize = 14;
-/// Maximum number of date labels above the uptime bars.
-const LABELS_MAX: usize = 5;
 /// The distance from the start of one bar to the start of the next, in SVG user units.
 const PITCH: usize = 4;
 /// How long a target must go unobserved in one day for that day's uptime bar to be marked as partly
@@ -111,20 +109,17 @@ impl Calendar {
         self.days.len().max(POSITIONS_MIN)
     }
 
-    /// Draws the date labels above the uptime bars, a whole number of weeks apart.
+    /// Draws the dates of the first and the middle bar. On paper, there is no room for more.
     pub fn axis(&self) -> Html {
-        let step = self.positions().div_ceil(7 * LABELS_MAX) * 7;
+        let step = self.positions().div_ceil(2);
         let mut labels = Html::default();
         for (index, (date, _)) in self.days.iter().enumerate().step_by(step) {
             let x = index as f64 * 100.0 / self.positions() as f64;
-            // Skip labels near the right edge, because they would be clipped.
-            if x < 86.0 {
-                labels += html!(
-                    "<text x=\"{}%\" y=\"11\">{}</text>",
-                    format_args!("{x:.1}"),
-                    date.day_and_month()
-                );
-            }
+            labels += html!(
+                "<text x=\"{}%\" y=\"11\">{}</text>",
+                format_args!("{x:.1}"),
+                date.day_and_month()
+            );
         }
         html!("<svg role=\"img\" aria-label=\"Day by day\" class=\"axis\">{}</svg>", labels)
     }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::base::json;
+use crate::base::time_zone::Month;
 use crate::base::units::format_utc;
 use crate::manager::history::report::customer::customer_selection;
 use crate::model::FailureKind;
@@ -218,11 +219,12 @@ backup           -  not counted   50.00 %  6m40s        -  100.00 %
 oven          99 %  met          100.00 %      -       8s  100.00 %
 Till          99 %  missed        98.75 %    10s       8s  100.00 %
 ";
-    assert_has(&report.text(), &[table]);
+    assert_has(&report.text(), &[table, "\nacme      240  82.91 %  100.00 %        2 "]);
     assert_has(
         &words(&customers(data.path(), &fleet, "group:acme")),
         &[
-            "Goal of 99% Missed by 1 of 2 targets Uptime 99.37% average of 2 targets",
+            "Goal of 99% Missed by 1 of 2 targets Uptime 82.91% average of 3 targets Outages 2 ",
+            "Counted in the figures above, but not towards the goal: backup.",
             "backup (not counted) 50.00% – 1 6 min 40 s – 100%",
             "oven 100% 99% met – – 8 s 100% Till 98.75% 99% missed 1 10 s 8 s 100%",
         ],
@@ -321,4 +323,50 @@ fn a_gap_of_less_than_a_second_is_not_mentioned() {
     assert_eq!(report.caveats(), [""; 0]);
     assert!(!report.text().contains("300ms"), "{}", report.text());
     assert_has(&words(&report), &["Observed 99.97% of the time", "web 100% 99.97% Outages"]);
+}
+
+#[test]
+fn a_short_lived_target_decides_no_verdict_unless_it_outlived_the_period() {
+    let keys = |more: &str| {
+        format!(
+            r#""groups":[{{"name":"acme","goal":99}}],
+            "targets":[{{"name":"web","address":"w:80","group":"acme"}}{more}]"#
+        )
+    };
+    let typo = keys(r#",{"name":"wbe","address":"w:80","group":"acme"}"#);
+    let data = probed(&[("web", |_| false), ("wbe", |_| true)]);
+    for (added, removed, is_met) in [(800, 700, true), (4_400, 700, false), (800, 100, false)] {
+        let fleet = fleet_after(&[(5_000, keys("")), (added, typo.clone()), (removed, keys(""))]);
+        let report = operators(data.path(), &fleet, PERIOD, &Selection::default());
+        assert_has(&report.json(), &[&format!(r#""goal_met":{is_met}}}],"tags""#)]);
+        let text = report.text();
+        assert_eq!(text.contains("\nwbe (removed) "), !is_met, "{text}");
+        assert!(!text.contains("No outage"), "{text}");
+        let headline = if is_met { "Met by 1 of 1 target" } else { "Missed by 1 of 2 targets" };
+        assert_has(&words(&customers(data.path(), &fleet, "group:acme")), &[headline]);
+    }
+}
+
+#[test]
+fn only_html_has_a_footnote_mark() {
+    let [from, to] = [900, 800].map(|seconds| format_utc(ago(seconds * S)));
+    let web = r#""targets":["web w:80"]"#;
+    let window = format!(r#"{{"targets":["web"],"from":"{from}","to":"{to}","exclude":true}}"#);
+    let fleet =
+        fleet_after(&[(2_000, web.into()), (500, format!(r#"{web},"maintenance":[{window}]"#))]);
+    let data = probed(&[("web", |left| left == 850)]);
+    let report = operators(data.path(), &fleet, PERIOD, &Selection::default());
+    assert_has(&report.text(), &["entered afterwards, on"]);
+    assert_has(&words(&report), &["100% †", "Figures marked †", "entered afterwards, on"]);
+}
+
+/// On paper, a strip can be as narrow as three labels.
+#[test]
+fn the_dates_above_a_strip_leave_room_for_each_other() {
+    let fleet = fleet_after(&[(2_000, r#""targets":["web w:80"]"#.into())]);
+    let data = probed(&[("web", |_| false)]);
+    let mut report = operators(data.path(), &fleet, PERIOD, &Selection::default());
+    report.request.month = Month::parse("2026-11");
+    report.since = ago(23 * 86_400 * S);
+    assert_has(&words(&report), &["Observed 1 Nov 16 Nov web"]);
 }
