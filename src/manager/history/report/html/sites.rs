@@ -46,7 +46,7 @@ impl Report {
             return element("section", table) + sections;
         }
         let text = "A site is down while its internet line, its local network or its monitoring is. \
-             A target that could not be checked then counts as unobserved, not as down.";
+             A target that could not be checked then counts as unobserved.";
         section("Sites", intro(text) + table) + sections
     }
 

@@ -370,3 +370,15 @@ fn the_dates_above_a_strip_leave_room_for_each_other() {
     report.since = ago(23 * 86_400 * S);
     assert_has(&words(&report), &["Observed 1 Nov 16 Nov web"]);
 }
+
+#[test]
+fn html_does_not_deny_that_unobserved_time_counts_as_downtime() {
+    let (data, fleet) = with_goals("");
+    let selection = Selection::default();
+    let mut report = operators(data.path(), &fleet, PERIOD, &selection);
+    report.audience = Audience::Customer;
+    report.request.unobserved = UnobservedRule::Down;
+    let text = words(&report);
+    assert_has(&text, &["A site is down while", "Unobserved time counts as downtime"]);
+    assert!(!text.contains("not as down"), "{text}");
+}
