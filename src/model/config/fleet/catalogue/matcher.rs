@@ -15,6 +15,7 @@
 //! Older releases did not record assignments, so their targets count as assigned to every agent.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -98,6 +99,21 @@ enum Outcome {
     Unassigned,
 }
 
+/// The outcome for a record, which may depend on when the agent began to probe.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Attribution {
+    outcome: Outcome,
+    /// The outcome that applies instead if the agent began to probe at this time or later.
+    restarted: Option<(Wall, Outcome)>,
+}
+
+impl Attribution {
+    fn resolve(self, since: Option<Wall>) -> Outcome {
+        let restarted = self.restarted.filter(|(from, _)| since >= Some(*from));
+        restarted.map_or(self.outcome, |(_, outcome)| outcome)
+    }
+}
+
 /// The address at which an agent probes a target, and the time at which the target was assigned.
 /// Both come from the `began` record that the agent writes when it starts probing a target.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -123,14 +139,15 @@ struct Slot {
     is_doubtful: bool,
     /// The target, if any, that a record with this target name belongs to. This applies to records
     /// that are older than every entry in `later`, or to all records if `later` is empty.
-    first: Outcome,
-    later: Box<[(Wall, Outcome)]>,
+    first: Attribution,
+    later: Arc<[(Wall, Attribution)]>,
 }
 
 impl Slot {
     fn outcome(&self, at: Wall) -> Outcome {
         let next = self.later.partition_point(|(from, _)| *from <= at);
-        next.checked_sub(1).map_or(self.first, |index| self.later[index].1)
+        let attribution = next.checked_sub(1).map_or(self.first, |index| self.later[index].1);
+        attribution.resolve(self.probing.since)
     }
 }
 
@@ -280,10 +297,7 @@ impl Matcher {
     pub fn target_at(&self, name: &Name, address: &HostPort, at: Wall) -> Option<&CatalogueTarget> {
         let outcome = match self.slot(name).filter(|slot| slot.probing.address == *address) {
             Some(slot) => slot.outcome(at),
-            None => {
-                let probing = Probing { address: address.clone(), since: None };
-                self.assignments(name).outcome(&probing, at)
-            }
+            None => self.assignments(name).at_address(address).attribution(at).outcome,
         };
         self.to_match(outcome).target()
     }
@@ -349,9 +363,14 @@ impl Matcher {
     fn set_address(&mut self, name: &Name, address: &HostPort, since: Option<Wall>) {
         let known = self.slot(name).filter(|slot| slot.probing.address == *address);
         let since = since.or(known.and_then(|slot| slot.probing.since));
+        let probing = Probing { address: address.clone(), since };
+        // Every pause ends and restarts the probing, so don't go through all edits each time.
+        if let Some(slot) = known.filter(|slot| slot.first.outcome != Outcome::Unassigned) {
+            return self.store(Slot { probing, is_doubtful: false, ..slot.clone() });
+        }
         let assignments = self.assignments(name);
         if !assignments.all.is_empty() {
-            let slot = assignments.slot(name, Probing { address: address.clone(), since });
+            let slot = assignments.slot(name, probing);
             self.store(slot);
         }
     }
@@ -391,7 +410,11 @@ impl Matcher {
             }
         }
         all.sort_by_key(|assignment| (assignment.span.until, assignment.span.from));
-        Assignments { matcher: self, all }
+        let mut assigned = BTreeMap::new();
+        for assignment in &all {
+            assigned.entry(assignment.index).or_insert_with(|| self.assigned(assignment.target));
+        }
+        Assignments { catalogue, all, assigned }
     }
 }
 
@@ -413,16 +436,14 @@ impl Assignment<'_> {
         }
         Outcome::Target(self.index)
     }
-
-    fn has_address(&self, probing: &Probing) -> bool {
-        self.version.state.address == probing.address
-    }
 }
 
 /// The periods in which an agent was assigned a target with a given name, oldest first.
 struct Assignments<'m> {
-    matcher: &'m Matcher,
+    catalogue: &'m Catalogue,
     all: Vec<Assignment<'m>>,
+    /// When each of these targets was assigned to the agent under any name, by its index.
+    assigned: BTreeMap<usize, Spans>,
 }
 
 impl<'m> Assignments<'m> {
@@ -451,63 +472,79 @@ impl<'m> Assignments<'m> {
         // Collect the periods in which each target was assigned to the agent, and in which each of
         // its configurations applied. The target that a record belongs to can only change at the
         // start or end of one of these periods.
-        let mut spans = Vec::new();
-        for (position, assignment) in self.all.iter().enumerate() {
-            spans.push(assignment.span);
-            if position == 0 || self.all[position - 1].index != assignment.index {
-                spans.extend(assignment.target.versions.iter().map(|version| version.span));
-                spans.extend(self.matcher.assigned(assignment.target).iter());
-            }
+        let mut spans: Vec<Span> = self.all.iter().map(|assignment| assignment.span).collect();
+        for (index, assigned) in &self.assigned {
+            let versions = &self.catalogue.targets[*index].versions;
+            spans.extend(versions.iter().map(|version| version.span).chain(assigned.iter()));
         }
         let mut times: Vec<Wall> = spans.iter().flat_map(|span| [span.from, span.until]).collect();
         times.retain(|at| Wall(0) < *at && *at < NEVER);
         times.sort_unstable();
         times.dedup();
 
-        let first = self.outcome(&probing, Wall(0));
-        let mut later: Vec<(Wall, Outcome)> = Vec::new();
+        let at_address = self.at_address(&probing.address);
+        let first = at_address.attribution(Wall(0));
+        let mut later: Vec<(Wall, Attribution)> = Vec::new();
         for at in times {
-            let outcome = self.outcome(&probing, at);
-            if outcome != later.last().map_or(first, |(_, last)| *last) {
-                later.push((at, outcome));
+            let attribution = at_address.attribution(at);
+            if attribution != later.last().map_or(first, |(_, last)| *last) {
+                later.push((at, attribution));
             }
         }
         Slot { name: name.clone(), probing, is_doubtful: false, first, later: later.into() }
     }
 
+    fn at_address(&self, address: &HostPort) -> AddressAssignments<'_> {
+        let mut matching = Vec::new();
+        let mut earliest = NEVER;
+        for assignment in self.all.iter().rev() {
+            if assignment.version.state.address == *address {
+                earliest = earliest.min(assignment.span.from);
+                matching.push((earliest, assignment));
+            }
+        }
+        matching.reverse();
+        AddressAssignments { named: self, matching }
+    }
+}
+
+/// The assignments of one name and one address.
+struct AddressAssignments<'a> {
+    named: &'a Assignments<'a>,
+    /// The assignments in the order of their ends. Each is paired with the earliest start of itself
+    /// and those that follow, which tells a search when to stop.
+    matching: Vec<(Wall, &'a Assignment<'a>)>,
+}
+
+impl AddressAssignments<'_> {
     /// Decides which target a record at time `at` belongs to, using the rules in the module
     /// documentation.
-    fn outcome(&self, probing: &Probing, at: Wall) -> Outcome {
-        if let Some(outcome) = self.migrated_outcome(probing, at) {
-            return outcome;
+    fn attribution(&self, at: Wall) -> Attribution {
+        let always = |outcome| Attribution { outcome, restarted: None };
+        if let Some(outcome) = self.migrated_outcome(at) {
+            return always(outcome);
         }
-        let mut previous = None;
-        let mut next = None;
-        for assignment in self.all.iter().filter(|assignment| assignment.has_address(probing)) {
-            if assignment.span.contains(at) {
-                return assignment.outcome(at);
-            }
-            if assignment.span.until <= at {
-                previous = Some(assignment);
-            } else {
-                next = next.or(Some(assignment));
-            }
+        let ended_count = self.matching.partition_point(|(_, it)| it.span.until <= at);
+        let (ended, unfinished) = self.matching.split_at(ended_count);
+        let mut reachable = unfinished.iter().take_while(|(earliest, _)| *earliest <= at);
+        if let Some((_, current)) = reachable.find(|(_, it)| it.span.contains(at)) {
+            return always(current.outcome(at));
         }
 
-        let Some(previous) = previous else {
-            return next.map_or(Outcome::Unassigned, |next| next.outcome(at));
+        let next = unfinished.first().map(|(_, next)| next.outcome(at));
+        let Some((_, previous)) = ended.last() else {
+            return always(next.unwrap_or(Outcome::Unassigned));
         };
-        if self.matcher.assigned(previous.target).contains(at) {
-            return previous.outcome(at);
+        if self.named.assigned[&previous.index].contains(at) {
+            return always(previous.outcome(at));
         }
         // Attribute the record to the next assignment only if the agent started probing after the
         // previous assignment ended. Otherwise the agent was merely still probing a target that was
         // no longer assigned to it.
-        let is_new_start = probing.since.is_some_and(|since| since >= previous.span.until);
-        match next {
-            Some(next) if is_new_start => next.outcome(at),
-            _ if previous.version.is_forgotten => Outcome::Forgotten,
-            _ => Outcome::Unassigned,
+        let is_forgotten = previous.version.is_forgotten;
+        Attribution {
+            outcome: if is_forgotten { Outcome::Forgotten } else { Outcome::Unassigned },
+            restarted: next.map(|next| (previous.span.until, next)),
         }
     }
 
@@ -519,18 +556,17 @@ impl<'m> Assignments<'m> {
     ///
     /// Returns `None` if the record is not older than the catalogue, or if there is no candidate
     /// that was still in the fleet. The ordinary rules then apply.
-    fn migrated_outcome(&self, probing: &Probing, at: Wall) -> Option<Outcome> {
-        let catalogue = &self.matcher.catalogue;
+    fn migrated_outcome(&self, at: Wall) -> Option<Outcome> {
+        let Assignments { catalogue, all, .. } = self.named;
         if !catalogue.predates(at) {
             return None;
         }
-        let migrated =
-            self.all.iter().filter(|assignment| catalogue.predates(assignment.span.from));
-        let by_time = first_unfinished(migrated.clone(), at)?;
+        let is_migrated = |assignment: &&Assignment<'_>| catalogue.predates(assignment.span.from);
+        let by_time = first_unfinished(all.iter().filter(is_migrated), at)?;
         if by_time.version.is_forgotten {
             return Some(Outcome::Forgotten);
         }
-        let by_address = migrated.filter(|assignment| assignment.has_address(probing));
+        let by_address = self.matching.iter().map(|(_, it)| *it).filter(is_migrated);
         let chosen = first_unfinished(by_address, at).unwrap_or(by_time);
         let is_removed = chosen.target.version_at(at).span.until <= at;
         if is_removed && !chosen.version.is_forgotten { None } else { Some(chosen.outcome(at)) }
@@ -543,4 +579,31 @@ fn first_unfinished<'a, 'm>(
     at: Wall,
 ) -> Option<&'a Assignment<'m>> {
     assignments.clone().find(|assignment| at < assignment.span.until).or_else(|| assignments.last())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::{catalogue, name};
+    use super::*;
+
+    #[test]
+    fn the_restarts_after_pauses_share_one_table() {
+        let (a, address) = (name("a"), "h:1".parse().unwrap());
+        let edits = ["a 1", "a 1 paused=true"].repeat(10);
+        let mut matcher = Matcher::new(catalogue(&edits), AgentNames::only(&name("x")));
+        matcher.set_address(&a, &address, Some(Wall(1_000)));
+        let table = Arc::clone(&matcher.slots[0].later);
+
+        for paused_at in (2_000..20_000).step_by(2_000) {
+            let is_found = |matcher: &Matcher| {
+                [-1, 500, 1_000]
+                    .map(|ms| matcher.target(&a, Wall(paused_at).offset_by(ms)).is_some())
+            };
+            // A result during the pause counts only if the agent has already begun again.
+            assert_eq!(is_found(&matcher), [true, false, true]);
+            matcher.set_address(&a, &address, Some(Wall(paused_at + 400)));
+            assert_eq!(is_found(&matcher), [true, true, true]);
+            assert!(Arc::ptr_eq(&table, &matcher.slots[0].later));
+        }
+    }
 }

@@ -142,8 +142,10 @@ impl CatalogueTarget {
     /// Returns the target's last configuration in `group` that was introduced by `until`, or else
     /// its first one there.
     pub(super) fn version_in(&self, group: Option<&Name>, until: Wall) -> &Version {
-        let in_group = || self.remembered().filter(|version| version.group.as_ref() == group);
-        let version = in_group().rfind(|version| version.span.from <= until).or(in_group().next());
+        let is_in_group = |it: &&Version| !it.is_forgotten && it.group.as_ref() == group;
+        let (begun, later) =
+            self.versions.split_at(self.versions.partition_point(|it| it.span.from <= until));
+        let version = begun.iter().rfind(is_in_group).or_else(|| later.iter().find(is_in_group));
         version.unwrap_or(self.last_remembered())
     }
 

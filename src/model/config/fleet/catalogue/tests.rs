@@ -24,7 +24,7 @@ impl Fleet {
     }
 }
 
-fn name(text: &str) -> Name {
+pub(super) fn name(text: &str) -> Name {
     text.parse().unwrap()
 }
 
@@ -94,7 +94,7 @@ fn targets_with_the_same_traits_keep_their_own_fields_when_loaded() {
     assert_eq!((loaded.to_files().main, damaged), (valid, 1));
 }
 
-fn catalogue(fleets: &[&str]) -> Arc<Catalogue> {
+pub(super) fn catalogue(fleets: &[&str]) -> Arc<Catalogue> {
     let mut catalogue = Arc::<Catalogue>::default();
     for (text, second) in fleets.iter().zip(1..) {
         let now = Wall(second * 1_000);
