@@ -4,6 +4,9 @@
 //! A row of failures suggests a problem with the service, and a column of failures a problem with
 //! the location.
 
+use std::borrow::Borrow;
+use std::collections::{BTreeMap, HashMap};
+
 use crate::base::keyword::words;
 use crate::base::text::format_list;
 use crate::base::time_zone::Zone;
@@ -113,77 +116,126 @@ pub struct LocationMatrix<'s> {
     pub rows: Vec<MatrixRow<'s>>,
 }
 
+/// The cells of one row that aren't blank, each with the index of its location.
+type SparseCells = Vec<(usize, Cell)>;
+
+/// Finds a target's agents without going through all others.
+pub(crate) struct AgentIndex<'a> {
+    agents: &'a [AgentStatus],
+    positions: HashMap<&'a Name, usize>,
+}
+
+impl<'a> AgentIndex<'a> {
+    pub fn new(agents: &'a [AgentStatus]) -> AgentIndex<'a> {
+        AgentIndex { agents, positions: agents.iter().map(|agent| &agent.name).zip(0..).collect() }
+    }
+
+    /// Returns the agents that probe `target`, in their original order.
+    pub fn of(&self, target: &TargetStatus<'_>) -> Vec<&'a AgentStatus> {
+        let positions = target.rows.iter().filter_map(|row| self.positions.get(&row.agent));
+        let mut positions: Vec<usize> = positions.copied().collect();
+        positions.sort_unstable();
+        positions.into_iter().map(|position| &self.agents[position]).collect()
+    }
+}
+
 impl<'s> LocationMatrix<'s> {
     /// Builds a row for each target, in order, and a column for each agent that probes any of them.
     pub fn new(targets: &[TargetStatus<'s>], agents: &[AgentStatus]) -> LocationMatrix<'s> {
-        let probers: Vec<&AgentStatus> = agents
-            .iter()
-            .filter(|agent| targets.iter().any(|target| cell(target, agent).is_some()))
-            .collect();
-        let columns = probers
-            .iter()
-            .map(|agent| LocationColumn { name: agent.name.to_string(), is_lost: agent.is_lost })
-            .collect();
+        LocationMatrix::within(targets, agents, usize::MAX)
+    }
 
-        let mut matrix_rows = Vec::new();
+    /// Like [`LocationMatrix::new`] followed by [`LocationMatrix::narrowed`], but never builds the
+    /// blank cells of the columns that are merged.
+    pub(crate) fn within(
+        targets: &[TargetStatus<'s>],
+        agents: &[AgentStatus],
+        max_columns: usize,
+    ) -> LocationMatrix<'s> {
+        let index = AgentIndex::new(agents);
+        let mut rows = Vec::new();
+        let mut cells = Vec::new();
         for target in targets {
-            matrix_rows.push(MatrixRow {
+            let probers = index.of(target);
+            let indexed =
+                |agent: &&AgentStatus| Some((index.positions[&agent.name], cell(target, agent)?));
+            cells.push(probers.iter().filter_map(indexed).collect());
+            rows.push(MatrixRow {
                 target: target.name,
                 class: class(target),
                 since: since(target),
-                cells: probers.iter().map(|agent| cell(target, agent)).collect(),
-                fault: diagnose(target, agents).map(|found| found.to_string()).unwrap_or_default(),
+                cells: Vec::new(),
+                fault: diagnose(target, &probers).map(|it| it.to_string()).unwrap_or_default(),
             });
         }
-        LocationMatrix { locations: columns, rows: matrix_rows }
+        let locations = agents
+            .iter()
+            .map(|agent| LocationColumn { name: agent.name.to_string(), is_lost: agent.is_lost })
+            .collect();
+        LocationMatrix { locations, rows }.filled(cells, max_columns)
     }
 
     /// Reduces the matrix to at most `max_columns` columns. The locations whose results differ most
     /// from the rest keep their own columns, and the others are merged into one.
     pub fn narrowed(mut self, max_columns: usize) -> LocationMatrix<'s> {
-        if self.locations.len() <= max_columns {
-            return self;
+        let mut cells = Vec::new();
+        for row in &mut self.rows {
+            let all = row.cells.drain(..).enumerate();
+            cells.push(all.filter_map(|(column, cell)| Some((column, cell?))).collect());
         }
-        // If each target is probed from at most one location, merge all locations into one column.
-        let is_sparse = self.rows.iter().all(|row| row.cells.iter().flatten().count() <= 1);
-        let kept_count = if is_sparse { 0 } else { max_columns.saturating_sub(1) };
-        let mut columns = self.columns_by_rarity();
-        let (kept, merged) = columns.split_at_mut(kept_count);
+        self.filled(cells, max_columns)
+    }
+
+    /// Gives the rows their `cells`, in at most `max_columns` columns. Locations without any cell
+    /// are dropped.
+    fn filled(mut self, cells: Vec<SparseCells>, max_columns: usize) -> LocationMatrix<'s> {
+        let mut kept = columns_by_rarity(&cells);
+        let mut merged = Vec::new();
+        if kept.len() > max_columns {
+            // If each target is probed from at most one location, merge all locations into one column.
+            let is_sparse = cells.iter().all(|row| row.len() <= 1);
+            merged = kept.split_off(if is_sparse { 0 } else { max_columns.saturating_sub(1) });
+        }
         kept.sort_unstable();
 
-        for row in &mut self.rows {
-            let to_merge: Vec<&Cell> =
-                merged.iter().filter_map(|&column| row.cells[column].as_ref()).collect();
-            let mut cells: Vec<_> = kept.iter().map(|&column| row.cells[column].clone()).collect();
-            cells.push(merge_cells(&to_merge));
-            row.cells = cells;
+        for (row, cells) in self.rows.iter_mut().zip(&cells) {
+            row.cells = vec![None; kept.len()];
+            let mut to_merge = Vec::new();
+            for (column, cell) in cells {
+                match kept.binary_search(column) {
+                    Ok(index) => row.cells[index] = Some(cell.clone()),
+                    Err(_) => to_merge.push(cell),
+                }
+            }
+            row.cells.extend((!merged.is_empty()).then(|| merge_cells(&to_merge)));
         }
 
         let noun = if kept.is_empty() { "agents" } else { "others" };
-        let mut new_columns: Vec<_> =
-            kept.iter().map(|&column| self.locations[column].clone()).collect();
-        new_columns.push(LocationColumn {
+        let others = (!merged.is_empty()).then(|| LocationColumn {
             name: format!("{} {noun}", merged.len()),
             is_lost: merged.iter().all(|&column| self.locations[column].is_lost),
         });
-        self.locations = new_columns;
-        self
+        let kept = kept.iter().map(|&column| self.locations[column].clone());
+        LocationMatrix { locations: kept.chain(others).collect(), rows: self.rows }
     }
+}
 
-    /// Returns the column indices, sorted so that columns with the rarest pattern of target states
-    /// come first. Two columns have the same pattern if they show the same state for every target.
-    fn columns_by_rarity(&self) -> Vec<usize> {
-        let mut columns: Vec<usize> = (0..self.locations.len()).collect();
-        let patterns: Vec<_> = columns.iter().map(|&column| self.classes_in(column)).collect();
-        columns.sort_by_cached_key(|&column| {
-            patterns.iter().filter(|pattern| **pattern == patterns[column]).count()
-        });
-        columns
+/// Returns the indices of the columns that have cells, those with the rarest pattern of target states
+/// first. Two columns have the same pattern if they show the same state for every target.
+fn columns_by_rarity(rows: &[SparseCells]) -> Vec<usize> {
+    let mut patterns: BTreeMap<usize, Vec<(usize, StateClass)>> = BTreeMap::new();
+    for (row, cells) in rows.iter().enumerate() {
+        for (column, cell) in cells {
+            patterns.entry(*column).or_default().push((row, cell.class));
+        }
     }
-
-    fn classes_in(&self, column: usize) -> Vec<Option<StateClass>> {
-        self.rows.iter().map(|line| line.cells[column].as_ref().map(|cell| cell.class)).collect()
+    let mut counts: HashMap<_, usize> = HashMap::new();
+    for pattern in patterns.values() {
+        *counts.entry(pattern).or_default() += 1;
     }
+    let mut columns: Vec<usize> = patterns.keys().copied().collect();
+    columns.sort_by_cached_key(|column| counts[&patterns[column]]);
+    columns
 }
 
 /// Merges the cells of several locations into one. Returns `None` if there are none.
@@ -257,7 +309,7 @@ pub(crate) fn reason(target: &TargetStatus<'_>) -> Option<String> {
 /// check, and warnings about its certificate.
 pub(crate) fn remarks(
     target: &TargetStatus<'_>,
-    agents: &[AgentStatus],
+    agents: &[impl Borrow<AgentStatus>],
     now: Wall,
     zone: &Zone,
 ) -> Vec<String> {
@@ -294,19 +346,19 @@ pub(crate) fn remarks(
 /// If a target has no current results, describes those of its agents that can't provide any.
 pub(crate) fn describe_missing_agents(
     target: &TargetStatus<'_>,
-    agents: &[AgentStatus],
+    agents: &[impl Borrow<AgentStatus>],
 ) -> Option<String> {
     if !matches!(target.state, State::Stale | State::Unknown) || target.is_paused() {
         return None;
     }
     let probes = |agent: &&AgentStatus| target.rows.iter().any(|row| row.agent == agent.name);
-    describe_unavailable_agents(agents.iter().filter(probes))
+    describe_unavailable_agents(agents.iter().map(Borrow::borrow).filter(probes))
 }
 
 /// Describes the first agent that can't check `target` as configured, because it is too old, has
 /// rejected its configuration, or can't resolve the target's name.
-fn caveat(target: &TargetStatus<'_>, agents: &[AgentStatus]) -> Option<String> {
-    agents.iter().find_map(|agent| {
+fn caveat(target: &TargetStatus<'_>, agents: &[impl Borrow<AgentStatus>]) -> Option<String> {
+    agents.iter().map(Borrow::borrow).find_map(|agent: &AgentStatus| {
         let link = agent.link.as_ref()?;
         let row = target.rows.iter().find(|row| row.agent == agent.name)?;
         if link.rejected.is_some() && row.at.is_none() {
@@ -341,7 +393,10 @@ pub fn describe_unavailable_agents<'a>(
 
 /// Compares a target's states at its locations. Returns `None` if that adds nothing to its state, as
 /// with a single location.
-fn diagnose<'s>(target: &TargetStatus<'s>, agents: &[AgentStatus]) -> Option<Diagnosis<'s>> {
+fn diagnose<'s>(
+    target: &TargetStatus<'s>,
+    agents: &[impl Borrow<AgentStatus>],
+) -> Option<Diagnosis<'s>> {
     match target.status() {
         Status::Unreachable => return Some(Diagnosis::DependencyDown),
         Status::Down if target.flapping => return Some(Diagnosis::Intermittent),
@@ -368,7 +423,10 @@ fn diagnose<'s>(target: &TargetStatus<'s>, agents: &[AgentStatus]) -> Option<Dia
     }
 
     let is_weaker = |name: &&str| {
-        let agent = agents.iter().find(|agent| agent.name.as_str() == *name);
+        let agent = agents
+            .iter()
+            .map(Borrow::<AgentStatus>::borrow)
+            .find(|agent| agent.name.as_str() == *name);
         let limitations = agent.and_then(|agent| agent.link.as_ref()?.limitations.as_ref());
         limitations.is_some_and(|limitations| limitations.weakens(target.name))
     };
@@ -455,7 +513,9 @@ mod tests {
         let snapshot = board.snapshot(NOW);
         let mut wrong = snapshot.targets_by_severity();
         wrong.retain(|target| target.needs_attention());
-        let wrong = LocationMatrix::new(&wrong, &snapshot.agents).narrowed(4);
+        let narrowed = LocationMatrix::new(&wrong, &snapshot.agents).narrowed(4);
+        let wrong = LocationMatrix::within(&wrong, &snapshot.agents, 4);
+        assert_eq!(format!("{wrong:?}"), format!("{narrowed:?}"));
         let text = |cell: &Option<Cell>| match cell {
             None => ".".to_string(),
             Some(cell) => cell.us.map_or(cell.text.clone(), |us| format!("{}ms", us / 1000)),

@@ -353,7 +353,7 @@ fn target_problems(view: &View) -> Html {
     let rows = view.rows(&problems);
     let statuses: Vec<_> =
         rows.iter().filter_map(|rows| TargetStatus::from_rows(rows.iter())).collect();
-    matrix_table(view, &LocationMatrix::new(&statuses, &view.agents).narrowed(LOCATIONS_MAX))
+    matrix_table(view, &LocationMatrix::within(&statuses, &view.agents, LOCATIONS_MAX))
 }
 
 /// Returns whether a target has no results because all of its agents are away or without a network.

@@ -7,8 +7,8 @@ use crate::base::text;
 use crate::base::units::{format_age, format_latency};
 use crate::manager::board::{Snapshot, TargetStatus};
 use crate::manager::display::locations::{
-    Cell, LocationMatrix, StateClass, class, current_latency, describe_missing_agents, reason,
-    remarks,
+    AgentIndex, Cell, LocationMatrix, StateClass, class, current_latency, describe_missing_agents,
+    reason, remarks,
 };
 use crate::manager::evaluate::certificate::short_status;
 use crate::model::Wall;
@@ -17,6 +17,8 @@ use crate::model::Wall;
 const GAP: usize = 2;
 /// Minimum width of a location column, which keeps the columns from shifting between frames.
 const LOCATION_WIDTH: usize = 9;
+/// Maximum number of location columns in a table whose cells would mostly be blank.
+const SPARSE_LOCATIONS_MAX: usize = 20;
 /// Minimum width reserved for the notes at the end of a line.
 const NOTES_RESERVED: usize = 12;
 /// Maximum width that a reason takes from the location columns.
@@ -128,8 +130,12 @@ fn add_location_columns<'s>(
     // Show two location columns if they fit, even if that leaves no room for the notes. Two are
     // enough to show the most unusual location in one column and all other locations in the other.
     let count = fit_with_notes.max(fit_without_notes.clamp(1, 2));
+    // A pipe has no width, and a column for each of many sites would grow with their square.
+    let cells: usize = targets.iter().map(|target| target.rows.len()).sum();
+    let half_filled = 2 * cells / targets.len().max(1);
+    let count = count.min(half_filled.max(SPARSE_LOCATIONS_MAX));
 
-    let matrix = LocationMatrix::new(targets, &snapshot.agents).narrowed(count);
+    let matrix = LocationMatrix::within(targets, &snapshot.agents, count);
     for (index, location) in matrix.locations.iter().enumerate() {
         let cells = matrix.rows.iter().map(|row| location_cell(row.cells[index].as_ref()));
         add_column(lines, &location.name, cells.collect());
@@ -144,13 +150,15 @@ fn notes(
     targets: &[TargetStatus<'_>],
     matrix: &LocationMatrix<'_>,
 ) -> Vec<String> {
+    let index = AgentIndex::new(&snapshot.agents);
     let mut said = HashSet::new();
     let mut all = Vec::new();
     for (target, row) in targets.iter().zip(&matrix.rows) {
         let mut notes = Vec::from_iter(reason(target));
         notes.retain(|reason| row.cells.iter().flatten().all(|cell| cell.text != *reason));
-        notes.extend(remarks(target, &snapshot.agents, snapshot.now, &snapshot.zone));
-        let missing = describe_missing_agents(target, &snapshot.agents);
+        let agents = index.of(target);
+        notes.extend(remarks(target, &agents, snapshot.now, &snapshot.zone));
+        let missing = describe_missing_agents(target, &agents);
         notes.extend(missing.filter(|missing| said.insert(missing.clone())));
         notes.extend(target.muted.filter(|_| !target.is_paused()).map(|cause| cause.to_string()));
         all.push(text::escape(&notes.join(", ")).into_owned());

@@ -593,3 +593,22 @@ fn status_recommends_anchors_for_an_agent_that_is_guessing() {
     assert!(status.contains("iputils-ping") && status.contains("two public anchors"), "{status}");
     assert!(status.contains("set agent:boat anchors=TARGET,TARGET\n"), "{status}");
 }
+
+#[test]
+fn a_table_without_a_width_merges_locations_only_if_it_would_be_mostly_blank() {
+    let table = |agents: usize, is_shared: bool| {
+        let probed = |no: usize| {
+            let target = target(&format!("t{}", if is_shared { 0 } else { no }), "h:1");
+            (name(&format!("site{no}")), watched(&[target]))
+        };
+        let mut board = Board::default();
+        board.watch(&(0..agents).map(probed).collect::<Vec<_>>());
+        let snapshot = board.snapshot(NOW);
+        targets_table(&snapshot, &snapshot.targets_by_severity(), usize::MAX)
+    };
+    assert!(table(300, false).len() < 15 * table(30, false).len());
+    for (agents, is_shared) in [(20, false), (300, true)] {
+        let table = table(agents, is_shared);
+        assert_eq!(table.lines().next().unwrap().matches("site").count(), agents);
+    }
+}
