@@ -558,6 +558,10 @@ impl Board {
         self.targets.all().len()
     }
 
+    pub(crate) fn has_connected_agent(&self) -> bool {
+        self.agents.iter().any(|agent| agent.connected_link().is_some())
+    }
+
     /// Returns the name of the agent that last connected with `id`.
     pub fn agent_name_by_id(&self, id: Id) -> Option<&Name> {
         self.agents

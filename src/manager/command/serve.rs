@@ -179,7 +179,9 @@ fn log_events(core: &Core, mut last_logged: u64) -> ! {
 /// If all agents are disconnected, logs a hint on how to probe from this host instead. Returns
 /// whether it logged the hint.
 fn log_local_probing_hint(core: &Core) -> bool {
-    if core.fleet().agents.iter().any(FleetAgent::is_built_in) {
+    // This runs many times a second, and the agents' statuses are computed from all targets.
+    let has_built_in = core.fleet().agents.iter().any(FleetAgent::is_built_in);
+    if has_built_in || core.board().has_connected_agent() {
         return false;
     }
     let now = core.now();

@@ -236,7 +236,7 @@ impl Core {
     /// also enforces the history limit. Rounds are numbered from 1.
     pub(super) fn run_housekeeping(self: &Arc<Core>, round: u64) {
         self.reload_if_changed();
-        self.update_placements();
+        self.update_placements(round);
         self.save_fleet_copy();
         self.save_heartbeat_secrets();
         self.end_silences();

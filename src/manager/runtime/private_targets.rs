@@ -20,6 +20,9 @@ use crate::sys::{clock, environment};
 /// Number of housekeeping rounds between the manager's tries of the addresses that another place
 /// holds.
 const RETRY_ROUNDS: u64 = 5;
+/// Learning goes through the whole fleet, and the first result of any private address calls for it.
+/// A large fleet therefore learns less often: it gets one round for this many targets.
+const TARGETS_PER_ROUND: usize = 10_000;
 
 /// What the manager knows about the places of private addresses.
 #[derive(Default)]
@@ -52,7 +55,10 @@ impl Core {
     }
 
     /// Learns from new results and connections, and reassigns targets if necessary.
-    pub(super) fn update_placements(self: &Arc<Core>) {
+    pub(super) fn update_placements(self: &Arc<Core>, round: u64) {
+        if !is_learning_round(round, self.fleet().targets.len()) {
+            return;
+        }
         let file = lock(&self.file);
         if file.path.is_none() || !self.learn_placements() {
             return;
@@ -205,6 +211,10 @@ impl Core {
     }
 }
 
+fn is_learning_round(round: u64, targets: usize) -> bool {
+    round % (targets / TARGETS_PER_ROUND).max(1) as u64 == 0
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -221,6 +231,12 @@ mod tests {
 
     fn probers(fleet: &Fleet) -> Vec<Option<String>> {
         fleet.targets.iter().map(|target| Some(target.assigned_agents()?.join(" "))).collect()
+    }
+
+    #[test]
+    fn only_a_large_fleet_learns_less_often() {
+        let rounds = |targets| (1..=100).filter(|round| is_learning_round(*round, targets)).count();
+        assert_eq!([0, 19_999, 20_000, 100_000].map(rounds), [100, 100, 50, 10]);
     }
 
     #[test]
@@ -243,7 +259,7 @@ mod tests {
             let record = Record { seq: 1, at: now, body: result("router", now, is_answered) };
             core.board().record(&name(agent), Epoch(1), &record, |at| at, now);
         }
-        core.update_placements();
+        core.update_placements(1);
         core.save_placements().unwrap();
 
         let expected = [Some("attic".to_string()), None];

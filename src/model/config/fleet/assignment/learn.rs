@@ -111,9 +111,14 @@ impl Placements {
         }
 
         let roster = Roster::of(fleet);
-        let mut learned = self.clone();
-        learned.by_address.clear();
-        learned.pins.clear();
+        let mut learned = Placements {
+            by_address: BTreeMap::new(),
+            pins: BTreeMap::new(),
+            is_current: self.is_current,
+            home: self.home.clone(),
+            lans: self.lans.clone(),
+            anchored_elsewhere: self.anchored_elsewhere.clone(),
+        };
         for (address, targets) in by_address {
             let mut placement = self.of(targets[0]).unwrap_or(&UNTRIED).clone();
             placement.forget_absent(fleet, |agent| sighting(targets[0], agent).is_revoked);
@@ -142,6 +147,9 @@ impl Placements {
         fleet: &'f Fleet,
         sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
     ) -> Vec<&'f FleetTarget> {
+        if self.by_address.values().all(|placement| placement.stage != Stage::Elsewhere) {
+            return Vec::new();
+        }
         let roster = Roster::of(fleet);
         let mut targets = Vec::new();
         for target in fleet.targets.iter().filter(|target| target.probers().is_none()) {
