@@ -64,13 +64,15 @@ pub struct Rehearsal {
 }
 
 /// The outcome of replaying a period of stored history under one set of alert rules.
+#[derive(Clone)]
 struct Replay {
     first_arrival: Option<Wall>,
     /// The notifications sent, by receiver.
     sent: ByName<Vec<Notification>>,
 }
 
-/// Replays the records in `window` under the `current` and the `candidate` rules, in parallel.
+/// Replays the records in `window` under the `current` and the `candidate` rules, in parallel, or
+/// only once if they are the same.
 ///
 /// # Errors
 ///
@@ -83,9 +85,13 @@ pub fn run(data: &Path, current: &Fleet, candidate: &Fleet, window: Span) -> Res
     let window = Span { from: window.from.max(start.after(lookback)), ..window };
 
     thread::scope(|scope| {
-        let worker = scope.spawn(|| replay(data, candidate, &silences, start, window));
+        let worker = (current != candidate)
+            .then(|| scope.spawn(|| replay(data, candidate, &silences, start, window)));
         let mut baseline = replay(data, current, &silences, start, window)?;
-        let mut trial = worker.join().expect("rehearsal thread panicked")?;
+        let mut trial = match worker {
+            Some(worker) => worker.join().expect("rehearsal thread panicked")?,
+            None => baseline.clone(),
+        };
 
         let names: BTreeSet<Name> =
             baseline.sent.keys().chain(trial.sent.keys()).cloned().collect();
