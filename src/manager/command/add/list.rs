@@ -10,7 +10,7 @@ use crate::model::Name;
 use crate::model::config::{FLEET_BYTES_MAX, Fleet, parse_list};
 
 const HEADINGS_HINT: &str =
-    "to have a column used, head it Name, IP, Host, URL, Port, Type or Group";
+    "to have a column used, head it Name, IP, Host, URL, TCP port, Type or Group";
 
 /// Reads a list of targets to import, and decodes it as text. Fails if the input exceeds
 /// [`FLEET_BYTES_MAX`] bytes.
@@ -44,7 +44,7 @@ pub(super) fn add_list(fleet: &mut Fleet, list: &str, group: Option<&Name>) -> R
     }
     if outcome.invalid > 0 {
         outcome.skipped.truncate(1);
-    } else if !outcome.skipped.is_empty() {
+    } else {
         outcome.skipped.extend(outcome.ignored.iter().cloned());
         if !outcome.ignored.is_empty() {
             outcome.skipped.push(HEADINGS_HINT.to_string());

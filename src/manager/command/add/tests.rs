@@ -433,6 +433,86 @@ fn a_row_without_a_usable_address_is_left_out_and_named() {
 }
 
 #[test]
+fn without_a_known_heading_the_only_column_of_addresses_counts() {
+    for (headings, row, address) in [
+        ("Mail server", "mx.example.org", "mx.example.org"),
+        ("DB host", "db1", "db1"),
+        ("Switch IP", "10.0.0.7", "10.0.0.7"),
+        ("Gateway", "10.0.0.7", "10.0.0.7"),
+        ("DNS server", "ns.example.org", "ns.example.org"),
+        ("Router,Router IP,Firmware", "edge,10.0.0.7,6.5.28.14", "10.0.0.7"),
+        ("Manual,Mail server", "https://example.org/,mx.example.org", "mx.example.org"),
+        ("Gateway,Where,Note", "10.0.0.1,10.0.0.7,was 10.0.0.3", "10.0.0.7"),
+        ("Backup server,Where", "vault,10.0.0.7", "10.0.0.7"),
+    ] {
+        let list = format!("Name,{headings},Port\na,{row},22");
+        let (targets, output) = imported(&list, None).expect(&list);
+        assert_eq!(targets, format!("a {address}:22"), "{list}");
+        assert!(output.contains("addresses were taken from"), "{output}");
+    }
+}
+
+#[test]
+fn another_column_never_stands_in_for_the_address() {
+    for list in [
+        "Name,Where,Uplink,Port\nold,10.9.9.9,10.0.0.1,443\npc,,10.0.0.1,80",
+        "Name,Uplink,Where,Port\npc,10.0.0.1,10.0.0.9,80",
+        "Name,Where,Note,Port\nold,10.9.9.9,,443\npc,,behind 10.0.0.1,80",
+        "Name,Where,Gateway,Port\nold,10.9.9.9,10.0.0.1,443\npc,,10.0.0.1,80",
+        "Name,Where,Gateway,Port\npc,DHCP,10.0.0.1,80",
+        "Name,Where,Gateway,Port\npc,pc.lan,10.0.0.1,80",
+        "Name,Mail server,Web server,Port\npc,mx.lan,www.lan,80",
+        "Name,IP,Mail server,Port\npc,,mx.lan,80",
+        "Name,Server room,Port\npc,B2,80",
+        "Name,Firmware,Port\npc,6.5.28.14,80",
+        "Name,IP,Port\npc,DHCP (10.0.0.1),80",
+        "Name,Address,Port\npc,dynamic: via 10.0.0.1,80",
+        "Name,Address,Server,Port\npc,Berlin,pc.example.org,80",
+    ] {
+        let (targets, output) = imported(list, None).unwrap_or_else(|error| (String::new(), error));
+        assert!(targets.is_empty() && output.contains("pc has no"), "{list}: {targets}: {output}");
+    }
+}
+
+#[test]
+fn the_address_is_found_among_remarks_and_lookalikes() {
+    for list in [
+        "Name,Address,Host,Port\nnas,12 High St,10.0.0.7,445",
+        "Name,Old IP,New IP,Port\nnas,10.0.0.3,10.0.0.7,445",
+        "Name,IP,Port\nnas,10.0.0.7 (DHCP),445",
+        "Name,IP,Port\nnas,static 10.0.0.7,445",
+    ] {
+        assert_eq!(added(&mut Fleet::default(), list), "nas 10.0.0.7:445", "{list}");
+    }
+}
+
+#[test]
+fn a_socket_on_a_switch_is_no_tcp_port() {
+    for (list, expected) in [
+        ("Name,IP,Port,Switch\npc,10.0.0.9,12,core", "pc has no port"),
+        ("Name,IP,Port,Patch panel,Type\npc,10.0.0.9,12,A,ping", "pc ping://10.0.0.9"),
+        ("Name,IP,Switch IP,VLAN,Port\npc,10.0.0.9,10.0.0.2,100,12", "pc has no port"),
+        ("Name,IP,Port,Switch\npc,10.0.0.9,445,core", "pc 10.0.0.9:445"),
+        ("Name,IP,TCP port,Switch\npc,10.0.0.9,22,core", "pc 10.0.0.9:22"),
+        ("Name,IP,Port,Switch,Switch port\npc,10.0.0.9,22,core,12", "pc 10.0.0.9:22"),
+        ("Switch,IP,Port\ncore,10.0.0.2,22", "core 10.0.0.2:22"),
+        ("Switch name,Switch IP,Port\ncore,10.0.0.2,22", "core 10.0.0.2:22"),
+        (
+            "Name,IP,Port\npc,10.0.0.9,1/0/12",
+            "\"pc,10.0.0.9,1/…\": expected a port from 1 to 65535, not 0",
+        ),
+    ] {
+        assert_eq!(added(&mut Fleet::default(), list), expected, "{list}");
+    }
+}
+
+#[test]
+fn a_list_whose_lines_are_all_ignored_is_an_error() {
+    let error = imported("Name,Website\nacme,www.example.org", None).unwrap_err();
+    assert!(error.contains("acme") && error.contains("head it"), "{error}");
+}
+
+#[test]
 fn rows_that_may_belong_to_different_customers_are_never_merged_in_silence() {
     for (rows, expected) in [
         (

@@ -25,6 +25,8 @@ pub(super) struct Columns {
     used: BTreeSet<String>,
     /// The entries whose group column is empty, or names none of the fleet's groups.
     pub ungrouped: BTreeSet<String>,
+    /// The columns that were taken for the address because of their cells.
+    pub inferred: BTreeSet<String>,
     unknown_groups: BTreeSet<String>,
     unknown_types: BTreeSet<String>,
     /// The lines that belong to no table.
@@ -95,10 +97,11 @@ impl Columns {
         None
     }
 
-    /// Returns a line for each kind of input that the import did not use.
+    /// Returns a line for each kind of input that the import did not use, or had to interpret.
     pub fn notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
         for (subject, texts) in [
+            ("no heading says IP, Host or URL, so the addresses were taken from", &self.inferred),
             ("ignored columns and keys", &(&self.unused - &self.used)),
             ("no such group yet (set group:NAME title=TITLE creates one)", &self.unknown_groups),
             ("listed without a group (set NAME group=GROUP moves a target)", &self.ungrouped),

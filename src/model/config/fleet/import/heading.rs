@@ -30,13 +30,17 @@ pub(super) enum Role {
     Status,
     /// A word that says which of a device's ports is meant.
     PortKind,
+    /// A host with a qualifier, such as `Mail server`, which may be the device or another one.
+    OtherHost,
+    /// A device that others are attached to, such as `Gateway` or `Switch IP`.
+    Neighbor,
     /// Something that looks like an address or a port, but is not where the device is reached.
     Foreign,
     Unknown,
 }
 
 /// The words of each role, in lowercase and without digits.
-const WORDS: [(Role, &str); 15] = [
+const WORDS: [(Role, &str); 16] = [
     (Role::Ip, "ip ips ipv ipaddr ipaddress ipvaddress ipadresse ipadres ip地址 ipアドレス"),
     (Role::Address, "address addresses addr adresse adres dirección direccion indirizzo адрес"),
     (Role::HostName, "hostname fqdn dnsname dnshostname computername servername rechnername"),
@@ -64,8 +68,12 @@ const WORDS: [(Role, &str); 15] = [
         "external published container remote open listen listening management number nr no web http https ssh rdp smb db database app application admin ui api monitored",
     ),
     (
+        Role::Neighbor,
+        "gateway gw router standardgateway passerelle шлюз dns switch proxy idrac ilo ipmi bmc",
+    ),
+    (
         Role::Foreign,
-        "gateway gw router standardgateway passerelle шлюз dns mac mask netmask subnet switch patch firmware version source src quelle proxy email user idrac ilo ipmi bmc",
+        "mac mask netmask subnet patch firmware version source src quelle email user old previous",
     ),
 ];
 
@@ -81,9 +89,11 @@ impl Role {
 
         let has = |role| roles.contains(&role);
         let is_plain = roles.iter().all(|role| *role <= Role::Filler);
+        let ends_with_host = roles.last().is_some_and(|role| role.is_address());
         let first = roles.iter().copied().min().unwrap_or(Role::Unknown);
         match first {
             _ if has(Role::Foreign) => Role::Foreign,
+            _ if has(Role::Neighbor) => Role::Neighbor,
             // A heading such as `HOST:PORT` or `IP/Hostname`.
             _ if is_plain && first.is_address() && heading.contains([':', '/']) => Role::Address,
             _ if has(Role::Port) && !has(Role::Unknown) => Role::Port,
@@ -94,7 +104,7 @@ impl Role {
             _ => [Role::Group, Role::Type, Role::Service, Role::Status]
                 .into_iter()
                 .find(|role| has(*role))
-                .unwrap_or(Role::Unknown),
+                .unwrap_or(if ends_with_host { Role::OtherHost } else { Role::Unknown }),
         }
     }
 

@@ -10,6 +10,7 @@
 mod columns;
 mod document;
 mod heading;
+mod layout;
 mod table;
 mod yaml;
 
@@ -194,22 +195,45 @@ fn without_code_fences(list: &str) -> String {
 
 /// Parses a mix of free-form lines and tables. Each table starts with a header row.
 fn parse_table(lines: &[&str], columns: &mut Columns) -> Vec<Service> {
-    let has_header = lines.iter().any(|line| Table::start(line, false).is_some());
-    let mut services = Vec::new();
-    let mut table = None;
+    let mut sections: Vec<(Option<Table>, Vec<&str>)> = Vec::new();
+    let mut table: Option<Table> = None;
+    let mut rows = Vec::new();
     let mut is_in_table = false;
     for &line in lines {
         if is_divider(line) {
             is_in_table &= line.contains(['-', '=']);
-            continue;
-        }
-        if let Some(next) = Table::start(line, is_in_table) {
-            table = Some(next);
+        } else if let Some(next) = Table::start(line, is_in_table) {
+            sections.push((table.replace(next), std::mem::take(&mut rows)));
             is_in_table = true;
-            continue;
+        } else {
+            is_in_table = table.as_ref().is_some_and(|table| table.split_row(line).is_some());
+            rows.push(line);
         }
+    }
+    sections.push((table, rows));
+
+    let has_header = sections.len() > 1;
+    let mut services = Vec::new();
+    for (mut table, lines) in sections {
+        if let Some(table) = &mut table {
+            columns.inferred.extend(table.settle_roles(&lines).map(str::to_string));
+        }
+        services.extend(parse_section(table, &lines, has_header, columns));
+    }
+    services
+}
+
+/// Parses the lines up to the next header row. `has_header` says whether the list has any.
+fn parse_section<'a>(
+    mut table: Option<Table<'a>>,
+    lines: &[&'a str],
+    has_header: bool,
+    columns: &mut Columns,
+) -> Vec<Service> {
+    let mut services = Vec::new();
+    for &line in lines {
         let cells = table.as_mut().and_then(|table| table.read_row(line));
-        is_in_table = cells.is_some();
+        let is_in_table = cells.is_some();
         let row = match cells {
             Some(cells) if parse_cron_row(line).is_none() => services_in_row(cells, line, columns),
             _ => parse_row(line, columns),
@@ -527,8 +551,9 @@ fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> V
         Some(cell) => parse_ports(cell.text, protocol),
         None => vec![ListedPort { number: "", protocol }],
     };
-    // The other numbers in a cell such as `Gi1/0/12` are no ports either.
-    if let Some(invalid) = ports.iter().find(|port| port.number.starts_with(char::is_alphabetic)) {
+    // The other numbers in a cell such as `Gi1/0/12` or `1/0/12` are no ports either.
+    let is_socket = |number: &str| number == "0" || number.starts_with(char::is_alphabetic);
+    if let Some(invalid) = ports.iter().find(|port| is_socket(port.number)) {
         ports = vec![*invalid];
     }
     let has_url = host_cell.is_some_and(|cell| cell.text.contains("://"));
@@ -672,27 +697,34 @@ fn parse_error(line: &str) -> String {
 /// Chooses the cell of a row that holds the host.
 ///
 /// The best heading for an address decides, and other columns count only if their headings promise
-/// the same device. Without such a heading, any cell may hold the address.
+/// the same device. Without such a heading, any cell that [`layout`] hasn't ruled out may hold it.
 ///
 /// If `needs_bare_host` is set, an IP address or host name without a port is preferred. Otherwise,
 /// an address with a port is preferred. Callers set it if the table has a port column or the row
 /// describes a ping target.
 fn choose_host_cell<'c, 'a>(cells: &[&'c Cell<'a>], needs_bare_host: bool) -> Option<&'c Cell<'a>> {
     let headed = cells.iter().filter(|cell| cell.role.is_address() && !cell.heading.is_empty());
-    let best = headed.min_by_key(|cell| cell.role);
+    let best = headed.clone().min_by_key(|cell| cell.role);
+    let has_full_name = headed.into_iter().any(|cell| cell.text.contains('.'));
     let mut ip = None;
     let mut full_address = None;
     let mut host_name = None;
-    for &cell in cells.iter().filter(|cell| cell.role != Role::Foreign) {
+    for &cell in cells.iter().filter(|cell| !matches!(cell.role, Role::Foreign | Role::Neighbor)) {
         let is_best = best.is_none_or(|best| std::ptr::eq(*best, cell));
-        // Inventories write the unspecified address for a device that has none.
-        let is_unset = best.is_some() && cell.text == "0.0.0.0";
+        // Inventories write the unspecified address for a device that has none, and the address in
+        // `DHCP (10.0.0.1)` may be the server's.
+        let remark = cell.text.split_once([' ', '(']).map(|(word, _)| word.trim_end_matches(':'));
+        let is_unset =
+            (best.is_some() && cell.text == "0.0.0.0") || remark.is_some_and(is_host_placeholder);
         if is_unset || !(is_best || matches!(cell.role, Role::Address | Role::HostName | Role::Url))
         {
             continue;
         }
-        // A single word where an IP address belongs is a remark, such as `dynamic`.
-        let may_be_word = is_best && !matches!(cell.role, Role::Ip | Role::Qualified);
+        // A single word where an IP address belongs is a remark, such as `dynamic`. As an
+        // `Address` next to a host's full name, it may be a town.
+        let may_be_town = cell.role == Role::Address && has_full_name;
+        let may_be_word =
+            is_best && !may_be_town && !matches!(cell.role, Role::Ip | Role::Qualified);
         let may_be_name = may_be_word || cell.text.contains('.') || cell.text == "localhost";
         match find_address(cell.text) {
             Some(address) if address.parse::<IpAddr>().is_ok() => ip = ip.or(Some(cell)),
@@ -735,7 +767,7 @@ fn candidate_names(cells: &[&Cell], host: Option<&str>) -> Vec<String> {
         Role::Name => 0,
         Role::HostName if Some(cell.text) != host => 1,
         Role::Label => 1,
-        Role::Foreign | Role::Ip => 3,
+        Role::Foreign | Role::Neighbor | Role::Ip => 3,
         _ => 2,
     });
     let mut names = Vec::new();

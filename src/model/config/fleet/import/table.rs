@@ -1,6 +1,7 @@
 //! Splits the rows of a table into cells under the headings of its first row.
 
 use super::heading::Role;
+use super::layout::{self, Column};
 use super::{
     Cell, detect_separator, find_address, is_host_name, is_host_placeholder, is_port_list,
     split_cells, trim_markup,
@@ -28,16 +29,9 @@ impl<'a> Table<'a> {
             return None;
         }
 
-        let mut cells: Vec<Cell> = headings.iter().map(|text| Cell::in_column(text, "")).collect();
-        for index in 1..cells.len() {
-            // In `Switch, Port` or `Patch panel, Port`, the port is a socket.
-            let previous = cells[index - 1].heading.to_lowercase();
-            let has_sockets = matches!(&*previous, "switch" | "switch name" | "patch panel");
-            if has_sockets && cells[index].heading.eq_ignore_ascii_case("port") {
-                cells[index].role = Role::Foreign;
-            }
-        }
-        let known = cells.iter().filter(|cell| cell.role != Role::Unknown).count();
+        let cells: Vec<Cell> = headings.iter().map(|text| Cell::in_column(text, "")).collect();
+        let is_known = |cell: &&Cell| !matches!(cell.role, Role::Unknown | Role::OtherHost);
+        let known = cells.iter().filter(is_known).count();
         let has = |role| cells.iter().any(|cell| cell.role == role);
         let is_unmistakable = has(Role::Name) || has(Role::Ip) || has(Role::Url);
         let is_header =
@@ -47,8 +41,24 @@ impl<'a> Table<'a> {
         (is_header && is_tabular).then_some(Table { header: line, separator, previous: cells })
     }
 
+    /// Settles the roles that the headings leave open, from the `lines` that follow the header.
+    /// Returns the heading of the address column if its cells had to identify it.
+    pub fn settle_roles(&mut self, lines: &[&'a str]) -> Option<&'a str> {
+        let mut columns: Vec<Column> = self.previous.iter().map(Column::under).collect();
+        for row in lines.iter().filter_map(|line| self.split_row(line)) {
+            for (column, cell) in columns.iter_mut().zip(row) {
+                column.texts.push(cell.text);
+            }
+        }
+        let inferred = layout::settle_roles(&mut columns);
+        for (cell, column) in self.previous.iter_mut().zip(columns) {
+            cell.role = column.role;
+        }
+        inferred
+    }
+
     /// Returns the cells of `line`, or `None` if it doesn't have the shape of a row.
-    pub fn read_row(&mut self, line: &'a str) -> Option<Vec<Cell<'a>>> {
+    pub fn split_row(&self, line: &'a str) -> Option<Vec<Cell<'a>>> {
         // Any text beyond the last column stays in the last cell.
         let texts = split_cells(line, self.separator, self.previous.len());
         if !line.contains(self.separator) || texts.len() > self.previous.len() {
@@ -67,6 +77,12 @@ impl<'a> Table<'a> {
             let text = if is_aligned { aligned[index] } else { texts.get(index) };
             cell.text = text.map_or("", |text| trim_markup(text));
         }
+        Some(cells)
+    }
+
+    /// Like [`Table::split_row`], but fills in the cells that are merged with those above them.
+    pub fn read_row(&mut self, line: &'a str) -> Option<Vec<Cell<'a>>> {
+        let mut cells = self.split_row(line)?;
         if is_continuation(&cells) {
             for (cell, previous) in cells.iter_mut().zip(&self.previous) {
                 if cell.text.is_empty() && (cell.role.is_address() || cell.role == Role::Group) {
