@@ -443,7 +443,7 @@ fn without_a_known_heading_the_only_column_of_addresses_counts() {
         ("Router,Router IP,Firmware", "edge,10.0.0.7,6.5.28.14", "10.0.0.7"),
         ("Manual,Mail server", "https://example.org/,mx.example.org", "mx.example.org"),
         ("Gateway,Where,Note", "10.0.0.1,10.0.0.7,was 10.0.0.3", "10.0.0.7"),
-        ("Backup server,Where", "vault,10.0.0.7", "10.0.0.7"),
+        ("Backup server,Where", "vault,fd00::7", "[fd00::7]"),
     ] {
         let list = format!("Name,{headings},Port\na,{row},22");
         let (targets, output) = imported(&list, None).expect(&list);
@@ -466,6 +466,8 @@ fn another_column_never_stands_in_for_the_address() {
         "Name,Server room,Port\npc,B2,80",
         "Name,Firmware,Port\npc,6.5.28.14,80",
         "Name,IP,Port\npc,DHCP (10.0.0.1),80",
+        "Name,IP,Port\npc,via 10.0.0.1,80",
+        r#"[{"name":"old","ip":"10.9.9.9","port":443},{"name":"pc","switch_ip":"10.0.0.2"}]"#,
         "Name,Address,Port\npc,dynamic: via 10.0.0.1,80",
         "Name,Address,Server,Port\npc,Berlin,pc.example.org,80",
     ] {
@@ -481,6 +483,9 @@ fn the_address_is_found_among_remarks_and_lookalikes() {
         "Name,Old IP,New IP,Port\nnas,10.0.0.3,10.0.0.7,445",
         "Name,IP,Port\nnas,10.0.0.7 (DHCP),445",
         "Name,IP,Port\nnas,static 10.0.0.7,445",
+        "Name,Gateway,Where,Port\nnas,10.0.0.1,static 10.0.0.7,445",
+        r#"[{"name": "nas", "switch_ip": "10.0.0.7", "gateway": "10.0.0.1", "port": 445}]"#,
+        "ours:\n- name: nas\n  file_server: 10.0.0.7\n  port: 445",
     ] {
         assert_eq!(added(&mut Fleet::default(), list), "nas 10.0.0.7:445", "{list}");
     }
@@ -490,7 +495,7 @@ fn the_address_is_found_among_remarks_and_lookalikes() {
 fn a_socket_on_a_switch_is_no_tcp_port() {
     for (list, expected) in [
         ("Name,IP,Port,Switch\npc,10.0.0.9,12,core", "pc has no port"),
-        ("Name,IP,Port,Patch panel,Type\npc,10.0.0.9,12,A,ping", "pc ping://10.0.0.9"),
+        ("Name,IP,Port,Patchpanel,Type\npc,10.0.0.9,12,A,ping", "pc ping://10.0.0.9"),
         ("Name,IP,Switch IP,VLAN,Port\npc,10.0.0.9,10.0.0.2,100,12", "pc has no port"),
         ("Name,IP,Port,Switch\npc,10.0.0.9,445,core", "pc 10.0.0.9:445"),
         ("Name,IP,TCP port,Switch\npc,10.0.0.9,22,core", "pc 10.0.0.9:22"),

@@ -14,6 +14,7 @@ const HOST_EXPECTED: &str =
     "expected a host name, an IP address, or a URL that starts with https://";
 const AFTER_URL_EXPECTED: &str =
     "expected NAME=HOST:PORT after the URL; write a space in a URL as %20";
+const RANGE: &str = "expected one address, not a range";
 const HEARTBEAT: &str = "heartbeat:";
 /// The characters that separate the cells of a table row.
 const SEPARATORS: [char; 4] = ['|', ';', ',', '\t'];
@@ -147,6 +148,10 @@ fn parse_endpoint(
     address: &str,
     has_equals_sign: bool,
 ) -> Result<(TargetAddress, Exchange), String> {
+    let is_range = address.split_once('-').is_some_and(|(first, _)| is_ip(first));
+    if is_range && !address.contains(char::is_alphabetic) {
+        return Err(RANGE.to_string());
+    }
     let has_port = address.contains(':') && !is_ip(address) && !address.ends_with(']');
     if has_port {
         return parse_typed_address(address);
@@ -207,6 +212,9 @@ mod tests {
             ("* nas h:445 # in the attic", "nas=h:445"),
             ("nas;h;445", "nas=h:445"),
             ("a=h:1~interval=30s", "a=h:1 + expected a target; put --set in front of a setting"),
+            ("pcs=10.0.0.10-20", RANGE),
+            ("pcs=10.0.0.10-10.0.0.20:22", RANGE),
+            ("dsl=10.0.0.10-static.example.org:22", "dsl=10.0.0.10-static.example.org:22"),
             ("nas", EXPECTED),
             ("nas=", EXPECTED),
             ("web interval", EXPECTED),

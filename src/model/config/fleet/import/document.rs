@@ -52,11 +52,12 @@ pub(super) fn is_document(text: &str) -> bool {
 ///
 /// Fails if the text is invalid, or if its structure is not understood.
 pub(super) fn parse_document(text: &str, columns: &mut Columns) -> Result<Vec<Service>, String> {
-    let documents = yaml::parse(text).map_err(|line| {
+    let mut documents = yaml::parse(text).map_err(|line| {
         format!("the list looks like JSON or YAML, but line {line} is not valid")
     })?;
     let mut services = Vec::new();
-    for document in &documents {
+    for document in &mut documents {
+        adopt_only_host_key(document);
         if member(document, "apiVersion").is_some() {
             return Err(format!("a Kubernetes manifest can't be imported: {EXPECTED}"));
         }
@@ -70,6 +71,31 @@ pub(super) fn parse_document(text: &str, columns: &mut Columns) -> Result<Vec<Se
         return Err(format!("the structure of this JSON or YAML is not understood: {EXPECTED}"));
     }
     Ok(services)
+}
+
+/// Renames a key such as `mail_server` to `host`, if no other key in `document` announces a host.
+fn adopt_only_host_key(document: &mut Node) {
+    fn collect<'n>(node: &'n mut Node, keys: &mut Vec<&'n mut String>) {
+        match node {
+            Node::List(items) => items.iter_mut().for_each(|item| collect(item, keys)),
+            Node::Map(members) => {
+                for (key, value) in members {
+                    if !matches!(value, Node::Text(_)) {
+                        collect(value, keys);
+                    } else if Role::of(key).is_address() || Role::is_qualified_host(key) {
+                        keys.push(key);
+                    }
+                }
+            }
+            Node::Text(_) | Node::Opaque => {}
+        }
+    }
+
+    let mut keys = Vec::new();
+    collect(document, &mut keys);
+    if keys.iter().all(|key| *key == keys[0] && Role::is_qualified_host(key)) {
+        keys.into_iter().for_each(|key| *key = "host".to_string());
+    }
 }
 
 struct Walk<'c> {

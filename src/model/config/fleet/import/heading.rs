@@ -73,7 +73,7 @@ const WORDS: [(Role, &str); 16] = [
     ),
     (
         Role::Foreign,
-        "mac mask netmask subnet patch firmware version source src quelle email user old previous",
+        "mac mask netmask subnet patch patchpanel firmware version source src quelle email user old previous",
     ),
 ];
 
@@ -105,6 +105,16 @@ impl Role {
                 .into_iter()
                 .find(|role| has(*role))
                 .unwrap_or(if ends_with_host { Role::OtherHost } else { Role::Unknown }),
+        }
+    }
+
+    /// Returns whether `heading` announces a host that may be another device, as `Mail server` and
+    /// `Switch IP` do.
+    pub fn is_qualified_host(heading: &str) -> bool {
+        let last_word = heading.rsplit([' ', '_', '-']).next().unwrap_or_default();
+        match Role::of(heading) {
+            Role::Neighbor => Role::of(last_word).is_address(),
+            role => role == Role::OtherHost,
         }
     }
 

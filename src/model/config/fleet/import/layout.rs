@@ -2,6 +2,8 @@
 //!
 //! Deciding row by row would let any other address stand in wherever a device has none.
 
+use std::net::IpAddr;
+
 use super::heading::Role;
 use super::{Cell, find_address, has_digit, is_host_name, split_first_word};
 
@@ -28,11 +30,12 @@ impl<'a> Column<'a> {
     }
 
     fn has_hosts(&self) -> bool {
-        let last_word = self.heading.rsplit([' ', '_', '-']).next().unwrap_or_default();
         match self.role {
             Role::Foreign | Role::Port => false,
             Role::OtherHost if self.has(is_host_name) => true,
-            Role::Neighbor if Role::of(last_word).is_address() && self.has(is_full_name) => true,
+            Role::Neighbor if Role::is_qualified_host(self.heading) && self.has(is_full_name) => {
+                true
+            }
             _ => self.has(|text| find_address(split_first_word(text).0).is_some()),
         }
     }
@@ -63,7 +66,11 @@ fn infer_address_column<'a>(columns: &mut [Column<'a>]) -> Option<&'a str> {
     // Such cells are too little to go by, but suggest that the gateway is not the device.
     let may_have_own = columns.iter().any(|column| {
         column.role == Role::Unknown
-            && column.has(|text| is_full_name(text) || text.eq_ignore_ascii_case("dhcp"))
+            && column.has(|text| {
+                is_full_name(text)
+                    || text.eq_ignore_ascii_case("dhcp")
+                    || find_address(text).is_some()
+            })
     });
 
     let mut ranked = Vec::new();
@@ -73,7 +80,7 @@ fn infer_address_column<'a>(columns: &mut [Column<'a>]) -> Option<&'a str> {
             column.role = Role::Foreign;
         }
         // A port column goes with bare hosts. Without one, the address has to bring its port.
-        let is_misfit = column.has(|text| text.contains(':')) == has_ports;
+        let is_misfit = column.has(has_port_or_scheme) == has_ports;
         let rank =
             [role == Role::Neighbor, is_misfit, role == Role::OtherHost, role <= Role::Status];
         if role != Role::Neighbor || !may_have_own {
@@ -115,6 +122,10 @@ fn holds_sockets(columns: &[Column<'_>], index: usize) -> bool {
             is_switch && other.role != Role::Unknown && (has_names || at.abs_diff(index) == 1);
     }
     has_switch
+}
+
+fn has_port_or_scheme(text: &str) -> bool {
+    find_address(text).is_some_and(|address| address.parse::<IpAddr>().is_err())
 }
 
 fn is_full_name(text: &str) -> bool {

@@ -711,11 +711,8 @@ fn choose_host_cell<'c, 'a>(cells: &[&'c Cell<'a>], needs_bare_host: bool) -> Op
     let mut host_name = None;
     for &cell in cells.iter().filter(|cell| !matches!(cell.role, Role::Foreign | Role::Neighbor)) {
         let is_best = best.is_none_or(|best| std::ptr::eq(*best, cell));
-        // Inventories write the unspecified address for a device that has none, and the address in
-        // `DHCP (10.0.0.1)` may be the server's.
-        let remark = cell.text.split_once([' ', '(']).map(|(word, _)| word.trim_end_matches(':'));
-        let is_unset =
-            (best.is_some() && cell.text == "0.0.0.0") || remark.is_some_and(is_host_placeholder);
+        // Inventories write the unspecified address for a device that has none.
+        let is_unset = (best.is_some() && cell.text == "0.0.0.0") || is_remark(cell.text);
         if is_unset || !(is_best || matches!(cell.role, Role::Address | Role::HostName | Role::Url))
         {
             continue;
@@ -740,6 +737,12 @@ fn choose_host_cell<'c, 'a>(cells: &[&'c Cell<'a>], needs_bare_host: bool) -> Op
     } else {
         full_address.or(ip).or(host_name)
     }
+}
+
+/// Returns whether any address in `text` may be another device's, as in `DHCP (10.0.0.1)`.
+fn is_remark(text: &str) -> bool {
+    let Some((word, _)) = text.split_once([' ', '(']) else { return false };
+    is_host_placeholder(word.trim_end_matches(':')) || matches!(word, "via" | "behind")
 }
 
 fn is_host_name(text: &str) -> bool {
