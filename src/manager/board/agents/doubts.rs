@@ -20,15 +20,16 @@ pub(super) struct Doubts {
     /// has ended.
     pub verdicts: Vec<Verdict>,
     is_unsaved: bool,
-    /// Since when some doubt has been waiting for testimony.
-    pending_since: Option<Wall>,
+    /// The number of doubts without a verdict, and since when there have been any.
+    pending: usize,
+    pending_since: Wall,
     /// When places were last compared, unless there is new input.
     reviewed_at: Option<Wall>,
 }
 
 impl Doubts {
     pub fn is_pending(&self) -> bool {
-        self.pending_since.is_some()
+        self.pending > 0
     }
 
     /// Returns the context in which a doubt without a verdict `is_line` or isn't.
@@ -53,22 +54,22 @@ impl Doubts {
         }
         self.reviewed_at = Some(now);
         let mut due = Vec::new();
-        let mut is_pending = false;
+        let was_pending = std::mem::take(&mut self.pending) > 0;
+        self.pending_since = if was_pending { self.pending_since.min(now) } else { now };
         for period in periods {
             let verdict = period.verdict(&self.verdicts);
-            is_pending |= verdict.is_none();
+            self.pending += usize::from(verdict.is_none());
             if verdict.is_none_or(|is_line| !is_line && period.span.until == ONGOING) {
                 due.push(period);
             }
         }
-        self.pending_since = is_pending.then(|| self.pending_since.map_or(now, |at| at.min(now)));
         due
     }
 
     /// Gives the verdict on `period`, unless more testimony is expected. Returns whether it is new.
     pub fn settle(&mut self, period: &DoubtedPeriod, comparison: &Comparison, now: Wall) -> bool {
         let previous = period.verdict(&self.verdicts);
-        let may_wait = self.pending_since.is_some_and(|at| now.since(at) < WITNESSES_WITHIN);
+        let may_wait = now.since(self.pending_since) < WITNESSES_WITHIN;
         let line = comparison.blames_line();
         if previous == Some(line) || (previous.is_none() && may_wait && comparison.is_open()) {
             return false;
@@ -77,7 +78,7 @@ impl Doubts {
         self.verdicts.push(Verdict { since: period.doubt.since, line });
         keep_latest(&mut self.verdicts, VERDICTS_MAX);
         self.is_unsaved = true;
-        self.review_now();
+        self.pending = self.pending.saturating_sub(previous.is_none().into());
         true
     }
 
