@@ -128,7 +128,8 @@ class Site:
 
     def expect(self, fault, subject, words, outages):
         """Checks that a message with these words announces the fault, and that no message is about anything else."""
-        wait_for(300, f"{fault} to be announced", lambda: any(words in event["text"] for event in self.new_events()))
+        # Without ping, loss has to show in a connection to the manager every 8 seconds.
+        wait_for(600 if self.tools == "none" else 300, f"{fault} to be announced", lambda: any(words in event["text"] for event in self.new_events()))
         time.sleep(QUIET_S)
         events = self.new_events()
         if {event.get("target") or event.get("agent") for event in events} != {subject}:
