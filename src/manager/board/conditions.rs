@@ -17,6 +17,7 @@ use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
 use crate::model::alert::{AgentView, AlertEvent, Change, Condition, Subject, TimedCondition};
 use crate::model::config::{Catalogue, Selection};
+use crate::model::line::LossPlace;
 use crate::model::wording::Problem;
 use crate::model::{Name, Wall};
 
@@ -186,6 +187,13 @@ impl BoardView<'_> {
         match (self.board.find_subject(&change.subject)?, change.is.condition) {
             (SubjectIndex::Agent(agent), Condition::Trouble) => {
                 visible_problem(agents, rows, agent, audience)
+            }
+            (SubjectIndex::Agent(agent), Condition::Slow) => {
+                match agents.line(agent, self.now).place {
+                    LossPlace::Line => None,
+                    LossPlace::Lan => Some(Problem::LossyLan),
+                    LossPlace::ManagerPath => Some(Problem::LossyPath),
+                }
             }
             (SubjectIndex::Certificate(target), Condition::Certificate) => {
                 Some(match rows.certificate(target)? {

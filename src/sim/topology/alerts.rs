@@ -8,7 +8,9 @@ use super::world::{Fault, ManagerAt, Object, World};
 use crate::manager::history::report::Report;
 use crate::model::Mono;
 use crate::model::alert::{AlertEvent, Condition, EventKind, Subject};
+use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
+use crate::model::wording::Problem;
 use crate::sim::announced::{check_announced, span_of};
 
 /// Faults that are less than this apart may be announced together, and this long after their end.
@@ -25,6 +27,13 @@ pub fn compare(world: &World, report: &Report, alerts: &[(Mono, AlertEvent)]) ->
     let degraded = alerts
         .iter()
         .filter(|(_, event)| matches!(event.subject, Subject::Line(_)) && is_bad_news(event));
+    let site = &report.sites[0];
+    for ((_, event), period) in degraded.clone().zip(&site.degraded) {
+        let named = event.problem.map_or(LossPlace::Line.label(), Problem::describe);
+        if named != site.place_during(*period).label() {
+            return Err(format!("the alert's subject says {named}"));
+        }
+    }
     match (degraded.count(), world.expected_loss()) {
         (0, None | Some((_, None))) | (1, Some(_)) => Ok(()),
         (count, _) => Err(format!("the line was announced as degraded {count} times")),

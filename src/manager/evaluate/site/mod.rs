@@ -154,7 +154,7 @@ pub(crate) fn describe_evidence(evidence: PathEvidence) -> &'static str {
     match evidence {
         PathEvidence::Gateway => "the router did not answer",
         PathEvidence::Provider => "the router answered, the provider did not",
-        PathEvidence::Networks => "nothing beyond the provider's first router answered",
+        PathEvidence::Networks => "hosts in several networks stopped answering",
         PathEvidence::Guess => "presumably, because several hosts stopped answering at once",
     }
 }
