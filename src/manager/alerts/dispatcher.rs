@@ -41,15 +41,17 @@ struct Running {
 
 impl Receivers {
     /// Starts, updates and stops receivers to match `fleet`, and returns the messages to log.
-    /// Receivers that remain in the fleet keep their state. The state files of removed receivers
-    /// are deleted.
+    /// Receivers that remain in the fleet keep their state, also under a new name. The state files
+    /// of removed receivers are deleted.
     pub fn set_rules(&self, manager: &Arc<Shared>, fleet: &Fleet) -> Result<Vec<String>> {
         let previous = self.running();
         let is_configured = |name: &str| fleet.alerts.iter().any(|rule| rule.name.as_str() == name);
+        let mut former = Vec::new();
         for (name, removed) in previous.iter().filter(|(name, _)| !is_configured(name.as_str())) {
             lock(&self.0).remove(name);
             *lock(&removed.stopped) = true;
             removed.notifier.notify();
+            former.push(lock(&removed.receiver).clone());
         }
         let mut notices = manager.forget_removed("alert", is_configured)?;
         for rule in &fleet.alerts {
@@ -65,7 +67,15 @@ impl Receivers {
                 running.notifier.notify();
                 continue;
             }
-            let running = Running::load(manager, rule.clone(), selection)?;
+            let running = Running::load(manager, rule.clone(), selection.clone())?;
+            let is_renamed =
+                |old: &Receiver| old.rule.way == rule.way && old.rule.targets == rule.targets;
+            if let Some(index) = former.iter().position(is_renamed) {
+                let state = former.remove(index).state;
+                *lock(&running.receiver) = Receiver::new(rule.clone(), selection, state.clone());
+                manager.save_announced();
+                running.save(manager, &state);
+            }
             lock(&running.receiver).set_zone(fleet.zone_of(None));
             lock(&running.receiver).set_routing(fleet);
             notices.extend(lock(&running.receiver).set_problem(problem, manager.now()));

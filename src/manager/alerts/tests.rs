@@ -668,3 +668,20 @@ fn a_group_is_not_told_of_an_outage_that_ends_as_the_target_joins_it() {
         assert_starts(&world.finish(), expected);
     }
 }
+
+#[test]
+fn a_receivers_state_does_not_name_a_removed_site() {
+    let mut world = World::new(&["branch", "other"], "");
+    world.cut(1, 200);
+    world.finish();
+    let saved = world.receiver.take_unsaved_state(at(world.second)).unwrap();
+    assert!(saved.json().contains("other"));
+
+    world.fleet.agents.pop();
+    world.sites.pop();
+    world.fleet.update_catalogue(at(world.second));
+    world.board.set_fleet(&world.fleet, at(world.second));
+    world.run(5);
+    let saved = world.receiver.take_unsaved_state(at(world.second)).unwrap_or(saved);
+    assert!(!saved.json().contains("other"), "{}", saved.json());
+}

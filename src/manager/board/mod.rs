@@ -59,8 +59,8 @@ use crate::net::link::protocol::TargetNow;
 
 pub use crate::manager::evaluate::health::State;
 pub use crate::model::alert::{Condition, TimedCondition};
-use agents::Agents;
 pub(crate) use agents::{AWAY_AFTER, Origin};
+use agents::{Agents, has_caught_up};
 pub use agents::{LinkState, MAX_CLOCK_SKEW_MS, MAX_LISTED_NAMES};
 use blind_spots::BlindSpots;
 pub(crate) use blind_spots::{BlindSpot, Visibility};
@@ -205,6 +205,18 @@ impl Board {
         if let Some(row) = agent.and_then(|agent| self.rows.layout().row(agent, &target)) {
             self.rows.restore(row, state);
         }
+    }
+
+    /// Returns whether older results of `agent` have yet to arrive or to be searched for outages, so
+    /// that a restart must replay them. Returns `None` while the agent is disconnected.
+    pub(crate) fn has_backlog(&self, agent: &Name, now: Wall) -> Option<bool> {
+        let Board { rows, agents, targets, .. } = self;
+        let agent = agents.find(agent)?;
+        let link = agents[agent].connected_link()?;
+        let is_waiting = |row| {
+            targets.awaits_backlog(rows.layout().target_of(row), Evidence { rows, agents }, now)
+        };
+        Some(!has_caught_up(&agents[agent], link, now) || rows.of_agent(agent).any(is_waiting))
     }
 
     /// Returns the state of each of `agent`'s targets, as that agent sees it. The states are saved

@@ -179,9 +179,7 @@ impl Core {
         let agent = &link.name;
         let state = link.state();
         let now = self.now();
-        // `Wall(0)` means that the agent's state has never been saved.
-        let until = if state.saved == Wall(0) { now } else { state.saved.min(now) };
-        let since = until.before(fleet.lookback());
+        let since = state.resume_at(now).before(fleet.lookback());
         self.board().set_replay_start(agent, since);
         for (_, id, dir) in histories.iter().filter(|(name, ..)| name == agent) {
             let clocks = Clocks::new(&state, *id);

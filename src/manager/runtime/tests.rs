@@ -3,7 +3,9 @@
 
 use super::*;
 use crate::agent::simulated::sample;
+use crate::manager::board::LinkState;
 use crate::manager::silences::SilenceRequest;
+use crate::manager::store::replay::tests::made;
 use crate::model::alert::AlertEvent;
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, FailureKind, Mono};
@@ -283,14 +285,21 @@ impl Paging {
         Core::assemble(ManagerOptions::of_test(Path::new("/manager")), None).unwrap()
     }
 
-    /// Loads a fleet with these targets, whose receiver selects those that match `pattern`.
-    fn edit(&self, targets: &str, pattern: &str) {
-        let fleet = format!(
+    /// Returns a fleet with these targets, whose receiver selects those that match `pattern`.
+    fn fleet(targets: &str, pattern: &str) -> String {
+        format!(
             r#"{{"agents":[{{"name":"a","address":"127.0.0.1:1"}}],
             "targets":[{targets},"other 127.0.0.1:9"],
             "alerts":[{{"name":"am","webhook":"http://127.0.0.1:9/api/v2/alerts","on":["down","up"],
                 "body":"alertmanager","group_wait":"0s","targets":["{pattern}"]}}]}}"#
-        );
+        )
+    }
+
+    fn edit(&self, targets: &str, pattern: &str) {
+        self.load(&Paging::fleet(targets, pattern));
+    }
+
+    fn load(&self, fleet: &str) {
         files::replace(Path::new("/fleet.json"), fleet.as_bytes()).unwrap();
         self.core.load(Path::new("/fleet.json")).unwrap();
     }
@@ -400,4 +409,86 @@ fn an_incident_of_an_earlier_release_gets_no_new_labels() {
     assert_eq!(paging.run(300, &["-sql"]), ["down: db"]);
     assert_eq!(paging.run(100, &["+sql"]), ["fine: db"]);
     assert_eq!(paging.run(100, &["-sql"]), ["down: sql shop prod,sql"]);
+}
+
+#[test]
+fn a_renamed_receiver_keeps_its_incidents_and_another_one_starts_afresh() {
+    let (_time, _disk) = (time::start(1), disk::start());
+    let mut paging = Paging::with_outage();
+    let renamed = Paging::fleet(DB, "*").replace(r#""am""#, r#""duty""#);
+    paging.load(&renamed);
+    assert_eq!(paging.run(50, &["-db"]), [""; 0]);
+    paging.core = Paging::assemble();
+    paging.load(&renamed);
+    assert_eq!(paging.run(50, &["-db"]), [""; 0]);
+
+    paging.load(&Paging::fleet(DB, "*").replace(":9/api", ":10/api"));
+    assert_eq!(paging.run(50, &["-db"]), ["down: db shop prod,sql"]);
+}
+
+#[test]
+fn a_restart_during_a_backlog_loses_none_of_its_outages() {
+    // The restart comes before the last record, or while the outage waits for the agent `b`.
+    for (agents, backlog_end) in [(r#"["a"]"#, 99), (r#"["a","b"]"#, 9)] {
+        let _time = time::start(1);
+        time::set_wall_at_zero(T0);
+        let dir = tempfile::tempdir().unwrap();
+        let start = || {
+            let fleet = format!(
+                r#"{{"agents":[{{"name":"a","address":"127.0.0.1:1"}},{{"name":"b","address":"127.0.0.1:2"}}],
+                "targets":[{{"name":"db","address":"w:80","agents":{agents}}}]}}"#
+            );
+            let path = dir.path().join("fleet.json");
+            files::replace(&path, fleet.as_bytes()).unwrap();
+            let core = Core::assemble(ManagerOptions::of_test(dir.path()), None).unwrap();
+            core.load(&path).unwrap();
+            core
+        };
+        let core = start();
+        let (agent, id, epoch) = (made::name("a"), crate::model::Id(7), Epoch(1));
+        made::called(dir.path(), id, "a");
+        let mut history = made::epoch(dir.path(), id, 1, epoch, made::ONE_SEGMENT);
+        let mut receive = |body: Body, at: Wall| {
+            history.put(at, body.clone());
+            let (record, now) = (Record { seq: history.last(), at, body }, core.now());
+            core.board().record(&agent, epoch, &record, |at| at, now);
+        };
+        let save_connected = |since: Wall, backlog_end: u64| {
+            let (link, now) = (core.link_named(&agent).unwrap(), core.now());
+            link.move_times(0);
+            let backlog_end = Some((epoch, backlog_end));
+            let last_seen = Some(now);
+            let state = LinkState {
+                connected: true,
+                since,
+                last_seen,
+                backlog_end,
+                ..LinkState::default()
+            };
+            core.board().set_link(&agent, state, now);
+            core.evaluate_once(&mut Rounds::default());
+            core.save_announced();
+            link.save_if_changed().unwrap();
+        };
+        let cut_at = core.now();
+        receive(made::began("db", Duration::from_secs(10)), cut_at);
+        receive(made::result("db", cut_at, true), cut_at);
+        save_connected(cut_at, 2);
+
+        time::set_mono(Mono(3 * HOUR as u64 * 1_000));
+        let now = core.now();
+        core.board().apply_latest_results(&agent, epoch, backlog_end, &[], now);
+        for (step, letter) in (1..).zip("+xxxx++".chars()) {
+            let at = cut_at.after(Duration::from_secs(10 * step));
+            receive(made::result("db", at, letter == '+'), at);
+        }
+        save_connected(now, backlog_end);
+        let db = made::name("db");
+        assert_eq!(core.board().ended(&db), [], "{agents}");
+
+        let core = start();
+        core.evaluate_once(&mut Rounds::default());
+        let ended = core.board().ended(&db);
+        assert!(matches!(ended[..], [outage] if outage.no > 0), "{agents}: {ended:?}");
+    }
 }

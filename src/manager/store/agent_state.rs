@@ -17,7 +17,8 @@ use crate::sys::files::{self, StateFile};
 use crate::sys::log;
 
 object_fields!(AgentState: id, saved, clock_offset_ms, announced_epochs, states, clock_sets,
-    boots, compared_up_ms, otherwise_ms, away or Vec::new(), verdicts or Vec::new(); has_compared);
+    boots, compared_up_ms, otherwise_ms, away or Vec::new(), verdicts or Vec::new(),
+    evaluated_until, has_backlog or false; has_compared);
 
 /// Maximum number of brief disconnections kept per agent. The oldest are dropped first.
 const BRIEF_AWAY_MAX: usize = 100;
@@ -111,9 +112,20 @@ pub struct AgentState {
     pub away: Vec<Disconnection>,
     /// What the manager has decided about the agent's latest doubts, oldest first.
     pub(crate) verdicts: Vec<Verdict>,
+    /// The time up to which the agent's results had all arrived and been searched for outages.
+    pub(crate) evaluated_until: Option<Wall>,
+    /// Whether the history may hold later results that have not been searched yet.
+    pub(crate) has_backlog: bool,
 }
 
 impl AgentState {
+    /// Returns the time at which a restarted manager resumes the evaluation of the agent's results.
+    pub(crate) fn resume_at(&self, now: Wall) -> Wall {
+        // `Wall(0)` means that the state has never been saved.
+        let saved = if self.saved == Wall(0) { now } else { self.saved.min(now) };
+        self.evaluated_until.filter(|_| self.has_backlog).map_or(saved, |at| at.min(saved))
+    }
+
     /// Returns how many records the agent had in its spool, according to its latest report.
     pub fn announced_count(&self) -> u64 {
         let ranges = self.announced_epochs.iter();
@@ -273,6 +285,8 @@ mod tests {
                 is_settled: Some(true),
             }],
             verdicts: vec![Verdict { since: Wall(8), line: true }],
+            evaluated_until: Some(Wall(1)),
+            has_backlog: true,
             compared_up_ms: Some(4),
             otherwise_ms: Some(-6),
             away: vec![Disconnection {

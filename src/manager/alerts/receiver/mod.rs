@@ -51,9 +51,10 @@ const RETRY_MAX: Duration = Duration::from_secs(300);
 /// delayed by [`BURST_WAIT`], so that it can include the incident's remaining events.
 const BURST_MIN: usize = 10;
 const BURST_WAIT: Duration = Duration::from_secs(80);
-/// How long a site's problem waits at least, unless `group_wait` is shorter. That is enough for an
-/// agent to replace a dead connection, and for other sites that fail with it to be noticed.
-const SITE_WAIT_MIN: Duration = Duration::from_secs(5);
+/// How long a problem that is noticed late waits at least, unless `group_wait` is shorter. That is
+/// enough for an agent to replace a dead connection, and for other sites that fail with it to be
+/// noticed.
+const LATE_WAIT_MIN: Duration = Duration::from_secs(5);
 /// The pause after a message with as many events as its format allows. For PagerDuty that is 20,
 /// and it accepts 120 a minute.
 const FULL_MESSAGE_WAIT: Duration = Duration::from_secs(10);
@@ -86,6 +87,10 @@ pub struct Receiver {
     /// When the current `group_wait` period ends. Changes during this period are collected into one
     /// message.
     due_at: Wall,
+    /// Whether the receiver has the state of an earlier run, and has observed nothing since.
+    is_restored: bool,
+    /// When the receiver resumed after a restart, or `None` if it is new.
+    restarted_at: Option<Wall>,
     /// The end of the pause that follows a large message.
     paused_until: Option<Wall>,
     delivery: Delivery,
@@ -119,6 +124,7 @@ impl Receiver {
         let mut receiver = Receiver {
             rule,
             part: selection,
+            is_restored: state.ended_notified.is_some(),
             state,
             delivery,
             is_failure_past,
@@ -138,8 +144,7 @@ impl Receiver {
             || self.rule.headers != rule.headers
             || self.rule.proxy != rule.proxy
             || matches!(rule.way, DeliveryMethod::WebhookFile { .. });
-        let is_backing_off = self.state.not_before.is_some() || self.is_rejecting;
-        if may_have_new_destination && is_backing_off {
+        if may_have_new_destination {
             self.state.not_before = None;
             self.is_rejecting = false;
             if let Delivery::Waiting { until } = &mut self.delivery {
@@ -193,6 +198,12 @@ impl Receiver {
     ) {
         if self.disabled.is_some() {
             return;
+        }
+        if std::mem::take(&mut self.is_restored) {
+            self.restarted_at = Some(now);
+        }
+        if self.state.forget_removed_sites(source) {
+            self.save_at = Some(now);
         }
         self.follow_own_line(source, now);
         let replaceable = self.state.in_flight.as_ref().filter(|_| !self.rule.tracks_messages());
@@ -367,11 +378,18 @@ impl Receiver {
         }
         let since = *self.waiting_since.get_or_insert(now);
         self.due_at = since.after(self.rule.group_wait);
-        // A site's problem is noticed long after it began, so count its wait from the beginning.
-        for change in differences.iter().filter(|change| change.subject.is_site()) {
-            if is_site_problem(change.is.condition) && change.was.is_fine() {
-                let outlasted_at = change.is.since.after(self.rule.group_wait);
-                self.due_at = self.due_at.min(outlasted_at.max(since.after(SITE_WAIT_MIN)));
+        // A site's problem is noticed long after it began, so count its wait from the beginning. Do
+        // the same for an outage from before a restart, or repeated restarts would hold it back.
+        let restarted_at = self.restarted_at.filter(|at| since < at.after(self.rule.group_wait));
+        for Change { subject, was, is, .. } in differences {
+            let is_late = if subject.is_site() {
+                is_site_problem(is.condition)
+            } else {
+                is.condition == Condition::Down && restarted_at.is_some_and(|at| is.since < at)
+            };
+            if is_late && was.is_fine() {
+                let outlasted_at = is.since.after(self.rule.group_wait);
+                self.due_at = self.due_at.min(outlasted_at.max(since.after(LATE_WAIT_MIN)));
             }
         }
         for until in self.paused_until.into_iter().chain(self.quiet_until(now)) {
@@ -406,6 +424,7 @@ impl Receiver {
         }
         times.extend(&mut self.paused_until);
         times.extend(&mut self.waiting_since);
+        times.extend(&mut self.restarted_at);
         times.extend(&mut self.save_at);
         for time in times {
             *time = time.offset_by(by_ms);

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::recipients::Recipients;
 use crate::base::json::object_fields;
 use crate::manager::alerts::coverage::{AgentReview, Incident, Review};
+use crate::manager::board::AlertSource;
 use crate::model::alert::{
     AlertEvent, AlertRule, Change, Condition, DeliveryMethod, Labels, Notification, Subject,
     TimedCondition,
@@ -150,6 +151,16 @@ impl ReceiverState {
             || ended.any(|(subject, (from, until))| {
                 *subject == period.subject && *from < period.is.since && period.was.since < *until
             })
+    }
+
+    /// Forgets the past problems of sites that have left the fleet, and returns whether there were
+    /// any. Nothing may name a customer whose data was removed.
+    pub(super) fn forget_removed_sites(&mut self, source: &impl AlertSource) -> bool {
+        let Some(problems) = &mut self.site_problems else { return false };
+        let count = problems.len();
+        problems
+            .retain(|(site, _)| source.fact(site).is_none_or(|is| is.condition != Condition::Gone));
+        problems.len() < count
     }
 
     /// Abandons the message that is being sent.

@@ -1017,3 +1017,23 @@ fn a_disabled_receiver_is_reported_and_catches_up_later() {
     assert_eq!(play.receiver.fact().0, Some(Condition::Fine.since(at(100))));
     assert_eq!(play.until(101), ["db down<up"]);
 }
+
+#[test]
+fn restarts_do_not_begin_the_wait_for_an_outage_again() {
+    let script = "1 db down:\n20 restart:\n30:\n31: db down<up";
+    play(waiting(30), script);
+    // An outage that begins after the restart waits as usual.
+    play(waiting(30), "20 restart:\n22 db down:\n52:\n53: db down<up");
+    // So does one that is older, if a silence has hidden it for longer than the wait.
+    play(waiting(30), "1 db down:\n2 db muted:\n20 restart:\n90 db heard:\n120:\n121: db down<up");
+}
+
+#[test]
+fn only_a_new_destination_ends_the_wait_for_a_retry() {
+    let mut play = play(rule(), "0 away:\n1 db down:\n170 back:");
+    play.receiver.set_rule(&waiting(1), Selection::default());
+    assert_eq!(play.until(180), [""; 0]);
+    let corrected = AlertRule { way: DeliveryMethod::Run(vec!["./other".to_string()]), ..rule() };
+    play.receiver.set_rule(&corrected, Selection::default());
+    assert_eq!(play.until(181), ["db down<up"]);
+}

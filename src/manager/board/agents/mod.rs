@@ -33,7 +33,7 @@ pub use link_state::{LinkState, MAX_CLOCK_SKEW_MS, MAX_LISTED_NAMES};
 pub(super) use live_agent::LiveAgent;
 pub(crate) use origin::Origin;
 use site::Sites;
-pub(super) use site::describe_path_fault;
+pub(super) use site::{describe_path_fault, has_caught_up};
 
 /// The agents of the fleet.
 #[derive(Debug, Default)]

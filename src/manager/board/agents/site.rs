@@ -444,7 +444,11 @@ impl SitesView<'_> {
 
 /// Returns whether the manager has received all records that the agent wrote before its current
 /// session began.
-fn has_caught_up(agent: &LiveAgent, link: &LinkState, now: Wall) -> bool {
+pub(in crate::manager::board) fn has_caught_up(
+    agent: &LiveAgent,
+    link: &LinkState,
+    now: Wall,
+) -> bool {
     let Some((epoch, seq)) = link.backlog_end else { return true };
     match agent.newest {
         Some((current, newest)) if current == epoch => newest >= seq,

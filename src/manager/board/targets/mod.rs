@@ -166,6 +166,11 @@ impl Targets {
         Some(self.timers.first().map_or(Wall::LAST, |(at, _)| *at))
     }
 
+    /// Returns whether `target` may have an outage that waits for older results.
+    pub fn awaits_backlog(&self, target: TargetNo, evidence: Evidence<'_>, now: Wall) -> bool {
+        self.unsettled.contains(&target) && evidence.has_backlog(target, now)
+    }
+
     /// Evaluates a target, and schedules its next evaluation.
     pub fn evaluate(&mut self, index: TargetNo, round: Round<'_>) -> Evaluation {
         let target = &mut self.targets[index];

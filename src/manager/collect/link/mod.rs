@@ -501,8 +501,17 @@ impl Link {
         if !std::mem::take(&mut inner.unsaved) {
             return Ok(());
         }
-        inner.state.states = self.manager.board().row_states(&self.name);
-        inner.state.saved = self.manager.now();
+        let now = self.manager.now();
+        let board = self.manager.board();
+        inner.state.states = board.row_states(&self.name);
+        if let Some(has_backlog) = board.has_backlog(&self.name, now) {
+            inner.state.has_backlog = has_backlog;
+            if !has_backlog {
+                inner.state.evaluated_until = inner.shown.last_seen.or(Some(now));
+            }
+        }
+        drop(board);
+        inner.state.saved = now;
         let state = inner.state.clone();
         // Release the lock, because saving can take seconds and would block incoming results.
         drop(inner);
