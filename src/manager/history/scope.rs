@@ -1,11 +1,17 @@
 //! The scope of a history query: its time window, and the rules and maintenance of each target.
 
+use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
 use crate::manager::evaluate::record_router::host_id;
 use crate::manager::silences::EXCLUDED_MAX;
-use crate::model::config::{Catalogue, CatalogueTarget, Fleet, MaintenancePeriod, Occurrences};
+use crate::manager::store::matching::agent_names;
+use crate::manager::store::replay;
+use crate::model::config::{
+    Catalogue, CatalogueTarget, Fleet, MaintenancePeriod, Occurrences, Selection,
+};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{ByName, Name, Wall};
@@ -27,7 +33,7 @@ pub struct Scope {
     pub targets: ByName<ScopeTarget>,
     pub(crate) catalogue: Arc<Catalogue>,
     /// The only agents whose records are read, or `None` for all of them.
-    pub(crate) agents: Option<Vec<Name>>,
+    pub(crate) agents: Option<BTreeSet<Name>>,
 }
 
 pub struct ScopeTarget {
@@ -83,6 +89,37 @@ impl Scope {
         // after the window ended.
         self.skips_later_records = !self.catalogue.predates(self.window.from);
         self
+    }
+
+    /// Limits the scope to the agents that a report on `selection` shows or depends on.
+    pub(crate) fn narrowed(
+        self,
+        data: &Path,
+        fleet: &Fleet,
+        selection: &Selection,
+    ) -> Result<Scope> {
+        if *selection == Selection::default() {
+            return Ok(self);
+        }
+        let Some(affecting) = self.catalogue.agents_affecting(selection) else { return Ok(self) };
+        let mut agents: BTreeSet<Name> = affecting.iter().copied().cloned().collect();
+        // The built-in agent shows whether a disconnection was the fault of the manager's own line.
+        let current =
+            fleet.agents.iter().filter(|it| it.is_built_in() || selection.has_agent(&it.name));
+        agents.extend(current.map(|agent| agent.name.clone()));
+        for (agent, _, dir) in replay::histories(data)? {
+            // A renamed agent keeps its history under its new name.
+            let names = agent_names(&dir, &agent, &self.catalogue);
+            if selection.has_agent(&agent) || names.iter().any(|(_, name)| affecting.contains(name))
+            {
+                agents.insert(agent);
+            }
+        }
+        Ok(Scope { agents: Some(agents), ..self })
+    }
+
+    pub(super) fn has_agent(&self, agent: &Name) -> bool {
+        self.agents.as_ref().is_none_or(|agents| agents.contains(agent))
     }
 
     /// Returns the period whose stored records must be replayed.

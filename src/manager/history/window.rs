@@ -167,7 +167,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             log::line(error);
         }
         for (agent, id, dir) in replay::histories(data)? {
-            if history.scope.agents.as_ref().is_some_and(|agents| !agents.contains(&agent)) {
+            if !history.scope.has_agent(&agent) {
                 continue;
             }
             let state = AgentState::load(data, &agent)?;
@@ -340,6 +340,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             for agent in catalogue.candidate_agents(target) {
                 let has_records = self.rows_of(&target.label, agent).next().is_some();
                 if !has_records
+                    && self.scope.has_agent(agent)
                     && self.assigned(target, agent).within(self.scope.window).next().is_some()
                 {
                     rows.push(RowName { target: target.label.clone(), agent: agent.clone() });
@@ -724,7 +725,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// monitored during `window`. Each report covers only the time during which the site belonged
     /// to `selection`.
     pub(crate) fn sites(&self, window: Span, selection: &Selection, now: Wall) -> Vec<SiteReport> {
-        let current: Vec<&Name> = self.fleet.agents.iter().map(|agent| &agent.name).collect();
+        let current = self.fleet.agents.iter().map(|agent| &agent.name);
+        let current: Vec<&Name> = current.filter(|name| self.scope.has_agent(name)).collect();
         let mut former: Vec<&Name> =
             self.replays.keys().filter(|name| !current.contains(name)).collect();
         former.retain(|name| !self.scope.catalogue.has_forgotten(name, now));

@@ -240,6 +240,7 @@ pub(crate) fn build(
 ) -> Result<Report> {
     let window = request.period;
     let scope = Scope::new(window, fleet, usize::MAX)?.for_report(request.now);
+    let scope = scope.narrowed(data, fleet, selection)?;
     let evaluated_at = scope.read.until;
     let mut history = HistoryWindow::read(data, fleet, scope, evaluated_at, |_, _, _, _| {})?;
     history.update_timelines(evaluated_at);

@@ -383,3 +383,23 @@ fn daily_figures_follow_the_target_and_not_its_name() {
     core.forget(&["group:acme".parse().unwrap()], &[]).unwrap();
     assert_eq!(["web", "web.former"].map(probes), [0, 0]);
 }
+
+#[test]
+fn a_groups_report_reads_only_the_agents_that_can_affect_it() {
+    let data = tempfile::tempdir().unwrap();
+    probe_web(data.path(), 7, "attic", 2_000, (0, 0));
+    probe_web(data.path(), 8, "cellar", 2_000, (0, 0));
+    made::note(data.path());
+    let read_for_acme = |fleet: Fleet| {
+        let scope = Scope::new(Span { from: SINCE, until: NOW }, &fleet, usize::MAX).unwrap();
+        let acme = Selection::of_group(&made::name("acme"));
+        let agents = scope.narrowed(data.path(), &fleet, &acme).unwrap().agents.unwrap();
+        Vec::from_iter(agents).join(" ")
+    };
+    let separate = fleet_text("web w:80 acme, db d:80 bolt");
+    assert_eq!(read_for_acme(loaded(&[(2_000, separate.clone())])), "attic");
+    let dependent = separate.replace(r#""w:80""#, r#""w:80","depends_on":["db"]"#);
+    assert_eq!(read_for_acme(loaded(&[(2_000, dependent)])), "attic cellar");
+    let moved = edited(&[(2_000, "web w:80 bolt"), (400, "web w:80 acme")]);
+    assert_eq!(read_for_acme(moved), "attic cellar");
+}

@@ -436,6 +436,31 @@ impl Catalogue {
         selected.any(|group| self.members(group, period).any(|member| member == agent))
     }
 
+    /// Returns the agents whose records can affect `selection`: the members of its groups, and those
+    /// that have probed its targets or their dependencies. Returns `None` if any agent's can.
+    pub(crate) fn agents_affecting(&self, selection: &Selection) -> Option<BTreeSet<&Name>> {
+        let mut agents = BTreeSet::new();
+        for group in self.groups.keys() {
+            let members = self.members(group, Span::ALL);
+            agents.extend(members.filter(|agent| selection.matches((*agent, Some(group)))));
+        }
+        let mut unvisited: Vec<&CatalogueTarget> =
+            self.targets().filter(|target| !selection.spans_of(target).is_empty()).collect();
+        let mut visited = BTreeSet::new();
+        while let Some(target) = unvisited.pop() {
+            // Older releases didn't record which agents probe a target.
+            if self.predates(target.added()) {
+                return None;
+            }
+            if visited.insert(target.id) {
+                agents.extend(self.candidate_agents(target));
+                let parents = target.versions.iter().flat_map(|it| &it.state.traits.depends_on);
+                unvisited.extend(parents.filter_map(|id| self.by_id(*id)));
+            }
+        }
+        Some(agents)
+    }
+
     /// Returns the periods between an agent's removal from the fleet and its return.
     pub(crate) fn interruptions(&self, agent: &Name) -> Spans {
         let present: Vec<Span> = self.presence(agent).map(|(span, _)| span).collect();
