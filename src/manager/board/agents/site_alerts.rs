@@ -117,10 +117,12 @@ impl SiteAlerts {
                 continue;
             }
             // The agent may be about to find that the line has yet to return from the power cut.
+            // A cut that was too brief for a message would then hide the whole outage.
+            let is_logged = self.logged.is_some_and(|logged| logged.overlap(span).is_some());
+            let is_brief = span.until.since(span.from) < SIGNIFICANT;
             let has_just_booted = self.power_cut.is_some_and(|cut| cut.until == span.until)
                 && now.since(span.until) <= SIGNIFICANT * 2;
-            let is_logged = self.logged.is_some_and(|logged| logged.overlap(span).is_some());
-            if has_just_booted && !is_logged {
+            if has_just_booted && (is_brief || !is_logged) {
                 self.has_pending = true;
                 continue;
             }
