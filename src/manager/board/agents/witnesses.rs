@@ -133,7 +133,10 @@ impl Inquiry<'_> {
             Testimony::Absent
         } else if live.last_success_at < Some(until) {
             // After an absence of the manager, the agent may be about to deliver its backlog.
-            let may_deliver = agent.connected_link().is_some() || manager != Presence::Present;
+            // That is no reason to delay the news of an ongoing outage that is presumed anyway.
+            let is_urgent = span.until == ONGOING && doubt.evidence.is_some();
+            let may_deliver =
+                agent.connected_link().is_some() || (manager != Presence::Present && !is_urgent);
             if may_deliver { Testimony::Awaited } else { Testimony::Absent }
         } else if timeline.at(recorded_at).is_some()
             && states().all(|(_, state)| state.is_responding() == Some(true))
