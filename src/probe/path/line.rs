@@ -199,6 +199,14 @@ impl<T> PathMonitor<T> {
         if is_complete && !self.meter.is_degraded() {
             path.subjects.retain(|subject| *subject != Subject::Line);
         }
+        // If a lossy line was cut during its trace, the hops would be taken for those of the cut.
+        let may_be_cut = self.meter.is_degraded()
+            && self.line.fault.is_none()
+            && self.references().is_missing_outer();
+        if may_be_cut && !is_complete && path.subjects.contains(&Subject::Line) {
+            path.subjects.retain(|subject| *subject != Subject::Line);
+            self.trace_line();
+        }
         if !path.hops.is_empty() && !path.subjects.is_empty() {
             self.actions.push_back(Action::Trace(path));
         }

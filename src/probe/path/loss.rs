@@ -38,13 +38,25 @@ const ALONE_BY_CHANCE_MAX: f64 = 0.02;
 const RUNS_BY_CHANCE_MAX: f64 = 0.05;
 const MINUTE_US: u64 = 60_000_000;
 
+/// What kind of packet was sent, and why.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Kind {
+    /// Whether it was a ping that the agent sent to a host, rather than a probe or a connection.
+    pub is_echo: bool,
+    /// Whether it was only sent because the line seemed to be losing packets.
+    pub is_extra: bool,
+}
+
+impl Kind {
+    pub const REGULAR: Kind = Kind { is_echo: false, is_extra: false };
+}
+
 #[derive(Debug, Clone, Copy)]
 struct Packet {
     sent: Mono,
     point: u8,
     is_lost: bool,
-    /// Whether the packet was only sent because the line seemed to be losing packets.
-    is_extra: bool,
+    kind: Kind,
     /// Whether a quality record has included this packet.
     is_reported: bool,
     /// Whether that record left out its loss, which no second point had confirmed yet.
@@ -103,7 +115,7 @@ pub(super) struct PacketLog {
 }
 
 impl PacketLog {
-    pub fn add(&mut self, point: usize, sent: Mono, is_lost: bool, is_extra: bool) {
+    pub fn add(&mut self, point: usize, sent: Mono, is_lost: bool, kind: Kind) {
         while self.packets.front().is_some_and(|oldest| sent.since(oldest.sent) > HISTORY)
             || self.packets.len() >= PACKETS_MAX
         {
@@ -114,7 +126,7 @@ impl PacketLog {
             sent,
             point: point as u8,
             is_lost,
-            is_extra,
+            kind,
             is_reported: false,
             is_deferred: false,
         };
@@ -144,6 +156,8 @@ impl PacketLog {
     /// Returns the packets that measure the line.
     pub fn common(&self, now: Mono) -> CommonLoss {
         let mut packets = self.measured(now);
+        let spares_pings = spares_pings(&packets);
+        packets.retain(|packet| !(spares_pings && packet.kind.is_echo));
         let minutes = packets.chunk_by(|a, b| a.sent.0 / MINUTE_US == b.sent.0 / MINUTE_US);
         let minutes: Vec<[Count; POINTS]> = minutes.map(count_by_point).collect();
         // A clean router doesn't outvote a host, so points are only compared with hosts.
@@ -163,7 +177,7 @@ impl PacketLog {
         let mut is_left_out = is_worse;
         is_left_out[ROUTER] |= loses_more(hosts_and_router, CLEANER_Z_MIN);
         packets.retain(|packet| !is_left_out[usize::from(packet.point)]);
-        CommonLoss { packets, is_worse }
+        CommonLoss { packets, is_worse, spares_pings }
     }
 
     /// Marks the packets that [`CommonLoss::unreported`] counts at `now` as reported.
@@ -185,7 +199,7 @@ impl PacketLog {
     pub fn first_partial_loss(&self, point: usize, window: Duration, at: Mono) -> Option<Mono> {
         let first = self.packets.partition_point(|packet| at.since(packet.sent) > window);
         let mut packets = self.packets.range(first..).filter(|packet| {
-            usize::from(packet.point) == point && !(point == ROUTER && packet.is_extra)
+            usize::from(packet.point) == point && !(point == ROUTER && packet.kind.is_extra)
         });
         let loss = packets.clone().find(|packet| packet.is_lost)?;
         packets.any(|packet| !packet.is_lost).then_some(loss.sent)
@@ -249,6 +263,24 @@ fn count_by_point(packets: &[Packet]) -> [Count; POINTS] {
     counts
 }
 
+/// Returns whether several hosts lose probes while pings get through, as on a bundle of links with a
+/// dead member.
+fn spares_pings(packets: &[Packet]) -> bool {
+    let mut lost_probes = [0; POINTS];
+    let mut minutes = Vec::new();
+    for minute in packets.chunk_by(|a, b| a.sent.0 / MINUTE_US == b.sent.0 / MINUTE_US) {
+        let mut counts = [Count::default(); 2];
+        for packet in minute.iter().filter(|packet| usize::from(packet.point) != ROUTER) {
+            counts[usize::from(packet.kind.is_echo)].add(packet);
+            lost_probes[usize::from(packet.point)] +=
+                u64::from(packet.is_lost && !packet.kind.is_echo);
+        }
+        minutes.push(counts);
+    }
+    lost_probes.iter().filter(|lost| **lost >= 2).count() >= 2
+        && loses_more(minutes.into_iter(), WORSE_Z_MIN)
+}
+
 /// Returns whether the first of two points loses more than the second, by `z_min` standard deviations.
 ///
 /// They are compared minute by minute (the Mantel-Haenszel test). Their totals are not comparable,
@@ -302,6 +334,8 @@ pub(super) struct CommonLoss {
     packets: Vec<Packet>,
     /// For each point, whether it is left out because it loses more than a host.
     pub is_worse: [bool; POINTS],
+    /// Whether the pings of hosts are left out, because the loss doesn't affect them.
+    pub spares_pings: bool,
 }
 
 impl CommonLoss {
@@ -332,7 +366,7 @@ impl CommonLoss {
         let lone_loss = LoneLoss::find(&packets);
         packets.retain(|packet| {
             lone_loss != Some(LoneLoss::LossyPoint(packet.point.into()))
-                && (is_degraded || !packet.is_extra)
+                && (is_degraded || !packet.kind.is_extra)
         });
         let sent = packets.iter().filter(|packet| !packet.is_reported).count() as u64;
         packets.retain(|packet| packet.is_lost && (!packet.is_reported || packet.is_deferred));
@@ -402,7 +436,12 @@ mod tests {
         let mut log = PacketLog::default();
         for (point, packets) in points.iter().enumerate() {
             for (second, packet) in (0..).zip(packets.chars()) {
-                log.add(point, Mono(second * 1_000_000 + point as u64), packet == 'x', false);
+                log.add(
+                    point,
+                    Mono(second * 1_000_000 + point as u64),
+                    packet == 'x',
+                    Kind::REGULAR,
+                );
             }
         }
         log.common(Mono(100_000_000)).unreported(false)
@@ -429,10 +468,10 @@ mod tests {
     fn a_loss_at_the_end_of_a_period_is_reported_in_the_next() {
         let now = Mono(100_000_000);
         let mut log = PacketLog::default();
-        log.add(0, Mono(1), false, false);
-        log.add(0, Mono(2), true, false);
+        log.add(0, Mono(1), false, Kind::REGULAR);
+        log.add(0, Mono(2), true, Kind::REGULAR);
         log.mark_reported(now);
-        log.add(0, Mono(3), false, false);
+        log.add(0, Mono(3), false, Kind::REGULAR);
         assert_eq!(log.common(now).unreported(false), Count { sent: 2, lost: 1 });
     }
 
@@ -443,7 +482,7 @@ mod tests {
         for (minute, lossy) in (0..).zip([Some(1), None, Some(0), None]) {
             for (round, point) in (0..6).flat_map(|round| [(round, 0), (round, 1)]) {
                 let sent = Mono(minute * MINUTE_US + round * 10_000_000 + point as u64);
-                log.add(point, sent, round == 2 && lossy == Some(point), false);
+                log.add(point, sent, round == 2 && lossy == Some(point), Kind::REGULAR);
             }
             let now = Mono((minute + 1) * MINUTE_US);
             let Count { sent, lost } = log.common(now).unreported(false);
@@ -467,7 +506,7 @@ mod tests {
                         point,
                         Mono(round * 4_000_000),
                         losses.contains(&(round, point)),
-                        false,
+                        Kind::REGULAR,
                     );
                 }
             }

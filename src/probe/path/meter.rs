@@ -11,7 +11,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::loss::{CommonLoss, Count, OUTAGE_RUN_MIN, POINTS, PacketLog, ROUTER};
+use super::loss::{CommonLoss, Count, Kind, OUTAGE_RUN_MIN, POINTS, PacketLog, ROUTER};
 use super::peers::Address;
 use super::reference::{HopPing, HopReply, Purpose};
 use crate::base::units::AddressScope;
@@ -223,6 +223,8 @@ pub(super) struct LineMeter {
 
     assessed_at: Mono,
     is_worse: [bool; POINTS],
+    /// See [`CommonLoss::spares_pings`].
+    spares_pings: bool,
     /// Each point's losses in the last two minutes.
     recent_losses: [u64; POINTS],
     is_in_doubt: bool,
@@ -286,8 +288,7 @@ impl LineMeter {
     /// Returns the manager that has to be measured with connections, and the time between them. Zero
     /// means as often as is allowed.
     pub fn connections(&self) -> Option<(IpAddr, Duration)> {
-        let (_, manager) =
-            self.hosts().find(|(_, host)| host.is_manager && host.ignores_pings())?;
+        let (_, manager) = self.hosts().find(|(_, host)| self.needs_connections(host))?;
         let pace = match self.extra_pace(self.last_round) {
             Some(FAST_PACE) => Duration::ZERO,
             Some(_) => DEGRADED_CONNECTION_PACE,
@@ -298,6 +299,10 @@ impl LineMeter {
             None => MINUTE,
         };
         Some((manager.ip, pace))
+    }
+
+    fn needs_connections(&self, host: &Host) -> bool {
+        host.is_manager && (host.ignores_pings() || self.spares_pings)
     }
 
     fn extra_pace(&self, now: Mono) -> Option<Duration> {
@@ -395,22 +400,24 @@ impl LineMeter {
         }
         // A single loss must not cause a ping, whose reply would dilute it.
         let is_timed = matches!(packet, FirstPacket::Answered(Some(_)));
-        if std::mem::replace(&mut host.was_timed, is_timed) || is_timed {
+        let is_measured = std::mem::replace(&mut host.was_timed, is_timed) || is_timed;
+        if is_measured && !self.is_worse[point] {
             self.measured_at = self.measured_at.max(sent);
         }
-        self.record_packet(point, packet, sent, false);
+        self.record_packet(point, packet, sent, Kind::REGULAR);
     }
 
     /// Measures a ping of the ISP's router. It has no round-trip time, because `ping` prints none.
     pub fn record_router_ping(&mut self, ping: &HopPing, has_replied: bool) {
         self.router.record(ping.sent, has_replied);
         let packet = if has_replied { FirstPacket::Answered(None) } else { FirstPacket::Lost };
-        self.record_packet(ROUTER, packet, ping.sent, ping.purpose == Purpose::ExtraOuter);
+        let kind = Kind { is_echo: false, is_extra: ping.purpose == Purpose::ExtraOuter };
+        self.record_packet(ROUTER, packet, ping.sent, kind);
     }
 
     pub fn record_gateway_ping(&mut self, sent: Mono, has_replied: bool) {
         self.gateway.record(sent, has_replied);
-        self.lan_log.add(ROUTER, sent, !has_replied, false);
+        self.lan_log.add(ROUTER, sent, !has_replied, Kind::REGULAR);
     }
 
     /// Measures a probe that a device in the LAN has answered, in place of the gateway.
@@ -418,14 +425,24 @@ impl LineMeter {
         if !self.gateway.is_present(sent) && sent.since(self.device_probed_at) >= PROBE_SPACING {
             self.device_probed_at = sent;
             self.gateway.unlimited_at = Some(sent);
-            self.lan_log.add(ROUTER, sent, !matches!(packet, FirstPacket::Answered(_)), false);
+            self.lan_log.add(
+                ROUTER,
+                sent,
+                !matches!(packet, FirstPacket::Answered(_)),
+                Kind::REGULAR,
+            );
         }
     }
 
     /// Measures a connection to a manager.
     pub fn record_connection(&mut self, ping: &HopPing, packet: FirstPacket) {
         if let Some(point) = self.point_of(ping.destination) {
-            self.record_packet(point, packet, ping.sent, self.is_in_doubt);
+            self.record_packet(
+                point,
+                packet,
+                ping.sent,
+                Kind { is_echo: false, is_extra: self.is_in_doubt },
+            );
         }
     }
 
@@ -434,7 +451,7 @@ impl LineMeter {
         let Some(point) = self.point_of(ping.destination) else { return };
         let is_lossy = self.is_lossy();
         let Some(host) = &mut self.hosts[point] else { return };
-        let is_extra = ping.purpose == Purpose::ExtraEcho;
+        let kind = Kind { is_echo: true, is_extra: ping.purpose == Purpose::ExtraEcho };
         match reply {
             HopReply::Echo(round_trip) => {
                 host.answers_echo = true;
@@ -442,7 +459,7 @@ impl LineMeter {
                 host.missed_echoes = 0;
                 host.seen_at = host.seen_at.max(ping.sent);
                 let packet = FirstPacket::Answered(Some(micros(round_trip)));
-                self.record_packet(point, packet, ping.sent, is_extra);
+                self.record_packet(point, packet, ping.sent, kind);
             }
             HopReply::NotSent => {}
             HopReply::Unusable => {
@@ -457,13 +474,13 @@ impl LineMeter {
                 }
                 host.answers_echo &= host.missed_echoes < OUTAGE_RUN_MIN;
                 if is_loss {
-                    self.record_packet(point, FirstPacket::Lost, ping.sent, is_extra);
+                    self.record_packet(point, FirstPacket::Lost, ping.sent, kind);
                 }
             }
         }
     }
 
-    fn record_packet(&mut self, point: usize, packet: FirstPacket, sent: Mono, is_extra: bool) {
+    fn record_packet(&mut self, point: usize, packet: FirstPacket, sent: Mono, kind: Kind) {
         if sent < self.counts_from {
             return;
         }
@@ -472,7 +489,7 @@ impl LineMeter {
             FirstPacket::Late(us) => FirstPacket::Answered(Some(us)),
             packet => packet,
         };
-        self.log.add(point, sent, packet == FirstPacket::Lost, is_extra);
+        self.log.add(point, sent, packet == FirstPacket::Lost, kind);
         match (packet, &mut self.hosts[point]) {
             (FirstPacket::Lost, _) => self.lost_at = self.lost_at.max(Some(sent)),
             (FirstPacket::Answered(Some(us)), Some(host)) => {
@@ -541,6 +558,8 @@ impl LineMeter {
             candidates.sort_unstable_by_key(|(point, host)| {
                 (self.is_worse[*point], self.recent_losses[*point], host.pinged_at, *point)
             });
+        } else {
+            candidates.sort_unstable_by_key(|(point, _)| (self.is_worse[*point], *point));
         }
         let points: Vec<usize> = candidates.into_iter().map(|(point, _)| point).collect();
         let mut pings = Vec::new();
@@ -564,7 +583,8 @@ impl LineMeter {
         let period_end = self.period_end()?;
         let was_degraded = self.is_degraded();
         let has_recent_loss = self.lost_at.is_some_and(|at| now.since(at) <= RECOVERY);
-        let is_eventful = has_recent_loss || was_degraded || self.is_in_doubt;
+        let is_selective = self.spares_pings || self.is_worse.contains(&true);
+        let is_eventful = has_recent_loss || was_degraded || self.is_in_doubt || is_selective;
         let is_urgent =
             self.is_in_doubt || self.lost_at.is_some_and(|at| now.since(at) < 2 * SLOW_PACE);
         let pace = if is_urgent { FAST_PACE } else { SLOW_PACE };
@@ -592,6 +612,7 @@ impl LineMeter {
         let common = self.log.common(now);
         self.assessed_at = now;
         self.is_worse = common.is_worse;
+        self.spares_pings = common.spares_pings;
         self.recent_losses = common.within(2 * MINUTE, now).map(|count| count.lost);
         let threshold = self.threshold.per_mille as f64 / 1000.0;
         let mut windows = WINDOWS.iter().filter(|_| !self.is_degraded());
@@ -674,12 +695,15 @@ impl LineMeter {
             let is_denied = if self.is_pinged(point, now) {
                 counts[point].evidence_above(threshold / 5.0) < POINT_EVIDENCE_MIN
             } else {
-                recent[point].sent >= telling_sent_min && recent[point].lost == 0
+                // A manager whose pings were clean clears the line until a connection has failed.
+                let is_telling = recent[point].sent >= telling_sent_min
+                    || (host.is_manager && self.spares_pings);
+                is_telling && recent[point].lost == 0
             };
             if is_denied {
                 return None;
             }
-            let is_sparse = host.is_manager && host.ignores_pings();
+            let is_sparse = self.needs_connections(host);
             let confirms = lost >= CONFIRMING_LOST_MIN
                 || (is_sparse
                     && lost >= CONFIRMING_CONNECTIONS_MIN
@@ -706,7 +730,7 @@ impl LineMeter {
     /// Returns whether a point gets extra pings while the loss is in doubt.
     fn is_pinged(&self, point: usize, now: Mono) -> bool {
         let answers = match &self.hosts[point] {
-            Some(host) => host.missed_echoes < OUTAGE_RUN_MIN,
+            Some(host) => host.missed_echoes < OUTAGE_RUN_MIN && !self.spares_pings,
             None => point == ROUTER && self.router.is_present(now),
         };
         answers && !self.is_worse[point]

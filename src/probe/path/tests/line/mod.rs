@@ -91,6 +91,8 @@ struct Line {
     /// The loss in percent, and when it applies.
     loss: (u64, Range<u64>),
     lossy_hop: Hop,
+    /// The share of TCP connections to public hosts that are lost, in percent, and in which seconds.
+    tcp_loss: (u64, Range<u64>),
     /// When round trips take 2 to 4 seconds.
     slow: Range<u64>,
     cuts: Vec<Range<u64>>,
@@ -152,6 +154,7 @@ impl Line {
             length_s: 900,
             loss: (0, NEVER),
             lossy_hop: Hop::Line,
+            tcp_loss: (0, NEVER),
             slow: NEVER,
             cuts: Vec::new(),
             block: (Block::Portal, NEVER),
@@ -203,6 +206,11 @@ impl Line {
 }
 
 impl Run<'_> {
+    fn drops_connection(&mut self, now: Mono) -> bool {
+        let (percent, lossy) = &self.line.tcp_loss;
+        lossy.contains(&(now.0 / S)) && self.rng.below(100) < *percent
+    }
+
     fn finish(mut self) -> Log {
         let mut now = Mono(S);
         while now.0 < self.line.length_s * S {
@@ -346,8 +354,9 @@ impl Run<'_> {
             (Block::Portal | Block::TlsPortal, 80) => Some(false),
             _ => None,
         };
-        let is_prompt = interception.is_some() || self.reaches(&host, now);
-        let is_answered = is_prompt || self.reaches(&host, now);
+        let is_dropped = !is_in_lan(&host) && self.drops_connection(now);
+        let is_prompt = !is_dropped && (interception.is_some() || self.reaches(&host, now));
+        let is_answered = is_prompt || (!is_dropped && self.reaches(&host, now));
         let delay = if is_in_lan(&host) { ms(20) } else { self.delay(now) };
         let round_trip_us = 1000 * u64::from(host.port % 7) + micros(delay) + self.rng.below(3000);
         let packet = match (is_prompt, is_answered) {
@@ -370,6 +379,9 @@ impl Run<'_> {
 
     /// Returns the outcome of a test connection to the manager.
     fn connect(&mut self, ping: &HopPing, delay: Duration) -> HopReply {
+        if self.drops_connection(ping.sent) {
+            return HopReply::Lost;
+        }
         match self.line.block.0 {
             _ if !self.is_blocked(ping.destination, ping.sent) => {}
             Block::Refusal => return HopReply::Refused,

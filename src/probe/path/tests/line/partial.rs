@@ -249,3 +249,51 @@ fn on_the_router_the_first_hop_is_the_provider_and_a_cut_is_the_line() {
     assert_eq!(log.summary.line.addresses.provider, Some(ip(PROVIDER)));
     log.outcome.assert_faults(None, Some((Provider, FAULT)));
 }
+
+#[test]
+fn pings_that_pass_do_not_clear_a_line_that_loses_connections() {
+    for has_manager in [true, false] {
+        for seed in seeds(4) {
+            let line = Line { has_manager, length_s: 600, ..branch(&THREE_NETWORKS) };
+            let log = Line { tcp_loss: (50, 100..u64::MAX), ..line }.run(seed);
+            assert_eq!(log.place(), Some(LossPlace::Line), "{has_manager}, seed {seed}");
+        }
+    }
+}
+
+#[test]
+fn a_clean_manager_clears_a_line_with_two_lossy_servers() {
+    for seed in seeds(4) {
+        let mut line = Line { length_s: 1800, ..branch(&THREE_NETWORKS[..2]) };
+        line.hosts[1..].iter_mut().for_each(|host| host.loss = 30);
+        assert_eq!(line.run(seed).changes(), [], "seed {seed}");
+    }
+}
+
+#[test]
+fn the_manager_is_measured_in_place_of_a_lossy_server() {
+    let mut line = Line { router_limit_s: 15, length_s: 900, ..branch(&[SHOP]) };
+    line.hosts[1].loss = 30;
+    for seed in seeds(4) {
+        let log = line.run(seed);
+        let sent: u64 = log.figures().skip(10).map(|figures| figures.sent).sum();
+        assert!(sent >= 10, "seed {seed}: {sent}");
+    }
+}
+
+#[test]
+fn a_trace_that_a_cut_interrupts_is_not_reported() {
+    let lossy = Line { loss: (30, 100..u64::MAX), length_s: 600, ..branch(&[SHOP]) };
+    let degraded_at = lossy.run(1).changes()[0];
+    for cut_at in degraded_at + 1..degraded_at + 5 {
+        let log =
+            Line { cuts: std::iter::once(cut_at..cut_at + 150).collect(), ..lossy.clone() }.run(1);
+        let during =
+            log.traces.iter().filter(|(second, _)| (cut_at + 2..cut_at + 150).contains(second));
+        let lengths: Vec<usize> = during.map(|(_, path)| path.hops.len()).collect();
+        assert!(
+            !lengths.is_empty() && lengths.iter().all(|hops| *hops == 1),
+            "{cut_at}: {lengths:?}"
+        );
+    }
+}
