@@ -162,7 +162,7 @@ pub struct TargetReport {
     /// Whether the target has been removed from the fleet.
     pub(crate) removed: bool,
     /// Whether it was removed within [`SHORT_LIFE`] of being added. A removal after the report's
-    /// period doesn't count, because it would change a final verdict.
+    /// period doesn't count, because it would change a final report.
     is_short_lived: bool,
     /// The periods within the report's window in which the target existed and belonged to the
     /// selected groups.

@@ -19,8 +19,7 @@ pub(super) struct TargetPart {
     pub tags: Vec<Name>,
     pub existed: Spans,
     pub stats: ReportStats,
-    /// The goal that counts for the period, or `None` if the target has none, is exempt or was
-    /// short-lived.
+    /// The goal that counts for the period, or `None` if the target has none or is exempt.
     pub goal: Option<Goal>,
     /// Whether an agent may still deliver results for this part.
     pub is_pending: bool,
@@ -82,8 +81,8 @@ pub(super) fn split(
             existed,
             stats,
             goal: match catalogue.goal(known, group, window.from) {
-                Some(TargetGoal::Own(goal)) if !target.is_short_lived => Some(goal),
-                _ => None,
+                Some(TargetGoal::Own(goal)) => Some(goal),
+                Some(TargetGoal::Exempt) | None => None,
             },
         });
     }

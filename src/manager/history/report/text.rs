@@ -81,7 +81,7 @@ impl Report {
             !entry.targets.is_empty()
         });
         let sentence = format!(
-            "Removed within an hour of being added, and counted only in totals: {}, with {}.",
+            "Removed within an hour of being added, and counted only in totals and verdicts: {}, with {}.",
             self.list_targets(names),
             pluralize(self.outages.len() - report.outages.len(), "outage")
         );

@@ -326,7 +326,7 @@ fn a_gap_of_less_than_a_second_is_not_mentioned() {
 }
 
 #[test]
-fn a_short_lived_target_decides_no_verdict_unless_it_outlived_the_period() {
+fn a_short_lived_target_is_folded_unless_it_outlived_the_period_and_keeps_its_verdict() {
     let keys = |more: &str| {
         format!(
             r#""groups":[{{"name":"acme","goal":99}}],
@@ -335,14 +335,14 @@ fn a_short_lived_target_decides_no_verdict_unless_it_outlived_the_period() {
     };
     let typo = keys(r#",{"name":"wbe","address":"w:80","group":"acme"}"#);
     let data = probed(&[("web", |_| false), ("wbe", |_| true)]);
-    for (added, removed, is_met) in [(800, 700, true), (4_400, 700, false), (800, 100, false)] {
+    for (added, removed, is_folded) in [(800, 700, true), (4_400, 700, false), (800, 100, false)] {
         let fleet = fleet_after(&[(5_000, keys("")), (added, typo.clone()), (removed, keys(""))]);
         let report = operators(data.path(), &fleet, PERIOD, &Selection::default());
-        assert_has(&report.json(), &[&format!(r#""goal_met":{is_met}}}],"tags""#)]);
+        assert_has(&report.json(), &[r#""goal_met":false}],"tags""#]);
         let text = report.text();
-        assert_eq!(text.contains("\nwbe (removed) "), !is_met, "{text}");
+        assert_eq!(text.contains("\nwbe (removed) "), !is_folded, "{text}");
         assert!(!text.contains("No outage"), "{text}");
-        let headline = if is_met { "Met by 1 of 1 target" } else { "Missed by 1 of 2 targets" };
+        let headline = "Missed by 1 of 2 targets";
         assert_has(&words(&customers(data.path(), &fleet, "group:acme")), &[headline]);
     }
 }
