@@ -84,10 +84,18 @@ impl Disconnection<'_> {
 
     /// Returns whether the line worked throughout, given that the agent recorded no outage.
     fn had_working_line(&self) -> bool {
-        if self.has_doubt {
+        let mut public_rows = self.rows.iter().filter(|row| row.is_public).peekable();
+        let is_any_responding = |at: Wall| {
+            let mut states = public_rows.clone().filter_map(|row| row.timeline.at(at));
+            states.any(|state| state.is_responding() != Some(false))
+        };
+        // The loss of a manager behind a VPN raises no doubt, even if all targets go with it.
+        let Span { from, until } = self.span;
+        let has_lost_all = is_any_responding(from.before(SIGNIFICANT))
+            && !is_any_responding(from.after(until.since(from) / 2));
+        if self.has_doubt || has_lost_all {
             return false;
         }
-        let mut public_rows = self.rows.iter().filter(|row| row.is_public).peekable();
         // With a router to ping and a public peer, the agent would have detected an outage.
         if self.has_routers && (self.is_outside || public_rows.peek().is_some()) {
             return true;
