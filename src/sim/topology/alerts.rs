@@ -96,16 +96,18 @@ fn check_site(world: &World, alerts: &[(Mono, AlertEvent)]) -> Checked {
 }
 
 fn must_be_announced(world: &World, fault: &Fault) -> bool {
+    let mut stops = world.faults.iter().filter(|other| other.object == Object::Manager);
+    let is_watched =
+        !stops.any(|stop| stop.from < fault.until && stop.until.after(GROUP_WAIT) > fault.from);
     let is_site_fault = match fault.object {
+        // An agent without targets misses no probe.
+        Object::Power if world.servers.is_empty() && !is_watched => false,
         // A manager on the same host stops too, and doesn't announce that.
         Object::Power => world.manager != ManagerAt::Home,
         Object::Portal => is_clear_blockade(world, fault),
         Object::Provider | Object::Firewall => must_blame_line(world, fault),
         // Without a far end, only a running manager can notice that the site is gone.
-        Object::Table | Object::Ipv4 | Object::Line if world.networks() == 0 => {
-            let mut stops = world.faults.iter().filter(|other| other.object == Object::Manager);
-            !stops.any(|stop| stop.from < fault.until && stop.until.after(GROUP_WAIT) > fault.from)
-        }
+        Object::Table | Object::Ipv4 | Object::Line if world.networks() == 0 => is_watched,
         object => object <= Object::Line,
     };
     is_site_fault && fault.until.since(fault.from) >= REPORTED_FROM

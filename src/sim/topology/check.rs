@@ -59,7 +59,7 @@ pub fn may_be_down(world: &World, server: Object, span: Span) -> bool {
         let is_remote = fault.object.cuts_off(server)
             && match fault.object {
                 Object::Provider | Object::Firewall => !must_blame_line(world, fault),
-                Object::Portal => !is_clear_blockade(world, fault),
+                Object::Portal | Object::Ipv4 => !is_clear_blockade(world, fault),
                 _ => false,
             };
         let truth = span_of(fault);
@@ -120,6 +120,11 @@ fn check_degraded_periods(world: &World, report: &Report) -> Checked {
 /// the rules can tell, and otherwise as undetermined. Only a site without a remote manager has none then.
 fn check_cut_off_site(world: &World, report: &Report, fault: &Fault) -> Checked {
     let has_far_ends = world.networks() > 0;
+    // One disconnection has one cause, so an undetermined one yields to a fault that prolongs it.
+    let is_prolonged = world.faults.iter().any(|next| {
+        next.object <= Object::Line
+            && (fault.until..fault.until.after(TOGETHER)).contains(&next.from)
+    });
     let expected = match fault.object {
         _ if !is_clear_blockade(world, fault) => return Ok(()),
         Object::Power => SiteCause::Host,
@@ -128,7 +133,9 @@ fn check_cut_off_site(world: &World, report: &Report, fault: &Fault) -> Checked 
             SiteCause::Line
         }
         Object::Provider | Object::Firewall if must_blame_line(world, fault) => SiteCause::Line,
-        Object::Line | Object::Provider if world.manager != ManagerAt::Home => SiteCause::Unknown,
+        Object::Line | Object::Provider if world.manager != ManagerAt::Home && !is_prolonged => {
+            SiteCause::Unknown
+        }
         _ => return Ok(()),
     };
     let middle = fault.from.after(fault.until.since(fault.from) / 2);
@@ -180,7 +187,7 @@ fn check_site_outages(world: &World, report: &Report) -> Checked {
 
 /// Checks that a fault appears at its own object, or at the nearer one that hid it.
 fn check_fault(world: &World, report: &Report, fault: &Fault) -> Checked {
-    if fault.object == Object::Portal && !is_clear_blockade(world, fault) {
+    if matches!(fault.object, Object::Portal | Object::Ipv4) && !is_clear_blockade(world, fault) {
         return Ok(());
     }
     let affected = world.servers.iter().filter(|server| fault.object.cuts_off(server.object));
@@ -214,8 +221,8 @@ fn check_fault(world: &World, report: &Report, fault: &Fault) -> Checked {
 /// Returns whether the agent can't tell what keeps it from reaching `server`, or doesn't notice.
 fn is_indistinguishable(world: &World, server: &Server, at: Mono) -> bool {
     match world.obstacle(server.object, at) {
-        Some(Object::Portal) => world.faults.iter().any(|fault| {
-            fault.object == Object::Portal
+        Some(object @ (Object::Portal | Object::Ipv4)) => world.faults.iter().any(|fault| {
+            fault.object == object
                 && (fault.from..fault.until).contains(&at)
                 && !is_clear_blockade(world, fault)
         }),

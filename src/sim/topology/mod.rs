@@ -49,6 +49,15 @@ fn run_until(next: &AtomicU64, end: u64) -> Vec<String> {
     }
 }
 
+/// These seeds have a dead provider with the manager behind a VPN, a cut that follows the failure of a
+/// hoster, and a line that stays down after a brief power cut.
+#[test]
+fn rare_sequences_are_reported_rightly() {
+    for seed in [506, 978, 160] {
+        assert_eq!(run(seed), Ok(()));
+    }
+}
+
 #[test]
 fn every_fault_is_reported_at_the_right_object() {
     let first = setting("TCPMON_SEED", 1);
