@@ -335,6 +335,12 @@ fn check_pages(report: &Report, manager: &SimManager) -> CheckResult {
     wrong.map_or(Ok(()), |(due, answer)| Err(format!("no {due} in {answer}")))
 }
 
+/// In this run, `down_when` becomes stricter just after an outage has begun.
+#[test]
+fn an_outage_that_an_edit_interrupts_is_announced_as_one() {
+    assert_eq!(run_seed(30), Ok(()));
+}
+
 #[test]
 fn no_edit_changes_what_was_announced() {
     let from = super::setting("TCPMON_SEED", 1);
