@@ -17,6 +17,7 @@ network() {
     two_spaces "$mgr" "$mgr_ip" "$pi" "$pi_ip"
     ip netns exec "$mgr" nft -f - <<'RULES' || die "cannot set up the firewall"
 table inet loss {
+    set hit { type inet_service; flags dynamic; }
     chain in { type filter hook input priority 0; policy accept; }
 }
 RULES
@@ -65,7 +66,8 @@ check "failures without loss" "$(count '"ok":false')" 0 [ "$(count '"ok":false')
 check "requests sent again without loss" "$(count "$again_re")" 0 [ "$(count "$again_re")" = 0 ]
 
 say "loss: one request in three is lost"
-lose "numgen inc mod 3 == 0"
+# Spare the retransmissions. On a busy machine, all of a probe's could otherwise be lost by chance.
+lose "tcp sport != @hit numgen inc mod 3 == 0 add @hit { tcp sport }"
 skip=$(records | wc -l | tr -d ' ')
 wait_for 60 "results" more_than '"ok":true' $((targets * 4))
 again=$(count "$again_re")
