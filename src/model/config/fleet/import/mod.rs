@@ -273,14 +273,15 @@ fn split_lines(list: &str) -> Vec<&str> {
 /// Removes a trailing `#` comment. A `#` does not start a comment if it is inside a word, precedes
 /// a number (`rack #2`), or is part of a row, as in `# | Host` or `rack #A,10.0.0.7`.
 fn strip_comment(line: &str) -> &str {
+    let last_separator = line.rfind([',', ';', '\t', '|']);
+    let indent = line.len() - line.trim_start().len();
     for (offset, _) in line.match_indices('#') {
         let before = &line[..offset];
         let after = line[offset + 1..].trim_start_matches(' ');
         let is_inside_word = before.ends_with(|c: char| !c.is_whitespace());
         let is_data = after.starts_with(|c: char| c.is_ascii_digit() || ",;\t|".contains(c));
-        let is_in_cell = !before.trim().is_empty()
-            && !line[offset..].starts_with("# ")
-            && after.contains([',', ';', '\t', '|']);
+        let is_in_cell =
+            offset > indent && !line[offset..].starts_with("# ") && last_separator > Some(offset);
         if !is_inside_word && !is_data && !is_in_cell {
             return before;
         }
@@ -833,4 +834,16 @@ fn parse_ports(cell: &str, mut protocol: Option<Protocol>) -> Vec<ListedPort<'_>
 fn external_port(word: &str) -> Option<&str> {
     let external = word.split("->").next().unwrap_or_default();
     external.split(':').find(|part| has_digit(part) && !part.ends_with(')'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Searching the rest of the line for each `#` would take minutes here.
+    #[test]
+    fn a_line_full_of_hashes_is_read_in_one_pass() {
+        let data = "a".to_string() + &" #1".repeat(1_000_000);
+        assert_eq!(strip_comment(&(data.clone() + " # note")).len(), data.len() + 1);
+    }
 }
