@@ -211,7 +211,13 @@ impl Run {
         let mut muted = operator.windows.iter().chain(&self.silences);
         let is_exempt = number(&outage.target).is_none_or(|t| operator.was_withdrawn(t))
             || muted.any(|span| span.overlap(span_of(outage)).is_some());
-        if is_exempt {
+        // An outage that a failed dependency has hidden since it was confirmed is announced when the
+        // dependency recovers.
+        let hidden_from = outage.from.after(Duration::from_millis(outage.ms));
+        let is_hidden = outage.until.is_none()
+            && number(&outage.target).is_some_and(|t| operator.has_depended(t))
+            && self.manager(m).now().since(hidden_from) >= DECIDED_WITHIN;
+        if is_exempt || is_hidden {
             return Ok(());
         }
         let events = self.fleet.delivered[m].iter().flat_map(|message| &message.events);
