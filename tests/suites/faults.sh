@@ -45,10 +45,11 @@ all_fetched() {
     grep -q '"ok":true' "$dir/audit" && ! grep -q '"to_fetch":[1-9]' "$dir/audit" && grep -q '"stored":[1-9]' "$dir/audit"
 }
 
+# fleet AGENT SERVER COUNT [KEYS]: KEYS are added to each target, and start with a comma.
 fleet() {
-    awk -v agent="$1" -v server="$2" -v count="$3" 'BEGIN {
+    awk -v agent="$1" -v server="$2" -v count="$3" -v keys="${4:-}" 'BEGIN {
         printf "{\"agents\":[{\"name\":\"a\",\"address\":\"%s\"}],\"defaults\":{\"interval\":\"200ms\"},\"targets\":[", agent
-        for (i = 0; i < count; i++) printf "%s{\"name\":\"t%d\",\"address\":\"%s\"}", i ? "," : "", i, server
+        for (i = 0; i < count; i++) printf "%s{\"name\":\"t%d\",\"address\":\"%s\"%s}", i ? "," : "", i, server, keys
         print "]}"
     }' >"$dir/fleet.json"
 }
@@ -133,7 +134,10 @@ chown 65533:65533 "$dir/crowded"
 run crowded $user prlimit --nproc=12 "$dir/tcpmon-agent" --listen 127.0.0.1:0 --name a --data "$dir/crowded/a"
 wait_for 10 "the agent" is_listening crowded
 rm -rf "$dir/manager"
-fleet "$(listening crowded)" "$(listening server)" 50
+# Slow responses keep several threads busy. A single thread could keep up with a fast server, and the pool wouldn't grow.
+run slow "$release/tcpmon-server" --listen 127.0.0.1:0 --quiet --mode banner --delay 20ms
+wait_for 10 "the slow server" is_listening slow
+fleet "$(listening crowded)" "$(listening slow)" 50 ',"script":[{"expect":"ready"}]'
 run manager "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$dir/manager"
 wait_for 20 "the agent to report that it cannot start a thread" \
     logged crowded 'start the thread probe: resource temporarily unavailable'
