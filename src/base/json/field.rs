@@ -169,6 +169,16 @@ impl Field for String {
     }
 }
 
+impl Field for Box<str> {
+    fn read(value: &Value<'_>) -> Result<Box<str>, String> {
+        String::read(value).map(Box::from)
+    }
+
+    fn write(&self, out: &mut String) {
+        string(out, self);
+    }
+}
+
 impl Field for IpAddr {
     fn read(value: &Value<'_>) -> Result<IpAddr, String> {
         value.expected(value.str().and_then(|text| text.parse().ok()), "an IP address")
@@ -294,45 +304,6 @@ impl<K: Field + Ord, V: Field> Field for BTreeMap<K, V> {
         array(out, self, write_pair);
     }
 }
-
-/// Implements [`Field`] for a struct, as an object whose keys are the names of its fields.
-///
-/// | Syntax | Meaning |
-/// |---|---|
-/// | `seq <= SEQ_MAX` | Reading fails if the field's [`Field::size`] exceeds the limit. |
-/// | `more or false` | The field has this default, and is omitted when it equals the default. |
-/// | `; up` | Fields after the semicolon are not serialized, and are read as `Default::default()`. |
-macro_rules! object_fields {
-    (
-        $type:ty: $($name:ident $(<= $max:ident)? $(or $default:expr)?),*
-        $(; $($skipped:ident),*)?
-    ) => {
-        impl $crate::base::json::Field for $type {
-            fn read(value: &$crate::base::json::Value<'_>) -> std::result::Result<$type, String> {
-                let members = value.object().unwrap_or_default();
-                Ok(Self {
-                    $($name: {
-                        let value = $crate::base::json::read_member(&members, stringify!($name))?;
-                        $(let value = $crate::base::json::at_most(stringify!($name), value, $max as u64)?;)?
-                        $(let value = Option::unwrap_or(value, $default);)?
-                        value
-                    },)*
-                    $($($skipped: Default::default(),)*)?
-                })
-            }
-
-            fn write(&self, out: &mut String) {
-                $crate::base::json::object(out, |o| {
-                    $($(if self.$name != $default)? {
-                        o.field(stringify!($name), &self.$name);
-                    })*
-                });
-            }
-        }
-    };
-}
-
-pub(crate) use object_fields;
 
 /// Implements [`Field`] for types that are serialized as strings, using `Display` and `FromStr`.
 macro_rules! text_fields {

@@ -10,6 +10,7 @@
 
 mod field;
 mod reader;
+mod table;
 mod value;
 mod writer;
 
@@ -19,10 +20,14 @@ pub mod tests;
 use std::borrow::Cow;
 use std::fmt;
 
+pub(crate) use field::text_fields;
 pub use field::{Field, at_most, document, read_from_str, read_member};
-pub(crate) use field::{object_fields, text_fields};
 pub use reader::Kind;
 use reader::Reader;
+pub(crate) use table::{
+    Members, column_key, has_key, has_value, object_fields, read_column, tagged_fields,
+    write_column,
+};
 pub(crate) use value::parse_object;
 pub use value::{Member, Value, brief_text, parse};
 pub(crate) use writer::expand_exponent;

@@ -17,11 +17,14 @@ use std::time::Duration;
 
 use self::digits::{hex_digits, leading_u64};
 use crate::base::crc32::crc32;
-use crate::base::json::{self, Member, Value, at_most, read_member};
+use crate::base::json::{
+    self, Field, Member, Members, Object, Value, at_most, has_key, has_value, read_member,
+    tagged_fields,
+};
 use crate::base::keyword::words;
 use crate::base::units::HostPort;
 use crate::model::heartbeat::JobRun;
-use crate::model::line::{LANS_MAX, LineEvidence, LineQuality, Trace};
+use crate::model::line::{LANS_MAX, LineEvidence, LineQuality};
 use crate::model::{
     Failure, INTERVAL_MAX, INTERVAL_MIN, Name, NameInterner, PathState, Phases, Sample,
     TEXT_LEN_MAX, Tls, Wall, millis,
@@ -38,6 +41,9 @@ pub const LATE_US_MIN: u64 = 100_000;
 
 /// Length of the checksum suffix, such as `"c":"9a0c44e1"}`.
 const CHECKSUM_LEN: usize = 15;
+/// Maximum uptime of a host, in milliseconds. The limit is the same as for timestamps.
+pub(crate) const UP_MS_MAX: u64 = Wall::LAST.0;
+const INTERVAL_MS_MAX: u128 = INTERVAL_MAX.as_millis();
 
 /// One line of an agent's journal.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -99,6 +105,25 @@ pub enum Body {
     /// rest.
     Summary { first: u64, of: Vec<TargetSummary> },
 }
+
+// A range's `first` precedes the tag, so `write_line` and `parse_event` deal with it.
+tagged_fields!(Body by "event":
+    "start" => Start { version <= TEXT_LEN_MAX },
+    "clock" if has_line_evidence =>
+        Line { boot <= TEXT_LEN_MAX, up_ms <= UP_MS_MAX, path, evidence as inline },
+    "clock" if has_value("path") => Path { boot <= TEXT_LEN_MAX, up_ms <= UP_MS_MAX, path },
+    "clock" if has_key("check_in") =>
+        CheckIn { boot <= TEXT_LEN_MAX, up_ms <= UP_MS_MAX, target, run as inline },
+    "clock" if has_key("note") =>
+        Note { boot <= TEXT_LEN_MAX, up_ms <= UP_MS_MAX, target, text as "note" <= TEXT_LEN_MAX },
+    "clock" => Clock { boot <= TEXT_LEN_MAX, up_ms <= UP_MS_MAX },
+    "began" => Began { target, address, interval as "interval_ms" <= INTERVAL_MS_MAX, resumed or false },
+    "ended" => Ended { target, address },
+    "skip" => Skip { target, count <= SKIPPED_MAX, why },
+    "gap" => Gap { why; first },
+    "summary" => Summary { of; first },
+    untagged Result
+);
 
 words! {
     /// The reason why a scheduled probe was skipped.
@@ -244,67 +269,17 @@ pub fn write_line(out: &mut String, span: SeqSpan, at: Wall, body: &Body) {
             o.u64("first", first);
         }
         o.u64("at", at.0);
-        write_body(o, body);
+        match body {
+            Body::Result(sample) => write_result(o, sample),
+            event => event.write_tagged(o),
+        }
     });
     add_checksum(out, start);
 }
 
-fn write_body(o: &mut json::Object<'_>, body: &Body) {
-    match body {
-        Body::Result(sample) => {
-            write_result(o, sample);
-            o
-        }
-        Body::Start { version } => o.str("event", "start").str("version", version),
-        Body::Clock { boot, up_ms } => {
-            o.str("event", "clock").str("boot", boot).u64("up_ms", *up_ms)
-        }
-        Body::Path { boot, up_ms, path } => {
-            o.str("event", "clock").str("boot", boot).u64("up_ms", *up_ms).field("path", path)
-        }
-        Body::Line { boot, up_ms, path, evidence } => {
-            o.str("event", "clock").str("boot", boot).u64("up_ms", *up_ms).field("path", path);
-            match evidence {
-                LineEvidence::Quality(quality) => o.field("quality", quality),
-                LineEvidence::Addresses(addresses) => o.field("addresses", addresses),
-                LineEvidence::Lans(lans) => o.field("lans", lans),
-                LineEvidence::Trace(trace) => o.field("trace", trace),
-            }
-        }
-        Body::Note { boot, up_ms, target, text } => o
-            .str("event", "clock")
-            .str("boot", boot)
-            .u64("up_ms", *up_ms)
-            .field("target", target)
-            .str("note", text),
-        Body::CheckIn { boot, up_ms, target, run } => o
-            .str("event", "clock")
-            .str("boot", boot)
-            .u64("up_ms", *up_ms)
-            .field("target", target)
-            .str("note", "")
-            .u64("check_in", run.at.0)
-            .field("failed", &run.has_failed.then_some(true)),
-        Body::Began { target, address, interval, resumed } => o
-            .str("event", "began")
-            .field("target", target)
-            .field("address", address)
-            .u64("interval_ms", millis(*interval))
-            .field("resumed", &resumed.then_some(true)),
-        Body::Ended { target, address } => {
-            o.str("event", "ended").field("target", target).field("address", address)
-        }
-        Body::Skip { target, count, why } => {
-            o.str("event", "skip").field("target", target).u64("count", *count).field("why", why)
-        }
-        Body::Gap { why, .. } => o.str("event", "gap").field("why", why),
-        Body::Summary { of: summaries, .. } => o.str("event", "summary").field("of", summaries),
-    };
-}
-
 /// Writes the members of a probe result, omitting those with default values. The parser in
 /// `fast_parse` relies on the order of the keys.
-fn write_result(o: &mut json::Object<'_>, sample: &Sample) {
+fn write_result(o: &mut Object<'_>, sample: &Sample) {
     o.str("target", sample.target.as_str()).field("ok", &sample.ok()).u64("us", sample.us);
     for (key, us) in phase_keys(&sample.phases) {
         o.field(key, &us);
@@ -405,9 +380,11 @@ fn parse_json(line: &[u8], parse_name: &mut NameParser<'_>) -> Result<Record, St
     let seq = at_most("seq", read_member(&fields, "seq")?, SEQ_MAX)?;
     let at = Wall(at_most("at", read_member(&fields, "at")?, Wall::LAST.0)?);
 
-    let is_event = fields.iter().any(|field| field.key == "event");
-    let body =
-        if is_event { parse_event(&record)? } else { parse_result(at, &fields, parse_name)? };
+    let body = if has_key("event")(&fields) {
+        parse_event(&fields)?
+    } else {
+        parse_result(at, &fields, parse_name)?
+    };
     if body.first().is_some_and(|first| first == 0 || first > seq) {
         return Err("invalid sequence number range".to_string());
     }
@@ -459,72 +436,80 @@ fn parse_result(
     }))
 }
 
-fn parse_line_evidence(value: &Value<'_>) -> Result<Option<LineEvidence>, String> {
-    if let Some(quality) = value.field::<Option<LineQuality>>("quality")? {
-        at_most("lost", quality.lost, quality.sent)?;
-        return Ok(Some(LineEvidence::Quality(quality)));
+/// Parses the body of any record other than a probe result.
+fn parse_event(fields: &[Member<'_>]) -> Result<Body, String> {
+    let tag: String = at_most("event", read_member(fields, "event")?, TEXT_LEN_MAX as u64)?;
+    let mut body =
+        Body::read_tagged(&tag, fields)?.ok_or_else(|| format!("unknown event {tag:?}"))?;
+    if let Body::Gap { first, .. } | Body::Summary { first, .. } = &mut body {
+        *first = read_member(fields, "first")?;
     }
-    if let Some(addresses) = value.field("addresses")? {
-        return Ok(Some(LineEvidence::Addresses(addresses)));
+    match &body {
+        Body::Began { interval, .. } if *interval < INTERVAL_MIN => {
+            Err(format!("interval_ms is less than {}", millis(INTERVAL_MIN)))
+        }
+        Body::Skip { count: 0, .. } => Err("count is 0".to_string()),
+        Body::Summary { of, .. } => summary::validate(of).map(|()| body),
+        _ => Ok(body),
     }
-    if let Some(lans) = value.field("lans")? {
-        return Ok(Some(LineEvidence::Lans(at_most("lans", lans, LANS_MAX as u64)?)));
-    }
-    Ok(value.field::<Option<Trace>>("trace")?.map(LineEvidence::Trace))
 }
 
-/// Parses the body of any record other than a probe result.
-fn parse_event(value: &Value<'_>) -> Result<Body, String> {
-    let text = |key: &str| at_most(key, value.field::<String>(key)?, TEXT_LEN_MAX as u64);
-    let number = |key: &str, max: u64| at_most(key, value.field(key)?, max);
-    Ok(match text("event")?.as_str() {
-        "start" => Body::Start { version: text("version")? },
-        "clock" => {
-            let boot = text("boot")?;
-            let up_ms = number("up_ms", Wall::LAST.0)?;
-            // A `clock` event with a `path` or `note` key is really a `Path` or `Note` record.
-            // These records have no event types of their own, because older managers reject unknown
-            // types.
-            match value.field("path")? {
-                Some(path) => match parse_line_evidence(value)? {
-                    Some(evidence) => Body::Line { boot, up_ms, path, evidence },
-                    None => Body::Path { boot, up_ms, path },
-                },
-                None if value.get("check_in").is_some() => {
-                    let at = Wall(number("check_in", Wall::LAST.0)?);
-                    let has_failed = value.field::<Option<bool>>("failed")?.unwrap_or_default();
-                    let run = JobRun { at, has_failed };
-                    Body::CheckIn { boot, up_ms, target: value.field("target")?, run }
-                }
-                None if value.get("note").is_some() => {
-                    Body::Note { boot, up_ms, target: value.field("target")?, text: text("note")? }
-                }
-                None => Body::Clock { boot, up_ms },
-            }
+fn has_line_evidence(fields: &[Member<'_>]) -> bool {
+    let keys = ["quality", "addresses", "lans", "trace"];
+    has_value("path")(fields) && keys.iter().any(|key| has_value(key)(fields))
+}
+
+impl Members for LineEvidence {
+    fn read_members(fields: &[Member<'_>]) -> Result<LineEvidence, String> {
+        if let Some(quality) = read_member::<Option<LineQuality>>(fields, "quality")? {
+            at_most("lost", quality.lost, quality.sent)?;
+            return Ok(LineEvidence::Quality(quality));
         }
-        "began" => {
-            let interval = Duration::from_millis(number("interval_ms", millis(INTERVAL_MAX))?);
-            if interval < INTERVAL_MIN {
-                return Err(format!("interval_ms is less than {}", millis(INTERVAL_MIN)));
-            }
-            let resumed = value.field::<Option<bool>>("resumed")?.unwrap_or_default();
-            let target = value.field("target")?;
-            let address = value.field("address")?;
-            Body::Began { target, address, interval, resumed }
+        if let Some(addresses) = read_member(fields, "addresses")? {
+            return Ok(LineEvidence::Addresses(addresses));
         }
-        "ended" => Body::Ended { target: value.field("target")?, address: value.field("address")? },
-        "skip" => {
-            let target = value.field("target")?;
-            let count = number("count", SKIPPED_MAX)?;
-            if count == 0 {
-                return Err("count is 0".to_string());
-            }
-            Body::Skip { target, count, why: value.field("why")? }
+        if let Some(lans) = read_member(fields, "lans")? {
+            return Ok(LineEvidence::Lans(at_most("lans", lans, LANS_MAX as u64)?));
         }
-        "gap" => Body::Gap { first: value.field("first")?, why: value.field("why")? },
-        "summary" => Body::Summary { first: value.field("first")?, of: summary::read(value)? },
-        other => return Err(format!("unknown event {other:?}")),
-    })
+        read_member(fields, "trace").map(LineEvidence::Trace)
+    }
+
+    fn write_members(&self, o: &mut Object<'_>) {
+        match self {
+            LineEvidence::Quality(quality) => o.field("quality", quality),
+            LineEvidence::Addresses(addresses) => o.field("addresses", addresses),
+            LineEvidence::Lans(lans) => o.field("lans", lans),
+            LineEvidence::Trace(trace) => o.field("trace", trace),
+        };
+    }
+}
+
+impl Members for JobRun {
+    fn read_members(fields: &[Member<'_>]) -> Result<JobRun, String> {
+        let at = Wall(at_most("check_in", read_member(fields, "check_in")?, Wall::LAST.0)?);
+        let has_failed = read_member::<Option<bool>>(fields, "failed")?.unwrap_or_default();
+        Ok(JobRun { at, has_failed })
+    }
+
+    fn write_members(&self, o: &mut Object<'_>) {
+        o.str("note", "").field("check_in", &self.at);
+        o.field("failed", &self.has_failed.then_some(true));
+    }
+}
+
+/// A duration is serialized in milliseconds.
+impl Field for Duration {
+    fn read(value: &Value<'_>) -> Result<Duration, String> {
+        u64::read(value).map(Duration::from_millis)
+    }
+
+    fn write(&self, out: &mut String) {
+        millis(*self).write(out);
+    }
+
+    fn size(&self) -> u64 {
+        millis(*self)
+    }
 }
 
 #[cfg(test)]

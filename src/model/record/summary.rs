@@ -2,7 +2,7 @@
 //! count, time range and latency distribution.
 
 use super::{SUMMARY_RESULTS_MAX, SUMMARY_SPAN_MAX, SUMMARY_TARGETS_MAX, US_MAX};
-use crate::base::json::{Value, object_fields};
+use crate::base::json::object_fields;
 use crate::model::{Name, Wall};
 
 /// Statistics of one or more successful probes of a target. Latencies are in microseconds.
@@ -91,9 +91,8 @@ impl TargetSummary {
 
 object_fields!(TargetSummary: target, count, from, to, min_us, mean_us, max_us <= US_MAX, p95_us);
 
-/// Parses and validates the per-target statistics of a summary record.
-pub(super) fn read(summary: &Value<'_>) -> Result<Vec<TargetSummary>, String> {
-    let rows: Vec<TargetSummary> = summary.field("of")?;
+/// Checks the per-target statistics of a summary record.
+pub(super) fn validate(rows: &[TargetSummary]) -> Result<(), String> {
     rows.iter().try_for_each(TargetSummary::validate)?;
     let results = rows.iter().fold(0u64, |sum, row| sum.saturating_add(row.count));
     if rows.len() > SUMMARY_TARGETS_MAX || results > SUMMARY_RESULTS_MAX {
@@ -101,7 +100,7 @@ pub(super) fn read(summary: &Value<'_>) -> Result<Vec<TargetSummary>, String> {
             "the summary has more than {SUMMARY_TARGETS_MAX} rows or a total count above {SUMMARY_RESULTS_MAX}"
         ));
     }
-    Ok(rows)
+    Ok(())
 }
 
 /// An iterator over the `(start time, latency)` pairs reconstructed from a summary, oldest first.

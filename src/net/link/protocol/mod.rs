@@ -17,14 +17,14 @@ use std::sync::Arc;
 use std::net::SocketAddr;
 
 use crate::base::crypto::sha256;
-use crate::base::json::{self, Object, object_fields};
+use crate::base::json::{self, has_key, has_value, object_fields, tagged_fields};
 use crate::base::keyword::words;
 use crate::base::text::truncate;
 use crate::base::units::HostPort;
 use crate::model::config::Capabilities;
 use crate::model::key::first_64_bits;
 use crate::model::line::{LineSettings, LineStatus};
-use crate::model::record::SEQ_MAX;
+use crate::model::record::{SEQ_MAX, UP_MS_MAX};
 use crate::model::{
     ContentHash, Epoch, FailureKind, Id, KeyId, Name, PathState, Revision, TEXT_LEN_MAX, Wall,
 };
@@ -42,9 +42,6 @@ const CONFIG_PART_BYTES: usize = 24 * 1024;
 pub const EPOCHS_MAX: usize = 256;
 /// Maximum value of a configuration's revision counter.
 pub const COUNTER_MAX: u64 = SEQ_MAX;
-/// Maximum host uptime that a message may report, in milliseconds. The limit is the same as for
-/// timestamps.
-const UP_MS_MAX: u64 = Wall::LAST.0;
 /// Maximum number of problems reported for a configuration, including the final line that counts
 /// the omitted ones.
 pub const PROBLEMS_MAX: usize = crate::model::config::PROBLEMS_MAX + 1;
@@ -336,62 +333,27 @@ pub enum Message {
     },
 }
 
+tagged_fields!(Message by "msg":
+    "open" => Open(open as inline),
+    "hello" => Hello(hello as inline),
+    "beat" if has_key("slow_us") => SlowLimits { at, us as "slow_us" <= SLOW_LIMITS_MAX },
+    "beat" if has_value("line_settings") => LineSettings { at, settings as "line_settings" },
+    "beat" => Beat { at, status as inline },
+    "resume" => Resume(epochs <= EPOCHS_MAX),
+    "ack" => Ack { epoch, seq <= SEQ_MAX },
+    "epoch" => Epoch(epoch),
+    "now" => Now { epoch, seq <= SEQ_MAX, targets <= NOW_TARGETS_MAX },
+    "config" => Config(offer as inline),
+    "applied" => Applied(revision),
+    "rejected" => Rejected { hash, problems <= PROBLEMS_MAX, current },
+    "overrule" => Overrule,
+    "bye" => Bye { text },
+);
+
 impl Message {
     /// Serializes the message as one line, including the newline.
     pub fn line(&self) -> String {
-        json::document(|o| self.write(o))
-    }
-
-    /// Writes the message's fields to a JSON object, starting with `msg`, which names its type.
-    fn write(&self, object: &mut Object<'_>) {
-        match self {
-            Message::Open(open) => object.str("msg", "open").flatten(open),
-            Message::Hello(ProvenHello { hello, capabilities, addr, compact, public, proof }) => {
-                object
-                    .str("msg", "hello")
-                    .flatten(hello)
-                    .field("capabilities", capabilities)
-                    .field("addr", &addr.map(|addr| addr.to_string()))
-                    .field("compact", &compact.then_some(true))
-                    .field("public", public)
-                    .field("proof", proof)
-            }
-            Message::Beat { at, status } => {
-                object.str("msg", "beat").field("at", at);
-                if let Some(status) = status {
-                    object.flatten(status);
-                }
-                if let Some(Status { up: Some(up), .. }) = status {
-                    object.flatten(up);
-                }
-                object
-            }
-            Message::Resume(cursors) => object.str("msg", "resume").field("epochs", cursors),
-            Message::Ack { epoch, seq } => {
-                object.str("msg", "ack").field("epoch", epoch).field("seq", seq)
-            }
-            Message::Epoch(epoch) => object.str("msg", "epoch").field("epoch", epoch),
-            Message::Now { epoch, seq, targets } => object
-                .str("msg", "now")
-                .field("epoch", epoch)
-                .field("seq", seq)
-                .field("targets", targets),
-            Message::Config(offer) => object.str("msg", "config").flatten(offer),
-            Message::Applied(revision) => object.str("msg", "applied").field("revision", revision),
-            Message::Rejected { hash, problems, current } => object
-                .str("msg", "rejected")
-                .field("hash", hash)
-                .field("problems", problems)
-                .field("current", current),
-            Message::Overrule => object.str("msg", "overrule"),
-            Message::LineSettings { at, settings } => {
-                object.str("msg", "beat").field("at", at).field("line_settings", settings)
-            }
-            Message::SlowLimits { at, us } => {
-                object.str("msg", "beat").field("at", at).field("slow_us", us)
-            }
-            Message::Bye { text } => object.str("msg", "bye").field("text", text),
-        };
+        json::document(|o| self.write_tagged(o))
     }
 }
 

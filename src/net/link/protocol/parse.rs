@@ -2,12 +2,11 @@
 
 use std::net::SocketAddr;
 
-use super::{
-    EPOCHS_MAX, EpochRange, Hello, HostUptime, Message, NOW_TARGETS_MAX, Offer, Open, PROBLEMS_MAX,
-    ProvenHello, SLOW_LIMITS_MAX, Status, TargetNow,
-};
+use super::{EpochRange, Hello, HostUptime, Message, ProvenHello, Status, TargetNow};
 use crate::base::crypto::base64_string;
-use crate::base::json::{self, Field, Value, at_most, object, string};
+use crate::base::json::{
+    self, Field, Member, Members, Object, Value, at_most, has_key, object, read_member, string,
+};
 use crate::base::text::truncate;
 use crate::model::TEXT_LEN_MAX;
 use crate::model::key::decode_secret;
@@ -20,54 +19,35 @@ impl Message {
     /// Parses one line, and checks every value against its limit.
     pub fn parse(line: &[u8]) -> Result<Message, String> {
         let value = json::parse(line).map_err(|error| format!("not JSON: {error}"))?;
-        let name: String = value.field("msg").map_err(|_| "not a message".to_string())?;
-        let message = read_message(&name, &value).map_err(|text| format!("{name}: {text}"))?;
+        let members = value.object().unwrap_or_default();
+        let name: String = read_member(&members, "msg").map_err(|_| "not a message".to_string())?;
+        let message =
+            Message::read_tagged(&name, &members).map_err(|text| format!("{name}: {text}"))?;
         message.ok_or_else(|| format!("unknown message {:?}", truncate(&name, NAME_SHOWN_MAX)))
     }
 }
 
-/// Reads the message called `name`. Returns `None` if there is no such message.
-fn read_message(name: &str, value: &Value<'_>) -> Result<Option<Message>, String> {
-    Ok(Some(match name {
-        "open" => Message::Open(Open::read(value)?),
-        "hello" => Message::Hello(ProvenHello {
-            hello: Hello::read(value)?,
-            capabilities: value.field("capabilities")?,
-            addr: value.field::<Option<String>>("addr")?.and_then(|text| text.parse().ok()),
-            compact: value.field::<Option<bool>>("compact")?.unwrap_or(false),
-            public: value.field("public")?,
-            proof: value.field("proof")?,
-        }),
-        "beat" if value.get("slow_us").is_some() => Message::SlowLimits {
-            at: value.field("at")?,
-            us: bounded_field(value, "slow_us", SLOW_LIMITS_MAX as u64)?,
-        },
-        "beat" => match value.field("line_settings")? {
-            Some(settings) => Message::LineSettings { at: value.field("at")?, settings },
-            None => Message::Beat { at: value.field("at")?, status: read_status(value)? },
-        },
-        "resume" => Message::Resume(bounded_field(value, "epochs", EPOCHS_MAX as u64)?),
-        "ack" => Message::Ack {
-            epoch: value.field("epoch")?,
-            seq: bounded_field(value, "seq", SEQ_MAX)?,
-        },
-        "epoch" => Message::Epoch(value.field("epoch")?),
-        "now" => Message::Now {
-            epoch: value.field("epoch")?,
-            seq: bounded_field(value, "seq", SEQ_MAX)?,
-            targets: bounded_field(value, "targets", NOW_TARGETS_MAX as u64)?,
-        },
-        "config" => Message::Config(Offer::read(value)?),
-        "applied" => Message::Applied(value.field("revision")?),
-        "rejected" => Message::Rejected {
-            hash: value.field("hash")?,
-            problems: bounded_field(value, "problems", PROBLEMS_MAX as u64)?,
-            current: value.field("current")?,
-        },
-        "overrule" => Message::Overrule,
-        "bye" => Message::Bye { text: value.field("text")? },
-        _ => return Ok(None),
-    }))
+impl Members for ProvenHello {
+    fn read_members(members: &[Member<'_>]) -> Result<ProvenHello, String> {
+        Ok(ProvenHello {
+            hello: Hello::read_members(members)?,
+            capabilities: read_member(members, "capabilities")?,
+            addr: read_member::<Option<String>>(members, "addr")?
+                .and_then(|text| text.parse().ok()),
+            compact: read_member::<Option<bool>>(members, "compact")?.unwrap_or(false),
+            public: read_member(members, "public")?,
+            proof: read_member(members, "proof")?,
+        })
+    }
+
+    fn write_members(&self, o: &mut Object<'_>) {
+        self.hello.write_members(o);
+        o.field("capabilities", &self.capabilities)
+            .field("addr", &self.addr)
+            .field("compact", &self.compact.then_some(true))
+            .field("public", &self.public)
+            .field("proof", &self.proof);
+    }
 }
 
 /// Encodes 32-byte values, such as public keys, in base64.
@@ -92,17 +72,24 @@ impl Field for SocketAddr {
     }
 }
 
-/// Reads the agent's status from a keepalive. Returns `None` for a manager's keepalive, which has
-/// no status.
-fn read_status(value: &Value<'_>) -> Result<Option<Status>, String> {
-    if value.get("epochs").is_none() {
-        return Ok(None);
+/// The status in a keepalive, which is `None` for a manager's.
+impl Members for Option<Status> {
+    fn read_members(members: &[Member<'_>]) -> Result<Option<Status>, String> {
+        if !has_key("epochs")(members) {
+            return Ok(None);
+        }
+        let up =
+            has_key("up_ms")(members).then(|| HostUptime::read_members(members)).transpose()?;
+        Ok(Some(Status { up, ..Status::read_members(members)? }))
     }
-    let up = match value.get("up_ms") {
-        Some(_) => Some(HostUptime::read(value)?),
-        None => None,
-    };
-    Ok(Some(Status { up, ..Status::read(value)? }))
+
+    fn write_members(&self, o: &mut Object<'_>) {
+        let Some(status) = self else { return };
+        status.write_members(o);
+        if let Some(up) = &status.up {
+            up.write_members(o);
+        }
+    }
 }
 
 /// An empty range is encoded with `first` equal to `last + 1`.
@@ -167,6 +154,7 @@ fn bounded_field<T: Field>(value: &Value<'_>, key: &str, max: u64) -> Result<T, 
 mod tests {
     use super::*;
     use crate::model::Wall;
+    use crate::net::link::protocol::PROBLEMS_MAX;
 
     #[test]
     fn each_value_has_a_limit_and_the_error_names_it() {

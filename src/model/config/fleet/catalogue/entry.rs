@@ -7,7 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::base::crypto::sha256;
-use crate::base::json::{self, Field, Member, Object, Value, read_member, text_fields};
+use crate::base::json::{
+    self, Field, Member, Members, Object, Value, object_fields, read_member, tagged_fields,
+    text_fields,
+};
 use crate::base::units::{Cidr, HostPort};
 use crate::model::config::Settings;
 use crate::model::maintenance::{Maintenance, Span, Zone};
@@ -68,7 +71,7 @@ pub(super) enum Change {
         earlier: TargetId,
         into: TargetId,
     },
-    Defaults(Box<Settings>),
+    Defaults(Arc<Settings>),
     /// A group's list of agents changed. Holds the group's name and the new list, which is empty if
     /// the group was removed.
     Group(Name, Vec<Name>),
@@ -214,7 +217,7 @@ impl Entry {
             if self.clock != self.stamp {
                 o.field("clock", &self.clock);
             }
-            self.change.write(o);
+            self.change.write_tagged(o);
         });
         out.push('\n');
     }
@@ -243,8 +246,13 @@ impl Entry {
     fn parse_json(line: &[u8], interner: &mut TraitsInterner) -> Result<Entry, String> {
         let members = json::parse_object(line).map_err(|error| error.to_string())?;
         let stamp = read_member(&members, "at")?;
-        let clock = read_or(&members, "clock", stamp)?;
-        Ok(Entry { stamp, clock, change: Change::read(&members, interner)? })
+        let clock = read_member::<Option<Wall>>(&members, "clock")?.unwrap_or(stamp);
+        let tag: String = read_member(&members, "entry")?;
+        let mut change = Change::read_tagged(&tag, &members)?.ok_or("unknown kind of entry")?;
+        if let Change::Target(_, state) = &mut change {
+            state.traits = interner.intern(Traits::clone(&state.traits));
+        }
+        Ok(Entry { stamp, clock, change })
     }
 }
 
@@ -279,175 +287,43 @@ impl TargetLine<'_> {
     }
 }
 
-impl Change {
-    fn write(&self, o: &mut Object<'_>) {
-        match self {
-            Change::Started => o.str("entry", "started"),
-            Change::Target(id, state) => {
-                o.str("entry", "target").field("id", id);
-                state.write(o);
-                o
-            }
-            Change::Removed(id) => o.str("entry", "removed").field("id", id),
-            Change::Merged { earlier, into } => {
-                o.str("entry", "merged").field("id", earlier).field("into", into)
-            }
-            Change::Defaults(settings) => write_settings(o.str("entry", "defaults"), settings),
-            Change::Group(name, agents) => {
-                o.str("entry", "group").field("name", name).field("agents", agents)
-            }
-            Change::GroupRenamed { from, to } => {
-                o.str("entry", "group renamed").field("name", from).field("to", to)
-            }
-            Change::Agent(name, Membership { anchors, is_implied, main_line }) => {
-                o.str("entry", "agent").field("name", name).field("anchors", anchors);
-                if !main_line.is_empty() {
-                    o.field("main_line", main_line);
-                }
-                o.field("implied", &is_implied.then_some(true))
-            }
-            Change::AgentLeft(name) => o.str("entry", "agent left").field("name", name),
-            Change::Window(number, window) => {
-                write_window(o.str("entry", "window").field("number", number), window)
-            }
-            Change::WindowDeleted(number) => {
-                o.str("entry", "window deleted").field("number", number)
-            }
-            Change::WindowTitle(number, title) => {
-                o.str("entry", "window title").field("number", number).field("title", title)
-            }
-            Change::Terms(group, Terms { zone, goal }) => {
-                let zone = zone.as_ref().map(Zone::to_string);
-                o.str("entry", "terms")
-                    .field("group", group)
-                    .field("zone", &zone)
-                    .field("goal", goal)
-            }
-            Change::ForgottenTarget(id) => o.str("entry", "target forgotten").field("id", id),
-            Change::ForgottenGroup(name) => o.str("entry", "group forgotten").field("name", name),
-            Change::ForgottenName(name) => o.str("entry", "name forgotten").field("name", name),
-        };
+tagged_fields!(Change by "entry":
+    "started" => Started,
+    "target" => Target(id, state as inline),
+    "removed" => Removed(id),
+    "merged" => Merged { earlier as "id", into },
+    "defaults" => Defaults(settings as inline),
+    "group" => Group(name, agents),
+    "group renamed" => GroupRenamed { from as "name", to },
+    "agent" => Agent(name, membership as inline),
+    "agent left" => AgentLeft(name),
+    "window" => Window(number, window as inline),
+    "window deleted" => WindowDeleted(number),
+    "window title" => WindowTitle(number, title),
+    "terms" => Terms(group, terms as inline),
+    "target forgotten" => ForgottenTarget(id),
+    "group forgotten" => ForgottenGroup(name),
+    "name forgotten" => ForgottenName(name),
+);
+
+// The name and address must come first, because `TargetLine` relies on that order.
+object_fields!(TargetState: name, address, traits as inline);
+object_fields!(Traits: group, agents, was, settings as inline, is_heartbeat as "heartbeat" or false,
+    is_derived as "derived" or false, is_trial as "trial" or false, is_paused as "paused" or false,
+    goal, title, want or Want::default(), check or 0, depends_on or Vec::new(),
+    tags or Vec::<Name>::new());
+object_fields!(Membership: anchors, main_line or Vec::new(), is_implied as "implied" or false);
+
+impl Members for Terms {
+    fn read_members(members: &[Member<'_>]) -> Result<Terms, String> {
+        let zone: Option<String> = read_member(members, "zone")?;
+        let zone = zone.map(|name| name.parse()).transpose()?;
+        Ok(Terms { zone, goal: read_member(members, "goal")? })
     }
 
-    fn read(members: &[Member<'_>], interner: &mut TraitsInterner) -> Result<Change, String> {
-        let kind: String = read_member(members, "entry")?;
-        Ok(match kind.as_str() {
-            "started" => Change::Started,
-            "target" => {
-                Change::Target(read_member(members, "id")?, TargetState::read(members, interner)?)
-            }
-            "removed" => Change::Removed(read_member(members, "id")?),
-            "merged" => Change::Merged {
-                earlier: read_member(members, "id")?,
-                into: read_member(members, "into")?,
-            },
-            "defaults" => Change::Defaults(Box::new(read_settings(members)?)),
-            "group" => {
-                Change::Group(read_member(members, "name")?, read_member(members, "agents")?)
-            }
-            "group renamed" => Change::GroupRenamed {
-                from: read_member(members, "name")?,
-                to: read_member(members, "to")?,
-            },
-            "agent" => {
-                let anchors = read_member(members, "anchors")?;
-                let is_implied = read_or(members, "implied", false)?;
-                let main_line = read_or(members, "main_line", Vec::new())?;
-                let membership = Membership { anchors, is_implied, main_line };
-                Change::Agent(read_member(members, "name")?, membership)
-            }
-            "agent left" => Change::AgentLeft(read_member(members, "name")?),
-            "window" => {
-                Change::Window(read_member(members, "number")?, Arc::new(read_window(members)?))
-            }
-            "window deleted" => Change::WindowDeleted(read_member(members, "number")?),
-            "window title" => {
-                Change::WindowTitle(read_member(members, "number")?, read_member(members, "title")?)
-            }
-            "terms" => {
-                let zone: Option<String> = read_member(members, "zone")?;
-                let zone = zone.map(|name| name.parse()).transpose()?;
-                let terms = Terms { zone, goal: read_member(members, "goal")? };
-                Change::Terms(read_member(members, "group")?, terms)
-            }
-            "target forgotten" => Change::ForgottenTarget(read_member(members, "id")?),
-            "group forgotten" => Change::ForgottenGroup(read_member(members, "name")?),
-            "name forgotten" => Change::ForgottenName(read_member(members, "name")?),
-            _ => return Err("unknown kind of entry".to_string()),
-        })
+    fn write_members(&self, o: &mut Object<'_>) {
+        o.field("zone", &self.zone.as_ref().map(Zone::to_string)).field("goal", &self.goal);
     }
-}
-
-impl TargetState {
-    /// Writes the target's JSON fields into a catalogue line, omitting those with default values.
-    /// The name and address must come first, because the fast path in `Entry::parse` relies on that
-    /// order.
-    fn write(&self, o: &mut Object<'_>) {
-        let Traits {
-            group,
-            agents,
-            settings,
-            is_heartbeat,
-            want,
-            check,
-            depends_on,
-            tags,
-            was,
-            is_derived,
-            is_trial,
-            title,
-            goal,
-            is_paused,
-        } = &*self.traits;
-        o.field("name", &self.name).field("address", &self.address);
-        o.field("group", group).field("agents", agents).field("was", was);
-        write_settings(o, settings).field("heartbeat", &is_heartbeat.then_some(true));
-        o.field("derived", &is_derived.then_some(true)).field("trial", &is_trial.then_some(true));
-        o.field("paused", &is_paused.then_some(true)).field("goal", goal);
-        if let Some(title) = title {
-            o.str("title", title);
-        }
-        if *want != Want::default() {
-            o.field("want", want);
-        }
-        if *check != 0 {
-            o.field("check", check);
-        }
-        if !depends_on.is_empty() {
-            o.field("depends_on", depends_on);
-        }
-        if !tags.is_empty() {
-            o.field("tags", tags);
-        }
-    }
-
-    fn read(members: &[Member<'_>], interner: &mut TraitsInterner) -> Result<TargetState, String> {
-        let traits = Traits {
-            group: read_member(members, "group")?,
-            agents: read_member(members, "agents")?,
-            is_derived: read_or(members, "derived", false)?,
-            is_trial: read_or(members, "trial", false)?,
-            settings: read_settings(members)?,
-            is_heartbeat: read_or(members, "heartbeat", false)?,
-            want: read_or(members, "want", Want::default())?,
-            check: read_or(members, "check", 0)?,
-            depends_on: read_or(members, "depends_on", Vec::new())?,
-            tags: read_or(members, "tags", Vec::new())?,
-            was: read_member(members, "was")?,
-            title: read_member::<Option<String>>(members, "title")?.map(Box::from),
-            goal: read_member(members, "goal")?,
-            is_paused: read_or(members, "paused", false)?,
-        };
-        Ok(TargetState {
-            name: read_member(members, "name")?,
-            address: read_member(members, "address")?,
-            traits: interner.intern(traits),
-        })
-    }
-}
-
-fn read_or<T: Field>(members: &[Member<'_>], key: &str, default: T) -> Result<T, String> {
-    Ok(read_member::<Option<T>>(members, key)?.unwrap_or(default))
 }
 
 /// Returns the settings that affect how results are evaluated, omitting those that only affect
@@ -456,29 +332,32 @@ pub(super) fn rule_settings(settings: Settings) -> Settings {
     Settings { timeout: None, retries: None, retry_interval: None, ..settings }
 }
 
-fn write_settings<'o, 'j>(o: &'o mut Object<'j>, settings: &Settings) -> &'o mut Object<'j> {
-    o.field("interval_us", &settings.interval.map(micros))
-        .field("slow_us", &settings.slow.map(micros))
-        .field("loss", &settings.loss.map(u64::from))
-        .field("down_after", &settings.down_after.map(u64::from))
-        .field("up_after", &settings.up_after.map(u64::from))
-        .field("down_when", &settings.down_when)
-        .field("cert_days", &settings.cert_days.map(u64::from))
-        .field("needs_line", &settings.needs_line)
-}
+/// Only the settings of [`rule_settings`] are stored.
+impl Members for Settings {
+    fn write_members(&self, o: &mut Object<'_>) {
+        o.field("interval_us", &self.interval.map(micros))
+            .field("slow_us", &self.slow.map(micros))
+            .field("loss", &self.loss.map(u64::from))
+            .field("down_after", &self.down_after.map(u64::from))
+            .field("up_after", &self.up_after.map(u64::from))
+            .field("down_when", &self.down_when)
+            .field("cert_days", &self.cert_days.map(u64::from))
+            .field("needs_line", &self.needs_line);
+    }
 
-fn read_settings(members: &[Member<'_>]) -> Result<Settings, String> {
-    Ok(Settings {
-        interval: read_duration(members, "interval_us")?,
-        slow: read_duration(members, "slow_us")?,
-        loss: read_count(members, "loss")?,
-        down_after: read_count(members, "down_after")?,
-        up_after: read_count(members, "up_after")?,
-        down_when: read_member(members, "down_when")?,
-        cert_days: read_count(members, "cert_days")?,
-        needs_line: read_member(members, "needs_line")?,
-        ..Settings::default()
-    })
+    fn read_members(members: &[Member<'_>]) -> Result<Settings, String> {
+        Ok(Settings {
+            interval: read_duration(members, "interval_us")?,
+            slow: read_duration(members, "slow_us")?,
+            loss: read_count(members, "loss")?,
+            down_after: read_count(members, "down_after")?,
+            up_after: read_count(members, "up_after")?,
+            down_when: read_member(members, "down_when")?,
+            cert_days: read_count(members, "cert_days")?,
+            needs_line: read_member(members, "needs_line")?,
+            ..Settings::default()
+        })
+    }
 }
 
 fn read_duration(members: &[Member<'_>], key: &str) -> Result<Option<Duration>, String> {
@@ -512,35 +391,37 @@ impl Field for DownWhen {
     }
 }
 
-fn write_window<'o, 'j>(o: &'o mut Object<'j>, window: &Maintenance) -> &'o mut Object<'j> {
-    o.field("targets", &window.targets);
-    match window.weekly {
-        Some(weekly) => o.str("weekly", &weekly.to_string()),
-        None => o.field("from", &window.span.from).field("to", &window.span.until),
-    };
-    o.field("zone", &window.zone).field("exclude", &window.exclude)
-}
+impl Members for Maintenance {
+    fn write_members(&self, o: &mut Object<'_>) {
+        o.field("targets", &self.targets);
+        match self.weekly {
+            Some(weekly) => o.str("weekly", &weekly.to_string()),
+            None => o.field("from", &self.span.from).field("to", &self.span.until),
+        };
+        o.field("zone", &self.zone).field("exclude", &self.exclude);
+    }
 
-/// Parses a maintenance window from a catalogue line. If its time zone is a name rather than a
-/// POSIX rule, the caller must still load the zone's rules.
-fn read_window(members: &[Member<'_>]) -> Result<Maintenance, String> {
-    let mut window = Maintenance {
-        targets: read_member(members, "targets")?,
-        zone: read_member(members, "zone")?,
-        exclude: read_member(members, "exclude")?,
-        ..Maintenance::default()
-    };
-    match read_member::<Option<String>>(members, "weekly")? {
-        Some(weekly) => window.weekly = Some(weekly.parse()?),
-        None => {
-            window.span =
-                Span { from: read_member(members, "from")?, until: read_member(members, "to")? }
+    /// If the window's time zone is a name rather than a POSIX rule, the caller must still load the
+    /// zone's rules.
+    fn read_members(members: &[Member<'_>]) -> Result<Maintenance, String> {
+        let mut window = Maintenance {
+            targets: read_member(members, "targets")?,
+            zone: read_member(members, "zone")?,
+            exclude: read_member(members, "exclude")?,
+            ..Maintenance::default()
+        };
+        match read_member::<Option<String>>(members, "weekly")? {
+            Some(weekly) => window.weekly = Some(weekly.parse()?),
+            None => {
+                window.span =
+                    Span { from: read_member(members, "from")?, until: read_member(members, "to")? }
+            }
         }
+        if let Some(zone) = &window.zone {
+            // Validate the zone's name, because it becomes part of a path.
+            Zone::check(zone)?;
+            window.clock = Zone::from_posix_rule(zone);
+        }
+        Ok(window)
     }
-    if let Some(zone) = &window.zone {
-        // Validate the zone's name, because it becomes part of a path.
-        Zone::check(zone)?;
-        window.clock = Zone::from_posix_rule(zone);
-    }
-    Ok(window)
 }

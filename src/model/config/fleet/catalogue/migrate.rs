@@ -287,7 +287,7 @@ impl<'f> FleetState<'f> {
             changes.push(Change::Target(self.targets[index].0, state));
         }
         if let Some(defaults) = &edit.defaults {
-            changes.push(Change::Defaults(Box::new(self.defaults)));
+            changes.push(Change::Defaults(Arc::new(self.defaults)));
             self.defaults = rule_settings(defaults.settings);
         }
         for agent in &edit.agents {
@@ -380,7 +380,7 @@ impl<'f> FleetState<'f> {
 
     /// Returns the changes that would turn an empty fleet into this one.
     fn into_changes(self) -> Vec<Change> {
-        let mut changes = vec![Change::Defaults(Box::new(self.defaults))];
+        let mut changes = vec![Change::Defaults(Arc::new(self.defaults))];
         for group in self.fleet.groups.iter().filter(|group| !group.agents.is_empty()) {
             changes.push(Change::Group(group.name.clone(), group.agents.clone()));
         }

@@ -50,7 +50,7 @@ impl Catalogue {
         }
         let defaults = rule_settings(fleet.defaults.settings);
         if self.defaults.last().map(|(_, existing)| *existing).unwrap_or_default() != defaults {
-            changes.push(Change::Defaults(Box::new(defaults)));
+            changes.push(Change::Defaults(Arc::new(defaults)));
         }
         let renamed = self.diff_groups(fleet, &identities, &mut changes);
         self.diff_targets(fleet, &identities, &ids, &mut changes);
