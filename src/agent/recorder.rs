@@ -165,7 +165,7 @@ impl Recorder {
     pub fn record_result(&self, target: &Arc<Target>, mut sample: Sample, started: Mono) {
         let mut table = lock(&self.table);
         self.record_clock_if_stepped(&mut table, sample.at, started);
-        let has_host_name = target.address.literal().is_none() && target.kind.uses_network();
+        let has_host_name = target.address.literal().is_none() && !target.kind.is_heartbeat();
         if sample.is_unresolved() && has_host_name {
             table.unresolved.entry(target.name.clone()).or_insert(started);
         } else if !table.unresolved.is_empty() {
@@ -219,7 +219,8 @@ impl Recorder {
             return;
         };
         // If a real failure follows the initial wait, its downtime must not include that wait.
-        let has_new_reason = target.kind.starts_by_waiting()
+        // A heartbeat can wait a year for its first check-in, so another failure starts a new state.
+        let has_new_reason = target.kind.is_heartbeat()
             && previous.failure.as_ref().map(|failure| failure.why)
                 != latest.failure.as_ref().map(|failure| failure.why);
         if previous.failure.is_some() != has_failed || has_new_reason {

@@ -30,14 +30,15 @@ pub enum CheckKind {
 }
 
 impl CheckKind {
-    /// Returns whether a probe contacts the target's address.
+    /// Returns whether the target waits for check-ins at a secret URL, which leads to exactly one
+    /// agent.
     ///
-    /// Only then does a result depend on the agent's network and name servers: it is evidence about
-    /// them, and a failure is suppressed while the uplink is down.
-    pub(crate) fn uses_network(&self) -> bool {
+    /// Its probe only reads a state that the agent keeps. It therefore has no latency, says nothing
+    /// about the network, and takes neither settings such as `interval` nor the fleet's defaults.
+    pub(crate) fn is_heartbeat(&self) -> bool {
         match self {
-            Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => true,
-            Self::Heartbeat(_) | Self::Cron(_) => false,
+            Self::Heartbeat(_) | Self::Cron(_) => true,
+            Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => false,
         }
     }
 
@@ -65,54 +66,6 @@ impl CheckKind {
         match self {
             Self::Tcp | Self::Dns(_) | Self::Http(_) => true,
             Self::Ping | Self::Heartbeat(_) | Self::Cron(_) => false,
-        }
-    }
-
-    /// Returns whether the duration of a probe is a response time that is worth showing.
-    pub(crate) fn measures_latency(&self) -> bool {
-        match self {
-            Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => true,
-            Self::Heartbeat(_) | Self::Cron(_) => false,
-        }
-    }
-
-    /// Returns whether settings such as `interval` and `down_after` apply, and with them the fleet's
-    /// defaults.
-    pub(crate) fn has_probe_settings(&self) -> bool {
-        match self {
-            Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => true,
-            Self::Heartbeat(_) | Self::Cron(_) => false,
-        }
-    }
-
-    /// Returns whether a probe only reads a state that the agent keeps for the target.
-    ///
-    /// The first result is then available as soon as the agent starts. A probe must not start
-    /// early, because it may be scheduled for the very moment at which that state changes.
-    pub(crate) fn reads_local_state(&self) -> bool {
-        match self {
-            Self::Heartbeat(_) | Self::Cron(_) => true,
-            Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => false,
-        }
-    }
-
-    /// Returns whether a new target reports failures while it waits for its first real result.
-    ///
-    /// That wait can last a year, so a failure of another kind starts a new state instead of
-    /// continuing it.
-    pub(crate) fn starts_by_waiting(&self) -> bool {
-        match self {
-            Self::Heartbeat(_) | Self::Cron(_) => true,
-            Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => false,
-        }
-    }
-
-    /// Returns whether the target reports to a secret URL. That URL leads to exactly one agent, so
-    /// the target never has other locations to compare with.
-    pub(crate) fn has_check_in_url(&self) -> bool {
-        match self {
-            Self::Heartbeat(_) | Self::Cron(_) => true,
-            Self::Tcp | Self::Ping | Self::Dns(_) | Self::Http(_) => false,
         }
     }
 

@@ -96,11 +96,7 @@ pub(crate) enum Reason {
 impl Reason {
     /// Classifies a failure of a check of this `kind`. `text` is the failure's message.
     pub fn new(kind: &CheckKind, why: FailureKind, text: &str) -> Reason {
-        if kind.has_check_in_url() {
-            Reason::of_heartbeat(why)
-        } else {
-            Reason::of_probe(why, text)
-        }
+        if kind.is_heartbeat() { Reason::of_heartbeat(why) } else { Reason::of_probe(why, text) }
     }
 
     pub fn of_probe(why: FailureKind, text: &str) -> Reason {

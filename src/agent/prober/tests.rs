@@ -21,7 +21,9 @@ impl Confinement {
     }
 
     pub fn forbids(&self, target: &Target) -> bool {
-        self.0.load(Ordering::SeqCst) && target.kind.uses_network() && !target.address.is_loopback()
+        self.0.load(Ordering::SeqCst)
+            && !target.kind.is_heartbeat()
+            && !target.address.is_loopback()
     }
 }
 

@@ -140,7 +140,7 @@ impl Prober {
         let mut shortest_interval = INTERVAL_MAX;
         let is_network_suspect = pool.path.suspects_own_network();
         for (index, target) in pool.schedule.targets().enumerate() {
-            if let Some(target) = target.filter(|target| target.kind.uses_network()) {
+            if let Some(target) = target.filter(|target| !target.kind.is_heartbeat()) {
                 shortest_interval = shortest_interval.min(target.interval);
             }
             if !pool.schedule.is_new(index) {
@@ -288,7 +288,7 @@ fn observe(job: &Job, sample: &Sample) -> Observation {
 
 /// Returns whether probing `target` can show that the agent's own network is up or down.
 fn is_evidence(target: &Target) -> bool {
-    target.kind.uses_network() && target.want != Want::Closed && !target.address.is_loopback()
+    !target.kind.is_heartbeat() && target.want != Want::Closed && !target.address.is_loopback()
 }
 
 /// Records in `sample` whether the target or the agent's own network is to blame for a failure.

@@ -154,7 +154,7 @@ impl<'a> BlindSpots<'a> {
         let agent = &self.agents[self.rows.layout().agents[index]];
         let state = self.rows.timelines().row(index).state();
         let interval = row.current().interval.max(row.target.interval);
-        let first_within = if row.target.kind.reads_local_state() {
+        let first_within = if row.target.kind.is_heartbeat() {
             Duration::ZERO
         } else {
             interval.min(FIRST_PROBE_WITHIN) + row.target.timeout

@@ -224,7 +224,7 @@ impl RowStatus {
 /// omitted for a kind of check that has no latency.
 fn recent_stats(rows: &[&RowStatus]) -> RecentStats {
     let stats = RecentStats::from_results(rows.iter().flat_map(|row| &row.recent));
-    if rows.iter().any(|row| !row.address.kind.measures_latency()) {
+    if rows.iter().any(|row| row.address.kind.is_heartbeat()) {
         return RecentStats { p50_us: None, p95_us: None, ..stats };
     }
     stats
@@ -342,7 +342,7 @@ fn needs_anchors(board: &Board, agent: AgentNo) -> bool {
     }
     let scope = board.agents.lan_address(agent).map(|ip| AddressScope::classify(ip, |_| false));
     let mut rows = board.rows.of_agent(agent).map(|row| &board.rows[row]);
-    scope != Some(AddressScope::Public) && rows.any(|row| row.target.kind.uses_network())
+    scope != Some(AddressScope::Public) && rows.any(|row| !row.target.kind.is_heartbeat())
 }
 
 /// Returns the status of the agent-target pair `row_no`, with a copy of `overall`, the target's
@@ -367,7 +367,7 @@ pub(super) fn row_status(
         since: row.since(state, timeline),
         flapping: timeline.flapping(now).is_some(),
         at: last.map(|last| last.at),
-        us: last.filter(|_| row.target.kind.measures_latency()).map(|last| last.us),
+        us: last.filter(|_| !row.target.kind.is_heartbeat()).map(|last| last.us),
         why: last.and_then(|last| last.why),
         text: row.status_text(),
         loss: row.current().loss().share(),

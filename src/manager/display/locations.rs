@@ -263,7 +263,7 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     // Show "no network" if the agent has lost its internet connection and has no current result for
     // the target. An offline agent can still have current results for targets on its LAN.
     let has_no_state = matches!(row.state, State::Unknown | State::Stale);
-    if agent.is_lost && has_no_state && target.address.kind.uses_network() {
+    if agent.is_lost && has_no_state && !target.address.kind.is_heartbeat() {
         return Some(Cell::with_text(StateClass::Unreachable, "no network"));
     }
     let limitations = agent.link.as_ref().and_then(|link| link.limitations.as_ref());
@@ -277,7 +277,7 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
         State::Unknown if target.is_waiting => {
             Cell::with_text(StateClass::Unreachable, Status::Waiting.word())
         }
-        State::Up if kind.has_check_in_url() => Cell::with_text(StateClass::Up, "on time"),
+        State::Up if kind.is_heartbeat() => Cell::with_text(StateClass::Up, "on time"),
         State::Up => Cell::with_latency(StateClass::Up, row),
         State::Slow => Cell::with_latency(StateClass::Slow, row),
         State::Down => Cell::with_text(StateClass::Down, reason.as_deref().unwrap_or("recovering")),

@@ -52,7 +52,7 @@ impl HeartbeatSecrets {
         }
 
         let mut secrets = BTreeMap::new();
-        for target in fleet.targets.iter().filter(|target| target.kind.has_check_in_url()) {
+        for target in fleet.targets.iter().filter(|target| target.kind.is_heartbeat()) {
             let secret = inherited.get(&target.name).map_or_else(&generate, |old| old.to_string());
             secrets.insert(target.name.clone(), secret);
         }

@@ -381,7 +381,7 @@ impl<'v> Table<'v> {
 /// Returns whether a target's address stands below its row, because its state takes that place.
 pub fn shows_address_below(status: &TargetStatus<'_>) -> bool {
     matches!(class(status), StateClass::Down | StateClass::Slow)
-        && status.address.kind.uses_network()
+        && !status.address.kind.is_heartbeat()
 }
 
 /// Formats a link that silences a down target, or that lifts an existing silence. Returns `None` if

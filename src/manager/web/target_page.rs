@@ -48,7 +48,7 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let tiles = statistics(view, &status, age).map(|tile| ("li", tile));
     page.add_live_element("n", "card n", "ul", &tiles);
 
-    if status.address.kind.measures_latency() {
+    if !status.address.kind.is_heartbeat() {
         let range = query.range.unwrap_or_else(|| default_range(view, &status, age));
         let caption =
             html!("<h2>Latency</h2><nav aria-label=\"Range\">{}</nav>", range_links(range, age));
@@ -134,10 +134,10 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5
         uptime_tile(view, status.name, &title, days, age)
     });
 
-    if status.state == State::Stale && status.address.kind.measures_latency() {
+    if status.state == State::Stale && !status.address.kind.is_heartbeat() {
         return [day, week, month, Html::default(), Html::default()];
     }
-    if !status.address.kind.measures_latency() {
+    if status.address.kind.is_heartbeat() {
         let [last, next] = run_tiles(view, status);
         return [day, week, month, last, next];
     }

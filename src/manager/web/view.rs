@@ -353,7 +353,7 @@ impl View {
     /// Returns the results of a heartbeat's latest runs, oldest first. Returns `None` for any other
     /// target, and if the heartbeat's agent is too old to report its runs.
     pub fn runs(&self, status: &TargetStatus<'_>) -> Option<Vec<RunResult>> {
-        if !status.address.kind.has_check_in_url() {
+        if !status.address.kind.is_heartbeat() {
             return None;
         }
         let config = self.config(self.find_by_display_name(status.name.as_str())?);
@@ -542,7 +542,7 @@ fn without_locations(overall: OverallStatus) -> OverallStatus {
 /// field is listed, so that a new one can't be passed on by accident.
 fn anonymous_row(row: RowStatus, target: &Name) -> RowStatus {
     let mut address = TargetAddress::default();
-    if !row.address.kind.uses_network() {
+    if row.address.kind.is_heartbeat() {
         address.kind = row.address.kind;
     }
     RowStatus {

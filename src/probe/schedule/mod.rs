@@ -249,7 +249,8 @@ impl Schedule {
         let Reverse((due, index)) = *self.due.peek()?;
         let target = &self.slots[index].as_ref()?.target;
         let ahead_max = AHEAD_MAX.min(target.interval / AHEAD_DIVISOR);
-        (!target.kind.reads_local_state() && due <= now.after(ahead_max)).then_some(due)
+        // A heartbeat's probe may be scheduled for the very moment at which its state changes.
+        (!target.kind.is_heartbeat() && due <= now.after(ahead_max)).then_some(due)
     }
 
     /// Returns the two earliest due times, in order. This takes `&mut self` because the heap's

@@ -177,7 +177,7 @@ impl Evidence<'_> {
     ///
     /// The list is empty if the target in `row` doesn't depend on the network.
     fn anchors_for(&self, row: RowNo) -> &[RowNo] {
-        if !self.rows[row].target.kind.uses_network() {
+        if self.rows[row].target.kind.is_heartbeat() {
             return &[];
         }
         &self.rows.layout().anchors[self.rows.layout().agents[row]]

@@ -132,7 +132,7 @@ fn to_json(
     outcome: &AddOutcome,
     targets: &[FleetTarget],
 ) -> Result<String> {
-    let heartbeats = targets.iter().filter(|target| target.kind.has_check_in_url());
+    let heartbeats = targets.iter().filter(|target| target.kind.is_heartbeat());
     let heartbeats: Vec<Name> = heartbeats.map(|target| target.name.clone()).collect();
     let instructions = editor.heartbeat_urls(&heartbeats)?;
     let mut hints = outcome.hints();
@@ -144,7 +144,7 @@ fn to_json(
             o.field("name", &target.name)
                 .str("address", &target.full_address().to_string())
                 .field("added", &(index >= first_new));
-            if target.kind.has_check_in_url() {
+            if target.kind.is_heartbeat() {
                 o.or_null("url", find_url(&instructions, &target.name));
             }
         })

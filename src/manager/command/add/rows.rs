@@ -206,7 +206,7 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
                     names.push(target.name.to_string());
                     cron.zone = Some(zone);
                 }
-                if target.kind.has_check_in_url() {
+                if target.kind.is_heartbeat() {
                     outcome.heartbeats.push(target.name.clone());
                 }
                 if target.kind == CheckKind::Ping {
@@ -334,7 +334,7 @@ fn new_target<'f>(
         return Err(SkipReason::Unparsable(expected.to_string()));
     }
     let mut names = names::candidates(row, &address);
-    let is_named = row.is_named || !address.kind.uses_network();
+    let is_named = row.is_named || address.kind.is_heartbeat();
     if let Some(group) = &row.group {
         // Devices at different locations often have the same name. If the name is already taken
         // outside this group, prefix it with the group's name.

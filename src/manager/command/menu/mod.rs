@@ -149,7 +149,7 @@ impl Menu<'_> {
         console: &mut Console<'_>,
         targets: impl IntoIterator<Item = &'t FleetTarget>,
     ) -> io::Result<bool> {
-        let heartbeats = targets.into_iter().filter(|target| target.kind.has_check_in_url());
+        let heartbeats = targets.into_iter().filter(|target| target.kind.is_heartbeat());
         let names: Vec<Name> = heartbeats.map(|target| target.name.clone()).collect();
         match editor::heartbeat_urls(&names, self.ask) {
             Ok(urls) => console.print_lines(urls.lines())?,

@@ -123,7 +123,7 @@ fn shell_word(path: &Path) -> String {
 
 /// Returns the removed heartbeats, whose URLs no longer work.
 pub(super) fn revoked_urls(removed: &Removed) -> Vec<Name> {
-    let heartbeats = removed.targets.iter().filter(|target| target.kind.has_check_in_url());
+    let heartbeats = removed.targets.iter().filter(|target| target.kind.is_heartbeat());
     heartbeats.map(|target| target.name.clone()).collect()
 }
 

@@ -16,7 +16,7 @@ impl FleetTarget {
     /// Returns the target's settings, filling in any unset ones from `defaults`. A heartbeat uses
     /// fixed settings instead, so that a single result is enough to change its state.
     pub(crate) fn effective_settings(&self, defaults: Settings) -> Settings {
-        if self.kind.has_probe_settings() {
+        if !self.kind.is_heartbeat() {
             let needs_line = self.settings.needs_line.or(self.kind.needs_line().then_some(true));
             return Settings { needs_line, ..self.settings }.or(defaults);
         }
@@ -32,7 +32,7 @@ impl FleetTarget {
 
     /// Returns whether the target is written with a `heartbeat` or `cron` key in place of `address`.
     pub(super) fn has_timing_key(&self, keys: &Keys<'_, '_>) -> bool {
-        self.kind.has_check_in_url() || keys.given("heartbeat").or(keys.given("cron")).is_some()
+        self.kind.is_heartbeat() || keys.given("heartbeat").or(keys.given("cron")).is_some()
     }
 
     /// Parses or serializes the `heartbeat` or `cron` key.
@@ -94,7 +94,7 @@ impl Fleet {
 /// in an agent's `anchors` (the targets that test its uplink).
 pub(super) fn check_heartbeats(fleet: &Fleet, problems: &mut Problems) {
     for (index, target) in fleet.targets.iter().enumerate() {
-        if !target.kind.has_check_in_url() {
+        if !target.kind.is_heartbeat() {
             continue;
         }
         let name = &target.name;

@@ -97,7 +97,7 @@ impl Entry for FleetTarget {
             address_key(keys, &mut self.address, &mut self.kind);
         }
         self.visit_check_in_keys(keys);
-        if self.kind.has_probe_settings() {
+        if !self.kind.is_heartbeat() {
             self.settings.visit_probe_keys(keys);
             port_keys(keys, &mut self.family, &mut self.want);
             self.exchange.keys(keys);
@@ -145,7 +145,7 @@ impl Entry for FleetTarget {
     }
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {
-        if !self.kind.has_probe_settings() {
+        if self.kind.is_heartbeat() {
             // Skip the remaining checks, which only apply to keys that a heartbeat can't have. Any
             // such keys have already been reported as unknown.
             return;

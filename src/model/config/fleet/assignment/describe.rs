@@ -58,7 +58,7 @@ impl Fleet {
         let reason = match &target.group {
             _ if target.agents.is_some() => "its \"agents\" key says so".to_string(),
             Some(group) if target.group_agents.is_some() => format!("its group {group} says so"),
-            _ if target.kind.has_check_in_url() => {
+            _ if target.kind.is_heartbeat() => {
                 "a heartbeat that names no agent checks in at the manager".to_string()
             }
             _ if target.has_credentials() => {

@@ -175,7 +175,7 @@ impl FleetTarget {
     /// agents. This applies to heartbeats, whose check-ins go to only one agent, and to targets
     /// with credentials, which must not be stored at every site.
     fn needs_named_agents(&self) -> bool {
-        self.kind.has_check_in_url() || self.has_credentials()
+        self.kind.is_heartbeat() || self.has_credentials()
     }
 
     /// Returns the agents to which the target's own entry or its group restricts it, or `None` if
