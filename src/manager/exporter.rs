@@ -27,7 +27,7 @@ use crate::model::config::{Match, Matcher, Selection};
 use crate::model::influx::ExportRule;
 use crate::model::maintenance::Pattern;
 use crate::model::record::Record;
-use crate::model::{Id, Mono, Name, NameInterner, Wall};
+use crate::model::{Id, Name, NameInterner, Wall};
 use crate::net::backoff::backoff_delay;
 use crate::net::delivery::Route;
 use crate::net::http::{DeliveryError, Dialer, PermanentStatuses, Post, Retry};
@@ -203,7 +203,7 @@ impl Export {
     fn run(&self, manager: &Shared) {
         let mut outbox = None;
         let mut failures = 0u32;
-        let mut save_at = Mono(0); // The first save is due immediately.
+        let mut save_at = clock::mono();
         while !*lock(&self.stopped) {
             let delay = match self.send_batch(manager, &mut outbox) {
                 Ok(has_more) => {

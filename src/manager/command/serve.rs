@@ -224,7 +224,7 @@ fn start_listeners(core: &Arc<Core>, access: Option<Arc<Access>>) -> Result<()> 
     let http_on = access.map(|access| web::start(core, access)).transpose()?;
     core.set_http_address(http_on);
     if http_on.is_none() {
-        archive::start(core)?;
+        archive::start(core, None)?;
     }
     // Open the control socket only after the listeners are bound, because invitations and heartbeat
     // URLs contain their addresses.

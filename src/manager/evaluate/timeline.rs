@@ -34,6 +34,18 @@ pub struct Timeline {
     pub scheduled: Vec<Span>,
 }
 
+/// Iterates over the periods between `changes`, each with its value. The last one never ends.
+pub(crate) fn periods<T: Copy>(changes: &[(Wall, T)]) -> impl Iterator<Item = (Span, T)> {
+    let ends = changes.iter().skip(1).map(|(at, _)| *at).chain([Span::ALL.until]);
+    changes.iter().zip(ends).map(|(&(from, value), until)| (Span { from, until }, value))
+}
+
+/// Returns the time during which `changes` show one of `states`.
+pub(crate) fn periods_in(changes: &[StateChange], states: &[State]) -> Spans {
+    let matching = periods(changes).filter(|(_, state)| states.contains(state));
+    Spans::new(matching.map(|(span, _)| span).collect())
+}
+
 /// Returns `changes` with everything outside `spans` replaced by [`State::Stale`].
 pub(crate) fn restrict<'c>(
     changes: Cow<'c, [StateChange]>,
@@ -42,10 +54,9 @@ pub(crate) fn restrict<'c>(
     if changes.first().is_none_or(|(from, _)| spans.covers(Span { from: *from, ..Span::ALL })) {
         return changes;
     }
-    let ends = changes.iter().skip(1).map(|(at, _)| *at).chain([Span::ALL.until]);
     let mut restricted: Vec<StateChange> = Vec::new();
-    for (&(from, state), until) in changes.iter().zip(ends) {
-        for part in spans.within(Span { from, until }) {
+    for (period, state) in periods(&changes) {
+        for part in spans.within(period) {
             if restricted.last().is_some_and(|(at, _)| *at == part.from) {
                 restricted.pop();
             }
@@ -89,8 +100,7 @@ impl Timeline {
 
     /// Iterates over the periods of constant state. The last one ends at `Wall(u64::MAX)`.
     pub fn periods(&self) -> impl Iterator<Item = (Span, State)> + '_ {
-        let ends = self.changes.iter().skip(1).map(|(at, _)| *at).chain([Wall(u64::MAX)]);
-        self.changes.iter().zip(ends).map(|(&(from, state), until)| (Span { from, until }, state))
+        periods(&self.changes)
     }
 
     /// Returns the last observed state (up, slow or down) and when it began. Periods in any other

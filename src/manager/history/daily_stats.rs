@@ -97,8 +97,7 @@ impl DailyStats {
         let mut oldest = Wall::LAST;
         for target in &self.targets {
             let first_day = decode_days(&target.days).keys().next().map(|day| day_span(*day).from);
-            let changes = decode_changes(target.changes.as_deref().unwrap_or_default());
-            let first_change = changes.first().map(|(at, _)| *at);
+            let first_change = target.changes().first().map(|(at, _)| *at);
             oldest = first_day.into_iter().chain(first_change).fold(oldest, Wall::min);
         }
         oldest
@@ -198,13 +197,16 @@ impl DailyStats {
 }
 
 impl SavedTarget {
+    fn changes(&self) -> Vec<StateChange> {
+        decode_changes(self.changes.as_deref().unwrap_or_default())
+    }
+
     /// Returns the last day with probe counts or, if none were saved, with a state change.
     fn last_day(&self) -> u64 {
         if let Some((day, _)) = decode_days(&self.days).last_key_value() {
             return *day;
         }
-        let changes = decode_changes(self.changes.as_deref().unwrap_or_default());
-        changes.last().map_or(0, |(at, _)| at.0 / Series::Days.size().0)
+        self.changes().last().map_or(0, |(at, _)| at.0 / Series::Days.size().0)
     }
 
     /// Deletes the data for the periods in `forgotten`: all state changes within them, and the
@@ -230,8 +232,7 @@ impl SavedTarget {
         }
         self.days = encode_days(&days);
 
-        let mut parts =
-            [&*self, other].map(|part| decode_changes(part.changes.as_deref().unwrap_or_default()));
+        let mut parts = [self.changes(), other.changes()];
         parts.sort_by_key(|changes| changes.first().map(|(at, _)| *at));
         let [mut changes, later] = parts;
         changes.retain(|(at, _)| later.first().is_none_or(|(first, _)| at < first));

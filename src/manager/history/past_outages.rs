@@ -25,10 +25,7 @@ pub(crate) fn cause(
     let mut scope = Scope::new(start, fleet, usize::MAX)?.for_report(now);
     scope.targets.retain(|name, _| name == target);
     scope.skips_later_records = true;
-    let read_until = scope.read.until;
-    let mut history: HistoryWindow<ProbeCounts> =
-        HistoryWindow::read(data, fleet, scope, read_until, |_, _, _, _| {})?;
-    history.update_timelines(read_until);
+    let history: HistoryWindow<ProbeCounts> = HistoryWindow::evaluate(data, fleet, scope)?;
 
     let rows = history.agents_of(target).flat_map(|agent| history.rows_of(target, agent));
     let causes = rows.flat_map(|row| &row.causes).filter(|(at, _)| *at < outage.until);

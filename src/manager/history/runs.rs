@@ -21,10 +21,10 @@ pub(crate) fn latest_runs(
 ) -> Vec<RunResult> {
     let mut runs: Vec<_> = check_ins.iter().map(|run| (run.at, RunResult::of(*run))).collect();
     let grace = timing.effective_grace();
-    let first_known = check_ins.first().map_or(Wall(0), |run| run.at.before(TOLERANCE));
+    let first_known = check_ins.first().map(|run| run.at.before(TOLERANCE));
     for outage in outages.iter().rev().take(RUNS_MAX) {
         // The successful runs around such an old outage are unknown.
-        if outage.until.is_some_and(|until| until < first_known) {
+        if outage.until.is_some_and(|until| Some(until) < first_known) {
             break;
         }
         // Only observed downtime counts, because a job can't miss a deadline that nobody watched.

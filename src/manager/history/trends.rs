@@ -1,6 +1,6 @@
 //! Recent statistics of each target, for the status page, badges, the API and metrics.
 //!
-//! A background thread replays the last 90 days of each agent's stored records, and then follows
+//! The archive's thread replays the last 90 days of each agent's stored records, and then follows
 //! new records as they are written. When the fleet changes, or a clock correction moves the
 //! timestamps of stored records, the thread replays everything again. Until that replay finishes,
 //! queries are answered from the previous data.
@@ -31,10 +31,7 @@ use crate::model::{Mono, Name, NameInterner, Wall, millis};
 use crate::sys::clock;
 use crate::sys::files::StateFile;
 use crate::sys::log;
-use crate::sys::threads::{self, STACK_BYTES};
 
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
-const SAVE_INTERVAL: Duration = Duration::from_secs(3600);
 /// How often the histories are reloaded, to drop data that is no longer needed. Each load uses a
 /// time window that extends this far into the future, so that it covers new records until the next
 /// reload.
@@ -161,33 +158,13 @@ impl Trends {
     /// Spawns the background thread that keeps the statistics up to date.
     pub fn start(core: &Arc<Core>) -> Result<Arc<Trends>> {
         let trends = Arc::new(Trends::default());
-        let core = Arc::clone(core);
-        let shared = Arc::clone(&trends);
-        threads::start("trends", STACK_BYTES, move || shared.run(&core))?;
+        archive::start(core, Some(Arc::clone(&trends)))?;
         Ok(trends)
     }
 
-    /// The background thread's main loop, which reads new records and periodically saves the
-    /// statistics.
-    fn run(&self, core: &Core) {
-        if let Err(error) = archive::set_aside_damaged(core.data()) {
-            core.report_failure(error.to_string());
-        }
-        // `Mono(0)` makes the first save happen as soon as all stored records have been read.
-        let mut save_at = Mono(0);
-        loop {
-            let has_more = self.reader.lock().expect("reader lock poisoned").read(core, self);
-            match has_more {
-                Ok(true) => continue,
-                Ok(false) if clock::mono() >= save_at => {
-                    save_at = clock::mono().after(SAVE_INTERVAL);
-                    self.save(core);
-                }
-                Ok(false) => {}
-                Err(error) => core.report_failure(error.to_string()),
-            }
-            clock::sleep(POLL_INTERVAL);
-        }
+    /// Reads the next batch of records, and returns whether there may be more.
+    pub(super) fn read(&self, core: &Core) -> Result<bool> {
+        self.reader.lock().expect("reader lock poisoned").read(core, self)
     }
 
     /// Saves the daily statistics, the site timelines and the counters, and logs any failure.
@@ -513,7 +490,7 @@ mod tests {
         /// Reads all histories and returns their statistics.
         pub fn of(core: &Core) -> Arc<Trends> {
             let trends = Arc::new(Trends::default());
-            while trends.reader.lock().unwrap().read(core, &trends).unwrap() {}
+            while trends.read(core).unwrap() {}
             trends.refresh(core, core.now());
             trends
         }

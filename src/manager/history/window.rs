@@ -22,9 +22,10 @@ use crate::manager::evaluate::fleet_timelines::{FleetTimelines, combine_rows};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, FleetLayout, RowNo};
 use crate::manager::evaluate::site::{
-    QualitySummary, SiteContext, SiteRecords, SiteTimeline, Verdict, network_faults, trace_during,
+    ONGOING, QualitySummary, SiteContext, SiteRecords, SiteTimeline, Verdict, network_faults,
+    trace_during,
 };
-use crate::manager::evaluate::timeline::{StateChange, Timeline, restrict};
+use crate::manager::evaluate::timeline::{self, StateChange, Timeline, periods_in, restrict};
 use crate::manager::store::agent_state::{AgentState, history_dir};
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
@@ -201,6 +202,18 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             }
             history.replays.entry(agent).or_default().insert(id, agent_replay);
         }
+        Ok(history)
+    }
+
+    /// Replays the stored histories, and evaluates them as of the end of the period that is read.
+    pub(super) fn evaluate(
+        data: &Path,
+        fleet: &Arc<Fleet>,
+        scope: Scope,
+    ) -> Result<HistoryWindow<C>> {
+        let now = scope.read.until;
+        let mut history = HistoryWindow::read(data, fleet, scope, now, |_, _, _, _| {})?;
+        history.update_timelines(now);
         Ok(history)
     }
 
@@ -387,7 +400,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
     /// Returns the period whose records from `agent` were deleted to stay within the history's limit.
     pub(super) fn deleted_records(&self, agent: &Name) -> Option<Span> {
-        self.certain_from.get(agent).map(|until| Span { from: Wall(0), until: *until })
+        self.certain_from.get(agent).map(|until| Span { until: *until, ..Span::ALL })
     }
 
     /// See [`SiteRecords::handovers`].
@@ -433,8 +446,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Returns the results for `target` that were read from the stored history of `agent`. There is
     /// one item for each machine that has used that agent name.
     pub fn rows_of(&self, target: &Name, agent: &Name) -> impl Iterator<Item = &HistoricalRow<C>> {
-        let replays = self.replays.get(agent).into_iter().flat_map(BTreeMap::values);
-        replays.filter_map(|agent_replay| agent_replay.rows.get(target).map(|row| &**row))
+        self.replays_of(agent).filter_map(|replay| replay.rows.get(target).map(|row| &**row))
     }
 
     /// Returns the latest check-ins of a heartbeat, oldest first.
@@ -488,7 +500,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         // End the timeline when the target was removed. The saved timeline may predate the removal,
         // in which case it doesn't end there by itself.
         let removed = self.scope.catalogue.get(target).and_then(CatalogueTarget::removed);
-        let lifetime = Span { from: Wall(0), until: removed.unwrap_or(Span::ALL.until) };
+        let lifetime = removed.map_or(Span::ALL, |until| Span { until, ..Span::ALL });
         let spliced = self.saved.timeline(target, changes, complete_from);
         restrict(Cow::Owned(spliced), &Spans::new(selected.within(lifetime).collect()))
     }
@@ -590,12 +602,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
         let mut spans = Vec::from(self.scheduled(target, None, &whole_fleet));
         let changes = self.changes(target, None, window.from, &whole_fleet);
-        let ends = changes.iter().skip(1).map(|(at, _)| *at).chain([window.until]);
-        for (&(from, state), until) in changes.iter().zip(ends) {
-            if state.is_responding().is_some() {
-                spans.extend(Span { from, until }.overlap(window));
-            }
-        }
+        spans.extend(periods_in(&changes, &[State::Up, State::Slow, State::Down]).within(window));
         let first = spans.iter().map(|span| span.from).fold(catalogue.started(), Wall::min);
         spans.extend(
             catalogue_target.lifetime().within(Span { from: first.max(window.from), ..window }),
@@ -753,10 +760,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let covered = Spans::new(periods.within(window).collect());
         for replay in self.replays_of(agent).filter(|replay| replay.site.line.has_evidence()) {
             report.quality.get_or_insert_default().merge(&replay.line.total(&covered));
-            let changes = &replay.site.line.addresses;
-            let ends = changes.iter().skip(1).map(|(at, _)| *at).chain([Span::ALL.until]);
-            for (&(from, addresses), until) in changes.iter().zip(ends) {
-                let first = covered.within(Span { from, until }).next();
+            for (period, addresses) in timeline::periods(&replay.site.line.addresses) {
+                let first = covered.within(period).next();
                 report.addresses.extend(first.map(|span| (span.from, addresses)));
             }
         }
@@ -834,9 +839,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let built_in = self.fleet.agents.iter().find(|fleet_agent| fleet_agent.is_built_in());
         if self.fleet.agents.iter().all(|known| known.name != *agent) {
             // Don't count the ongoing disconnection of a removed agent as an outage, because the
-            // agent is not expected to reconnect. Passing `Wall(0)` discards the disconnection
-            // regardless of when it began.
-            context.excuse_disconnection(Wall(0));
+            // agent is not expected to reconnect.
+            context.absences.retain(|absence| absence.span.until != ONGOING);
         } else if let Some(built_in) = built_in.filter(|built_in| built_in.name != *agent) {
             // If the manager's own network is down, don't count the resulting disconnection as an
             // outage of this agent. The built-in agent runs on the manager's host, so its timeline
@@ -859,7 +863,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let known = self.scope.catalogue.targets();
         let targets =
             known.filter(|target| self.scope.targets.contains_key(&target.label)).map(|target| {
-                let changes = self.changes(&target.label, None, Wall(0), &all).into_owned();
+                let changes = self.changes(&target.label, None, Span::ALL.from, &all).into_owned();
                 (target, days(self, &target.label), changes)
             });
         self.saved.updated(now, targets)

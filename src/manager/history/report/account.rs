@@ -12,7 +12,7 @@ use crate::manager::evaluate::behind_line::RETURNS_WITHIN;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::row::stale_after;
 use crate::manager::evaluate::site::{SIGNIFICANT, SiteCause, SiteTimeline};
-use crate::manager::evaluate::timeline::StateChange;
+use crate::manager::evaluate::timeline::{StateChange, periods_in};
 use crate::manager::history::scope::Scope;
 use crate::manager::history::window::HistoryWindow;
 use crate::model::config::{MaintenancePeriod, Selection};
@@ -480,10 +480,10 @@ fn added_parts(periods: &[MaintenancePeriod]) -> Vec<(&MaintenancePeriod, Span)>
     let mut covered = [Spans::default(), Spans::default()];
     for of_one_edit in periods.chunk_by(|a, b| a.entered == b.entered) {
         for period in of_one_edit {
-            let retroactive = period.span.overlap(Span { from: Wall(0), until: period.entered });
+            let retroactive = period.span.overlap(Span { until: period.entered, ..Span::ALL });
             let is_repeated = retroactive
                 .is_some_and(|span| covered[usize::from(period.window.exclude)].covers(span));
-            let from = if is_repeated { period.entered } else { Wall(0) };
+            let from = if is_repeated { period.entered } else { period.span.from };
             parts
                 .extend(period.span.overlap(Span { from, ..Span::ALL }).map(|span| (period, span)));
         }
@@ -504,18 +504,6 @@ fn widened(periods: &Spans, margin: Duration) -> Spans {
         .iter()
         .map(|span| Span { from: span.from.before(margin), until: span.until.after(margin) });
     Spans::new(spans.collect())
-}
-
-/// Returns the periods in which a timeline with these `changes` was in one of the `states`.
-fn periods_in(changes: &[StateChange], states: &[State]) -> Spans {
-    let mut periods = Vec::new();
-    for (index, (from, state)) in changes.iter().enumerate() {
-        if states.contains(state) {
-            let until = changes.get(index + 1).map_or(Span::ALL.until, |(at, _)| *at);
-            periods.push(Span { from: *from, until });
-        }
-    }
-    Spans::new(periods)
 }
 
 /// Merges the entries of different targets that describe the same occurrence of a maintenance

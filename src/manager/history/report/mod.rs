@@ -242,8 +242,7 @@ pub(crate) fn build(
     let scope = Scope::new(window, fleet, usize::MAX)?.for_report(request.now);
     let scope = scope.narrowed(data, fleet, selection)?;
     let evaluated_at = scope.read.until;
-    let mut history = HistoryWindow::read(data, fleet, scope, evaluated_at, |_, _, _, _| {})?;
-    history.update_timelines(evaluated_at);
+    let history = HistoryWindow::evaluate(data, fleet, scope)?;
     let accountant = Accountant::new(&history, selection, evaluated_at);
 
     let catalogue = &history.scope.catalogue;

@@ -74,9 +74,5 @@ fn read_site(
     let built_in =
         fleet.agents.iter().filter(|agent| agent.is_built_in()).map(|agent| agent.name.clone());
     let agents = Some(built_in.chain([agent.clone()]).collect());
-    let now = scope.read.until;
-    let mut history =
-        HistoryWindow::read(data, fleet, Scope { agents, ..scope }, now, |_, _, _, _| {})?;
-    history.update_timelines(now);
-    Ok(history)
+    HistoryWindow::evaluate(data, fleet, Scope { agents, ..scope })
 }

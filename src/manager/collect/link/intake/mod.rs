@@ -80,7 +80,7 @@ impl Intake {
     /// session ended.
     pub(super) fn read(&mut self, reader: &mut ChannelReader) -> Result<Infallible> {
         let peer = reader.stream().peer().filter(|ip| !ip.is_loopback());
-        let mut record_delivery_at = Mono(0);
+        let mut record_delivery_at = clock::mono();
         loop {
             if reader.wait(self.next_at(), "agent")? {
                 self.line(reader.line())?;
