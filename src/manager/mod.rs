@@ -3,6 +3,9 @@
 //!
 //! The submodules are declared in layers, lowest first. No module depends on a higher layer.
 
+#[macro_use]
+mod clock_step;
+
 pub mod evaluate;
 pub mod fleet_file;
 pub mod silences;

@@ -413,8 +413,8 @@ impl Shared {
         let mut saved = self.events_saved.lock().expect("saving events");
         let mut board = self.board();
         let latest = board.last_sequence_numbers();
-        let has_new_gaps = std::mem::take(&mut board.has_unsaved_gaps);
-        if latest == *saved && !has_new_gaps {
+        let has_new_times = std::mem::take(&mut board.has_unsaved_times);
+        if latest == *saved && !has_new_times {
             return;
         }
         let announced = board.saved_announcements();
@@ -422,7 +422,7 @@ impl Shared {
         match events_file(self.data()).save_with_spare(&announced) {
             Ok(_) => *saved = latest,
             Err(error) => {
-                self.board().has_unsaved_gaps |= has_new_gaps;
+                self.board().has_unsaved_times |= has_new_times;
                 self.report_failure(error.to_string());
             }
         }

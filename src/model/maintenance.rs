@@ -135,11 +135,6 @@ pub struct Span {
 }
 
 impl Span {
-    /// Returns the start, and the end unless the span is endless.
-    pub(crate) fn times_mut(&mut self) -> impl Iterator<Item = &mut Wall> {
-        [&mut self.from, &mut self.until].into_iter().filter(|at| **at < Span::ALL.until)
-    }
-
     pub const ALL: Span = Span { from: Wall(0), until: Wall(u64::MAX) };
 
     /// Returns the intersection with `other`, or `None` if it is empty.

@@ -45,6 +45,8 @@ pub struct Incident {
     pub(super) targets: Vec<Name>,
 }
 
+times!(Incident: since, notified_at; agent, cause, reason, targets);
+
 object_fields!(Incident: agent, cause, reason, since, notified_at, targets);
 
 /// The inputs for deciding when to tell an alert receiver about targets that can't be checked.

@@ -11,6 +11,7 @@ use super::receiver::{Receiver, ReceiverState};
 use super::saved::SavedReceiver;
 use crate::base::error::Result;
 use crate::manager::board::BoardView;
+use crate::manager::clock_step::ClockStep;
 use crate::manager::shared::Shared;
 use crate::model::alert::{AlertRule, Subject, TimedCondition};
 use crate::model::config::{Fleet, Selection};
@@ -118,8 +119,12 @@ impl Receivers {
 
     /// Shifts all stored times after the manager's clock was stepped by `by_ms` milliseconds.
     pub fn move_times(&self, by_ms: i64) {
+        self.follow_clock_step(ClockStep { since: Wall(0), by_ms });
+    }
+
+    pub(crate) fn follow_clock_step(&self, step: ClockStep) {
         for running in self.running().values() {
-            lock(&running.receiver).move_times(by_ms);
+            lock(&running.receiver).follow_clock_step(step);
             running.notifier.notify();
         }
     }

@@ -8,6 +8,8 @@ use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Announced(pub Option<TimedCondition>);
 
+times!(Announced: 0);
+
 impl Announced {
     /// Returns when `condition` began, if it is the announced one.
     pub fn since(self, condition: Condition) -> Option<Wall> {

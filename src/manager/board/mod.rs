@@ -24,7 +24,6 @@ mod agents;
 mod announced;
 mod blind_spots;
 mod change_text;
-mod clock_step;
 mod conditions;
 mod event;
 mod networks;
@@ -46,6 +45,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::base::units::Cidr;
+use crate::manager::clock_step::{ClockStep, Times};
 use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
 use crate::manager::evaluate::site::SiteTimeline;
 use crate::manager::evaluate::site::Verdict;
@@ -65,7 +65,6 @@ pub use agents::{LinkState, MAX_CLOCK_SKEW_MS, MAX_LISTED_NAMES};
 use blind_spots::BlindSpots;
 pub(crate) use blind_spots::{BlindSpot, Visibility};
 pub use change_text::{describe_observers, describe_slow_criteria};
-use clock_step::ClockStep;
 pub use conditions::{AlertSource, BoardView};
 pub use event::Event;
 use event::EventLog;
@@ -120,10 +119,14 @@ pub struct Board {
     /// The manager's name while it is storing incoming results, and `None` otherwise. It is used to
     /// report that the manager is healthy.
     pub storing_manager: Option<Name>,
-    /// Whether the parts of outages that don't count as downtime have changed since
-    /// [`Board::saved_announcements`] was last written to disk.
-    pub(crate) has_unsaved_gaps: bool,
+    /// Whether the clock was stepped, or the parts of outages that don't count as downtime have
+    /// changed, since [`Board::saved_announcements`] was last written to disk.
+    pub(crate) has_unsaved_times: bool,
 }
+
+times!(Board: rows, agents, targets, unassigned, results, started_at; events, zones, titles,
+    page_url, catalogue, saved_state, active_mutes, is_rehearsal, is_loading_history, receivers,
+    storing_manager, has_unsaved_times);
 
 /// Setup, saving and restoring.
 impl Board {
@@ -313,13 +316,19 @@ impl Board {
     /// Shifts the stored timestamps after the manager's clock was stepped by `by_ms` milliseconds,
     /// so that elapsed times stay correct.
     pub fn shift_times(&mut self, by_ms: i64) {
+        self.follow_clock_step(by_ms);
+    }
+
+    /// Does the work of [`Board::shift_times`], and returns the step for the rest of the manager.
+    pub(crate) fn follow_clock_step(&mut self, by_ms: i64) -> ClockStep {
         let step = ClockStep::new(by_ms, self.started_at);
-        step.shift([&mut self.started_at]);
+        self.shift(step);
         self.active_mutes = None;
-        self.rows.shift_times(step);
-        self.agents.shift_times(step);
-        self.targets.shift_times(step);
-        self.unassigned.shift_times(step);
+        self.has_unsaved_times = true;
+        self.rows.mark_all_dirty();
+        self.agents.mark_all_dirty();
+        self.targets.mark_all_dirty();
+        step
     }
 
     /// Tells the board that the manager's host has resumed after being suspended or paused. A
@@ -419,7 +428,7 @@ impl Board {
         for target in targets {
             let evidence = Evidence { rows: &self.rows, agents: &self.agents };
             let evaluation = self.targets.evaluate(target, Round { evidence, muted, now });
-            self.has_unsaved_gaps |= evaluation.has_new_gaps;
+            self.has_unsaved_times |= evaluation.has_new_gaps;
             for change in evaluation.changes {
                 self.log_change(change, now);
             }

@@ -2,7 +2,6 @@
 //!
 //! Each outage is recorded once, so that an alert receiver can be notified of those that it missed.
 
-use crate::manager::board::clock_step::ClockStep;
 use crate::manager::board::saved::FinishedOutage;
 use crate::model::Wall;
 use crate::model::maintenance::Span;
@@ -13,6 +12,8 @@ const OUTAGES_MAX: usize = 64;
 /// The most recent finished outages, in the order in which the manager learned of them.
 #[derive(Debug, Default)]
 pub(super) struct FinishedOutages(Vec<FinishedOutage>);
+
+times!(FinishedOutages: 0);
 
 impl FinishedOutages {
     pub fn all(&self) -> &[FinishedOutage] {
@@ -49,12 +50,6 @@ impl FinishedOutages {
             return None;
         }
         Some((std::mem::replace(&mut recorded.until, outage.until), outage.until))
-    }
-
-    /// Shifts the outages along with the timelines. If they no longer matched, they would be
-    /// mistaken for new outages and announced again.
-    pub fn shift_times(&mut self, step: ClockStep) {
-        step.shift(self.0.iter_mut().flat_map(|outage| [&mut outage.from, &mut outage.until]));
     }
 }
 

@@ -17,6 +17,8 @@ pub(super) struct ResultFlow {
     is_paused: bool,
 }
 
+times!(ResultFlow: last_at; shortest_interval, is_paused);
+
 impl ResultFlow {
     /// Stops expecting results from the targets that are paused.
     pub fn set_rows(&mut self, rows: &Rows) {

@@ -64,6 +64,8 @@ pub struct FinishedOutage {
     pub until: Wall,
 }
 
+times!(FinishedOutage: from, until; no);
+
 object_fields!(SavedAnnouncements: events, targets, outages, ended, uplink_down, named_at, gaps, sites);
 object_fields!(SavedSite: agent, reviewed_until, flapping_since, degraded_since, backup_since,
     outages or Vec::new(), degraded or Vec::new(), backup or Vec::new());

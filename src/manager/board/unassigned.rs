@@ -6,7 +6,6 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use super::clock_step::ClockStep;
 use crate::manager::evaluate::blindness::Blindness;
 use crate::manager::evaluate::layout::FleetLayout;
 use crate::manager::silences::Muted;
@@ -33,6 +32,8 @@ pub(super) struct UnassignedTarget {
     pub is_muted: bool,
 }
 
+times!(UnassignedTarget: since; name, group, awaits_invited_agent, is_muted);
+
 impl UnassignedTarget {
     /// Returns why no agent probes the target, and when that is to be reported.
     pub fn reason_and_due_time(&self) -> (&'static str, Wall) {
@@ -47,6 +48,8 @@ impl UnassignedTarget {
 /// The targets that no agent probes, sorted by name.
 #[derive(Debug, Default)]
 pub(super) struct Unassigned(Vec<UnassignedTarget>);
+
+times!(Unassigned: 0);
 
 impl Unassigned {
     /// Lists the targets of `fleet` that have no row in `layout`, unless they are paused.
@@ -73,10 +76,6 @@ impl Unassigned {
         for target in &mut self.0 {
             target.is_muted = muted.cause((&target.name, target.group.as_ref()), now).is_some();
         }
-    }
-
-    pub fn shift_times(&mut self, step: ClockStep) {
-        step.shift(self.0.iter_mut().map(|target| &mut target.since));
     }
 
     pub fn all(&self) -> &[UnassignedTarget] {

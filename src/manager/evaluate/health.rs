@@ -27,6 +27,8 @@ words! {
     }
 }
 
+times!(State);
+
 impl State {
     /// Classifies a single result by its latency, which is `None` for a failure.
     fn from_latency(answered_us: Option<u64>, rules: &Rules) -> State {
@@ -73,8 +75,10 @@ pub struct Health {
     pub loss: Loss,
 }
 
+times!(Health: decided, recent; loss);
+
 impl Health {
-    /// Returns all stored timestamps, so that they can be shifted after a clock step.
+    /// Returns all stored timestamps.
     pub fn timestamps_mut(&mut self) -> impl Iterator<Item = &mut Wall> {
         self.decided.iter_mut().chain(&mut self.recent).map(|(_, at)| at)
     }

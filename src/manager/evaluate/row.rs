@@ -18,6 +18,7 @@ use std::time::Duration;
 use super::health::{Health, State, Streak};
 use super::packet_loss::Loss;
 use super::timeline::{StateChange, Timeline, keep_latest, merge_old_slow_periods};
+use crate::manager::clock_step::{ClockStep, Times};
 use crate::model::maintenance::Span;
 use crate::model::{Measurement, Rules, Versioned, Wall};
 
@@ -68,6 +69,9 @@ pub struct RowTimeline {
     /// A dirty flag, which is set on every change and cleared once the timeline has been evaluated.
     pub changed: bool,
 }
+
+times!(RowTimeline: window, health, last, changes, scheduled_from, scheduled; rules, interval,
+    changed);
 
 /// Returns how long a target that is probed every `interval` may go without a new result before its
 /// state is considered stale.
@@ -304,27 +308,7 @@ impl RowTimeline {
 
     /// Shifts all timestamps at or after `since` by `by_ms`, to compensate for a clock step.
     pub fn move_times(&mut self, since: Wall, by_ms: i64) {
-        let shift = |at: &mut Wall| {
-            if *at >= since {
-                *at = at.offset_by(by_ms);
-            }
-        };
-
-        for (at, _) in Arc::make_mut(&mut self.changes) {
-            shift(at);
-        }
-        for span in &mut self.scheduled {
-            for at in [&mut span.from, &mut span.until] {
-                // Don't shift `Wall(u64::MAX)`, which marks a period that has not ended.
-                if *at < Wall(u64::MAX) {
-                    shift(at);
-                }
-            }
-        }
-        shift(&mut self.window.from);
-        self.scheduled_from.iter_mut().for_each(shift);
-        self.last.iter_mut().for_each(shift);
-        self.health.timestamps_mut().for_each(shift);
+        self.shift(ClockStep { since, by_ms });
         self.changed = true;
     }
 

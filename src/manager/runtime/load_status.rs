@@ -19,6 +19,8 @@ pub(super) struct LoadStatus {
     pub error: Option<Error>,
 }
 
+times!(LoadStatus: since; error);
+
 impl LoadStatus {
     /// Records the outcome of an attempt, and returns whether it differs from the previous one.
     pub fn update(&mut self, error: Option<Error>, now: Wall) -> bool {

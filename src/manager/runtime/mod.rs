@@ -21,6 +21,7 @@ use crate::base::units::pluralize;
 use crate::manager::alerts::dispatcher::Receivers;
 use crate::manager::board::rounds::{self, Rounds};
 use crate::manager::board::{BoardView, Snapshot};
+use crate::manager::clock_step::Times;
 use crate::manager::collect::link::Link;
 use crate::manager::evaluate::site::SiteContext;
 use crate::manager::exporter::Exports;
@@ -379,13 +380,11 @@ impl Core {
     fn watch_clock(&self) {
         let change = lock(&self.time).update(read_clocks());
         if let Some(ClockChange::Set(by_ms)) = change {
-            self.board().shift_times(by_ms);
-            self.receivers.move_times(by_ms);
-            let mut status = lock(&self.load_status);
-            status.since = status.since.offset_by(by_ms);
-            drop(status);
+            let step = self.board().follow_clock_step(by_ms);
+            self.receivers.follow_clock_step(step);
+            lock(&self.load_status).shift(step);
             for link in self.all_links() {
-                link.move_times(by_ms);
+                link.follow_clock_step(step);
             }
             self.has_unsaved_step.store(true, Ordering::Relaxed);
             self.retroactive_corrections.fetch_add(1, Ordering::Relaxed);

@@ -45,6 +45,8 @@ pub struct Disconnection {
     pub(crate) unexplained: bool,
 }
 
+times!(Disconnection: heard, from, until; text, since_start, unexplained);
+
 object_fields!(Disconnection: heard, from, until, text, since_start or false, unexplained or false);
 
 impl Disconnection {

@@ -9,6 +9,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime};
@@ -274,8 +275,11 @@ impl Disk {
         if !self.dirs.contains(dir) {
             return Err(not_found());
         }
-        let within = self.dirs.iter().chain(self.names.keys());
-        let within = within.filter(|path| path.parent() == Some(dir));
+        let from = (Bound::Excluded(dir), Bound::Unbounded);
+        let is_below = |path: &&PathBuf| path.starts_with(dir);
+        let dirs = self.dirs.range::<Path, _>(from).take_while(is_below);
+        let files = self.names.range::<Path, _>(from).map(|(path, _)| path).take_while(is_below);
+        let within = dirs.chain(files).filter(|path| path.parent() == Some(dir));
         let name = |path: &PathBuf| Some(path.file_name()?.to_str()?.to_string());
         Ok(within.filter_map(name).collect())
     }

@@ -20,6 +20,7 @@ const LAYERS: [Layers; 2] = [
     Layers {
         parent: "manager::",
         order: &[
+            "clock_step",
             "silences",
             "pins",
             "fleet_file",

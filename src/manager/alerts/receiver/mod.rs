@@ -33,6 +33,7 @@ pub use self::state::{Notified, ReceiverState};
 use super::coverage::{self, AgentReview, Incident, Observer, Review};
 use crate::base::time_zone::Zone;
 use crate::manager::board::AlertSource;
+use crate::manager::clock_step::{ClockStep, Times};
 use crate::model::alert::{
     AlertEvent, AlertRule, Change, Condition, DeliveryMethod, EventKind, Notification,
     PayloadFormat, Subject,
@@ -70,6 +71,15 @@ enum Delivery {
     Waiting { until: Wall },
     /// An attempt is in progress. The message can't be replaced until its result is known.
     Sending,
+}
+
+impl Times for Delivery {
+    fn shift(&mut self, step: ClockStep) {
+        match self {
+            Delivery::Waiting { until } => until.shift(step),
+            Delivery::Idle | Delivery::Sending => {}
+        }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -113,6 +123,10 @@ pub struct Receiver {
     /// When the next notification about targets that can't be checked is due, if any.
     incident_at: Option<Wall>,
 }
+
+times!(Receiver: state, waiting_since, due_at, restarted_at, paused_until, delivery, disabled,
+    repaired_at, save_at, incident_at; rule, part, zone, routing, is_restored, is_overtaken,
+    is_offline, is_rejecting, is_failure_past);
 
 impl Receiver {
     pub fn new(rule: AlertRule, selection: Selection, state: ReceiverState) -> Receiver {
@@ -418,17 +432,11 @@ impl Receiver {
 
     /// Shifts all stored times after the manager's clock was stepped by `by_ms` milliseconds.
     pub fn move_times(&mut self, by_ms: i64) {
-        let mut times = self.state.times_mut();
-        if let Delivery::Waiting { until } = &mut self.delivery {
-            times.push(until);
-        }
-        times.extend(&mut self.paused_until);
-        times.extend(&mut self.waiting_since);
-        times.extend(&mut self.restarted_at);
-        times.extend(&mut self.save_at);
-        for time in times {
-            *time = time.offset_by(by_ms);
-        }
+        self.follow_clock_step(ClockStep { since: Wall(0), by_ms });
+    }
+
+    pub(super) fn follow_clock_step(&mut self, step: ClockStep) {
+        self.shift(step);
         // Save immediately, unless a save is already scheduled.
         self.save_at.get_or_insert(Wall(0));
     }

@@ -28,6 +28,8 @@ pub(crate) struct Recipients {
     deferred: Vec<Deferred>,
 }
 
+times!(Recipients: deferred; refused);
+
 object_fields!(Recipients: refused, deferred);
 
 /// A message that has not been delivered to all of its recipients yet.
@@ -36,6 +38,8 @@ struct Deferred {
     attempt: Attempt,
     try_at: Wall,
 }
+
+times!(Deferred: try_at; attempt);
 
 object_fields!(Deferred: attempt, try_at);
 
@@ -98,11 +102,6 @@ impl Recipients {
     /// Returns the time of the next retry.
     pub(super) fn next_at(&self) -> Option<Wall> {
         self.deferred.iter().map(|deferred| deferred.try_at).min()
-    }
-
-    /// Returns all stored timestamps, so that they can be shifted after a clock step.
-    pub(super) fn times_mut(&mut self) -> impl Iterator<Item = &mut Wall> {
-        self.deferred.iter_mut().map(|deferred| &mut deferred.try_at)
     }
 
     /// Removes all recipients that are not in `configured`.

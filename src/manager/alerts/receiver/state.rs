@@ -6,6 +6,7 @@ use super::recipients::Recipients;
 use crate::base::json::object_fields;
 use crate::manager::alerts::coverage::{AgentReview, Incident, Review};
 use crate::manager::board::AlertSource;
+use crate::manager::clock_step::{ClockStep, Times};
 use crate::model::alert::{
     AlertEvent, AlertRule, Change, Condition, DeliveryMethod, Labels, Notification, Subject,
     TimedCondition,
@@ -88,7 +89,20 @@ pub struct ReceiverState {
     pub(crate) opened: Option<BTreeMap<Subject, Opened>>,
 }
 
+times!(ReceiverState: notified, delivered_at, failing, not_before, latest, incidents,
+    incidents_in_flight, recipients, site_problems; in_flight, ended_notified, ended_in_flight,
+    delivered, named_at, opened);
+
 object_fields!(Notified: condition, since, at, unsure or false, unheard or false, thread);
+
+impl Times for Notified {
+    fn shift(&mut self, step: ClockStep) {
+        let mut timed = self.timed();
+        timed.shift(step);
+        self.since = timed.since;
+        self.at.shift(step);
+    }
+}
 
 impl Notified {
     pub(super) fn new(TimedCondition { condition, since }: TimedCondition, at: Wall) -> Notified {
@@ -366,25 +380,6 @@ impl ReceiverState {
             (DeliveryMethod::Mail(mail), Some(recipients)) => recipients.retain(&mail.to),
             (_, recipients) => *recipients = None,
         }
-    }
-
-    /// Returns the times that must be shifted when the clock is stepped.
-    pub(super) fn times_mut(&mut self) -> Vec<&mut Wall> {
-        let mut times = Vec::new();
-        times.extend(&mut self.not_before);
-        times.extend(self.recipients.iter_mut().flat_map(Recipients::times_mut));
-        for notified in self.notified.values_mut() {
-            times.extend([&mut notified.since, &mut notified.at]);
-        }
-        for (_, (from, until)) in self.site_problems.iter_mut().flatten() {
-            times.extend([from, until]);
-        }
-        for incidents in [&mut self.incidents, &mut self.incidents_in_flight] {
-            for incident in incidents.iter_mut().flatten() {
-                times.extend([&mut incident.since, &mut incident.notified_at]);
-            }
-        }
-        times
     }
 }
 

@@ -991,6 +991,15 @@ fn a_running_attempt_is_not_repeated_after_the_clock_is_set_back() {
 }
 
 #[test]
+fn a_clock_step_repeats_no_warning_about_a_certificate() {
+    let mut play = Play::new(rule());
+    play.world.set(Subject::Certificate(name("web")), Condition::Certificate, 20);
+    assert_eq!(play.until(30).len(), 1);
+    play.receiver.move_times(-10_000);
+    assert_eq!(play.until(60), [""; 0]);
+}
+
+#[test]
 fn a_rejected_message_does_not_lengthen_the_next_backoff() {
     let mut play = Play::new(rule());
     (play.line, play.next) = (Line::Away, Retry::SkipMessage);

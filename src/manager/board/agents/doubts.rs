@@ -27,6 +27,8 @@ pub(super) struct Doubts {
     reviewed_at: Option<Wall>,
 }
 
+times!(Doubts: pending_since, reviewed_at; verdicts, is_unsaved, pending);
+
 impl Doubts {
     pub fn is_pending(&self) -> bool {
         self.pending > 0

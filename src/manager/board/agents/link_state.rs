@@ -81,6 +81,10 @@ pub struct LinkState {
     pub http: Option<SocketAddr>,
 }
 
+times!(LinkState: since, last_seen; connected, last_error, is_revoked, id, origin, clock_offset_ms,
+    to_fetch, backlog_end, held, revision, pending, rejected, limitations, spool_error, offline,
+    path, line, unstored, unresolved, stale, version, http);
+
 impl LinkState {
     /// Returns the agent's clock offset if it exceeds [`MAX_CLOCK_SKEW_MS`] in either direction.
     pub fn clock_skew_ms(&self) -> Option<i64> {

@@ -8,7 +8,6 @@ use super::origin::Origin;
 use super::site_alerts::SiteAlerts;
 use crate::base::units::{Cidr, HostPort};
 use crate::manager::board::announced::Announced;
-use crate::manager::board::clock_step::ClockStep;
 use crate::manager::board::rows::{LiveRow, RowResult, Rows};
 use crate::manager::evaluate::blindness::Blindness;
 use crate::manager::evaluate::layout::{AgentNo, RowNo};
@@ -61,6 +60,10 @@ pub(in crate::manager::board) struct LiveAgent {
     /// The time until which the announced problem is kept from the alert receivers.
     pub held_until: Option<Wall>,
 }
+
+times!(LiveAgent: link, announced, uplink_down, guess, result_at, resumed_at, site, held_until; no,
+    name, groups, muted, matcher, router, newest, awaited_record, has_anchors, has_delivered,
+    outage_after, main_line, note);
 
 impl LiveAgent {
     /// Adapts the agent to a new fleet, in which it has the index `no`.
@@ -272,14 +275,6 @@ impl LiveAgent {
             }
             _ => false,
         }
-    }
-
-    pub(super) fn shift_times(&mut self, step: ClockStep) {
-        step.shift(self.announced.0.as_mut().map(|timed| &mut timed.since));
-        step.shift(&mut self.uplink_down);
-        step.shift(&mut self.result_at);
-        step.shift([&mut self.resumed_at]);
-        self.site.shift_times(step);
     }
 
     /// Returns a function that converts the agent's timestamps to the manager's clock, capped at

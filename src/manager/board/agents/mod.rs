@@ -15,7 +15,6 @@ use std::ops::Index;
 use std::sync::Arc;
 
 use super::announced::Announced;
-use super::clock_step::ClockStep;
 use super::rows::Rows;
 use super::saved::SavedSite;
 use crate::manager::evaluate::layout::{AgentNo, IndexRange, RowNo};
@@ -44,6 +43,8 @@ pub(super) struct Agents {
     sites: Sites,
     is_rehearsal: bool,
 }
+
+times!(Agents: agents, sites; indexes, is_rehearsal);
 
 impl Index<AgentNo> for Agents {
     type Output = LiveAgent;
@@ -336,10 +337,9 @@ impl Agents {
         }
     }
 
-    pub fn shift_times(&mut self, step: ClockStep) {
-        self.sites.shift_times(step);
-        for agent in &mut self.agents {
-            agent.shift_times(step);
+    pub fn mark_all_dirty(&mut self) {
+        for agent in self.all() {
+            self.sites.mark_dirty(agent);
         }
     }
 

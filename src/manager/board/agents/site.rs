@@ -15,7 +15,6 @@ use super::live_agent::LiveAgent;
 use super::origin::Origin;
 use super::site_alerts::SiteNow;
 use crate::base::units::{AddressScope, Family};
-use crate::manager::board::clock_step::ClockStep;
 use crate::manager::board::rows::Rows;
 use crate::manager::evaluate::behind_line::Lans;
 use crate::manager::evaluate::layout::AgentNo;
@@ -66,6 +65,9 @@ struct LiveSite {
     anchors_down: Vec<Span>,
 }
 
+times!(LiveSite: records, doubts, absences, lost_at, unsaved; timeline, built_at, has_passed_faults,
+    anchors_down);
+
 /// The recent history of each agent's site.
 #[derive(Debug, Default)]
 pub(super) struct Sites {
@@ -78,6 +80,8 @@ pub(super) struct Sites {
     /// The manager's own site, as of the last evaluation.
     pub own: OwnSite,
 }
+
+times!(Sites: sites, woke_at, started_at; own);
 
 impl Sites {
     /// Reorders the sites after the list of agents has changed from `old` to `new`.
@@ -262,16 +266,6 @@ impl Sites {
 
     pub fn wake(&mut self, now: Wall) {
         self.woke_at = now;
-    }
-
-    pub fn shift_times(&mut self, step: ClockStep) {
-        step.shift([&mut self.woke_at]);
-        for site in &mut self.sites {
-            step.shift(&mut site.lost_at);
-            step.shift(site.records.times_mut());
-            step.shift(site.absences.iter_mut().flat_map(|absence| absence.span.times_mut()));
-            site.built_at = None;
-        }
     }
 
     /// Returns the agent's latest disconnection, if it is assumed to be an outage of its site that

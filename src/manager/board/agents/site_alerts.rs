@@ -7,7 +7,6 @@
 use std::time::Duration;
 
 use crate::manager::board::announced::Announced;
-use crate::manager::board::clock_step::ClockStep;
 use crate::manager::board::outages::FinishedOutages;
 use crate::manager::board::saved::{FinishedOutage, SavedSite};
 use crate::manager::evaluate::site::{
@@ -62,6 +61,9 @@ pub(in crate::manager::board) struct SiteAlerts {
     /// Whether a finished outage is waiting to see if another one continues it.
     has_pending: bool,
 }
+
+times!(SiteAlerts: known_from, reviewed_until, finished, logged, flapping_since, line, backup,
+    recovered_at, power_cut; has_pending);
 
 impl SiteAlerts {
     /// Compares the site with what has been announced, and returns the changes for the event log.
@@ -272,19 +274,6 @@ impl SiteAlerts {
             for outage in list {
                 finished.push(*outage);
             }
-        }
-    }
-
-    pub(super) fn shift_times(&mut self, step: ClockStep) {
-        step.shift(&mut self.known_from);
-        step.shift([&mut self.reviewed_until]);
-        step.shift(&mut self.flapping_since);
-        step.shift(self.logged.iter_mut().flat_map(Span::times_mut));
-        for announced in [&mut self.line, &mut self.backup] {
-            step.shift(announced.0.as_mut().map(|timed| &mut timed.since));
-        }
-        for finished in &mut self.finished {
-            finished.shift_times(step);
         }
     }
 }

@@ -125,6 +125,10 @@ pub struct LiveRow {
     pub resumed_at: Wall,
 }
 
+times!(LiveRow: timeline, present, last_run, last_seen, last_success_at, created_at, started_at,
+    usable_at, resumed_at; agent, target, last, earlier_failure, certificate, resolved, note,
+    reported, is_stale, is_skipped, is_dirty, stale_timer_at, recent);
+
 impl LiveRow {
     pub fn new(agent: Name, watched: MonitoredTarget, now: Wall) -> LiveRow {
         let window = Span { from: now, ..Span::ALL };
@@ -411,26 +415,6 @@ impl LiveRow {
         let interval_ms =
             if interval == self.target.interval { None } else { Some(millis(interval)) };
         Some(RowState { target: self.target.name.clone(), verdict, since, interval_ms })
-    }
-
-    /// Shifts all timestamps at or after `since` by `by_ms`, to compensate for a step of the
-    /// manager's clock.
-    pub fn shift_times(&mut self, since: Wall, by_ms: i64) {
-        for timeline in self.timelines() {
-            timeline.move_times(since, by_ms);
-        }
-        let times = [&mut self.created_at, &mut self.started_at, &mut self.usable_at];
-        let resumed_at = Some(&mut self.resumed_at).filter(|at| **at < Wall::LAST);
-        for time in times
-            .into_iter()
-            .chain(resumed_at)
-            .chain(&mut self.last_seen)
-            .chain(&mut self.last_success_at)
-        {
-            if *time >= since {
-                *time = time.offset_by(by_ms);
-            }
-        }
     }
 
     /// Prepares this agent-target pair for a full re-evaluation by marking its timelines as

@@ -11,7 +11,6 @@ use std::collections::{BTreeSet, HashMap};
 use std::ops::Index;
 use std::time::Duration;
 
-use super::clock_step::ClockStep;
 use crate::manager::evaluate::behind_line::NetworkFaults;
 use crate::manager::evaluate::certificate::worst;
 use crate::manager::evaluate::fleet_timelines::{FleetTimelines, take_due};
@@ -40,6 +39,8 @@ pub(super) struct Rows {
     stale_timers: BTreeSet<(Wall, RowNo)>,
     replayed_from: Wall,
 }
+
+times!(Rows: rows, replayed_from; layout, timelines, dirty, stale_timers);
 
 impl Index<RowNo> for Rows {
     type Output = LiveRow;
@@ -203,13 +204,6 @@ impl Rows {
     /// Replaces the outages of an agent's LAN and line, which excuse the targets behind them.
     pub fn set_faults(&mut self, agent: AgentNo, faults: NetworkFaults) {
         self.timelines.set_faults(&self.layout, agent, faults);
-    }
-
-    pub fn shift_times(&mut self, step: ClockStep) {
-        for row in &mut self.rows {
-            row.shift_times(step.since, step.by_ms);
-        }
-        self.mark_all_dirty();
     }
 
     pub fn mark_all_dirty(&mut self) {

@@ -4,7 +4,6 @@
 //! maintenance windows that have `exclude` set. The in-memory timelines cover only the recent past,
 //! so these periods are tracked separately and saved across restarts.
 
-use crate::manager::board::clock_step::ClockStep;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::timeline::Timeline;
 use crate::model::Wall;
@@ -17,6 +16,8 @@ const GAPS_MAX: usize = 256;
 /// The parts of a target's outages that don't count as downtime, oldest first.
 #[derive(Debug, Default)]
 pub(super) struct Gaps(Vec<Span>);
+
+times!(Gaps: 0);
 
 impl Gaps {
     /// Recomputes the gaps from the target's timeline, which is complete from `replayed_from` on.
@@ -69,10 +70,6 @@ impl Gaps {
 
     pub fn restore(&mut self, gap: Span) {
         self.0.push(gap);
-    }
-
-    pub fn shift_times(&mut self, step: ClockStep) {
-        step.shift(self.0.iter_mut().flat_map(|gap| [&mut gap.from, &mut gap.until]));
     }
 }
 

@@ -11,7 +11,6 @@ use super::doubt::Evidence;
 use super::gaps::Gaps;
 use super::partial_outage::PartialOutage;
 use crate::manager::board::announced::Announced;
-use crate::manager::board::clock_step::ClockStep;
 use crate::manager::board::outages::FinishedOutages;
 use crate::manager::board::rows::Rows;
 use crate::manager::board::saved::FinishedOutage;
@@ -60,6 +59,9 @@ pub(in crate::manager::board) struct LiveTarget {
     /// The time of the target's entry in the queue of timers.
     pub(super) timer_at: Option<Wall>,
 }
+
+times!(LiveTarget: announced, certificate, partial_outage, unmuted_at, lost_at, visible_at,
+    held_since, outages, gaps, before_edit, cut_short_at; name, muted, timer_at);
 
 /// The inputs of an evaluation round.
 #[derive(Clone, Copy)]
@@ -226,16 +228,6 @@ impl LiveTarget {
             self.unmuted_at = now;
         }
         self.muted = cause;
-    }
-
-    pub(super) fn shift_times(&mut self, step: ClockStep) {
-        step.shift(self.announced.0.as_mut().map(|timed| &mut timed.since));
-        step.shift(&mut self.held_since);
-        step.shift(&mut self.lost_at);
-        step.shift(&mut self.partial_outage.differs_since);
-        step.shift([&mut self.visible_at, &mut self.unmuted_at]);
-        self.outages.shift_times(step);
-        self.gaps.shift_times(step);
     }
 
     /// Records when the target's state becomes stale or unknown, and when it becomes known again.

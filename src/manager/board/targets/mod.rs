@@ -8,7 +8,6 @@ mod partial_outage;
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::ops::Index;
 
-use super::clock_step::ClockStep;
 use super::rows::Rows;
 use super::saved::{FinishedOutage, SavedAnnouncements, TargetState};
 use crate::manager::evaluate::fleet_timelines::take_due;
@@ -43,6 +42,8 @@ pub(super) struct Targets {
     failing: BTreeSet<TargetNo>,
     lost: BTreeSet<TargetNo>,
 }
+
+times!(Targets: targets, removed_outages; last_outage_no, unsettled, timers, failing, lost);
 
 impl Index<TargetNo> for Targets {
     type Output = LiveTarget;
@@ -196,13 +197,6 @@ impl Targets {
             };
             self.targets[target].set_muted(cause, now);
         }
-    }
-
-    pub fn shift_times(&mut self, step: ClockStep) {
-        for target in &mut self.targets {
-            target.shift_times(step);
-        }
-        self.mark_all_dirty();
     }
 
     pub fn mark_all_dirty(&mut self) {

@@ -28,6 +28,8 @@ pub(in crate::manager::board) struct PartialOutage {
     pub(super) differs_since: Option<Wall>,
 }
 
+times!(PartialOutage: announced, differs_since);
+
 impl PartialOutage {
     /// Evaluates whether a target has a partial outage, and tracks how long its agents have been
     /// seeing different certificates.

@@ -21,6 +21,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::manager::board;
+use crate::manager::clock_step::{ClockStep, Times};
 use crate::manager::shared::Shared;
 use crate::manager::store::agent_state::AgentState;
 use config_offer::AgentConfig;
@@ -471,10 +472,14 @@ impl Link {
 
     /// Shifts the link's timestamps by `by_ms` milliseconds after a step of the manager's clock.
     pub fn move_times(&self, by_ms: i64) {
+        self.follow_clock_step(ClockStep { since: Wall(0), by_ms });
+    }
+
+    pub(crate) fn follow_clock_step(&self, step: ClockStep) {
         self.with(|inner| {
-            inner.state.move_times(by_ms);
-            inner.shown.since = inner.shown.since.offset_by(by_ms);
-            inner.shown.last_seen = inner.shown.last_seen.map(|at| at.offset_by(by_ms));
+            inner.state.move_times(step.by_ms);
+            inner.state.away.shift(step);
+            inner.shown.shift(step);
             inner.unsaved = true;
         });
         self.publish();

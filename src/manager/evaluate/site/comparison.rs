@@ -32,6 +32,8 @@ pub(crate) struct DoubtedPeriod {
     pub recorded_at: Wall,
 }
 
+times!(DoubtedPeriod: span, recorded_at; doubt);
+
 /// What the manager has decided about a doubt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Verdict {

@@ -30,6 +30,8 @@ pub(crate) struct Guess {
     is_overruled: bool,
 }
 
+times!(Guess: since, reported_at, review_at; is_overruled);
+
 /// Returns whether `path` has an outage of the line that is only a guess.
 pub(crate) fn is_guess(path: PathState) -> bool {
     path.line.is_some_and(|fault| fault.evidence == PathEvidence::Guess)
@@ -59,8 +61,7 @@ impl Guess {
     /// Reviews the guess if that is due, and returns whether to tell the agent now that it is wrong.
     /// `is_wrong` compares the places, for a guess that began at a given time.
     pub fn review(&mut self, is_wrong: impl FnOnce(Wall) -> bool, now: Wall) -> bool {
-        // A review that is more than `REPEAT_INTERVAL` away means that the clock was set back.
-        if now < self.review_at && self.review_at.since(now) <= REPEAT_INTERVAL {
+        if now < self.review_at {
             return false;
         }
         self.is_overruled = is_wrong(self.since);

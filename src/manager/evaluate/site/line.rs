@@ -269,6 +269,8 @@ pub(crate) struct DatedTrace {
     pub hops: Vec<Hop>,
 }
 
+times!(DatedTrace: at; hops);
+
 object_fields!(DatedTrace: at, hops);
 
 /// Returns the hops of the first of `traces` that was made during `span`, or none if there is no such
@@ -298,6 +300,8 @@ pub(crate) struct PeriodLoss {
     measured_ms: u64,
     lost_ms: u64,
 }
+
+times!(PeriodLoss: from, until; place, measured_ms, lost_ms);
 
 object_fields!(PeriodLoss: from, until, place or LossPlace::Line, measured_ms, lost_ms);
 
@@ -343,6 +347,8 @@ pub(crate) struct LineRecords {
     /// When the agent restarted, unless it has confirmed since then that the line is degraded.
     restarted_at: Option<Wall>,
 }
+
+times!(LineRecords: degraded, losses, addresses, lans, traces, recent, restarted_at);
 
 impl LineRecords {
     /// Applies a record from the time `at`. `offset_ms` converts its other times to the manager's
@@ -504,18 +510,6 @@ impl LineRecords {
             Some((_, lans)) => Some(Lans::Attached(lans.clone())),
             None => self.last_addresses(at).lan.map(Lans::Around),
         }
-    }
-
-    pub(super) fn times_mut(&mut self) -> Vec<&mut Wall> {
-        let mut times: Vec<&mut Wall> =
-            self.degraded.iter_mut().flat_map(Span::times_mut).collect();
-        times.extend(self.addresses.iter_mut().map(|(at, _)| at));
-        times.extend(self.lans.iter_mut().map(|(at, _)| at));
-        times.extend(self.traces.iter_mut().map(|trace| &mut trace.at));
-        times.extend(self.recent.iter_mut().map(|(at, _)| at));
-        times.extend(self.losses.iter_mut().flat_map(|loss| [&mut loss.from, &mut loss.until]));
-        times.extend(&mut self.restarted_at);
-        times
     }
 
     pub(super) fn keep_latest(&mut self, limit: usize) {

@@ -96,6 +96,8 @@ pub(crate) struct SiteOutage {
     pub family: Family,
 }
 
+times!(SiteOutage: from, until; cause, evidence, family);
+
 object_fields!(SiteOutage: from, until, cause, evidence, family or Family::Any);
 
 impl SiteOutage {
@@ -173,6 +175,8 @@ pub(crate) struct Absence {
     /// show neither a cause nor a working internet connection.
     pub is_unexplained: bool,
 }
+
+times!(Absence: span; follows_contact, is_unexplained);
 
 /// What the manager knows about an agent's location, beyond what is in the agent's own records.
 #[derive(Debug, Clone, Default)]

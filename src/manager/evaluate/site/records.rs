@@ -49,6 +49,8 @@ pub(crate) struct SiteRecords {
     pub line: LineRecords,
 }
 
+times!(SiteRecords: runs, outages, doubts, lost, excused, line; predecessors, is_replaced);
+
 /// What is known about one run of the agent process, from start to exit.
 #[derive(Debug, Clone, Default)]
 struct Run {
@@ -77,6 +79,9 @@ struct Run {
     doubt: Option<DoubtedPeriod>,
 }
 
+times!(Run: first, last, boot, lan, line, doubt; epoch, has_start, is_replacement, has_results,
+    has_line_evidence, resumed, lost_count);
+
 /// The shortest probe interval among an agent's targets, and the number of targets that use it.
 #[derive(Debug, Clone, Copy)]
 struct Schedule {
@@ -92,6 +97,8 @@ struct ExcusedPeriod {
     /// The shortest probe interval among the targets that failed in this period.
     interval: Duration,
 }
+
+times!(ExcusedPeriod: first, last; interval);
 
 impl SiteRecords {
     /// Adds a run of the agent that ended before the period being read. `last` is when the run
@@ -259,27 +266,6 @@ impl SiteRecords {
     /// Returns the time of the latest record.
     pub fn recorded_until(&self) -> Wall {
         self.runs.iter().map(|run| run.last).max().unwrap_or_default()
-    }
-
-    /// Returns the times that must be shifted when the manager's clock is stepped.
-    pub fn times_mut(&mut self) -> Vec<&mut Wall> {
-        let mut times = self.line.times_mut();
-        for run in &mut self.runs {
-            times.extend([&mut run.first, &mut run.last]);
-            times.extend(run.boot.as_mut().map(|(_, booted_at)| booted_at));
-            times.extend(run.lan.iter_mut().chain(&mut run.line).map(|fault| &mut fault.from));
-            if let Some(period) = &mut run.doubt {
-                times.extend([&mut period.span.from, &mut period.recorded_at]);
-            }
-        }
-        for period in &mut self.doubts {
-            times.extend([&mut period.span.from, &mut period.span.until, &mut period.recorded_at]);
-        }
-        for outage in &mut self.outages {
-            times.extend([&mut outage.from, &mut outage.until]);
-        }
-        times.extend(self.lost.iter_mut().flat_map(Span::times_mut));
-        times
     }
 
     /// Discards all but the newest `limit` entries from each of this struct's lists.
