@@ -349,28 +349,38 @@ impl HistoryWindow<Charts> {
         let has_saved_days = by == Series::Days && agent.is_none();
         let daily_counts =
             if has_saved_days { self.days(target, now, selection) } else { Days::new() };
-        let bar_ms = by.size().0;
-        let first_index = by.begins(now).0 / bar_ms;
-        // Look up the state changes and the target's settings once, rather than for each of up to
-        // 90 bars.
-        let changes = self.changes(target, agent, by.begins(now), selection);
-        let scoped = self.scope.targets.get(target);
-
-        let mut bars = Vec::with_capacity(by.size().1);
-        for (index, probes) in (first_index..).zip(self.probes(target, agent, by, now, selection)) {
-            let span =
-                Span { from: Wall(index * bar_ms), until: Wall((index + 1) * bar_ms).min(now) };
-            let uptime = match scoped {
-                Some(scoped) => Uptime::new(span, &scoped.excluded, &changes),
-                None => Uptime::default(),
-            };
-            let mut bar = Bar { uptime, probes };
-            if bar.probes.probes == 0 && bar.uptime.known_ms == 0 {
+        let first_index = by.begins(now).0 / by.size().0;
+        let mut bars = self.uptime_bars(target, agent, by.begins(now), by.size(), now, selection);
+        let counted = (first_index..).zip(self.probes(target, agent, by, now, selection));
+        for (bar, (index, probes)) in bars.iter_mut().zip(counted) {
+            bar.probes = probes;
+            if probes.probes == 0 && bar.uptime.known_ms == 0 {
                 if let Some(saved) = daily_counts.get(&index) {
-                    bar = Bar::estimated(*saved);
+                    *bar = Bar::estimated(*saved);
                 }
             }
-            bars.push(bar);
+        }
+        bars
+    }
+
+    /// Returns `count` bars of `bar_ms` each from the time `begins`, without probe counts.
+    pub(crate) fn uptime_bars(
+        &self,
+        target: &Name,
+        agent: Option<&Name>,
+        begins: Wall,
+        (bar_ms, count): (u64, usize),
+        now: Wall,
+        selection: &Selection,
+    ) -> Vec<Bar> {
+        let mut bars = vec![Bar::default(); count];
+        // Look up the state changes and the target's settings once, rather than for each bar.
+        let Some(scoped) = self.scope.targets.get(target) else { return bars };
+        let changes = self.changes(target, agent, begins, selection);
+        for (index, bar) in (0..).zip(&mut bars) {
+            let from = Wall(begins.0 + index * bar_ms);
+            let span = Span { from, until: Wall(from.0 + bar_ms).min(now) };
+            bar.uptime = Uptime::new(span, &scoped.excluded, &changes);
         }
         bars
     }

@@ -191,6 +191,24 @@ pub fn format_uptime(uptime: &Uptime) -> Html {
     }
 }
 
+/// Formats the tiles with the uptime of a day, a week and a month. `format` is given a tile's title
+/// and its number of days.
+///
+/// A tile is left empty if the history, which is `age` long, is so short that it would cover the
+/// same period as the previous tile.
+pub fn uptime_tiles(age: Duration, format: impl Fn(&str, u32) -> Html) -> [Html; 3] {
+    let mut previous_window = format_window(0, age);
+    [("Uptime ", 1), ("", 7), ("", 30)].map(|(prefix, days)| {
+        let window = format_window(u64::from(days), age);
+        if window == previous_window {
+            return Html::default();
+        }
+        let title = format!("{prefix}{window}");
+        previous_window = window;
+        format(&title, days)
+    })
+}
+
 pub fn latency_tile(title: &str, us: Option<u64>, note: &str) -> Html {
     let value = if us.is_some() { html!("{} ms", format_ms(us)) } else { Html::default() };
     tile(title, value, note)

@@ -27,7 +27,7 @@ struct Ended<'v> {
 /// Formats the latest problems that have ended as list items, newest first. Each stands at the
 /// time when it happened, however late its results were delivered.
 pub fn recent(view: &View, sites: &[SiteReport]) -> Html {
-    let mut changes: Vec<&Change> = view.changes.iter().rev().map(|(_, change)| change).collect();
+    let mut changes: Vec<&Change> = view.changes.iter().rev().collect();
     changes.sort_by_key(|change| Reverse(change.is.since));
 
     let mut listed: Vec<Ended<'_>> = Vec::new();

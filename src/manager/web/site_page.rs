@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use super::chart_axes::{TimeAxis, range_links};
+use super::chart_axes::{TimeAxis, add_chart, default_range};
 use super::components::{
     format_elapsed_coarse, format_ms, format_uptime, format_window, latency_tile, list_item,
-    list_or_message, tile, time_element,
+    list_or_message, tile, time_element, uptime_tiles,
 };
 use super::page::Page;
 use super::query::Query;
@@ -20,7 +20,6 @@ use crate::manager::evaluate::site::LineState;
 use crate::manager::history::site_incidents::{IncidentKind, SiteIncident, address_text};
 use crate::manager::history::sites::SiteReport;
 use crate::model::maintenance::Span;
-use crate::model::stats::charts::Series;
 use crate::model::wording::SiteProblem;
 
 const DAY: Duration = Duration::from_secs(86_400);
@@ -44,23 +43,18 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
 
     let mut page = Page::default();
     add_verdict(&mut page, view, agent);
-    page.add_live_element(
-        "n",
-        "card n",
-        "ul",
-        &statistics(view, agent, age)?.map(|tile| ("li", tile)),
-    );
+    let tiles = statistics(view, agent, age).map(|tile| ("li", tile));
+    page.add_live_element("n", "card n", "ul", &tiles);
 
-    let range = query.range.unwrap_or_else(|| default_range(view, &incidents, age));
+    let has_new_incident = incidents
+        .iter()
+        .any(|incident| incident.until.is_none() && view.now.since(incident.from) < HOUR);
+    let range = query.range.unwrap_or(default_range(age, has_new_incident));
     let time_axis = TimeAxis::new(range, since, view.now);
     let mut buckets = view.line_chart(agent, range);
     time_axis.clip(&mut buckets);
-    let caption = html!(
-        "<h2>Latency and packet loss</h2><nav aria-label=\"Range\">{}</nav>",
-        range_links(range, age)
-    );
     let chart = line_chart::render(&time_axis, &buckets, &incidents, &view.zone);
-    page.add_live_element("c", "card", "figure", &[("figcaption", caption), ("div", chart)]);
+    add_chart(&mut page, "Latency and packet loss", chart, range, age);
 
     let list = incident_list(view, agent, &incidents, age);
     page.add_live_element("o", "q", "section", &[("h2", html!("Incidents")), ("section", list)]);
@@ -109,45 +103,26 @@ fn add_verdict(page: &mut Page, view: &View, agent: &AgentStatus) {
     );
 }
 
-/// Formats five tiles: the site's uptime over the last day, week and month, and the line's current
-/// latency and loss. An uptime tile is empty if it would cover the same period as the previous one.
-fn statistics(view: &View, agent: &AgentStatus, age: Duration) -> Result<[Html; 5]> {
-    let mut tiles: [Html; 5] = Default::default();
-    let mut previous_window = format_window(0, age);
-    for (index, (prefix, days)) in [("Uptime ", 1), ("", 7), ("", DAYS)].into_iter().enumerate() {
-        let window = format_window(u64::from(days), age);
-        if window != previous_window {
-            let uptime = last_days(view, agent, days)?.uptime;
-            let downtime = match uptime.down_ms {
-                0 => String::new(),
-                ms => format!("{} down", format_spaced_length(ms)),
-            };
-            tiles[index] = tile(&format!("{prefix}{window}"), format_uptime(&uptime), &downtime);
-        }
-        previous_window = window;
-    }
+fn statistics(view: &View, agent: &AgentStatus, age: Duration) -> [Html; 5] {
+    let [day, week, month] = uptime_tiles(age, |title, days| {
+        let uptime = last_days(view, agent, days).map(|site| site.uptime).unwrap_or_default();
+        let downtime = match uptime.down_ms {
+            0 => String::new(),
+            ms => format!("{} down", format_spaced_length(ms)),
+        };
+        tile(title, format_uptime(&uptime), &downtime)
+    });
 
     let quality = &agent.line.quality;
     let latency = quality.latency();
     let jitter_us = latency.and_then(|latency| latency.jitter_us);
     let jitter = jitter_us.map(|us| format!("{} ms jitter", format_ms(Some(us))));
-    tiles[3] = latency_tile(
-        "Recent latency",
-        latency.map(|latency| latency.p50_us),
-        &jitter.unwrap_or_default(),
-    );
-    let loss = quality.loss().short_percent().map(Html::text).unwrap_or_default();
-    tiles[4] =
-        tile("Recent packet loss", loss, if quality.is_unconfirmed() { "unconfirmed" } else { "" });
-    Ok(tiles)
-}
+    let p50_us = latency.map(|latency| latency.p50_us);
+    let latency = latency_tile("Recent latency", p50_us, &jitter.unwrap_or_default());
 
-/// Chooses the last day, or the last hour if the history is short or an ongoing incident began in it.
-fn default_range(view: &View, incidents: &[SiteIncident<'_>], age: Duration) -> Series {
-    let has_new_incident = incidents
-        .iter()
-        .any(|incident| incident.until.is_none() && view.now.since(incident.from) < HOUR);
-    if age < 4 * HOUR || has_new_incident { Series::LastHour } else { Series::LastDay }
+    let share = quality.loss().short_percent().map(Html::text).unwrap_or_default();
+    let note = if quality.is_unconfirmed() { "unconfirmed" } else { "" };
+    [day, week, month, latency, tile("Recent packet loss", share, note)]
 }
 
 /// Formats the latest incidents, newest first.

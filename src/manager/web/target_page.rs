@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use super::chart_axes::range_links;
+use super::chart_axes::{add_chart, default_range};
 use super::components::{
     TEXT_LEN_MAX, Table, UptimeSummary, describe_cause, format_elapsed, format_elapsed_coarse,
     format_uptime, format_window, latency_tile, list_item, list_or_message, notes_html, seen_by,
-    tile, time_element,
+    tile, time_element, uptime_tiles,
 };
 use super::page::Page;
 use super::query::Query;
@@ -49,11 +49,11 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     page.add_live_element("n", "card n", "ul", &tiles);
 
     if !status.address.kind.is_heartbeat() {
-        let range = query.range.unwrap_or_else(|| default_range(view, &status, age));
-        let caption =
-            html!("<h2>Latency</h2><nav aria-label=\"Range\">{}</nav>", range_links(range, age));
+        let is_recent = status.since.is_some_and(|since| view.now.since(since) < HOUR);
+        let range =
+            query.range.unwrap_or(default_range(age, needs_attention(&status) && is_recent));
         let chart = latency_chart::render(view, target, &status, range, since, &outages);
-        page.add_live_element("c", "card", "figure", &[("figcaption", caption), ("div", chart)]);
+        add_chart(&mut page, "Latency", chart, range, age);
     }
 
     if !view.agents.is_empty() {
@@ -120,19 +120,10 @@ fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: 
 /// Formats five tiles: the uptime over the last day, week and month, and the recent p50 and p95
 /// latencies.
 ///
-/// An uptime tile is left empty if the history is so short that it would cover the same period as
-/// the previous tile. A heartbeat has its last and next run instead of latencies.
+/// A heartbeat has its last and next run instead of latencies.
 fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5] {
-    let mut previous_window = format_window(0, age);
-    let [day, week, month] = [("Uptime ", 1), ("", 7), ("", 30)].map(|(prefix, days)| {
-        let window = format_window(u64::from(days), age);
-        if window == previous_window {
-            return Html::default();
-        }
-        let title = format!("{prefix}{window}");
-        previous_window = window;
-        uptime_tile(view, status.name, &title, days, age)
-    });
+    let [day, week, month] =
+        uptime_tiles(age, |title, days| uptime_tile(view, status.name, title, days, age));
 
     if status.state == State::Stale && !status.address.kind.is_heartbeat() {
         return [day, week, month, Html::default(), Html::default()];
@@ -195,14 +186,6 @@ fn uptime_tile(view: &View, target: &Name, title: &str, days: u32, age: Duration
         (down_ms, _) => format!("{} down", format_spaced_length(down_ms)),
     };
     tile(title, format_uptime(&uptime), &note)
-}
-
-/// Chooses the chart's default time range. This is normally the last day, but if the history is
-/// short or a problem began recently, it is the last hour, which shows more detail.
-fn default_range(view: &View, status: &TargetStatus<'_>, age: Duration) -> Series {
-    let has_recent_problem =
-        needs_attention(status) && status.since.is_some_and(|since| view.now.since(since) < HOUR);
-    if age < 4 * HOUR || has_recent_problem { Series::LastHour } else { Series::LastDay }
 }
 
 /// Adds a table with each agent's view of the target.

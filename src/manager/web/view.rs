@@ -51,9 +51,8 @@ pub struct View {
     pub targets: Vec<ListedTarget>,
     /// The visible agents.
     pub agents: Vec<AgentStatus>,
-    /// The recent changes of visible targets and agents, oldest first, with the time at which each
-    /// was announced.
-    pub changes: Vec<(Wall, Change)>,
+    /// The recent changes of visible targets and agents, oldest first.
+    pub changes: Vec<Change>,
     /// What only the operator may see, or `None` for any other audience.
     pub operator: Option<OperatorView>,
     names: Arc<DisplayNames>,
@@ -155,7 +154,7 @@ impl View {
             } else {
                 names.public_change(&event, |target, span| core.board().uncounted_ms(target, span))
             };
-            changes.extend(change.map(|change| (event.at, change)));
+            changes.extend(change);
         }
 
         web.trends.refresh(core, now);
@@ -336,18 +335,7 @@ impl View {
             return past.bars(target, agent, series, self.now, &self.part);
         }
 
-        let (bar_ms, count) = scale.size();
-        let begins = scale.begins(self.now);
-        let changes = past.changes(target, agent, begins, &self.part);
-        let mut bars = vec![Bar::default(); count];
-        if let Some(scoped) = past.scope.targets.get(target) {
-            for (index, bar) in (0..).zip(&mut bars) {
-                let from = Wall(begins.0 + index * bar_ms);
-                let span = Span { from, until: Wall(from.0 + bar_ms).min(self.now) };
-                bar.uptime = Uptime::new(span, &scoped.excluded, &changes);
-            }
-        }
-        bars
+        past.uptime_bars(target, agent, scale.begins(self.now), scale.size(), self.now, &self.part)
     }
 
     /// Returns the results of a heartbeat's latest runs, oldest first. Returns `None` for any other
@@ -357,7 +345,7 @@ impl View {
             return None;
         }
         let config = self.config(self.find_by_display_name(status.name.as_str())?);
-        let timing = self.names.fleet.in_force(config).kind.timing()?;
+        let timing = config.kind.timing()?;
         let past = &self.trends.lock_data().past;
         let mut check_ins = past.check_ins(&config.name, &self.part);
         let window = Span { from: past.scope.window.from.min(self.now), until: self.now };

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{Catalogue, Fleet, FleetTarget, Settings};
 use crate::model::{
-    CERT_DAYS_DEFAULT, MonitoredTarget, Name, Recheck, Rules, Versioned, Wall, Want,
+    CERT_DAYS_DEFAULT, MonitoredTarget, Name, Recheck, Rules, Target, Versioned, Wall, Want,
 };
 
 /// Lower bound on the default time between rechecks, the extra probes that confirm a state change.
@@ -37,43 +37,47 @@ pub(super) fn rules(settings: Settings, want: Want) -> Rules {
     }
 }
 
+/// Converts what agents are sent (`probe`) and what the manager evaluates (`rules`) back to the form
+/// of the fleet file. No other source is used, so that a display can't disagree with either.
+fn as_settings(probe: &Target, rules: Rules) -> Settings {
+    let has_rechecks = !probe.recheck.after.is_zero();
+    Settings {
+        interval: Some(probe.interval),
+        timeout: Some(probe.timeout),
+        retries: Some(probe.retries),
+        retry_interval: Some(if has_rechecks { probe.recheck.after } else { probe.interval }),
+        slow: rules.slow,
+        loss: rules.loss,
+        down_after: Some(rules.down_after),
+        up_after: Some(rules.up_after),
+        down_when: Some(rules.down_when),
+        cert_days: rules.cert_days.or(Some(CERT_DAYS_DEFAULT)),
+        needs_line: rules.needs_line,
+    }
+}
+
 impl Fleet {
     /// Returns the rules that currently apply to `target`.
     pub fn rules_of(&self, target: &FleetTarget) -> Rules {
         rules(self.settings_of(target), target.want)
     }
 
-    /// Returns a copy of `target` with its effective settings filled in, for display.
+    /// Returns a copy of `target` in which every default is written out, for display.
     pub fn in_force(&self, target: &FleetTarget) -> FleetTarget {
-        if let Some(timing) = target.kind.timing() {
-            let mut target = target.clone();
-            if let Some(check_in) = target.kind.check_in_settings() {
-                *check_in.grace = Some(timing.effective_grace());
-            }
-            if let Some(cron) = target.kind.cron_mut() {
-                cron.zone = Some(cron.effective_zone());
-            }
-            return target;
-        }
-        let resolved = self.resolved(target);
-        let rules = self.rules_of(target);
-        let recheck_interval = resolved.recheck.after;
-        let settings = Settings {
-            interval: Some(resolved.interval),
-            timeout: Some(resolved.timeout),
-            retries: Some(resolved.retries),
-            down_after: Some(rules.down_after),
-            up_after: Some(rules.up_after),
-            retry_interval: Some(if recheck_interval.is_zero() {
-                resolved.interval
-            } else {
-                recheck_interval
-            }),
-            down_when: Some(rules.down_when),
-            cert_days: rules.cert_days.or(Some(CERT_DAYS_DEFAULT)),
-            ..self.settings_of(target)
+        let mut shown = target.clone();
+        let Some(timing) = target.kind.timing() else {
+            // `slow` is shown as it is configured, even for a closed port that ignores it.
+            let rules = rules(self.settings_of(target), Want::Open);
+            shown.settings = as_settings(&self.resolved(target), rules);
+            return shown;
         };
-        FleetTarget { settings, ..target.clone() }
+        if let Some(check_in) = shown.kind.check_in_settings() {
+            *check_in.grace = Some(timing.effective_grace());
+        }
+        if let Some(cron) = shown.kind.cron_mut() {
+            cron.zone = Some(cron.effective_zone());
+        }
+        shown
     }
 
     /// Returns the settings for rechecks, the extra probes that confirm a change in `target`'s
