@@ -53,8 +53,8 @@ struct KnownManager {
     last_serial: u64,
     /// The instance ID of the connected manager process, or `None` if it is disconnected.
     session: Option<Id>,
-    /// When the last message arrived, or zero if none has arrived since the agent started.
-    last_contact: Mono,
+    /// When the last message arrived, or `None` if none has arrived since the agent started.
+    last_contact: Option<Mono>,
 }
 
 object_fields!(KnownManager: id, name, rights, since_run, has_left or false, forks or Vec::new();
@@ -131,7 +131,8 @@ impl KnownManagers {
                 hello.id
             ));
         }
-        let is_unresponsive = now.since(manager.last_contact).as_secs() >= IDLE_TIMEOUT_S;
+        let absence = now.since(manager.last_contact.unwrap_or_default());
+        let is_unresponsive = absence.as_secs() >= IDLE_TIMEOUT_S;
         if rights > manager.rights {
             // The manager now uses a key with more rights. Discard the acknowledgement positions
             // (`cursors`) that were reported with the read-only key, because they are either
@@ -148,7 +149,7 @@ impl KnownManagers {
         self.serial += 1;
         manager.last_serial = self.serial;
         manager.session = Some(hello.instance);
-        manager.last_contact = now;
+        manager.last_contact = Some(now);
         let has_rejoined = std::mem::take(&mut manager.has_left);
         let changed = has_rejoined || manager.name != hello.name || manager.rights != rights;
         manager.name = hello.name.clone();
@@ -183,7 +184,7 @@ impl KnownManagers {
             cursors: HashMap::new(),
             last_serial: 0,
             session: None,
-            last_contact: Mono(0),
+            last_contact: None,
         });
         if let Err(error) = self.save() {
             self.known.pop();
@@ -209,7 +210,7 @@ impl KnownManagers {
         let Some(known) = self.in_session_mut(serial) else {
             return false;
         };
-        known.last_contact = now;
+        known.last_contact = Some(now);
         true
     }
 
@@ -394,9 +395,9 @@ impl KnownManagers {
     }
 
     /// Returns the manager that sent the most recent message, and the time of that message. The
-    /// time is zero if no manager has connected since the agent started. Managers that have removed
+    /// time is `None` if no manager has connected since the agent started. Managers that have removed
     /// this agent are ignored.
-    pub fn last_contact(&self) -> Option<(Name, Mono)> {
+    pub fn last_contact(&self) -> Option<(Name, Option<Mono>)> {
         let all = self.known.iter().filter(|known| !known.has_left);
         let last = all.max_by_key(|known| known.last_contact)?;
         Some((last.name.clone(), last.last_contact))
@@ -722,7 +723,9 @@ mod tests {
     fn a_manager_whose_fleet_the_agent_has_left_is_not_missed() {
         let dir = tempfile::tempdir().unwrap();
         let mut managers = KnownManagers::open(dir.path(), 1).unwrap();
-        let heard = |managers: &KnownManagers| managers.last_contact().map(|(_, at)| at.0);
+        let heard = |managers: &KnownManagers| {
+            managers.last_contact().map(|(_, at)| at.unwrap_or_default().0)
+        };
         for (id, at) in [(1, 10), (2, 20)] {
             serial(managers.admit(&hello(id, 1), None, Mono(at)));
         }

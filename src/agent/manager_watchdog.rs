@@ -73,20 +73,20 @@ struct Watchdog {
 impl Watchdog {
     /// Updates the state, and returns the condition to report if a notification is due.
     ///
-    /// `last_contact` is the time of the last message from a manager, or zero if there was none.
+    /// `last_contact` is the time of the last message from a manager, if there was any.
     /// `is_online` is called only when an alert is imminent, because it may use the network.
     fn due(
         &mut self,
-        last_contact: Mono,
+        last_contact: Option<Mono>,
         now: Mono,
         is_online: impl FnOnce() -> bool,
     ) -> Option<Condition> {
-        let absence = now.since(last_contact);
+        let absence = now.since(last_contact.unwrap_or_default());
         let condition = if absence >= ALERT_AFTER { Condition::Away } else { Condition::Fine };
         let is_due = if self.notified.is_some() {
             // Report a recovery only if a manager has actually made contact. Just after a restart,
             // `absence` is short even if no manager has connected.
-            condition == Condition::Fine && last_contact > Mono(0)
+            condition == Condition::Fine && last_contact.is_some()
         } else {
             if absence + ONLINE_FOR >= ALERT_AFTER && is_online() {
                 self.online.get_or_insert(now);
@@ -142,7 +142,7 @@ fn poll(
     };
     let now = clock::mono();
     let wall = clock::wall();
-    let absence = now.since(last_contact);
+    let absence = now.since(last_contact.unwrap_or_default());
     let due = watchdog.due(last_contact, now, || {
         !agent.prober.is_cut_off_from_managers() && reaches_receiver(resolver, receiver)
     });
@@ -238,7 +238,7 @@ mod tests {
         for second in (0..1800).step_by(10) {
             let now = Mono(second * 1_000_000);
             let last = if away.contains(&second) { Mono(away.start * 1_000_000) } else { now };
-            let Some(is) = watch.due(last, now, || !offline.contains(&second)) else {
+            let Some(is) = watch.due(Some(last), now, || !offline.contains(&second)) else {
                 continue;
             };
             if refuses.contains(&second) {
@@ -278,10 +278,10 @@ mod tests {
     #[test]
     fn after_a_restart_only_a_manager_that_was_heard_is_back() {
         let mut watch = Watchdog { notified: Some(Wall(1)), ..Watchdog::default() };
-        assert_eq!(watch.due(Mono(0), Mono(10_000_000), || true), None);
-        assert_eq!(watch.due(Mono(0), Mono(900_000_000), || true), None);
+        assert_eq!(watch.due(None, Mono(10_000_000), || true), None);
+        assert_eq!(watch.due(None, Mono(900_000_000), || true), None);
         let heard = Mono(900_000_000);
-        assert_eq!(watch.due(heard, Mono(910_000_000), || true), Some(Condition::Fine));
+        assert_eq!(watch.due(Some(heard), Mono(910_000_000), || true), Some(Condition::Fine));
     }
 
     #[test]

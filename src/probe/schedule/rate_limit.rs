@@ -118,7 +118,7 @@ struct Port {
     /// `ufw limit` counts a rejected connection twice.
     counted: RecentConnections,
     last_probe: Mono,
-    last_failure: Mono,
+    last_failure: Option<Mono>,
     /// The number of consecutive failures since `failing_since`.
     failures: u32,
     failing_since: Mono,
@@ -241,7 +241,7 @@ impl Ports {
             port.counted.add(1, now);
             // Conclude that the port has no rate limit only if it has accepted more connections
             // within one counting window than a limit would allow, with no failure among them.
-            let is_steady = port.counted.0.front().is_some_and(|first| *first > port.last_failure);
+            let is_steady = port.counted.0.front().copied() > port.last_failure;
             port.is_unlimited |= is_steady && recent_connections >= CONNECTIONS_MAX;
             port.failures = 0;
             port.next_turn = now;
@@ -250,7 +250,7 @@ impl Ports {
 
         // A firewall is assumed to count a rejected connection twice.
         port.counted.add(2, now);
-        port.last_failure = now;
+        port.last_failure = Some(now);
         port.next_turn = port.next_turn.max(now.after(BACKOFF));
         port.failures = port.failures.saturating_add(1);
         if port.failures == 1 {
@@ -275,8 +275,7 @@ impl Ports {
         let Some(port) = self.0.get_mut(&load.id) else {
             return;
         };
-        let has_recent_refusal =
-            port.last_failure > Mono(0) && now.since(port.last_failure) < WINDOW;
+        let has_recent_refusal = port.last_failure.is_some_and(|at| now.since(at) < WINDOW);
         if has_recent_refusal || port.extra.count(now) > 0 {
             port.counted.add(1, now);
             port.last_probe = now;
