@@ -15,8 +15,10 @@ use crate::model::config::{BUILT_IN, Fleet, FleetTarget};
 
 words! {
     /// How far the search for the place of an address has come.
+    #[derive(Default)]
     pub enum Stage {
         /// The agents without a group are trying the address.
+        #[default]
         Ungrouped = "ungrouped",
         /// None of those got an answer, so the agents in groups are trying it too.
         Everyone = "everyone",
@@ -33,7 +35,7 @@ words! {
 
 /// What is known about the place of one address. It applies to the targets at that address that
 /// name no agents, so it survives a rename.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Placement {
     pub(super) stage: Stage,
     /// The agents at the place where the address has answered, starting with the first that got an
@@ -57,23 +59,12 @@ pub(crate) struct Placement {
     pub(super) is_unconfirmed: bool,
 }
 
-impl Default for Placement {
-    fn default() -> Placement {
-        UNTRIED.clone()
-    }
-}
+object_fields!(Placement: holders or Vec::<Name>::new(), rivals or Vec::<Name>::new(),
+    private_for or Vec::<Name>::new(), kept or Vec::<Name>::new(), public_for or Vec::<Name>::new(),
+    kept_groups or Vec::<Name>::new(), is_unconfirmed or false; stage);
 
 /// The placement of an address about which nothing is known yet.
-pub(super) static UNTRIED: LazyLock<Placement> = LazyLock::new(|| Placement {
-    stage: Stage::Ungrouped,
-    holders: Vec::new(),
-    rivals: Vec::new(),
-    private_for: Vec::new(),
-    public_for: Vec::new(),
-    kept: Vec::new(),
-    kept_groups: Vec::new(),
-    is_unconfirmed: false,
-});
+pub(super) static UNTRIED: LazyLock<Placement> = LazyLock::new(Placement::default);
 
 impl Placement {
     pub(super) fn is_held(&self) -> bool {
@@ -267,55 +258,24 @@ struct Saved {
     address: String,
     agents: Vec<Name>,
     stage: Option<Stage>,
-    holders: Vec<Name>,
-    rivals: Vec<Name>,
-    private_for: Vec<Name>,
-    public_for: Vec<Name>,
-    kept: Vec<Name>,
-    kept_groups: Vec<Name>,
-    is_unconfirmed: bool,
+    placement: Placement,
     lans: Vec<Cidr>,
 }
 
-object_fields!(Saved: address, agents, stage, holders or Vec::<Name>::new(),
-    rivals or Vec::<Name>::new(), private_for or Vec::<Name>::new(), kept or Vec::<Name>::new(),
-    public_for or Vec::<Name>::new(), kept_groups or Vec::<Name>::new(), is_unconfirmed or false,
-    lans or Vec::<Cidr>::new());
+object_fields!(Saved: address, agents, stage, placement as inline, lans or Vec::<Cidr>::new());
 
 impl Field for Placements {
     fn read(value: &Value<'_>) -> Result<Placements, String> {
         let mut placements = Placements::default();
-        for saved in Vec::<Saved>::read(value)? {
-            let Saved {
-                address,
-                agents,
-                stage,
-                holders,
-                rivals,
-                private_for,
-                public_for,
-                kept,
-                kept_groups,
-                is_unconfirmed,
-                lans,
-            } = saved;
+        for Saved { address, agents, stage, placement, lans } in Vec::<Saved>::read(value)? {
             let placement = match stage {
                 _ if address.is_empty() => {
                     placements.is_current = stage.is_some();
-                    placements.home = Placement::in_lan(holders);
+                    placements.home = Placement::in_lan(placement.holders);
                     placements.lans = lans;
                     continue;
                 }
-                Some(stage) => Placement {
-                    stage,
-                    holders,
-                    rivals,
-                    private_for,
-                    public_for,
-                    kept,
-                    kept_groups,
-                    is_unconfirmed,
-                },
+                Some(stage) => Placement { stage, ..placement },
                 None if agents.is_empty() => continue,
                 None => {
                     Placement { stage: Stage::Pinned, holders: agents.clone(), ..UNTRIED.clone() }
@@ -332,25 +292,18 @@ impl Field for Placements {
     fn write(&self, out: &mut String) {
         let mut list = Vec::new();
         for (address, placement) in &self.by_address {
-            let placement = placement.clone();
             list.push(Saved {
                 address: address.clone(),
                 agents: self.pins.get(address).cloned().unwrap_or_default(),
                 stage: Some(placement.stage),
-                holders: placement.holders,
-                rivals: placement.rivals,
-                private_for: placement.private_for,
-                public_for: placement.public_for,
-                kept: placement.kept,
-                kept_groups: placement.kept_groups,
-                is_unconfirmed: placement.is_unconfirmed,
+                placement: placement.clone(),
                 lans: Vec::new(),
             });
         }
         if self.is_current {
-            let holders = self.home.holders.clone();
+            let placement = Placement { holders: self.home.holders.clone(), ..UNTRIED.clone() };
             let lans = self.lans.clone();
-            list.push(Saved { stage: Some(Stage::Pinned), holders, lans, ..Saved::default() });
+            list.push(Saved { stage: Some(Stage::Pinned), placement, lans, ..Saved::default() });
         }
         list.write(out);
     }
