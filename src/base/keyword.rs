@@ -12,10 +12,10 @@
 /// }
 /// ```
 macro_rules! words {
-    ($(#[$about:meta])* pub enum $name:ident { $($(#[$meta:meta])* $value:ident = $word:literal,)* }) => {
+    ($(#[$about:meta])* $visibility:vis enum $name:ident { $($(#[$meta:meta])* $value:ident = $word:literal,)* }) => {
         $(#[$about])*
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub enum $name { $($(#[$meta])* $value,)* }
+        $visibility enum $name { $($(#[$meta])* $value,)* }
 
         impl $name {
             /// All variants, in declaration order.

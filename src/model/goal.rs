@@ -24,14 +24,6 @@ impl Goal {
     pub fn millionths(self) -> u32 {
         self.millionths
     }
-
-    /// Converts a JSON number. The error states what was expected.
-    pub(crate) fn from_json(value: &Value<'_>) -> Result<Goal, String> {
-        match value.kind() {
-            Kind::Number(text) => text.parse(),
-            _ => Err(EXPECTED.to_string()),
-        }
-    }
 }
 
 impl FromStr for Goal {
@@ -65,7 +57,10 @@ impl fmt::Display for Goal {
 
 impl Field for Goal {
     fn read(value: &Value<'_>) -> Result<Goal, String> {
-        Goal::from_json(value)
+        match value.kind() {
+            Kind::Number(text) => text.parse(),
+            _ => Err(EXPECTED.to_string()),
+        }
     }
 
     fn write(&self, out: &mut String) {

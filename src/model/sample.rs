@@ -116,6 +116,24 @@ impl Measurement {
 }
 
 impl Sample {
+    /// Returns the result of a probe that succeeded at its first try, without any measurements.
+    #[inline]
+    pub(crate) fn new(target: Name, at: Wall) -> Sample {
+        Sample {
+            target,
+            at,
+            us: 0,
+            phases: Phases::default(),
+            failure: None,
+            network: None,
+            tries: 1,
+            late_us: 0,
+            addr: None,
+            slow_addr: None,
+            tls: None,
+        }
+    }
+
     /// Returns whether the probe succeeded without any TLS handshake. A target that is checked without
     /// TLS has a certificate only as long as it redirects to HTTPS.
     pub(crate) fn succeeded_without_tls(&self) -> bool {

@@ -15,7 +15,7 @@ pub mod tcp;
 
 use crate::base::text::truncate;
 use crate::base::units::AddressFilter;
-use crate::model::{CheckKind, Mono, Phases, Sample, TEXT_LEN_MAX, Target, micros};
+use crate::model::{CheckKind, Mono, Sample, TEXT_LEN_MAX, Target, micros};
 use crate::net::resolve::Resolver;
 use crate::sys::clock;
 use allowance::Allowance;
@@ -89,17 +89,6 @@ pub(crate) fn run(request: ProbeRequest<'_>) -> Result<ProbeOutcome, String> {
 /// Returns a blank sample (no failure and no attempts yet) for a probe that was due at `due` and
 /// starts now. The check then fills in its results.
 fn start_sample(target: &Target, due: Mono) -> Sample {
-    Sample {
-        target: target.name.clone(),
-        at: clock::wall(),
-        us: 0,
-        phases: Phases::default(),
-        failure: None,
-        network: None,
-        tries: 0,
-        late_us: micros(clock::mono().since(due)),
-        addr: None,
-        slow_addr: None,
-        tls: None,
-    }
+    let sample = Sample::new(target.name.clone(), clock::wall());
+    Sample { tries: 0, late_us: micros(clock::mono().since(due)), ..sample }
 }

@@ -4,7 +4,7 @@
 //! else is sent as written, so any text is valid.
 
 use super::Environment;
-use super::template::{EXPLICIT_START, MissingVariable, Part, is_variable_name, look_up};
+use super::template::{EXPLICIT_START, Part, expand_parts, has_variables, is_variable_name};
 
 /// Text in which only `${env:NAME}` is expanded.
 #[derive(Clone, Copy)]
@@ -12,7 +12,7 @@ pub(crate) struct FreeText<'a>(pub(crate) &'a str);
 
 impl<'a> FreeText<'a> {
     pub(crate) fn has_variables(self) -> bool {
-        self.parts().iter().any(|part| matches!(part, Part::Variable { .. }))
+        has_variables(&self.parts())
     }
 
     /// Returns whether the text has something that looks like a variable, but is sent as written.
@@ -29,18 +29,8 @@ impl<'a> FreeText<'a> {
         self,
         environment: Environment<'_>,
         insert: &mut dyn FnMut(&str, String) -> String,
-    ) -> Result<String, MissingVariable> {
-        let mut expanded = String::new();
-        for part in self.parts() {
-            match part {
-                Part::Literal(literal) => expanded += literal,
-                Part::Variable { name, .. } => {
-                    let inserted = insert(&expanded, look_up(name, environment)?);
-                    expanded += &inserted;
-                }
-            }
-        }
-        Ok(expanded)
+    ) -> Result<String, String> {
+        expand_parts(&self.parts(), environment, insert)
     }
 
     pub(super) fn parts(self) -> Vec<Part<'a>> {
@@ -97,6 +87,6 @@ mod tests {
             assert_eq!(text.has_unexpanded_reference(), is_suspect, "{expected}");
         }
         let missing = FreeText("${env:B}").expand(&environment, &mut |_, value| value);
-        assert_eq!(missing, Err(MissingVariable("B".to_string())));
+        assert_eq!(missing, Err("the environment variable B is not set".to_string()));
     }
 }

@@ -40,7 +40,7 @@ impl HeaderTemplate {
     ///
     /// Fails if a variable is missing or makes the value invalid. The message names the variable.
     pub(crate) fn expand(&self, environment: Environment<'_>) -> Result<SecretHeader, String> {
-        let value = self.value.expand(environment).map_err(|missing| missing.to_string())?;
+        let value = self.value.expand(environment)?;
         SecretHeader::new(&self.name, value.expose())
             .map_err(|expected| format!("{} in {}: {expected}", self.value.redacted(), self.name))
     }

@@ -20,18 +20,6 @@ pub(crate) type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 #[derive(Clone, PartialEq, Eq, Default)]
 pub(crate) struct Template(String);
 
-/// The name of an environment variable that a template needs, but that is unset or empty.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct MissingVariable(pub(crate) String);
-
-impl fmt::Display for MissingVariable {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the environment variable {} is not set", self.0)
-    }
-}
-
-impl std::error::Error for MissingVariable {}
-
 impl FromStr for Template {
     type Err = String;
 
@@ -56,7 +44,7 @@ impl Template {
 
     /// Returns whether the text refers to any environment variable.
     pub(crate) fn has_variables(&self) -> bool {
-        self.parts().iter().any(|part| matches!(part, Part::Variable { .. }))
+        has_variables(&self.parts())
     }
 
     /// Returns a form that is safe to display. It contains only the `${NAME}` variable references,
@@ -71,16 +59,13 @@ impl Template {
     ///
     /// Fails if a variable is unset or empty. Container tools turn unset variables into empty ones,
     /// and an empty token is never what the user meant.
-    pub(crate) fn expand(&self, environment: Environment<'_>) -> Result<Secret, MissingVariable> {
+    pub(crate) fn expand(&self, environment: Environment<'_>) -> Result<Secret, String> {
         expand_text(&self.0, environment, str::to_string).map(Secret)
     }
 
     /// Expands a URL. Values between `://` and `@` are percent-encoded, so that a password from the
     /// environment can contain any character.
-    pub(crate) fn expand_url(
-        &self,
-        environment: Environment<'_>,
-    ) -> Result<Secret, MissingVariable> {
+    pub(crate) fn expand_url(&self, environment: Environment<'_>) -> Result<Secret, String> {
         let Some(url) = split_user_info(&self.0) else {
             return self.expand(environment);
         };
@@ -159,19 +144,33 @@ fn expand_text(
     text: &str,
     environment: Environment<'_>,
     encode: fn(&str) -> String,
-) -> Result<String, MissingVariable> {
+) -> Result<String, String> {
+    let parts = parse_parts(text).expect("a template is validated when it is created");
+    expand_parts(&parts, environment, &mut |_, value| encode(&value))
+}
+
+/// Joins `parts`. `insert` gets the text so far and a variable's value, and returns the text that
+/// replaces the variable. Fails if a variable is unset or empty.
+pub(super) fn expand_parts(
+    parts: &[Part<'_>],
+    environment: Environment<'_>,
+    insert: &mut dyn FnMut(&str, String) -> String,
+) -> Result<String, String> {
     let mut expanded = String::new();
-    for part in parse_parts(text).expect("a template is validated when it is created") {
+    for part in parts {
         match part {
             Part::Literal(literal) => expanded += literal,
-            Part::Variable { name, .. } => expanded += &encode(&look_up(name, environment)?),
+            Part::Variable { name, .. } => {
+                let Some(value) = environment(name).filter(|value| !value.is_empty()) else {
+                    return Err(format!("the environment variable {name} is not set"));
+                };
+                expanded += &insert(&expanded, value);
+            }
         }
     }
     Ok(expanded)
 }
 
-/// Returns the value of a variable, unless it is unset or empty.
-pub(super) fn look_up(name: &str, environment: Environment<'_>) -> Result<String, MissingVariable> {
-    let value = environment(name).filter(|value| !value.is_empty());
-    value.ok_or_else(|| MissingVariable(name.to_string()))
+pub(super) fn has_variables(parts: &[Part<'_>]) -> bool {
+    parts.iter().any(|part| matches!(part, Part::Variable { .. }))
 }

@@ -5,7 +5,7 @@
 //! variable is none, but other text beside it is a possible secret.
 
 use super::definition::{Secrecy, hide_sent, literal_secrecy, parameter_secrecy};
-use super::template::{Part, describe_variables, parse_parts};
+use super::template::{Part, describe_variables, has_variables, parse_parts};
 use super::{FreeText, HIDDEN, RequestPart, split_login};
 
 /// Minimum length of a user name that may really be an access token.
@@ -118,10 +118,6 @@ fn hide_query_values(path: &str) -> String {
 
 fn template_parts(text: &str) -> Vec<Part<'_>> {
     parse_parts(text).unwrap_or_else(|| vec![Part::Literal(text)])
-}
-
-fn has_variables(parts: &[Part<'_>]) -> bool {
-    parts.iter().any(|part| matches!(part, Part::Variable { .. }))
 }
 
 /// The URL of a receiver or an export. Any of its parts may be empty or contain variables.

@@ -95,7 +95,7 @@ impl<T: ServerUrl> FromStr for UrlTemplate<T> {
         if template.has_variables() {
             check_scheme::<T>(text)?;
         } else {
-            let literal = template.expand(&|_| None).map_err(|missing| missing.to_string())?;
+            let literal = template.expand(&|_| None)?;
             let endpoint: Endpoint<T> = literal.expose().parse()?;
             // Store the URL in normalized form, unless that would lose its credentials or the
             // escaping of a literal `${`.
@@ -135,7 +135,7 @@ impl<T: ServerUrl> UrlTemplate<T> {
     ///
     /// Fails if a variable is missing or makes the URL invalid. The message names the variable.
     pub(crate) fn resolve(&self, environment: Environment<'_>) -> Result<Endpoint<T>, String> {
-        let text = self.template.expand_url(environment).map_err(|missing| missing.to_string())?;
+        let text = self.template.expand_url(environment)?;
         text.expose().trim().parse().map_err(|expected| self.describe_invalid(expected))
     }
 

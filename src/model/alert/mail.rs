@@ -67,7 +67,7 @@ impl MailSettings {
         // An empty user name means that there is no login.
         login.take_if(|login| login.user == Secret::default());
         if let (Some(login), Some(password)) = (&mut login, &self.password) {
-            login.password = password.expand(environment).map_err(|missing| missing.to_string())?;
+            login.password = password.expand(environment)?;
         }
         Ok((endpoint.url, login))
     }

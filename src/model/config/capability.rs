@@ -33,6 +33,13 @@ struct Capability {
     caveat: fn(&Target) -> Option<&'static str>,
 }
 
+impl Capability {
+    /// Returns a capability without which its targets can't be checked at all.
+    const fn essential(word: &'static str, is_needed_by: fn(&Target) -> bool) -> Capability {
+        Capability { word, is_needed_by, downgrade: |_| None, caveat: |_| None }
+    }
+}
+
 const TRUSTED_CERT: &str = "trusted-cert";
 
 /// The capabilities of this release.
@@ -47,24 +54,9 @@ const CAPABILITIES: &[Capability] = &[
         downgrade: require_cert_instead,
         caveat: |_| Some("takes \"cert\": \"trusted\" for \"required\""),
     },
-    Capability {
-        word: "ping",
-        is_needed_by: |target| target.kind == CheckKind::Ping,
-        downgrade: |_| None,
-        caveat: |_| None,
-    },
-    Capability {
-        word: "dns",
-        is_needed_by: |target| matches!(target.kind, CheckKind::Dns(_)),
-        downgrade: |_| None,
-        caveat: |_| None,
-    },
-    Capability {
-        word: "heartbeat",
-        is_needed_by: |target| matches!(target.kind, CheckKind::Heartbeat(_)),
-        downgrade: |_| None,
-        caveat: |_| None,
-    },
+    Capability::essential("ping", |target| target.kind == CheckKind::Ping),
+    Capability::essential("dns", |target| matches!(target.kind, CheckKind::Dns(_))),
+    Capability::essential("heartbeat", |target| matches!(target.kind, CheckKind::Heartbeat(_))),
     Capability {
         word: "http",
         is_needed_by: |target| matches!(target.kind, CheckKind::Http(_)),
@@ -74,24 +66,11 @@ const CAPABILITIES: &[Capability] = &[
                 .then_some("runs a weaker HTTP check that follows no redirects")
         },
     },
-    Capability {
-        word: "link-local",
-        is_needed_by: |target| target.address.host.zoned().is_some(),
-        downgrade: |_| None,
-        caveat: |_| None,
-    },
-    Capability {
-        word: "cron",
-        is_needed_by: |target| matches!(target.kind, CheckKind::Cron(_)),
-        downgrade: |_| None,
-        caveat: |_| None,
-    },
-    Capability {
-        word: "json-tests",
-        is_needed_by: |target| is_http_with(target, |check| !check.json_tests.is_empty()),
-        downgrade: |_| None,
-        caveat: |_| None,
-    },
+    Capability::essential("link-local", |target| target.address.host.zoned().is_some()),
+    Capability::essential("cron", |target| matches!(target.kind, CheckKind::Cron(_))),
+    Capability::essential("json-tests", |target| {
+        is_http_with(target, |check| !check.json_tests.is_empty())
+    }),
     Capability {
         word: "http-secrets",
         is_needed_by: |target| is_http_with(target, |check| !check.secrets.is_empty()),
@@ -300,12 +279,7 @@ mod tests {
 
     #[test]
     fn a_target_without_a_downgrade_is_withheld_with_the_remedy() {
-        let echo = Capability {
-            word: "echo",
-            is_needed_by: |target| target.name.as_str() == "echo",
-            downgrade: |_| None,
-            caveat: |_| None,
-        };
+        let echo = Capability::essential("echo", |target| target.name.as_str() == "echo");
         let (adapted, limitations) = adapt_without(&[&echo], &targets("trusted"));
         assert_eq!(adapted[..], targets("trusted")[..1]);
         assert!(limitations.withholds(&"echo".parse().unwrap()));

@@ -54,20 +54,16 @@ pub(super) fn read_headers<T>(
 }
 
 fn write_templates(headers: &[HeaderTemplate], hides_secrets: bool) -> String {
-    let mut members = Vec::new();
-    for header in headers {
-        let value = if hides_secrets {
-            quote(&header.written().shown())
-        } else {
-            quote(header.value.source())
-        };
-        members.push(format!("{}: {value}", quote(&header.name)));
-    }
-    write_members(&members)
+    write_members(headers.iter().map(|header| {
+        let value = if hides_secrets { &header.written().shown() } else { header.value.source() };
+        (header.name.as_str(), quote(value))
+    }))
 }
 
-/// Joins members of the form `"key": value` into a JSON object. If there are no members, returns
-/// the JSON string `""`, which stands for an absent setting.
-pub(super) fn write_members(members: &[String]) -> String {
+/// Writes a JSON object from keys and the JSON of their values. If there are no members, returns the
+/// JSON string `""`, which stands for an absent setting.
+pub(super) fn write_members<'k>(members: impl Iterator<Item = (&'k str, String)>) -> String {
+    let members: Vec<String> =
+        members.map(|(key, json)| format!("{}: {json}", quote(key))).collect();
     if members.is_empty() { quote("") } else { format!("{{ {} }}", members.join(", ")) }
 }

@@ -194,6 +194,12 @@ impl<'v> ParseContext<'_, 'v> {
         self.or_report(parse(&text))
     }
 
+    /// Reads a string like [`ParseContext::string`], but never quotes the value in an error message.
+    pub(super) fn secret<T>(&mut self, parse: fn(&str) -> Result<T, String>) -> Option<T> {
+        let text = self.value.str().ok_or_else(|| "expected text in quotes".to_string());
+        text.and_then(|text| parse(&text)).map_err(|expected| self.problem(expected)).ok()
+    }
+
     /// The non-generic part of [`Self::string`].
     fn text(&mut self, expected: &str) -> Option<Cow<'v, str>> {
         self.or_report(self.value.str().ok_or_else(|| format!("expected {expected}")))

@@ -354,7 +354,9 @@ fn write_entries<T: Entry>(items: &[T]) -> String {
     if items.is_empty() {
         return "[]".to_string();
     }
-    format!("[ {} ]", to_json_lines(items).join(",\n"))
+    let lines: Vec<String> =
+        non_default_members(items.iter().cloned()).map(spaced_object).collect();
+    format!("[ {} ]", lines.join(",\n"))
 }
 
 fn parsed<T: FromStr<Err: Display>>(text: &str) -> Result<T, String> {
@@ -464,27 +466,21 @@ pub fn non_default_members<T: Entry>(
     })
 }
 
-/// Serializes each item as a single line of JSON, with spaces for readability.
-fn to_json_lines<T: Entry>(items: &[T]) -> Vec<String> {
-    let mut lines = Vec::new();
-    for members in non_default_members(items.iter().cloned()) {
-        let members: Vec<_> =
-            members.iter().map(|(name, json)| format!("\"{name}\": {json}")).collect();
-        lines.push(format!("{{ {} }}", members.join(", ")));
-    }
-    lines
+/// Writes an object on one line, with spaces for readability.
+fn spaced_object(members: Vec<(&str, String)>) -> String {
+    let members: Vec<_> =
+        members.iter().map(|(name, json)| format!("\"{name}\": {json}")).collect();
+    format!("{{ {} }}", members.join(", "))
 }
 
 /// Serializes `item` as a single line of JSON, with spaces for readability.
 pub fn to_json_line<T: Entry>(item: &T) -> String {
-    to_json_lines(std::slice::from_ref(item)).concat()
+    non_default_members(std::iter::once(item.clone())).map(spaced_object).collect()
 }
 
 /// Like [`to_json_line`], but for display: secrets are redacted.
 pub(super) fn to_redacted_json_line<T: Entry>(item: &T) -> String {
-    let members = redacted_members(item).into_iter();
-    let members: Vec<_> = members.map(|(name, json)| format!("\"{name}\": {json}")).collect();
-    format!("{{ {} }}", members.join(", "))
+    spaced_object(redacted_members(item))
 }
 
 /// Like [`non_default_members`] for one item, but for display: secrets are redacted.

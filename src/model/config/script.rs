@@ -343,7 +343,7 @@ pub struct RawStep {
 impl Entry for RawStep {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.describe("the text to send; no line ending is added");
-        keys.key("send", &mut self.send, read_sent, |bytes| quote(&escape(bytes)));
+        keys.key("send", &mut self.send, |cx| cx.secret(parse_text), |bytes| quote(&escape(bytes)));
         keys.describe("one of these texts must arrive after the last `send`");
         visit_patterns(keys, "expect", &mut self.expect);
         keys.describe("like `expect`, but the reply must start with the text");
@@ -419,12 +419,6 @@ fn check_optional_host(name: &str) -> Result<String, String> {
         return Err("expected a host name or an empty string".to_string());
     }
     Ok(name.to_string())
-}
-
-/// Reads the text of a `send` step. Errors don't quote it, because it may contain a password.
-fn read_sent(cx: &mut ParseContext<'_, '_>) -> Option<Vec<u8>> {
-    let text = cx.value.str().ok_or_else(|| "expected text in quotes".to_string());
-    text.and_then(|text| parse_text(&text)).map_err(|expected| cx.problem(expected)).ok()
 }
 
 fn read_text(cx: &mut ParseContext<'_, '_>) -> Option<Vec<u8>> {

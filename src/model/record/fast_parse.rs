@@ -35,19 +35,7 @@ pub(super) fn read(line: &[u8], parse_name: &mut NameParser<'_>) -> Option<Recor
     if rest.len() != CHECKSUM_LEN {
         return None;
     }
-    let sample = Sample {
-        target: parse_name(target).ok()?,
-        at,
-        us,
-        phases,
-        failure: None,
-        tries: 1,
-        late_us: 0,
-        addr,
-        network: None,
-        slow_addr: None,
-        tls: None,
-    };
+    let sample = Sample { us, phases, addr, ..Sample::new(parse_name(target).ok()?, at) };
     Some(Record { seq, at, body: Body::Result(sample) })
 }
 

@@ -52,7 +52,7 @@ impl Entry for FleetGroup {
         );
         keys.text::<Zone>("zone", &mut self.zone, ZONE_EXPECTED);
         keys.describe("the uptime that each of its targets should reach in a report");
-        keys.key("goal", &mut self.goal, |cx| cx.or_report(Goal::from_json(&cx.value)), Goal::json);
+        keys.key("goal", &mut self.goal, |cx| cx.or_report(Goal::read(&cx.value)), Goal::json);
         keys.comment(&mut self.comment);
     }
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::base::json::quote;
+use crate::base::json::{Field, quote};
 use crate::base::text::needs_escaping;
 use crate::base::units::HttpUrl;
 use crate::model::DownWhen;
@@ -61,7 +61,7 @@ impl Settings {
         keys.describe(
             "how many agents must see the target down; agents without results do not count",
         );
-        keys.key("down_when", &mut self.down_when, read_down_when, write_down_when);
+        keys.key("down_when", &mut self.down_when, read_down_when, DownWhen::json);
         keys.describe("days of warning before a certificate expires; by default at most a quarter of its lifetime; `0` disables it");
         keys.number("cert_days", &mut self.cert_days, CERT_DAYS);
     }
@@ -185,28 +185,11 @@ pub(super) fn check_single_line(text: &str, len_max: usize) -> Result<String, St
 }
 
 fn read_down_when(cx: &mut ParseContext<'_, '_>) -> Option<DownWhen> {
-    let value = cx.value;
-    match (value.str().as_deref(), value.u64()) {
-        (Some("all"), _) => Some(DownWhen::All),
-        (Some("majority"), _) => Some(DownWhen::Majority),
-        (Some("any"), _) => Some(DownWhen::Any),
-        (_, Some(count)) if (1..=AGENTS_MAX as u64).contains(&count) => {
-            Some(DownWhen::AtLeast(count as u32))
-        }
-        _ => {
-            cx.unexpected("expected \"all\", \"majority\", \"any\" or a number of agents");
-            None
-        }
-    }
-}
-
-fn write_down_when(value: &DownWhen) -> String {
-    match value {
-        DownWhen::All | DownWhen::Never => quote("all"),
-        DownWhen::Majority => quote("majority"),
-        DownWhen::Any => quote("any"),
-        DownWhen::AtLeast(count) => count.to_string(),
-    }
+    let quorum = DownWhen::read(&cx.value).ok().filter(|quorum| match quorum {
+        DownWhen::AtLeast(count) => (1..=AGENTS_MAX).contains(&(*count as usize)),
+        _ => true,
+    });
+    cx.or_report(quorum.ok_or("expected \"all\", \"majority\", \"any\" or a number of agents"))
 }
 
 #[cfg(test)]

@@ -39,7 +39,9 @@ pub(super) fn validate(fleet: &Fleet, rule: KeyRule) -> Problems {
     check_targets(fleet, &target_index, &mut problems);
     check_heartbeats(fleet, &mut problems);
     check_credentials(fleet, &mut problems);
-    check_all_patterns(fleet, &mut problems);
+    for (path, pattern) in fleet.unmatched_patterns() {
+        problems.report(path, || fleet.no_match_message(pattern.as_str()));
+    }
     problems
 }
 
@@ -155,12 +157,6 @@ fn find_bounded_dependencies(targets: &[FleetTarget], target_index: &TargetIndex
         }
     }
     is_bounded
-}
-
-fn check_all_patterns(fleet: &Fleet, problems: &mut Problems) {
-    for (path, pattern) in fleet.unmatched_patterns() {
-        problems.report(path, || fleet.no_match_message(pattern.as_str()));
-    }
 }
 
 impl Fleet {

@@ -1,6 +1,6 @@
 //! Reads and writes the keys `json` and `json_tests` of an HTTP check.
 
-use crate::base::json::{Member, quote};
+use crate::base::json::Member;
 use crate::model::config::headers::write_members;
 use crate::model::config::parse_context::ParseContext;
 use crate::model::config::schema::Keys;
@@ -58,11 +58,7 @@ fn read_fields(cx: &mut ParseContext<'_, '_>) -> Option<Vec<JsonField>> {
 }
 
 fn write_fields(fields: &[JsonField]) -> String {
-    let mut members = Vec::new();
-    for JsonField { path, expected } in fields {
-        members.push(format!("{}: {expected}", quote(path)));
-    }
-    write_members(&members)
+    write_members(fields.iter().map(|field| (field.path.as_str(), field.expected.clone())))
 }
 
 fn read_tested_fields(cx: &mut ParseContext<'_, '_>) -> Option<Vec<JsonTests>> {
@@ -97,13 +93,7 @@ fn read_tests(cx: &mut ParseContext<'_, '_>) -> Vec<JsonTest> {
 }
 
 fn write_tested_fields(fields: &[JsonTests]) -> String {
-    let mut members = Vec::new();
-    for JsonTests { path, tests } in fields {
-        let mut written = Vec::new();
-        for (name, operand) in tests.iter().map(JsonTest::parts) {
-            written.push(format!("{}: {operand}", quote(name)));
-        }
-        members.push(format!("{}: {}", quote(path), write_members(&written)));
-    }
-    write_members(&members)
+    write_members(fields.iter().map(|JsonTests { path, tests }| {
+        (path.as_str(), write_members(tests.iter().map(JsonTest::parts)))
+    }))
 }

@@ -77,7 +77,7 @@ pub(super) fn login_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
     keys.key(
         "user",
         &mut preset.user,
-        |cx| read_secret(cx, check_user),
+        |cx| cx.secret(check_user),
         |user: &String| {
             let kind = if has_password { Written::User } else { Written::Password };
             write_secret(kind, user, hides_user)
@@ -87,7 +87,7 @@ pub(super) fn login_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
     keys.key(
         "password",
         &mut preset.http.password,
-        |cx| read_secret(cx, parse_password),
+        |cx| cx.secret(parse_password),
         |password: &Template| write_secret(Written::Password, password.source(), hides_secrets),
     );
 }
@@ -219,14 +219,14 @@ impl Preset {
             secrets.push(value);
             encoded
         });
-        check.path = check_path(&path.map_err(|missing| missing.to_string())?)
+        check.path = check_path(&path?)
             .map_err(|_| "the path is too long with the values of its variables")?;
         if let Some(body) = &mut check.request_body {
             let text = FreeText(body.expose()).expand(environment, &mut |_, value| {
                 secrets.push(value.clone());
                 value
             });
-            *body = parse_request_body(&text.map_err(|missing| missing.to_string())?)
+            *body = parse_request_body(&text?)
                 .map_err(|_| "the request body is too long with the values of its variables")?;
         }
 
@@ -249,8 +249,8 @@ impl Preset {
         if let Some(user) = &self.user {
             let password = self.http.password.clone().unwrap_or_default();
             let credentials = Credentials {
-                user: expand(&user.parse()?, environment)?,
-                password: expand(&password, environment)?,
+                user: user.parse::<Template>()?.expand(environment)?,
+                password: password.expand(environment)?,
             };
             let value = credentials.basic_authorization();
             headers.push(SecretHeader::new("Authorization", value.expose())?);
@@ -264,10 +264,6 @@ impl Preset {
 fn encode_for_path(before: &str, value: &str) -> String {
     let encoded = percent_encode(value);
     if before.contains('?') { encoded } else { encoded.replace("%2F", "/").replace("%3A", ":") }
-}
-
-fn expand(template: &Template, environment: Environment<'_>) -> Result<Secret, String> {
-    template.expand(environment).map_err(|missing| missing.to_string())
 }
 
 impl Entry for HttpCheck {
@@ -359,7 +355,7 @@ fn request_body_key(keys: &mut Keys<'_, '_>, slot: &mut Option<Secret>) {
     keys.key(
         "request_body",
         slot,
-        |cx| read_secret(cx, parse_request_body),
+        |cx| cx.secret(parse_request_body),
         |body: &Secret| write_secret(Written::Body, body.expose(), hides_secrets),
     );
 }
@@ -377,18 +373,6 @@ fn content_keys(
 
 fn redirects_key(keys: &mut Keys<'_, '_>, slot: &mut Redirects) {
     keys.text("redirects", slot, "\"same-host\", \"any\" or \"none\"");
-}
-
-/// Reads a string like [`ParseContext::string`], but never quotes the value in an error message.
-fn read_secret<T>(
-    cx: &mut ParseContext<'_, '_>,
-    parse: fn(&str) -> Result<T, String>,
-) -> Option<T> {
-    let parsed = match cx.value.str() {
-        Some(text) => parse(&text),
-        None => Err("expected text in quotes".to_string()),
-    };
-    parsed.map_err(|expected| cx.problem(expected)).ok()
 }
 
 fn parse_request_body(text: &str) -> Result<Secret, String> {
@@ -440,15 +424,11 @@ fn read_secret_headers(cx: &mut ParseContext<'_, '_>) -> Option<Vec<SecretHeader
 }
 
 fn write_secret_headers(headers: &[SecretHeader]) -> String {
-    let mut members = Vec::new();
-    for SecretHeader { name, value } in headers {
-        members.push(format!("{}: {}", quote(name), quote(value.expose())));
-    }
-    write_members(&members)
+    write_members(headers.iter().map(|header| (header.name.as_str(), quote(header.value.expose()))))
 }
 
 fn read_secrets(cx: &mut ParseContext<'_, '_>) -> Option<Vec<Secret>> {
-    cx.list(SECRETS_MAX, |cx| read_secret(cx, parse_request_body))
+    cx.list(SECRETS_MAX, |cx| cx.secret(parse_request_body))
 }
 
 fn write_secrets(secrets: &[Secret]) -> String {

@@ -76,17 +76,10 @@ impl Row {
     fn record(&self) -> Record {
         let [connect, close, dns, first_byte, matched, tls] = self.phases;
         let sample = Sample {
-            target: self.label.target.clone(),
-            at: self.at,
             us: self.us,
             phases: Phases { dns, connect, tls, first_byte, matched, close },
-            failure: None,
-            network: None,
-            tries: 1,
-            late_us: 0,
             addr: self.label.addr.map(Box::new),
-            slow_addr: None,
-            tls: None,
+            ..Sample::new(self.label.target.clone(), self.at)
         };
         Record { seq: self.seq, at: self.at, body: Body::Result(sample) }
     }
