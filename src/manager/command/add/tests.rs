@@ -211,6 +211,12 @@ fn errors_about_hosts_without_a_port_say_what_to_write() {
 }
 
 #[test]
+fn several_ports_after_a_typed_address_are_a_mistake_in_that_address() {
+    let outcome = add_rows(&mut Fleet::default(), &parse_typed_targets(&["a=h:80,443".into()]));
+    assert!(outcome.skipped.concat().contains("expected HOST:PORT"), "{:?}", outcome.skipped);
+}
+
+#[test]
 fn a_text_is_no_list() {
     for text in [
         "Dear Bob,\nplease restart the server at 10.0.0.7:445 today. It has port 80, too.\nThanks, Ann",
@@ -469,7 +475,8 @@ fn another_column_never_stands_in_for_the_address() {
         "Name,IP,Port\npc,via 10.0.0.1,80",
         r#"[{"name":"old","ip":"10.9.9.9","port":443},{"name":"pc","switch_ip":"10.0.0.2"}]"#,
         "Name,Address,Port\npc,dynamic: via 10.0.0.1,80",
-        "Name,Address,Server,Port\npc,Berlin,pc.example.org,80",
+        "Name,IP,Port\npc,(DHCP) 10.0.0.1,80",
+        r#"[{"name":"pc","mail_server":"mx.lan","web_server":"www.lan","port":80}]"#,
     ] {
         let (targets, output) = imported(list, None).unwrap_or_else(|error| (String::new(), error));
         assert!(targets.is_empty() && output.contains("pc has no"), "{list}: {targets}: {output}");
@@ -480,11 +487,13 @@ fn another_column_never_stands_in_for_the_address() {
 fn the_address_is_found_among_remarks_and_lookalikes() {
     for list in [
         "Name,Address,Host,Port\nnas,12 High St,10.0.0.7,445",
+        "Name,Address,Server,Port\nnas,Berlin,10.0.0.7,445",
+        "Name,Model,IP,Port\nnas,19\" rack,10.0.0.7,445",
         "Name,Old IP,New IP,Port\nnas,10.0.0.3,10.0.0.7,445",
         "Name,IP,Port\nnas,10.0.0.7 (DHCP),445",
         "Name,IP,Port\nnas,static 10.0.0.7,445",
         "Name,Gateway,Where,Port\nnas,10.0.0.1,static 10.0.0.7,445",
-        r#"[{"name": "nas", "switch_ip": "10.0.0.7", "gateway": "10.0.0.1", "port": 445}]"#,
+        r#"[{"name": "nas", "switch_ip": "10.0.0.7", "port": 445}]"#,
         "ours:\n- name: nas\n  file_server: 10.0.0.7\n  port: 445",
     ] {
         assert_eq!(added(&mut Fleet::default(), list), "nas 10.0.0.7:445", "{list}");
@@ -504,7 +513,11 @@ fn a_socket_on_a_switch_is_no_tcp_port() {
         ("Switch name,Switch IP,Port\ncore,10.0.0.2,22", "core 10.0.0.2:22"),
         (
             "Name,IP,Port\npc,10.0.0.9,1/0/12",
-            "\"pc,10.0.0.9,1/…\": expected a port from 1 to 65535, not 0",
+            "\"pc,10.0.0.9,1/…\": expected a port from 1 to 65535, not 1/0/12",
+        ),
+        (
+            "Name;Host;Port\npc;h;8,080",
+            "\"pc;h;8,080\": expected a port from 1 to 65535, not 8,080",
         ),
     ] {
         assert_eq!(added(&mut Fleet::default(), list), expected, "{list}");

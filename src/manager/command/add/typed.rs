@@ -28,7 +28,11 @@ pub fn parse_typed_targets(args: &[String]) -> Vec<Service> {
     let Some(first) = args.first() else { return Vec::new() };
     let pasted = || parse_service_list(&args.join(if first.contains(':') { "\n" } else { " " }));
     if args.iter().any(|arg| is_table_row(arg)) && !args.iter().any(|arg| has_heartbeat(arg)) {
-        return pasted();
+        // A mistake after `NAME=` is better explained as a mistake in the address.
+        let rows = pasted();
+        if split_name(first).is_none() || rows.iter().any(|row| row.endpoint.is_ok()) {
+            return rows;
+        }
     }
 
     let mut words: VecDeque<&str> = args.iter().flat_map(|arg| split_words(arg)).collect();

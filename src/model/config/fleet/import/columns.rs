@@ -30,7 +30,7 @@ pub(super) struct Columns {
     unknown_groups: BTreeSet<String>,
     unknown_types: BTreeSet<String>,
     /// The lines that belong to no table.
-    prose: BTreeSet<String>,
+    pub prose: BTreeSet<String>,
 }
 
 impl Columns {
@@ -54,11 +54,6 @@ impl Columns {
         if !heading.is_empty() {
             columns.insert(heading.to_string());
         }
-    }
-
-    pub fn record_prose(&mut self, line: &str) {
-        let line = line.trim_matches(|char: char| char.is_whitespace() || ",;|".contains(char));
-        self.prose.insert(line.to_string());
     }
 
     /// Returns the row's group. If a cell names it, that cell is removed, so that it isn't taken for

@@ -9,7 +9,9 @@ use super::super::target_address::protect_passwords;
 use super::columns::Columns;
 use super::heading::Role;
 use super::yaml::{self, Node, split_key, strip_comment, strip_dash};
-use super::{Cell, NO_HOST, Service, SkipReason, find_address, parse_row, services_in_row};
+use super::{
+    Cell, NO_HOST, Service, SkipReason, find_address, has_digit, parse_row, services_in_row,
+};
 
 const EXPECTED: &str = "expected a list of objects that each have a name and a host or URL, or Prometheus's \"targets\"";
 
@@ -22,26 +24,22 @@ pub(super) fn is_document(text: &str) -> bool {
         return true;
     }
 
-    // Look for a key that contains another, or an item with several. Headings above lines such as
-    // `nas: h:445` look like that too, so there must also be a key that is not a target's name.
+    // Look for a key that is indented or in an item. Lines such as `- nas: h:445` look like that
+    // too, so there must also be a key that is not a target's name.
+    let indent = |line: &str| line.len() - line.trim_start().len();
     let mut is_nested = false;
     let mut has_setting = false;
-    let mut opens_block = false;
-    for line in lines {
+    for line in &lines {
         let item = strip_dash(line.trim());
-        let Some((key, value)) = split_key(item.unwrap_or(line.trim())) else {
-            opens_block = item == Some("");
-            continue;
-        };
+        let Some((key, value)) = split_key(item.unwrap_or(line.trim())) else { continue };
         if key == "targets" && (value.is_empty() || value.starts_with('[')) {
             return true;
         }
-        let is_word = key.chars().all(|char| char.is_alphanumeric() || "_-.".contains(char));
-        is_nested |= opens_block && is_word && (line.starts_with(' ') || item.is_some());
-        let is_target =
-            find_address(value).is_some() || value.contains(|c: char| c.is_ascii_digit());
-        has_setting |= is_word && !value.is_empty() && (is_host_key(&key) || !is_target);
-        opens_block = is_word && (value.is_empty() || item.is_some());
+        if key.chars().all(|char| char.is_alphanumeric() || "_-.".contains(char)) {
+            let is_target = find_address(value).is_some() || has_digit(value);
+            is_nested |= item.is_some() || indent(line) > indent(lines[0]);
+            has_setting |= !value.is_empty() && (is_host_key(&key) || !is_target);
+        }
     }
     is_nested && has_setting
 }
@@ -52,152 +50,108 @@ pub(super) fn is_document(text: &str) -> bool {
 ///
 /// Fails if the text is invalid, or if its structure is not understood.
 pub(super) fn parse_document(text: &str, columns: &mut Columns) -> Result<Vec<Service>, String> {
-    let mut documents = yaml::parse(text).map_err(|line| {
+    let documents = yaml::parse(text).map_err(|line| {
         format!("the list looks like JSON or YAML, but line {line} is not valid")
     })?;
-    let mut services = Vec::new();
-    for document in &mut documents {
-        adopt_only_host_key(document);
-        if member(document, "apiVersion").is_some() {
+    let mut entries = Vec::new();
+    let mut ignored = Vec::new();
+    for document in &documents {
+        if has_key(document, |key| key == "apiVersion") {
             return Err(format!("a Kubernetes manifest can't be imported: {EXPECTED}"));
         }
         // In a Prometheus configuration, the other objects with a URL are not what it monitors.
-        let reads_objects = !has_target_list(document);
-        let mut walk = Walk { columns, services: Vec::new(), reads_objects };
-        walk.visit_root(document);
-        services.append(&mut walk.services);
+        let found = find_entries("", document, |key, _| key == "targets", &mut ignored)
+            .or_else(|| find_entries("", document, is_entry_list, &mut ignored))
+            .or_else(|| is_named_host(document).then(|| vec![document]));
+        entries.extend(found.unwrap_or_default());
     }
-    if services.is_empty() {
+    if entries.is_empty() {
         return Err(format!("the structure of this JSON or YAML is not understood: {EXPECTED}"));
+    }
+    ignored.into_iter().for_each(|key| columns.record(key, false));
+
+    let has_host_key = entries.iter().any(|it| has_key(it, |key| Role::of(key).is_address()));
+    let mut services = Vec::new();
+    // Each entry gives at least one service, so that all are accounted for.
+    for (number, entry) in (1..).zip(entries) {
+        let label = format!("entry {number}");
+        services.extend(match entry {
+            Node::Text(text) if text.contains(' ') => parse_row(&protect_passwords(text), columns),
+            Node::Text(text) if !text.is_empty() => {
+                let text = protect_passwords(text);
+                services_in_row(vec![Cell::new(Role::Address, &text)], &text, columns)
+            }
+            Node::Map(members) => read_object(members, has_host_key, label, columns),
+            _ => vec![Service::skipped(label, SkipReason::Unsupported(NO_HOST))],
+        });
     }
     Ok(services)
 }
 
-/// Renames a key such as `mail_server` to `host`, if no other key in `document` announces a host.
-fn adopt_only_host_key(document: &mut Node) {
-    fn collect<'n>(node: &'n mut Node, keys: &mut Vec<&'n mut String>) {
-        match node {
-            Node::List(items) => items.iter_mut().for_each(|item| collect(item, keys)),
-            Node::Map(members) => {
-                for (key, value) in members {
-                    if !matches!(value, Node::Text(_)) {
-                        collect(value, keys);
-                    } else if Role::of(key).is_address() || Role::is_qualified_host(key) {
-                        keys.push(key);
-                    }
-                }
-            }
-            Node::Text(_) | Node::Opaque => {}
+/// Returns the items of the lists within `node` for which `is_wanted` holds, or `None` if there is
+/// no such list. `key` leads to `node`. Adds the keys beside those lists to `ignored`.
+fn find_entries<'n>(
+    key: &'n str,
+    node: &'n Node,
+    is_wanted: fn(&str, &[Node]) -> bool,
+    ignored: &mut Vec<&'n str>,
+) -> Option<Vec<&'n Node>> {
+    let children: Vec<(&str, &Node)> = match node {
+        Node::List(items) if is_wanted(key, items) => return Some(items.iter().collect()),
+        Node::List(items) => items.iter().map(|item| (key, item)).collect(),
+        Node::Map(members) => members.iter().map(|(key, value)| (key.as_str(), value)).collect(),
+        Node::Text(_) | Node::Opaque => return None,
+    };
+    let mut entries: Option<Vec<&Node>> = None;
+    let mut others = Vec::new();
+    for (child_key, child) in children {
+        match find_entries(child_key, child, is_wanted, ignored) {
+            Some(found) => entries.get_or_insert_default().extend(found),
+            None if child_key != key => others.push(child_key),
+            None => {}
         }
     }
-
-    let mut keys = Vec::new();
-    collect(document, &mut keys);
-    if keys.iter().all(|key| *key == keys[0] && Role::is_qualified_host(key)) {
-        keys.into_iter().for_each(|key| *key = "host".to_string());
-    }
+    entries.inspect(|_| ignored.append(&mut others))
 }
 
-struct Walk<'c> {
-    columns: &'c mut Columns,
-    services: Vec<Service>,
-    /// Whether lists of objects count, and not just those under the key `targets`.
-    reads_objects: bool,
-}
-
-impl Walk<'_> {
-    fn visit_root(&mut self, root: &Node) {
-        match root {
-            Node::List(items) if self.reads_objects && items.iter().any(is_address_or_host) => {
-                self.read_entries(items);
+/// Reads one entry. Unless some entry `has_host_key`, a key such as `mail_server` holds the host,
+/// provided that it is the only one of its kind.
+fn read_object(
+    members: &[(String, Node)],
+    has_host_key: bool,
+    label: String,
+    columns: &mut Columns,
+) -> Vec<Service> {
+    let other_hosts = members.iter().filter(|(key, _)| Role::of(key).is_other_host()).count();
+    let mut values = Vec::new();
+    for (key, value) in members {
+        let mut key = key.as_str();
+        if !has_host_key && other_hosts == 1 && Role::of(key).is_other_host() {
+            columns.inferred.insert(key.to_string());
+            key = "host";
+        }
+        match value {
+            // A form's placeholder, such as `https://`, is no value.
+            Node::Text(text) if text.is_empty() || text.ends_with("://") => {}
+            Node::Text(text) if Role::of(key) <= Role::Status => {
+                values.push((key, protect_passwords(text)));
             }
-            _ if self.reads_objects && is_named_host(root) && !has_entry_list(root) => {
-                self.read_entries(std::slice::from_ref(root));
-            }
-            _ => self.visit(root),
+            _ => columns.record(key, false),
         }
     }
 
-    fn visit(&mut self, node: &Node) {
-        match node {
-            Node::List(items) if self.reads_objects && items.iter().any(is_named_host) => {
-                self.read_entries(items);
-            }
-            Node::List(items) => items.iter().for_each(|item| self.visit(item)),
-            Node::Map(members) => {
-                for (key, value) in members {
-                    match value {
-                        Node::List(items) if key == "targets" => self.read_entries(items),
-                        _ if self.leads_to_entries(value) => self.visit(value),
-                        _ => self.ignore(key, value),
-                    }
-                }
-            }
-            Node::Text(_) | Node::Opaque => {}
-        }
-    }
-
-    fn leads_to_entries(&self, node: &Node) -> bool {
-        if self.reads_objects { has_entry_list(node) } else { has_target_list(node) }
-    }
-
-    fn ignore(&mut self, key: &str, value: &Node) {
-        let is_empty = match value {
-            Node::Text(text) => text.is_empty(),
-            Node::List(items) => items.is_empty(),
-            Node::Map(members) => members.is_empty(),
-            Node::Opaque => false,
-        };
-        if !is_empty {
-            self.columns.record(key, false);
-        }
-    }
-
-    /// Adds at least one service for each item, so that every item is accounted for.
-    fn read_entries(&mut self, items: &[Node]) {
-        for (number, item) in (1..).zip(items) {
-            let label = format!("entry {number}");
-            let services = match item {
-                Node::Text(text) if text.contains(' ') => {
-                    parse_row(&protect_passwords(text), self.columns)
-                }
-                Node::Text(text) if !text.is_empty() => {
-                    let text = protect_passwords(text);
-                    services_in_row(vec![Cell::new(Role::Address, &text)], &text, self.columns)
-                }
-                Node::Map(members) => self.read_object(members, label),
-                _ => vec![Service::skipped(label, SkipReason::Unsupported(NO_HOST))],
-            };
-            self.services.extend(services);
-        }
-    }
-
-    fn read_object(&mut self, members: &[(String, Node)], label: String) -> Vec<Service> {
-        let mut values = Vec::new();
-        for (key, value) in members {
-            let is_column = Role::of(key) <= Role::Status;
-            match value {
-                // A form's placeholder, such as `https://`, is no value.
-                Node::Text(text) if text.is_empty() || text.ends_with("://") => {}
-                Node::Text(text) if is_column => values.push((key, protect_passwords(text))),
-                _ => self.ignore(key, value),
-            }
-        }
-
-        let cells: Vec<_> = values.iter().map(|(key, text)| Cell::in_column(key, text)).collect();
-        // Describe the entry without its other values, which may be secrets.
-        let mut described = cells.iter().filter(|cell| cell.role.is_address());
-        let text = described.next().map_or(label, |cell| cell.text.to_string());
-        let is_dns = |cell: &Cell| cell.role == Role::Type && cell.text == "dns";
-        if cells.iter().any(is_dns) {
-            let reason = "is a DNS query, which is written as dns://SERVER/NAME";
-            return vec![Service::skipped(text, SkipReason::Unsupported(reason))];
-        }
-        if cells.is_empty() {
-            return vec![Service::skipped(text, SkipReason::Unsupported(NO_HOST))];
-        }
-        services_in_row(cells, &text, self.columns)
-    }
+    let cells: Vec<_> = values.iter().map(|(key, text)| Cell::in_column(key, text)).collect();
+    // Describe the entry without its other values, which may be secrets.
+    let mut described = cells.iter().filter(|cell| cell.role.is_address());
+    let text = described.next().map_or(label, |cell| cell.text.to_string());
+    let reason = if cells.iter().any(|cell| cell.role == Role::Type && cell.text == "dns") {
+        "is a DNS query, which is written as dns://SERVER/NAME"
+    } else if cells.is_empty() {
+        NO_HOST
+    } else {
+        return services_in_row(cells, &text, columns);
+    };
+    vec![Service::skipped(text, SkipReason::Unsupported(reason))]
 }
 
 /// Returns whether `key` plainly announces a host, and can't be a target's name, as `server` can.
@@ -205,40 +159,22 @@ fn is_host_key(key: &str) -> bool {
     matches!(Role::of(key), Role::Ip | Role::Address | Role::HostName | Role::Url) || key == "host"
 }
 
-fn member<'n>(node: &'n Node, name: &str) -> Option<&'n Node> {
-    let Node::Map(members) = node else { return None };
-    members.iter().find(|(key, _)| key == name).map(|(_, value)| value)
-}
-
-/// Returns whether `node` is an object with a scalar whose key has a role that `is_wanted`.
-fn has_scalar(node: &Node, is_wanted: fn(Role) -> bool) -> bool {
+/// Returns whether `node` is an object with a scalar under a key for which `is_wanted` holds.
+fn has_key(node: &Node, is_wanted: fn(&str) -> bool) -> bool {
     let Node::Map(members) = node else { return false };
-    members.iter().any(|(key, value)| matches!(value, Node::Text(_)) && is_wanted(Role::of(key)))
+    members.iter().any(|(key, value)| matches!(value, Node::Text(_)) && is_wanted(key))
 }
 
 fn is_named_host(node: &Node) -> bool {
-    has_scalar(node, |role| role == Role::Name) && has_scalar(node, Role::is_address)
+    has_key(node, |key| Role::of(key) == Role::Name)
+        && has_key(node, |key| Role::of(key).is_address() || Role::of(key).is_other_host())
 }
 
-fn is_address_or_host(node: &Node) -> bool {
-    matches!(node, Node::Text(text) if find_address(text).is_some())
-        || has_scalar(node, Role::is_address)
-}
-
-/// Returns whether `is_match` holds for `node` or anything within it.
-fn contains(node: &Node, is_match: fn(&Node) -> bool) -> bool {
-    is_match(node)
-        || match node {
-            Node::List(items) => items.iter().any(|item| contains(item, is_match)),
-            Node::Map(members) => members.iter().any(|(_, value)| contains(value, is_match)),
-            Node::Text(_) | Node::Opaque => false,
-        }
-}
-
-fn has_target_list(node: &Node) -> bool {
-    contains(node, |node| matches!(member(node, "targets"), Some(Node::List(_))))
-}
-
-fn has_entry_list(node: &Node) -> bool {
-    contains(node, |node| matches!(node, Node::List(items) if items.iter().any(is_named_host)))
+/// Returns whether `items` are the entries of a document. They need no names at its top level.
+fn is_entry_list(key: &str, items: &[Node]) -> bool {
+    let has_address = |item: &Node| match item {
+        Node::Text(text) => find_address(text).is_some(),
+        _ => has_key(item, |key| Role::of(key).is_address()),
+    };
+    items.iter().any(|item| is_named_host(item) || (key.is_empty() && has_address(item)))
 }

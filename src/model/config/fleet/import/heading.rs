@@ -108,16 +108,6 @@ impl Role {
         }
     }
 
-    /// Returns whether `heading` announces a host that may be another device, as `Mail server` and
-    /// `Switch IP` do.
-    pub fn is_qualified_host(heading: &str) -> bool {
-        let last_word = heading.rsplit([' ', '_', '-']).next().unwrap_or_default();
-        match Role::of(heading) {
-            Role::Neighbor => Role::of(last_word).is_address(),
-            role => role == Role::OtherHost,
-        }
-    }
-
     fn of_word(word: &str) -> Role {
         let found = WORDS.iter().find(|(_, words)| words.split(' ').any(|known| known == word));
         found.map_or(Role::Unknown, |(role, _)| *role)
@@ -125,5 +115,10 @@ impl Role {
 
     pub fn is_address(self) -> bool {
         self <= Role::Url
+    }
+
+    /// Returns whether the column may hold the device's address, or that of another device.
+    pub fn is_other_host(self) -> bool {
+        matches!(self, Role::OtherHost | Role::Neighbor)
     }
 }

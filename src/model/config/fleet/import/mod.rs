@@ -46,6 +46,7 @@ const ICMP_PORTS: [&str; 3] = ["", "0", "8"];
 /// mention ping.
 pub(crate) const NO_PORT: &str = "has no port";
 const NO_HOST: &str = "has no usable IP address or host name";
+const HAS_RANGE: &str = "has a range of ports instead of one";
 const SHARES_CELL: &str = "follows another address in its cell without a comma";
 pub(crate) const USES_UDP: &str = "uses UDP, which can't be checked";
 
@@ -87,8 +88,8 @@ pub enum SkipReason {
     Unparsable(String),
 }
 
-/// A protocol that is named explicitly in an imported list of targets.
-#[derive(Clone, Copy)]
+/// A protocol that is named explicitly in an imported list of targets, in order of precedence.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Protocol {
     Tcp,
     Udp,
@@ -186,53 +187,48 @@ pub(crate) fn parse_list(
 
 /// Blanks the lines that enclose a block of code in Markdown.
 fn without_code_fences(list: &str) -> String {
-    let is_fence = |line: &str| {
-        let language = line.trim().strip_prefix("```");
-        language.is_some_and(|language| language.chars().all(|char| char.is_ascii_alphabetic()))
-    };
+    let is_fence = |line: &str| line.trim().starts_with("```") && line.matches('`').count() == 3;
     list.lines().map(|line| if is_fence(line) { "" } else { line }).collect::<Vec<_>>().join("\n")
 }
 
+/// A line of a list, with its cells if it belongs to a table.
+type Line<'a> = (&'a str, Option<Vec<Cell<'a>>>);
+
 /// Parses a mix of free-form lines and tables. Each table starts with a header row.
 fn parse_table(lines: &[&str], columns: &mut Columns) -> Vec<Service> {
-    let mut sections: Vec<(Option<Table>, Vec<&str>)> = Vec::new();
+    let mut services = Vec::new();
     let mut table: Option<Table> = None;
-    let mut rows = Vec::new();
+    let mut section = Vec::new();
     let mut is_in_table = false;
     for &line in lines {
         if is_divider(line) {
             is_in_table &= line.contains(['-', '=']);
         } else if let Some(next) = Table::start(line, is_in_table) {
-            sections.push((table.replace(next), std::mem::take(&mut rows)));
+            services.extend(parse_section(std::mem::take(&mut section), true, columns));
+            table = Some(next);
             is_in_table = true;
         } else {
-            is_in_table = table.as_ref().is_some_and(|table| table.split_row(line).is_some());
-            rows.push(line);
+            let cells = table.as_ref().and_then(|table| table.split_row(line));
+            is_in_table = cells.is_some();
+            section.push((line, cells));
         }
     }
-    sections.push((table, rows));
-
-    let has_header = sections.len() > 1;
-    let mut services = Vec::new();
-    for (mut table, lines) in sections {
-        if let Some(table) = &mut table {
-            columns.inferred.extend(table.settle_roles(&lines).map(str::to_string));
-        }
-        services.extend(parse_section(table, &lines, has_header, columns));
-    }
+    services.extend(parse_section(section, table.is_some(), columns));
     services
 }
 
 /// Parses the lines up to the next header row. `has_header` says whether the list has any.
-fn parse_section<'a>(
-    mut table: Option<Table<'a>>,
-    lines: &[&'a str],
-    has_header: bool,
-    columns: &mut Columns,
-) -> Vec<Service> {
+fn parse_section(mut lines: Vec<Line>, has_header: bool, columns: &mut Columns) -> Vec<Service> {
+    let mut rows: Vec<_> = lines.iter_mut().filter_map(|(_, cells)| cells.as_mut()).collect();
+    columns.inferred.extend(layout::settle_roles(&mut rows).map(str::to_string));
+    let mut above: &[Cell] = &[];
+    for cells in rows {
+        table::fill_merged_cells(cells, above);
+        above = cells;
+    }
+
     let mut services = Vec::new();
-    for &line in lines {
-        let cells = table.as_mut().and_then(|table| table.read_row(line));
+    for (line, cells) in lines {
         let is_in_table = cells.is_some();
         let row = match cells {
             Some(cells) if parse_cron_row(line).is_none() => services_in_row(cells, line, columns),
@@ -246,7 +242,8 @@ fn parse_section<'a>(
         let may_be_header =
             services.is_empty() && detect_separator(line) != ' ' && !has_digit(line);
         if is_unparsable && !is_in_table && (has_header || may_be_header) {
-            columns.record_prose(line);
+            let is_padding = |c: char| c.is_whitespace() || ",;|".contains(c);
+            columns.prose.insert(line.trim_matches(is_padding).to_string());
         } else {
             services.extend(row);
         }
@@ -258,16 +255,9 @@ fn is_host_placeholder(text: &str) -> bool {
     HOST_PLACEHOLDERS.contains(&trim_markup(text).to_lowercase().as_str())
 }
 
-/// Splits `list` into lines and strips comments. If the quotes are balanced, a quoted cell may span
-/// several lines, as in CSV.
+/// Splits `list` into lines and strips comments. A quoted cell may span several lines, as in CSV.
 fn split_lines(list: &str) -> Vec<&str> {
-    let has_balanced_quotes = list.matches('"').count() % 2 == 0;
-    let lines = if has_balanced_quotes {
-        split_cells(list, '\n', usize::MAX)
-    } else {
-        list.split('\n').collect()
-    };
-    lines.into_iter().map(strip_comment).collect()
+    split_cells(list, '\n', usize::MAX).into_iter().map(strip_comment).collect()
 }
 
 /// Removes a trailing `#` comment. A `#` does not start a comment if it is inside a word, precedes
@@ -296,22 +286,13 @@ fn is_divider(line: &str) -> bool {
     line.chars().all(|c| c.is_whitespace() || ",;|-:=+".contains(c))
 }
 
-/// Returns whether `start`, the text before a line's first `://`, looks like the start of a quoted
-/// URL, such as `"https`: a single word preceded by a quote or similar character. If so, the first
-/// cell separator may come after the URL.
-fn is_quoted_scheme(start: &str) -> bool {
-    let start = start.trim_start();
-    !start.starts_with(char::is_alphanumeric) && !start.contains([' ', '\t', '='])
-}
-
 /// Guesses the character that separates the cells of `line`, falling back to a space.
 fn detect_separator(line: &str) -> char {
-    // Examine only the text before any URL, because a URL can contain separator characters.
-    let end = match line.find("://") {
-        Some(offset) if !is_quoted_scheme(&line[..offset]) => offset,
-        _ => line.len(),
-    };
-    let text = line[..end].trim_matches([' ', '\t', '\u{200b}']);
+    // Examine only the text before any URL, because a URL can contain separator characters. If the
+    // line starts with a quoted URL, however, the first separator comes after it.
+    let start = line.split("://").next().unwrap_or_default().trim_start();
+    let is_quoted = !start.starts_with(char::is_alphanumeric) && !start.contains([' ', '\t', '=']);
+    let text = if is_quoted { line } else { start }.trim_matches([' ', '\t', '\u{200b}']);
     // Ignore a trailing separator, which is often left over from copying an item out of a list.
     let text = text.strip_suffix([',', ';']).unwrap_or(text);
     ['|', ';', '\t', ',']
@@ -320,7 +301,8 @@ fn detect_separator(line: &str) -> char {
         .unwrap_or(' ')
 }
 
-/// Splits `line` into at most `limit` cells, ignoring separators inside double quotes.
+/// Splits `line` into at most `limit` cells, ignoring separators inside double quotes if those are
+/// balanced.
 ///
 /// If `separator` is a space, quotes and `limit` have no effect. The line is then split at double
 /// spaces if it has any, and at whitespace otherwise.
@@ -332,9 +314,10 @@ fn split_cells(line: &str, separator: char, limit: usize) -> Vec<&str> {
         return line.split_whitespace().collect();
     }
 
+    let is_balanced = line.matches('"').count() % 2 == 0;
     let mut in_quotes = false;
     let cells = line.splitn(limit, |c: char| {
-        if c == '"' {
+        if c == '"' && is_balanced {
             in_quotes = !in_quotes;
         }
         c == separator && !in_quotes
@@ -394,7 +377,8 @@ fn infer_roles<'a>(texts: &[&'a str]) -> Vec<Cell<'a>> {
         return Vec::new();
     };
 
-    let mut cells: Vec<Cell> = texts.iter().map(|text| Cell::new(Role::Unknown, text)).collect();
+    let role_of = |text| if find_address(text).is_some() { Role::Address } else { Role::Unknown };
+    let mut cells: Vec<Cell> = texts.iter().map(|text| Cell::new(role_of(text), text)).collect();
     cells[host_index].role = Role::Address;
     if let Some(port_index) = find_ports(host_index + 1) {
         cells[port_index].role = Role::Port;
@@ -500,32 +484,24 @@ fn find_address(text: &str) -> Option<&str> {
 /// Removes the brackets and backticks around a word. A closing parenthesis is kept if it belongs to
 /// the word, as in `https://en.wikipedia.org/wiki/Rust_(language)`.
 fn strip_brackets(word: &str) -> &str {
-    let mut word = word.trim_start_matches(['(', ')', '<', '>', '`']);
-    loop {
-        word = word.trim_end_matches(['(', '<', '>', '`']);
-        let url = word.split_once("://").map_or("", |(_, url)| url);
-        let is_paired = url.contains('(') && url.matches(')').count() <= url.matches('(').count();
-        match word.strip_suffix(')') {
-            Some(rest) if !is_paired => word = rest,
-            _ => return word,
-        }
+    const BRACKETS: [char; 4] = ['(', '<', '>', '`'];
+    let mut word = word.trim_start_matches(')').trim_matches(BRACKETS);
+    while word.ends_with(')') && word.matches(')').count() > word.matches('(').count() {
+        word = word[..word.len() - 1].trim_end_matches(BRACKETS);
     }
+    word
 }
 
 /// Returns the protocol that `text` mentions. TCP takes precedence, as in `TCP/UDP`.
 fn find_protocol(text: &str) -> Option<Protocol> {
-    const KEYWORDS: [(&str, Protocol); 4] = [
-        ("tcp", Protocol::Tcp),
-        ("udp", Protocol::Udp),
-        ("icmp", Protocol::Icmp),
-        ("ping", Protocol::Icmp),
-    ];
-    let words: Vec<String> =
-        text.split(|c: char| !c.is_alphanumeric() && c != '.').map(str::to_lowercase).collect();
-    KEYWORDS
-        .into_iter()
-        .find(|(keyword, _)| words.iter().any(|word| word == keyword))
-        .map(|(_, protocol)| protocol)
+    let words = text.split(|c: char| !c.is_alphanumeric() && c != '.');
+    let protocols = words.filter_map(|word| match word.to_lowercase().as_str() {
+        "tcp" => Some(Protocol::Tcp),
+        "udp" => Some(Protocol::Udp),
+        "icmp" | "ping" => Some(Protocol::Icmp),
+        _ => None,
+    });
+    protocols.min()
 }
 
 /// Returns one `Service` (a potential target) for each combination of host and port in a row of the
@@ -536,7 +512,7 @@ fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> V
         cell.role == Role::Port && has_digit(cell.text) && find_address(cell.text).is_none()
     });
     let protocol = row_protocol(&other_cells);
-    let needs_bare_host = !port_cells.is_empty() || matches!(protocol, Some(Protocol::Icmp));
+    let needs_bare_host = !port_cells.is_empty() || protocol == Some(Protocol::Icmp);
     let host_cell = choose_host_cell(&other_cells, needs_bare_host);
     let names = candidate_names(&other_cells, host_cell.map(|cell| cell.text));
     let is_blocked = other_cells.iter().any(|cell| {
@@ -548,17 +524,12 @@ fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> V
     }
 
     let port_cell = choose_port_cell(&port_cells, host_cell);
-    let mut ports = match port_cell {
+    let ports = match port_cell {
         Some(cell) => parse_ports(cell.text, protocol),
         None => vec![ListedPort { number: "", protocol }],
     };
-    // The other numbers in a cell such as `Gi1/0/12` or `1/0/12` are no ports either.
-    let is_socket = |number: &str| number == "0" || number.starts_with(char::is_alphabetic);
-    if let Some(invalid) = ports.iter().find(|port| is_socket(port.number)) {
-        ports = vec![*invalid];
-    }
     let has_url = host_cell.is_some_and(|cell| cell.text.contains("://"));
-    let scheme = if has_url { None } else { columns.find_type(&other_cells) };
+    let preset = if has_url { None } else { columns.find_type(&other_cells) };
 
     for cell in cells.iter().filter(|cell| !cell.text.is_empty()) {
         let is_used = host_cell.into_iter().chain(port_cell).any(|it| std::ptr::eq(it, cell))
@@ -568,30 +539,37 @@ fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> V
         columns.record(cell.heading, is_used);
     }
 
+    let service = |text: &str, endpoint| {
+        let text = text.to_string();
+        Service { text, names: names.clone(), is_named: false, group: group.clone(), endpoint }
+    };
+    let Some(host_cell) = host_cell else {
+        let reason =
+            if cells.is_empty() { parse_error(line) } else { SkipReason::Unsupported(NO_HOST) };
+        return vec![service(line, Err(reason))];
+    };
+
+    let mut hosts: Vec<&str> = host_cell.text.split(", ").filter_map(find_address).collect();
+    if hosts.is_empty() {
+        hosts.push(host_cell.text);
+    }
     let mut services = Vec::new();
-    let hosts = hosts_in_cell(host_cell);
-    let words = host_cell
-        .iter()
-        .filter(|cell| !cell.heading.is_empty())
-        .flat_map(|cell| cell.text.split_whitespace());
-    for extra in words.filter_map(find_address).filter(|address| !hosts.contains(&Some(address))) {
-        services.push(Service::skipped(extra.to_string(), SkipReason::Unsupported(SHARES_CELL)));
+    for extra in host_cell.text.split_whitespace().filter_map(find_address) {
+        if !host_cell.heading.is_empty() && !hosts.contains(&extra) {
+            services.push(Service::skipped(extra.into(), SkipReason::Unsupported(SHARES_CELL)));
+        }
     }
     for host in hosts {
         for port in &ports {
             // A type describes one port, so of several it applies only to its usual one.
-            let scheme = scheme.filter(|it| ports.len() == 1 || it.is_usual_port(port.number));
-            let endpoint = match (host, scheme) {
-                (None, _) if cells.is_empty() => Err(SkipReason::Unparsable(parse_error(line))),
-                (None, _) => Err(SkipReason::Unsupported(NO_HOST)),
-                _ if is_blocked => Err(SkipReason::Unsupported("is listed as blocked")),
-                (Some(host), Some(scheme)) => to_typed_endpoint(host, *port, scheme),
-                (Some(host), None) => to_endpoint(host, *port),
+            let preset = preset.filter(|it| ports.len() == 1 || it.is_usual_port(port.number));
+            let endpoint = if is_blocked {
+                Err(SkipReason::Unsupported("is listed as blocked"))
+            } else {
+                to_endpoint(host, *port, preset)
             };
             let is_invalid = matches!(endpoint, Err(SkipReason::Unparsable(_)));
-            let text = host.filter(|_| !is_invalid).unwrap_or(line).to_string();
-            let group = group.clone();
-            services.push(Service { text, names: names.clone(), is_named: false, group, endpoint });
+            services.push(service(if is_invalid { line } else { host }, endpoint));
         }
     }
     services
@@ -615,55 +593,39 @@ fn row_protocol(cells: &[&Cell]) -> Option<Protocol> {
     find_protocol(&words.join(" ")).or(needs_udp.then_some(Protocol::Udp))
 }
 
-/// Converts a host and a port into a target address and the settings for probing it. A well-known
-/// UDP port is rejected unless the row names another protocol for it.
-fn to_endpoint(host: &str, port: ListedPort) -> Result<(TargetAddress, Exchange), SkipReason> {
-    // Use a non-TCP address such as `ping://HOST` as it is, ignoring any protocol mentioned
-    // elsewhere in the row.
-    if let Ok((address, exchange)) = parse_address(host) {
-        if port.number.is_empty() && !address.kind.uses_tcp() {
-            return Ok((address, exchange));
-        }
-    }
-
-    match port.protocol {
-        Some(Protocol::Udp) => return Err(SkipReason::Unsupported(USES_UDP)),
-        None if UDP_PORTS.contains(&port.number) => return Err(SkipReason::Unsupported(USES_UDP)),
-        Some(Protocol::Icmp) if ICMP_PORTS.contains(&port.number) => {
-            if let Ok(address) = TargetAddress::ping(host) {
-                return Ok((address, Exchange::default()));
-            }
-        }
-        _ => {}
-    }
-
-    if port.number.contains('-') {
-        Err(SkipReason::Unsupported("has a range of ports instead of one"))
-    } else if !port.number.is_empty() {
-        parse_host_and_port(host, port.number).map_err(SkipReason::Unparsable)
-    } else if host.contains(':') {
-        parse_address(host).map_err(SkipReason::Unparsable)
-    } else {
-        Err(SkipReason::Unsupported(NO_PORT))
-    }
-}
-
-/// Like [`to_endpoint`], but for a row whose type names a preset. That also gives the default port.
-fn to_typed_endpoint(
+/// Converts a host and a port into a target address and the settings for probing it. The `preset`
+/// that the row's type names also gives the default port. A well-known UDP port is rejected unless
+/// the row names another protocol for it.
+fn to_endpoint(
     host: &str,
     port: ListedPort,
-    scheme: PresetScheme,
+    preset: Option<PresetScheme>,
 ) -> Result<(TargetAddress, Exchange), SkipReason> {
-    let default_port = scheme.port.to_string();
-    let has_port = !port.number.is_empty() || host.parse::<HostPort>().is_ok();
-    let is_ping = matches!(port.protocol, Some(Protocol::Icmp));
-    let port =
-        if has_port || is_ping { port } else { ListedPort { number: &default_port, ..port } };
-    let (address, exchange) = to_endpoint(host, port)?;
-    if !address.kind.uses_tcp() {
-        return Ok((address, exchange));
+    let ListedPort { number, protocol } = port;
+    let parsed = parse_address(host);
+    // An address such as `ping://HOST` stands, whichever protocol the rest of the row mentions.
+    if number.is_empty() && parsed.as_ref().is_ok_and(|(address, _)| !address.kind.uses_tcp()) {
+        return parsed.map_err(SkipReason::Unparsable);
     }
-    let exchange = scheme.exchange_at(address.endpoint.port);
+    if protocol == Some(Protocol::Udp) || (protocol.is_none() && UDP_PORTS.contains(&number)) {
+        return Err(SkipReason::Unsupported(USES_UDP));
+    }
+    let is_ping = protocol == Some(Protocol::Icmp) && ICMP_PORTS.contains(&number);
+    if let Some(Ok(address)) = is_ping.then(|| TargetAddress::ping(host)) {
+        return Ok((address, Exchange::default()));
+    }
+
+    let parsed = match (number, preset) {
+        _ if number.contains('-') => return Err(SkipReason::Unsupported(HAS_RANGE)),
+        ("", Some(preset)) if parsed.is_err() => {
+            parse_host_and_port(host, &preset.port.to_string())
+        }
+        ("", _) if host.contains(':') => parsed,
+        ("", _) => return Err(SkipReason::Unsupported(NO_PORT)),
+        _ => parse_host_and_port(host, number),
+    };
+    let (address, exchange) = parsed.map_err(SkipReason::Unparsable)?;
+    let exchange = preset.map_or(exchange, |preset| preset.exchange_at(address.endpoint.port));
     Ok((address, exchange))
 }
 
@@ -676,90 +638,62 @@ fn choose_port_cell<'c, 'a>(ports: &[&'c Cell<'a>], host: Option<&Cell>) -> Opti
         |cell: &Cell| cell.heading.split([' ', '_', '-']).next().map(str::to_lowercase);
     ports.iter().copied().min_by_key(|cell| {
         let word = first_word(cell);
-        (
-            word != host.and_then(first_word),
-            matches!(word.as_deref(), Some("internal" | "container")),
-        )
+        let is_inner = matches!(word.as_deref(), Some("internal" | "container"));
+        (word != host.and_then(first_word), is_inner)
     })
 }
 
 /// Returns the error for an unparsable line. If its last word resembles an address, the error
 /// explains what is wrong with that address.
-fn parse_error(line: &str) -> String {
+fn parse_error(line: &str) -> SkipReason {
     let last_word = line.split_whitespace().next_back().unwrap_or_default();
-    if last_word.contains(':') || last_word.contains("${") {
-        if let Err(error) = parse_address(last_word) {
-            return error;
-        }
+    let resembles_address = last_word.contains(':') || last_word.contains("${");
+    match parse_address(last_word) {
+        Err(error) if resembles_address => SkipReason::Unparsable(error),
+        _ => SkipReason::Unparsable(EXPECTED.to_string()),
     }
-    EXPECTED.to_string()
 }
 
 /// Chooses the cell of a row that holds the host.
 ///
 /// The best heading for an address decides, and other columns count only if their headings promise
-/// the same device. Without such a heading, any cell that [`layout`] hasn't ruled out may hold it.
+/// the same device.
 ///
 /// If `needs_bare_host` is set, an IP address or host name without a port is preferred. Otherwise,
 /// an address with a port is preferred. Callers set it if the table has a port column or the row
 /// describes a ping target.
 fn choose_host_cell<'c, 'a>(cells: &[&'c Cell<'a>], needs_bare_host: bool) -> Option<&'c Cell<'a>> {
-    let headed = cells.iter().filter(|cell| cell.role.is_address() && !cell.heading.is_empty());
-    let best = headed.clone().min_by_key(|cell| cell.role);
-    let has_full_name = headed.into_iter().any(|cell| cell.text.contains('.'));
-    let mut ip = None;
-    let mut full_address = None;
-    let mut host_name = None;
-    for &cell in cells.iter().filter(|cell| !matches!(cell.role, Role::Foreign | Role::Neighbor)) {
-        let is_best = best.is_none_or(|best| std::ptr::eq(*best, cell));
+    let cells = cells.iter().copied().filter(|cell| cell.role.is_address());
+    let best = cells.clone().min_by_key(|cell| cell.role)?;
+    let is_usable = |cell: &&Cell| {
+        let is_best = std::ptr::eq(best, *cell);
+        let may_stand_in = matches!(cell.role, Role::Address | Role::HostName | Role::Url);
         // Inventories write the unspecified address for a device that has none.
-        let is_unset = (best.is_some() && cell.text == "0.0.0.0") || is_remark(cell.text);
-        if is_unset || !(is_best || matches!(cell.role, Role::Address | Role::HostName | Role::Url))
-        {
-            continue;
-        }
-        // A single word where an IP address belongs is a remark, such as `dynamic`. As an
-        // `Address` next to a host's full name, it may be a town.
-        let may_be_town = cell.role == Role::Address && has_full_name;
-        let may_be_word =
-            is_best && !may_be_town && !matches!(cell.role, Role::Ip | Role::Qualified);
+        let is_unset = (!cell.heading.is_empty() && cell.text == "0.0.0.0") || is_remark(cell.text);
+        // A single word where an IP address belongs is a remark, such as `dynamic`.
+        let may_be_word = is_best && !matches!(cell.role, Role::Ip | Role::Qualified);
         let may_be_name = may_be_word || cell.text.contains('.') || cell.text == "localhost";
-        match find_address(cell.text) {
-            Some(address) if address.parse::<IpAddr>().is_ok() => ip = ip.or(Some(cell)),
-            Some(_) => full_address = full_address.or(Some(cell)),
-            None if cell.role.is_address() && may_be_name && is_host_name(cell.text) => {
-                host_name = host_name.or(Some(cell));
-            }
-            None => {}
-        }
-    }
-    if needs_bare_host {
-        ip.or(host_name).or(full_address)
-    } else {
-        full_address.or(ip).or(host_name)
-    }
+        let has_host =
+            find_address(cell.text).is_some() || (may_be_name && is_host_name(cell.text));
+        has_host && (is_best || may_stand_in) && !is_unset
+    };
+    cells.filter(is_usable).min_by_key(|cell| {
+        let address = find_address(cell.text);
+        let is_bare = address.is_none_or(|address| address.parse::<IpAddr>().is_ok());
+        (is_bare != needs_bare_host, address.is_none())
+    })
 }
 
 /// Returns whether any address in `text` may be another device's, as in `DHCP (10.0.0.1)`.
 fn is_remark(text: &str) -> bool {
-    let Some((word, _)) = text.split_once([' ', '(']) else { return false };
-    is_host_placeholder(word.trim_end_matches(':')) || matches!(word, "via" | "behind")
+    let (word, _) = text.trim_start_matches('(').split_once([' ', '(']).unwrap_or_default();
+    is_host_placeholder(word.trim_end_matches([':', ')'])) || matches!(word, "via" | "behind")
 }
 
 fn is_host_name(text: &str) -> bool {
     text.contains(char::is_alphabetic)
         && is_host(&host_to_ascii(text))
         && !is_host_placeholder(text)
-}
-
-/// Splits the host cell into its comma-separated addresses, or returns the cell's whole text if it
-/// contains none. If there is no host cell, returns `[None]`, so that the row is still reported.
-fn hosts_in_cell<'a>(cell: Option<&Cell<'a>>) -> Vec<Option<&'a str>> {
-    let Some(cell) = cell else {
-        return vec![None];
-    };
-    let addresses: Vec<_> = cell.text.split(", ").filter_map(find_address).map(Some).collect();
-    if addresses.is_empty() { vec![Some(cell.text)] } else { addresses }
 }
 
 /// Returns candidate names for the services in a row: first the values in the name columns, then the
@@ -786,13 +720,10 @@ fn candidate_names(cells: &[&Cell], host: Option<&str>) -> Vec<String> {
         }
     }
 
-    let has_several = names.len() > 1;
+    let kept = usize::from(names.len() > 1);
+    let others = names.split_off(kept);
+    names.extend(others.into_iter().filter(|name| Some(name.as_str()) != host));
     names
-        .into_iter()
-        .enumerate()
-        .filter(|(index, name)| Some(name.as_str()) != host || (*index == 0 && has_several))
-        .map(|(_, name)| name)
-        .collect()
 }
 
 /// Returns a cell's text without any addresses.
@@ -825,6 +756,11 @@ fn parse_ports(cell: &str, mut protocol: Option<Protocol>) -> Vec<ListedPort<'_>
             (None, Some(last)) if last.protocol.is_none() => last.protocol = find_protocol(word),
             _ => protocol = find_protocol(word).or(protocol),
         }
+    }
+    // The other numbers in a cell such as `Gi1/0/12` or `8,080` are no ports either.
+    let is_fragment = |c: char| c == '0' || c.is_alphabetic();
+    if ports.len() > 1 && ports.iter().any(|port| port.number.starts_with(is_fragment)) {
+        return vec![ListedPort { number: cell, protocol }];
     }
     ports
 }

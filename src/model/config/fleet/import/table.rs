@@ -1,7 +1,6 @@
 //! Splits the rows of a table into cells under the headings of its first row.
 
 use super::heading::Role;
-use super::layout::{self, Column};
 use super::{
     Cell, detect_separator, find_address, is_host_name, is_host_placeholder, is_port_list,
     split_cells, trim_markup,
@@ -10,8 +9,8 @@ use super::{
 pub(super) struct Table<'a> {
     header: &'a str,
     separator: char,
-    /// The cells of the previous row. At first, they are empty.
-    previous: Vec<Cell<'a>>,
+    /// An empty cell under each heading.
+    blank_row: Vec<Cell<'a>>,
 }
 
 impl<'a> Table<'a> {
@@ -38,59 +37,29 @@ impl<'a> Table<'a> {
             if is_in_table { known > 1 && is_unmistakable } else { known > 1 || has(Role::Ip) };
         // Words that are separated by single spaces could be a sentence.
         let is_tabular = separator != ' ' || line.contains("  ") || known == cells.len();
-        (is_header && is_tabular).then_some(Table { header: line, separator, previous: cells })
-    }
-
-    /// Settles the roles that the headings leave open, from the `lines` that follow the header.
-    /// Returns the heading of the address column if its cells had to identify it.
-    pub fn settle_roles(&mut self, lines: &[&'a str]) -> Option<&'a str> {
-        let mut columns: Vec<Column> = self.previous.iter().map(Column::under).collect();
-        for row in lines.iter().filter_map(|line| self.split_row(line)) {
-            for (column, cell) in columns.iter_mut().zip(row) {
-                column.texts.push(cell.text);
-            }
-        }
-        let inferred = layout::settle_roles(&mut columns);
-        for (cell, column) in self.previous.iter_mut().zip(columns) {
-            cell.role = column.role;
-        }
-        inferred
+        (is_header && is_tabular).then_some(Table { header: line, separator, blank_row: cells })
     }
 
     /// Returns the cells of `line`, or `None` if it doesn't have the shape of a row.
     pub fn split_row(&self, line: &'a str) -> Option<Vec<Cell<'a>>> {
         // Any text beyond the last column stays in the last cell.
-        let texts = split_cells(line, self.separator, self.previous.len());
-        if !line.contains(self.separator) || texts.len() > self.previous.len() {
+        let texts = split_cells(line, self.separator, self.blank_row.len());
+        if !line.contains(self.separator) || texts.len() > self.blank_row.len() {
             return None;
         }
         // Between columns that are aligned with spaces, only the positions show an empty cell.
         let mut aligned = Vec::new();
-        for Cell { heading, .. } in self.previous.iter().filter(|_| self.separator == ' ') {
+        for Cell { heading, .. } in self.blank_row.iter().filter(|_| self.separator == ' ') {
             let start = position(heading, self.header);
             aligned.push(texts.iter().find(|text| position(text.trim(), line) == start));
         }
         let is_aligned = aligned.iter().flatten().count() == texts.len();
 
-        let mut cells = self.previous.clone();
+        let mut cells = self.blank_row.clone();
         for (index, cell) in cells.iter_mut().enumerate() {
             let text = if is_aligned { aligned[index] } else { texts.get(index) };
             cell.text = text.map_or("", |text| trim_markup(text));
         }
-        Some(cells)
-    }
-
-    /// Like [`Table::split_row`], but fills in the cells that are merged with those above them.
-    pub fn read_row(&mut self, line: &'a str) -> Option<Vec<Cell<'a>>> {
-        let mut cells = self.split_row(line)?;
-        if is_continuation(&cells) {
-            for (cell, previous) in cells.iter_mut().zip(&self.previous) {
-                if cell.text.is_empty() && (cell.role.is_address() || cell.role == Role::Group) {
-                    cell.text = previous.text;
-                }
-            }
-        }
-        self.previous.clone_from(&cells);
         Some(cells)
     }
 }
@@ -100,16 +69,25 @@ fn position(part: &str, line: &str) -> usize {
     line[..part.as_ptr().addr() - line.as_ptr().addr()].chars().count()
 }
 
-/// Returns whether a row only adds a service to the device above it, as merged cells do. Such a row
-/// has no address, no name and nothing in front of the address column, except after a bullet.
-fn is_continuation(cells: &[Cell<'_>]) -> bool {
+/// Fills in the host and group of a row that only adds a service to the device `above` it, as merged
+/// cells do. Such a row has no address, no name and nothing in front of the address column, except
+/// after a bullet.
+pub(super) fn fill_merged_cells<'a>(cells: &mut [Cell<'a>], above: &[Cell<'a>]) {
     let address = cells.iter().position(|cell| cell.role.is_address());
-    cells.iter().enumerate().all(|(index, cell)| {
+    for (index, cell) in cells.iter().enumerate() {
         let is_own = (Some(index) < address && cell.role != Role::Group)
             || (cell.role <= Role::Label && cell.role != Role::Port);
         let is_blank = cell.text.is_empty() || cell.text.starts_with(['-', '↳', '└']);
-        (is_blank || !is_own)
-            && find_address(cell.text).is_none()
-            && !is_host_placeholder(cell.text)
-    })
+        if (is_own && !is_blank)
+            || find_address(cell.text).is_some()
+            || is_host_placeholder(cell.text)
+        {
+            return;
+        }
+    }
+    for (cell, above) in cells.iter_mut().zip(above) {
+        if cell.text.is_empty() && (cell.role.is_address() || cell.role == Role::Group) {
+            cell.text = above.text;
+        }
+    }
 }

@@ -50,7 +50,8 @@ pub(super) fn parse(text: &str) -> Result<Vec<Node>, usize> {
             let text = join(lines);
             let mut flow = Flow(&text);
             while !flow.0.is_empty() {
-                documents.push(flow.value(0).ok_or_else(|| flow.line_in(&text, lines))?);
+                let line_at = |rest: &str| lines[lines.len() - rest.lines().count().max(1)];
+                documents.push(flow.value(0).ok_or_else(|| line_at(flow.0).number)?);
                 flow.skip(',');
             }
             continue;
@@ -124,15 +125,16 @@ fn split_quoted(text: &str) -> Option<(String, &str)> {
     None
 }
 
+/// Joins `lines` with a space, which ends a key or a word, and a line break, which locates errors.
 fn join(lines: &[Line<'_>]) -> String {
-    lines.iter().map(|line| line.text).collect::<Vec<_>>().join(" ")
+    lines.iter().map(|line| line.text).collect::<Vec<_>>().join(" \n")
 }
 
 fn plain_scalar(text: &str) -> Node {
     match text {
         "null" | "~" => Node::Text(String::new()),
         _ if text.starts_with('*') => Node::Opaque,
-        _ => Node::Text(text.to_string()),
+        _ => Node::Text(text.replace('\n', "")),
     }
 }
 
@@ -240,18 +242,6 @@ impl<'a> Block<'_, 'a> {
 struct Flow<'a>(&'a str);
 
 impl Flow<'_> {
-    /// Returns the number of the line that the parser has reached in `text`, the joined `lines`.
-    fn line_in(&self, text: &str, lines: &[Line<'_>]) -> usize {
-        let mut offset = text.len() - self.0.len();
-        for line in lines {
-            if offset < line.text.len() {
-                return line.number;
-            }
-            offset = offset.saturating_sub(line.text.len() + 1);
-        }
-        lines.last().map_or(1, |line| line.number)
-    }
-
     /// Skips whitespace, and then `char` if it comes next. Returns whether it did.
     fn skip(&mut self, char: char) -> bool {
         self.0 = self.0.trim_start();
