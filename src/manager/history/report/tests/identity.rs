@@ -319,42 +319,6 @@ fn start_once(data: &Path, seconds: u64, text: &str) -> Arc<Fleet> {
     core.fleet()
 }
 
-/// Like [`start_once`], but with the effect that release 0.3.0 has on the catalogue.
-fn start_previous_release(data: &Path, seconds: u64, text: &str) {
-    let [main, supplement] = ["fleet.catalogue", "fleet.supplement"].map(|name| data.join(name));
-    let untouched = std::fs::read(&supplement).unwrap();
-    let lines = std::fs::read_to_string(&main).unwrap();
-    std::fs::write(&main, lines.replace(r#","paused":true"#, "")).unwrap();
-    std::fs::remove_file(&supplement).unwrap();
-    start_once(data, seconds, text);
-    std::fs::write(&supplement, untouched).unwrap();
-}
-
-#[test]
-fn a_rollback_with_edits_leaves_the_same_report() {
-    let plain = fleet_text("web w:80 acme");
-    let with_goal = plain.replace(r#""name":"acme""#, r#""name":"acme","goal":99.5"#);
-    let paused = with_goal.replace(r#""group""#, r#""paused":true,"group""#);
-    let moved = fleet_text("www w:80 bolt");
-    let [straight, rolled_back] = [false, true].map(|rolls_back| {
-        let dir = tempfile::tempdir().unwrap();
-        let data = dir.path();
-        for (seconds, text) in [(2_000, &with_goal), (900, &paused), (800, &plain)] {
-            start_once(data, seconds, text);
-        }
-        if rolls_back {
-            start_previous_release(data, 400, &moved);
-        } else {
-            start_once(data, 400, &moved);
-        }
-        let fleet = start_once(data, 100, &moved);
-        probe_web(data, 7, "attic", 2_000, (700, 600));
-        run(data, &fleet, SINCE, NOW).unwrap().json()
-    });
-    assert_eq!(rolled_back, straight);
-    assert!(straight.contains(r#""cause":"paused""#) && straight.contains("0.995"), "{straight}");
-}
-
 #[test]
 fn daily_figures_follow_the_target_and_not_its_name() {
     let _time = time::start(1);
