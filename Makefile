@@ -90,7 +90,7 @@ check: ## checks format, lints, docs and the rules of docs/inside/style.md
 	$(CARGO) fmt --check
 	$(CARGO) clippy --all-targets -- -D warnings
 	RUSTDOCFLAGS='-D warnings' $(CARGO) doc --no-deps --document-private-items
-	$(CARGO) test --test it tidy
+	$(PROGRAM_TESTS) tidy
 
 suite: ## runs a test that needs more than Rust: NAME=; without NAME, lists them
 	@$(if $(NAME),sh tests/suites/$(NAME).sh $(ARGS),$(MAKE) --no-print-directory suites)

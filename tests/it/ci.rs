@@ -31,11 +31,11 @@ fn sh(dir: &TempDir, args: &[&str]) -> Command {
     command
 }
 
-/// Runs `.ci/run` on a machine that can't run the suite `loss`, and where `make` fails if its
-/// arguments are `failing`.
+/// Runs `.ci/run` on a machine that can't run the suite `arm`. If `failing` names a suite, it can't
+/// run that either. Otherwise, `make` fails if those are its arguments.
 fn run_ci(args: &[&str], failing: &str) -> Finished {
     let files = [
-        ("tests/needs.sh", r#"[ "$1" != loss ] || { echo "loss: not root"; exit 1; }"#),
+        ("tests/needs.sh", r#"case $1 in arm | "$FAILING") echo "$1: not root"; exit 1; esac"#),
         ("tests/called.sh", ""),
         ("tests/filters.sh", ""),
         ("tests/suites/page.sh", ""),
@@ -52,15 +52,20 @@ fn run_ci(args: &[&str], failing: &str) -> Finished {
 
 #[test]
 fn the_last_line_of_ci_accounts_for_every_step() {
-    let skipped = "skipped: loss (not root)";
     for (args, failing, code, expected) in [
-        (&[][..], "", 0, format!("steps passed: 14; failed: none; {skipped}")),
-        (&[], "test", 1, format!("steps passed: 13; failed: test; {skipped}")),
-        (&[], "suite NAME=tls", 1, format!("steps passed: 13; failed: tls; {skipped}")),
-        (&["dist", "soak-2"], "", 0, "steps passed: 2; failed: none; skipped: none".to_string()),
+        (&[][..], "", 0, "steps passed: 16; failed: none; skipped: none"),
+        (&[], "test", 1, "steps passed: 15; failed: test; skipped: none"),
+        (&[], "suite NAME=tls", 1, "steps passed: 15; failed: tls; skipped: none"),
+        (&[], "loss", 1, "steps passed: 15; failed: loss; skipped: none"),
+        (
+            &["dist", "arm", "soak-2"],
+            "",
+            0,
+            "steps passed: 2; failed: none; skipped: arm (not root)",
+        ),
     ] {
         let done = run_ci(args, failing);
-        assert_eq!(done.code(code).stdout.lines().last(), Some(expected.as_str()), "{done}");
+        assert_eq!(done.code(code).stdout.lines().last(), Some(expected), "{done}");
     }
     run_ci(&[], "").stdout_has("summary\ntest result: make test\n");
     run_ci(&["dist", "sock"], "").code(2).stderr_has("unknown part 'sock'");

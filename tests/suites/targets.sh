@@ -2,7 +2,7 @@
 # Type-checks the source for Windows, macOS and FreeBSD, and with the oldest supported Rust
 # For: src Cargo.toml
 # It uses rustup where that can install the target or toolchain, and otherwise Debian's Rust, which is the oldest
-# supported version and includes the source of std. A check is skipped if neither is available.
+# supported version and includes the source of std. It fails if neither is available.
 set -eu
 
 cd "$(dirname "$0")/../.."
@@ -28,7 +28,7 @@ if timeout 600 rustup toolchain install --no-self-update --profile minimal "$old
 elif has_debian_rust; then
     check "$("$debian" --version)" env RUSTC="$debian" cargo check
 else
-    echo "skipped: Rust $oldest can't be installed"
+    echo "Rust $oldest can't be installed" && exit 1
 fi
 
 for target in x86_64-pc-windows-gnu aarch64-apple-darwin x86_64-unknown-freebsd; do
@@ -37,6 +37,6 @@ for target in x86_64-pc-windows-gnu aarch64-apple-darwin x86_64-unknown-freebsd;
     elif has_debian_rust; then
         check $target env RUSTC="$debian" RUSTC_BOOTSTRAP=1 cargo check -Z build-std=std,panic_abort --target $target
     else
-        echo "skipped: $target can't be installed"
+        echo "$target can't be installed" && exit 1
     fi
 done
