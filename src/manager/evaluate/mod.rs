@@ -3,7 +3,8 @@
 //!
 //! A *row* is one target as seen by one agent. Evaluation has four stages:
 //!
-//! 1. [`record_router`] distributes an agent's records to its rows.
+//! 1. `row_driver` distributes an agent's records to its rows, and [`record_router`] puts the
+//!    results among them in time order.
 //! 2. [`row`] builds each row's [`timeline`], using [`health`] to debounce single results.
 //! 3. [`suppression`] masks the failures that a failed uplink or dependency explains, and
 //!    `behind_line` those of private targets that failed with the line.
@@ -23,6 +24,7 @@ pub mod packet_loss;
 pub mod quorum;
 pub mod record_router;
 pub mod row;
+pub(crate) mod row_driver;
 pub(crate) mod site;
 pub mod suppression;
 pub mod timeline;

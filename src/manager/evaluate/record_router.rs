@@ -19,7 +19,7 @@ use crate::base::units::AddressScope;
 use crate::model::config::{Catalogue, CatalogueTarget};
 use crate::model::record::{Body, ReconstructedResults, Record};
 use crate::model::stats::Spans;
-use crate::model::{Measurement, Mono, Name, Rules, Sample, Versioned, Wall, Want};
+use crate::model::{Measurement, Mono, Name, Sample, Wall, Want};
 use crate::probe::schedule::host_no;
 
 /// The maximum number of summary records (compacted results) buffered per target.
@@ -36,21 +36,6 @@ pub fn host_id(target: &CatalogueTarget, at: Wall) -> u64 {
     let (address, want) = target.endpoint_at(at);
     let is_irrelevant = want == Want::Closed || address.is_loopback();
     if is_irrelevant { 0 } else { host_no(&address.host) }
-}
-
-/// Turns a failure that the agent blamed on its network into an ordinary one, if the target's
-/// `rules` say that it doesn't need the line. It is still suppressed later if the LAN was down.
-pub(crate) fn without_excuse(
-    record: RowRecord,
-    sample: Option<&Sample>,
-    rules: &Versioned<Rules>,
-    at: Wall,
-) -> RowRecord {
-    let is_excused = sample.is_some_and(|sample| sample.network == Some(false));
-    if record == RowRecord::Unknown && is_excused && rules.at(at).needs_line == Some(false) {
-        return RowRecord::Result { answered_us: None, packets: None };
-    }
-    record
 }
 
 /// Routes one agent's records to the timelines of its targets, buffering them where necessary.

@@ -68,10 +68,12 @@ pub struct RowTimeline {
     scheduled: Vec<Span>,
     /// A dirty flag, which is set on every change and cleared once the timeline has been evaluated.
     pub changed: bool,
+    /// Whether the latest result was too old to use when the timeline was last evaluated.
+    pub(crate) is_expired: bool,
 }
 
 times!(RowTimeline: window, health, last, changes, scheduled_from, scheduled; rules, interval,
-    changed);
+    changed, is_expired);
 
 /// Returns how long a target that is probed every `interval` may go without a new result before its
 /// state is considered stale.
@@ -137,7 +139,20 @@ impl RowTimeline {
             self.backdate(since.min(streak.since), state);
         }
         self.push_change(streak.since, state);
+        self.set_last(at);
+    }
+
+    fn set_last(&mut self, at: Wall) {
         self.last = Some(at);
+        // A late result moves the start of the stale period.
+        self.changed |= self.is_expired;
+    }
+
+    /// Returns whether the timeline must be evaluated again, and clears the dirty flag. It also
+    /// counts as a change if the latest result has become too old to use, or no longer is.
+    pub(crate) fn take_changed(&mut self, is_expired: bool) -> bool {
+        let was_expired = std::mem::replace(&mut self.is_expired, is_expired);
+        std::mem::take(&mut self.changed) || was_expired != is_expired
     }
 
     fn is_stale(&self) -> bool {
@@ -165,7 +180,7 @@ impl RowTimeline {
         self.mark_stale_if_overdue(at);
         self.health = Health::default();
         self.push_change(at, State::Unknown);
-        self.last = Some(at);
+        self.set_last(at);
     }
 
     /// Records that the target is probed every `interval`, starting at `at`.
@@ -240,7 +255,7 @@ impl RowTimeline {
         }
     }
 
-    fn is_overdue(&self, at: Wall) -> bool {
+    pub(crate) fn is_overdue(&self, at: Wall) -> bool {
         self.last.is_some_and(|last| at.since(last) > stale_after(self.interval))
     }
 
@@ -591,6 +606,21 @@ mod tests {
                 row.result(Wall(i as u64 * 10_000), (c == 'u').then_some(1_000));
             }
             assert_eq!(render(&row), "0up 30down 110up", "{first}");
+        }
+    }
+
+    #[test]
+    fn a_late_result_changes_only_a_timeline_that_has_expired() {
+        let success = RowRecord::Result { answered_us: Some(1), packets: None };
+        for is_expired in [false, true] {
+            let mut row = RowTimeline::new(Span::ALL, Versioned::default(), Some(Wall(0)));
+            row.apply_record(Wall(1_000), success);
+            assert!(row.take_changed(is_expired));
+            assert!(!row.take_changed(is_expired));
+
+            row.apply_record(Wall(2_000), success);
+            assert_eq!(row.take_changed(is_expired), is_expired);
+            assert!(row.take_changed(!is_expired));
         }
     }
 }

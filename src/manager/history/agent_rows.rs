@@ -8,8 +8,9 @@ use super::line_stats::LineStats;
 use super::runs::RUNS_MAX;
 use super::scope::{Scope, ScopeTarget};
 use crate::manager::evaluate::health::State;
-use crate::manager::evaluate::record_router::{RecordRouter, without_excuse};
+use crate::manager::evaluate::record_router::RecordRouter;
 use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
+use crate::manager::evaluate::row_driver::{self, RowRef, RowUpdate};
 use crate::manager::evaluate::site::{DatedTrace, SiteRecords};
 use crate::manager::evaluate::timeline::{Timeline, keep_latest};
 use crate::manager::store::clock_correction::Clocks;
@@ -20,7 +21,7 @@ use crate::model::line::LineEvidence;
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record, SeqSpan};
 use crate::model::stats::{ResultAccumulator, Spans};
-use crate::model::{ByName, Certificate, Epoch, Failure, Name, Sample, Versioned, Wall};
+use crate::model::{ByName, Certificate, Epoch, Failure, Name, Versioned, Wall};
 
 /// Sets the limit on stored outage causes: an agent-target pair may keep one cause for every this
 /// many state changes that it may keep.
@@ -41,10 +42,6 @@ pub struct HistoricalRow<C> {
     /// Whether the last period in `claimed` is still open, meaning that the agent is still probing
     /// the target without being assigned to it. Later results extend an open period.
     is_claiming: bool,
-
-    /// Whether the newest probe result was out of date when [`HistoricalRow::take_changed`] was
-    /// last called.
-    is_stale: bool,
     /// The failures that caused outages, with their times. For each outage, this holds the first
     /// failure of each kind, starting with the one that began the outage.
     pub causes: Vec<(Wall, Failure)>,
@@ -54,6 +51,8 @@ pub struct HistoricalRow<C> {
     pub(super) resolved: Option<IpAddr>,
     /// The certificate from the most recent TLS result.
     pub certificate: Option<Box<Certificate>>,
+    /// A heartbeat's latest check-ins, oldest first, each after its time on the agent's clock.
+    pub(super) check_ins: Vec<(Wall, JobRun)>,
     /// The probe statistics for each group that the target was in.
     counts: Vec<(Option<Name>, C)>,
 }
@@ -65,15 +64,13 @@ pub struct AgentReplay<C> {
     /// The run and the sequence number of the latest record.
     position: Option<(Epoch, u64)>,
     /// The latest result that a summary has covered, on the agent's clock.
-    summarised_until: Wall,
+    summarised_until: Option<Wall>,
 
     pub rows: ByName<Box<HistoricalRow<C>>>,
     pub(super) site: SiteRecords,
     /// Whether a record may have changed the outages of the LAN or the line.
     pub(super) has_new_faults: bool,
     pub(super) line: LineStats,
-    /// The latest check-ins of each heartbeat, oldest first, each after its time on the agent's clock.
-    pub(super) check_ins: ByName<Vec<(Wall, JobRun)>>,
 }
 
 impl<C: ResultAccumulator> AgentReplay<C> {
@@ -86,12 +83,11 @@ impl<C: ResultAccumulator> AgentReplay<C> {
             matcher,
             records,
             position: None,
-            summarised_until: Wall(0),
+            summarised_until: None,
             rows: ByName::default(),
             site: SiteRecords::default(),
             has_new_faults: false,
             line: LineStats::default(),
-            check_ins: ByName::default(),
         }
     }
 
@@ -122,122 +118,91 @@ impl<C: ResultAccumulator> AgentReplay<C> {
         if let Body::Summary { of, .. } = &record.body {
             // The results of an empty summary are counted in an earlier one. They are lost if that
             // never arrived, because this manager already had some of the records that it replaced.
-            self.summarised_until =
-                of.iter().map(|one| one.to).fold(self.summarised_until, Wall::max);
-            if self.summarised_until < record.at {
+            self.summarised_until = of.iter().map(|one| one.to).chain(self.summarised_until).max();
+            if self.summarised_until < Some(record.at) {
                 self.site.add_loss(epoch, record.span());
             }
         }
         self.site.keep_latest(scope.changes_max);
         self.matcher.observe(epoch, record, recorded_at);
-        self.has_new_faults |= matches!(record.body, Body::Path { .. } | Body::Clock { .. });
-        if let Body::Line { evidence, .. } = &record.body {
-            self.apply_line_evidence(scope, evidence, recorded_at, now);
-        }
-        if let Body::CheckIn { target, run, .. } = &record.body {
-            if let Some(target) = self.matcher.target(target, recorded_at) {
-                let known = self.check_ins.entry(target.label.clone()).or_default();
-                if known.last().is_none_or(|(agent_time, _)| *agent_time != run.at) {
-                    known.drain(..(known.len() + 1).saturating_sub(RUNS_MAX));
-                    known.push((run.at, run.on_manager_clock(record.at, recorded_at)));
-                }
+        match &record.body {
+            Body::Line { evidence: LineEvidence::Quality(quality), .. } => {
+                self.line.add(quality, recorded_at, scope.window, now);
             }
+            Body::Line { evidence: LineEvidence::Addresses(_) | LineEvidence::Lans(_), .. }
+            | Body::Path { .. }
+            | Body::Clock { .. } => self.has_new_faults = true,
+            _ => {}
         }
-        let matcher = &self.matcher;
-        let has_restarted = self.records.route(
-            &matcher.without_foreign_findings(record, recorded_at),
-            manager_time,
-            |name, at| find_target(scope, matcher, name, at),
-            |(_, target)| target.host,
-            &mut row_updater(&mut self.rows, &mut self.site, matcher, scope, is_estimate, now),
-        );
-        if has_restarted {
-            for row in self.rows.values_mut() {
-                row.timeline.mark_stale_if_overdue(recorded_at);
-            }
-        }
-    }
 
-    fn apply_line_evidence(&mut self, scope: &Scope, evidence: &LineEvidence, at: Wall, now: Wall) {
-        match evidence {
-            LineEvidence::Quality(quality) => self.line.add(quality, at, scope.window, now),
-            LineEvidence::Addresses(_) | LineEvidence::Lans(_) => self.has_new_faults = true,
-            LineEvidence::Trace(trace) => {
-                let target = trace.target.as_ref().and_then(|name| self.matcher.target(name, at));
-                if let Some(row) = target.and_then(|target| self.rows.get_mut(&target.label)) {
-                    row.traces.push(DatedTrace { at, hops: trace.hops.clone() });
-                    keep_latest(&mut row.traces, scope.changes_max / CHANGES_PER_CAUSE);
-                }
+        let AgentReplay { matcher, records, rows, site, .. } = self;
+        let find = |target| scope.row_of(target);
+        let update = row_updater(rows, site, matcher, scope, is_estimate, now);
+        let restarted_at =
+            row_driver::apply(records, matcher, record, manager_time, recorded_at, find, update);
+        if let Some(at) = restarted_at {
+            for row in rows.values_mut() {
+                row.timeline.mark_stale_if_overdue(at);
             }
         }
     }
 
     /// Applies the results that are still buffered at the end of the history.
     pub fn flush(&mut self, scope: &Scope, now: Wall) {
-        let matcher = &self.matcher;
-        let mut update_row =
-            row_updater(&mut self.rows, &mut self.site, matcher, scope, false, now);
-        self.records.finish(|name, at| find_target(scope, matcher, name, at), &mut update_row);
+        let AgentReplay { matcher, records, rows, site, .. } = self;
+        let update = row_updater(rows, site, matcher, scope, false, now);
+        row_driver::finish(records, matcher, |target| scope.row_of(target), update);
     }
 }
 
-/// Returns the target that was called `name` at time `at`, or `None` if there is no such target in
-/// `scope`.
-fn find_target<'w>(
-    scope: &'w Scope,
-    matcher: &'w Matcher,
-    name: &Name,
-    at: Wall,
-) -> Option<(&'w CatalogueTarget, &'w ScopeTarget)> {
-    let target = matcher.target(name, at)?;
-    Some((target, scope.targets.get(&target.label)?))
-}
-
-/// Returns a callback that applies a [`RowRecord`] to its target's state, creating that state if
-/// necessary. `is_estimate` means that the record's time is estimated, because the agent's clock
-/// was not set.
+/// Returns a callback that applies a [`RowUpdate`] to its row, creating the row if necessary.
+/// `is_estimate` means that the record's time is estimated, because the agent's clock was not set.
 fn row_updater<'w, C: ResultAccumulator>(
-    rows: &'w mut ByName<Box<HistoricalRow<C>>>,
-    site: &'w mut SiteRecords,
-    matcher: &'w Matcher,
-    scope: &'w Scope,
+    rows: &mut ByName<Box<HistoricalRow<C>>>,
+    site: &mut SiteRecords,
+    matcher: &Matcher,
+    scope: &Scope,
     is_estimate: bool,
     now: Wall,
-) -> impl FnMut((&'w CatalogueTarget, &'w ScopeTarget), Wall, RowRecord, Option<&Sample>) {
-    move |(catalogue_target, scope_target), at, record, sample| {
-        let scheduled_from = match record {
-            RowRecord::Began { resumed: false, .. } => at,
-            _ => scope.read.from,
-        };
-        let is_migrated = scope.catalogue.predates(at);
-        let row = match rows.get_mut(&catalogue_target.label) {
+) -> impl FnMut(RowRef<'w, &'w ScopeTarget>, Wall, RowUpdate<'_>) {
+    move |RowRef { target, key: scoped, .. }, at, update| {
+        let row = match rows.get_mut(&target.label) {
             Some(row) => row,
-            // Don't start tracking this agent-target pair if its first record comes after the
-            // requested time window.
-            None if at >= scope.window.until && !is_migrated => return,
             None => {
-                let row = HistoricalRow::new(
-                    scope,
-                    catalogue_target,
-                    matcher.assigned(catalogue_target),
-                    scheduled_from,
-                );
-                rows.entry(catalogue_target.label.clone()).or_insert(Box::new(row))
+                let scheduled_from = match update {
+                    // Don't start tracking this agent-target pair if its first record comes after
+                    // the requested time window.
+                    _ if at >= scope.window.until && !scope.catalogue.predates(at) => return,
+                    RowUpdate::Note(_) | RowUpdate::Trace(_) => return,
+                    RowUpdate::Timeline(RowRecord::Began { resumed: false, .. }, _) => at,
+                    _ => scope.read.from,
+                };
+                let row =
+                    HistoricalRow::new(scope, target, matcher.assigned(target), scheduled_from);
+                rows.entry(target.label.clone()).or_insert(Box::new(row))
             }
         };
-        let record = without_excuse(record, sample, &row.timeline.rules, at);
-        row.end_outage_at_relocation(catalogue_target, at);
+        let (record, sample) = match update {
+            RowUpdate::Timeline(record, sample) => (record, sample),
+            RowUpdate::CheckIn { run, agent_time } => return row.add_check_in(run, agent_time),
+            RowUpdate::Trace(hops) => {
+                row.traces.push(DatedTrace { at, hops: hops.to_vec() });
+                return keep_latest(&mut row.traces, scope.changes_max / CHANGES_PER_CAUSE);
+            }
+            RowUpdate::Note(_) => return,
+        };
+        row.end_outage_at_relocation(target, at);
         row.timeline.apply_record(at, record);
-        row.track_claims(at, record, is_migrated);
+        row.track_claims(at, record, scope.catalogue.predates(at));
         keep_latest(&mut row.claimed, scope.changes_max);
         row.timeline.keep_outages(scope.changes_max);
 
         if let RowRecord::Result { answered_us, packets } = record {
             let at = at.min(now);
-            let is_failed_try = answered_us.is_none() && catalogue_target.is_on_trial_at(at);
-            if scope.window.contains(at) && !scope_target.excluded.contains(at) && !is_failed_try {
+            let is_failed_try = answered_us.is_none() && target.is_on_trial_at(at);
+            if scope.window.contains(at) && !scoped.excluded.contains(at) && !is_failed_try {
                 let loss = packets.map(|_| row.timeline.loss().last_share());
-                let counts = row.counts_mut(catalogue_target.group_at(at));
+                let counts = row.counts_mut(target.group_at(at));
                 counts.add(at, now, answered_us, is_estimate);
                 if let Some(loss) = loss {
                     counts.add_loss(loss);
@@ -276,7 +241,7 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         from: Wall,
     ) -> HistoricalRow<C> {
         let timeline = RowTimeline::new(scope.read, Versioned::clone(&target.rules), Some(from));
-        HistoricalRow { timeline, assigned, is_stale: true, ..HistoricalRow::default() }
+        HistoricalRow { timeline, assigned, ..HistoricalRow::default() }
     }
 
     /// Iterates over the target's probe statistics, which are kept separately for each group that
@@ -301,6 +266,13 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
             self.counts.push((group.cloned(), C::default()));
         }
         &mut self.counts[index].1
+    }
+
+    fn add_check_in(&mut self, run: JobRun, agent_time: Wall) {
+        if self.check_ins.last().is_none_or(|(last, _)| *last != agent_time) {
+            self.check_ins.push((agent_time, run));
+            keep_latest(&mut self.check_ins, RUNS_MAX);
+        }
     }
 
     /// Uses a new record to update `claimed`: the periods in which the agent reported results for
@@ -360,14 +332,9 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         keep_latest(&mut self.causes, max_causes);
     }
 
-    /// Returns whether the timeline has changed since the last call, and clears the dirty flag. It
-    /// also counts as a change if the latest result has become stale or is no longer stale.
+    /// See [`RowTimeline::take_changed`].
     pub fn take_changed(&mut self, now: Wall) -> bool {
-        let age = self.timeline.last.map(|last| now.since(last));
-        let is_stale = age.is_none_or(|age| age > stale_after(self.timeline.interval));
-        let has_changed = std::mem::take(&mut self.timeline.changed);
-        let was_stale = std::mem::replace(&mut self.is_stale, is_stale);
-        has_changed || was_stale != is_stale
+        self.timeline.take_changed(self.timeline.is_overdue(now))
     }
 
     /// Returns when the latest probe started.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
 use crate::manager::evaluate::record_router::host_id;
+use crate::manager::evaluate::row_driver::RowRef;
 use crate::manager::silences::EXCLUDED_MAX;
 use crate::manager::store::matching::agent_names;
 use crate::manager::store::replay;
@@ -116,6 +117,15 @@ impl Scope {
             }
         }
         Ok(Scope { agents: Some(agents), ..self })
+    }
+
+    /// Returns the row of `target`, or `None` if the target is not in this scope.
+    pub(super) fn row_of<'s>(
+        &'s self,
+        target: &'s CatalogueTarget,
+    ) -> Option<RowRef<'s, &'s ScopeTarget>> {
+        let scoped = self.targets.get(&target.label)?;
+        Some(RowRef { target, key: scoped, host: scoped.host })
     }
 
     pub(super) fn has_agent(&self, agent: &Name) -> bool {

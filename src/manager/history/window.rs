@@ -452,9 +452,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Returns the latest check-ins of a heartbeat, oldest first.
     pub(crate) fn check_ins(&self, target: &Name, selection: &Selection) -> Vec<JobRun> {
         let selected = self.selected_spans(target, selection);
-        let replays = self.agents_of(target).flat_map(|agent| self.replays_of(agent));
-        let known = replays.filter_map(|replay| replay.check_ins.get(target)).flatten();
-        let mut runs: Vec<JobRun> = known.map(|(_, run)| *run).collect();
+        let rows = self.agents_of(target).flat_map(|agent| self.rows_of(target, agent));
+        let mut runs: Vec<_> = rows.flat_map(|row| &row.check_ins).map(|(_, run)| *run).collect();
         runs.retain(|run| selected.contains(run.at));
         runs.sort_by_key(|run| run.at);
         runs

@@ -15,6 +15,7 @@ use crate::base::units::AddressScope;
 use crate::manager::evaluate::blindness::{Blindness, LatestProbe};
 use crate::manager::evaluate::health::{State, Streak};
 use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
+use crate::manager::evaluate::row_driver::RowUpdate;
 use crate::manager::evaluate::timeline::Timeline;
 use crate::model::heartbeat::{self, JobRun};
 use crate::model::maintenance::Span;
@@ -101,7 +102,6 @@ pub struct LiveRow {
     pub created_at: Wall,
     /// Whether the agent has reported on the target since the manager began tracking this pair.
     pub reported: bool,
-    pub is_stale: bool,
     /// When probing began with the current settings or when the manager started, whichever is
     /// later.
     pub started_at: Wall,
@@ -127,7 +127,7 @@ pub struct LiveRow {
 
 times!(LiveRow: timeline, present, last_run, last_seen, last_success_at, created_at, started_at,
     usable_at, resumed_at; agent, target, last, earlier_failure, certificate, resolved, note,
-    reported, is_stale, is_skipped, is_dirty, stale_timer_at, recent);
+    reported, is_skipped, is_dirty, stale_timer_at, recent);
 
 impl LiveRow {
     pub fn new(agent: Name, watched: MonitoredTarget, now: Wall) -> LiveRow {
@@ -172,13 +172,33 @@ impl LiveRow {
         self.present.as_deref().unwrap_or(&self.timeline)
     }
 
+    /// Returns whether the latest result was too old to use in the last evaluation round.
+    pub fn is_stale(&self) -> bool {
+        self.current().is_expired
+    }
+
     fn timelines(&mut self) -> impl Iterator<Item = &mut RowTimeline> {
         [&mut self.timeline].into_iter().chain(self.present.as_deref_mut())
     }
 
-    /// Updates the state of this agent-target pair with one of the agent's records. `at` is the
-    /// record's time on the manager's clock.
-    pub fn apply_record(&mut self, at: Wall, record: RowRecord) {
+    /// Applies what one of the agent's records shows about the target. `at` is the record's time on
+    /// the manager's clock.
+    pub fn apply(&mut self, at: Wall, update: RowUpdate<'_>, now: Wall) {
+        match update {
+            RowUpdate::Note(text) => self.note = (!text.is_empty()).then(|| text.into()),
+            _ if self.ignores(at) => {}
+            RowUpdate::Timeline(record, sample) => {
+                self.apply_record(at.min(now), record);
+                if let Some(sample) = sample {
+                    self.apply_sample(sample);
+                }
+            }
+            RowUpdate::CheckIn { run, .. } => self.last_run = Some(run),
+            RowUpdate::Trace(_) => {}
+        }
+    }
+
+    fn apply_record(&mut self, at: Wall, record: RowRecord) {
         if matches!(record, RowRecord::Began { .. }) {
             self.note = None;
         }
@@ -219,7 +239,7 @@ impl LiveRow {
     /// Stores the certificate from `sample`, and the scope of the probed address (such as private
     /// or public). Also stores the sample's latency and error, unless the agent has already
     /// reported a newer result.
-    pub fn apply_sample(&mut self, sample: &Sample) {
+    fn apply_sample(&mut self, sample: &Sample) {
         if let Some(addr) = &sample.addr {
             self.resolved = Some(addr.ip());
         }
@@ -329,6 +349,7 @@ impl LiveRow {
     /// becomes the permanent one instead.
     pub fn caught_up(&mut self) {
         if let Some(present) = self.present.take() {
+            self.timeline.is_expired = present.is_expired;
             if self.timeline.last.is_none() {
                 self.timeline = *present;
             }
@@ -360,7 +381,7 @@ impl LiveRow {
 
     /// Returns the error message of the latest probe, or the reason why it was skipped.
     pub fn status_text(&self) -> Box<str> {
-        if self.is_skipped && self.is_stale {
+        if self.is_skipped && self.is_stale() {
             return format!("agent {}: {}", self.agent, Blindness::Exhausted.description()).into();
         }
         self.last.as_ref().map(|last| last.text.clone()).unwrap_or_default()
@@ -379,7 +400,7 @@ impl LiveRow {
     /// Classifies the outcome of the latest probe, ignoring a result that is stale. `state` is the
     /// target's state as this agent sees it.
     pub fn latest_probe(&self, state: State) -> LatestProbe {
-        let is_stale = state == State::Stale || self.is_stale;
+        let is_stale = state == State::Stale || self.is_stale();
         let current = if is_stale { None } else { self.last.as_ref() };
         let Some(last) = current else {
             return if self.is_skipped { LatestProbe::Skipped } else { LatestProbe::Missing };
@@ -454,15 +475,10 @@ impl LiveRow {
         let stale_at = self.stale_at();
         let is_stale = stale_at <= now;
         let timeline = self.present.as_deref_mut().unwrap_or(&mut self.timeline);
-        let changed = std::mem::take(&mut timeline.changed);
-        let was_stale = std::mem::replace(&mut self.is_stale, is_stale);
-        // Skip rebuilding the timeline if it is unchanged. Always rebuild it if the results are
-        // stale or were stale at the previous call, because a late result can move the start of the
-        // stale period.
-        if !changed && !was_stale && !is_stale {
+        if !timeline.take_changed(is_stale) {
             return None;
         }
-        let mut timeline = self.current().clone();
+        let mut timeline = timeline.clone();
         if is_stale {
             timeline.mark_stale(stale_at);
         }

@@ -16,12 +16,13 @@ use crate::manager::evaluate::certificate::worst;
 use crate::manager::evaluate::fleet_timelines::{FleetTimelines, take_due};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, FleetLayout, IndexRange, RowNo, TargetNo};
-use crate::manager::evaluate::record_router::{RecordRouter, without_excuse};
+use crate::manager::evaluate::record_router::RecordRouter;
+use crate::manager::evaluate::row_driver::{self, RowRef, RowUpdate};
 use crate::model::alert::Condition;
-use crate::model::config::{Catalogue, Fleet, FleetAgent, FleetTarget, Matcher};
+use crate::model::config::{Catalogue, CatalogueTarget, Fleet, FleetAgent, FleetTarget, Matcher};
 use crate::model::maintenance::{Span, TargetAndGroup};
-use crate::model::record::{Body, Record};
-use crate::model::{Certificate, Name, Rules, Sample, Target, Wall};
+use crate::model::record::Record;
+use crate::model::{Certificate, Name, Rules, Target, Wall};
 
 pub use live_row::RowState;
 pub(super) use live_row::{LiveRow, RowResult, latest_failure, latest_result};
@@ -116,55 +117,33 @@ impl Rows {
 
     /// Applies a record of `agent` to the rows that it concerns. If the record is a result, returns
     /// its row.
-    pub fn apply_record(
+    pub fn apply_record<'c>(
         &mut self,
         agent: AgentNo,
         router: &mut RecordRouter,
-        matcher: &Matcher,
+        matcher: &'c Matcher,
         record: &Record,
-        mut manager_time: impl FnMut(Wall) -> Wall,
+        manager_time: impl FnMut(Wall) -> Wall,
         now: Wall,
     ) -> Option<RowNo> {
         let layout = &self.layout;
         let mut result_row = None;
-        let has_restarted = router.route(
-            &matcher.without_foreign_findings(record, now),
-            &mut manager_time,
-            |target: &Name, at| layout.row(agent, &matcher.target(target, at)?.label),
-            |row| layout.targets[layout.target_of(row)].host,
-            &mut |row_no: RowNo, at: Wall, row_record, sample: Option<&Sample>| {
-                let row = &mut self.rows[row_no];
-                if row.ignores(at) {
-                    return;
-                }
-                let row_record = without_excuse(row_record, sample, &row.timeline.rules, at);
-                row.apply_record(at.min(now), row_record);
-                if let Some(sample) = sample {
-                    row.apply_sample(sample);
-                    result_row = Some(row_no);
-                }
-                mark_dirty(&mut self.dirty, row_no, row);
-            },
-        );
-        if let Body::Note { target, text, .. } = &record.body {
-            let matched = matcher.target(target, manager_time(record.at));
-            if let Some(row) = matched.and_then(|matched| layout.row(agent, &matched.label)) {
-                self.rows[row].note = (!text.is_empty()).then(|| text.as_str().into());
+        let find = |target: &'c CatalogueTarget| {
+            let key = layout.row(agent, &target.label)?;
+            Some(RowRef { target, key, host: layout.targets[layout.target_of(key)].host })
+        };
+        let update = |RowRef { key, .. }: RowRef<'_, RowNo>, at, update: RowUpdate<'_>| {
+            let row = &mut self.rows[key];
+            if matches!(update, RowUpdate::Timeline(_, Some(_))) && !row.ignores(at) {
+                result_row = Some(key);
             }
-        }
-        if let Body::CheckIn { target, run, .. } = &record.body {
-            let at = manager_time(record.at);
-            let matched = matcher.target(target, at);
-            if let Some(row) = matched.and_then(|matched| layout.row(agent, &matched.label)) {
-                let row = &mut self.rows[row];
-                if !row.ignores(at) {
-                    row.last_run = Some(run.on_manager_clock(record.at, at));
-                }
-            }
-        }
-        if has_restarted {
-            let restarted_at = manager_time(record.at).min(now);
-            self.update_agent(agent, |row| row.timeline.mark_stale_if_overdue(restarted_at));
+            row.apply(at, update, now);
+            mark_dirty(&mut self.dirty, key, row);
+        };
+        let restarted_at =
+            row_driver::apply(router, matcher, record, manager_time, now, find, update);
+        if let Some(at) = restarted_at {
+            self.update_agent(agent, |row| row.timeline.mark_stale_if_overdue(at.min(now)));
         }
         result_row
     }
@@ -361,7 +340,7 @@ fn resumed_at(target: &FleetTarget, catalogue: &Catalogue, now: Wall) -> Wall {
 
 /// Adds a row to `dirty` if new input may have changed its timeline.
 fn mark_dirty(dirty: &mut Vec<RowNo>, no: RowNo, row: &mut LiveRow) {
-    let may_have_changed = row.current().changed || row.is_stale;
+    let may_have_changed = row.current().changed || row.is_stale();
     if may_have_changed && !row.is_dirty {
         row.is_dirty = true;
         dirty.push(no);

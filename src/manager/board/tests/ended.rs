@@ -206,3 +206,30 @@ fn an_outage_ends_at_the_first_answer_even_if_another_agent_confirms_its_recover
     play.one(116, "b", "web", true);
     assert_eq!(play.ended(116), ["web 10-100"]);
 }
+
+#[test]
+fn an_edit_ends_a_new_outage_only_if_the_other_agents_do_not_confirm_it() {
+    for (is_confirmed, expected) in [(true, &["db down"][..]), (false, &["db down", "db up"])] {
+        let mut play = Play::new(&["a", "b"], &["db"], r#""any""#);
+        play.fleet.update_catalogue(at(0));
+        play.show(0);
+        for second in (0..=30).step_by(10) {
+            play.one(second, "a", "db", second == 0);
+            if second < 30 {
+                play.one(second + 2, "b", "db", second == 0 || !is_confirmed);
+            }
+        }
+        play.fleet.defaults.settings.down_when = Some(crate::model::DownWhen::All);
+        play.fleet.update_catalogue(at(31));
+        play.show(31);
+        play.settle(31);
+        for second in (32..80).step_by(10) {
+            play.one(second, "b", "db", !is_confirmed);
+            play.one(second + 8, "a", "db", false);
+        }
+
+        let events = play.announced();
+        let states: Vec<_> = events.iter().filter_map(|text| text.split(" from").next()).collect();
+        assert_eq!(states, expected, "{events:?}");
+    }
+}

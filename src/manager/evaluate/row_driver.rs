@@ -1,0 +1,100 @@
+//! Turns one agent's records into updates of its rows.
+//!
+//! The live state and the history both feed their rows through [`apply`], so they agree on which
+//! target a record belongs to, which findings count, and which failures are excused. They differ
+//! only in what they keep: the board keeps the latest details, and the history keeps statistics.
+
+use super::record_router::{Emit, RecordRouter};
+use super::row::RowRecord;
+use crate::model::config::{CatalogueTarget, Matcher};
+use crate::model::heartbeat::JobRun;
+use crate::model::line::{Hop, LineEvidence, Trace};
+use crate::model::record::{Body, Record};
+use crate::model::{Name, Sample, Wall};
+
+/// What a record shows about one row.
+pub(crate) enum RowUpdate<'r> {
+    /// Input for the row's timeline, with the full result if that is available.
+    Timeline(RowRecord, Option<&'r Sample>),
+    /// A heartbeat's check-in, on the manager's clock. `agent_time` identifies it, because an agent
+    /// may record the same check-in again.
+    CheckIn { run: JobRun, agent_time: Wall },
+    /// A caveat about the target's successful results, which is empty if it no longer applies.
+    Note(&'r str),
+    /// The path to the target, which was traced because the target stopped responding.
+    Trace(&'r [Hop]),
+}
+
+/// The row of a target. `K` is the key under which the caller keeps it.
+#[derive(Clone, Copy)]
+pub(crate) struct RowRef<'c, K> {
+    pub target: &'c CatalogueTarget,
+    pub key: K,
+    /// See [`host_id`](super::record_router::host_id).
+    pub host: u64,
+}
+
+/// Processes an agent's next record, which `matcher` must have observed, and calls `update` for each
+/// row that it concerns. Targets for which `find` has no row are skipped.
+///
+/// Findings at an address that belongs to another customer at the time `judged_at` are dropped.
+/// Returns the time of the record if it marks a restart of the agent, which concerns all its rows.
+pub(crate) fn apply<'c, K: Copy>(
+    router: &mut RecordRouter,
+    matcher: &'c Matcher,
+    record: &Record,
+    mut manager_time: impl FnMut(Wall) -> Wall,
+    judged_at: Wall,
+    find: impl Fn(&'c CatalogueTarget) -> Option<RowRef<'c, K>>,
+    mut update: impl FnMut(RowRef<'c, K>, Wall, RowUpdate<'_>),
+) -> Option<Wall> {
+    let at = manager_time(record.at);
+    let find = |name: &Name, at| find(matcher.target(name, at)?);
+    let (target, row_update) = match &record.body {
+        Body::CheckIn { target, run, .. } => {
+            let agent_time = run.at;
+            (target, RowUpdate::CheckIn { run: run.on_manager_clock(record.at, at), agent_time })
+        }
+        Body::Note { target, text, .. } => (target, RowUpdate::Note(text)),
+        Body::Line {
+            evidence: LineEvidence::Trace(Trace { target: Some(target), hops, .. }),
+            ..
+        } => (target, RowUpdate::Trace(hops)),
+        _ => {
+            let record = matcher.without_foreign_findings(record, judged_at);
+            let emit: &mut Emit<'_, _> = &mut timeline_updates(update);
+            return router.route(&record, manager_time, find, |row| row.host, emit).then_some(at);
+        }
+    };
+    if let Some(row) = find(target, at) {
+        update(row, at, row_update);
+    }
+    None
+}
+
+/// Passes on the results that are still buffered after the last record. See [`apply`].
+pub(crate) fn finish<'c, K>(
+    router: &mut RecordRouter,
+    matcher: &'c Matcher,
+    find: impl Fn(&'c CatalogueTarget) -> Option<RowRef<'c, K>>,
+    update: impl FnMut(RowRef<'c, K>, Wall, RowUpdate<'_>),
+) {
+    router.finish(|name, at| find(matcher.target(name, at)?), &mut timeline_updates(update));
+}
+
+/// Wraps `update` in a callback for routed records.
+///
+/// A failure that the agent blamed on its network becomes an ordinary one if the target doesn't need
+/// the line. It is still suppressed later if the LAN was down.
+fn timeline_updates<'c, K>(
+    mut update: impl FnMut(RowRef<'c, K>, Wall, RowUpdate<'_>),
+) -> impl FnMut(RowRef<'c, K>, Wall, RowRecord, Option<&Sample>) {
+    move |row, at, mut record, sample| {
+        let is_excused = record == RowRecord::Unknown
+            && sample.is_some_and(|sample| sample.network == Some(false));
+        if is_excused && row.target.rules.at(at).needs_line == Some(false) {
+            record = RowRecord::Result { answered_us: None, packets: None };
+        }
+        update(row, at, RowUpdate::Timeline(record, sample));
+    }
+}
