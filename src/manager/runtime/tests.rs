@@ -401,7 +401,7 @@ fn an_incident_of_an_earlier_release_gets_no_new_labels() {
     let (_time, _disk) = (time::start(1), disk::start());
     let mut paging = Paging::with_outage();
     let mut state = paging.core.receivers.all().remove(0).state;
-    state.opened = None;
+    state.opened = Default::default();
     StateFile::new(PathBuf::from("/manager/alerts/am.json"), "state").save(&state).unwrap();
 
     paging.core = Paging::assemble();

@@ -81,7 +81,7 @@ impl Comparison<'_> {
         let visibility = |target: &Name| self.visibility(source, target);
         message.events.iter().filter(|event| !event.is_past()).any(|event| match &event.subject {
             Subject::Coverage(agent) => {
-                let mut incidents = self.state.incidents_in_flight.iter().flatten();
+                let mut incidents = self.state.incidents_in_flight.iter();
                 incidents.any(|open| open.agent == *agent && open.ended_at(&visibility).is_some())
             }
             subject => match self.wanted_condition(source, subject, now) {

@@ -61,9 +61,9 @@ impl ReceiverState {
     /// Forgets the incidents that are over, and records those that an earlier release opened, which
     /// have neither a group nor tags. No message may be in flight.
     pub(super) fn sync_opened(&mut self, rule: &AlertRule, manager: &Name) {
-        let mut opened = self.opened.take().unwrap_or_default();
+        let opened = &mut self.opened;
         if !rule.has_incidents() {
-            return;
+            return opened.clear();
         }
         opened.retain(|subject, _| self.notified.contains_key(subject));
         for subject in self.notified.keys() {
@@ -72,12 +72,11 @@ impl ReceiverState {
                 opened.insert(subject.clone(), Opened { labels, summary: None });
             }
         }
-        self.opened = Some(opened).filter(|opened| !opened.is_empty());
     }
 
     /// Gives each event of `message` the labels of its incident, choosing them if it opens one.
     pub(super) fn label_events(&mut self, message: &mut Notification, routing: &Routing) {
-        let opened = self.opened.get_or_insert_default();
+        let opened = &mut self.opened;
         // The incidents of targets that have been renamed. Another target may have that name now.
         let mut renamed = Vec::new();
         for (subject, incident) in opened.iter() {
@@ -107,7 +106,7 @@ impl ReceiverState {
     /// Returns the text that was last sent about the subject of `event`.
     pub(super) fn last_summary(&self, event: &AlertEvent) -> String {
         let subject = &event.subject;
-        let sent = self.opened.as_ref().and_then(|opened| opened.get(subject)?.summary.clone());
+        let sent = self.opened.get(subject).and_then(|opened| opened.summary.clone());
         sent.unwrap_or_else(|| format!("{} {}", subject.name(), event.state_name()))
     }
 }

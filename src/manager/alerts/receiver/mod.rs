@@ -82,6 +82,30 @@ impl Times for Delivery {
     }
 }
 
+/// Where a receiver's state comes from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+enum Origin {
+    #[default]
+    New,
+    /// It has the state of an earlier run, and has observed nothing since.
+    Restored,
+    /// It has the state of an earlier run, and resumed at this time.
+    Resumed(Wall),
+}
+
+/// What a receiver has not been told yet.
+struct News {
+    differences: Vec<Change>,
+    finished_outages: Vec<AlertEvent>,
+    /// The number of the last finished outage that the receiver knows of once it has been told.
+    last_outage_no: Option<u64>,
+    /// The texts of the differences in coverage.
+    texts: HashMap<Subject, String>,
+    /// The subjects whose alerts are only renewed.
+    renewed: HashSet<Subject>,
+    review: Review,
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Receiver {
     pub rule: AlertRule,
@@ -97,10 +121,7 @@ pub struct Receiver {
     /// When the current `group_wait` period ends. Changes during this period are collected into one
     /// message.
     due_at: Wall,
-    /// Whether the receiver has the state of an earlier run, and has observed nothing since.
-    is_restored: bool,
-    /// When the receiver resumed after a restart, or `None` if it is new.
-    restarted_at: Option<Wall>,
+    origin: Origin,
     /// The end of the pause that follows a large message.
     paused_until: Option<Wall>,
     delivery: Delivery,
@@ -124,8 +145,16 @@ pub struct Receiver {
     incident_at: Option<Wall>,
 }
 
-times!(Receiver: state, waiting_since, due_at, restarted_at, paused_until, delivery, disabled,
-    repaired_at, save_at, incident_at; rule, part, zone, routing, is_restored, is_overtaken,
+impl Times for Origin {
+    fn shift(&mut self, step: ClockStep) {
+        if let Origin::Resumed(at) = self {
+            at.shift(step);
+        }
+    }
+}
+
+times!(Receiver: state, waiting_since, due_at, origin, paused_until, delivery, disabled,
+    repaired_at, save_at, incident_at; rule, part, zone, routing, is_overtaken,
     is_offline, is_rejecting, is_failure_past);
 
 impl Receiver {
@@ -138,7 +167,7 @@ impl Receiver {
         let mut receiver = Receiver {
             rule,
             part: selection,
-            is_restored: state.ended_notified.is_some(),
+            origin: if state.ended_notified.is_some() { Origin::Restored } else { Origin::New },
             state,
             delivery,
             is_failure_past,
@@ -213,13 +242,28 @@ impl Receiver {
         if self.disabled.is_some() {
             return;
         }
-        if std::mem::take(&mut self.is_restored) {
-            self.restarted_at = Some(now);
+        if self.origin == Origin::Restored {
+            self.origin = Origin::Resumed(now);
         }
         if self.state.forget_removed_sites(source) {
             self.save_at = Some(now);
         }
         self.follow_own_line(source, now);
+        self.abandon_outdated_message(source, now);
+        if self.delivery != Delivery::Idle {
+            return;
+        }
+        self.follow_fleet(source, manager, now);
+        let mut news = self.find_news(source, now);
+        if self.continue_grouping(&news, now) {
+            self.hold_back(&mut news, now);
+        } else {
+            self.waiting_since = None;
+        }
+        self.report(news, source, manager, now, new_id);
+    }
+
+    fn abandon_outdated_message(&mut self, source: &impl AlertSource, now: Wall) {
         let replaceable = self.state.in_flight.as_ref().filter(|_| !self.rule.tracks_messages());
         self.is_overtaken =
             replaceable.is_some_and(|message| self.comparison().is_overtaken(source, message, now));
@@ -232,9 +276,10 @@ impl Receiver {
             self.waiting_since = Some(now.before(self.rule.group_wait));
             self.paused_until = None;
         }
-        if self.delivery != Delivery::Idle {
-            return;
-        }
+    }
+
+    /// Adapts the saved state to the current fleet and rule.
+    fn follow_fleet(&mut self, source: &impl AlertSource, manager: &Name, now: Wall) {
         if self.state.ended_notified.is_none() {
             // This receiver is new. Mark all outages that have already ended as reported, so that
             // it is notified only of those that end from now on.
@@ -246,10 +291,13 @@ impl Receiver {
             self.save_at = Some(now);
         }
         self.state.drop_obsolete_entries(&self.rule, manager, now);
+    }
 
-        let mut incidents = self.state.incidents.take().unwrap_or_default();
+    /// Compares the current state with what the receiver has been told, and reviews its incidents.
+    fn find_news(&mut self, source: &impl AlertSource, now: Wall) -> News {
+        let mut incidents = std::mem::take(&mut self.state.incidents);
         let comparison = self.comparison();
-        let mut finished_outages = comparison.unreported_outages(source);
+        let finished_outages = comparison.unreported_outages(source);
         let mut differences = comparison.differences(source, &finished_outages, now);
         let other_agents = coverage::other_agents();
         let spots = comparison.blind_spots(source, &other_agents);
@@ -265,27 +313,35 @@ impl Receiver {
             differences.push(change);
         }
         let renewals = comparison.renewals(&differences, now);
-        let renewed: HashSet<Subject> =
-            renewals.iter().map(|change| change.subject.clone()).collect();
+        let renewed = renewals.iter().map(|change| change.subject.clone()).collect();
         differences.extend(renewals);
         self.apply_review(incidents, &review, now);
 
-        let mut last_outage_no = Some(source.last_outage_no());
-        let is_grouping = self.continue_grouping(&differences, &finished_outages, now);
-        if is_grouping {
-            // Hold back the other changes so that they can be grouped into one message, but don't
-            // delay a watchdog ("manager is alive") message. The receiver would raise an alarm if
-            // that message didn't arrive.
-            let is_quiet = self.quiet_until(now).is_some();
-            differences.retain(|change| {
-                change.on == EventKind::Alive || (is_quiet && self.ignores_quiet_hours(change))
-            });
-            finished_outages.clear();
-            last_outage_no = self.state.ended_notified;
-        } else {
-            self.waiting_since = None;
-        }
-        let grouping_since = self.waiting_since;
+        let last_outage_no = Some(source.last_outage_no());
+        News { differences, finished_outages, last_outage_no, texts, renewed, review }
+    }
+
+    /// Removes from `news` what has to wait for the next message. A watchdog ("manager is alive")
+    /// message never waits, because the receiver would raise an alarm if it didn't arrive.
+    fn hold_back(&self, news: &mut News, now: Wall) {
+        let is_quiet = self.quiet_until(now).is_some();
+        news.differences.retain(|change| {
+            change.on == EventKind::Alive || (is_quiet && self.ignores_quiet_hours(change))
+        });
+        news.finished_outages.clear();
+        news.last_outage_no = self.state.ended_notified;
+    }
+
+    /// Puts the part of `news` that the receiver wants into a message, and marks the rest as handled.
+    fn report(
+        &mut self,
+        news: News,
+        source: &impl AlertSource,
+        manager: &Name,
+        now: Wall,
+        new_id: impl FnOnce() -> String,
+    ) {
+        let News { differences, finished_outages, last_outage_no, texts, renewed, review } = news;
         let (mut events, unwanted) =
             self.comparison().pick_events(source, differences, &texts, finished_outages);
         for event in events.iter_mut().filter(|event| renewed.contains(&event.subject)) {
@@ -305,10 +361,10 @@ impl Receiver {
                 events,
                 listed_max: None,
             };
+            // A message that bypasses the `group_wait` period doesn't restart it.
+            let grouping_since = self.waiting_since;
             self.begin_delivery(message, last_outage_no, &review);
-            if is_grouping {
-                self.waiting_since = grouping_since;
-            }
+            self.waiting_since = grouping_since.or(self.waiting_since);
         } else if self.state.ended_notified != last_outage_no {
             // None of the finished outages needs a notification, so mark them all as handled.
             self.state.ended_notified = last_outage_no;
@@ -336,7 +392,7 @@ impl Receiver {
     /// time of the next incident alert is recorded too. If `review` opened a new incident, the rest
     /// of the `group_wait` delay is skipped.
     fn apply_review(&mut self, incidents: Vec<Incident>, review: &Review, now: Wall) {
-        self.state.incidents = Some(incidents).filter(|incidents| !incidents.is_empty());
+        self.state.incidents = incidents;
         self.incident_at = review.next_at;
         if review.has_edited {
             self.save_at = Some(now);
@@ -379,14 +435,9 @@ impl Receiver {
 
     /// Returns whether to hold back the next message until the `group_wait` delay and any quiet
     /// hours have passed, and starts that delay if necessary. Watchdog (`alive`) messages are never delayed.
-    fn continue_grouping(
-        &mut self,
-        differences: &[Change],
-        finished_outages: &[AlertEvent],
-        now: Wall,
-    ) -> bool {
-        let has_non_watchdog_events = !finished_outages.is_empty()
-            || differences.iter().any(|change| change.on != EventKind::Alive);
+    fn continue_grouping(&mut self, news: &News, now: Wall) -> bool {
+        let has_non_watchdog_events = !news.finished_outages.is_empty()
+            || news.differences.iter().any(|change| change.on != EventKind::Alive);
         if self.rule.on == [EventKind::Alive] || !has_non_watchdog_events {
             return false;
         }
@@ -394,8 +445,11 @@ impl Receiver {
         self.due_at = since.after(self.rule.group_wait);
         // A site's problem is noticed long after it began, so count its wait from the beginning. Do
         // the same for an outage from before a restart, or repeated restarts would hold it back.
-        let restarted_at = self.restarted_at.filter(|at| since < at.after(self.rule.group_wait));
-        for Change { subject, was, is, .. } in differences {
+        let restarted_at = match self.origin {
+            Origin::Resumed(at) if since < at.after(self.rule.group_wait) => Some(at),
+            _ => None,
+        };
+        for Change { subject, was, is, .. } in &news.differences {
             let is_late = if subject.is_site() {
                 is_site_problem(is.condition)
             } else {

@@ -75,18 +75,18 @@ pub struct ReceiverState {
     pub latest: Option<Vec<(Name, Notified)>>,
     /// The open incidents that have been reported to the receiver. Each incident is a set of
     /// targets that one agent can't check.
-    pub(crate) incidents: Option<Vec<Incident>>,
+    pub(crate) incidents: Vec<Incident>,
     /// The value that replaces `incidents` once the pending message has been delivered.
-    pub(crate) incidents_in_flight: Option<Vec<Incident>>,
+    pub(crate) incidents_in_flight: Vec<Incident>,
     /// Tracks the e-mail recipients that the mail server refused. `None` if it has never refused
     /// one.
     pub(crate) recipients: Option<Recipients>,
     /// The start and end of the last problem of each site whose recovery was reported. The agent's
     /// records may reveal that problem only later, and it must not be reported again then.
-    pub(crate) site_problems: Option<Vec<(Subject, (Wall, Wall))>>,
+    pub(crate) site_problems: Vec<(Subject, (Wall, Wall))>,
     /// The identities of the problems in `notified` and `in_flight`, if the receiver
     /// [has incidents](AlertRule::has_incidents).
-    pub(crate) opened: Option<BTreeMap<Subject, Opened>>,
+    pub(crate) opened: BTreeMap<Subject, Opened>,
 }
 
 times!(ReceiverState: notified, delivered_at, failing, not_before, latest, incidents,
@@ -120,7 +120,10 @@ impl Notified {
     }
 }
 
-object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flight, delivered, delivered_at, failing, not_before, named_at, latest, incidents, incidents_in_flight, recipients, site_problems, opened);
+object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flight, delivered,
+    delivered_at, failing, not_before, named_at, latest, incidents or Vec::new(),
+    incidents_in_flight or Vec::new(), recipients, site_problems or Vec::new(),
+    opened or BTreeMap::new());
 
 impl ReceiverState {
     /// Puts `message` in flight. Once it is delivered, the receiver knows of the finished outages up
@@ -129,7 +132,7 @@ impl ReceiverState {
         &mut self,
         message: Notification,
         last_outage_no: Option<u64>,
-        incidents: Option<Vec<Incident>>,
+        incidents: Vec<Incident>,
     ) {
         self.in_flight = Some(message);
         self.ended_in_flight = last_outage_no;
@@ -142,10 +145,10 @@ impl ReceiverState {
             return;
         };
         self.ended_notified = self.ended_in_flight;
-        self.incidents = self.incidents_in_flight.take();
+        self.incidents = std::mem::take(&mut self.incidents_in_flight);
         for event in message.events.iter().filter(|event| event.subject.is_site()) {
             if is_site_problem(event.was.condition) && event.lasted().is_some() {
-                let problems = self.site_problems.get_or_insert_default();
+                let problems = &mut self.site_problems;
                 problems.retain(|(subject, _)| *subject != event.subject);
                 problems.push((event.subject.clone(), (event.was.since, event.is.since)));
                 problems.drain(..problems.len().saturating_sub(SITE_PROBLEMS_MAX));
@@ -160,7 +163,7 @@ impl ReceiverState {
     /// by the recovery of a problem that it knows.
     pub(super) fn knows_of(&self, period: &Change) -> bool {
         let notified = self.notified.get(&period.subject);
-        let mut ended = self.site_problems.iter().flatten();
+        let mut ended = self.site_problems.iter();
         notified.is_some_and(|notified| covers(notified.timed(), period))
             || ended.any(|(subject, (from, until))| {
                 *subject == period.subject && *from < period.is.since && period.was.since < *until
@@ -170,7 +173,7 @@ impl ReceiverState {
     /// Forgets the past problems of sites that have left the fleet, and returns whether there were
     /// any. Nothing may name a customer whose data was removed.
     pub(super) fn forget_removed_sites(&mut self, source: &impl AlertSource) -> bool {
-        let Some(problems) = &mut self.site_problems else { return false };
+        let problems = &mut self.site_problems;
         let count = problems.len();
         problems
             .retain(|(site, _)| source.fact(site).is_none_or(|is| is.condition != Condition::Gone));
@@ -184,10 +187,9 @@ impl ReceiverState {
     /// and the one in this message.
     pub(super) fn give_up(&mut self, rule: &AlertRule) {
         let Some(message) = self.in_flight.take() else { return };
-        for incident in self.incidents_in_flight.take().into_iter().flatten() {
-            let incidents = self.incidents.get_or_insert_default();
-            if !incidents.contains(&incident) {
-                incidents.push(incident);
+        for incident in self.incidents_in_flight.drain(..) {
+            if !self.incidents.contains(&incident) {
+                self.incidents.push(incident);
             }
         }
         for (subject, reported) in self.reported(rule, &message) {
@@ -336,7 +338,7 @@ impl ReceiverState {
             *target = current_name(target);
             needs_saving = true;
         }
-        for incident in self.incidents.iter_mut().flatten() {
+        for incident in &mut self.incidents {
             incident.targets = incident.targets.iter().map(current_name).collect();
             needs_saving = true;
         }
@@ -349,22 +351,15 @@ impl ReceiverState {
             if has_left || is_forgotten { name.clone() } else { current }
         };
         self.notified = rename_keys(std::mem::take(&mut self.notified), visible_name);
-        if let Some(opened) = self.opened.take() {
-            self.opened = Some(rename_keys(opened, visible_name));
-            needs_saving = true;
-        }
-        needs_saving
+        self.opened = rename_keys(std::mem::take(&mut self.opened), visible_name);
+        needs_saving || !self.opened.is_empty()
     }
 
     /// Returns the incidents that will be open after a message with these `events` is delivered, or
     /// `None` if there will be none. An incident is open while the receiver has been told that an
     /// agent can't check some of its targets.
-    pub(super) fn incidents_after(
-        &self,
-        events: &[AlertEvent],
-        review: &Review,
-    ) -> Option<Vec<Incident>> {
-        let mut incidents = self.incidents.clone().unwrap_or_default();
+    pub(super) fn incidents_after(&self, events: &[AlertEvent], review: &Review) -> Vec<Incident> {
+        let mut incidents = self.incidents.clone();
         for event in events {
             if let Subject::Coverage(agent) = &event.subject {
                 incidents.retain(|incident| incident.agent != *agent);
@@ -372,7 +367,7 @@ impl ReceiverState {
                 incidents.extend(open.cloned());
             }
         }
-        Some(incidents).filter(|incidents| !incidents.is_empty())
+        incidents
     }
 
     pub(super) fn forget_former_recipients(&mut self, rule: &AlertRule) {
