@@ -14,9 +14,6 @@ use crate::manager::fleet_file;
 use crate::model::config::Fleet;
 use crate::model::config::edit::{Section, Selector, Setting};
 
-/// The longest list that leaves room for the help above it.
-const ROWS_WITH_HELP_MAX: usize = 8;
-
 /// The state that the screen keeps from one line of input to the next.
 #[derive(Default)]
 struct Screen {
@@ -73,10 +70,6 @@ impl Screen {
 impl Menu<'_> {
     /// Runs the "view and modify" screen until the user goes back.
     pub(super) fn edit(&self, console: &mut Console<'_>) -> io::Result<()> {
-        let fleet = fleet_file::read(&self.fleet_path());
-        if fleet.is_ok_and(|fleet| screen::all_entries(&fleet).len() <= ROWS_WITH_HELP_MAX) {
-            console.print_lines(HELP.iter().copied())?;
-        }
         let mut screen = Screen::default();
         let mut redraw = Redraw::Yes;
         loop {

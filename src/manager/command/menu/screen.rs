@@ -52,6 +52,7 @@ pub(super) fn list_page(fleet: &Fleet, entries: &[Selector], page: usize) -> Str
     }
     let pages = entries.len().div_ceil(PAGE_ROWS);
     let mut text = table(["#", "", "NAME", "ADDRESS", "INTERVAL"], &rows);
+    text += "Type a number to change an entry, or NAME=HOST:PORT to add a target.\n";
     if pages > 1 {
         text += &format!("Page {} of {pages}: n, p. ", page + 1);
     }
