@@ -318,8 +318,9 @@ impl OutsideReader {
     fn remedy(self, path: &Path) -> String {
         let path = path.display();
         match self {
-            OutsideReader::Service => "write ${NAME} instead, in single quotes, and set NAME in the \
-                                       service's environment; a path or body takes ${env:NAME}, and \
+            OutsideReader::Service => "write ${NAME} instead, in single quotes, set NAME in the service's \
+                                       environment (with systemd, in /etc/default/tcpmon-manager, with \
+                                       mode 600), and restart it; a path or body takes ${env:NAME}, and \
                                        an alert program reads the variable itself".to_string(),
             OutsideReader::User(Account { uid, gid }) => {
                 let group = if gid == 0 { "GROUP".to_string() } else { gid.to_string() };

@@ -324,6 +324,42 @@ fn metrics_cover_every_target_and_what_the_integrations_use() {
     assert_eq!(types.iter().collect::<BTreeSet<_>>().len(), types.len());
 }
 
+#[cfg(target_os = "linux")]
+#[test]
+fn each_refusal_of_a_services_token_has_a_command_that_settles_it() {
+    use std::os::unix::fs::PermissionsExt;
+    let (site, _agent) = site("");
+    let state = site.path("state");
+    fs::create_dir(&state).unwrap();
+    let token = state.join("page.token");
+    let outside = site.path("page.token");
+    // The token file in the options, whether others may read it, and how the remedy begins.
+    for (given, is_open, start) in [
+        (None, false, "install "),
+        (Some(&outside), false, "install "),
+        (Some(&outside), true, "install "),
+        (Some(&token), true, "chown "),
+    ] {
+        let mut manager = site.manager(&["serve", "--http", "0.0.0.0:0"]);
+        manager.env("STATE_DIRECTORY", &state);
+        if let Some(file) = given {
+            manager.arg("--http-token-file").arg(file);
+            if is_open {
+                fs::write(file, "0123456789abcdef\n").unwrap();
+                fs::set_permissions(file, fs::Permissions::from_mode(0o644)).unwrap();
+            }
+        }
+        let refusal = run(&mut manager).stderr;
+        let remedy = refusal.find(start).and_then(|at| refusal[at..].lines().next());
+        run(std::process::Command::new("sh").args(["-c", remedy.expect(&refusal)])).code(0);
+
+        let (_manager, http) = serve(&site, &["--http-token-file", token.to_str().unwrap()]);
+        let bearer = format!("Bearer {}", fs::read_to_string(&token).unwrap().trim());
+        get_with(http, "/", &[("Authorization", &bearer)]).status(200);
+        fs::remove_file(&token).unwrap();
+    }
+}
+
 #[test]
 fn the_options_decide_who_can_see_the_pages() {
     let (site, mut agent) = site(r#","page":{"hide":["t0"]}"#);

@@ -78,7 +78,8 @@ pub fn send_request_or_fail(data: &Path, words: &[&str]) -> Result<String> {
 pub fn not_running(data: &Path) -> Error {
     let controls_service = files::is_writable(SERVICE_FLEET_FILE.as_ref());
     let path = if controls_service { SERVICE_FLEET_FILE } else { FLEET_FILE };
-    let service_hint = if controls_service { String::new() } else { service_hint("") };
+    let log_hint = "; if it stops again, see its log (with systemd: journalctl -u tcpmon-manager)";
+    let service_hint = if controls_service { log_hint.into() } else { service_hint("") };
     let data = files::display_path(data);
     let command = start_command(path.as_ref());
     Error::new(format!("no manager is running on {data}: start one with {command}{service_hint}"))

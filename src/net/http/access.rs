@@ -12,11 +12,12 @@ use std::sync::Arc;
 use super::reply::Reply;
 use super::request::Request;
 use crate::base::crypto::{base64_decode, constant_time_eq};
+use crate::base::error::Error;
 use crate::base::units::HostPort;
 use crate::model::Name;
 use crate::net::listen;
 use crate::sys::cli::{Args, EarlyExit};
-use crate::sys::files::read_token;
+use crate::sys::files::{exists, read_token, token_instructions};
 
 pub const HTTP: &str = "--http ADDR  serve HTTP on this IP:PORT; port 0 picks a free port; a non-loopback address needs \
      --http-token-file or, on a manager, --http-public";
@@ -55,8 +56,13 @@ impl Access {
         };
         if !listen.ip().is_loopback() && token_file.is_none() && !is_public {
             return Err(EarlyExit::Usage(format!(
-                "--http {listen}: anyone could read a non-loopback address: use --http-token-file, or --http-public for a status page"
+                "--http {listen}: anyone could read a non-loopback address: use --http-token-file, or --http-public for a status page; {}",
+                token_instructions()
             )));
+        }
+        if let Some(missing) = token_file.as_deref().filter(|file| !exists(file)) {
+            let problem = format!("read token file {}: no such file", missing.display());
+            return Err(Error::new(format!("{problem}; {}", token_instructions())).into());
         }
         // Read the token now, so that an invalid file fails at startup rather than on each request.
         token_file.as_deref().map(read_token).transpose()?;

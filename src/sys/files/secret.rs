@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use super::{exists, sync_parent, write_new};
-use crate::base::error::{Context, Error, Result};
+use crate::base::error::{Context, Error, ErrorKind, Result};
 use crate::base::units::format_size;
 use crate::model::Name;
 use crate::model::key::{self, Key, SECRET_LEN};
@@ -85,15 +85,18 @@ fn read_keys_or_empty(path: &Path) -> Result<Vec<Key>> {
 pub fn read_private(path: &Path, kind: &str, max: usize) -> Result<Vec<u8>> {
     let shown_path = path.display();
     let describe_read = || format!("read {kind} {shown_path}");
+    let add_remedy = |error: Error| match error.kind() {
+        ErrorKind::PermissionDenied => Error::new(format!("{error}: {}", access_remedy(path))),
+        _ => error,
+    };
     // Check the type first, because opening a FIFO would block.
-    if !std::fs::metadata(path).context(describe_read)?.is_file() {
+    if !std::fs::metadata(path).context(describe_read).map_err(add_remedy)?.is_file() {
         return Err(Error::new(format!("{kind} {shown_path}: not a file")));
     }
-    let file = File::open(path).context(describe_read)?;
+    let file = File::open(path).context(describe_read).map_err(add_remedy)?;
     if let Some(mode) = open_to_others(path, &file.metadata().context(describe_read)?) {
-        return Err(Error::new(format!(
-            "{kind} {shown_path}: others may read it (mode {mode:o}): chmod 600 {shown_path}"
-        )));
+        let problem = format!("{kind} {shown_path}: others may read it (mode {mode:o})");
+        return Err(Error::new(format!("{problem}: {}", access_remedy(path))));
     }
     let mut bytes = Vec::new();
     let limit = max as u64;
@@ -102,6 +105,31 @@ pub fn read_private(path: &Path, kind: &str, max: usize) -> Result<Vec<u8>> {
         Err(Error::new(format!("{kind} {shown_path}: larger than {}", format_size(limit))))
     } else {
         Ok(bytes)
+    }
+}
+
+/// Returns all the steps that make `path` both private and readable by this process.
+fn access_remedy(path: &Path) -> String {
+    let shown = path.display();
+    match std::env::var("STATE_DIRECTORY") {
+        Ok(dir) if path.starts_with(&dir) => {
+            format!("as root, run chown $(stat -Lc %u {dir}) {shown} && chmod 600 {shown}")
+        }
+        Ok(_) => format!("use a copy instead; as root, run {}", install_command(path, path)),
+        Err(_) => format!("chmod 600 {shown} (its owner must be the user who runs tcpmon)"),
+    }
+}
+
+/// Returns the shell command that copies `source` to a private file with the file name of `name`.
+///
+/// A systemd service may get a new user ID at every start, and only the files in its state
+/// directory follow that change, so its copy goes there.
+pub(super) fn install_command(source: &Path, name: &Path) -> String {
+    let source = source.display();
+    let name = name.file_name().unwrap_or_default().to_string_lossy();
+    match std::env::var("STATE_DIRECTORY") {
+        Ok(dir) => format!("install -m 600 -o $(stat -Lc %u {dir}) {source} {dir}/{name}"),
+        Err(_) => format!("install -m 600 {source} {name}"),
     }
 }
 

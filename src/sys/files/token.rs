@@ -3,9 +3,9 @@
 
 use std::path::Path;
 
-use super::secret::read_private;
+use super::secret::{install_command, read_private};
 use super::{sync_parent, write_new};
-use crate::base::error::{Context, Error, ErrorKind, Result};
+use crate::base::error::{Context, Error, Result};
 use crate::base::secret::Secret;
 use crate::base::text::encoding;
 use crate::base::units::{HttpUrl, URL_LEN_MAX};
@@ -35,6 +35,12 @@ pub fn read_token(path: &Path) -> Result<String> {
     )))
 }
 
+/// Returns instructions for creating a token file that this process can read.
+pub(crate) fn token_instructions() -> String {
+    let command = install_command("/proc/sys/kernel/random/uuid".as_ref(), "page.token".as_ref());
+    format!("to create a token file on Linux, run {command}")
+}
+
 /// Reads a password from a file. Only the line ending is removed, because spaces and quotes may be
 /// part of a password.
 ///
@@ -42,13 +48,7 @@ pub fn read_token(path: &Path) -> Result<String> {
 ///
 /// Fails like [`read_token`]. The message never includes the file's content.
 pub(crate) fn read_password(path: &Path) -> Result<Secret> {
-    let bytes = match read_private(path, "password file", PASSWORD_FILE_BYTES_MAX) {
-        Err(error) if error.kind() == ErrorKind::PermissionDenied => {
-            let hint = "give it to the manager's user, or use \"password\": \"${MAIL_PASSWORD}\"";
-            return Err(Error::new(format!("{error}; {hint}")));
-        }
-        outcome => outcome?,
-    };
+    let bytes = read_private(path, "password file", PASSWORD_FILE_BYTES_MAX)?;
     let bytes = encoding::normalize(&bytes);
     let password = std::str::from_utf8(&bytes).unwrap_or_default().trim_end_matches('\n');
     if password.is_empty() || password.contains(['\n', '\0']) {
