@@ -1,5 +1,4 @@
-//! Verifies `docs/guide.md` and the READMEs by running every command in order with the real
-//! programs.
+//! Verifies the guide and the READMEs by running every command in order with the real programs.
 //!
 //! Each host is mapped to a loopback address, so the documented ports can be used unchanged. JSON
 //! blocks are applied to the session's fleet file as the text describes.
@@ -18,7 +17,16 @@ use tempfile::TempDir;
 use super::support::{Finished, Running, Sink, own_loopback, program, run};
 
 /// Commands that need a network, root or a long time. The scripts in `tests/suites` run such ones.
-const NOT_RUN: [&str; 2] = ["make ", "curl "];
+const NOT_RUN: [&str; 4] =
+    ["make ", "curl ", "systemctl enable --now tcpmon-agent", "tcpmon-agent join --no-run"];
+
+/// The pages of the guide, in the order in which they are read.
+const GUIDE: [&str; 4] = [
+    "docs/guide.md",
+    "docs/guide/sites.md",
+    "docs/guide/operation.md",
+    "docs/guide/troubleshooting.md",
+];
 
 /// Commands that run until somebody ends them, and what each prints when it works.
 const LASTING: [(&str, &str); 7] = [
@@ -60,7 +68,9 @@ impl Session {
         let home = tempfile::tempdir().unwrap();
         let bin = home.path().join("bin");
         fs::create_dir(&bin).unwrap();
-        fs::create_dir_all(home.path().join("var/lib")).unwrap();
+        for dir in ["var/lib/tcpmon-manager", "etc/default", "etc/tcpmon"] {
+            fs::create_dir_all(home.path().join(dir)).unwrap();
+        }
         for name in ["manager", "agent", "server"] {
             let command = program(&format!("tcpmon-{name}"));
             let real = command.get_program().to_string_lossy();
@@ -125,6 +135,14 @@ impl Session {
         if NOT_RUN.iter().any(|start| line.starts_with(start)) {
             return false;
         }
+        if line.starts_with("systemctl enable ") {
+            let example = self.harmless(&document("docs/packaging/fleet.json"));
+            fs::write(self.path("fleet.json"), example).unwrap();
+        }
+        if line.starts_with("systemctl ") {
+            self.start("tcpmon-manager serve $TCPMON_MANAGER_ARGS", "monitoring ");
+            return true;
+        }
         let command = self.harmless(line);
         if let Some((_, works)) = LASTING.iter().find(|(start, _)| line.starts_with(start)) {
             self.start(&command, works);
@@ -157,7 +175,10 @@ impl Session {
             name == "tcpmon-agent" && words.starts_with("--") && !words.contains("--manager");
         let own = format!(" --listen {}:65432", self.host);
         let own = if listens { &own } else { "" };
-        let mut shell = self.shell(&format!("exec 2>&1; exec {command}{own}"));
+        // Like the service, the manager gets the variables in its file of options.
+        let options = "etc/default/tcpmon-manager";
+        let variables = format!("set -a; [ ! -e {options} ] || . {options}");
+        let mut shell = self.shell(&format!("exec 2>&1; {variables}; exec {command}{own}"));
         let mut running = Running::start(&mut shell);
         running.stdout.line(works);
         if !is_view {
@@ -231,13 +252,12 @@ fn follow(names: &[&str]) -> usize {
 
 #[test]
 fn every_command_of_the_guide_works() {
-    // The guide continues where the readme ends.
-    assert!(follow(&["README.md", "docs/guide.md"]) > 30);
+    assert!(follow(&GUIDE) > 30);
 }
 
 #[test]
 fn the_month_end_routine_writes_each_customers_report_and_names_the_unfinished() {
-    let guide = document("docs/guide.md");
+    let guide = document("docs/guide/sites.md");
     let routine = guide.split("```").find_map(|block| block.strip_prefix("sh\nmonth=2026-11\n"));
     let routine = |month: &str| format!("month={month}\n{}", routine.unwrap());
     let session = Session::new();
@@ -341,8 +361,7 @@ fn every_command_of_the_integrations_readme_works() {
 fn every_message_that_the_guide_explains_is_in_the_code() {
     let mut programs = String::new();
     sources(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut programs);
-    let guide = document("docs/guide.md");
-    let (_, trouble) = guide.split_once("\n## When something is wrong\n").unwrap();
+    let trouble = document("docs/guide/troubleshooting.md");
     let cells = trouble.lines().filter_map(|line| line.strip_prefix("| ")?.split_once(" | "));
     let symptoms = cells.filter_map(|(cell, _)| cell.strip_prefix('`')?.strip_suffix('`'));
     let symptoms: Vec<&str> = symptoms.collect();

@@ -155,6 +155,13 @@ check "the manager's own agent probes the target" within is_up 1/1 1
 types >&2
 check "whoever uses the manager, its data stays the service's" is_services
 check "it still reads its fleet" within is_up 1/1 1
+# The guide's recipe for sharing the page.
+token=/var/lib/tcpmon-manager/page.token
+install -m 600 -o "$(stat -Lc %u /var/lib/tcpmon-manager)" /proc/sys/kernel/random/uuid $token
+mkdir -p /etc/conf.d
+echo "TCPMON_MANAGER_ARGS='--listen 0.0.0.0:65434 --http 0.0.0.0:65430 --http-token-file $token'" | tee /etc/default/tcpmon-manager >/etc/conf.d/tcpmon-manager
+check "the manager starts with a token in its data directory" ./install.sh manager
+check "the token opens the page" busybox wget -q -O /dev/null --header "Authorization: Bearer $(cat $token)" http://127.0.0.1:65430/
 check "the agent installs" ./install.sh agent
 invitation=$(invite attic)
 check "it rejects an incomplete invitation" says "cut short" ./install.sh agent "${invitation%????}"
@@ -186,7 +193,7 @@ echo "TCPMON_AGENT_ARGS='--alert http://127.0.0.1:9/?a=\$HOME&b=1 --allow \"127.
 check "options reach the agent as they stand" ./install.sh agent
 check "all of them" sh -c 'cat /proc/[0-9]*/cmdline | tr "\0" " " | grep -F "?a=\$HOME&b=1 --allow 127.0.0.0/8"'
 rm /etc/default/tcpmon-agent /etc/conf.d/tcpmon-agent
-# Follows the steps of docs/guide.md, but restores the copy on the same machine.
+# Follows the steps of docs/guide/operation.md, but restores the copy on the same machine.
 moves() {
     tar -chzf /tmp/manager.tar.gz -C / etc/tcpmon var/lib/tcpmon-manager
     ./install.sh remove

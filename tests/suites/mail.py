@@ -255,7 +255,7 @@ def check_refused(words, alert, pattern):
 
 
 def test_logins_and_tls():
-    with open("docs/guide.md", encoding="utf-8") as guide:
+    with open("docs/guide/operation.md", encoding="utf-8") as guide:
         settings = re.search(r"^tcpmon-manager set alert:ops (.*)", guide.read(), re.M)[1]
     example = dict(setting.split("=", 1) for setting in settings.split())
     write("mail.password", PASSWORD + "\n", 0o600)
