@@ -57,10 +57,12 @@ pub(in crate::manager) fn write_records(
     out: &mut impl Write,
 ) -> Result<()> {
     let catalogue = fleet.catalogue();
+    let selected: Vec<_> =
+        catalogue.targets().filter(|target| !selection.spans_of(target).is_empty()).collect();
     for (agent, id, dir) in replay::histories(data)? {
         let is_agent_selected = selection.has_agent(&agent)
-            || catalogue
-                .targets()
+            || selected
+                .iter()
                 .any(|target| catalogue.shows_agent(selection, target, &agent, window));
         if !is_agent_selected {
             continue;
@@ -113,10 +115,9 @@ fn is_selected(matcher: &Matcher, selection: &Selection, name: &Name, at: Wall) 
         Match::Target(target) => {
             // Until an agent learns of an edit, its records have the target's old name and address,
             // which may belong to another group.
-            let groups = target.groups_as(name, matcher.address(name));
-            let is_known = groups.is_empty()
-                || groups.into_iter().any(|group| selection.has_part(target, group));
-            is_known && selection.has_part(target, target.group_at(at))
+            let mut groups = target.groups_as(name, matcher.address(name), at).peekable();
+            selection.has_part(target, target.group_at(at))
+                && (groups.peek().is_none() || groups.any(|it| selection.has_part(target, it)))
         }
         Match::Unassigned => selection.matches((name, None)),
         Match::Forgotten => false,

@@ -139,7 +139,7 @@ impl DisplayNames {
         let is_visible = |group| self.part.matches((name, group));
         !is_pseudonymous
             && !self.fleet.catalogue.has_forgotten(name, Wall::LAST)
-            && target.groups_as(name, None).into_iter().any(is_visible)
+            && target.groups_as(name, None, Wall::LAST).any(is_visible)
     }
 
     /// Returns `at`, or the time at which `target` became visible if it wasn't at that time.

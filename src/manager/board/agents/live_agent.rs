@@ -296,7 +296,7 @@ impl LiveAgent {
 
     /// Returns the address at which the agent probes the target `name`, according to its records.
     pub fn address_of(&self, name: &Name) -> Option<&HostPort> {
-        self.matcher.address_of(name)
+        self.matcher.address(name)
     }
 
     /// Returns whether two agents are at different locations, based on their sites and addresses.

@@ -243,6 +243,8 @@ impl Catalogue {
         order.sort_by_key(|index| Reverse((self.targets[*index].latest().span.until, *index)));
         let forgotten = forgotten_label();
         let mut labels = HashSet::with_capacity(order.len());
+        // Each search for a free suffix continues where the last one for that name ended.
+        let mut candidates = HashMap::new();
         for index in order {
             let target = &mut self.targets[index];
             if target.is_forgotten() {
@@ -250,7 +252,10 @@ impl Catalogue {
             } else if labels.insert(target.name().clone()) {
                 target.label = target.name().clone();
             } else {
-                target.label = former_name(target.name(), |name| self.by_name.contains_key(name));
+                let name = target.name().clone();
+                let names = candidates.entry(name.clone()).or_insert_with(|| former_names(name));
+                let free = names.find(|name| !self.by_name.contains_key(name));
+                target.label = free.expect("the names are endless");
                 self.by_name.insert(target.label.clone(), vec![index]);
             }
         }
@@ -372,20 +377,18 @@ pub(super) fn forgotten_label() -> Name {
     FORGOTTEN.parse().expect("the label is a valid name")
 }
 
-/// Returns an unused name for a target whose own name is taken, by adding a suffix: `nas` becomes
-/// `nas.former`, `nas.former2` and so on.
+/// Returns an unused name for a target whose own name is taken, by adding a suffix.
 pub(crate) fn former_name(name: &Name, is_taken: impl Fn(&Name) -> bool) -> Name {
-    let mut suffix = ".former".to_string();
-    let mut number = 1u64;
-    loop {
+    former_names(name.clone()).find(|name| !is_taken(name)).expect("the names are endless")
+}
+
+/// Iterates over the names with a suffix: `nas` becomes `nas.former`, `nas.former2` and so on.
+fn former_names(name: Name) -> impl Iterator<Item = Name> {
+    (1u64..).map(move |number| {
+        let suffix = if number == 1 { ".former".to_string() } else { format!(".former{number}") };
         let stem = &name.as_str()[..name.as_str().len().min(NAME_LEN_MAX - suffix.len())];
-        let candidate = format!("{stem}{suffix}").parse().expect("the suffix is valid in a name");
-        if !is_taken(&candidate) {
-            return candidate;
-        }
-        number += 1;
-        suffix = format!(".former{number}");
-    }
+        format!("{stem}{suffix}").parse().expect("the suffix is valid in a name")
+    })
 }
 
 /// Returns the millisecond after `at`.

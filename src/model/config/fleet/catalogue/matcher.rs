@@ -15,7 +15,6 @@
 //! Older releases did not record assignments, so their targets count as assigned to every agent.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -90,30 +89,6 @@ impl<'c> Match<'c> {
     }
 }
 
-/// A [`Match`] that does not borrow the catalogue.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Outcome {
-    /// The index of the target in the catalogue.
-    Target(usize),
-    Forgotten,
-    Unassigned,
-}
-
-/// The outcome for a record, which may depend on when the agent began to probe.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Attribution {
-    outcome: Outcome,
-    /// The outcome that applies instead if the agent began to probe at this time or later.
-    restarted: Option<(Wall, Outcome)>,
-}
-
-impl Attribution {
-    fn resolve(self, since: Option<Wall>) -> Outcome {
-        let restarted = self.restarted.filter(|(from, _)| since >= Some(*from));
-        restarted.map_or(self.outcome, |(_, outcome)| outcome)
-    }
-}
-
 /// The address at which an agent probes a target, and the time at which the target was assigned.
 /// Both come from the `began` record that the agent writes when it starts probing a target.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -127,8 +102,7 @@ pub(crate) struct Probing {
 /// when it starts probing a target.
 type Recall<'r> = dyn FnMut(&Name, &Catalogue) -> Option<Probing> + 'r;
 
-/// A cache entry for one target name. It maps a record's time to the target that the record belongs
-/// to.
+/// What is known about one target name.
 #[derive(Debug, Clone)]
 struct Slot {
     name: Name,
@@ -137,18 +111,7 @@ struct Slot {
     /// because one of the missing records may have said that the agent started or stopped probing
     /// this target.
     is_doubtful: bool,
-    /// The target, if any, that a record with this target name belongs to. This applies to records
-    /// that are older than every entry in `later`, or to all records if `later` is empty.
-    first: Attribution,
-    later: Arc<[(Wall, Attribution)]>,
-}
-
-impl Slot {
-    fn outcome(&self, at: Wall) -> Outcome {
-        let next = self.later.partition_point(|(from, _)| *from <= at);
-        let attribution = next.checked_sub(1).map_or(self.first, |index| self.later[index].1);
-        attribution.resolve(self.probing.since)
-    }
+    assignments: Arc<[Assignment]>,
 }
 
 /// Determines which target each of an agent's records belongs to. The records must be passed to
@@ -208,9 +171,7 @@ impl Matcher {
         self.agent = agent;
         self.replaced = None;
         for index in 0..self.slots.len() {
-            let Slot { name, probing, is_doubtful, .. } = self.slots[index].clone();
-            self.slots[index] =
-                Slot { is_doubtful, ..self.assignments(&name).slot(&name, probing) };
+            self.slots[index].assignments = self.collect_assignments(&self.slots[index].name);
         }
     }
 
@@ -268,19 +229,17 @@ impl Matcher {
         let replaced =
             self.replaced.as_ref().filter(|(until, slot)| at < *until && slot.name == *name);
         let slot = replaced.map(|(_, slot)| slot).or_else(|| self.slot(name));
-        let mut outcome = slot.map_or(Outcome::Unassigned, |slot| slot.outcome(at));
+        let Some(slot) = slot else { return Match::Unassigned };
+        let found = self.attribute(&slot.assignments, &slot.probing, at);
         // If a result from a summary record has no match, ignore the target's address and match by
         // name and time alone. A summary can include results from before the record in which the
         // agent reported a new address for the target.
-        if self.is_in_summary && slot.is_some() && !matches!(outcome, Outcome::Target(_)) {
-            let assignments = self.assignments(name);
-            if let Some(assignment) =
-                assignments.all.iter().find(|candidate| candidate.span.contains(at))
-            {
-                outcome = assignment.outcome(at);
+        if self.is_in_summary && found.target().is_none() {
+            if let Some(current) = current(&slot.assignments, at).next() {
+                return current.to_match(&self.catalogue, at);
             }
         }
-        self.to_match(outcome)
+        found
     }
 
     /// Returns the target that a record with this name and time belongs to, if any.
@@ -288,18 +247,10 @@ impl Matcher {
         self.find(name, at).target()
     }
 
-    /// Returns the address at which the agent probes the target that it calls `name`, if known.
-    pub fn address_of(&self, name: &Name) -> Option<&HostPort> {
-        Some(&self.slot(name)?.probing.address)
-    }
-
     /// Like [`Matcher::target`], but for a result whose address is known.
     pub fn target_at(&self, name: &Name, address: &HostPort, at: Wall) -> Option<&CatalogueTarget> {
-        let outcome = match self.slot(name).filter(|slot| slot.probing.address == *address) {
-            Some(slot) => slot.outcome(at),
-            None => self.assignments(name).at_address(address).attribution(at).outcome,
-        };
-        self.to_match(outcome).target()
+        let probing = Probing { address: address.clone(), since: self.since(name, address) };
+        self.attribute(&self.assignments(name), &probing, at).target()
     }
 
     /// Returns `record` without what the agent found at a [foreign] address, as judged at the time
@@ -321,14 +272,6 @@ impl Matcher {
         Cow::Owned(Record { seq: record.seq, at: record.at, body: Body::Result(sample) })
     }
 
-    fn to_match(&self, outcome: Outcome) -> Match<'_> {
-        match outcome {
-            Outcome::Target(index) => Match::Target(&self.catalogue.targets[index]),
-            Outcome::Forgotten => Match::Forgotten,
-            Outcome::Unassigned => Match::Unassigned,
-        }
-    }
-
     fn slot(&self, name: &Name) -> Option<&Slot> {
         let latest = self.slots.get(self.latest_slot).filter(|slot| slot.name == *name);
         latest.or_else(|| Some(&self.slots[*self.slot_indexes.get(name)?]))
@@ -347,36 +290,33 @@ impl Matcher {
             }
         }
         let assignments = self.assignments(name);
-        let Some(nearest) = assignments.nearest(at) else { return };
-        let recalled = if assignments.is_ambiguous(nearest, at) {
-            recall(name, &self.catalogue)
-        } else {
-            None
-        };
-        let inferred = Probing { address: nearest.version.state.address.clone(), since: None };
-        let slot = assignments.slot(name, recalled.unwrap_or(inferred));
-        self.store(slot);
+        // Prefer the latest assignment that has begun.
+        let begun = assignments.iter().rfind(|assignment| assignment.span.from <= at);
+        let Some(nearest) = begun.or(assignments.first()) else { return };
+        let is_ambiguous = is_ambiguous(&assignments, nearest, at);
+        let recalled = if is_ambiguous { recall(name, &self.catalogue) } else { None };
+        let address = nearest.version(&self.catalogue).state.address.clone();
+        self.store(name, recalled.unwrap_or(Probing { address, since: None }), assignments);
     }
 
     /// Records that the agent probes the target `name` at `address`, starting at time `since`. If
     /// `since` is `None` and the address is unchanged, the previous start time is kept.
     fn set_address(&mut self, name: &Name, address: &HostPort, since: Option<Wall>) {
-        let known = self.slot(name).filter(|slot| slot.probing.address == *address);
-        let since = since.or(known.and_then(|slot| slot.probing.since));
-        let probing = Probing { address: address.clone(), since };
-        // Every pause ends and restarts the probing, so don't go through all edits each time.
-        if let Some(slot) = known.filter(|slot| slot.first.outcome != Outcome::Unassigned) {
-            return self.store(Slot { probing, is_doubtful: false, ..slot.clone() });
-        }
+        let since = since.or(self.since(name, address));
         let assignments = self.assignments(name);
-        if !assignments.all.is_empty() {
-            let slot = assignments.slot(name, probing);
-            self.store(slot);
+        if !assignments.is_empty() {
+            self.store(name, Probing { address: address.clone(), since }, assignments);
         }
     }
 
-    fn store(&mut self, slot: Slot) {
-        let index = *self.slot_indexes.entry(slot.name.clone()).or_insert(self.slots.len());
+    /// Returns when the agent began to probe `name` at `address`, if it is known to do so.
+    fn since(&self, name: &Name, address: &HostPort) -> Option<Wall> {
+        self.slot(name).filter(|slot| slot.probing.address == *address)?.probing.since
+    }
+
+    fn store(&mut self, name: &Name, probing: Probing, assignments: Arc<[Assignment]>) {
+        let slot = Slot { name: name.clone(), probing, is_doubtful: false, assignments };
+        let index = *self.slot_indexes.entry(name.clone()).or_insert(self.slots.len());
         self.latest_slot = index;
         if index == self.slots.len() {
             self.slots.push(slot);
@@ -385,167 +325,83 @@ impl Matcher {
         }
     }
 
+    /// Like [`Matcher::collect_assignments`], but doesn't go through the edits of a name twice.
+    fn assignments(&self, name: &Name) -> Arc<[Assignment]> {
+        match self.slot(name) {
+            Some(slot) => Arc::clone(&slot.assignments),
+            None => self.collect_assignments(name),
+        }
+    }
+
     /// Collects the periods in which any target called `name` was assigned to this agent,
-    /// regardless of the target's address.
+    /// regardless of the target's address, in the order of their ends.
     ///
     /// Older releases didn't record assignments, so a target is assumed to have been assigned to
     /// this agent at any time before the catalogue was created.
-    fn assignments(&self, name: &Name) -> Assignments<'_> {
+    fn collect_assignments(&self, name: &Name) -> Arc<[Assignment]> {
         let catalogue = &*self.catalogue;
-        let before_catalogue = Span { from: Wall(0), until: catalogue.started() };
         let mut all = Vec::new();
-        for &index in catalogue.by_name.get(name).into_iter().flatten() {
-            let target = &catalogue.targets[index];
-            for version in target.versions.iter().filter(|version| version.state.name == *name) {
-                if before_catalogue.contains(version.span.from) {
-                    let span = Span {
-                        until: version.span.until.min(before_catalogue.until),
-                        ..version.span
-                    };
-                    all.push(Assignment { index, target, version, span });
-                }
-                for span in catalogue.assigned_in(version, &self.agent) {
-                    all.push(Assignment { index, target, version, span });
+        for &target_index in catalogue.by_name.get(name).into_iter().flatten() {
+            let versions = catalogue.targets[target_index].versions.iter().enumerate();
+            for (version_index, version) in versions.filter(|(_, it)| it.state.name == *name) {
+                let until = version.span.until.min(catalogue.started());
+                let assumed =
+                    catalogue.predates(version.span.from).then_some(Span { until, ..version.span });
+                for span in assumed.into_iter().chain(catalogue.assigned_in(version, &self.agent)) {
+                    all.push(Assignment { target_index, version_index, span, earliest: NEVER });
                 }
             }
         }
         all.sort_by_key(|assignment| (assignment.span.until, assignment.span.from));
-        let mut assigned = BTreeMap::new();
-        for assignment in &all {
-            assigned.entry(assignment.index).or_insert_with(|| self.assigned(assignment.target));
-        }
-        Assignments { catalogue, all, assigned }
-    }
-}
-
-/// A period in which one version of a target's configuration was assigned to an agent.
-struct Assignment<'c> {
-    /// The index of `target` in the catalogue.
-    index: usize,
-    target: &'c CatalogueTarget,
-    version: &'c Version,
-    span: Span,
-}
-
-impl Assignment<'_> {
-    /// Returns the target that a record with timestamp `at` belongs to, or `Forgotten` if the
-    /// target's data from that time was removed.
-    fn outcome(&self, at: Wall) -> Outcome {
-        if self.version.is_forgotten || self.target.version_at(at).is_forgotten {
-            return Outcome::Forgotten;
-        }
-        Outcome::Target(self.index)
-    }
-}
-
-/// The periods in which an agent was assigned a target with a given name, oldest first.
-struct Assignments<'m> {
-    catalogue: &'m Catalogue,
-    all: Vec<Assignment<'m>>,
-    /// When each of these targets was assigned to the agent under any name, by its index.
-    assigned: BTreeMap<usize, Spans>,
-}
-
-impl<'m> Assignments<'m> {
-    /// Returns the latest assignment (a period in which the agent was assigned a target with this
-    /// name) that began at or before `at`. If all assignments began later, returns the earliest
-    /// one.
-    fn nearest(&self, at: Wall) -> Option<&Assignment<'m>> {
-        self.all.iter().rfind(|assignment| assignment.span.from <= at).or(self.all.first())
-    }
-
-    /// Returns whether a result at time `at` might belong to an assignment other than `nearest`. An
-    /// assignment is a period in which the agent was configured to probe a target with this name.
-    /// If this returns `true`, the caller must use the probed address to pick the right assignment.
-    fn is_ambiguous(&self, nearest: &Assignment<'_>, at: Wall) -> bool {
-        let recent =
-            Span { from: at.before(OFFLINE_MAX), until: at.after(Duration::from_secs(60)) };
-        let mut others = self.all.iter().filter(|other| other.index != nearest.index);
-        let may_be_claimed =
-            !nearest.span.contains(at) && self.all.iter().any(|next| at < next.span.from);
-        may_be_claimed || others.any(|other| other.span.overlap(recent).is_some())
-    }
-
-    /// Builds a table that maps a record's time to the target that `name` referred to at that time.
-    /// With the table, finding a record's target takes only one lookup.
-    fn slot(&self, name: &Name, probing: Probing) -> Slot {
-        // Collect the periods in which each target was assigned to the agent, and in which each of
-        // its configurations applied. The target that a record belongs to can only change at the
-        // start or end of one of these periods.
-        let mut spans: Vec<Span> = self.all.iter().map(|assignment| assignment.span).collect();
-        for (index, assigned) in &self.assigned {
-            let versions = &self.catalogue.targets[*index].versions;
-            spans.extend(versions.iter().map(|version| version.span).chain(assigned.iter()));
-        }
-        let mut times: Vec<Wall> = spans.iter().flat_map(|span| [span.from, span.until]).collect();
-        times.retain(|at| Wall(0) < *at && *at < NEVER);
-        times.sort_unstable();
-        times.dedup();
-
-        let at_address = self.at_address(&probing.address);
-        let first = at_address.attribution(Wall(0));
-        let mut later: Vec<(Wall, Attribution)> = Vec::new();
-        for at in times {
-            let attribution = at_address.attribution(at);
-            if attribution != later.last().map_or(first, |(_, last)| *last) {
-                later.push((at, attribution));
-            }
-        }
-        Slot { name: name.clone(), probing, is_doubtful: false, first, later: later.into() }
-    }
-
-    fn at_address(&self, address: &HostPort) -> AddressAssignments<'_> {
-        let mut matching = Vec::new();
         let mut earliest = NEVER;
-        for assignment in self.all.iter().rev() {
-            if assignment.version.state.address == *address {
-                earliest = earliest.min(assignment.span.from);
-                matching.push((earliest, assignment));
-            }
+        for assignment in all.iter_mut().rev() {
+            earliest = earliest.min(assignment.span.from);
+            assignment.earliest = earliest;
         }
-        matching.reverse();
-        AddressAssignments { named: self, matching }
+        all.into()
     }
-}
 
-/// The assignments of one name and one address.
-struct AddressAssignments<'a> {
-    named: &'a Assignments<'a>,
-    /// The assignments in the order of their ends. Each is paired with the earliest start of itself
-    /// and those that follow, which tells a search when to stop.
-    matching: Vec<(Wall, &'a Assignment<'a>)>,
-}
-
-impl AddressAssignments<'_> {
     /// Decides which target a record at time `at` belongs to, using the rules in the module
-    /// documentation.
-    fn attribution(&self, at: Wall) -> Attribution {
-        let always = |outcome| Attribution { outcome, restarted: None };
-        if let Some(outcome) = self.migrated_outcome(at) {
-            return always(outcome);
+    /// documentation. `all` are the assignments of the record's target name.
+    ///
+    /// Each search starts at `at`, so that its cost doesn't depend on the number of edits.
+    fn attribute(&self, all: &[Assignment], probing: &Probing, at: Wall) -> Match<'_> {
+        let catalogue = &*self.catalogue;
+        let is_at_address =
+            |it: &&Assignment| it.version(catalogue).state.address == probing.address;
+        if let Some(found) = self.attribute_migrated(all, is_at_address, at) {
+            return found;
         }
-        let ended_count = self.matching.partition_point(|(_, it)| it.span.until <= at);
-        let (ended, unfinished) = self.matching.split_at(ended_count);
-        let mut reachable = unfinished.iter().take_while(|(earliest, _)| *earliest <= at);
-        if let Some((_, current)) = reachable.find(|(_, it)| it.span.contains(at)) {
-            return always(current.outcome(at));
+        if let Some(current) = current(all, at).find(is_at_address) {
+            return current.to_match(catalogue, at);
         }
 
-        let next = unfinished.first().map(|(_, next)| next.outcome(at));
-        let Some((_, previous)) = ended.last() else {
-            return always(next.unwrap_or(Outcome::Unassigned));
-        };
-        if self.named.assigned[&previous.index].contains(at) {
-            return always(previous.outcome(at));
+        let (ended, unfinished) = all.split_at(all.partition_point(|it| it.span.until <= at));
+        let previous = ended.iter().rfind(is_at_address);
+        if let Some(previous) = previous.filter(|previous| self.is_still_assigned(previous, at)) {
+            return previous.to_match(catalogue, at);
         }
         // Attribute the record to the next assignment only if the agent started probing after the
         // previous assignment ended. Otherwise the agent was merely still probing a target that was
         // no longer assigned to it.
-        let is_forgotten = previous.version.is_forgotten;
-        Attribution {
-            outcome: if is_forgotten { Outcome::Forgotten } else { Outcome::Unassigned },
-            restarted: next.map(|next| (previous.span.until, next)),
+        if previous.is_none_or(|previous| probing.since >= Some(previous.span.until)) {
+            if let Some(next) = unfinished.iter().find(is_at_address) {
+                return next.to_match(catalogue, at);
+            }
         }
+        let is_forgotten = previous.is_some_and(|it| it.version(catalogue).is_forgotten);
+        if is_forgotten { Match::Forgotten } else { Match::Unassigned }
+    }
+
+    /// Returns whether [`Matcher::assigned`] contains `at` for the target of `assignment`.
+    fn is_still_assigned(&self, assignment: &Assignment, at: Wall) -> bool {
+        let catalogue = &*self.catalogue;
+        let target = &catalogue.targets[assignment.target_index];
+        // The first recorded agents of an older release's target count as having always probed it.
+        let recorded_at =
+            if catalogue.predates(target.added()) { at.max(catalogue.started()) } else { at };
+        let spans = catalogue.assigned_in(target.version_at(recorded_at), &self.agent);
+        !target.version_at(at).is_forgotten && spans.iter().any(|span| span.contains(recorded_at))
     }
 
     /// Finds the target for a record that is older than the catalogue. The candidates are the
@@ -556,28 +412,77 @@ impl AddressAssignments<'_> {
     ///
     /// Returns `None` if the record is not older than the catalogue, or if there is no candidate
     /// that was still in the fleet. The ordinary rules then apply.
-    fn migrated_outcome(&self, at: Wall) -> Option<Outcome> {
-        let Assignments { catalogue, all, .. } = self.named;
+    fn attribute_migrated(
+        &self,
+        all: &[Assignment],
+        is_at_address: impl Fn(&&Assignment) -> bool + Clone,
+        at: Wall,
+    ) -> Option<Match<'_>> {
+        let catalogue = &*self.catalogue;
         if !catalogue.predates(at) {
             return None;
         }
-        let is_migrated = |assignment: &&Assignment<'_>| catalogue.predates(assignment.span.from);
-        let by_time = first_unfinished(all.iter().filter(is_migrated), at)?;
-        if by_time.version.is_forgotten {
-            return Some(Outcome::Forgotten);
+        let migrated = all.iter().take_while(|it| catalogue.predates(it.span.from));
+        let by_time = first_unfinished(migrated.clone(), at)?;
+        if by_time.version(catalogue).is_forgotten {
+            return Some(Match::Forgotten);
         }
-        let by_address = self.matching.iter().map(|(_, it)| *it).filter(is_migrated);
-        let chosen = first_unfinished(by_address, at).unwrap_or(by_time);
-        let is_removed = chosen.target.version_at(at).span.until <= at;
-        if is_removed && !chosen.version.is_forgotten { None } else { Some(chosen.outcome(at)) }
+        let chosen = first_unfinished(migrated.filter(is_at_address), at).unwrap_or(by_time);
+        let is_removed = catalogue.targets[chosen.target_index].version_at(at).span.until <= at;
+        let counts = !is_removed || chosen.version(catalogue).is_forgotten;
+        counts.then(|| chosen.to_match(catalogue, at))
     }
 }
 
+/// A period in which one version of a target's configuration was assigned to an agent.
+#[derive(Debug)]
+struct Assignment {
+    target_index: usize,
+    version_index: usize,
+    span: Span,
+    /// The earliest start of this assignment and of those that end later, which tells a search when
+    /// to stop.
+    earliest: Wall,
+}
+
+impl Assignment {
+    fn version<'c>(&self, catalogue: &'c Catalogue) -> &'c Version {
+        &catalogue.targets[self.target_index].versions[self.version_index]
+    }
+
+    /// Returns the target that a record with timestamp `at` belongs to, or `Forgotten` if the
+    /// target's data from that time was removed.
+    fn to_match<'c>(&self, catalogue: &'c Catalogue, at: Wall) -> Match<'c> {
+        let target = &catalogue.targets[self.target_index];
+        let version = self.version(catalogue);
+        if version.is_forgotten || target.version_at(at).is_forgotten {
+            return Match::Forgotten;
+        }
+        Match::Target(target)
+    }
+}
+
+/// Iterates over the assignments that include the time `at`.
+fn current(all: &[Assignment], at: Wall) -> impl Iterator<Item = &Assignment> {
+    let unfinished = &all[all.partition_point(|it| it.span.until <= at)..];
+    let reachable = unfinished.iter().take_while(move |it| it.earliest <= at);
+    reachable.filter(move |it| it.span.contains(at))
+}
+
+/// Returns whether a result at time `at` might belong to another assignment than `nearest`, so that
+/// the probed address must decide.
+fn is_ambiguous(all: &[Assignment], nearest: &Assignment, at: Wall) -> bool {
+    let recent = Span { from: at.before(OFFLINE_MAX), until: at.after(Duration::from_secs(60)) };
+    let mut others = all.iter().filter(|other| other.target_index != nearest.target_index);
+    let may_be_claimed = !nearest.span.contains(at) && all.iter().any(|next| at < next.span.from);
+    may_be_claimed || others.any(|other| other.span.overlap(recent).is_some())
+}
+
 /// Returns the first of `assignments` that ends after `at`, or the last one if they have all ended.
-fn first_unfinished<'a, 'm>(
-    assignments: impl Iterator<Item = &'a Assignment<'m>> + Clone,
+fn first_unfinished<'a>(
+    assignments: impl Iterator<Item = &'a Assignment> + Clone,
     at: Wall,
-) -> Option<&'a Assignment<'m>> {
+) -> Option<&'a Assignment> {
     assignments.clone().find(|assignment| at < assignment.span.until).or_else(|| assignments.last())
 }
 
@@ -592,7 +497,7 @@ mod tests {
         let edits = ["a 1", "a 1 paused=true"].repeat(10);
         let mut matcher = Matcher::new(catalogue(&edits), AgentNames::only(&name("x")));
         matcher.set_address(&a, &address, Some(Wall(1_000)));
-        let table = Arc::clone(&matcher.slots[0].later);
+        let table = Arc::clone(&matcher.slots[0].assignments);
 
         for paused_at in (2_000..20_000).step_by(2_000) {
             let is_found = |matcher: &Matcher| {
@@ -603,7 +508,28 @@ mod tests {
             assert_eq!(is_found(&matcher), [true, false, true]);
             matcher.set_address(&a, &address, Some(Wall(paused_at + 400)));
             assert_eq!(is_found(&matcher), [true, true, true]);
-            assert!(Arc::ptr_eq(&table, &matcher.slots[0].later));
+            assert!(Arc::ptr_eq(&table, &matcher.slots[0].assignments));
         }
+    }
+
+    #[test]
+    fn changes_of_address_share_one_table() {
+        let a = name("a");
+        let edits: Vec<String> = (1..20).map(|port| format!("a {port}")).collect();
+        let edits: Vec<&str> = edits.iter().map(String::as_str).collect();
+        let mut matcher = Matcher::new(catalogue(&edits), AgentNames::only(&name("x")));
+        matcher.set_address(&a, &"h:1".parse().unwrap(), Some(Wall(1_000)));
+        let table = Arc::clone(&matcher.slots[0].assignments);
+
+        for port in 2..20 {
+            let edited_at = Wall(port * 1_000);
+            // The agent learns of the edit late, and probes the old address until then.
+            assert!(matcher.target(&a, edited_at.offset_by(100)).is_some());
+            matcher.set_address(&a, &format!("h:{port}").parse().unwrap(), Some(edited_at));
+            assert!(matcher.target(&a, edited_at.offset_by(500)).is_some());
+            assert!(Arc::ptr_eq(&table, &matcher.slots[0].assignments));
+        }
+        matcher.set_address(&a, &"h:99".parse().unwrap(), None);
+        assert!(matcher.target(&a, Wall(5_500)).is_none());
     }
 }

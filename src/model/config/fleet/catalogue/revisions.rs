@@ -68,9 +68,12 @@ impl Catalogue {
             for at in windows.revised_at(target, &existed, period.until) {
                 add(at, RevisionKind::Maintenance);
             }
+            let mut groups = BTreeSet::new();
             for (span, group) in target.groups() {
                 let span = span.overlap(period);
-                if span.is_none_or(|span| existed.within(span).next().is_none()) {
+                if span.is_none_or(|span| existed.within(span).next().is_none())
+                    || !groups.insert(group)
+                {
                     continue;
                 }
                 let goal = self.dated_goal(target, group, period.from);

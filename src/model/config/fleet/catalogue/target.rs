@@ -49,8 +49,8 @@ impl CatalogueTarget {
         if self.latest().span.from <= at {
             return self.latest();
         }
-        let next = self.versions.partition_point(|version| version.span.from <= at);
-        &self.versions[next.saturating_sub(1)]
+        let (begun, _) = self.split_at(at);
+        begun.last().unwrap_or(&self.versions[0])
     }
 
     /// Returns each of the target's configurations, paired with the period in which it applies
@@ -143,8 +143,7 @@ impl CatalogueTarget {
     /// its first one there.
     pub(super) fn version_in(&self, group: Option<&Name>, until: Wall) -> &Version {
         let is_in_group = |it: &&Version| !it.is_forgotten && it.group.as_ref() == group;
-        let (begun, later) =
-            self.versions.split_at(self.versions.partition_point(|it| it.span.from <= until));
+        let (begun, later) = self.split_at(until);
         let version = begun.iter().rfind(is_in_group).or_else(|| later.iter().find(is_in_group));
         version.unwrap_or(self.last_remembered())
     }
@@ -166,14 +165,25 @@ impl CatalogueTarget {
         !self.version_at(at).state.traits.is_heartbeat
     }
 
-    /// Returns the groups that the target was in while it had this name and, if one is given, this
-    /// address.
-    pub fn groups_as(&self, name: &Name, address: Option<&HostPort>) -> Vec<Option<&Name>> {
-        let versions = self.versions.iter().filter(|version| {
+    /// Splits the versions into those that had begun by the time `at`, and the later ones.
+    fn split_at(&self, at: Wall) -> (&[Version], &[Version]) {
+        self.versions.split_at(self.versions.partition_point(|version| version.span.from <= at))
+    }
+
+    /// Iterates over the groups that the target was in while it had this name and, if one is given,
+    /// this address. The search begins at the time `near`, where a match is most likely.
+    pub fn groups_as(
+        &self,
+        name: &Name,
+        address: Option<&HostPort>,
+        near: Wall,
+    ) -> impl Iterator<Item = Option<&Name>> {
+        let (begun, later) = self.split_at(near);
+        let versions = begun.iter().rev().chain(later).filter(move |version| {
             version.state.name == *name
                 && address.is_none_or(|address| version.state.address == *address)
         });
-        versions.map(|version| version.group.as_ref()).collect()
+        versions.map(|version| version.group.as_ref())
     }
 
     /// Returns whether, by the time `at`, the target has had `address` only in other groups than its
@@ -181,8 +191,8 @@ impl CatalogueTarget {
     pub(crate) fn is_foreign_address(&self, address: &HostPort, at: Wall) -> bool {
         let Some(group) = self.group_at(at) else { return false };
         // Later edits don't count, because they must not change a period that has ended.
-        let versions = self.versions.iter().take_while(|version| version.span.from <= at);
-        let mut versions = versions.filter(|version| version.state.address == *address);
+        let (begun, _) = self.split_at(at);
+        let mut versions = begun.iter().rev().filter(|version| version.state.address == *address);
         versions.clone().next().is_some()
             && versions.all(|version| version.group.as_ref() != Some(group))
     }

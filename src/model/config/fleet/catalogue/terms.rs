@@ -131,7 +131,8 @@ impl Catalogue {
         from: Wall,
     ) -> Option<(Wall, TargetGoal)> {
         let mut times: Vec<Wall> = self.terms.of_group(group).iter().map(|(at, _)| *at).collect();
-        times.extend(target.versions.iter().map(|version| version.span.from));
+        let in_group = target.versions.iter().filter(|version| version.group.as_ref() == group);
+        times.extend(in_group.map(|version| version.span.from));
         times.retain(|at| *at > from);
         times.sort_unstable();
         once(from).chain(times).find_map(|at| {
