@@ -15,7 +15,7 @@ use super::targets::Targets;
 use super::unassigned::{Unassigned, UnassignedTarget};
 use crate::base::units::pluralize;
 use crate::manager::evaluate::blindness::{Blindness, Diagnosis, Evidence, diagnose};
-use crate::manager::evaluate::layout::{AgentNo, RowNo};
+use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
 use crate::model::alert::Condition;
 use crate::model::{Name, Wall};
 use crate::probe::schedule::FIRST_PROBE_WITHIN;
@@ -88,7 +88,9 @@ impl<'a> BlindSpots<'a> {
             let first_spot = spots.len();
             let mut due = since;
             for row in self.rows.layout().rows_of(target) {
-                let Some(diagnosis) = diagnose(&self.evidence(row, since)) else { continue };
+                let Some(diagnosis) = diagnose(&self.evidence(target, row, since)) else {
+                    continue;
+                };
                 // A target may take a while to return after its line or its power.
                 let agent = &self.agents[self.rows.layout().agents[row]];
                 if diagnosis.cause == Blindness::Undecided && self.rows.timelines().is_excused(row)
@@ -149,7 +151,7 @@ impl<'a> BlindSpots<'a> {
 
     /// Collects the facts needed to diagnose why an agent can't tell a target's state. `index`
     /// identifies the agent-target pair, and `lost_at` is when its state became stale or unknown.
-    fn evidence(&self, index: RowNo, lost_at: Wall) -> Evidence {
+    fn evidence(&self, target: TargetNo, index: RowNo, lost_at: Wall) -> Evidence {
         let row = &self.rows[index];
         let agent = &self.agents[self.rows.layout().agents[index]];
         let state = self.rows.timelines().row(index).state();
@@ -173,7 +175,7 @@ impl<'a> BlindSpots<'a> {
             interval,
             timeout: row.target.timeout,
             first_within,
-            down_after: self.rows.rules(self.rows.layout().target_of(index)).down_after,
+            down_after: self.rows.rules(target).down_after,
         }
     }
 

@@ -414,7 +414,11 @@ impl Board {
             self.agents.update_faults(&mut self.rows, now);
             targets.append(&mut self.rows.update_timelines(now));
         }
-        for agent in self.agents.all() {
+        // A rehearsal skips the time in which all agents are at rest, so it can skip single ones too.
+        let is_due =
+            |agent: &AgentNo| !self.is_rehearsal || !self.agents.is_at_rest(&self.rows, *agent);
+        let agents: Vec<AgentNo> = self.agents.all().filter(is_due).collect();
+        for &agent in &agents {
             if let Some(notice) = self.agents.evaluate(&self.rows, agent, now) {
                 self.log_event(notice, now);
             }
@@ -422,7 +426,7 @@ impl Board {
         }
         self.update_mutes(now, muted);
         let next_no = &mut || self.targets.next_outage_no();
-        for change in self.agents.evaluate_sites(&self.rows, next_no, now) {
+        for change in self.agents.evaluate_sites(&agents, &self.rows, next_no, now) {
             self.log_change(change, now);
         }
         for target in targets {
@@ -489,7 +493,9 @@ impl Board {
         self.active_mutes = None;
         self.rows.mark_all_dirty();
         self.targets.mark_all_dirty();
+        let is_rehearsal = std::mem::take(&mut self.is_rehearsal);
         self.run_round(now, muted);
+        self.is_rehearsal = is_rehearsal;
         assert_eq!(
             capture_state(self),
             before,

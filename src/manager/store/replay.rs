@@ -29,6 +29,8 @@ pub use crate::compat::in_manager_store_replay::*;
 
 /// Number of records per batch from the read-ahead thread.
 const BATCH_RECORDS: usize = 1024;
+/// The same for [`read_ahead`], whose caller reads the histories of all agents at once.
+const SMALL_BATCH_RECORDS: usize = 128;
 /// Maximum number of record batches that the read-ahead thread may queue for the consumer.
 const BATCHES_AHEAD: usize = 4;
 /// The safety margin for selecting segment files by time. A segment can contain timestamps that are
@@ -61,7 +63,7 @@ pub(crate) fn replay_period(
 ) -> Result<()> {
     thread::scope(|scope| {
         let (recycler, spares) = mpsc::channel();
-        for batch in read_batches(scope, dir, clocks, period, spares)? {
+        for batch in read_batches(scope, dir, clocks, period, BATCH_RECORDS, spares)? {
             let batch = batch?;
             for (epoch, record) in &batch.records {
                 each(*epoch, record);
@@ -83,7 +85,7 @@ pub fn read_ahead<'s>(
     period: Span,
 ) -> Result<impl Iterator<Item = Result<(Epoch, Record)>> + use<>> {
     let (recycler, spares) = mpsc::channel();
-    let batches = read_batches(scope, dir, clocks, period, spares)?;
+    let batches = read_batches(scope, dir, clocks, period, SMALL_BATCH_RECORDS, spares)?;
     Ok(batches.into_iter().flat_map(move |batch| match batch {
         Ok(mut batch) => {
             let records = batch.records.drain(..).map(Ok).collect();
@@ -112,6 +114,7 @@ fn read_batches<'s>(
     dir: &'s Path,
     clocks: &'s Clocks,
     period: Span,
+    batch_records: usize,
     spares: mpsc::Receiver<Batch>,
 ) -> Result<mpsc::Receiver<Result<Batch>>> {
     let read = move |send: &dyn Fn(Result<Batch>)| {
@@ -124,7 +127,7 @@ fn read_batches<'s>(
             if let Ok(record) = Record::parse_checked(line, &mut batch.names) {
                 parsed.push((epoch, record));
             }
-            if parsed.len() == BATCH_RECORDS {
+            if parsed.len() == batch_records {
                 batch.records.append(&mut parsed);
                 send(Ok(mem::replace(&mut batch, spares.try_recv().unwrap_or_default())));
                 batch.records.clear();

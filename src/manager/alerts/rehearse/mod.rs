@@ -133,25 +133,23 @@ impl ReceiverComparison {
     /// Returns the outages that the current rules report to this receiver, but the candidate rules
     /// do not.
     pub fn missed_outages(&self) -> Vec<ReportedOutage> {
-        let still_reported = reported_outages(self.candidate.as_deref().unwrap_or_default());
+        let mut still_reported: ByName<Vec<Span>> = ByName::default();
+        for outage in reported_outages(self.candidate.as_deref().unwrap_or_default()) {
+            still_reported.entry(outage.target).or_default().push(outage.span);
+        }
         let mut missed = reported_outages(self.current.as_deref().unwrap_or_default());
-        missed.retain(|outage| !still_reported.iter().any(|other| outage.overlaps(other)));
+        missed.retain(|ReportedOutage { target, span }| {
+            let mut others = still_reported.get(target).into_iter().flatten();
+            !others.any(|other| span.from < other.until && other.from < span.until)
+        });
         missed
-    }
-}
-
-impl ReportedOutage {
-    /// Returns whether the two outages affect the same target and overlap in time.
-    fn overlaps(&self, other: &ReportedOutage) -> bool {
-        self.target == other.target
-            && self.span.from < other.span.until
-            && other.span.from < self.span.until
     }
 }
 
 /// Returns the distinct outages that `messages` report, in order of first mention.
 fn reported_outages(messages: &[Notification]) -> Vec<ReportedOutage> {
     let mut outages: Vec<ReportedOutage> = Vec::new();
+    let mut latest_indexes = ByName::default();
     for event in messages.iter().flat_map(|message| &message.events) {
         let Subject::Target(target) = &event.subject else {
             continue;
@@ -167,11 +165,14 @@ fn reported_outages(messages: &[Notification]) -> Vec<ReportedOutage> {
         } else {
             Span { from: event.began(), until: event.is.since }
         };
-        let latest = outages.iter_mut().rfind(|outage| outage.target == *target);
+        let latest = latest_indexes.get(target).map(|index: &usize| &mut outages[*index]);
         match latest.filter(|outage| outage.span.until == Wall::LAST) {
             Some(ongoing) if !is_down => ongoing.span.until = span.until.max(ongoing.span.from),
             Some(_) => {}
-            None => outages.push(ReportedOutage { target: target.clone(), span }),
+            None => {
+                latest_indexes.insert(target.clone(), outages.len());
+                outages.push(ReportedOutage { target: target.clone(), span });
+            }
         }
     }
     outages

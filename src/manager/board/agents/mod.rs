@@ -88,6 +88,17 @@ impl Agents {
         self.agents.iter()
     }
 
+    /// Returns whether an agent is fine and has no new input, so that only time could change its state.
+    pub fn is_at_rest(&self, rows: &Rows, index: AgentNo) -> bool {
+        let agent = &self.agents[index];
+        self.sites.is_settled(index)
+            && !agent.site.is_unsettled()
+            && agent.connected_link().is_some()
+            && agent.announced.is(Condition::Fine)
+            && agent.held_until.is_none()
+            && rows.timelines().uplink_down(index).is_none()
+    }
+
     /// Applies an agent's latest result for each target, as of its record `seq`.
     pub fn apply_latest_results(
         &mut self,
@@ -207,10 +218,11 @@ impl Agents {
         self.sites.mark_dirty(agent);
     }
 
-    /// Evaluates the sites after their agents' conditions have been announced, and returns the
-    /// further changes to announce. `next_no` numbers the finished periods.
+    /// Evaluates the sites of the agents that are `due`, after their conditions have been announced,
+    /// and returns the further changes to announce. `next_no` numbers the finished periods.
     pub fn evaluate_sites(
         &mut self,
+        due: &[AgentNo],
         rows: &Rows,
         next_no: &mut dyn FnMut() -> u64,
         now: Wall,
@@ -221,7 +233,7 @@ impl Agents {
         let reconnected_at = built_in.map(|own| self[own].resumed_at);
         let resumed_at = self.sites.woke_at().max(reconnected_at.unwrap_or_default());
         let mut changes = Vec::new();
-        for index in self.all() {
+        for &index in due {
             let agent = &mut self.agents[index];
             let mut alerts = std::mem::take(&mut agent.site);
             changes.extend(alerts.evaluate(&self.sites.current(agent, index, now), next_no, now));

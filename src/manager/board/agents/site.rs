@@ -98,6 +98,13 @@ impl Sites {
         self.sites[index].built_at = None;
     }
 
+    /// Returns whether a site's timeline is current, and neither a doubt nor a disconnection awaits
+    /// its explanation.
+    pub fn is_settled(&self, index: AgentNo) -> bool {
+        let site = &self.sites[index];
+        site.built_at.is_some() && !site.doubts.is_pending() && site.lost_at.is_none()
+    }
+
     pub fn has_dirty(&self) -> bool {
         self.sites.iter().any(|site| site.built_at.is_none() || site.doubts.is_pending())
     }

@@ -236,7 +236,7 @@ impl SiteAlerts {
 
     /// Returns whether the site's announcements can change without any new input.
     pub(super) fn is_unsettled(&self) -> bool {
-        self.has_pending || self.flapping_since.is_some()
+        self.known_from.is_none() || self.has_pending || self.flapping_since.is_some()
     }
 
     /// Returns the finished periods that have a sequence number greater than `no`.
