@@ -5,7 +5,7 @@
 //! timestamps of stored records, the thread replays everything again. Until that replay finishes,
 //! queries are answered from the previous data.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::atomic::Ordering;
@@ -176,10 +176,11 @@ impl Trends {
             return;
         }
         let fleet = core.fleet();
-        trend_data
-            .counters
-            .rows
-            .retain(|(agent, name), _| fleet.probed_by(agent).any(|target| target.name == *name));
+        let targets: HashMap<_, _> = fleet.targets.iter().map(|it| (&it.name, it)).collect();
+        let is_probed = |(agent, name): &(Name, Name)| {
+            targets.get(name).is_some_and(|target| target.probed_by(agent))
+        };
+        trend_data.counters.rows.retain(|row, _| is_probed(row));
         let now = core.now();
         let archive = Archive::new(core, &mut trend_data.past, |past, target| {
             past.days(target, now, &Selection::default())
