@@ -309,16 +309,6 @@ fn the_first_start_migrates_the_edits_and_keeps_their_file() {
     }
 }
 
-/// Loads `text` as the fleet file in `data`, `seconds` ago, with a manager that then stops.
-fn start_once(data: &Path, seconds: u64, text: &str) -> Arc<Fleet> {
-    let _time = time::start(1);
-    time::set_wall_at_zero(ago(seconds * S).0 as i64);
-    std::fs::write(data.join("fleet.json"), text).unwrap();
-    let core = Core::assemble(ManagerOptions::of_test(data), None).unwrap();
-    core.load(&data.join("fleet.json")).unwrap();
-    core.fleet()
-}
-
 #[test]
 fn daily_figures_follow_the_target_and_not_its_name() {
     let _time = time::start(1);
