@@ -92,7 +92,7 @@ fn each_port_goes_with_its_own_host() {
         ("Name;IP;Port\ndns;10.0.0.1, 10.0.0.2;53", "dns 10.0.0.1:53, dns-53 10.0.0.2:53"),
         (
             "Name;IP;Port\ndns;10.0.0.1 / 10.0.0.2;53",
-            "dns 10.0.0.1:53, 10.0.0.2 follows another address in its cell without a comma",
+            "dns 10.0.0.1:53, 10.0.0.2 shares its row with another address",
         ),
         ("UIs: http://a/x (first), http://b/x (second)", "UIs a:80, UIs-80 b:80"),
         ("Host;Port;Status\n10.0.0.9;80;online", "10.0.0.9-80 10.0.0.9:80"),
@@ -489,6 +489,8 @@ fn the_address_is_found_among_remarks_and_lookalikes() {
         "Name,Address,Host,Port\nnas,12 High St,10.0.0.7,445",
         "Name,Address,Server,Port\nnas,Berlin,10.0.0.7,445",
         "Name,Model,IP,Port\nnas,19\" rack,10.0.0.7,445",
+        "host;hostname;port\n10.0.0.7;nas;445",
+        "Name,External port,IP,Port\nnas,8445,10.0.0.7,445",
         "Name,Old IP,New IP,Port\nnas,10.0.0.3,10.0.0.7,445",
         "Name,IP,Port\nnas,10.0.0.7 (DHCP),445",
         "Name,IP,Port\nnas,static 10.0.0.7,445",
@@ -521,6 +523,19 @@ fn a_socket_on_a_switch_is_no_tcp_port() {
         ),
     ] {
         assert_eq!(added(&mut Fleet::default(), list), expected, "{list}");
+    }
+}
+
+#[test]
+fn no_device_is_hidden_in_the_row_of_another() {
+    let second = "nas 10.0.0.7:445, 10.0.0.8 shares its row with another address";
+    for (rows, expected) in [
+        (",Name,IP,Port\nnas,10.0.0.7,445,cam,10.0.0.8,80", second),
+        (",Room\nnas,10.0.0.7,445,\"\ncam,10.0.0.8,80,\"", second),
+        (",Size\nnas,10.0.0.7,445,19\"\ncam,10.0.0.8,80,2\"", "nas 10.0.0.7:445, cam 10.0.0.8:80"),
+    ] {
+        let list = format!("Name,IP,Port{rows}");
+        assert_eq!(added(&mut Fleet::default(), &list), expected, "{list}");
     }
 }
 
@@ -570,7 +585,7 @@ fn only_the_targets_of_the_named_group_are_already_present() {
 #[test]
 fn a_name_that_had_to_be_changed_becomes_the_title() {
     let mut fleet = Fleet::default();
-    added(&mut fleet, "Name;Host;Port\nDrucker Büro;h;1\nСервер;h;2\nnas;h;3");
+    added(&mut fleet, "Name;Host;Port\nDrucker Büro;h;1\nСервер;h;2\n[nas](https://wiki/nas);h;3");
     let titles: Vec<_> = fleet.targets.iter().map(|target| target.title.as_deref()).collect();
     assert_eq!(titles, [Some("Drucker Büro"), Some("Сервер"), None]);
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use super::super::Fleet;
 use super::super::target_address::{PresetScheme, preset_scheme};
 use super::heading::Role;
-use super::{Cell, find_address, find_protocol};
+use super::{Cell, find_protocol, is_address};
 use crate::base::text::format_list;
 use crate::model::Name;
 use crate::model::config::quoted;
@@ -61,8 +61,7 @@ impl Columns {
     pub fn take_group(&mut self, cells: &mut Vec<Cell<'_>>) -> Option<Name> {
         let mut unknown = None;
         for (index, cell) in cells.iter().enumerate() {
-            if cell.role != Role::Group || cell.text.is_empty() || find_address(cell.text).is_some()
-            {
+            if cell.role != Role::Group || cell.text.is_empty() || is_address(cell.text) {
                 continue;
             }
             let group = self.groups.get(cell.text).or(self.groups.get(&group_key(cell.text)));

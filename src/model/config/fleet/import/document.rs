@@ -9,9 +9,7 @@ use super::super::target_address::protect_passwords;
 use super::columns::Columns;
 use super::heading::Role;
 use super::yaml::{self, Node, split_key, strip_comment, strip_dash};
-use super::{
-    Cell, NO_HOST, Service, SkipReason, find_address, has_digit, parse_row, services_in_row,
-};
+use super::{Cell, NO_HOST, Service, SkipReason, is_address, parse_row, services_in_row};
 
 const EXPECTED: &str = "expected a list of objects that each have a name and a host or URL, or Prometheus's \"targets\"";
 
@@ -36,7 +34,7 @@ pub(super) fn is_document(text: &str) -> bool {
             return true;
         }
         if key.chars().all(|char| char.is_alphanumeric() || "_-.".contains(char)) {
-            let is_target = find_address(value).is_some() || has_digit(value);
+            let is_target = is_address(value) || super::has_digit(value);
             is_nested |= item.is_some() || indent(line) > indent(lines[0]);
             has_setting |= !value.is_empty() && (is_host_key(&key) || !is_target);
         }
@@ -173,7 +171,7 @@ fn is_named_host(node: &Node) -> bool {
 /// Returns whether `items` are the entries of a document. They need no names at its top level.
 fn is_entry_list(key: &str, items: &[Node]) -> bool {
     let has_address = |item: &Node| match item {
-        Node::Text(text) => find_address(text).is_some(),
+        Node::Text(text) => is_address(text),
         _ => has_key(item, |key| Role::of(key).is_address()),
     };
     items.iter().any(|item| is_named_host(item) || (key.is_empty() && has_address(item)))

@@ -3,7 +3,7 @@
 //! Deciding row by row would let any other address stand in wherever a device has none.
 
 use super::heading::Role;
-use super::{Cell, find_address, is_host_name, is_host_placeholder};
+use super::{Cell, is_address, is_host_name, is_host_placeholder};
 
 /// The number of sockets of a large switch: 48, and four uplinks.
 const SOCKETS_MAX: u16 = 52;
@@ -24,7 +24,7 @@ impl Column<'_> {
             Role::Foreign | Role::Port => false,
             Role::OtherHost if self.has(is_host_name) => true,
             Role::Neighbor if self.has(is_full_name) => true,
-            _ => self.has(|text| find_address(text).is_some()),
+            _ => self.has(is_address),
         }
     }
 }
@@ -40,12 +40,20 @@ pub(super) fn settle_roles<'a>(rows: &mut [&mut Vec<Cell<'a>>]) -> Option<&'a st
 
     let headed = columns.iter().filter(|column| column.role.is_address()).count();
     let inferred = if headed == 0 { infer_address_column(&mut columns) } else { None };
-    let has_sockets = lists_sockets(&columns);
+    let has_role = |role| columns.iter().any(|column| column.role == role);
+    // In a table without names, the switches are the devices.
+    let has_names = [Role::Name, Role::Label, Role::HostName].into_iter().any(has_role);
+    let has_sockets = has_names && lists_sockets(&columns);
     for (index, column) in columns.iter().enumerate() {
         let is_postal = column.role == Role::Address && headed > 1 && !column.has(resembles_host);
         let is_socket =
             has_sockets && column.heading.eq_ignore_ascii_case("port") && !column.has(is_too_high);
-        let role = if is_postal || is_socket { Role::Foreign } else { column.role };
+        let role = match column.role {
+            _ if is_postal || is_socket => Role::Foreign,
+            // Beside a host name, an address under `Host` is that host's, as in a scanner's output.
+            Role::Host if has_role(Role::HostName) && column.has(is_address) => Role::Qualified,
+            role => role,
+        };
         rows.iter_mut().for_each(|cells| cells[index].role = role);
     }
     inferred
@@ -73,14 +81,12 @@ fn infer_address_column<'a>(columns: &mut [Column<'a>]) -> Option<&'a str> {
 }
 
 /// Returns whether the table says which switch or patch panel each device is on, and has no column
-/// such as `Switch port` for the socket. In a table without names, the switches are the devices.
+/// such as `Switch port` for the socket.
 fn lists_sockets(columns: &[Column<'_>]) -> bool {
-    let has_names =
-        columns.iter().any(|it| [Role::Name, Role::Label, Role::HostName].contains(&it.role));
     let others = columns.iter().filter(|it| matches!(it.role, Role::Neighbor | Role::Foreign));
     let mut headings: Vec<String> = others.map(|it| it.heading.to_lowercase()).collect();
     headings.retain(|heading| heading.contains("switch") || heading.contains("panel"));
-    has_names && !headings.is_empty() && !headings.iter().any(|heading| heading.contains("port"))
+    !headings.is_empty() && !headings.iter().any(|heading| heading.contains("port"))
 }
 
 /// Returns whether `text` has a number that is too high for a socket.
@@ -95,5 +101,5 @@ fn is_full_name(text: &str) -> bool {
 
 /// Returns whether `text` is typical of a column of network addresses, as even `DHCP` is.
 fn resembles_host(text: &str) -> bool {
-    is_full_name(text) || is_host_placeholder(text) || find_address(text).is_some()
+    is_full_name(text) || is_host_placeholder(text) || is_address(text)
 }

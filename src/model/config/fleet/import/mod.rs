@@ -34,8 +34,7 @@ use crate::model::{CheckKind, Name, TargetAddress};
 /// Status values that mark a port as blocked in a table of firewall rules.
 const BLOCKED_STATUSES: [&str; 6] = ["block", "blocked", "deny", "reject", "drop", "closed"];
 /// Words that appear in host columns but are not host names.
-const HOST_PLACEHOLDERS: [&str; 11] =
-    ["all", "any", "none", "tbd", "dhcp", "auto", "dynamic", "unknown", "total", "sum", "summe"];
+const HOST_PLACEHOLDERS: &str = "all any none tbd dhcp auto dynamic unknown total sum summe port";
 /// Well-known ports of UDP-only services, such as NTP, SNMP and WireGuard.
 const UDP_PORTS: [&str; 9] = ["67", "69", "123", "137", "161", "162", "500", "4500", "51820"];
 /// The values allowed in the port column for a ping target: an empty string, or the ICMP type of an
@@ -47,7 +46,7 @@ const ICMP_PORTS: [&str; 3] = ["", "0", "8"];
 pub(crate) const NO_PORT: &str = "has no port";
 const NO_HOST: &str = "has no usable IP address or host name";
 const HAS_RANGE: &str = "has a range of ports instead of one";
-const SHARES_CELL: &str = "follows another address in its cell without a comma";
+const SHARES_ROW: SkipReason = SkipReason::Unsupported("shares its row with another address");
 pub(crate) const USES_UDP: &str = "uses UDP, which can't be checked";
 
 /// A potential target that was found in an imported list.
@@ -252,7 +251,7 @@ fn parse_section(mut lines: Vec<Line>, has_header: bool, columns: &mut Columns) 
 }
 
 fn is_host_placeholder(text: &str) -> bool {
-    HOST_PLACEHOLDERS.contains(&trim_markup(text).to_lowercase().as_str())
+    HOST_PLACEHOLDERS.split(' ').any(|word| word.eq_ignore_ascii_case(trim_markup(text)))
 }
 
 /// Splits `list` into lines and strips comments. A quoted cell may span several lines, as in CSV.
@@ -316,10 +315,11 @@ fn split_cells(line: &str, separator: char, limit: usize) -> Vec<&str> {
 
     let is_balanced = line.matches('"').count() % 2 == 0;
     let mut in_quotes = false;
+    let mut previous = ' ';
     let cells = line.splitn(limit, |c: char| {
-        if c == '"' && is_balanced {
-            in_quotes = !in_quotes;
-        }
+        // After a digit, a quote that closes nothing stands for inches.
+        in_quotes ^= c == '"' && is_balanced && (in_quotes || !previous.is_ascii_digit());
+        previous = c;
         c == separator && !in_quotes
     });
     cells.collect()
@@ -372,12 +372,12 @@ fn parse_cron_row(line: &str) -> Option<Service> {
 /// before the first list of ports.
 fn infer_roles<'a>(texts: &[&'a str]) -> Vec<Cell<'a>> {
     let find_ports = |start| (start..texts.len()).find(|at| is_port_list(trim_markup(texts[*at])));
-    let address_index = texts.iter().position(|text| find_address(text).is_some());
+    let address_index = texts.iter().position(|text| is_address(text));
     let Some(host_index) = address_index.or_else(|| Some(find_ports(1)? - 1)) else {
         return Vec::new();
     };
 
-    let role_of = |text| if find_address(text).is_some() { Role::Address } else { Role::Unknown };
+    let role_of = |text| if is_address(text) { Role::Address } else { Role::Unknown };
     let mut cells: Vec<Cell> = texts.iter().map(|text| Cell::new(role_of(text), text)).collect();
     cells[host_index].role = Role::Address;
     if let Some(port_index) = find_ports(host_index + 1) {
@@ -390,13 +390,13 @@ fn infer_roles<'a>(texts: &[&'a str]) -> Vec<Cell<'a>> {
 /// the line looks like `NAME HOST:PORT`, `HOST PORTS`, `NAME=HOST PORTS` or `NAME: URL`.
 fn parse_free_form(line: &str) -> Vec<Cell<'_>> {
     let (name, rest) = split_name(strip_bullet(line.trim()));
-    let has_several_hosts = rest.split(", ").skip(1).any(|part| find_address(part).is_some());
+    let has_several_hosts = rest.split(", ").skip(1).any(is_address);
     let (host, ports) = if has_several_hosts { (rest, "") } else { split_first_word(rest) };
     // Drop a trailing remark in parentheses.
     let ports = ports.split('(').next().unwrap_or_default().trim();
 
     let has_no_other_text = ports.is_empty() || find_protocol(ports).is_some();
-    if is_port_list(ports) || (has_no_other_text && find_address(host).is_some()) {
+    if is_port_list(ports) || (has_no_other_text && is_address(host)) {
         vec![
             Cell::new(Role::Name, name),
             Cell::new(Role::Address, host),
@@ -444,7 +444,7 @@ fn strip_bullet(line: &str) -> &str {
 /// Returns whether `cell` looks like one or more ports, such as `443`, `53/udp` or `80, 443`. The
 /// numbers are not validated.
 fn is_port_list(cell: &str) -> bool {
-    if !has_digit(cell) || find_address(cell).is_some() {
+    if !has_digit(cell) || is_address(cell) {
         return false;
     }
     cell.split([' ', ',', '/', '&', '+']).all(|part| {
@@ -455,6 +455,10 @@ fn is_port_list(cell: &str) -> bool {
 
 fn has_digit(text: &str) -> bool {
     text.contains(|c: char| c.is_ascii_digit())
+}
+
+fn is_address(text: &str) -> bool {
+    find_address(text).is_some()
 }
 
 /// Returns the first IP address, `HOST:PORT` or URL in `text`. A prefix length such as `/24` is
@@ -509,7 +513,7 @@ fn find_protocol(text: &str) -> Option<Protocol> {
 fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> Vec<Service> {
     let group = columns.take_group(&mut cells);
     let (port_cells, other_cells): (Vec<&Cell>, Vec<&Cell>) = cells.iter().partition(|cell| {
-        cell.role == Role::Port && has_digit(cell.text) && find_address(cell.text).is_none()
+        cell.role == Role::Port && has_digit(cell.text) && !is_address(cell.text)
     });
     let protocol = row_protocol(&other_cells);
     let needs_bare_host = !port_cells.is_empty() || protocol == Some(Protocol::Icmp);
@@ -554,10 +558,13 @@ fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> V
         hosts.push(host_cell.text);
     }
     let mut services = Vec::new();
-    for extra in host_cell.text.split_whitespace().filter_map(find_address) {
-        if !host_cell.heading.is_empty() && !hosts.contains(&extra) {
-            services.push(Service::skipped(extra.into(), SkipReason::Unsupported(SHARES_CELL)));
-        }
+    // Tables may stand side by side, and a stray quote turns the following rows into one cell.
+    let headed = cells.iter().filter(|cell| !cell.heading.is_empty());
+    for cell in headed.filter(|it| it.heading == host_cell.heading || it.text.contains('\n')) {
+        let separators = if cell.text.contains('\n') { " \n\t,;|" } else { " " };
+        let words = cell.text.split(|c| separators.contains(c));
+        let others = words.filter_map(find_address).filter(|address| !hosts.contains(address));
+        services.extend(others.map(|address| Service::skipped(address.into(), SHARES_ROW)));
     }
     for host in hosts {
         for port in &ports {
@@ -632,26 +639,24 @@ fn to_endpoint(
 /// Chooses among several port columns.
 ///
 /// Prefers a column whose heading starts with the same word as the host's, so that `Internal port`
-/// goes with `Internal IP`. Otherwise, chooses the first that is not the inner side of a mapping.
+/// goes with `Internal IP`. Otherwise, chooses the plainest heading that is not the inner side of a
+/// mapping.
 fn choose_port_cell<'c, 'a>(ports: &[&'c Cell<'a>], host: Option<&Cell>) -> Option<&'c Cell<'a>> {
     let first_word =
         |cell: &Cell| cell.heading.split([' ', '_', '-']).next().map(str::to_lowercase);
     ports.iter().copied().min_by_key(|cell| {
         let word = first_word(cell);
         let is_inner = matches!(word.as_deref(), Some("internal" | "container"));
-        (word != host.and_then(first_word), is_inner)
+        (word != host.and_then(first_word), is_inner, cell.heading.contains(' '))
     })
 }
 
 /// Returns the error for an unparsable line. If its last word resembles an address, the error
 /// explains what is wrong with that address.
 fn parse_error(line: &str) -> SkipReason {
-    let last_word = line.split_whitespace().next_back().unwrap_or_default();
-    let resembles_address = last_word.contains(':') || last_word.contains("${");
-    match parse_address(last_word) {
-        Err(error) if resembles_address => SkipReason::Unparsable(error),
-        _ => SkipReason::Unparsable(EXPECTED.to_string()),
-    }
+    let word = line.split_whitespace().next_back().unwrap_or_default();
+    let error = parse_address(word).err().filter(|_| word.contains(':') || word.contains("${"));
+    SkipReason::Unparsable(error.unwrap_or(EXPECTED.to_string()))
 }
 
 /// Chooses the cell of a row that holds the host.
@@ -673,8 +678,7 @@ fn choose_host_cell<'c, 'a>(cells: &[&'c Cell<'a>], needs_bare_host: bool) -> Op
         // A single word where an IP address belongs is a remark, such as `dynamic`.
         let may_be_word = is_best && !matches!(cell.role, Role::Ip | Role::Qualified);
         let may_be_name = may_be_word || cell.text.contains('.') || cell.text == "localhost";
-        let has_host =
-            find_address(cell.text).is_some() || (may_be_name && is_host_name(cell.text));
+        let has_host = is_address(cell.text) || (may_be_name && is_host_name(cell.text));
         has_host && (is_best || may_stand_in) && !is_unset
     };
     cells.filter(is_usable).min_by_key(|cell| {
@@ -728,9 +732,11 @@ fn candidate_names(cells: &[&Cell], host: Option<&str>) -> Vec<String> {
 
 /// Returns a cell's text without any addresses.
 fn label_of(cell: &Cell) -> String {
-    let words: Vec<_> =
-        cell.text.split_whitespace().filter(|word| find_address(word).is_none()).collect();
-    words.join(" ").trim_end_matches(['=', ':']).to_string()
+    let words: Vec<_> = cell.text.split_whitespace().filter(|word| !is_address(word)).collect();
+    let label = words.join(" ");
+    // A Markdown link leaves its opening bracket behind.
+    let label = label.strip_prefix('[').filter(|rest| !rest.contains(']')).unwrap_or(&label);
+    label.trim_end_matches(['=', ':']).to_string()
 }
 
 /// Parses a table cell such as `80, 443`, `53/udp`, `TCP 22 (ssh)` or `8080:80`. `protocol` is the

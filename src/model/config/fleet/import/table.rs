@@ -2,7 +2,7 @@
 
 use super::heading::Role;
 use super::{
-    Cell, detect_separator, find_address, is_host_name, is_host_placeholder, is_port_list,
+    Cell, detect_separator, is_address, is_host_name, is_host_placeholder, is_port_list,
     split_cells, trim_markup,
 };
 
@@ -24,7 +24,7 @@ impl<'a> Table<'a> {
         // A heading such as `host.name` has one dot at most.
         let is_domain = |text: &str| text.matches('.').count() > 1 && is_host_name(text);
         let mut texts = headings.iter().map(|heading| trim_markup(heading));
-        if texts.any(|text| is_domain(text) || find_address(text).is_some() || is_port_list(text)) {
+        if texts.any(|text| is_domain(text) || is_address(text) || is_port_list(text)) {
             return None;
         }
 
@@ -78,10 +78,7 @@ pub(super) fn fill_merged_cells<'a>(cells: &mut [Cell<'a>], above: &[Cell<'a>]) 
         let is_own = (Some(index) < address && cell.role != Role::Group)
             || (cell.role <= Role::Label && cell.role != Role::Port);
         let is_blank = cell.text.is_empty() || cell.text.starts_with(['-', '↳', '└']);
-        if (is_own && !is_blank)
-            || find_address(cell.text).is_some()
-            || is_host_placeholder(cell.text)
-        {
+        if (is_own && !is_blank) || is_address(cell.text) || is_host_placeholder(cell.text) {
             return;
         }
     }
