@@ -12,8 +12,8 @@ use crate::manager::command::args::{self, MONITORING, fleet_path, key_rule, star
 use crate::manager::command::control_client::FLEET_FILE;
 use crate::manager::command::menu::{Console, Menu};
 use crate::manager::command::{control_client, control_server, status};
-use crate::manager::history::archive;
 use crate::manager::history::pruning::prune_catalogue;
+use crate::manager::history::trends;
 use crate::manager::runtime::Core;
 use crate::manager::runtime::accept_agents;
 use crate::manager::shared::{HISTORY_LIMIT_MIN, ManagerOptions};
@@ -224,7 +224,7 @@ fn start_listeners(core: &Arc<Core>, access: Option<Arc<Access>>) -> Result<()> 
     let http_on = access.map(|access| web::start(core, access)).transpose()?;
     core.set_http_address(http_on);
     if http_on.is_none() {
-        archive::start(core, None)?;
+        trends::start(core, None)?;
     }
     // Open the control socket only after the listeners are bound, because invitations and heartbeat
     // URLs contain their addresses.

@@ -1,39 +1,26 @@
 //! Saves the timelines of targets (`days.json`) and sites (`sites.json`), so that they outlive the
 //! records from which they are computed.
 //!
-//! One thread does that, at most once an hour. With `--http`, it also keeps the [`Trends`] up to date,
-//! and saves their timelines. Otherwise, computing the timelines requires an expensive replay of all
-//! records, so it does that only once the stored records have reached half of their size limit.
+//! The thread of `trends` does that, at most once an hour. With `--http`, it has the timelines in
+//! memory. Otherwise, computing them requires an expensive replay of all records, so it does that only
+//! once the stored records have reached half of their size limit.
 
 use std::path::Path;
-use std::sync::Arc;
-use std::time::Duration;
 
 use super::daily_stats::{DailyStats, Days};
 use super::scope::Scope;
 use super::sites::SavedSites;
-use super::trends::Trends;
 use super::window::HistoryWindow;
-use crate::base::error::{Error, Result};
+use crate::base::error::Result;
 use crate::manager::runtime::Core;
 use crate::model::maintenance::Span;
 use crate::model::stats::ResultAccumulator;
 use crate::model::stats::charts::Series;
-use crate::model::{Mono, Name, Wall};
-use crate::sys::clock;
-use crate::sys::threads::{self, STACK_BYTES};
+use crate::model::{Name, Wall};
 
 /// The maximum number of state changes kept per agent and target. Without a limit, an agent could
 /// exhaust memory.
 pub(super) const CHANGES_MAX: usize = 1_000;
-/// How long after startup to wait before the first replay of the stored records, so that agents
-/// have time to deliver their backlogs.
-const FIRST_DELAY: Duration = Duration::from_secs(60);
-/// How often new records are added to the trends.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
-const PAUSE_MIN: Duration = Duration::from_secs(3600);
-/// The minimum pause between two saves, as a multiple of the time that the previous one took.
-const PAUSE_FACTOR: u32 = 200;
 
 /// A snapshot of the timelines, which can be written to disk without holding a lock.
 pub(super) struct Archive {
@@ -75,7 +62,7 @@ impl Archive {
 
 /// Sets aside the files of the archive that are damaged. See
 /// [`StateFile::load`](crate::sys::files::StateFile::load).
-fn set_aside_damaged(data: &Path) -> Result<()> {
+pub(super) fn set_aside_damaged(data: &Path) -> Result<()> {
     let days = DailyStats::file(data).load::<DailyStats>().map(drop);
     days.and(SavedSites::set_aside_damaged(data))
 }
@@ -86,45 +73,6 @@ struct NoStatistics;
 
 impl ResultAccumulator for NoStatistics {
     fn add(&mut self, _at: Wall, _now: Wall, _answered_us: Option<u64>, _is_estimate: bool) {}
-}
-
-/// Spawns the thread that saves the archive. It also feeds `trends`, if the manager has any.
-pub(crate) fn start(core: &Arc<Core>, trends: Option<Arc<Trends>>) -> Result<()> {
-    let core = Arc::clone(core);
-    threads::start("archive", STACK_BYTES, move || run(&core, trends.as_deref()))?;
-    Ok(())
-}
-
-fn run(core: &Core, trends: Option<&Trends>) {
-    let report = |error: Error| core.report_failure(error.to_string());
-    set_aside_damaged(core.data()).unwrap_or_else(report);
-    let mut pause = if trends.is_some() { Duration::ZERO } else { FIRST_DELAY };
-    loop {
-        let due = clock::mono().after(pause);
-        match trends {
-            Some(trends) => follow_records(core, trends, due),
-            None => clock::sleep(pause),
-        }
-        let started = clock::mono();
-        match trends {
-            Some(trends) => trends.save(core),
-            None => save_if_needed(core).unwrap_or_else(report),
-        }
-        pause = PAUSE_MIN.max(clock::mono().since(started) * PAUSE_FACTOR);
-    }
-}
-
-/// Adds new records to `trends`, until it is the time `until` and all of them have been read.
-fn follow_records(core: &Core, trends: &Trends, until: Mono) {
-    loop {
-        match trends.read(core) {
-            Ok(true) => continue,
-            Ok(false) if clock::mono() >= until => return,
-            Ok(false) => {}
-            Err(error) => core.report_failure(error.to_string()),
-        }
-        clock::sleep(POLL_INTERVAL);
-    }
 }
 
 /// Replays the stored records and saves the archive, once they reach half of their size limit.

@@ -5,7 +5,7 @@
 //! ```
 
 mod agent_rows;
-pub(crate) mod archive;
+mod archive;
 mod daily_stats;
 mod line_stats;
 pub(crate) mod past_outages;

@@ -1,6 +1,6 @@
 //! Recent statistics of each target, for the status page, badges, the API and metrics.
 //!
-//! The archive's thread replays the last 90 days of each agent's stored records, and then follows
+//! A background thread replays the last 90 days of each agent's stored records, and then follows
 //! new records as they are written. When the fleet changes, or a clock correction moves the
 //! timestamps of stored records, the thread replays everything again. Until that replay finishes,
 //! queries are answered from the previous data.
@@ -17,7 +17,7 @@ use super::daily_stats::{Days, day_span};
 use super::scope::Scope;
 use super::uptime::Uptime;
 use super::window::HistoryWindow;
-use crate::base::error::Result;
+use crate::base::error::{Error, Result};
 use crate::base::json::object_fields;
 use crate::manager::runtime::Core;
 use crate::manager::store::clock_correction::ClocksCache;
@@ -31,7 +31,16 @@ use crate::model::{Mono, Name, NameInterner, Wall, millis};
 use crate::sys::clock;
 use crate::sys::files::StateFile;
 use crate::sys::log;
+use crate::sys::threads::{self, STACK_BYTES};
 
+/// How long after startup to wait before the first replay of the stored records, so that agents
+/// have time to deliver their backlogs.
+const FIRST_DELAY: Duration = Duration::from_secs(60);
+/// How often new records are added to the trends.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const PAUSE_MIN: Duration = Duration::from_secs(3600);
+/// The minimum pause between two saves, as a multiple of the time that the previous one took.
+const PAUSE_FACTOR: u32 = 200;
 /// How often the histories are reloaded, to drop data that is no longer needed. Each load uses a
 /// time window that extends this far into the future, so that it covers new records until the next
 /// reload.
@@ -158,12 +167,12 @@ impl Trends {
     /// Spawns the background thread that keeps the statistics up to date.
     pub fn start(core: &Arc<Core>) -> Result<Arc<Trends>> {
         let trends = Arc::new(Trends::default());
-        archive::start(core, Some(Arc::clone(&trends)))?;
+        start(core, Some(Arc::clone(&trends)))?;
         Ok(trends)
     }
 
     /// Reads the next batch of records, and returns whether there may be more.
-    pub(super) fn read(&self, core: &Core) -> Result<bool> {
+    fn read(&self, core: &Core) -> Result<bool> {
         self.reader.lock().expect("reader lock poisoned").read(core, self)
     }
 
@@ -195,6 +204,45 @@ impl Trends {
                 core.report_failure(error.to_string());
             }
         }
+    }
+}
+
+/// Spawns the thread that saves the archive. It also feeds `trends`, if the manager has any.
+pub(crate) fn start(core: &Arc<Core>, trends: Option<Arc<Trends>>) -> Result<()> {
+    let core = Arc::clone(core);
+    threads::start("trends", STACK_BYTES, move || run(&core, trends.as_deref()))?;
+    Ok(())
+}
+
+fn run(core: &Core, trends: Option<&Trends>) {
+    let report = |error: Error| core.report_failure(error.to_string());
+    archive::set_aside_damaged(core.data()).unwrap_or_else(report);
+    let mut pause = if trends.is_some() { Duration::ZERO } else { FIRST_DELAY };
+    loop {
+        let due = clock::mono().after(pause);
+        match trends {
+            Some(trends) => follow_records(core, trends, due),
+            None => clock::sleep(pause),
+        }
+        let started = clock::mono();
+        match trends {
+            Some(trends) => trends.save(core),
+            None => archive::save_if_needed(core).unwrap_or_else(report),
+        }
+        pause = PAUSE_MIN.max(clock::mono().since(started) * PAUSE_FACTOR);
+    }
+}
+
+/// Adds new records to `trends`, until it is the time `until` and all of them have been read.
+fn follow_records(core: &Core, trends: &Trends, until: Mono) {
+    loop {
+        match trends.read(core) {
+            Ok(true) => continue,
+            Ok(false) if clock::mono() >= until => return,
+            Ok(false) => {}
+            Err(error) => core.report_failure(error.to_string()),
+        }
+        clock::sleep(POLL_INTERVAL);
     }
 }
 
