@@ -7,8 +7,8 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::Wall;
 use super::cron::Cron;
-use super::{FailureKind, Wall};
 use crate::base::crypto::sha256;
 use crate::base::time_zone::Zone;
 use crate::base::units::{Host, HostPort, format_duration};
@@ -164,12 +164,6 @@ impl fmt::Display for Timing {
 pub(crate) struct CheckInSettings<'k> {
     pub grace: &'k mut Option<Duration>,
     pub secret_hash: &'k mut Option<SecretHash>,
-}
-
-/// Returns whether a failed result just means that the heartbeat is still waiting for its first
-/// check-in.
-pub(crate) fn is_waiting(why: FailureKind, text: &str) -> bool {
-    why == FailureKind::Local && text == WAITING
 }
 
 /// The first 128 bits of the SHA-256 hash of a heartbeat's secret, written as 32 hex digits.

@@ -47,7 +47,7 @@ pub(crate) use path::{DOUBT_NETWORKS_MAX, Doubt, network_of};
 pub use path::{PathEvidence, PathFault, PathState};
 pub use rules::{CERT_DAYS_DEFAULT, DownWhen, MonitoredTarget, Rules, Until, Versioned};
 pub use sample::{Failure, FailureKind, Phases, Sample};
-pub(crate) use sample::{INITIAL_RTO_US, Measurement};
+pub(crate) use sample::{FailureDetail, INITIAL_RTO_US, Measurement};
 pub use target::{ProbeSettings, Recheck, SettingsInterner, Target, Want};
 
 #[cfg(not(test))]

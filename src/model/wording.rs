@@ -7,7 +7,7 @@ use std::fmt;
 
 use super::heartbeat::JobRun;
 use super::line::LossPlace;
-use super::{CheckKind, FailureKind};
+use super::{CheckKind, FailureDetail, FailureKind};
 use crate::base::keyword::words;
 use crate::base::text::format_list;
 
@@ -106,9 +106,10 @@ impl Reason {
             FailureKind::Unreachable => Reason::NoRoute,
             FailureKind::Reset | FailureKind::Closed => Reason::Closed,
             FailureKind::Dns => Reason::Dns,
-            FailureKind::Mismatch => {
-                http_status(text).map_or(Reason::WrongResponse, Reason::HttpStatus)
-            }
+            FailureKind::Mismatch => match FailureDetail::decode(why, text) {
+                Some(FailureDetail::HttpStatus(status)) => Reason::HttpStatus(status),
+                _ => Reason::WrongResponse,
+            },
             FailureKind::Local => Reason::NotProbed,
             FailureKind::Unsupported => Reason::Unsupported,
         }
@@ -164,14 +165,6 @@ impl Reason {
             Reason::JobFailed => "the job failed",
         }
     }
-}
-
-/// Returns the HTTP status with which a failure's message begins. Records store it nowhere else.
-fn http_status(text: &str) -> Option<u16> {
-    // Older agents write `HOST:PORT returned 502 Bad Gateway`.
-    let after_address = text.split_once(' ').and_then(|(_, rest)| rest.strip_prefix("returned "));
-    let word = after_address.unwrap_or(text).split([' ', ',']).next()?;
-    word.parse().ok().filter(|status| word.len() == 3 && *status >= 100)
 }
 
 /// What the states of a target at its locations say about where its problem lies.

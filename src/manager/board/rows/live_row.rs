@@ -17,11 +17,12 @@ use crate::manager::evaluate::health::{State, Streak};
 use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
 use crate::manager::evaluate::row_driver::RowUpdate;
 use crate::manager::evaluate::timeline::Timeline;
-use crate::model::heartbeat::{self, JobRun};
+use crate::model::heartbeat::JobRun;
 use crate::model::maintenance::Span;
 use crate::model::stats::CompactLatency;
 use crate::model::{
-    Certificate, CheckKind, FailureKind, MonitoredTarget, Name, Sample, Target, Wall, millis,
+    Certificate, CheckKind, FailureDetail, FailureKind, MonitoredTarget, Name, Sample, Target,
+    Wall, millis,
 };
 
 /// Maximum number of state changes kept per agent and target. This is enough for the outages of an
@@ -32,10 +33,6 @@ const RECENT_MAX: usize = 128;
 /// How long before the end of a pause a result may seem to be, and still count. This allows for the
 /// error in the estimate of the agent's clock.
 const RESUME_TOLERANCE: Duration = Duration::from_secs(1);
-/// The prefix of an agent's error message for a failed DNS lookup.
-const UNRESOLVED_PREFIX: &str = "resolve";
-/// The prefix of an agent's error message when its network is down.
-const NO_NETWORK_PREFIX: &str = "no network";
 
 /// The state of a target as one agent sees it, in the form that is saved across manager restarts.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -59,6 +56,7 @@ pub struct RowResult {
     pub us: u64,
     /// The kind of failure, or `None` if the probe succeeded.
     pub why: Option<FailureKind>,
+    detail: Option<FailureDetail>,
     /// The error message, or empty if the probe succeeded.
     pub text: Box<str>,
 }
@@ -66,7 +64,8 @@ pub struct RowResult {
 impl RowResult {
     pub fn new(at: Wall, us: u64, failure: Option<(FailureKind, &str)>) -> RowResult {
         let (why, text) = failure.unzip();
-        RowResult { at, us, why, text: text.unwrap_or_default().into() }
+        let detail = failure.and_then(|(why, text)| FailureDetail::decode(why, text));
+        RowResult { at, us, why, detail, text: text.unwrap_or_default().into() }
     }
 }
 
@@ -338,10 +337,7 @@ impl LiveRow {
     /// Returns whether the target is a heartbeat that is still waiting for its job's first
     /// check-in, according to the latest result.
     pub fn is_waiting(&self) -> bool {
-        let Some(RowResult { why: Some(why), text, .. }) = &self.last else {
-            return false;
-        };
-        heartbeat::is_waiting(*why, text)
+        self.last.as_ref().is_some_and(|last| last.detail == Some(FailureDetail::Waiting))
     }
 
     /// Discards the provisional timeline, which showed the agent's latest results while its backlog
@@ -390,10 +386,9 @@ impl LiveRow {
     /// Returns whether the latest probe got no response, regardless of whether the agent blamed the
     /// target or its own network.
     pub fn is_unresponsive(&self) -> bool {
-        self.last.as_ref().is_some_and(|last| match last.why {
-            Some(FailureKind::Timeout | FailureKind::Unreachable) => true,
-            Some(FailureKind::Local) => last.text.starts_with(NO_NETWORK_PREFIX),
-            _ => false,
+        self.last.as_ref().is_some_and(|last| {
+            matches!(last.why, Some(FailureKind::Timeout | FailureKind::Unreachable))
+                || last.detail == Some(FailureDetail::NoNetwork)
         })
     }
 
@@ -405,14 +400,10 @@ impl LiveRow {
         let Some(last) = current else {
             return if self.is_skipped { LatestProbe::Skipped } else { LatestProbe::Missing };
         };
-        match last.why {
-            Some(FailureKind::Local) if last.text.starts_with(NO_NETWORK_PREFIX) => {
-                LatestProbe::NoNetwork
-            }
-            Some(FailureKind::Local) if last.text.starts_with(UNRESOLVED_PREFIX) => {
-                LatestProbe::Unresolved
-            }
-            Some(why) if why.is_agent_side() => LatestProbe::OwnError,
+        match last.detail {
+            Some(FailureDetail::NoNetwork) => LatestProbe::NoNetwork,
+            Some(FailureDetail::Unresolved) => LatestProbe::Unresolved,
+            _ if last.why.is_some_and(FailureKind::is_agent_side) => LatestProbe::OwnError,
             _ => LatestProbe::Usable,
         }
     }
