@@ -27,7 +27,8 @@ use crate::sys::log;
 #[doc(hidden)]
 pub use crate::compat::in_agent_options::*;
 
-/// Maximum value of `--flush`, the time for which records are batched before being written.
+/// Maximum value of `--flush`, the time for which records are batched before being written. Without
+/// that option, they are written at once, but wait this long to be sent to another host.
 const FLUSH_MAX: Duration = Duration::from_secs(10);
 
 pub const PROGRAM: Program = Program {
@@ -54,8 +55,9 @@ pub const PROGRAM: Program = Program {
          service's directory, or ~/.local/state/tcpmon/agent)",
         "--spool-limit SIZE  disk space for results that managers have not fetched; at the limit, \
          results are summarised, then the oldest are dropped and the gap is recorded (default: 64MiB)",
-        "--flush D  batch routine successes for up to this long before writing and sending them, \
-         which saves traffic; failures and recoveries never wait; at most 10s (default: 50ms)",
+        "--flush D  write and send routine successes within this time, at most 10s; without this \
+         option, they are written at once, and sent to a manager on another host within 10s; \
+         failures and recoveries never wait",
         "--allow CIDR  only probe addresses in this network, such as 10.0.0.0/8 or 2001:db8::/32, \
          whatever a manager configures; may be repeated (default: anything)",
         "--deny CIDR  never probe addresses in this network; overrides --allow; may be repeated",
@@ -133,6 +135,7 @@ impl AgentOptions {
         let name_in_key = keys.iter().flatten().find_map(|key| key.agent.clone());
         let name = args.parsed("--name", str::parse)?.or(name_in_key);
         let name = name.unwrap_or_else(|| files::host_name("agent"));
+        let flush = args.parsed("--flush", |text| parse_flush_delay(FLUSH_MAX, text))?;
         Ok(AgentOptions {
             is_built_in: false,
             listen,
@@ -143,7 +146,8 @@ impl AgentOptions {
             spool: spool::SpoolOptions {
                 limit: args
                     .value("--spool-limit", |text| parse_size_at_least(spool::LIMIT_MIN, text))?,
-                flush: args.value("--flush", |text| parse_flush_delay(FLUSH_MAX, text))?,
+                flush: flush.unwrap_or(spool::FLUSH_DEFAULT),
+                send_within: if flush.is_some() { Duration::ZERO } else { FLUSH_MAX },
                 sync_plain_every: spool::SYNC_PLAIN_EVERY,
             },
             reach: AddressFilter::parse(args.all("--allow"), args.all("--deny"))?,

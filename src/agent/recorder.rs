@@ -135,13 +135,15 @@ impl Recorder {
     }
 
     /// Sets the latencies above which any of the targets is slow, in ascending order. Any
-    /// target's limit may have changed, so its next results may change its state.
+    /// target's limit may have changed, so neither its waiting results nor its next ones are routine.
     pub(crate) fn set_slow_limits(&self, us: Vec<u64>) {
         let mut table = lock(&self.table);
         table.routine.slow_limits_us = us;
         for row in table.rows.values_mut() {
             row.undecided = results_to_confirm(&row.target);
         }
+        self.spool.expedite();
+        self.spool.notifier.notify();
     }
 
     /// Records an event other than a probe result.

@@ -1,4 +1,4 @@
-//! Decides how long a result may wait to be written and sent with others, if `--flush` is long.
+//! Decides how long a result may wait to be sent with others.
 //!
 //! Waiting saves traffic, but must neither delay an alert nor let a target go stale. Only routine
 //! successes wait, and never for longer than their target's interval.

@@ -3,6 +3,11 @@
 //! Because the file is separate from the spool, the agent can use it to detect missing records.
 //! Records are missing if a spool file was removed, or if a manager is restored from a backup and
 //! asks for records that the agent has already deleted.
+//!
+//! The file is also a write-ahead log of the records that are in flight. A manager may have stored
+//! any of those, and a summary that it has in part is lost. After a restart, the agent therefore
+//! needs to know them before any manager has connected. Each saved range reaches ahead of what was
+//! sent, and is renewed when half of that margin is used, so that sending rarely waits for a save.
 
 use std::path::Path;
 use std::time::Duration;
@@ -10,7 +15,6 @@ use std::time::Duration;
 use crate::base::error::Result;
 use crate::base::json::object_fields;
 use crate::model::{Epoch, Mono};
-use crate::sys::clock;
 use crate::sys::files::StateFile;
 use crate::sys::journal::InFlight;
 
@@ -19,8 +23,11 @@ use crate::sys::journal::InFlight;
 ///
 /// Managers apply the same limit to their list of runs whose records have been deleted.
 const RUNS_MAX: usize = 1000;
-/// Interval at which the current run's last sequence number is saved.
+/// Interval at which the current run's last sequence number is saved, unless all managers keep up
+/// with it. They then know that number, and a save would only wear out flash storage.
 pub const SAVE_EVERY: Duration = Duration::from_secs(60);
+/// How long records wait for their range to be saved. A disk that hangs must not stop delivery.
+const SAVE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of in-flight (sent but unacknowledged) record ranges to remember per agent run.
 /// This allows two ranges per manager: one sent by the current agent process, and one by an earlier
 /// process.
@@ -37,30 +44,43 @@ pub struct Run {
     /// The ranges of records that this process has sent, but that managers have not acknowledged
     /// yet.
     in_flight: Vec<InFlight>,
-    /// The ranges of records that an earlier agent process had sent, but that were still
-    /// unacknowledged when it exited.
+    /// The ranges of records that an earlier agent process may have sent without getting an
+    /// acknowledgement.
     left_over: Vec<InFlight>,
+    /// The number of records by which the saved ranges reach beyond `in_flight`. It is 0 until the
+    /// run is about to be sent, because such records can't be summarised after a restart.
+    margin: u64,
 }
 
 object_fields!(InFlight: acknowledged, sent);
-object_fields!(Run: epoch, order, last, left_over; in_flight);
+object_fields!(Run: epoch, order, last, left_over; in_flight, margin);
 
 /// The agent's runs, as saved in `runs.json`.
+#[derive(Default)]
 pub struct RunLog {
     file: StateFile,
     /// The agent's runs (one for each time it was started), oldest first.
     pub all: Vec<Run>,
-    is_dirty: bool,
-    save_at: Mono,
+    /// The runs as they are on disk.
+    saved: Vec<Run>,
+    is_save_due: bool,
+    /// Since when a range of records has been waiting to be saved.
+    requested_at: Option<Mono>,
+    /// The [margin](Run::margin) of a run that is being sent.
+    margin: u64,
+    /// The last record of the current run that all managers have acknowledged.
+    pub delivered: u64,
+    /// When to check next whether the managers keep up, and the record that they must have by then.
+    next_check: (Mono, u64),
 }
 
 impl RunLog {
     /// Loads the list of the agent's runs from the data directory. A corrupt file is renamed and
-    /// ignored.
-    pub fn open(dir: &Path) -> Result<RunLog> {
+    /// ignored. `margin` is the number of records that may be sent after each save.
+    pub fn open(dir: &Path, margin: u64) -> Result<RunLog> {
         let file = StateFile::new(dir.join("runs.json"), "a list of runs");
-        let runs = file.load()?.unwrap_or_default();
-        Ok(RunLog { file, all: runs, is_dirty: false, save_at: clock::mono() })
+        let all: Vec<Run> = file.load()?.unwrap_or_default();
+        Ok(RunLog { file, saved: all.clone(), all, margin, ..RunLog::default() })
     }
 
     /// Returns the ordinal number for a new run of the agent process.
@@ -72,13 +92,13 @@ impl RunLog {
     /// list is then too long, the run with the fewest records is dropped.
     pub fn record_last_seq(&mut self, epoch: Epoch, order: u64, last: u64) {
         if let Some(run) = self.all.iter_mut().find(|run| run.epoch == epoch) {
-            self.is_dirty |= last > run.last;
             run.last = last.max(run.last);
             return;
         }
-        self.is_dirty = true;
+        self.is_save_due = true;
         let index = self.all.partition_point(|run| run.order <= order);
-        let run = Run { epoch, order, last, in_flight: Vec::new(), left_over: Vec::new() };
+        let run =
+            Run { epoch, order, last, in_flight: Vec::new(), left_over: Vec::new(), margin: 0 };
         self.all.insert(index, run);
         if self.all.len() > RUNS_MAX {
             let shortest = (0..RUNS_MAX).min_by_key(|index| self.all[*index].last);
@@ -86,68 +106,91 @@ impl RunLog {
         }
     }
 
-    /// Records that the spool's files for a run of an earlier process end at `last`.
-    ///
-    /// The saved ranges can be [`SAVE_EVERY`] old. If the run had a manager, any later record may
-    /// have been sent too, so those records count as in flight.
-    pub fn record_stored(&mut self, epoch: Epoch, order: u64, last: u64) {
-        let run = self.all.iter_mut().find(|run| run.epoch == epoch);
-        if let Some(run) = run.filter(|run| run.last < last && !run.left_over.is_empty()) {
-            run.left_over.insert(0, InFlight { acknowledged: run.last, sent: last });
+    /// Makes a save due if a manager has been behind for [`SAVE_EVERY`]. `last` is the current run's
+    /// last durable record.
+    pub fn check_delivery(&mut self, last: u64, now: Mono) {
+        let (check_at, expected) = self.next_check;
+        if now >= check_at {
+            self.is_save_due |= self.delivered < expected;
+            self.next_check = (now.after(SAVE_EVERY), last);
         }
-        self.record_last_seq(epoch, order, last);
     }
 
-    /// Returns whether the caller should save the list of runs now. If so, marks the list as saved
-    /// and schedules the next save.
-    pub fn take_save_due(&mut self, now: Mono) -> bool {
-        let is_due = self.is_dirty && now >= self.save_at;
-        if is_due {
-            self.is_dirty = false;
-            self.save_at = now.after(SAVE_EVERY);
+    /// Sets the ranges of records in `epoch` that have been sent, or are about to be, but are not
+    /// yet acknowledged. Returns whether the caller should start a save.
+    pub fn set_in_flight(&mut self, epoch: Epoch, in_flight: Vec<InFlight>, now: Mono) -> bool {
+        let Some(index) = self.all.iter().position(|run| run.epoch == epoch) else { return false };
+        self.all[index].in_flight = in_flight;
+        if self.is_covered(epoch, self.margin / 2) {
+            return false;
         }
-        is_due
+        // The following runs are sent next. Include them, so that short ones don't each need a save.
+        self.all[index].margin = self.margin;
+        let mut left = self.margin;
+        for run in &mut self.all[index + 1..] {
+            run.margin = run.margin.max(left);
+            left = left.saturating_sub(run.last);
+        }
+        self.is_save_due = true;
+        let is_new = self.requested_at.is_none();
+        self.requested_at.get_or_insert(now);
+        is_new
     }
 
-    /// Marks the run log as unsaved, and makes the next save due immediately.
-    pub fn mark_unsaved(&mut self) {
-        self.is_dirty = true;
-        self.save_at = Mono(0);
+    /// Returns whether the saved ranges cover the records of `epoch` that are in flight, and
+    /// `ahead` more.
+    fn is_covered(&self, epoch: Epoch, ahead: u64) -> bool {
+        let saved = find(&self.saved, epoch).map_or(&[][..], |run| &run.left_over);
+        let mut in_flight = find(&self.all, epoch).into_iter().flat_map(|run| &run.in_flight);
+        in_flight.all(|&InFlight { acknowledged, sent }| {
+            let covers =
+                |range: &InFlight| range.acknowledged <= acknowledged && sent + ahead <= range.sent;
+            acknowledged == sent || saved.iter().any(covers)
+        })
     }
 
-    /// Sets the ranges of records in `epoch` that have been sent but not yet acknowledged.
-    pub fn set_in_flight(&mut self, epoch: Epoch, in_flight: Vec<InFlight>) {
-        let Some(run) = self.all.iter_mut().find(|run| run.epoch == epoch) else { return };
-        let is_first_manager = run.in_flight.is_empty() && !in_flight.is_empty();
-        run.in_flight = in_flight;
-        // After a restart, `record_stored` needs to know that the run had a manager.
-        if is_first_manager {
-            self.mark_unsaved();
-        }
+    /// Returns whether the records of `epoch` that were last set as in flight may be sent.
+    pub fn may_send(&self, epoch: Epoch, now: Mono) -> bool {
+        self.is_covered(epoch, 0)
+            || self.requested_at.is_some_and(|at| now.since(at) >= SAVE_TIMEOUT)
     }
 
     /// Returns the ranges of records in `epoch` that have been sent to managers but not yet
     /// acknowledged.
     pub fn in_flight(&self, epoch: Epoch) -> Vec<InFlight> {
-        let run = self.all.iter().find(|run| run.epoch == epoch);
-        run.map(Run::all_in_flight).unwrap_or_default()
+        find(&self.all, epoch).map(|run| run.all_in_flight(0)).unwrap_or_default()
     }
 
-    /// Returns the file and a snapshot of its content, so that the caller can write it
-    /// without holding a lock.
-    pub fn snapshot(&self) -> (StateFile, Vec<Run>) {
-        let runs = self.all.iter().map(|run| Run { left_over: run.all_in_flight(), ..run.clone() });
-        (self.file.clone(), runs.collect())
+    /// Returns the file and a snapshot of its content if a save is due, so that the caller can
+    /// write it without holding a lock. The caller must then call [`RunLog::end_save`].
+    pub fn begin_save(&mut self) -> Option<(StateFile, Vec<Run>)> {
+        let runs = self.all.iter();
+        let runs = runs.map(|run| Run { left_over: run.all_in_flight(run.margin), ..run.clone() });
+        std::mem::take(&mut self.is_save_due).then(|| (self.file.clone(), runs.collect()))
+    }
+
+    /// Records the snapshot that was saved, or `None` if the save failed and has to be repeated.
+    pub fn end_save(&mut self, saved: Option<Vec<Run>>) {
+        self.is_save_due |= saved.is_none();
+        if let Some(saved) = saved {
+            self.saved = saved;
+            self.requested_at = None;
+        }
     }
 }
 
+fn find(runs: &[Run], epoch: Epoch) -> Option<&Run> {
+    runs.iter().rfind(|run| run.epoch == epoch)
+}
+
 impl Run {
-    /// Returns the ranges of records that have been sent but not acknowledged. Ranges from this run
-    /// of the agent come first, followed by those left over from earlier runs.
-    fn all_in_flight(&self) -> Vec<InFlight> {
-        let mut all = self.in_flight.clone();
+    /// Returns the ranges of records that have been sent but not acknowledged. Those of this process
+    /// come first, extended by `margin` records, followed by those left over from earlier ones.
+    fn all_in_flight(&self, margin: u64) -> Vec<InFlight> {
+        let extend = |range: &InFlight| InFlight { sent: range.sent + margin, ..*range };
+        let mut all: Vec<InFlight> = self.in_flight.iter().map(extend).collect();
         all.extend(self.left_over.iter().filter(|range| !self.in_flight.contains(range)));
-        all.truncate(IN_FLIGHT_MAX);
+        all.truncate(IN_FLIGHT_MAX.max(self.in_flight.len()));
         all
     }
 }
@@ -156,9 +199,17 @@ impl Run {
 mod tests {
     use super::*;
 
-    fn write(runs: &RunLog) {
-        let (file, runs) = runs.snapshot();
-        file.save(&runs).unwrap();
+    const MARGIN: u64 = 10;
+    const NOW: Mono = Mono(0);
+
+    fn part(acknowledged: u64, sent: u64) -> InFlight {
+        InFlight { acknowledged, sent }
+    }
+
+    fn write(runs: &mut RunLog) {
+        let (file, snapshot) = runs.begin_save().unwrap();
+        file.save(&snapshot).unwrap();
+        runs.end_save(Some(snapshot));
     }
 
     fn ends(runs: &RunLog) -> Vec<(u64, u64)> {
@@ -168,14 +219,14 @@ mod tests {
     #[test]
     fn the_longest_and_latest_runs_are_kept_with_their_last_numbers() {
         let dir = tempfile::tempdir().unwrap();
-        let mut runs = RunLog::open(dir.path()).unwrap();
+        let mut runs = RunLog::open(dir.path(), MARGIN).unwrap();
         assert_eq!(runs.next_order(), 1);
         for (order, last) in [(2, 10), (2, 9), (1, 5)] {
             runs.record_last_seq(Epoch(order + 5), order, last);
         }
         assert_eq!(ends(&runs), [(6, 5), (7, 10)]);
-        write(&runs);
-        let mut again = RunLog::open(dir.path()).unwrap();
+        write(&mut runs);
+        let mut again = RunLog::open(dir.path(), MARGIN).unwrap();
         assert_eq!(again.all, runs.all);
         assert_eq!(again.next_order(), 3);
         // An agent that keeps crashing does not forget the longer runs before.
@@ -185,37 +236,64 @@ mod tests {
         assert_eq!(again.all.len(), RUNS_MAX);
         assert_eq!(ends(&again)[..3], [(6, 5), (7, 10), (207, 1)]);
         assert_eq!(again.next_order(), 1200);
-        write(&again);
-        assert_eq!(RunLog::open(dir.path()).unwrap().all, again.all);
+        write(&mut again);
+        assert_eq!(RunLog::open(dir.path(), MARGIN).unwrap().all, again.all);
     }
 
     #[test]
     fn records_that_were_being_sent_are_known_after_a_restart() {
-        let part = |acknowledged, sent| InFlight { acknowledged, sent };
         let dir = tempfile::tempdir().unwrap();
-        let mut runs = RunLog::open(dir.path()).unwrap();
-        runs.record_last_seq(Epoch(7), 1, 90);
-        runs.set_in_flight(Epoch(7), vec![part(5, 9)]);
-        runs.set_in_flight(Epoch(7), vec![part(6, 9)]);
-        write(&runs);
-        let mut again = RunLog::open(dir.path()).unwrap();
-        assert_eq!(again.in_flight(Epoch(7)), [part(6, 9)]);
+        let mut runs = RunLog::open(dir.path(), MARGIN).unwrap();
+        for (order, last) in [(1, 90), (2, 6), (3, 90), (4, 90)] {
+            runs.record_last_seq(Epoch(order), order, last);
+            runs.set_in_flight(Epoch(order), vec![part(0, 0)], NOW);
+        }
+        runs.set_in_flight(Epoch(1), vec![part(5, 9)], NOW);
+        runs.set_in_flight(Epoch(1), vec![part(6, 9)], NOW);
+        write(&mut runs);
+        let mut again = RunLog::open(dir.path(), MARGIN).unwrap();
+        // One margin is shared by the runs that follow. The rest of the backlog can be summarised.
+        let saved = [1, 2, 3, 4].map(|order| again.in_flight(Epoch(order))[0]);
+        assert_eq!(saved, [part(6, 19), part(0, 10), part(0, 4), part(0, 0)]);
         // These go to another manager; the first has not connected again.
-        again.set_in_flight(Epoch(7), vec![part(20, 30)]);
-        assert_eq!(again.in_flight(Epoch(7)), [part(20, 30), part(6, 9)]);
+        again.set_in_flight(Epoch(1), vec![part(20, 30)], NOW);
+        assert_eq!(again.in_flight(Epoch(1)), [part(20, 30), part(6, 19)]);
+    }
+
+    #[test]
+    fn records_wait_only_if_they_are_outside_the_saved_ranges() {
+        let dir = tempfile::tempdir().unwrap();
+        for (range, starts_save, may_send) in [
+            (part(25, 35), false, true),
+            (part(25, 36), true, true),
+            (part(25, 40), true, true),
+            (part(25, 41), true, false),
+            // The manager was restored from a backup.
+            (part(19, 25), true, false),
+            (part(0, 0), false, true),
+        ] {
+            let mut runs = RunLog::open(dir.path(), MARGIN).unwrap();
+            let epoch = Epoch(runs.next_order());
+            runs.record_last_seq(epoch, epoch.0, 90);
+            runs.set_in_flight(epoch, vec![part(20, 30)], NOW);
+            write(&mut runs);
+            assert_eq!(runs.set_in_flight(epoch, vec![range], NOW), starts_save, "{range:?}");
+            assert_eq!(runs.may_send(epoch, NOW), may_send, "{range:?}");
+            assert!(runs.may_send(epoch, NOW.after(SAVE_TIMEOUT)), "{range:?}");
+        }
     }
 
     #[test]
     fn a_damaged_list_of_runs_is_renamed() {
         let dir = tempfile::tempdir().unwrap();
-        let mut runs = RunLog::open(dir.path()).unwrap();
+        let mut runs = RunLog::open(dir.path(), MARGIN).unwrap();
         runs.record_last_seq(Epoch(7), 1, 10);
-        write(&runs);
+        write(&mut runs);
         let path = dir.path().join("runs.json");
         let whole = std::fs::read(&path).unwrap();
         for bytes in [&[][..], &whole[..whole.len() / 2], &vec![0; whole.len()]] {
             std::fs::write(&path, bytes).unwrap();
-            assert_eq!(RunLog::open(dir.path()).unwrap().all, []);
+            assert_eq!(RunLog::open(dir.path(), MARGIN).unwrap().all, []);
             assert!(!path.exists() && dir.path().join("runs.json.bad").exists());
         }
     }

@@ -98,7 +98,7 @@ fn run(session: &Arc<Session>, mut reader: ChannelReader, writer: ChannelWriter)
 
 /// Sends messages until the session ends, then closes the connection.
 fn send(session: &Arc<Session>, mut writer: ChannelWriter) {
-    let mut sender = Sender::new(Arc::clone(session));
+    let mut sender = Sender::new(Arc::clone(session), writer.takes_blanks);
     while !session.has_ended() {
         let generation = session.agent.notifier.generation();
         let mut out = Vec::new();

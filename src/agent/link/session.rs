@@ -137,7 +137,8 @@ impl Session {
         if let Some(ip) = self.peer {
             self.agent.prober.record_contact(ip, Contact::ManagerMessage);
         }
-        self.handle_message(Message::parse(line)?)
+        // A blank line is a keepalive.
+        if line.is_empty() { Ok(()) } else { self.handle_message(Message::parse(line)?) }
     }
 
     /// Returns why the session ended: "replaced by a newer connection" if that is the case, and
@@ -399,6 +400,11 @@ impl Session {
         Ok(())
     }
 
+    /// Returns whether the manager is on another host, so that its traffic may cost money.
+    pub(super) fn is_remote(&self) -> bool {
+        self.peer.is_some_and(|ip| !listen::is_local_address(ip))
+    }
+
     /// Returns whether the session has ended or been replaced.
     pub(crate) fn has_ended(&self) -> bool {
         lock(&self.shared).ended || !lock(&self.agent.managers).is_current(self.serial)
@@ -529,6 +535,7 @@ mod tests {
     use crate::net::link::protocol::{
         self, Cursor, EpochRange, Fork, Hello, Message, Offer, Role, Status,
     };
+    use crate::sys::clock;
     use crate::sys::clock::simulated::{self as time, SeededRng};
     use crate::sys::files::simulated as disk;
     use crate::sys::journal::{Appender, SegmentHeader};
@@ -588,9 +595,13 @@ mod tests {
     }
 
     fn configure(session: &mut SimSession, targets: usize) {
+        configure_every(session, targets, Duration::from_secs(5));
+    }
+
+    fn configure_every(session: &mut SimSession, targets: usize, interval: Duration) {
         let targets: Vec<Target> = (0..targets)
             .map(|n| {
-                let terms = ProbeSettings::every(Duration::from_secs(5), Duration::from_secs(1));
+                let terms = ProbeSettings::every(interval, Duration::from_secs(1));
                 Target::new(
                     format!("t{n}").parse().unwrap(),
                     "192.0.2.1:80".parse().unwrap(),
@@ -678,7 +689,7 @@ mod tests {
         let (_time, _disk) = (time::start(1), disk::start());
         let name = "a".parse().unwrap();
         let mut agent =
-            SimAgent::start_with_flush(Path::new("/a"), &name, 64 << 20, FLUSH).unwrap();
+            SimAgent::start_with_flush(Path::new("/a"), &name, 64 << 20, Some(FLUSH)).unwrap();
         let (_, mut session) = agent.accept(&hello()).unwrap();
         configure(&mut session, 1);
         let succeed = |_: &Target| (Duration::from_millis(1), None);
@@ -693,17 +704,245 @@ mod tests {
         let resume = Message::Resume(vec![(agent.epoch(), 0).into()]).line();
         session.receive(resume.as_bytes().trim_ascii_end()).unwrap();
         let mut known = Known::default();
-        let mut deliver = || {
-            while let out @ [_, ..] = &session.next_output()[..] {
-                let lines = out.split(|b| *b == b'\n').filter(|line| !line.is_empty());
-                lines.for_each(|line| known.take(line));
+        for (at, missing) in [(now, 1), (now.after(FLUSH_DEFAULT), 0)] {
+            time::set_mono(at);
+            lines(&drain(&agent, &mut session)).for_each(|line| known.take(line));
+            assert_eq!(known.mark - known.last, missing);
+        }
+    }
+
+    /// Advances an agent whose probes all succeed.
+    fn run_for(agent: &mut SimAgent, time: Duration) {
+        let until = clock::mono().after(time);
+        while clock::mono() < until {
+            time::set_mono(clock::mono().after(Duration::from_millis(10)));
+            agent.step(|_| (Duration::from_millis(1), None));
+        }
+    }
+
+    fn hear(session: &mut SimSession, message: Message) -> Result<(), String> {
+        session.receive(message.line().as_bytes().trim_ascii_end())
+    }
+
+    /// Returns all that the agent sends without any time passing.
+    fn drain(agent: &SimAgent, session: &mut SimSession) -> Vec<u8> {
+        let mut sent = Vec::new();
+        loop {
+            let before = sent.len();
+            sent.extend(session.next_output());
+            agent.write_spool();
+            sent.extend(session.next_output());
+            if sent.len() == before {
+                return sent;
             }
-            known.mark - known.last
-        };
-        assert_eq!(deliver(), 1);
-        time::set_mono(now.after(FLUSH_DEFAULT));
-        agent.step(succeed);
-        assert_eq!(deliver(), 0);
+        }
+    }
+
+    fn lines(output: &[u8]) -> impl Iterator<Item = &[u8]> {
+        output.split(|byte| *byte == b'\n').filter(|line| !line.is_empty())
+    }
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    /// An agent and a manager that acknowledges everything at once. Only deadlines and notifications
+    /// wake the sender.
+    struct Site {
+        agent: SimAgent,
+        session: SimSession,
+        /// The target that refuses connections.
+        down: Option<Name>,
+    }
+
+    /// What the agent has sent in some time.
+    #[derive(Debug, Default)]
+    struct Traffic {
+        /// The number of times at which it sent anything.
+        packets: u32,
+        statuses: u32,
+        blanks: u32,
+        results: u64,
+        /// The longest time from the start of a probe until its result was sent.
+        delay: Duration,
+    }
+
+    impl Site {
+        /// Starts the agent, and runs it until its results are routine.
+        fn new(manager: &str, flush: Option<Duration>, targets: usize, interval_s: u32) -> Site {
+            let name = "a".parse().unwrap();
+            let agent =
+                SimAgent::start_with_flush(Path::new("/a"), &name, 64 << 20, flush).unwrap();
+            let (_, session) = agent.accept_from(&hello(), manager.parse().ok()).unwrap();
+            let mut session = session.with_blanks();
+            configure_every(&mut session, targets, SECOND * interval_s);
+            hear(&mut session, Message::Resume(vec![(agent.epoch(), 0).into()])).unwrap();
+            let mut site = Site { agent, session, down: None };
+            site.run(SECOND * interval_s * 10);
+            site
+        }
+
+        fn run(&mut self, time: Duration) -> Traffic {
+            let until = clock::mono().after(time);
+            let mut traffic = Traffic::default();
+            while clock::mono() < until {
+                self.agent.step(|target| {
+                    let is_down = self.down.as_ref() == Some(&target.name);
+                    (Duration::from_millis(1), is_down.then_some(FailureKind::Refused))
+                });
+                let is_due = self.session.next_at() <= clock::mono();
+                let sent = if is_due { drain(&self.agent, &mut self.session) } else { Vec::new() };
+                traffic.packets += u32::from(!sent.is_empty());
+                for line in sent.split_inclusive(|byte| *byte == b'\n') {
+                    self.receive(line.trim_ascii_end(), &mut traffic);
+                }
+                let next = self.agent.next_at().unwrap_or(until).min(self.session.next_at());
+                time::set_mono(next.min(until).max(clock::mono()));
+            }
+            traffic
+        }
+
+        fn receive(&mut self, line: &[u8], traffic: &mut Traffic) {
+            if line.is_empty() {
+                traffic.blanks += 1;
+                return self.session.receive(line).unwrap();
+            }
+            let Ok(record) = Record::parse(line) else {
+                traffic.statuses += u32::from(line.starts_with(br#"{"msg":"beat""#));
+                return;
+            };
+            if let Body::Result(sample) = record.body {
+                traffic.results += 1;
+                traffic.delay = traffic.delay.max(clock::wall().since(sample.at));
+            }
+            let ack = Message::Ack { epoch: self.agent.epoch(), seq: record.seq };
+            hear(&mut self.session, ack).unwrap();
+        }
+    }
+
+    #[test]
+    fn routine_results_wait_only_for_a_manager_on_another_host_and_only_by_default() {
+        const REMOTE: &str = "10.0.0.9";
+        let at_once = Duration::from_millis(60);
+        // The bounds are for 100 s, in which the line's quality is recorded up to twice.
+        for (manager, flush, targets, interval_s, packets_max, delay_max) in [
+            (REMOTE, None, 20, 10, 12, SECOND * 10),
+            (REMOTE, None, 20, 60, 12, SECOND * 10),
+            (REMOTE, None, 4, 2, 62, SECOND * 2),
+            (REMOTE, None, 200, 10, 42, SECOND * 5),
+            (REMOTE, Some(FLUSH_DEFAULT), 20, 10, 212, at_once),
+            (REMOTE, Some(SECOND * 3), 20, 10, 45, SECOND * 3 + at_once),
+            ("127.0.0.1", None, 20, 10, 212, at_once),
+            ("in-process", None, 20, 10, 212, at_once),
+        ] {
+            let (_time, _disk) = (time::start(1), disk::start());
+            let traffic = Site::new(manager, flush, targets, interval_s).run(SECOND * 100);
+            let case = format!("{manager}, {flush:?}, {targets} every {interval_s} s: {traffic:?}");
+            assert!(traffic.packets <= packets_max && traffic.delay <= delay_max, "{case}");
+            assert!(traffic.results >= targets as u64 * u64::from(90 / interval_s), "{case}");
+        }
+    }
+
+    #[test]
+    fn results_that_wait_to_be_sent_survive_a_kill() {
+        let (_time, _disk) = (time::start(1), disk::start());
+        let mut site = Site::new("10.0.0.9", None, 20, 10);
+        site.run(SECOND);
+        let before = site.agent.last();
+        assert_eq!(site.run(SECOND * 7).results, 0);
+        let last = site.agent.last();
+        assert!(last > before + 10);
+        time::set_mono(clock::mono().after(FLUSH_DEFAULT));
+        site.agent.write_spool();
+        drop(site);
+        assert_eq!(connected_agent().0.ranges()[0].last, last);
+    }
+
+    #[test]
+    fn no_result_waits_after_a_failure_or_when_the_manager_asks() {
+        let at_once = Duration::from_millis(60);
+        let (_time, _disk) = (time::start(1), disk::start());
+        let mut site = Site::new("10.0.0.9", None, 20, 10);
+        site.run(SECOND * 5);
+        hear(&mut site.session, Message::SlowLimits { at: Wall(0), us: Vec::new() }).unwrap();
+        assert!(site.run(at_once).results > 5);
+        assert!(site.run(SECOND * 20).delay <= at_once);
+
+        site.run(SECOND * 100);
+        for down in [Some("t3".parse().unwrap()), None] {
+            site.down = down;
+            site.run(SECOND * 10 + at_once);
+            assert!(site.run(SECOND * 40).delay <= at_once);
+        }
+    }
+
+    #[test]
+    fn an_idle_agent_sends_its_status_once_a_minute_and_otherwise_blank_lines() {
+        let (_time, _disk) = (time::start(1), disk::start());
+        let traffic = Site::new("10.0.0.9", None, 0, 10).run(SECOND * 600);
+        // Two more packets have the line's quality.
+        assert_eq!((traffic.packets, traffic.blanks, traffic.statuses), (62, 60, 10));
+
+        // An older manager would end the session.
+        let (agent, mut session) = connected_agent();
+        hear(&mut session, Message::Resume(vec![(agent.epoch(), 0).into()])).unwrap();
+        let traffic = Site { agent, session, down: None }.run(SECOND * 600);
+        assert!(traffic.blanks == 0 && traffic.statuses >= 60, "{traffic:?}");
+    }
+
+    /// The agent stops in the middle of a backlog. Without a link, its next run fills the spool.
+    #[test]
+    fn a_stop_during_a_backlog_costs_no_result_that_the_manager_lacks() {
+        const LIMIT: u64 = 1 << 20;
+        let start = || SimAgent::start(Path::new("/a"), &"a".parse().unwrap(), LIMIT).unwrap();
+        for (acknowledged_batches, is_power_cut) in [(0, false), (1, true), (2, false), (2, true)] {
+            let (_time, _disk) = (time::start(1), disk::start());
+            let mut agent = start();
+            let (_, mut session) = agent.accept(&hello()).unwrap();
+            configure(&mut session, 200);
+            run_for(&mut agent, Duration::from_secs(140));
+            let epoch = agent.epoch();
+
+            hear(&mut session, Message::Resume(vec![(epoch, 0).into()])).unwrap();
+            let mut known = Known::default();
+            for batch in 0..=acknowledged_batches {
+                if batch > 0 {
+                    hear(&mut session, Message::Ack { epoch, seq: known.last }).unwrap();
+                }
+                let before = known.last;
+                while known.last == before {
+                    agent.write_spool();
+                    lines(&session.next_output()).for_each(|line| known.take(line));
+                }
+            }
+            // The end of the last batch is lost on its way.
+            let stored = known.last - 7;
+            drop((agent, session));
+            if is_power_cut {
+                disk::with(|disk| disk.cut_power(Path::new("/a"), &mut SeededRng::new(1)));
+            }
+
+            let mut agent = start();
+            run_for(&mut agent, Duration::from_secs(300));
+            let (_, mut session) = agent.accept(&hello()).unwrap();
+            hear(&mut session, Message::Resume(vec![(epoch, stored).into()])).unwrap();
+            let last = agent.ranges()[0].last;
+            let (mut next, mut results, mut summaries) = (stored + 1, 0, 0);
+            while next <= last {
+                for record in lines(&drain(&agent, &mut session)).flat_map(Record::parse) {
+                    next = record.seq + 1;
+                    match record.body {
+                        Body::Summary { of, .. } => {
+                            summaries += 1;
+                            results += of.iter().map(|target| target.count).sum::<u64>();
+                        }
+                        Body::Gap { why, .. } => panic!("a gap ({why}) after {stored}"),
+                        _ => results += 1,
+                    }
+                }
+                hear(&mut session, Message::Ack { epoch, seq: next - 1 }).unwrap();
+            }
+            assert!(summaries > 0, "the spool never reached its limit");
+            assert_eq!(results, last - stored);
+        }
     }
 
     #[test]
@@ -727,14 +966,7 @@ mod tests {
         time::set_mono(Mono(1_000 * MS));
         agent.step(|_| unreachable!("there are no targets"));
         let mut known = Known::default();
-        loop {
-            let out = session.next_output();
-            if out.is_empty() {
-                break;
-            }
-            let lines = out.split(|b| *b == b'\n').filter(|line| !line.is_empty());
-            lines.for_each(|line| known.take(line));
-        }
+        lines(&drain(&agent, &mut session)).for_each(|line| known.take(line));
         assert!(known.last > 0 && known.last == agent.last());
     }
 
@@ -783,11 +1015,7 @@ mod tests {
         let again = Message::Resume(cursors).line();
         session.receive(again.as_bytes().trim_ascii_end()).unwrap();
         let mut known = Known::default();
-        let said =
-            std::iter::from_fn(|| Some(session.next_output()).filter(|said| !said.is_empty()));
-        for out in said {
-            out.split(|b| *b == b'\n').filter(|l| !l.is_empty()).for_each(|line| known.take(line));
-        }
+        lines(&drain(&agent, &mut session)).for_each(|line| known.take(line));
         assert_eq!((known.epoch, known.last), (Some(epoch), last));
     }
 
@@ -866,10 +1094,7 @@ mod tests {
         for second in 0..20 {
             time::set_mono(Mono(second * 1_000 * MS));
             agent.step(|_| unreachable!("there are no targets"));
-            let says = std::iter::repeat_with(|| session.next_output())
-                .take_while(|said| !said.is_empty());
-            let said: Vec<u8> = says.flatten().collect();
-            for line in said.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
+            for line in lines(&drain(&agent, &mut session)) {
                 let answer = match (Record::parse(line), Message::parse(line)) {
                     (Ok(record), _) => {
                         Message::Ack { epoch: sent[sent.len() - 1], seq: record.seq }
@@ -897,20 +1122,13 @@ mod tests {
     fn a_repeated_resume_is_ignored_and_an_ack_of_an_unknown_run_fails() {
         let (_time, _disk) = (time::start(1), disk::start());
         let (mut agent, mut session) = connected_agent();
-        let hear = |session: &mut SimSession, message: Message| {
-            session.receive(message.line().as_bytes().trim_ascii_end())
-        };
         time::set_mono(Mono(1_000 * MS));
         agent.step(|_| unreachable!("there are no targets"));
         let epoch = agent.epoch();
         let mut sent = Known::default();
         for _ in 0..3 {
             hear(&mut session, Message::Resume(vec![(epoch, 0).into()])).unwrap();
-            let outputs = std::iter::repeat_with(|| session.next_output());
-            for out in outputs.take_while(|out| !out.is_empty()) {
-                let lines = out.split(|b| *b == b'\n').filter(|line| !line.is_empty());
-                lines.for_each(|line| sent.take(line));
-            }
+            lines(&drain(&agent, &mut session)).for_each(|line| sent.take(line));
             assert_eq!(sent.last, agent.last());
         }
         let unknown = Epoch(epoch.0 ^ 1);

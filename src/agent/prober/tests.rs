@@ -183,6 +183,7 @@ fn recorder(dir: &Path) -> Arc<Recorder> {
     let options = spool::SpoolOptions {
         limit: spool::LIMIT_MIN,
         flush: Duration::ZERO,
+        send_within: Duration::ZERO,
         sync_plain_every: spool::SYNC_PLAIN_EVERY,
     };
     let spool = Spool::open(dir, Id(1), options).unwrap();

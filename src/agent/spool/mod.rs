@@ -7,6 +7,9 @@
 //! it leave the queue, because a failed sync requires writing it again to a new segment. Finally,
 //! its segment is deleted once every manager has acknowledged it.
 //!
+//! Writing late would lose records in a crash, but sending late loses nothing. So a routine record
+//! is written at once, and gets a second deadline by which to send it to a manager on another host.
+//!
 //! Writing and syncing use separate threads because an fsync can take seconds. Successful results
 //! are synced less often than other records, to reduce wear on flash storage.
 //!
@@ -44,7 +47,7 @@ pub const FLUSH_DEFAULT: Duration = Duration::from_millis(50);
 /// Maximum delay between writing a record and starting its sync.
 pub const SYNC_EVERY: Duration = Duration::from_secs(1);
 /// The default maximum delay before a successful probe result is fsynced. The delay is longer than
-/// for other records, because each sync writes about 8 KiB and wears out flash storage.
+/// for other records, because each sync writes about 20 KiB and wears out flash storage.
 pub const SYNC_PLAIN_EVERY: Duration = Duration::from_secs(15);
 /// Successful probe results are normally synced less often than other records. Once this many bytes
 /// are unsynced, they too are synced within [`SYNC_EVERY`].
@@ -53,6 +56,8 @@ const PLAIN_BYTES_MAX: usize = 64 * 1024;
 pub const RETRY_EVERY: Duration = Duration::from_secs(1);
 /// Minimum spool limit, in bytes.
 pub const LIMIT_MIN: u64 = 256 * 1024;
+/// The typical size of two records. Saving the run log allows half a segment to be sent.
+const TWO_RECORDS_BYTES: u64 = 256;
 
 /// The size limit and timing of a spool.
 pub struct SpoolOptions {
@@ -60,6 +65,9 @@ pub struct SpoolOptions {
     pub limit: u64,
     /// Maximum delay between creating a routine result and writing it.
     pub flush: Duration,
+    /// Maximum delay between creating a routine result and sending it to another host, once it is
+    /// written.
+    pub(crate) send_within: Duration,
     /// Maximum delay between writing a successful probe result and syncing it to disk. Urgent
     /// records are synced sooner.
     pub sync_plain_every: Duration,
@@ -121,13 +129,14 @@ impl Spool {
         for note in notes {
             log::line(format_args!("spool: {note}"));
         }
-        let mut runs = RunLog::open(data)?;
+        let limits = SpaceLimits::new(data, options.limit);
+        let mut runs = RunLog::open(data, limits.segment_bytes / TWO_RECORDS_BYTES)?;
         for stored in index.epochs() {
-            runs.record_stored(stored.epoch, stored.order, stored.last());
+            runs.record_last_seq(stored.epoch, stored.order, stored.last());
         }
         let order = index.next_order().max(runs.next_order());
         let header = SegmentHeader::new(agent, Epoch(clock::random()), order);
-        let limits = SpaceLimits::new(data, options.limit);
+        runs.record_last_seq(header.epoch, order, 0);
         limits.create_reserves();
         let appender = Appender::new(dir, header, limits.segment_bytes);
         let spool = Arc::new(Spool {
@@ -156,23 +165,30 @@ impl Spool {
 
     /// Queues a record and returns its sequence number. Never waits for the disk.
     pub fn push(&self, at: Wall, body: &Body) -> u64 {
-        self.push_within(at, body, FLUSH_DEFAULT)
+        self.push_within(at, body, Duration::ZERO)
     }
 
-    /// Like [`Spool::push`], for a record that may wait for `patience` if the flush delay is that long.
+    /// Like [`Spool::push`], for a routine record, which need not be sent before `patience` is over.
     pub(crate) fn push_within(&self, at: Wall, body: &Body, patience: Duration) -> u64 {
-        let delay = patience.max(FLUSH_DEFAULT).min(self.options.flush);
-        let (seq, is_due) = lock(&self.queue).push(at, body, clock::mono().after(delay));
+        let now = clock::mono();
+        let write_by = now.after(patience.max(FLUSH_DEFAULT).min(self.options.flush));
+        let send_by = now.after(patience.min(self.options.send_within));
+        let (seq, is_due) = lock(&self.queue).push(at, body, write_by, send_by);
         if is_due {
             self.wake_writer.notify_one();
         }
         seq
     }
 
-    /// Writes the queued records within [`FLUSH_DEFAULT`], even if the flush delay is longer.
+    /// Has all records so far written within [`FLUSH_DEFAULT`] and then sent, even routine ones.
     pub(crate) fn expedite(&self) {
         lock(&self.queue).expedite(clock::mono().after(FLUSH_DEFAULT));
         self.wake_writer.notify_one();
+    }
+
+    /// Returns until when the current run's records after `sent` may wait to be sent to another host.
+    pub(crate) fn send_by(&self, sent: u64) -> Option<Mono> {
+        lock(&self.queue).send_by(sent)
     }
 
     /// Returns the sequence number of the latest record.
@@ -268,16 +284,28 @@ impl Spool {
         lock(&self.queue).dropped
     }
 
-    /// Sets which records of `epoch` have been sent to managers but not acknowledged. Compaction
-    /// must leave those records unchanged.
+    /// Sets which records of `epoch` have been sent to managers, or are about to be, but are not
+    /// acknowledged. Compaction must leave those records unchanged, even after a restart.
     pub fn set_in_flight(&self, epoch: Epoch, in_flight: Vec<InFlight>) {
-        lock(&self.runs).set_in_flight(epoch, in_flight);
+        let now = clock::mono();
+        let needs_save = lock(&self.runs).set_in_flight(epoch, in_flight, now);
+        if needs_save {
+            lock(&self.queue).sync_at = Some(now);
+            self.wake_syncer.notify_one();
+        }
+    }
+
+    /// Returns whether the records of `epoch` that are set as in flight may be sent, because the disk
+    /// has that information or can't take it. Otherwise, the notifier signals the end of the save.
+    pub(crate) fn may_send(&self, epoch: Epoch) -> bool {
+        self.disk_error().is_some() || lock(&self.runs).may_send(epoch, clock::mono())
     }
 
     /// Deletes the records of `epoch` up to `through`, which every manager has acknowledged.
     pub fn delete_through(&self, epoch: Epoch, through: u64) {
         if epoch == self.epoch {
             lock(&self.queue).drop_through(through);
+            lock(&self.runs).delivered = through;
         }
         let mut index = lock(&self.index);
         let removed = index.remove_through(epoch, through, Some(self.epoch));
@@ -375,10 +403,14 @@ impl Spool {
         }
     }
 
+    /// Returns the job that syncs the written records. If there is none, only saves the run log.
     fn begin_sync(&self) -> Option<Arc<SyncJob>> {
-        let mut appender = lock(&self.appender);
         lock(&self.queue).sync_at = None;
-        appender.begin_sync()
+        let job = lock(&self.appender).begin_sync();
+        if job.is_none() {
+            self.save_runs();
+        }
+        job
     }
 
     /// Applies the result of a sync, then does the slow housekeeping that must not delay the
@@ -403,36 +435,32 @@ impl Spool {
         }
         drop(queue);
         self.wake_writer.notify_one();
-        // Save the run's last sequence number before `keep_within_limit` can delete the run's
+        let mut runs = lock(&self.runs);
+        runs.record_last_seq(self.epoch, self.order, last);
+        runs.check_delivery(last, clock::mono());
+        drop(runs);
+        // Save each run's last sequence number before `keep_within_limit` can delete the run's
         // files, which are the only other place where it is recorded.
-        self.save_run_end(last);
+        self.save_runs();
         if job.has_fresh {
             lock(&self.room).create_reserves();
         }
         self.keep_within_limit(last);
     }
 
-    /// Updates the run log with the last sequence number that the current run has stored durably.
     /// Writes the run log to disk if a save is due. A failed save is reported as a disk error until
     /// a later one succeeds.
-    fn save_run_end(&self, last: u64) {
-        let mut runs = lock(&self.runs);
-        runs.record_last_seq(self.epoch, self.order, last);
-        if !runs.take_save_due(clock::mono()) {
-            return;
-        }
-        let (file, snapshot) = runs.snapshot();
-        drop(runs);
+    fn save_runs(&self) {
+        let Some((file, snapshot)) = lock(&self.runs).begin_save() else { return };
         let outcome = file.save(&snapshot);
-        if outcome.is_err() {
-            lock(&self.runs).mark_unsaved();
-        }
+        lock(&self.runs).end_save(outcome.is_ok().then_some(snapshot));
         let unsaved = outcome.err().map(|error| error.to_string());
         let mut queue = lock(&self.queue);
         if let (Some(error), None) = (&unsaved, &queue.unsaved) {
             log::line(format_args!("spool: {error}"));
         }
         queue.unsaved = unsaved;
+        self.notifier.notify();
     }
 
     /// Handles a failed write or sync. All records that are not durable are written again later.

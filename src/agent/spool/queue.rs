@@ -4,6 +4,8 @@
 //! manager has acknowledged it. While the disk is failing, records are sent directly from the
 //! queue.
 
+use std::collections::VecDeque;
+
 use super::RETRY_EVERY;
 use crate::model::record::{self, Body, GapReason, SeqSpan};
 use crate::model::{Mono, Wall};
@@ -15,6 +17,9 @@ use crate::sys::journal::gap_line;
 pub const BATCH_BYTES: usize = 32 * 1024;
 /// Maximum number of queued records.
 pub const QUEUE_MAX: usize = if cfg!(test) { 3_000 } else { 65_536 };
+/// Maximum number of routine records that wait to be sent together. A larger batch saves hardly any
+/// more traffic, and could fill the smallest send window.
+const HELD_MAX: usize = 64;
 /// The minimum capacity, in bytes, that `Queue::lines` keeps when it is shrunk.
 const LINES_BYTES_KEPT: usize = 4 * 1024;
 
@@ -27,6 +32,8 @@ pub struct Queue {
     written_bytes: usize,
     /// The earliest of the deadlines by which the unwritten records must be written.
     write_by: Mono,
+    /// The times by which the latest [`HELD_MAX`] records must be sent, newest first.
+    send_deadlines: VecDeque<Mono>,
     /// The last sequence number assigned.
     pub last: u64,
     /// The sequence number of the last record written to a file.
@@ -55,11 +62,13 @@ pub struct Queue {
 }
 
 impl Queue {
-    /// Queues a record that must be written by `deadline`. Returns its sequence number, and whether
-    /// the writer must be woken. If the queue is full, the record is dropped, but still uses up a
-    /// sequence number.
-    pub fn push(&mut self, at: Wall, body: &Body, deadline: Mono) -> (u64, bool) {
+    /// Queues a record with its two deadlines. Returns its sequence number, and whether the writer
+    /// must be woken. If the queue is full, the record is dropped, but still uses up a sequence
+    /// number.
+    pub fn push(&mut self, at: Wall, body: &Body, write_by: Mono, send_by: Mono) -> (u64, bool) {
         self.last += 1;
+        self.send_deadlines.truncate(HELD_MAX - 1);
+        self.send_deadlines.push_front(send_by);
         let span = SeqSpan { first: self.last, seq: self.last };
         if self.count >= QUEUE_MAX {
             let (dropped, _) = self.overflow.get_or_insert((span, at));
@@ -68,7 +77,7 @@ impl Queue {
             return (self.last, false);
         }
         let write_at_before = self.write_at();
-        self.write(span, at, body, deadline);
+        self.write(span, at, body, write_by);
         (self.last, self.write_at() != write_at_before)
     }
 
@@ -81,9 +90,19 @@ impl Queue {
         self.count += 1;
     }
 
-    /// Brings the next write forward to `deadline`, unless it is due earlier.
+    /// Brings the next write forward to `deadline`, unless it is due earlier, and lets no record so
+    /// far wait to be sent.
     pub fn expedite(&mut self, deadline: Mono) {
         self.write_by = self.write_by.min(deadline);
+        self.send_deadlines.clear();
+    }
+
+    /// Returns the earliest time by which a record after `sent` must be sent. Returns `None` if
+    /// there is no such record, or if they can't wait at all.
+    pub fn send_by(&self, sent: u64) -> Option<Mono> {
+        let unsent = usize::try_from(self.last.saturating_sub(sent)).ok()?;
+        let deadlines = self.send_deadlines.iter().take(unsent);
+        deadlines.min().copied().filter(|_| unsent <= self.send_deadlines.len())
     }
 
     fn unwritten_bytes(&self) -> usize {

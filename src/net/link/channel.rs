@@ -166,6 +166,8 @@ pub struct ChannelWriter {
     sealer: Option<CipherState>,
     /// Shortens outgoing lines, if the peer is a manager that can restore them.
     compactor: Option<Box<Compactor>>,
+    /// Whether the peer is a manager that takes a blank line as a keepalive.
+    pub(crate) takes_blanks: bool,
 }
 
 impl ChannelWriter {
@@ -428,8 +430,8 @@ impl Handshake {
     fn send_hello(&mut self, me: &LocalEndpoint<'_>, key: Option<&Key>) -> Result<(), Error> {
         self.secrets().own_addr = self.lines.source().local();
         let hello = self.secrets().prove(&me.hello(key), me.identity);
-        let line =
-            Message::Hello(ProvenHello { compact: me.role == Role::Manager, ..hello }).line();
+        let compact = me.role == Role::Manager;
+        let line = Message::Hello(ProvenHello { compact, blanks: compact, ..hello }).line();
         self.asked = clock::mono();
         self.send(&line)
     }
@@ -484,7 +486,12 @@ impl Handshake {
                 expanded: VecDeque::new(),
                 is_closed: false,
             },
-            writer: ChannelWriter { stream, sealer: Some(sealer), compactor },
+            writer: ChannelWriter {
+                stream,
+                sealer: Some(sealer),
+                compactor,
+                takes_blanks: peer.blanks,
+            },
         })
     }
 }

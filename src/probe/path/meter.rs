@@ -21,6 +21,9 @@ use crate::model::{INITIAL_RTO_US, Mono, micros, millis, network_of};
 const MINUTE: Duration = Duration::from_secs(60);
 /// The period of the first record is short, so that a new site soon has figures.
 const FIRST_PERIOD: Duration = Duration::from_secs(15);
+/// The longest period of a line without loss. Each record costs an fsync and two packets, which is
+/// all that an agent with rare probes writes.
+const CALM_PERIOD_MAX: Duration = Duration::from_secs(300);
 /// How long the loss must be low for a degraded line to recover.
 const RECOVERY: Duration = Duration::from_secs(300);
 /// The windows in which loss is sought. The short ones find heavy loss quickly, and the longest is
@@ -206,6 +209,8 @@ impl Degradation {
 #[derive(Debug, Default)]
 pub(super) struct LineMeter {
     pub threshold: LossThreshold,
+    /// The shortest interval of any target, which a period without loss follows.
+    pub shortest_interval: Duration,
     /// The hosts by the index of their point. The entry for the router stays empty.
     hosts: [Option<Host>; POINTS],
     router: Router,
@@ -572,9 +577,11 @@ impl LineMeter {
         pings
     }
 
-    /// Returns when the current period ends.
+    /// Returns when the current period ends. Around a loss, no period is longer than a minute.
     pub fn period_end(&self) -> Option<Mono> {
-        self.period.map(|(_, end)| end)
+        let (began, end) = self.period?;
+        let has_loss = self.lost_at.is_some_and(|at| began.since(at) <= RECOVERY);
+        Some(if has_loss || self.is_degraded() { end.min(began.after(MINUTE)) } else { end })
     }
 
     /// Assesses the loss. Returns the quality of the current period if that is over, or if the line
@@ -604,7 +611,8 @@ impl LineMeter {
         for host in self.hosts.iter_mut().flatten() {
             host.round_trips.clear();
         }
-        self.period = has_hosts.then_some((now, now.after(MINUTE)));
+        let length = self.shortest_interval.clamp(MINUTE, CALM_PERIOD_MAX);
+        self.period = has_hosts.then_some((now, now.after(length)));
         quality
     }
 

@@ -364,6 +364,7 @@ impl<T> PathMonitor<T> {
         for routers in &mut self.routers {
             routers.set_shortest_interval(interval);
         }
+        self.meter.shortest_interval = interval;
     }
 
     /// Submits a probe result, which is later returned to the caller in an [`Action::Record`]. A

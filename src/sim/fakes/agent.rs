@@ -44,7 +44,7 @@ pub type Finding = (Duration, Option<FailureKind>);
 impl SimAgent {
     /// Starts an agent on the data in `dir`, with the given spool limit.
     pub fn start(dir: &Path, name: &Name, spool_limit: u64) -> Result<SimAgent> {
-        SimAgent::start_with_flush(dir, name, spool_limit, FLUSH_DEFAULT)
+        SimAgent::start_with_flush(dir, name, spool_limit, None)
     }
 
     /// Like [`SimAgent::start`], with the given value of `--flush`.
@@ -52,11 +52,14 @@ impl SimAgent {
         dir: &Path,
         name: &Name,
         spool_limit: u64,
-        flush: Duration,
+        flush: Option<Duration>,
     ) -> Result<SimAgent> {
         crate::sys::files::ensure_dir(dir)?;
         let usual = AgentOptions::built_in(name, Duration::ZERO);
-        let spool = spool::SpoolOptions { limit: spool_limit, flush, ..usual.spool };
+        let mut spool = spool::SpoolOptions { limit: spool_limit, ..usual.spool };
+        if let Some(flush) = flush {
+            spool = spool::SpoolOptions { flush, send_within: Duration::ZERO, ..spool };
+        }
         let options = AgentOptions { is_built_in: false, spool, ..usual };
         let agent = start(dir, options, Resolver::default())?;
         let probes = Vec::new();
@@ -175,11 +178,16 @@ impl SimAgent {
             }
             self.probes.push((now.after(takes), job, sample));
         }
+        self.write_spool();
+        recorded
+    }
+
+    /// Runs the work of the spool's threads that is due.
+    pub(crate) fn write_spool(&self) {
         let spool = &self.agent.recorder.spool;
-        while spool.due().is_some_and(|at| at <= now) {
+        while spool.due().is_some_and(|at| at <= clock::mono()) {
             spool.turn();
         }
-        recorded
     }
 
     /// Takes the results that have become the latest of their targets. An unanswered result is only
@@ -241,7 +249,7 @@ impl SimAgent {
         let ours = self.hello();
         let admitted = session::admit(&self.agent, hello, None, peer);
         let session = admitted.map_err(|refusal| refusal.text)?;
-        let sender = Sender::new(Arc::clone(&session));
+        let sender = Sender::new(Arc::clone(&session), false);
         let session = SimSession { session, sender, seen_generation: 0 };
         Ok((ours, session))
     }
@@ -281,6 +289,11 @@ pub struct SimSession {
 }
 
 impl SimSession {
+    /// Makes this a session with a manager that takes blank keepalives. Call it before any output.
+    pub(crate) fn with_blanks(self) -> SimSession {
+        SimSession { sender: Sender::new(Arc::clone(&self.session), true), ..self }
+    }
+
     /// Handles a line from the manager. An error ends the session.
     pub fn receive(&mut self, line: &[u8]) -> Result<(), String> {
         self.session.handle_line(line)

@@ -3,6 +3,9 @@
 //! Replies and keepalives go first, then changed target states (`now` messages), and then records
 //! alternating with the remaining states. [Flow control](protocol::flow_control) keeps the amount
 //! of data in flight small, so that a long backlog of records doesn't delay current states.
+//!
+//! Most of a small site's traffic is the overhead of packets. Routine records for another host
+//! therefore wait for the next keepalive, and a keepalive without news is only a blank line.
 
 mod states;
 
@@ -11,9 +14,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::session::Session;
-use crate::agent::known_managers::KnownManagers;
 use crate::agent::lock;
 use crate::agent::spool::FLUSH_DEFAULT;
+use crate::model::line::{LineQuality, LineStatus};
 use crate::model::record::GapReason;
 use crate::model::{Epoch, Mono};
 use crate::net::link::protocol::{self, Cursor, EpochRange, Message, Status};
@@ -30,11 +33,22 @@ const CONGESTED_STATES_MAX: usize = 8;
 /// How long to wait for the manager's `resume` message before sending target states anyway. The
 /// message takes longer than this only if the manager's disk is slow.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(2);
+/// How often an unchanged status is sent, so that the manager can compare clocks and show the
+/// line's latency.
+const STATUS_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The sending half of a session.
 pub struct Sender {
     session: Arc<Session>,
+    /// Whether routine records may wait for the next keepalive.
+    is_remote: bool,
+    /// Whether the manager takes a blank line as a keepalive.
+    takes_blanks: bool,
     started: Mono,
+    /// The last status that was sent, [without its counters](without_counters), and when.
+    reported: (Status, Mono),
+    /// When the routine records that are being held back must be sent, if there are any.
+    held_until: Option<Mono>,
     /// Whether the manager has reported which records it has.
     has_resumed: bool,
     /// When the next keepalive is due.
@@ -60,10 +74,14 @@ pub struct Sender {
 }
 
 impl Sender {
-    pub fn new(session: Arc<Session>) -> Sender {
+    pub fn new(session: Arc<Session>, takes_blanks: bool) -> Sender {
         Sender {
+            is_remote: session.is_remote(),
+            takes_blanks,
             session,
             started: clock::mono(),
+            reported: Default::default(),
+            held_until: None,
             has_resumed: false,
             // The first keepalive is due immediately.
             next_keepalive: Mono(0),
@@ -103,15 +121,16 @@ impl Sender {
         let status_changed = has_disk_error != self.reported_trouble
             || path != self.reported_path
             || has_stale != self.reported_stale;
+        let mut keepalive = Vec::new();
         if now >= self.next_keepalive || status_changed || compare.is_some() {
             self.reported_trouble = has_disk_error;
             self.reported_path = path;
             self.reported_stale = has_stale;
-            self.next_keepalive = now.after(Duration::from_secs(protocol::KEEPALIVE_INTERVAL_S));
-            let mut status = Status { compare, ..agent.status(self.session.serial) };
-            self.session.omit_compared_runs(&mut status);
-            self.announced.extend(status.epochs.iter().map(|r| r.epoch));
-            push(out, &Message::Beat { at: clock::wall(), status: Some(status) });
+            self.push_keepalive(compare, now, &mut keepalive);
+        }
+        // Held records go before the keepalive that announces them, or they would seem a backlog.
+        if self.held_until.take().is_none() {
+            out.append(&mut keepalive);
         }
 
         if lock(&self.session.shared).resumed && !self.has_resumed {
@@ -123,11 +142,32 @@ impl Sender {
         }
         let may_send_results = self.has_resumed || now >= self.started.after(RESUME_TIMEOUT);
         let last_record = if may_send_results { self.fill_results(now, out) } else { None };
+        out.append(&mut keepalive);
 
         let mut shared = lock(&self.session.shared);
         shared.flow.sent(out.len());
         if let Some((epoch, seq)) = last_record {
             shared.flow.mark(epoch, seq, now);
+        }
+    }
+
+    /// Appends the agent's status if the manager needs it, and a blank line if that is due.
+    fn push_keepalive(&mut self, compare: Option<Cursor>, now: Mono, out: &mut Vec<u8>) {
+        let is_blank_due = self.takes_blanks && self.has_resumed && now >= self.next_keepalive;
+        self.next_keepalive = now.after(Duration::from_secs(protocol::KEEPALIVE_INTERVAL_S));
+        let mut status = Status { compare, ..self.session.agent.status(self.session.serial) };
+        self.session.omit_compared_runs(&mut status);
+        self.announced.extend(status.epochs.iter().map(|r| r.epoch));
+
+        let news = without_counters(&status);
+        let (reported, reported_at) = &self.reported;
+        let is_known = news == *reported && now.since(*reported_at) < STATUS_INTERVAL;
+        if !is_blank_due || !is_known || status.compare.is_some() {
+            self.reported = (news, now);
+            push(out, &Message::Beat { at: clock::wall(), status: Some(status) });
+        }
+        if is_blank_due {
+            out.push(b'\n');
         }
     }
 
@@ -169,10 +209,8 @@ impl Sender {
                 self.states.next_refresh().unwrap_or(self.started.after(RESUME_TIMEOUT));
             return next_refresh.min(self.next_keepalive);
         }
-        match self.states.next_refresh() {
-            Some(refresh_at) if self.is_behind() => refresh_at.min(self.next_keepalive),
-            _ => self.next_keepalive,
-        }
+        let refresh_at = self.states.next_refresh().filter(|_| self.is_behind());
+        refresh_at.or(self.held_until).map_or(self.next_keepalive, |at| at.min(self.next_keepalive))
     }
 
     /// Returns whether new records are delayed by a backlog or a failing disk. If so, the targets'
@@ -263,11 +301,18 @@ impl Sender {
                 current_waits = true;
                 continue;
             };
+            self.held_until = if is_current { self.may_wait_until(sent) } else { None };
+            if self.held_until.is_some() {
+                return None;
+            }
             let (through, batch) = self.read(&range, sent, bytes_max);
             if batch.is_empty() {
                 continue;
             }
-            self.record_sent(range.epoch, through);
+            if !self.try_record_sent(range.epoch, through) {
+                self.catching_up = true;
+                return None;
+            }
             if self.sent_epoch.replace(range.epoch) != Some(range.epoch) {
                 push(out, &Message::Epoch(range.epoch));
             }
@@ -276,6 +321,16 @@ impl Sender {
             return Some((range.epoch, through));
         }
         None
+    }
+
+    /// Returns until when the current run's records after `sent` may wait, if they are all routine
+    /// and no keepalive has announced them.
+    fn may_wait_until(&self, sent: u64) -> Option<Mono> {
+        let announced = self.reported.0.epochs.last().map_or(0, |range| range.last);
+        if !self.is_remote || self.reported_trouble || sent < announced {
+            return None;
+        }
+        self.session.agent.recorder.spool.send_by(sent).filter(|at| *at > self.last_polled)
     }
 
     /// Reads roughly `bytes` bytes of the records after `sent`. Returns the last sequence number
@@ -301,13 +356,28 @@ impl Sender {
         (follower.next - 1, batch)
     }
 
-    fn record_sent(&self, epoch: Epoch, through: u64) {
-        lock(&self.session.shared).sent.insert(epoch, through);
-        let serial = self.session.serial;
-        self.session.agent.update_progress(epoch, |managers: &mut KnownManagers| {
-            managers.record_sent(serial, epoch, through)
-        });
+    /// Marks the records of `epoch` up to `through` as sent. Returns `false` if they have to wait
+    /// until the spool has saved that they are in flight.
+    fn try_record_sent(&self, epoch: Epoch, through: u64) -> bool {
+        let Session { agent, serial, shared, .. } = &*self.session;
+        agent.update_progress(epoch, |managers| managers.record_sent(*serial, epoch, through));
+        let (run, _) = lock(&agent.managers).origin_of(epoch);
+        let may_send = agent.recorder.spool.may_send(run);
+        if may_send {
+            lock(shared).sent.insert(epoch, through);
+        }
+        may_send
     }
+}
+
+/// Returns `status` without the values that change all the time, even if nothing happens.
+fn without_counters(status: &Status) -> Status {
+    let line = status.line.as_deref().map(|line| {
+        let quality =
+            line.quality.map(|quality| LineQuality { ms: 0, sent: 0, latency: None, ..quality });
+        Arc::new(LineStatus { quality, ..*line })
+    });
+    Status { up: None, line, ..status.clone() }
 }
 
 fn push(out: &mut Vec<u8>, message: &Message) {

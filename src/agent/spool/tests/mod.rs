@@ -135,7 +135,8 @@ fn records_in(text: &[u8]) -> Vec<Record> {
 }
 
 fn open(limit: u64, flush: Duration) -> Arc<Spool> {
-    let options = SpoolOptions { limit, flush, sync_plain_every: SYNC_PLAIN_EVERY };
+    let (send_within, sync_plain_every) = (Duration::ZERO, SYNC_PLAIN_EVERY);
+    let options = SpoolOptions { limit, flush, send_within, sync_plain_every };
     Spool::open(Path::new(DIR), Id(1), options).unwrap()
 }
 
@@ -517,7 +518,7 @@ fn a_summary_after_a_restart_costs_no_result_that_a_manager_lacks() {
             probe(&rig, seconds, 0);
             rig.pass(SYNC_PLAIN_EVERY);
             if delivered > 0 {
-                rig.spool.set_in_flight(epoch, vec![InFlight { acknowledged: sent, sent }]);
+                rig.spool.set_in_flight(epoch, vec![InFlight { acknowledged: sent - 1, sent }]);
             }
         }
         restart(&mut rig, LIMIT);
@@ -735,6 +736,26 @@ fn the_last_number_of_a_run_is_known_without_its_files() {
         let why = got.iter().filter_map(|r| r.body.gap_reason());
         assert_eq!(why.collect::<Vec<_>>(), expected);
     }
+}
+
+#[test]
+fn the_list_of_runs_is_rewritten_only_while_a_manager_lacks_records() {
+    let rig = Rig::new(64 << 20);
+    let saves = |is_delivered: bool| {
+        let read = || files::read_bounded(&Path::new(DIR).join("runs.json"), 1 << 20).ok();
+        let mut count = 0;
+        for _ in 0..10 {
+            let before = read();
+            rig.push(10);
+            rig.pass(SAVE_EVERY);
+            if is_delivered {
+                rig.spool.delete_through(rig.spool.epoch, rig.spool.last());
+            }
+            count += u32::from(read() != before);
+        }
+        count
+    };
+    assert_eq!([true, true, false, false, true].map(saves), [1, 0, 9, 10, 1]);
 }
 
 #[test]

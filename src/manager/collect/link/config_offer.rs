@@ -20,6 +20,9 @@ use crate::sys::threads;
 
 /// The pause before a configuration that the agent rejected is sent again.
 const OFFER_AGAIN: Duration = Duration::from_secs(120);
+/// How late an agent's blank keepalive may be before the manager sends one of its own. Answering
+/// is cheaper, because the same packet then carries TCP's acknowledgement.
+const KEEPALIVE_SLACK: Duration = Duration::from_millis(500);
 
 /// The configuration that an agent should have, adapted to its capabilities.
 pub(super) struct AgentConfig {
@@ -149,13 +152,18 @@ impl Link {
     /// configuration if they are due.
     pub(super) fn take_outgoing(&self, keepalive_at: &mut Mono) -> String {
         let mut messages: Vec<Message> = lock(&self.inner).outbox.drain(..).collect();
-        if clock::mono() >= *keepalive_at {
+        let mut out = String::new();
+        if std::mem::take(&mut lock(&self.inner).owes_blank) {
+            *keepalive_at = next_keepalive().after(KEEPALIVE_SLACK);
+            out.push('\n');
+        } else if clock::mono() >= *keepalive_at {
             *keepalive_at = next_keepalive();
             messages.push(Message::Beat { at: self.manager.now(), status: None });
         }
         messages.extend(self.take_due_slow_limits());
         messages.extend(self.take_due_offer());
-        messages.iter().map(Message::line).collect()
+        out.extend(messages.iter().map(Message::line));
+        out
     }
 
     fn take_due_slow_limits(&self) -> Option<Message> {

@@ -91,6 +91,8 @@ struct Inner {
     slow_limits: Vec<(Name, Duration)>,
     /// Whether the agent has yet to get [`Message::SlowLimits`].
     are_slow_limits_due: bool,
+    /// Whether the agent has sent a blank keepalive that is yet to be answered.
+    owes_blank: bool,
     outbox: VecDeque<Message>,
     /// For each run of the agent, the sequence number of the last record that was evaluated. The
     /// agent resends records that were not stored, and they must not be counted twice.
@@ -389,6 +391,7 @@ impl Link {
         });
         inner.sessions += 1;
         inner.outbox.clear();
+        inner.owes_blank = false;
         inner.are_slow_limits_due |= !inner.slow_limits.is_empty();
         drop(inner);
         self.publish();

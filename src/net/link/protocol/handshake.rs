@@ -172,6 +172,7 @@ impl Secrets {
             capabilities: (hello.role == Role::Agent).then(Capabilities::default),
             addr: if hello.role == Role::Agent { self.own_addr } else { None },
             compact: false,
+            blanks: false,
             public: identity.public(),
             // `shared` is `None` only if the peer's public key is invalid. `Opening::agree` has
             // already rejected such a key, so the default is never used.

@@ -109,6 +109,8 @@ pub struct ProvenHello {
     pub(crate) addr: Option<IpAddr>,
     /// Whether the sender is a manager that reads the [`compact`] form.
     pub(crate) compact: bool,
+    /// Whether the sender is a manager that takes a blank line as a keepalive, and answers with one.
+    pub(crate) blanks: bool,
     /// The sender's long-term X25519 public key, from which its ID is derived.
     pub public: [u8; 32],
     pub proof: [u8; 32],

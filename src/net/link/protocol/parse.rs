@@ -35,6 +35,7 @@ impl Members for ProvenHello {
             addr: read_member::<Option<String>>(members, "addr")?
                 .and_then(|text| text.parse().ok()),
             compact: read_member::<Option<bool>>(members, "compact")?.unwrap_or(false),
+            blanks: read_member::<Option<bool>>(members, "blanks")?.unwrap_or(false),
             public: read_member(members, "public")?,
             proof: read_member(members, "proof")?,
         })
@@ -45,6 +46,7 @@ impl Members for ProvenHello {
         o.field("capabilities", &self.capabilities)
             .field("addr", &self.addr)
             .field("compact", &self.compact.then_some(true))
+            .field("blanks", &self.blanks.then_some(true))
             .field("public", &self.public)
             .field("proof", &self.proof);
     }

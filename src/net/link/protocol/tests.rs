@@ -17,6 +17,7 @@ fn every_message() -> Vec<Message> {
             addr: Some([192, 168, 1, 6].into()),
             capabilities: Some(Capabilities::default()),
             compact: role == Role::Manager,
+            blanks: role == Role::Manager,
             hello: Hello {
                 role,
                 id: Id(1),

@@ -126,21 +126,39 @@ impl Intake {
             return Ok(());
         }
         self.flush();
-        self.message(Message::parse(line)?)
+        if line.is_empty() { self.handle_blank() } else { self.message(Message::parse(line)?) }
+    }
+
+    /// Handles a blank line, which is a keepalive without a status.
+    fn handle_blank(&mut self) -> Result<()> {
+        self.count_control_message()?;
+        let now = self.link.manager.now();
+        self.link.with(|inner| {
+            inner.record_keepalive(now);
+            inner.owes_blank = true;
+        });
+        self.link.notifier.notify();
+        self.link.publish();
+        Ok(())
+    }
+
+    /// Fails if the agent exceeds the rate limit for keepalives and replies.
+    fn count_control_message(&mut self) -> Result<()> {
+        let now = clock::mono();
+        self.control_message_times.retain(|at| now.since(*at) < RATE_WINDOW);
+        self.control_message_times.push_back(now);
+        if self.control_message_times.len() > CONTROL_MESSAGES_MAX {
+            return Err(Error::new("the agent sends too many keepalives or replies"));
+        }
+        Ok(())
     }
 
     /// Handles a message from the agent that is not a record. An error ends the session, and is
     /// returned if the agent closes the session, exceeds the rate limit or violates the protocol.
     fn message(&mut self, message: Message) -> Result<()> {
-        // Rate-limit control messages, such as keepalives and replies to a new configuration. `Now`
-        // and `Epoch` messages accompany probe results, so they are exempt.
+        // `Now` and `Epoch` messages accompany probe results, so they are exempt.
         if !matches!(message, Message::Now { .. } | Message::Epoch(_)) {
-            let now = clock::mono();
-            self.control_message_times.retain(|at| now.since(*at) < RATE_WINDOW);
-            self.control_message_times.push_back(now);
-            if self.control_message_times.len() > CONTROL_MESSAGES_MAX {
-                return Err(Error::new("the agent sends too many keepalives or replies"));
-            }
+            self.count_control_message()?;
         }
         let link = &self.link;
         match message {
@@ -343,14 +361,20 @@ impl Link {
 }
 
 impl Inner {
+    fn record_keepalive(&mut self, now: Wall) {
+        if let Some(session) = &mut self.session {
+            session.last_keepalive = clock::mono();
+        }
+        self.shown.last_seen = Some(now);
+        self.unsaved = true;
+    }
+
     /// Copies the status from an agent's keepalive into the link's state. Returns `true` if this is
     /// the session's first keepalive.
     ///
     /// `is_replaced` is `true` if another manager has replaced our configuration on the agent.
     pub(super) fn apply_status(&mut self, status: &Status, is_replaced: bool, now: Wall) -> bool {
-        if let Some(session) = &mut self.session {
-            session.last_keepalive = clock::mono();
-        }
+        self.record_keepalive(now);
         let is_first = !std::mem::replace(&mut self.shown.connected, true);
         if is_first {
             self.shown.since = now;
@@ -369,7 +393,6 @@ impl Inner {
             self.offer_at = Mono(0); // Due immediately.
         }
         self.applied.clone_from(&status.revision);
-        self.shown.last_seen = Some(now);
         self.shown.spool_error = status.trouble.clone().unwrap_or_default();
         self.shown.offline = status.offline;
         self.shown.http = status.http;
@@ -384,7 +407,6 @@ impl Inner {
         let version = status.version.as_deref().unwrap_or("0.1");
         self.shown.version =
             if version == env!("CARGO_PKG_VERSION") { None } else { Some(version.to_string()) };
-        self.unsaved = true;
         is_first
     }
 }

@@ -86,6 +86,28 @@ fn send(session: &mut SimLink, seq: u64) {
 }
 
 #[test]
+fn a_blank_line_is_a_keepalive_whose_answer_replaces_the_managers_own() {
+    let (_time, _disk) = (time::start(1), disk::start());
+    let manager = manager(1 << 30);
+    let mut session = begin(&manager, "greedy", 1);
+    say(&mut session, &beat(Vec::new(), false)).unwrap();
+    session.say();
+    let pass = |ms| time::set_mono(clock::mono().after(Duration::from_millis(ms)));
+    pass(9_000);
+    for _ in 0..5 {
+        assert_eq!(session.say(), "");
+        session.hear(b"").unwrap();
+        assert_eq!(session.say(), "\n");
+        assert_eq!(session.link.shown().last_seen, Some(manager.now()));
+        pass(10_100);
+    }
+    // The agent still gets keepalives if its own are lost.
+    pass(400);
+    assert!(session.say().starts_with(r#"{"msg":"beat""#));
+    assert!((0..=CONTROL_MESSAGES_MAX).any(|_| session.hear(b"").is_err()));
+}
+
+#[test]
 fn every_session_gets_the_slow_limits_of_its_own_targets_and_each_change() {
     let (_time, _disk) = (time::start(1), disk::start());
     let manager = manager(1 << 30);

@@ -539,6 +539,23 @@ fn a_day_at_two_percent_is_measured_cheaply_and_not_degraded() {
 }
 
 #[test]
+fn a_line_with_rare_probes_is_recorded_rarely_until_it_loses_packets() {
+    for (interval_s, calm_ms) in [(10, 60_000), (120, 120_000), (DAY_S, 300_000)] {
+        let site = Line { has_manager: true, ..Line::new(&[host(NAS, 80)]) };
+        let log = Line { interval_s, loss: (30, 1_000..2_000), length_s: 2_000, ..site }.run(1);
+        let lengths = |seconds: Range<u64>| {
+            let records = log.qualities.iter().filter(move |(at, _)| seconds.contains(at));
+            records.map(|(_, quality)| quality.figures.ms)
+        };
+        assert_eq!(
+            (lengths(60..1_000).min(), lengths(60..1_000).max()),
+            (Some(calm_ms), Some(calm_ms))
+        );
+        assert_eq!(lengths(1_200..2_000).max(), Some(60_000), "every {interval_s} s");
+    }
+}
+
+#[test]
 fn a_line_recovers_five_minutes_after_the_loss_and_the_onset_is_found() {
     for line in Line::sites() {
         let log = Line { loss: (25, 200..800), length_s: 1300, ..line }.run(1);
