@@ -9,8 +9,8 @@ use super::far_ends::{Circumstances, Survey, TOGETHER, is_web_port};
 use super::peers::{Address, Census};
 use super::reference::{HopPing, HopReply, Purpose, ReferencePoints};
 use super::{
-    Action, Contact, Dialled, Fault, FirstPacket, LOSSY_MISSES_MIN, Observation, PathMonitor,
-    Response, Subject, assume_worst, family_of,
+    Action, Contact, Dialled, Fault, FirstPacket, Health, LOSSY_MISSES_MIN, Observation,
+    PathMonitor, Response, Subject, assume_worst, family_of,
 };
 use crate::base::units::{AddressScope, Family};
 use crate::model::{Doubt, Mono, PathEvidence, micros};
@@ -55,6 +55,18 @@ impl Outlook {
     }
 }
 
+/// The connections, pings and probes that are made only to test the line.
+#[derive(Debug, Default)]
+pub(super) struct LineTests {
+    /// When this agent last connected to a manager.
+    pub dialled_at: Option<Mono>,
+    pub wants_connection: bool,
+    /// When to ping an address that its target has fallen back from.
+    pub abandoned_at: Option<Mono>,
+    /// The last failure whose target was probed again because of a late reply of the ISP's router.
+    rechecked_failure: Option<(Mono, usize)>,
+}
+
 impl<T> PathMonitor<T> {
     pub(super) fn outlook(&self, family: Family) -> &Outlook {
         &self.outlooks[family as usize]
@@ -63,7 +75,7 @@ impl<T> PathMonitor<T> {
     /// Returns whether the agent itself blames the line for a doubt, and so for refusals too. It does
     /// that for a manager that doesn't settle doubts.
     pub(super) fn is_blocked(&self) -> bool {
-        self.line.fault.is_some() && self.outlook(Family::Any).doubt.is_some()
+        self.line.fault().is_some() && self.outlook(Family::Any).doubt.is_some()
     }
 
     /// Returns whether a failure may turn out to be one of a blocked line or a dead family.
@@ -80,7 +92,7 @@ impl<T> PathMonitor<T> {
     /// Returns whether the line may yet turn out to explain a probe that started at `started`.
     pub(super) fn may_be_line(&self, started: Mono) -> bool {
         // Even an old connection rules out a cut, while the router raises no suspicion.
-        let is_uncut = self.line.answered >= Some(started) && self.line.suspected.is_none();
+        let is_uncut = self.line.answered >= Some(started) && !self.line.is_suspected();
         let awaits_router = |outlook: &Outlook| outlook.verdict == LineVerdict::AwaitsRouter;
         self.awaits_far_ends()
             || (awaits_router(self.outlook(Family::Any)) && !is_uncut)
@@ -112,7 +124,7 @@ impl<T> PathMonitor<T> {
             Some(doubt.starting_at(self.far_ends.first_victim(family, doubt.since)?))
         });
         match whole {
-            _ if self.line.fault.is_some() => None,
+            _ if self.line.fault().is_some() => None,
             Some(doubt) if doubt.evidence.is_some() || doubt.manager => whole,
             _ => of_family.or(whole),
         }
@@ -222,8 +234,8 @@ impl<T> PathMonitor<T> {
             self.end_trace(Subject::Line);
             self.unblocked_at = if was_blocked { now } else { self.unblocked_at };
         }
-        self.wants_query = true;
-        self.evaluate_at = Some(now);
+        self.query.request();
+        self.evaluation.request();
         self.report_findings(self.summary.findings.is_guessing);
     }
 
@@ -232,9 +244,10 @@ impl<T> PathMonitor<T> {
     pub(super) fn end_cut(&mut self, ip: IpAddr, sent: Mono, now: Mono) {
         let is_measured =
             |evidence| matches!(evidence, PathEvidence::Gateway | PathEvidence::Provider);
-        if self.line.fault.or(self.line.suspected).is_some_and(|fault| is_measured(fault.evidence))
-        {
-            self.end_fault(AddressScope::Public, family_of(ip), sent, now);
+        if let Health::Suspected(fault) | Health::Down(fault) = self.line.health {
+            if is_measured(fault.evidence) {
+                self.end_fault(AddressScope::Public, family_of(ip), sent, now);
+            }
         }
         let family = family_of(ip);
         if self.outlook(family).doubt.and_then(|doubt| doubt.evidence).is_some_and(is_measured) {
@@ -264,7 +277,7 @@ impl<T> PathMonitor<T> {
             self.end_doubts(ip, ping.sent, now);
         }
         if self.has_open_question() || !has_replied {
-            self.evaluate_at = Some(Mono(0));
+            self.evaluation.request();
         }
     }
 
@@ -297,31 +310,34 @@ impl<T> PathMonitor<T> {
 
     /// Returns when to connect to a manager next, to test or to measure the line, and its address.
     pub(super) fn next_connection(&self) -> Option<(Mono, IpAddr)> {
-        let (ip, pace) = match self.far_ends.manager_to_test(!self.wants_connection) {
+        let (ip, pace) = match self.far_ends.manager_to_test(!self.tests.wants_connection) {
             _ if self.is_cut_off(AddressScope::Public) && !self.is_blocked() => return None,
             Some(ip) => (ip, Duration::ZERO),
             None => self.meter.connections().filter(|(ip, _)| self.far_ends.is_connected(*ip))?,
         };
         self.far_ends.manager_port(ip)?;
-        Some((self.dialled_at.map_or(Mono(0), |at| at.after(pace.max(CONNECTION_SPACING))), ip))
+        Some((
+            self.tests.dialled_at.map_or(Mono(0), |at| at.after(pace.max(CONNECTION_SPACING))),
+            ip,
+        ))
     }
 
     /// Returns the test connection and the ping of an abandoned address, if they are due.
     pub(super) fn take_tests(&mut self, now: Mono) -> Vec<HopPing> {
         let mut tests = Vec::new();
         if let Some((_, ip)) = self.next_connection().filter(|(at, _)| *at <= now) {
-            self.dialled_at = Some(now);
-            self.wants_connection = false;
+            self.tests.dialled_at = Some(now);
+            self.tests.wants_connection = false;
             let purpose = self.far_ends.manager_port(ip).map(Purpose::Connection);
             tests.extend(purpose.map(|purpose| HopPing::direct(ip, purpose, now)));
         }
-        if self.abandoned_at.take_if(|at| *at <= now).is_some() {
+        if self.tests.abandoned_at.take_if(|at| *at <= now).is_some() {
             let mut families = FAMILIES.into_iter().filter(|family| {
                 let outlook = self.outlook(*family);
                 outlook.doubt.is_some() || outlook.verdict != LineVerdict::Works
             });
             if let Some(ip) = families.find_map(|family| self.far_ends.abandoned(family)) {
-                self.abandoned_at = Some(now.after(ABANDONED_SPACING));
+                self.tests.abandoned_at = Some(now.after(ABANDONED_SPACING));
                 tests.push(HopPing::direct(ip, Purpose::Abandoned, now));
             }
         }
@@ -330,7 +346,7 @@ impl<T> PathMonitor<T> {
 
     /// Evaluates each family and the whole line.
     pub(super) fn judge_line(&mut self, census: &Census, now: Mono) {
-        self.line.suspected = None;
+        self.line.clear_suspicion();
         for family in [Family::V4, Family::V6, Family::Any] {
             self.outlooks[family as usize].verdict = LineVerdict::Works;
             if !self.far_ends.has_failure(family) {
@@ -381,14 +397,14 @@ impl<T> PathMonitor<T> {
         match verdict {
             LineVerdict::Works => {}
             LineVerdict::Down if is_whole => {
-                self.line.fault = Some(self.cut(since));
+                self.line.health = Health::Down(self.cut(since));
                 self.outlooks[Family::Any as usize].doubt = None;
             }
             LineVerdict::Down => self.raise_doubt(family, &survey, Some(PathEvidence::Provider)),
             LineVerdict::Doubt(evidence) => self.raise_doubt(family, &survey, evidence),
             LineVerdict::Wait | LineVerdict::AwaitsRouter => {
                 if is_whole && self.outlook(family).doubt.is_none() {
-                    self.line.suspected = self.suspect(&survey);
+                    self.line.health = self.suspect(&survey).map_or(Health::Up, Health::Suspected);
                 }
                 self.gather(family, survey, now);
             }
@@ -416,7 +432,7 @@ impl<T> PathMonitor<T> {
     }
 
     fn recheck_last_failure(&mut self, survey: &Survey) {
-        if std::mem::replace(&mut self.rechecked_failure, survey.last_failure)
+        if std::mem::replace(&mut self.tests.rechecked_failure, survey.last_failure)
             != survey.last_failure
         {
             self.actions.extend(survey.last_failure.map(|(_, target)| Action::Recheck(target)));
@@ -523,10 +539,10 @@ impl<T> PathMonitor<T> {
         let was_presumed = outlook.doubt.is_some_and(|doubt| doubt.evidence.is_some());
         outlook.raise(doubt);
         if family != Family::Any {
-            self.abandoned_at.get_or_insert(Mono(0));
+            self.tests.abandoned_at.get_or_insert(Mono(0));
         } else if let Some(Doubt { since, evidence: Some(evidence), .. }) = outlook.doubt {
             if !(self.summary.line.settles_doubts || was_presumed) {
-                self.line.fault = Some(Fault { since, evidence });
+                self.line.health = Health::Down(Fault { since, evidence });
             }
         }
     }
@@ -557,14 +573,16 @@ impl<T> PathMonitor<T> {
     /// Asks for the evidence that `survey` lacks.
     fn gather(&mut self, family: Family, survey: Survey, now: Mono) {
         if family != Family::Any {
-            self.abandoned_at.get_or_insert(now);
+            self.tests.abandoned_at.get_or_insert(now);
         }
         if survey.lost_since.is_none() || now.since(survey.asked_at) >= self.patience() {
             return;
         }
         self.actions.extend(survey.witnesses.into_iter().map(Action::ProbeWitness));
-        self.wants_query |= survey.wants_manager;
-        self.wants_connection |= survey.wants_manager;
+        if survey.wants_manager {
+            self.query.request();
+            self.tests.wants_connection = true;
+        }
         if survey.evidence.has_response && !survey.evidence.has_echo {
             self.meter.request_round();
         }

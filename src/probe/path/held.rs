@@ -73,36 +73,52 @@ impl<T> Held<T> {
 /// The held results of each target that has any, sorted by target. A `BTreeMap` would add 6 KiB to
 /// the static agent, and there are at most about [`HELD_MAX`] entries.
 #[derive(Debug)]
-pub(super) struct HeldQueues<T>(Vec<(usize, VecDeque<Held<T>>)>);
+pub(super) struct HeldQueues<T> {
+    /// Each queue is ordered oldest first.
+    queues: Vec<(usize, VecDeque<Held<T>>)>,
+    pub count: usize,
+    /// A counter that is incremented whenever the set of results changes.
+    changes: u64,
+    /// The targets for which a result has been held back since the last evaluation.
+    new_targets: Vec<usize>,
+    /// The target that most recently failed to answer a probe.
+    pub last_failed: usize,
+}
 
 impl<T> HeldQueues<T> {
     pub fn new() -> HeldQueues<T> {
-        HeldQueues(Vec::new())
+        HeldQueues {
+            queues: Vec::new(),
+            count: 0,
+            changes: 0,
+            new_targets: Vec::new(),
+            last_failed: 0,
+        }
     }
 
     fn search(&self, target: usize) -> Result<usize, usize> {
-        self.0.binary_search_by_key(&target, |(target, _)| *target)
+        self.queues.binary_search_by_key(&target, |(target, _)| *target)
     }
 
     fn get(&self, target: usize) -> Option<&VecDeque<Held<T>>> {
-        Some(&self.0[self.search(target).ok()?].1)
+        Some(&self.queues[self.search(target).ok()?].1)
     }
 
     fn remove(&mut self, target: usize) -> Option<VecDeque<Held<T>>> {
-        Some(self.0.remove(self.search(target).ok()?).1)
+        Some(self.queues.remove(self.search(target).ok()?).1)
     }
 
     /// Returns the queue of `target`, which is added if necessary.
     fn queue(&mut self, target: usize) -> &mut VecDeque<Held<T>> {
         let index = self.search(target).unwrap_or_else(|index| {
-            self.0.insert(index, (target, VecDeque::with_capacity(1)));
+            self.queues.insert(index, (target, VecDeque::with_capacity(1)));
             index
         });
-        &mut self.0[index].1
+        &mut self.queues[index].1
     }
 
     fn iter(&self) -> impl Iterator<Item = &Held<T>> {
-        self.0.iter().flat_map(|(_, queue)| queue)
+        self.queues.iter().flat_map(|(_, queue)| queue)
     }
 }
 
@@ -112,17 +128,22 @@ impl<T> PathMonitor<T> {
         self.held.iter().map(|held| &held.result)
     }
 
+    /// Returns a counter that is incremented whenever the set of held results changes.
+    pub fn held_changes(&self) -> u64 {
+        self.held.changes
+    }
+
     /// Returns whether so many results are held back that their cause has to be decided now.
     pub(super) fn is_full(&self) -> bool {
-        self.held_count >= HELD_MAX
+        self.held.count >= HELD_MAX
     }
 
     pub(super) fn take_held(&mut self, target: usize) -> Vec<T> {
         let Some(queue) = self.held.remove(target) else {
             return Vec::new();
         };
-        self.held_count -= queue.len();
-        self.held_changes += 1;
+        self.held.count -= queue.len();
+        self.held.changes += 1;
         queue.into_iter().map(|held| held.result).collect()
     }
 
@@ -146,7 +167,7 @@ impl<T> PathMonitor<T> {
 
     /// Records a probe result immediately if it is already clear whether the agent's own network
     /// affected it. Otherwise, buffers the result until that is known.
-    pub(super) fn hold_or_record(&mut self, target: usize, held: Held<T>, now: Mono) {
+    pub(super) fn hold_or_record(&mut self, target: usize, held: Held<T>) {
         if self.held.get(target).is_none() {
             if let Some(is_excused) = self.obvious_verdict(target, &held) {
                 self.release(target, held, is_excused);
@@ -154,13 +175,13 @@ impl<T> PathMonitor<T> {
             }
         }
         if held.response == Response::Unanswered {
-            self.last_failed = target;
+            self.held.last_failed = target;
         }
         self.held.queue(target).push_back(held);
-        self.held_count += 1;
-        self.held_changes += 1;
-        self.evaluate_at = Some(now);
-        self.newly_held.push(target);
+        self.held.count += 1;
+        self.held.changes += 1;
+        self.evaluation.request();
+        self.held.new_targets.push(target);
     }
 
     /// Decides the cause of a failed probe in the cases where it is obvious. Returns `Some(true)`
@@ -220,7 +241,7 @@ impl<T> PathMonitor<T> {
     /// test the network.
     pub(super) fn release_held(&mut self, census: &Census, now: Mono) {
         let is_full = self.is_full();
-        for (target, mut queue) in std::mem::take(&mut self.held.0) {
+        for (target, mut queue) in std::mem::take(&mut self.held.queues) {
             // Another interruption may follow before the results in front have been released.
             for held in &mut queue {
                 let candidates = self.interruptions_at(held).chain(held.interruption);
@@ -241,13 +262,13 @@ impl<T> PathMonitor<T> {
                     *self.held.queue(target) = queue;
                     break;
                 };
-                self.held_count -= 1;
-                self.held_changes += 1;
+                self.held.count -= 1;
+                self.held.changes += 1;
                 self.release(target, held, is_excused);
             }
         }
 
-        for target in std::mem::take(&mut self.newly_held) {
+        for target in std::mem::take(&mut self.held.new_targets) {
             let Some(held) = self.held.get(target).and_then(VecDeque::back) else { continue };
             if held.response == Response::Unanswered {
                 self.lan.wants_witnesses |= self.lan.answered < Some(held.started);

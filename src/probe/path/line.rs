@@ -201,7 +201,7 @@ impl<T> PathMonitor<T> {
         }
         // If a lossy line was cut during its trace, the hops would be taken for those of the cut.
         let may_be_cut = self.meter.is_degraded()
-            && self.line.fault.is_none()
+            && self.line.fault().is_none()
             && self.references().is_missing_outer();
         if may_be_cut && !is_complete && path.subjects.contains(&Subject::Line) {
             path.subjects.retain(|subject| *subject != Subject::Line);
@@ -227,8 +227,7 @@ impl<T> PathMonitor<T> {
             routers.is_slow = self.meter.is_slow;
         }
         // A target may have failed because of the line, whose own trace should not have to wait.
-        let is_recovering =
-            self.line.recovered > Mono(0) && now.since(self.line.recovered) < RETURNS_WITHIN;
+        let is_recovering = self.line.recovered.is_some_and(|at| now.since(at) < RETURNS_WITHIN);
         self.tracer.defers_targets = is_recovering
             || self.is_cut_off(AddressScope::Public)
             || self.references().is_missing_outer();
@@ -240,18 +239,18 @@ impl<T> PathMonitor<T> {
             || self.before_restart.is_some_and(|(state, _)| state.is_blocked);
 
         // An agent that only talks to its own host has no line to describe.
-        if !self.uses_network {
+        let Some(due) = self.addresses_due else {
             self.summary.line.addresses.public = self.public_address;
             return;
-        }
+        };
         let addresses = LineAddresses {
             provider: self.provider.address,
             public: self.public_address,
             lan: self.lan_address,
         };
-        if addresses != self.summary.line.addresses || now >= self.addresses_due {
+        if addresses != self.summary.line.addresses || now >= due {
             self.summary.line.addresses = addresses;
-            self.addresses_due = now.after(REPEAT_INTERVAL);
+            self.addresses_due = Some(now.after(REPEAT_INTERVAL));
             self.actions.push_back(Action::Addresses(addresses));
         }
     }

@@ -33,7 +33,7 @@ use crate::base::units::{AddressFilter, AddressScope, Family};
 use crate::model::line::{HostPosition, LineAddresses};
 use crate::model::{Doubt, Mono, PathEvidence};
 use decision::{LanEvidence, LanVerdict, Reference, decide_lan};
-use doubt::Outlook;
+use doubt::{LineTests, Outlook};
 pub(crate) use far_ends::is_web_port;
 use far_ends::{FarEnds, side_of};
 use held::{Held, HeldQueues};
@@ -171,24 +171,69 @@ struct Interruption {
     is_lan: bool,
 }
 
+/// Whether one part of the path works.
+#[derive(Debug, Clone, Copy, Default)]
+enum Health {
+    #[default]
+    Up,
+    /// The fault would be confirmed if none of the pending probes and pings got a response.
+    Suspected(Fault),
+    Down(Fault),
+}
+
+/// A task that runs on request, but not too often.
+#[derive(Debug, Default)]
+struct Throttled {
+    due: Option<Mono>,
+    not_before: Mono,
+}
+
+impl Throttled {
+    fn request(&mut self) {
+        self.due = Some(self.not_before);
+    }
+
+    /// Returns whether the task has to run now. If so, it won't run again within `spacing`.
+    fn take(&mut self, spacing: Duration, now: Mono) -> bool {
+        let is_due = self.due.take_if(|due| *due <= now).is_some();
+        if is_due {
+            self.not_before = now.after(spacing);
+        }
+        is_due
+    }
+}
+
 /// The state of one part of the path: the LAN or the internet connection.
 #[derive(Debug, Default)]
 struct Part {
     /// The send time of the latest request that got a response through this part of the network. For
     /// the line, a message on an old connection counts too.
     answered: Option<Mono>,
-    fault: Option<Fault>,
-    /// A suspected network fault: the one that would be confirmed if none of the pending probes and
-    /// pings got a response.
-    suspected: Option<Fault>,
+    health: Health,
     /// When the latest fault ended.
-    recovered: Mono,
+    recovered: Option<Mono>,
     interruption: Option<Interruption>,
     /// The end time of the latest brief outage that has been reported.
     reported_until: Mono,
     /// Whether the next evaluation should probe witnesses: other hosts whose responses would show
     /// that the network works.
     wants_witnesses: bool,
+}
+
+impl Part {
+    fn fault(&self) -> Option<Fault> {
+        if let Health::Down(fault) = self.health { Some(fault) } else { None }
+    }
+
+    fn is_suspected(&self) -> bool {
+        matches!(self.health, Health::Suspected(_))
+    }
+
+    fn clear_suspicion(&mut self) {
+        if self.is_suspected() {
+            self.health = Health::Up;
+        }
+    }
 }
 
 /// Monitors the agent's LAN and internet connection, to tell their failures from those of targets.
@@ -212,11 +257,7 @@ pub(crate) struct PathMonitor<T> {
     unblocked_at: Mono,
     /// What the agent knew before it started, and when it started, for the first minute.
     before_restart: Option<(LineState, Mono)>,
-    /// When this agent last connected to a manager, and when a test connection was requested.
-    dialled_at: Option<Mono>,
-    wants_connection: bool,
-    /// When to ping an address that its target has fallen back from.
-    abandoned_at: Option<Mono>,
+    tests: LineTests,
 
     meter: LineMeter,
     tracer: Tracer,
@@ -224,37 +265,19 @@ pub(crate) struct PathMonitor<T> {
     public_address: Option<IpAddr>,
     lan_address: Option<IpAddr>,
     position: HostPosition,
-    /// Whether any target or contact is on another host.
-    uses_network: bool,
-    /// When to record the addresses even if they have not changed.
-    addresses_due: Mono,
+    /// When to record the addresses even if they have not changed, or `None` until a target or
+    /// contact is on another host.
+    addresses_due: Option<Mono>,
 
-    /// The probe results that are being held back until their cause is known, keyed by target
-    /// index. Each queue is ordered oldest first.
     held: HeldQueues<T>,
-    held_count: usize,
-    /// A counter that is incremented whenever the set of held-back probe results changes.
-    pub held_changes: u64,
-    /// The indexes of the targets for which a probe result has been buffered since the network was
-    /// last evaluated. A failure is buffered until it is known whether the agent's own network
-    /// caused it.
-    newly_held: Vec<usize>,
-    /// The index of the target that most recently failed to answer a probe.
-    last_failed: usize,
-    /// The last failure whose target was probed again because of a late reply of the ISP's router.
-    rechecked_failure: Option<(Mono, usize)>,
     actions: VecDeque<Action<T>>,
     summary: PathSummary,
     /// When to report an ongoing fault again.
     repeat_at: Option<Mono>,
     overruled_until: Mono,
-    /// The earliest time at which the agent may next test its connections to the managers.
-    query_at: Mono,
-    wants_query: bool,
-    /// When the network's state should next be evaluated. `evaluate_not_before` may delay this, to
-    /// limit the rate of evaluations.
-    evaluate_at: Option<Mono>,
-    evaluate_not_before: Mono,
+    /// Asks the agent to test its connections to the managers.
+    query: Throttled,
+    evaluation: Throttled,
 }
 
 impl<T> Default for PathMonitor<T> {
@@ -284,31 +307,22 @@ impl<T> PathMonitor<T> {
             outlooks: Default::default(),
             unblocked_at: Mono(0),
             before_restart: None,
-            dialled_at: None,
-            wants_connection: false,
-            abandoned_at: None,
+            tests: LineTests::default(),
             meter: LineMeter::default(),
             tracer: Tracer::default(),
             provider: Provider::default(),
             public_address: None,
             lan_address: None,
             position: HostPosition::default(),
-            uses_network: false,
-            addresses_due: Mono(0),
+            addresses_due: None,
             held: HeldQueues::new(),
-            held_count: 0,
-            held_changes: 0,
-            newly_held: Vec::new(),
-            last_failed: 0,
-            rechecked_failure: None,
+
             actions: VecDeque::new(),
             summary: PathSummary::default(),
             repeat_at: None,
             overruled_until: Mono(0),
-            query_at: Mono(0),
-            wants_query: false,
-            evaluate_at: None,
-            evaluate_not_before: Mono(0),
+            query: Throttled::default(),
+            evaluation: Throttled::default(),
         }
     }
 
@@ -335,7 +349,7 @@ impl<T> PathMonitor<T> {
 
     /// Returns whether the LAN or the line will count as down unless a response arrives soon.
     pub fn suspects_own_network(&self) -> bool {
-        self.lan.suspected.is_some() || self.line.suspected.is_some()
+        self.lan.is_suspected() || self.line.is_suspected()
     }
 
     pub fn next_action(&mut self) -> Option<Action<T>> {
@@ -354,8 +368,7 @@ impl<T> PathMonitor<T> {
         self.peers.targets[index] = is_evidence.then(TargetPeer::default);
         self.far_ends.remove_target(index);
         self.tracer.cancel(Subject::Target(index));
-        // Evaluate the network again as soon as possible.
-        self.evaluate_at = Some(Mono(0));
+        self.evaluation.request();
         self.take_held(index)
     }
 
@@ -374,7 +387,7 @@ impl<T> PathMonitor<T> {
         let address = self.update_peer(observation);
         self.update_far_end(&observation, address, now);
         if let Some(address) = address.filter(|address| address.scope != AddressScope::Own) {
-            self.uses_network = true;
+            self.addresses_due.get_or_insert(now);
             if response == Response::Answered {
                 self.end_trace(Subject::Target(target));
                 self.routers[side_of(address.ip)].record_target_answer(address.ip, started);
@@ -386,7 +399,7 @@ impl<T> PathMonitor<T> {
         let response = if address.is_some() { response } else { Response::Inconclusive };
         let scope = address.map_or(AddressScope::Own, |address| address.scope);
         let is_rejected = observation.is_rejected && scope == AddressScope::Public;
-        self.hold_or_record(target, Held::new(result, response, is_rejected, scope, started), now);
+        self.hold_or_record(target, Held::new(result, response, is_rejected, scope, started));
         self.advance(now);
     }
 
@@ -401,8 +414,7 @@ impl<T> PathMonitor<T> {
         let is_unchanged = previous == Some(response)
             && ip.is_none_or(|ip| known.is_some_and(|address| address.ip == ip));
         if !is_unchanged {
-            // Evaluate the network again as soon as possible.
-            self.evaluate_at = Some(Mono(0));
+            self.evaluation.request();
         }
         let Some(ip) = ip else {
             peer.latest = Some(Response::Inconclusive);
@@ -444,14 +456,13 @@ impl<T> PathMonitor<T> {
         if address.scope == AddressScope::Own {
             return;
         }
-        self.uses_network = true;
+        self.addresses_due.get_or_insert(now);
         let is_message = matches!(contact, Contact::ManagerMessage | Contact::AgentMessage);
         if !is_message || (known_scope.is_none() && contact == Contact::ManagerMessage) {
-            // Evaluate the network again as soon as possible.
-            self.evaluate_at = Some(Mono(0));
+            self.evaluation.request();
         }
         if let Contact::ManagerDialled(..) = contact {
-            self.dialled_at = self.dialled_at.max(Some(sent));
+            self.tests.dialled_at = self.tests.dialled_at.max(Some(sent));
         }
         let is_new_contact =
             self.is_outside_lan(address) && self.update_contact(address, contact, sent, now);
@@ -480,15 +491,16 @@ impl<T> PathMonitor<T> {
     /// hosts either, unless it settles doubts itself.
     pub fn overrule_guess(&mut self, now: Mono) {
         self.overruled_until = now.after(OVERRULED_FOR);
-        if self.line.fault.take_if(|fault| fault.evidence == PathEvidence::Guess).is_some() {
+        if self.line.fault().is_some_and(|fault| fault.evidence == PathEvidence::Guess) {
+            self.line.health = Health::Up;
             self.outlooks[Family::Any as usize].doubt = None;
             self.summary.findings.line = None;
             self.tracer.cancel(Subject::Line);
             let findings = Findings { is_overruled: true, ..self.summary.findings };
             self.actions.push_back(Action::Report(findings));
         }
-        if self.held_count > 0 {
-            self.evaluate_at = Some(now);
+        if self.held.count > 0 {
+            self.evaluation.request();
         }
         self.advance(now);
     }
@@ -517,7 +529,8 @@ impl<T> PathMonitor<T> {
     fn next_ping_at(&self) -> Option<Mono> {
         let [v4, v6] = self.routers.each_ref().map(ReferencePoints::next_at);
         let connection = self.next_connection().map(|(at, _)| at);
-        let times = [v4, v6, self.tracer.next_at(), self.round_at(), connection, self.abandoned_at];
+        let times =
+            [v4, v6, self.tracer.next_at(), self.round_at(), connection, self.tests.abandoned_at];
         times.into_iter().flatten().min()
     }
 
@@ -568,19 +581,17 @@ impl<T> PathMonitor<T> {
             _ => {}
         }
         if !has_replied || self.has_open_question() {
-            // Evaluate the network again as soon as possible.
-            self.evaluate_at = Some(Mono(0));
+            self.evaluation.request();
         }
     }
 
     /// Returns the next time at which [`PathMonitor::advance`] or [`PathMonitor::take_pings`]
     /// should be called, or `None` if nothing is scheduled.
     pub fn next_at(&self) -> Option<Mono> {
-        let evaluation = self.evaluate_at.map(|at| at.max(self.evaluate_not_before));
-        let query = self.wants_query.then_some(self.query_at);
-        let addresses = self.uses_network.then_some(self.addresses_due);
-        let records = [self.repeat_at, self.meter.period_end(), addresses, self.far_ends.next_at()];
-        [evaluation, query, self.next_ping_at()].into_iter().chain(records).flatten().min()
+        let records =
+            [self.repeat_at, self.meter.period_end(), self.addresses_due, self.far_ends.next_at()];
+        let tasks = [self.evaluation.due, self.query.due, self.next_ping_at()];
+        tasks.into_iter().chain(records).flatten().min()
     }
 
     /// Performs whichever of these tasks are due:
@@ -591,13 +602,13 @@ impl<T> PathMonitor<T> {
     /// - Incrementing `summary.queries`, which tells the agent to test its connections to managers.
     pub fn advance(&mut self, now: Mono) {
         if self.far_ends.expire_messages(now) {
-            self.evaluate_at = Some(now);
+            self.evaluation.request();
         }
-        if self.evaluate_at.is_some_and(|at| at.max(self.evaluate_not_before) <= now) {
+        if self.evaluation.take(EVALUATION_SPACING, now) {
             self.evaluate(now);
-            self.evaluate_not_before = now.after(EVALUATION_SPACING);
-            let is_open = self.held_count > 0 || self.outlooks.iter().any(Outlook::is_open);
-            self.evaluate_at = is_open.then(|| now.after(POLL_INTERVAL));
+
+            let is_open = self.held.count > 0 || self.outlooks.iter().any(Outlook::is_open);
+            self.evaluation.due = is_open.then(|| now.after(POLL_INTERVAL));
         }
         if self.summary.findings.down_since().is_none() && self.summary.findings.doubt.is_none() {
             self.repeat_at = None;
@@ -606,9 +617,7 @@ impl<T> PathMonitor<T> {
             self.actions.push_back(Action::Report(self.summary.findings));
         }
         self.advance_line(now);
-        if self.wants_query && now >= self.query_at {
-            self.wants_query = false;
-            self.query_at = now.after(POLL_INTERVAL);
+        if self.query.take(POLL_INTERVAL, now) {
             self.summary.queries += 1;
         }
     }
@@ -631,9 +640,8 @@ impl<T> PathMonitor<T> {
             // The LAN worked at `sent`, so ignore the gateway pings that were missed until then.
             self.routers[self.main_side].gateway.count_from(Mono(sent.0 + 1));
         }
-        if self.held_count > 0 {
-            // Evaluate the network again as soon as possible.
-            self.evaluate_at = Some(Mono(0));
+        if self.held.count > 0 {
+            self.evaluation.request();
         }
     }
 
@@ -643,17 +651,21 @@ impl<T> PathMonitor<T> {
     fn end_fault(&mut self, scope: AddressScope, family: Family, sent: Mono, now: Mono) {
         let is_lan = scope != AddressScope::Public;
         let part = if is_lan { &mut self.lan } else { &mut self.line };
-        if let Some(fault) = part.suspected.take_if(|fault| fault.since <= sent) {
-            part.interruption = Some(Interruption { fault, until: now, is_lan });
-            // Only the far ends of `family` are known to be reachable again.
-            if !is_lan {
-                self.far_ends.forgive(family, fault.since, now);
+        let fault = match part.health {
+            Health::Down(fault) if fault.since <= sent => fault,
+            Health::Suspected(fault) if fault.since <= sent => {
+                part.health = Health::Up;
+                part.interruption = Some(Interruption { fault, until: now, is_lan });
+                // Only the far ends of `family` are known to be reachable again.
+                if !is_lan {
+                    self.far_ends.forgive(family, fault.since, now);
+                }
+                return;
             }
-        }
-        let Some(fault) = part.fault.take_if(|fault| fault.since <= sent) else {
-            return;
+            _ => return,
         };
-        part.recovered = now;
+        part.health = Health::Up;
+        part.recovered = Some(now);
         self.meter.discard_outage(fault.since, now);
         if !is_lan {
             self.end_trace(Subject::Line);
@@ -663,14 +675,14 @@ impl<T> PathMonitor<T> {
             for routers in &mut self.routers {
                 routers.outer.count_from(now);
             }
-            self.line.suspected = None;
+            self.line.clear_suspicion();
         }
-        if self.line.fault.is_none() && self.outlook(Family::Any).doubt.is_none() {
+        if self.line.fault().is_none() && self.outlook(Family::Any).doubt.is_none() {
             self.far_ends.forgive(Family::Any, fault.since, now);
         }
         // The network is back, so ask the agent to contact its managers now instead of waiting for
         // its reconnection backoff to expire.
-        self.wants_query = true;
+        self.query.request();
         self.report_findings(self.summary.findings.is_guessing);
     }
 
@@ -726,7 +738,7 @@ impl<T> PathMonitor<T> {
             // End the network outage if there are no routers to ping and no unresponsive hosts are
             // left. This happens when all affected targets have been removed. The outage would
             // otherwise last forever, because no response could arrive to end it.
-            if self.part(scope).fault.is_some()
+            if self.part(scope).fault().is_some()
                 && !self.is_blocked()
                 && !self.references().is_in_use()
                 && !self.peers.has_unresponsive(scope, now)
@@ -751,7 +763,7 @@ impl<T> PathMonitor<T> {
         self.release_held(&census, now);
         self.ask_witnesses(AddressScope::Private, now);
         self.ask_witnesses(AddressScope::Public, now);
-        if self.held_count == 0 && self.lan.answered.is_some() && self.peers.are_all_probed() {
+        if self.held.count == 0 && self.lan.answered.is_some() && self.peers.are_all_probed() {
             self.summary.is_known = true;
         }
     }
@@ -762,11 +774,11 @@ impl<T> PathMonitor<T> {
 
     /// Returns the end of the latest fault that made addresses in `scope` unreachable.
     fn recovered(&self, scope: AddressScope) -> Mono {
-        self.lan.recovered.max(self.part(scope).recovered)
+        self.lan.recovered.max(self.part(scope).recovered).unwrap_or_default()
     }
 
     fn is_cut_off(&self, scope: AddressScope) -> bool {
-        self.lan.fault.is_some() || self.part(scope).fault.is_some()
+        self.lan.fault().is_some() || self.part(scope).fault().is_some()
     }
 
     /// Returns how long to wait for hosts that may still respond.
@@ -795,17 +807,18 @@ impl<T> PathMonitor<T> {
     /// Checks for a fault of the LAN. If the evidence doesn't confirm one, records whether one is
     /// suspected.
     fn judge_lan(&mut self, census: &Census, now: Mono) {
-        self.lan.suspected = None;
-        let Some(started) = census.first_failure.filter(|_| self.lan.fault.is_none()) else {
+        self.lan.clear_suspicion();
+        let Some(started) = census.first_failure.filter(|_| self.lan.fault().is_none()) else {
             return;
         };
         let mut evidence = self.lan_evidence(started, census, now);
-        self.lan.fault = self.lan_fault(&evidence, census);
-        if self.lan.fault.is_none() {
-            evidence.addresses.awaited = 0;
-            evidence.gateway = assume_worst(evidence.gateway, self.references().gateway.misses);
-            self.lan.suspected = self.lan_fault(&evidence, census);
+        if let Some(fault) = self.lan_fault(&evidence, census) {
+            self.lan.health = Health::Down(fault);
+            return;
         }
+        evidence.addresses.awaited = 0;
+        evidence.gateway = assume_worst(evidence.gateway, self.references().gateway.misses);
+        self.lan.health = self.lan_fault(&evidence, census).map_or(Health::Up, Health::Suspected);
     }
 
     fn lan_fault(&self, evidence: &LanEvidence, census: &Census) -> Option<Fault> {
@@ -814,7 +827,7 @@ impl<T> PathMonitor<T> {
             PathEvidence::Gateway => self.cut_at(AddressScope::Private, &self.references().gateway),
             _ => census.first_silent?,
         };
-        Some(Fault { since: since.max(self.lan.recovered), evidence })
+        Some(Fault { since: since.max(self.recovered(AddressScope::Private)), evidence })
     }
 
     /// Returns when the path to addresses in `scope` was cut, given the `router` that shows the cut.
@@ -832,10 +845,10 @@ impl<T> PathMonitor<T> {
         if !std::mem::take(&mut part.wants_witnesses) || self.is_cut_off(scope) {
             return;
         }
-        let start = self.last_failed + 1;
+        let start = self.held.last_failed + 1;
         let witnesses = self.peers.witnesses(scope, start, self.recovered(scope));
         self.actions.extend(witnesses.into_iter().map(Action::ProbeWitness));
-        self.wants_query = true;
+        self.query.request();
         // Ping the routers ahead of schedule, unless the relevant router has missed a ping: the
         // ISP's router if `scope` is public, or else the default gateway. Extra pings could then
         // exceed that router's rate limit, and three missed pings in a row would look like an
@@ -846,13 +859,13 @@ impl<T> PathMonitor<T> {
             routers.bring_forward(now);
         }
         // Without targets, only new contact with a manager can confirm what the router shows.
-        self.wants_connection |= is_public && misses >= MISSES_BEFORE_WITNESSES;
+        self.tests.wants_connection |= is_public && misses >= MISSES_BEFORE_WITNESSES;
     }
 
     fn report_findings(&mut self, is_guessing: bool) {
         let findings = Findings {
-            lan: self.lan.fault,
-            line: self.line.fault,
+            lan: self.lan.fault(),
+            line: self.line.fault(),
             doubt: self.doubt_to_report(),
             is_guessing,
             is_overruled: false,

@@ -90,7 +90,7 @@ pub(super) struct Period {
     /// The send time of the most recent request that any host answered.
     pub answered: Option<Mono>,
     /// When the LAN last recovered. Failures before this time are outdated.
-    pub recovered: Mono,
+    pub recovered: Option<Mono>,
     pub now: Mono,
 }
 
@@ -215,7 +215,7 @@ impl Peers {
             if address.scope == AddressScope::Own || latest == Response::Inconclusive {
                 continue;
             }
-            if latest == Response::Answered || target.failed_at < period.recovered {
+            if latest == Response::Answered || Some(target.failed_at) < period.recovered {
                 count.awaited.push(address.ip);
             } else if Some(target.failed_at) > period.answered {
                 let is_new = count.add_failure(address.ip, target.silent_since, period);
@@ -226,9 +226,8 @@ impl Peers {
         for contact in self.contacts.iter().filter(|peer| peer.address.scope != AddressScope::Own) {
             let is_new = Some(contact.silent_since) > period.answered;
             // After an outage has ended, give managers and remote agents time to reconnect.
-            let may_reconnect = is_new
-                && period.recovered > Mono(0)
-                && period.now < period.recovered.after(CONTACT_TIMEOUT);
+            let may_reconnect =
+                is_new && period.recovered.is_some_and(|at| period.now < at.after(CONTACT_TIMEOUT));
             if contact.silent_since > period.now || may_reconnect {
                 count.awaited.push(contact.address.ip);
             } else {
@@ -307,7 +306,7 @@ impl Count {
     fn add_failure(&mut self, ip: IpAddr, silent_since: Mono, period: Period) -> bool {
         let Census { first_failure, first_silent, .. } = &mut self.census;
         let after_answer = period.answered.map_or(Mono(0), |answered| Mono(answered.0 + 1));
-        let from = silent_since.max(after_answer).max(period.recovered);
+        let from = silent_since.max(after_answer).max(period.recovered.unwrap_or_default());
         *first_failure = Some(first_failure.map_or(from, |first| first.min(from)));
         let is_new = silent_since >= after_answer;
         if is_new {

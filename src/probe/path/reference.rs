@@ -226,7 +226,7 @@ struct Search {
 
 /// The two routers of one IP family that are pinged to test the network (the gateway and the ISP's
 /// router), and the schedule of those pings.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct ReferencePoints {
     pub route: Option<Route>,
     /// The public address to ping with a limited TTL, so that routers on the way reply. If `None`,
@@ -246,7 +246,7 @@ pub(super) struct ReferencePoints {
     is_router: bool,
     /// Whether the other family's routers watch the line, so that these are rarely pinged.
     is_standby: bool,
-    last_round: Mono,
+    last_round: Option<Mono>,
     next_round: Mono,
     /// The earliest time at which another round of pings may be sent ahead of schedule.
     early_round_at: Mono,
@@ -266,23 +266,9 @@ impl ReferencePoints {
     pub fn new(saved: Option<Route>) -> ReferencePoints {
         ReferencePoints {
             route: saved.filter(|route| route.outer_ttl > 0),
-            destination: None,
-            gateway: Point::default(),
-            outer: Point::default(),
-            gateway_echoes_at: None,
-            gateway_trial_at: Mono(0),
             period: PERIOD_MAX,
-            expects_misses: false,
-            is_slow: false,
-            is_router: false,
-            is_standby: false,
-            last_round: Mono(0),
-            next_round: Mono(0),
-            early_round_at: Mono(0),
-            search: None,
             search_at: Some(Mono(0)),
-            search_delay: Duration::ZERO,
-            failed_destination: None,
+            ..ReferencePoints::default()
         }
     }
 
@@ -290,7 +276,8 @@ impl ReferencePoints {
     /// clamped to the allowed range.
     pub fn set_shortest_interval(&mut self, interval: Duration) {
         self.period = interval.clamp(PERIOD_MIN, PERIOD_MAX);
-        self.next_round = self.next_round.min(self.last_round.after(self.period));
+        self.next_round =
+            self.next_round.min(self.last_round.unwrap_or_default().after(self.period));
     }
 
     pub fn set_standby(&mut self, is_standby: bool) {
@@ -432,7 +419,7 @@ impl ReferencePoints {
     }
 
     fn earliest_ping(&self) -> Mono {
-        if self.last_round == Mono(0) { Mono(0) } else { self.last_round.after(PERIOD_MIN) }
+        self.last_round.map_or(Mono(0), |at| at.after(PERIOD_MIN))
     }
 
     /// Returns when the next ping is due.
@@ -443,7 +430,11 @@ impl ReferencePoints {
 
     fn round_at(&self) -> Option<Mono> {
         let is_resting = self.is_standby && self.outer.misses == 0;
-        let at = if is_resting { self.last_round.after(STANDBY_PERIOD) } else { self.next_round };
+        let at = if is_resting {
+            self.last_round.unwrap_or_default().after(STANDBY_PERIOD)
+        } else {
+            self.next_round
+        };
         self.is_in_use().then_some(at)
     }
 
@@ -468,7 +459,7 @@ impl ReferencePoints {
             return pings;
         };
         if self.round_at().is_some_and(|due| due <= now) {
-            self.last_round = now;
+            self.last_round = Some(now);
             self.next_round = now.after(self.period);
             let timeout = self.period.min(TIMEOUT_MAX);
             let ping =
@@ -666,7 +657,7 @@ impl ReferencePoints {
             self.gateway.record_reply(router, ping.sent);
         }
         self.outer.record_reply(outer, ping.sent);
-        self.last_round = ping.sent;
+        self.last_round = Some(ping.sent);
         self.next_round = ping.sent.after(self.period);
         self.search = None;
         self.search_at = None;

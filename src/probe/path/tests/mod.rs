@@ -664,7 +664,7 @@ fn a_cut_line_only_explains_the_absence_of_a_manager_beyond_it() {
         let mut monitor = PathMonitor::<()>::default();
         monitor.record_contact(ip(manager), Contact::ManagerMessage, Mono(S));
         assert!(!monitor.is_cut_off_from_managers());
-        monitor.line.fault = Some(Fault { since: Mono(2 * S), evidence: Provider });
+        monitor.line.health = Health::Down(Fault { since: Mono(2 * S), evidence: Provider });
         assert_eq!(monitor.is_cut_off_from_managers(), expected, "{manager}");
     }
 }
