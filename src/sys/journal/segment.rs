@@ -69,6 +69,8 @@ pub struct SegmentHeader {
     pub thinned: bool,
 }
 
+object_fields!(SegmentHeader: epoch as "base", agent, order, last, totals as inline, thinned or false);
+
 impl SegmentHeader {
     /// Returns the header for the first segment file of an epoch.
     pub fn new(agent: Id, epoch: Epoch, order: u64) -> SegmentHeader {
@@ -93,32 +95,14 @@ impl SegmentHeader {
 
     /// Serializes the header, including the trailing newline.
     pub fn line(&self) -> String {
-        let mut line = String::new();
-        json::object(&mut line, |o| {
-            o.field("base", &self.epoch)
-                .field("agent", &self.agent)
-                .u64("order", self.order)
-                .u64("last", self.last)
-                .flatten(&self.totals);
-            if self.thinned {
-                o.field("thinned", &true);
-            }
-        });
+        let mut line = self.json();
         record::add_checksum(&mut line, 0);
         line
     }
 
     fn parse(line: &[u8]) -> Option<SegmentHeader> {
         record::verify(line).ok()?;
-        let value = json::parse(line).ok()?;
-        Some(SegmentHeader {
-            agent: value.field("agent").ok()?,
-            epoch: value.field("base").ok()?,
-            order: value.field("order").ok()?,
-            last: value.field("last").ok()?,
-            totals: Totals::read(&value).ok()?,
-            thinned: value.get("thinned").is_some(),
-        })
+        SegmentHeader::read(&json::parse(line).ok()?).ok()
     }
 }
 

@@ -79,7 +79,7 @@ fn list_row(fleet: &Fleet, number: usize, entry: &Selector, index: usize) -> [St
     };
     let kind = match entry.section {
         Section::Defaults | Section::Fleet => "all",
-        section => section.label(),
+        section => section.as_str(),
     };
     [&number.to_string(), kind, &listed_name(entry), &address, interval]
         .map(|cell| shorten(cell, LIST_CELL_COLUMNS))

@@ -24,7 +24,7 @@ use crate::base::units::HostPort;
 use crate::model::config::Capabilities;
 use crate::model::key::first_64_bits;
 use crate::model::line::{LineSettings, LineStatus};
-use crate::model::record::{SEQ_MAX, UP_MS_MAX};
+use crate::model::record::{SEQ_MAX, UP_MS_MAX, US_MAX};
 use crate::model::{
     ContentHash, Epoch, FailureKind, Id, KeyId, Name, PathState, Revision, TEXT_LEN_MAX, Wall,
 };
@@ -233,6 +233,8 @@ pub struct TargetNow {
     pub since: Wall,
     pub failure: Option<(FailureKind, String)>,
 }
+
+object_fields!(TargetNow: target, address, ok, at, us <= US_MAX, since, failure as inline);
 
 /// A configuration that a manager sends to an agent, or one fragment of a long configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,15 +2,15 @@
 
 use std::net::SocketAddr;
 
-use super::{EpochRange, Hello, HostUptime, Message, ProvenHello, Status, TargetNow};
+use super::{EpochRange, Hello, HostUptime, Message, ProvenHello, Status};
 use crate::base::crypto::base64_string;
 use crate::base::json::{
     self, Field, Member, Members, Object, Value, at_most, has_key, object, read_member, string,
 };
 use crate::base::text::truncate;
-use crate::model::TEXT_LEN_MAX;
 use crate::model::key::decode_secret;
-use crate::model::record::{SEQ_MAX, US_MAX};
+use crate::model::record::SEQ_MAX;
+use crate::model::{FailureKind, TEXT_LEN_MAX};
 
 /// Maximum number of bytes of an unknown message name to quote in an error.
 const NAME_SHOWN_MAX: usize = 64;
@@ -98,7 +98,7 @@ impl Members for Option<Status> {
 impl Field for EpochRange {
     fn read(value: &Value<'_>) -> Result<EpochRange, String> {
         let first = value.field("first")?;
-        let last = bounded_field(value, "last", SEQ_MAX)?;
+        let last = at_most("last", value.field("last")?, SEQ_MAX)?;
         if first == 0 {
             return Err("first is 0, and records are numbered from 1".to_string());
         }
@@ -113,49 +113,28 @@ impl Field for EpochRange {
     }
 }
 
-impl Field for TargetNow {
-    fn read(value: &Value<'_>) -> Result<TargetNow, String> {
-        let ok = value.field("ok")?;
-        Ok(TargetNow {
-            target: value.field("target")?,
-            address: value.field("address")?,
-            ok,
-            at: value.field("at")?,
-            us: bounded_field(value, "us", US_MAX)?,
-            since: value.field("since")?,
-            failure: if ok {
-                None
-            } else {
-                Some((value.field("why")?, bounded_field(value, "text", TEXT_LEN_MAX as u64)?))
-            },
-        })
+/// The failure in a [`TargetNow`](super::TargetNow), which only counts unless its `ok` is true.
+impl Members for Option<(FailureKind, String)> {
+    fn read_members(members: &[Member<'_>]) -> Result<Self, String> {
+        if read_member(members, "ok")? {
+            return Ok(None);
+        }
+        let why = read_member(members, "why")?;
+        Ok(Some((why, at_most("text", read_member(members, "text")?, TEXT_LEN_MAX as u64)?)))
     }
 
-    fn write(&self, out: &mut String) {
-        object(out, |o| {
-            o.field("target", &self.target)
-                .field("address", &self.address)
-                .field("ok", &self.ok)
-                .field("at", &self.at)
-                .field("us", &self.us)
-                .field("since", &self.since);
-            if let Some((why, text)) = &self.failure {
-                o.field("why", why).field("text", text);
-            }
-        });
+    fn write_members(&self, o: &mut Object<'_>) {
+        if let Some((why, text)) = self {
+            o.field("why", why).field("text", text);
+        }
     }
-}
-
-/// Reads a field, and fails if its size exceeds `max`. The size is the value of a number, or the
-/// length of a string or list.
-fn bounded_field<T: Field>(value: &Value<'_>, key: &str, max: u64) -> Result<T, String> {
-    at_most(key, value.field(key)?, max)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::model::Wall;
+    use crate::model::record::US_MAX;
     use crate::net::link::protocol::PROBLEMS_MAX;
 
     #[test]

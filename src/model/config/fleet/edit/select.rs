@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::fmt;
 use std::slice::from_ref;
 
+use crate::base::keyword::words;
 use crate::base::text::format_list;
 use crate::base::units::pluralize;
 use crate::model::config::{Fleet, unknown_name_message};
@@ -15,54 +16,25 @@ const PROBLEMS_MAX: usize = 10;
 /// Maximum number of names that a message lists.
 const LISTED_NAMES_MAX: usize = 8;
 
-/// A part of the fleet file whose entries have the same keys.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Section {
-    Target,
-    Agent,
-    Alert,
-    Window,
-    Defaults,
-    Group,
-    Export,
-    /// The top level, including the keys of `defaults` and `page`.
-    Fleet,
+words! {
+    /// A part of the fleet file whose entries have the same keys.
+    pub(crate) enum Section {
+        Target = "target",
+        Agent = "agent",
+        Alert = "alert",
+        Window = "window",
+        Defaults = "defaults",
+        Group = "group",
+        Export = "export",
+        /// The top level, including the keys of `defaults` and `page`.
+        Fleet = "fleet",
+    }
 }
 
 impl Section {
     /// The sections whose entries are written as `SECTION:NAME`.
     const PREFIXED: [Section; 5] =
         [Section::Agent, Section::Alert, Section::Window, Section::Group, Section::Export];
-
-    pub(crate) const ALL: [Section; 8] = [
-        Section::Target,
-        Section::Agent,
-        Section::Alert,
-        Section::Window,
-        Section::Defaults,
-        Section::Group,
-        Section::Export,
-        Section::Fleet,
-    ];
-
-    pub(crate) fn label(self) -> &'static str {
-        match self {
-            Section::Target => "target",
-            Section::Agent => "agent",
-            Section::Alert => "alert",
-            Section::Window => "window",
-            Section::Defaults => "defaults",
-            Section::Group => "group",
-            Section::Export => "export",
-            Section::Fleet => "fleet",
-        }
-    }
-}
-
-impl fmt::Display for Section {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.label())
-    }
 }
 
 /// Names one entry of a fleet or, with `*`, several entries of a section.
@@ -80,7 +52,7 @@ impl Selector {
     }
 
     pub(crate) fn fleet() -> Selector {
-        Selector::new(Section::Fleet, Section::Fleet.label())
+        Selector::new(Section::Fleet, Section::Fleet.as_str())
     }
 
     pub(super) fn matches(&self, name: &str) -> bool {
@@ -103,7 +75,7 @@ impl Fleet {
     pub(crate) fn selector(&self, word: &str) -> Selector {
         let (prefix, name) = word.split_once(':').unwrap_or_default();
         let is_address = || self.targets.iter().any(|target| target.address.to_string() == word);
-        match Section::PREFIXED.into_iter().find(|section| section.label() == prefix) {
+        match Section::PREFIXED.into_iter().find(|section| section.as_str() == prefix) {
             Some(section) if !is_address() => Selector::new(section, name),
             _ => Selector::new(Section::Target, word),
         }
@@ -138,7 +110,7 @@ impl Fleet {
             (0..names.len()).filter(|index| selector.matches(&names[*index])).collect();
         if indices.is_empty() {
             let known = names.iter().map(String::as_str);
-            return Err(unknown_name_message(selector.section.label(), &selector.name, known));
+            return Err(unknown_name_message(selector.section.as_str(), &selector.name, known));
         }
         Ok(indices)
     }
