@@ -3,7 +3,7 @@
 //! Both are updated under one lock, so the table is always consistent with the spool's last
 //! sequence number.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -68,9 +68,8 @@ struct LatestResults {
     /// The targets that can't be probed because no name server responds, each with the time at
     /// which the failures began.
     unresolved: HashMap<Name, Mono>,
-    /// The targets that are probed at cached addresses because lookups keep failing, sorted
-    /// by name.
-    stale: Vec<Name>,
+    /// The targets that are probed at cached addresses because lookups keep failing.
+    stale: BTreeSet<Name>,
     /// Each target's last recorded note (a caveat about a successful probe), and when it was
     /// recorded.
     notes: HashMap<Name, (String, Mono)>,
@@ -92,16 +91,6 @@ pub struct Recorder {
 }
 
 impl LatestResults {
-    fn set_stale(&mut self, target: &Name, is_stale: bool) {
-        match self.stale.binary_search(target) {
-            Err(index) if is_stale => self.stale.insert(index, target.clone()),
-            Ok(index) if !is_stale => {
-                self.stale.remove(index);
-            }
-            _ => {}
-        }
-    }
-
     /// If `sample` shows that its target can't be checked, logs the reason. Logs nothing if the
     /// target's previous result had the same kind of failure.
     fn log_if_newly_unchecked(&mut self, sample: &Sample, now: Mono) {
@@ -157,7 +146,7 @@ impl Recorder {
             let mut table = lock(&self.table);
             table.rows.remove(target);
             table.unresolved.remove(target);
-            table.set_stale(target, false);
+            table.stale.remove(target);
         }
         self.spool.push(at, body);
     }
@@ -347,12 +336,12 @@ impl Recorder {
     /// Records whether the latest probe of `target` used cached addresses because DNS lookups are
     /// failing.
     pub(crate) fn set_stale(&self, target: &Name, is_stale: bool) {
-        lock(&self.table).set_stale(target, is_stale);
-    }
-
-    /// Returns whether any target is probed at cached addresses because DNS lookups are failing.
-    pub(crate) fn has_stale_targets(&self) -> bool {
-        !lock(&self.table).stale.is_empty()
+        let stale = &mut lock(&self.table).stale;
+        if is_stale {
+            stale.insert(target.clone());
+        } else {
+            stale.remove(target);
+        }
     }
 
     /// Returns the targets that are probed at cached addresses because DNS lookups are failing. The

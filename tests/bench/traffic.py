@@ -119,7 +119,7 @@ def serve(certificate: str) -> None:
 class Site:
     """An agent at the site, and its manager at headquarters."""
 
-    def __init__(self, agent: str, manager: str, directory: Path, targets: list[str], interval: str, flush: str) -> None:
+    def __init__(self, agent: str, manager: str, directory: Path, targets: list[str], interval: str, *options: str) -> None:
         directory.mkdir()
         self.program = manager
         self.data = ("--data", str(directory / "manager"))
@@ -132,7 +132,7 @@ class Site:
         self.fleet.write_text(json.dumps(fleet))
         agent_data = ("--data", str(directory / "agent"))
         run(None, agent, "join", invitation, *agent_data, "--no-run")
-        self.agent = start(None, agent, *agent_data, "--flush", flush)
+        self.agent = start(None, agent, *agent_data, *options)
         wait_until("all targets are up", lambda: self.has_delivered() and self.states() == ["up"] * len(targets))
 
     def start_manager(self) -> None:
@@ -161,7 +161,7 @@ class Site:
 
 def monthly_mb(site: Site) -> float:
     """Measures two minutes, once the agent has found its routers and its targets have settled."""
-    time.sleep(20)
+    time.sleep(35)
     before = line_bytes()
     time.sleep(120)
     used = line_bytes() - before
@@ -210,9 +210,9 @@ def main(agent: str, manager: str, directory: Path) -> None:
     stop(prober)
 
     lan = [f"{device}:80" for device in DEVICES]
-    for name, targets, flush in ("idle", [], "10s"), ("batched", lan, "10s"), ("prompt", lan, "50ms"):
-        print(name, monthly_mb(Site(agent, manager, directory / name, targets, "10s", flush)), flush=True)
-    print("backlog", backlog_bytes(Site(agent, manager, directory / "backlog", lan, "100ms", "10s")), flush=True)
+    for name, targets, options in ("idle", [], []), ("batched", lan, []), ("prompt", lan, ["--flush", "50ms"]):
+        print(name, monthly_mb(Site(agent, manager, directory / name, targets, "10s", *options)), flush=True)
+    print("backlog", backlog_bytes(Site(agent, manager, directory / "backlog", lan, "100ms")), flush=True)
 
 
 if __name__ == "__main__":

@@ -62,24 +62,16 @@ pub fn run_session(session: Arc<Session>, channel: Channel, origin: &str) -> boo
     let reason =
         run(&session, channel.reader, channel.writer).unwrap_or_else(|error| error.to_string());
     let has_resumed = lock(&session.shared).resumed;
-    let is_undelivered = has_delivered_nothing(&session);
+    let waited = lock(&session.shared).flow.undelivered_for(clock::mono());
     drop(session);
     agent.log_info(format_args!("manager {name} {origin}: {reason}"));
-    if is_undelivered {
+    if waited >= UNDELIVERED_AFTER {
         log::line(format_args!(
             "manager {name} acknowledged none of the results sent to it; if this repeats, check \
              whether the path drops large packets (MTU)"
         ));
     }
     has_resumed
-}
-
-/// Returns whether the manager has acknowledged no records in this session, although records have
-/// been waiting for at least `UNDELIVERED_AFTER`.
-fn has_delivered_nothing(session: &Session) -> bool {
-    let flow = &lock(&session.shared).flow;
-    let waited = flow.unacknowledged_for(clock::mono());
-    !flow.has_delivered() && waited.is_some_and(|waited| waited >= UNDELIVERED_AFTER)
 }
 
 /// Spawns the sending thread, and reads messages on the current thread. Returns the reason why the

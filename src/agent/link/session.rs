@@ -155,37 +155,23 @@ impl Session {
     /// end.
     fn handle_message(&self, message: Message) -> Result<(), String> {
         match message {
-            Message::Beat { .. } => Ok(()),
-            Message::Resume(cursors) => self.handle_resume(cursors),
-            Message::Ack { epoch, seq } => self.handle_ack(epoch, seq),
-            Message::Config(offer) => self.handle_offer(offer),
-            Message::Overrule => {
-                // `Overrule` tells the agent to stop assuming that its internet connection is down.
-                // This affects probe results, so ignore the message if the manager has read-only
-                // access.
-                if self.rights >= Rights::Own {
-                    self.agent.prober.overrule_guess();
-                }
-                Ok(())
-            }
-            Message::LineSettings { settings, .. } => {
-                if self.rights >= Rights::Own {
-                    self.agent.prober.configure_line(settings);
-                }
-                Ok(())
-            }
-            Message::SlowLimits { us, .. } => {
-                if self.rights >= Rights::Own {
-                    self.agent.recorder.set_slow_limits(us);
-                }
-                Ok(())
-            }
+            Message::Beat { .. } => {}
+            Message::Resume(cursors) => self.handle_resume(cursors)?,
+            Message::Ack { epoch, seq } => self.handle_ack(epoch, seq)?,
+            Message::Config(offer) => self.handle_offer(offer)?,
+            // These affect the results, which a manager with a read-only key must not.
+            Message::Overrule | Message::LineSettings { .. } | Message::SlowLimits { .. }
+                if self.rights < Rights::Own => {}
+            Message::Overrule => self.agent.prober.overrule_guess(),
+            Message::LineSettings { settings, .. } => self.agent.prober.configure_line(settings),
+            Message::SlowLimits { us, .. } => self.agent.recorder.set_slow_limits(us),
             Message::Bye { text } => {
                 lock(&self.agent.managers).handle_bye(self.serial);
-                Err(format!("closed the session: {}", truncate(&text, TEXT_LEN_MAX)))
+                return Err(format!("closed the session: {}", truncate(&text, TEXT_LEN_MAX)));
             }
-            _ => Err("sent a message that only agents send".to_string()),
+            _ => return Err("sent a message that only agents send".to_string()),
         }
+        Ok(())
     }
 
     /// Handles the manager's report of which records it already has. There is one cursor per epoch.
@@ -837,6 +823,9 @@ mod tests {
             let traffic = Site::new(manager, flush, targets, interval_s).run(SECOND * 100);
             let case = format!("{manager}, {flush:?}, {targets} every {interval_s} s: {traffic:?}");
             assert!(traffic.packets <= packets_max && traffic.delay <= delay_max, "{case}");
+            // The status has the number of the last record, which must not lag far behind.
+            assert!(u64::from(traffic.statuses) >= (traffic.results / 16).min(10), "{case}");
+            assert!(u64::from(traffic.statuses) <= traffic.results / 16 + 2, "{case}");
             assert!(traffic.results >= targets as u64 * u64::from(90 / interval_s), "{case}");
         }
     }

@@ -1,7 +1,6 @@
 //! Connects the prober to the evidence that [`crate::probe::path`] gathers about the line: records
-//! it, saves it across restarts, and reports it to managers.
+//! it, and reports it to managers.
 
-use std::path::Path;
 use std::time::Duration;
 
 use super::{PoolState, Prober, lock, wall_at};
@@ -12,36 +11,13 @@ use crate::model::line::{
 use crate::model::{Measurement, Mono, Sample, Target};
 use crate::net::listen;
 use crate::net::position::HostNetwork;
-use crate::probe::path::{FirstPacket, LineState, Quality, Subject, TracedPath};
-use crate::sys::files::StateFile;
-use crate::sys::{clock, log};
+use crate::probe::path::{FirstPacket, Quality, Subject, TracedPath};
+use crate::sys::clock;
 
 /// How often to look up this host's own addresses, which DHCP may change.
 const OWN_ADDRESSES_INTERVAL: Duration = Duration::from_secs(60);
 /// How often unchanged LANs are recorded again. A report looks back one hour before its period.
 const LANS_REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
-
-/// The file that holds the [`LineState`].
-pub(super) struct LineFile {
-    file: StateFile,
-    pub saved: LineState,
-}
-
-impl LineFile {
-    pub fn load(dir: &Path) -> LineFile {
-        let file = StateFile::new(dir.join("line.json"), "the state of a line");
-        // Ignore a missing or unusable file, because everything in it can be learned again.
-        let saved = file.load().inspect_err(|error| log::line(error)).unwrap_or_default();
-        LineFile { file, saved: saved.unwrap_or_default() }
-    }
-
-    /// Saves `state` if it has changed. If saving fails, the next call tries again.
-    pub fn update(&mut self, state: LineState) {
-        if state != self.saved && self.file.save(&state).is_ok() {
-            self.saved = state;
-        }
-    }
-}
 
 impl PoolState {
     /// Looks up this host's own addresses and position, unless that was done recently.

@@ -10,6 +10,7 @@
 //! probe therefore starts the next one slightly ahead of schedule instead of sleeping until then.
 
 mod heartbeats;
+mod learned;
 mod line;
 mod reference_pings;
 mod unresponsive;
@@ -29,7 +30,7 @@ use crate::net::listen;
 use crate::net::resolve::Resolver;
 use crate::probe::allowance::{self, Allowance};
 use crate::probe::heartbeat::Inbox;
-use crate::probe::path::{PathMonitor, PathSummary};
+use crate::probe::path::{LineState, PathMonitor, PathSummary, Route};
 use crate::probe::schedule::{Demand, Job, Schedule};
 use crate::probe::{self, ProbeOutcome, ProbeRequest};
 use crate::sys::budget::{self, Permit};
@@ -37,8 +38,7 @@ use crate::sys::clock;
 use crate::sys::log::{self, LogLimit};
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{self, lock};
-use line::LineFile;
-use reference_pings::RouteFile;
+use learned::LearnedFile;
 use unresponsive::{PendingFile, record_connect_outcome};
 
 /// How long a worker may remain unneeded before it exits.
@@ -73,8 +73,8 @@ pub struct Prober {
     pending_file: Mutex<PendingFile>,
     /// Wakes an idle worker.
     wake: Condvar,
-    route_file: Mutex<RouteFile>,
-    line_file: Mutex<LineFile>,
+    route_file: Mutex<LearnedFile<Route>>,
+    line_file: Mutex<LearnedFile<LineState>>,
     /// Wakes the thread that monitors the agent's LAN and internet connection.
     path_wake: Notifier,
     #[cfg(test)]
@@ -208,10 +208,10 @@ impl Prober {
         recorder: Arc<Recorder>,
     ) -> Result<Arc<Prober>> {
         let pending_file = Mutex::new(PendingFile::restore(&recorder));
-        let route_file = RouteFile::load(&recorder.spool.data);
-        let line_file = LineFile::load(&recorder.spool.data);
+        let route_file = LearnedFile::load(&recorder.spool.data, "route.json", "a route");
+        let line_file = LearnedFile::load(&recorder.spool.data, "line.json", "the state of a line");
         let mut path = PathMonitor::new(reach.clone(), listen::is_local_address, route_file.saved);
-        path.restore_line(line_file.saved, clock::mono());
+        path.restore_line(line_file.saved.unwrap_or_default(), clock::mono());
         let mut pool = PoolState { path, ..PoolState::default() };
         pool.refresh_own_addresses(clock::mono());
         let prober = Arc::new(Prober {

@@ -1,7 +1,6 @@
 //! The `path` thread, which sends the agent's own pings and runs the timers of
 //! [`crate::probe::path`].
 
-use std::path::Path;
 use std::sync::{Arc, Once};
 
 use super::{Prober, SLEEP_MAX, lock};
@@ -10,40 +9,9 @@ use crate::model::FailureKind;
 use crate::model::line::HOPS_MAX;
 use crate::net::ping::{self, EchoOutcome, EchoRequest, PingError};
 use crate::net::{dial, listen};
-use crate::probe::path::{HopPing, HopReply, Route};
-use crate::sys::files::StateFile;
+use crate::probe::path::{HopPing, HopReply, LineState};
 use crate::sys::threads::{self, STACK_BYTES};
 use crate::sys::{clock, log};
-
-/// The file that stores how many hops away the gateway and the ISP's router are, so that they don't
-/// have to be rediscovered after a restart.
-pub(super) struct RouteFile {
-    file: StateFile,
-    pub saved: Option<Route>,
-}
-
-impl RouteFile {
-    pub fn load(dir: &Path) -> RouteFile {
-        let file = StateFile::new(dir.join("route.json"), "a route");
-        // Ignore a missing or unusable file, because the routers can be discovered again.
-        let saved = file.load().inspect_err(|error| log::line(error)).unwrap_or_default();
-        RouteFile { file, saved }
-    }
-
-    /// Saves `route` to disk if it has changed. If saving fails, the next call tries again.
-    fn update(&mut self, route: Option<Route>) {
-        if route == self.saved {
-            return;
-        }
-        let outcome = match &route {
-            Some(route) => self.file.save(route),
-            None => self.file.remove(),
-        };
-        if outcome.is_ok() {
-            self.saved = route;
-        }
-    }
-}
 
 impl Prober {
     /// The `path` thread's main loop. Runs the network monitor's timers, and sends each router ping
@@ -77,7 +45,7 @@ impl Prober {
         let route = lock(&self.pool).path.route();
         lock(&self.route_file).update(route);
         let line = self.path_summary().line;
-        lock(&self.line_file).update(line);
+        lock(&self.line_file).update((line != LineState::default()).then_some(line));
 
         let mut pool = lock(&self.pool);
         let now = clock::mono();

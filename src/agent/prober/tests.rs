@@ -148,7 +148,7 @@ fn stale_addresses_are_noticed_between_probes() {
     for is_stale in [false, false, false, true] {
         simulated::set_mono(clock::mono().after(Duration::from_secs(10)));
         prober.recheck_names();
-        assert_eq!(recorder.has_stale_targets(), is_stale);
+        assert_eq!(recorder.stale_targets().is_empty(), !is_stale);
         assert!(resolver.answer(host, Err(io::Error::other("SERVFAIL"))), "no retry");
     }
 
@@ -156,7 +156,7 @@ fn stale_addresses_are_noticed_between_probes() {
     prober.replace_targets(vec![target], false);
     resolver.answer(host, Ok(addrs));
     prober.recheck_names();
-    assert!(!recorder.has_stale_targets());
+    assert!(recorder.stale_targets().is_empty());
     assert!(lock(&prober.pool).unconfirmed.is_empty());
 }
 

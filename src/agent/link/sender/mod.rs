@@ -36,6 +36,9 @@ const RESUME_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often an unchanged status is sent, so that the manager can compare clocks and show the
 /// line's latency.
 const STATUS_INTERVAL: Duration = Duration::from_secs(60);
+/// The number of new records that makes a status worth sending earlier. With fewer, it would take
+/// as many bytes as they do.
+const STATUS_RECORDS: u64 = 16;
 
 /// The sending half of a session.
 pub struct Sender {
@@ -46,7 +49,10 @@ pub struct Sender {
     takes_blanks: bool,
     started: Mono,
     /// The last status that was sent, [without its counters](without_counters), and when.
-    reported: (Status, Mono),
+    reported: Status,
+    reported_at: Mono,
+    /// The current run's last record at the last keepalive. No record up to it waits.
+    released: u64,
     /// When the routine records that are being held back must be sent, if there are any.
     held_until: Option<Mono>,
     /// Whether the manager has reported which records it has.
@@ -55,13 +61,8 @@ pub struct Sender {
     next_keepalive: Mono,
     /// When [`Sender::fill`] was last called.
     last_polled: Mono,
-    /// Whether the last keepalive reported a disk problem.
-    reported_trouble: bool,
     /// The state of the agent's LAN and internet connection when the last keepalive was sent.
     reported_path: PathSummary,
-    /// Whether the last keepalive reported any targets with stale addresses. A target's cached
-    /// addresses become stale when its DNS lookups keep failing.
-    reported_stale: bool,
     states: StateQueue,
     /// The read position in the spool, kept between batches.
     follower: Option<Follower>,
@@ -80,15 +81,15 @@ impl Sender {
             takes_blanks,
             session,
             started: clock::mono(),
-            reported: Default::default(),
+            reported: Status::default(),
+            reported_at: Mono(0),
+            released: 0,
             held_until: None,
             has_resumed: false,
             // The first keepalive is due immediately.
             next_keepalive: Mono(0),
             last_polled: Mono(0),
-            reported_trouble: false,
             reported_path: PathSummary::default(),
-            reported_stale: false,
             states: StateQueue::default(),
             follower: None,
             sent_epoch: None,
@@ -108,7 +109,6 @@ impl Sender {
         for message in std::mem::take(&mut lock(&self.session.shared).outbox) {
             push(out, &message);
         }
-        let has_disk_error = agent.recorder.spool.disk_error().is_some();
         let path = agent.prober.path_summary();
         let queued = lock(&self.session.shared).compare_requests.pop_front();
         let compare = queued.or_else(|| self.network_probe(path));
@@ -116,16 +116,14 @@ impl Sender {
         if now >= self.next_keepalive {
             agent.prober.recheck_names();
         }
-        let has_stale = agent.recorder.has_stale_targets();
         // Report a change of status immediately, instead of waiting for the next keepalive.
-        let status_changed = has_disk_error != self.reported_trouble
+        let status_changed = agent.recorder.spool.disk_error().is_some()
+            != self.reported.trouble.is_some()
             || path != self.reported_path
-            || has_stale != self.reported_stale;
+            || agent.recorder.stale_targets().is_empty() != self.reported.stale.is_empty();
         let mut keepalive = Vec::new();
         if now >= self.next_keepalive || status_changed || compare.is_some() {
-            self.reported_trouble = has_disk_error;
             self.reported_path = path;
-            self.reported_stale = has_stale;
             self.push_keepalive(compare, now, &mut keepalive);
         }
         // Held records go before the keepalive that announces them, or they would seem a backlog.
@@ -158,12 +156,13 @@ impl Sender {
         let mut status = Status { compare, ..self.session.agent.status(self.session.serial) };
         self.session.omit_compared_runs(&mut status);
         self.announced.extend(status.epochs.iter().map(|r| r.epoch));
+        self.released = status.epochs.last().map_or(0, |current| current.last);
 
         let news = without_counters(&status);
-        let (reported, reported_at) = &self.reported;
-        let is_known = news == *reported && now.since(*reported_at) < STATUS_INTERVAL;
+        let is_known = news == self.reported && now.since(self.reported_at) < STATUS_INTERVAL;
         if !is_blank_due || !is_known || status.compare.is_some() {
-            self.reported = (news, now);
+            self.reported = news;
+            self.reported_at = now;
             push(out, &Message::Beat { at: clock::wall(), status: Some(status) });
         }
         if is_blank_due {
@@ -199,7 +198,7 @@ impl Sender {
 
     /// Returns when to call [`Sender::fill`] again if no notification arrives first.
     pub fn wake_at(&self) -> Mono {
-        if self.reported_trouble {
+        if self.reported.trouble.is_some() {
             // Poll while the disk is failing. Completed writes normally wake this thread, but a
             // failing disk produces none.
             return self.next_keepalive.min(self.last_polled.after(FLUSH_DEFAULT));
@@ -216,7 +215,7 @@ impl Sender {
     /// Returns whether new records are delayed by a backlog or a failing disk. If so, the targets'
     /// latest states must be sent separately.
     fn is_behind(&self) -> bool {
-        self.catching_up || self.reported_trouble
+        self.catching_up || self.reported.trouble.is_some()
     }
 
     /// Appends either a batch of records or a message with the targets' latest states to `out`.
@@ -324,10 +323,9 @@ impl Sender {
     }
 
     /// Returns until when the current run's records after `sent` may wait, if they are all routine
-    /// and no keepalive has announced them.
+    /// and newer than the last keepalive.
     fn may_wait_until(&self, sent: u64) -> Option<Mono> {
-        let announced = self.reported.0.epochs.last().map_or(0, |range| range.last);
-        if !self.is_remote || self.reported_trouble || sent < announced {
+        if !self.is_remote || self.reported.trouble.is_some() || sent < self.released {
             return None;
         }
         self.session.agent.recorder.spool.send_by(sent).filter(|at| *at > self.last_polled)
@@ -377,7 +375,11 @@ fn without_counters(status: &Status) -> Status {
             line.quality.map(|quality| LineQuality { ms: 0, sent: 0, latency: None, ..quality });
         Arc::new(LineStatus { quality, ..*line })
     });
-    Status { up: None, line, ..status.clone() }
+    let mut epochs = status.epochs.clone();
+    if let Some(current) = epochs.last_mut() {
+        current.last -= current.last % STATUS_RECORDS;
+    }
+    Status { epochs, up: None, line, ..status.clone() }
 }
 
 fn push(out: &mut Vec<u8>, message: &Message) {

@@ -73,14 +73,11 @@ impl SendWindow {
         if in_flight > self.window * 3 / 4 { 0 } else { self.window - in_flight }
     }
 
-    /// Returns how long the oldest unacknowledged record has been waiting, if there is one.
-    pub(crate) fn unacknowledged_for(&self, now: Mono) -> Option<Duration> {
-        self.batches.front().map(|oldest| now.since(oldest.at))
-    }
-
-    /// Returns whether the peer is known to have received any data in this session.
-    pub(crate) fn has_delivered(&self) -> bool {
-        self.arrived > 0
+    /// Returns how long the session's first records have been waiting for an acknowledgement, or zero
+    /// once the peer is known to have received anything.
+    pub(crate) fn undelivered_for(&self, now: Mono) -> Duration {
+        let first = self.batches.front().filter(|_| self.arrived == 0);
+        first.map_or(Duration::ZERO, |first| now.since(first.at))
     }
 
     /// Returns the number of unacknowledged bytes, or 0 if no acknowledgement is expected.

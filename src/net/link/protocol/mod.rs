@@ -116,6 +116,9 @@ pub struct ProvenHello {
     pub proof: [u8; 32],
 }
 
+object_fields!(ProvenHello: hello as inline, capabilities, addr, compact or false, blanks or false,
+    public, proof);
+
 /// The sequence numbers of the records that an agent still stores for one of its epochs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EpochRange {

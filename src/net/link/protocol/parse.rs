@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use super::{EpochRange, Hello, HostUptime, Message, ProvenHello, Status};
+use super::{EpochRange, HostUptime, Message, Status};
 use crate::base::crypto::base64_string;
 use crate::base::json::{
     self, Field, Member, Members, Object, Value, at_most, has_key, object, read_member, string,
@@ -24,31 +24,6 @@ impl Message {
         let message =
             Message::read_tagged(&name, &members).map_err(|text| format!("{name}: {text}"))?;
         message.ok_or_else(|| format!("unknown message {:?}", truncate(&name, NAME_SHOWN_MAX)))
-    }
-}
-
-impl Members for ProvenHello {
-    fn read_members(members: &[Member<'_>]) -> Result<ProvenHello, String> {
-        Ok(ProvenHello {
-            hello: Hello::read_members(members)?,
-            capabilities: read_member(members, "capabilities")?,
-            addr: read_member::<Option<String>>(members, "addr")?
-                .and_then(|text| text.parse().ok()),
-            compact: read_member::<Option<bool>>(members, "compact")?.unwrap_or(false),
-            blanks: read_member::<Option<bool>>(members, "blanks")?.unwrap_or(false),
-            public: read_member(members, "public")?,
-            proof: read_member(members, "proof")?,
-        })
-    }
-
-    fn write_members(&self, o: &mut Object<'_>) {
-        self.hello.write_members(o);
-        o.field("capabilities", &self.capabilities)
-            .field("addr", &self.addr)
-            .field("compact", &self.compact.then_some(true))
-            .field("blanks", &self.blanks.then_some(true))
-            .field("public", &self.public)
-            .field("proof", &self.proof);
     }
 }
 
