@@ -705,6 +705,14 @@ impl crate::net::link::protocol::handshake::Secrets {
     }
 }
 
+impl crate::manager::evaluate::health::Health {
+    /// Returns all stored timestamps.
+    #[doc(hidden)]
+    pub fn timestamps_mut(&mut self) -> impl Iterator<Item = &mut crate::model::Wall> {
+        self.decided.iter_mut().chain(&mut self.recent).map(|(_, at)| at)
+    }
+}
+
 impl crate::probe::schedule::Schedule {
     /// Takes the pending events, such as skipped probes and the start or end of a target's probing.
     #[doc(hidden)]

@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
@@ -120,8 +120,6 @@ pub struct Shared {
     http_address: Mutex<Option<SocketAddr>>,
     /// The number of clock corrections that have shifted the times of records already on disk.
     pub retroactive_corrections: AtomicUsize,
-    /// Whether the clock was stepped after the agents' states were last saved.
-    pub(crate) has_unsaved_step: AtomicBool,
     /// The embedded agent, which is started on first use.
     built_in: Mutex<Option<EmbeddedAgent>>,
 }
@@ -154,7 +152,6 @@ impl Shared {
             token_file: OnceLock::new(),
             http_address: Mutex::default(),
             retroactive_corrections: AtomicUsize::default(),
-            has_unsaved_step: AtomicBool::default(),
             built_in: Mutex::default(),
             options,
         })
@@ -417,6 +414,7 @@ impl Shared {
         if latest == *saved && !has_new_times {
             return;
         }
+        board.mark_evaluated(self.now());
         let announced = board.saved_announcements();
         drop(board);
         match events_file(self.data()).save_with_spare(&announced) {

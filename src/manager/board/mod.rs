@@ -43,6 +43,7 @@ mod zones;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::base::units::Cidr;
 use crate::manager::clock_step::{ClockStep, Times};
@@ -88,6 +89,10 @@ use zones::Zones;
 #[doc(hidden)]
 pub use crate::compat::in_manager_board::*;
 
+/// How far a stored record may be ahead of the clock and count as current, as happens on a host that
+/// resumes from its last saved time. A later one is from before the clock was set back.
+const AHEAD_MAX: Duration = Duration::from_secs(600);
+
 /// The current state of all targets and agents, and the most recent events.
 #[derive(Debug, Default)]
 pub struct Board {
@@ -104,11 +109,13 @@ pub struct Board {
     catalogue: Arc<Catalogue>,
     /// The state that was saved before the manager restarted, until the first fleet is applied.
     saved_state: Option<SavedAnnouncements>,
+    /// Whether that state has been restored, and the next evaluation round is the first.
+    is_resuming: bool,
     /// The silences and maintenance windows that were active in the last evaluation round. `None`
     /// forces the next round to recompute which targets and agents are muted.
     active_mutes: Option<Vec<(Cause, Vec<Pattern>)>>,
     /// When the first fleet was applied, or zero if none has been applied yet.
-    started_at: Wall,
+    pub(crate) started_at: Wall,
     /// Whether the records come from a replay of stored history instead of from live agents.
     is_rehearsal: bool,
     /// Pauses evaluation, so that nothing is decided from a partly replayed history.
@@ -125,7 +132,7 @@ pub struct Board {
 }
 
 times!(Board: rows, agents, targets, unassigned, results, started_at; events, zones, titles,
-    page_url, catalogue, saved_state, active_mutes, is_rehearsal, is_loading_history, receivers,
+    page_url, catalogue, saved_state, is_resuming, active_mutes, is_rehearsal, is_loading_history, receivers,
     storing_manager, has_unsaved_times);
 
 /// Setup, saving and restoring.
@@ -159,6 +166,15 @@ impl Board {
         saved
     }
 
+    /// Marks the records so far as evaluated, unless an outage in them may be unrecorded yet. Call
+    /// this before [`Board::saved_announcements`].
+    pub(crate) fn mark_evaluated(&mut self, now: Wall) {
+        let evidence = Evidence { rows: &self.rows, agents: &self.agents };
+        if !self.is_resuming && !self.has_changes() && !self.targets.awaits_backlog(evidence, now) {
+            self.agents.mark_evaluated();
+        }
+    }
+
     /// Applies a new fleet configuration.
     ///
     /// A renamed target keeps its state, but a renamed agent does not.
@@ -189,6 +205,7 @@ impl Board {
         if let Some(saved) = self.saved_state.take() {
             let named_at = saved.named_at.unwrap_or_default();
             self.targets.restore(&self.rows, &saved, |name| catalogue.current_name(name, named_at));
+            self.is_resuming = true;
             self.agents.restore_uplink_outages(&saved.uplink_down);
             self.agents.restore_sites(saved.sites.as_deref().unwrap_or_default());
         }
@@ -210,16 +227,14 @@ impl Board {
         }
     }
 
-    /// Returns whether older results of `agent` have yet to arrive or to be searched for outages, so
-    /// that a restart must replay them. Returns `None` while the agent is disconnected.
+    /// Returns whether older results of `agent` may have yet to arrive or to be searched for outages,
+    /// so that a restart must replay them. Returns `None` while the agent is disconnected.
     pub(crate) fn has_backlog(&self, agent: &Name, now: Wall) -> Option<bool> {
         let Board { rows, agents, targets, .. } = self;
         let agent = agents.find(agent)?;
         let link = agents[agent].connected_link()?;
-        let is_waiting = |row| {
-            targets.awaits_backlog(rows.layout().target_of(row), Evidence { rows, agents }, now)
-        };
-        Some(!has_caught_up(&agents[agent], link, now) || rows.of_agent(agent).any(is_waiting))
+        let is_waiting = targets.awaits_backlog(Evidence { rows, agents }, now);
+        Some(is_waiting || !has_caught_up(&agents[agent], link, now))
     }
 
     /// Returns the state of each of `agent`'s targets, as that agent sees it. The states are saved
@@ -290,15 +305,17 @@ impl Board {
     ///
     /// If the record is a probe result, returns the index of its agent-target pair. If that result
     /// is part of a backlog and newer results have already arrived, returns `None` instead.
+    /// A record that is dated well after `now` is ignored.
     pub fn replay_record(
         &mut self,
         name: &Name,
         epoch: Epoch,
         record: &Record,
-        manager_time: impl FnMut(Wall) -> Wall,
+        mut manager_time: impl FnMut(Wall) -> Wall,
         now: Wall,
     ) -> Option<RowNo> {
-        let agent = self.agents.find(name)?;
+        let agent =
+            self.agents.find(name).filter(|_| manager_time(record.at).since(now) < AHEAD_MAX)?;
         self.agents.apply_record(&mut self.rows, agent, epoch, record, manager_time, now)
     }
 
@@ -316,19 +333,12 @@ impl Board {
     /// Shifts the stored timestamps after the manager's clock was stepped by `by_ms` milliseconds,
     /// so that elapsed times stay correct.
     pub fn shift_times(&mut self, by_ms: i64) {
-        self.follow_clock_step(by_ms);
-    }
-
-    /// Does the work of [`Board::shift_times`], and returns the step for the rest of the manager.
-    pub(crate) fn follow_clock_step(&mut self, by_ms: i64) -> ClockStep {
-        let step = ClockStep::new(by_ms, self.started_at);
-        self.shift(step);
+        self.shift(ClockStep::new(by_ms, self.started_at));
         self.active_mutes = None;
         self.has_unsaved_times = true;
         self.rows.mark_all_dirty();
         self.agents.mark_all_dirty();
         self.targets.mark_all_dirty();
-        step
     }
 
     /// Tells the board that the manager's host has resumed after being suspended or paused. A
@@ -428,6 +438,9 @@ impl Board {
         let next_no = &mut || self.targets.next_outage_no();
         for change in self.agents.evaluate_sites(&agents, &self.rows, next_no, now) {
             self.log_change(change, now);
+        }
+        if std::mem::take(&mut self.is_resuming) {
+            self.targets.resume(Evidence { rows: &self.rows, agents: &self.agents });
         }
         for target in targets {
             let evidence = Evidence { rows: &self.rows, agents: &self.agents };

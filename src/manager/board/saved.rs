@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::event::Event;
 use crate::base::json::object_fields;
 use crate::model::alert::Condition;
-use crate::model::{Name, Wall};
+use crate::model::{Epoch, Name, Wall};
 
 /// The recent events, and the last announced state of each target or uplink that has a problem.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -35,6 +35,8 @@ pub struct SavedAnnouncements {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SavedSite {
     pub agent: Name,
+    /// The agent's last record that had been searched for outages of targets.
+    pub evaluated: Option<(Epoch, u64)>,
     /// The time up to which the agent's records had been searched for finished periods.
     pub reviewed_until: Option<Wall>,
     pub flapping_since: Option<Wall>,
@@ -67,7 +69,7 @@ pub struct FinishedOutage {
 times!(FinishedOutage: from, until; no);
 
 object_fields!(SavedAnnouncements: events, targets, outages, ended, uplink_down, named_at, gaps, sites);
-object_fields!(SavedSite: agent, reviewed_until, flapping_since, degraded_since, backup_since,
+object_fields!(SavedSite: agent, evaluated, reviewed_until, flapping_since, degraded_since, backup_since,
     outages or Vec::new(), degraded or Vec::new(), backup or Vec::new());
 object_fields!(TargetState: target, condition, since);
 object_fields!(FinishedOutage: no, from, until);

@@ -70,7 +70,7 @@ pub struct Health {
     /// results to tell.
     pub decided: Option<(State, Wall)>,
     /// The recent results that can still contribute to a state change, oldest first.
-    recent: VecDeque<(State, Wall)>,
+    pub(crate) recent: VecDeque<(State, Wall)>,
     /// The packet loss estimate, which is kept across state changes.
     pub loss: Loss,
 }
@@ -78,11 +78,6 @@ pub struct Health {
 times!(Health: decided, recent; loss);
 
 impl Health {
-    /// Returns all stored timestamps.
-    pub fn timestamps_mut(&mut self) -> impl Iterator<Item = &mut Wall> {
-        self.decided.iter_mut().chain(&mut self.recent).map(|(_, at)| at)
-    }
-
     /// Applies a series of identical probe results, and changes the target's state if the
     /// thresholds in `rules` are met.
     pub fn apply(&mut self, rules: &Rules, streak: Streak) {

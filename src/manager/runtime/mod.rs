@@ -21,7 +21,7 @@ use crate::base::units::pluralize;
 use crate::manager::alerts::dispatcher::Receivers;
 use crate::manager::board::rounds::{self, Rounds};
 use crate::manager::board::{BoardView, Snapshot};
-use crate::manager::clock_step::Times;
+use crate::manager::clock_step::{ClockStep, Times};
 use crate::manager::collect::link::Link;
 use crate::manager::evaluate::site::SiteContext;
 use crate::manager::exporter::Exports;
@@ -245,9 +245,8 @@ impl Core {
         let is_retaining = round % RETAIN_ROUNDS == 0;
         // Also save each agent's state in the first round after startup, so that a recent timestamp
         // is on disk. After a reboot, a host without a real-time clock uses that timestamp as a
-        // lower bound for the current time, so it must not outlast a clock step either.
-        let has_stepped = self.has_unsaved_step.swap(false, Ordering::Relaxed);
-        let is_saving = is_retaining || round == 1 || has_stepped;
+        // lower bound for the current time.
+        let is_saving = is_retaining || round == 1;
         for link in self.all_links() {
             link.check_key();
             if link.update_absences() || is_saving {
@@ -380,13 +379,13 @@ impl Core {
     fn watch_clock(&self) {
         let change = lock(&self.time).update(read_clocks());
         if let Some(ClockChange::Set(by_ms)) = change {
-            let step = self.board().follow_clock_step(by_ms);
+            let step = ClockStep::new(by_ms, self.board().started_at);
+            self.board().shift_times(by_ms);
             self.receivers.follow_clock_step(step);
             lock(&self.load_status).shift(step);
             for link in self.all_links() {
                 link.follow_clock_step(step);
             }
-            self.has_unsaved_step.store(true, Ordering::Relaxed);
             self.retroactive_corrections.fetch_add(1, Ordering::Relaxed);
         }
         if let Some(change) = change {

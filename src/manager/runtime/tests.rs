@@ -5,6 +5,7 @@ use super::*;
 use crate::agent::simulated::sample;
 use crate::manager::board::LinkState;
 use crate::manager::silences::SilenceRequest;
+use crate::manager::store::agent_state::AgentState;
 use crate::manager::store::replay::tests::made;
 use crate::model::alert::AlertEvent;
 use crate::model::record::{Body, Record};
@@ -424,6 +425,57 @@ fn a_renamed_receiver_keeps_its_incidents_and_another_one_starts_afresh() {
 
     paging.load(&Paging::fleet(DB, "*").replace(":9/api", ":10/api"));
     assert_eq!(paging.run(50, &["-db"]), ["down: db shop prod,sql"]);
+}
+
+#[test]
+fn a_restart_announces_only_the_outages_in_records_that_were_not_evaluated() {
+    // The results up to the last save, the later ones, and the number of outages to announce.
+    for (evaluated, stored, expected) in [
+        ("+xxx++", "", 0),
+        ("+xxx++", "++", 0),
+        ("+xxx++", "xxx++", 1),
+        ("+xxx++xx", "x++", 1),
+        ("+xxx++xxx+", "+", 1),
+    ] {
+        let _time = time::start(1);
+        time::set_wall_at_zero(T0);
+        let dir = tempfile::tempdir().unwrap();
+        let data = dir.path();
+        let start = || {
+            let fleet = r#"{"agents":[{"name":"a","address":"127.0.0.1:1"}],
+                "targets":[{"name":"db","address":"w:80"}]}"#;
+            files::replace(&data.join("fleet.json"), fleet.as_bytes()).unwrap();
+            let core = Core::assemble(ManagerOptions::of_test(data), None).unwrap();
+            core.load(&data.join("fleet.json")).unwrap();
+            core
+        };
+        let core = start();
+        let (agent, id, epoch) = (made::name("a"), crate::model::Id(7), Epoch(1));
+        made::called(data, id, "a");
+        let mut history = made::epoch(data, id, 1, epoch, made::ONE_SEGMENT);
+        for (index, letter) in evaluated.chars().chain(stored.chars()).enumerate() {
+            time::set_mono(Mono((60 + index as u64) * 10_000_000));
+            let at = core.now();
+            let body = made::result("db", at, letter == '+');
+            history.put(at, body.clone());
+            if index < evaluated.len() {
+                let record = Record { seq: history.last(), at, body };
+                core.board().record(&agent, epoch, &record, |at| at, at);
+                core.evaluate_once(&mut Rounds::default());
+                core.notice("save".to_string());
+                core.save_announced();
+            }
+        }
+        let (_, before) = core.board().last_sequence_numbers();
+        assert_eq!(before, 1);
+
+        // A correction of the clock has moved the whole history by five minutes.
+        let state = AgentState { otherwise_ms: Some(300_000), ..AgentState::default() };
+        state.save(data, &agent).unwrap();
+        let ended = start().board().ended(&made::name("db"));
+        let announced = ended.iter().filter(|outage| outage.no > before).count();
+        assert_eq!(announced, expected, "{evaluated} {stored}: {ended:?}");
+    }
 }
 
 #[test]

@@ -18,7 +18,7 @@ use crate::sys::log;
 
 object_fields!(AgentState: id, saved, clock_offset_ms, announced_epochs, states, clock_sets,
     boots, compared_up_ms, otherwise_ms, away or Vec::new(), verdicts or Vec::new(),
-    evaluated_until, has_backlog or false; has_compared);
+    evaluated_until, has_backlog or false, stored_steps or Vec::new(); has_compared);
 
 /// Maximum number of brief disconnections kept per agent. The oldest are dropped first.
 const BRIEF_AWAY_MAX: usize = 100;
@@ -98,6 +98,8 @@ pub struct AgentState {
     /// The history of how the agent's clock was set, oldest first. Each entry applies to a range of
     /// records.
     pub clock_sets: Vec<ClockSetting>,
+    /// The positions of those `clock_sets` whose `clock` record is in the history.
+    pub(crate) stored_steps: Vec<(Epoch, u64)>,
     /// The ID of the host's latest boot, and the boot time in milliseconds on the manager's clock.
     /// Although this is a list, each update leaves only one entry in it.
     pub boots: Vec<(String, i64)>,
@@ -289,6 +291,7 @@ mod tests {
             verdicts: vec![Verdict { since: Wall(8), line: true }],
             evaluated_until: Some(Wall(1)),
             has_backlog: true,
+            stored_steps: vec![(Epoch(1), 3)],
             compared_up_ms: Some(4),
             otherwise_ms: Some(-6),
             away: vec![Disconnection {

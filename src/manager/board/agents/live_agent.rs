@@ -16,6 +16,7 @@ use crate::manager::evaluate::site::{Anchors, Away, Guess, offline_since};
 use crate::manager::silences::Cause;
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::config::{AgentNames, BUILT_IN, Catalogue, FleetAgent, Matcher};
+use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record, SkipReason};
 use crate::model::{Epoch, Name, Versioned, Wall};
 use crate::net::link::protocol::TargetNow;
@@ -38,6 +39,10 @@ pub(in crate::manager::board) struct LiveAgent {
     /// The position of the last record that the agent's latest results reflect, until that record
     /// has arrived. It can be later than [`LinkState::backlog_end`].
     pub awaited_record: Option<(Epoch, u64)>,
+    /// The position of the last record whose outages are all recorded, as of the last save.
+    pub(super) evaluated: Option<(Epoch, u64)>,
+    /// The period of the later records. Only the first evaluation after a restart uses it.
+    pub unevaluated: Option<Span>,
     /// When the agent's uplink went down, while it is down.
     pub uplink_down: Option<Wall>,
     /// Whether the agent had anchors when `uplink_down` was last updated.
@@ -62,7 +67,7 @@ pub(in crate::manager::board) struct LiveAgent {
 }
 
 times!(LiveAgent: link, announced, uplink_down, guess, result_at, resumed_at, site, held_until; no,
-    name, groups, muted, matcher, router, newest, awaited_record, has_anchors, has_delivered,
+    name, groups, muted, matcher, router, newest, awaited_record, evaluated, unevaluated, has_anchors, has_delivered,
     outage_after, main_line, note);
 
 impl LiveAgent {
@@ -126,8 +131,10 @@ impl LiveAgent {
         mut manager_time: impl FnMut(Wall) -> Wall,
         now: Wall,
     ) -> Option<RowNo> {
+        let at = manager_time(record.at);
+        self.track_unevaluated(epoch, record.seq, at.min(now));
         self.newest = Some((epoch, record.seq));
-        self.matcher.observe(epoch, record, manager_time(record.at), &mut |_, _| None);
+        self.matcher.observe(epoch, record, at, &mut |_, _| None);
         let row =
             rows.apply_record(self.no, &mut self.router, &self.matcher, record, manager_time, now);
 
@@ -137,6 +144,21 @@ impl LiveAgent {
             rows.update_agent(self.no, LiveRow::caught_up);
         }
         None
+    }
+
+    /// Extends [`LiveAgent::unevaluated`] by the next record if that follows the last evaluated one.
+    fn track_unevaluated(&mut self, epoch: Epoch, seq: u64, at: Wall) {
+        let is_new = self.evaluated.is_none_or(|(last_epoch, last_seq)| {
+            if epoch == last_epoch {
+                return seq > last_seq;
+            }
+            self.unevaluated.is_some() || self.newest.is_some_and(|(of, _)| of == last_epoch)
+        });
+        if is_new {
+            let span = self.unevaluated.get_or_insert(Span { from: at, until: at });
+            span.from = span.from.min(at.offset_by(-1));
+            span.until = span.until.max(at.offset_by(1));
+        }
     }
 
     /// Records that the agent is delivering results, if `body` is a probe result or a notice that a

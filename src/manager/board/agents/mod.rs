@@ -133,6 +133,13 @@ impl Agents {
         self.agents[agent].apply_record(rows, epoch, record, manager_time, now)
     }
 
+    /// Records that the outages in all records so far are recorded, except in unfinished backlogs.
+    pub fn mark_evaluated(&mut self) {
+        for agent in self.agents.iter_mut().filter(|agent| agent.awaited_record.is_none()) {
+            agent.evaluated = agent.newest.or(agent.evaluated);
+        }
+    }
+
     /// Records that `record` has just arrived from an agent. `row` is that of a current result.
     pub fn record_arrival(
         &mut self,
@@ -267,13 +274,14 @@ impl Agents {
     }
 
     pub fn saved_sites(&self) -> Vec<SavedSite> {
-        self.iter().map(|agent| agent.site.save(&agent.name)).collect()
+        self.iter().map(|agent| agent.site.save(&agent.name, agent.evaluated)).collect()
     }
 
     pub fn restore_sites(&mut self, sites: &[SavedSite]) {
         for saved in sites {
             if let Some(agent) = self.find(&saved.agent) {
                 self.agents[agent].site.restore(saved);
+                self.agents[agent].evaluated = saved.evaluated;
             }
         }
     }

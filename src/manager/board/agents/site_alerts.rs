@@ -14,7 +14,7 @@ use crate::manager::evaluate::site::{
 };
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::maintenance::Span;
-use crate::model::{Name, Wall};
+use crate::model::{Epoch, Name, Wall};
 
 /// How long routers, name servers and devices may take to return after an outage of their site.
 const SETTLES_WITHIN: Duration = Duration::from_secs(120);
@@ -250,10 +250,11 @@ impl SiteAlerts {
         changes
     }
 
-    pub(super) fn save(&self, agent: &Name) -> SavedSite {
+    pub(super) fn save(&self, agent: &Name, evaluated: Option<(Epoch, u64)>) -> SavedSite {
         let [outages, degraded, backup] = self.finished.each_ref().map(|list| list.all().to_vec());
         SavedSite {
             agent: agent.clone(),
+            evaluated,
             reviewed_until: self.known_from.map(|from| from.max(self.reviewed_until)),
             flapping_since: self.flapping_since,
             degraded_since: self.line.since(Condition::Slow),

@@ -48,7 +48,7 @@ pub(in crate::manager::board) struct LiveTarget {
     pub(super) outages: FinishedOutages,
     pub(super) gaps: Gaps,
     /// The periods in which the target had, or could still turn out to have, an outage before the
-    /// latest edit. `None` once it has been evaluated since.
+    /// latest edit or restart. `None` once it has been evaluated since.
     ///
     /// Any other past outage that this evaluation finds triggers no notification, because it may be
     /// spurious. For example, once an agent is removed, its successful results no longer count, so

@@ -13,7 +13,7 @@ use super::saved::{FinishedOutage, SavedAnnouncements, TargetState};
 use crate::manager::evaluate::fleet_timelines::take_due;
 use crate::manager::evaluate::layout::{IndexRange, TargetNo};
 use crate::manager::silences::{Cause, Muted};
-use crate::model::alert::TimedCondition;
+use crate::model::alert::{Condition, TimedCondition};
 use crate::model::config::FORGOTTEN;
 use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
@@ -101,8 +101,7 @@ impl Targets {
         saved: &SavedAnnouncements,
         rename: impl Fn(&Name) -> Name,
     ) {
-        // The saved state lists the outages that were already recorded, so any other outage was
-        // missed during the restart and still needs a notification.
+        // An outage that the saved state doesn't list may have been missed. See `Targets::resume`.
         for target in &mut self.targets {
             target.before_edit = None;
         }
@@ -118,6 +117,29 @@ impl Targets {
         }
         for (name, outage) in &saved.outages {
             self.restore_outage(rows, rename(name), *outage);
+        }
+    }
+
+    /// Decides which outages in the replayed history the previous run may have missed. The timelines
+    /// of `evidence` must be up to date.
+    ///
+    /// The saved outages can't tell, because the history may have other times by now, for example
+    /// after the clock was corrected. So an outage counts only if it reaches into records that were
+    /// not evaluated yet, or if these may have confirmed its end.
+    pub fn resume(&mut self, Evidence { rows, agents }: Evidence<'_>) {
+        for (index, target) in self.all().zip(&mut self.targets) {
+            let layout = rows.layout();
+            let mut periods = Vec::new();
+            for span in
+                layout.rows_of(index).filter_map(|row| agents[layout.agents[row]].unevaluated)
+            {
+                periods.push(span);
+                if target.announced.is(Condition::Down) {
+                    let outages = rows.timelines().target(index).outages();
+                    periods.extend(outages.into_iter().rfind(|outage| outage.from <= span.from));
+                }
+            }
+            target.before_edit = Some(periods);
         }
     }
 
@@ -167,9 +189,9 @@ impl Targets {
         Some(self.timers.first().map_or(Wall::LAST, |(at, _)| *at))
     }
 
-    /// Returns whether `target` may have an outage that waits for older results.
-    pub fn awaits_backlog(&self, target: TargetNo, evidence: Evidence<'_>, now: Wall) -> bool {
-        self.unsettled.contains(&target) && evidence.has_backlog(target, now)
+    /// Returns whether any target may have an outage that waits for older results.
+    pub fn awaits_backlog(&self, evidence: Evidence<'_>, now: Wall) -> bool {
+        self.unsettled.iter().any(|target| evidence.has_backlog(*target, now))
     }
 
     /// Evaluates a target, and schedules its next evaluation.

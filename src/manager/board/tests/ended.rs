@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::manager::board::conditions::{AlertSource, BoardView};
+use crate::manager::store::replay::tests::made;
 
 impl Play {
     /// An agent connects again. It reports that all targets answer at `second`, then sends older
@@ -176,6 +177,17 @@ fn failures_in_a_backlog_are_suppressed_if_the_uplink_was_down() {
         let mut play = play.anchored("a", &["gateway"]);
         play.catches_up("a", 300, rows);
         assert_eq!(play.ended(400), expected, "{rows}");
+    }
+}
+
+#[test]
+fn stored_results_from_before_the_clock_was_set_back_are_not_current() {
+    for (probed_at, is_current) in [(120, true), (86_400, false)] {
+        let mut play = Play::new(&["a"], &["web"], MAJORITY);
+        let (agent, probed_at) = (made::name("a"), at(probed_at));
+        let record = Record { seq: 1, at: probed_at, body: made::result("web", probed_at, false) };
+        let row = play.board.replay_record(&agent, Epoch(1), &record, |at| at, at(10));
+        assert_eq!(row.is_some(), is_current);
     }
 }
 

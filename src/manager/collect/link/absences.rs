@@ -24,11 +24,11 @@ impl Link {
         let inner = &mut *lock(&self.inner);
         if let Some(verdicts) = verdicts {
             inner.state.verdicts = verdicts;
-            inner.has_unsaved_absence = true;
+            inner.is_save_due = true;
         }
         if let Some(span) = unexplained {
             inner.state.mark_unexplained(span);
-            inner.has_unsaved_absence = true;
+            inner.is_save_due = true;
         }
 
         // If the agent still hasn't connected well after the manager started, record a
@@ -39,11 +39,11 @@ impl Link {
             if let Some(away) = inner.state.away.last_mut() {
                 away.since_start = true;
             }
-            inner.has_unsaved_absence = true;
+            inner.is_save_due = true;
         }
 
-        inner.unsaved |= inner.has_unsaved_absence;
-        std::mem::take(&mut inner.has_unsaved_absence)
+        inner.unsaved |= inner.is_save_due;
+        std::mem::take(&mut inner.is_save_due)
     }
 
     /// Marks the agent's ongoing disconnection as ended, because the agent was removed from the

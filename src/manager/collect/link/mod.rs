@@ -106,9 +106,9 @@ struct Inner {
     sync_took: Duration,
     /// Whether `state` has changed since it was last saved.
     unsaved: bool,
-    /// Whether a disconnection of the agent has been added, or reclassified as a site outage, since
-    /// the last save. Such changes are saved promptly, because reports read them from disk.
-    has_unsaved_absence: bool,
+    /// Whether `state` must be saved promptly, because reports read the change from disk. That
+    /// applies to a new or reclassified disconnection, and to a step of the manager's clock.
+    is_save_due: bool,
     /// The number of sessions so far, which also serves as the ID of the current session.
     sessions: u64,
     session: Option<ActiveSession>,
@@ -348,7 +348,7 @@ impl Link {
             let now = self.manager.now();
             let last_seen = inner.shown.last_seen.unwrap_or(now);
             inner.state.record_disconnect(last_seen, now, &reason);
-            inner.has_unsaved_absence = true;
+            inner.is_save_due = true;
         }
         inner.shown.last_error.clone_from(&reason);
         // Reset the send time, so that any pending configuration is sent as soon as the agent
@@ -483,6 +483,7 @@ impl Link {
             inner.state.move_times(step.by_ms);
             inner.state.away.shift(step);
             inner.shown.shift(step);
+            inner.is_save_due = true;
             inner.unsaved = true;
         });
         self.publish();

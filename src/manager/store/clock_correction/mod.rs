@@ -376,6 +376,15 @@ impl AgentState {
         }
     }
 
+    /// Records that `records` of `epoch` are written to the history.
+    pub(crate) fn mark_stored(&mut self, epoch: Epoch, records: &[Record]) {
+        let is_stored = |step: &(Epoch, u64)| {
+            self.stored_steps.contains(step) || records.iter().any(|new| *step == (epoch, new.seq))
+        };
+        let steps = self.clock_sets.iter().map(|set| (set.epoch, set.seq));
+        self.stored_steps = steps.filter(is_stored).collect();
+    }
+
     /// Finds the `ClockSetting` that applies to `record`, and extends its range of host uptimes
     /// (`up_ms`) to include the record.
     fn extend_uptime_range(&mut self, epoch: Epoch, record: &Record) {
@@ -400,13 +409,16 @@ impl AgentState {
 
         // Remove any `ClockSetting` that was created from this same record under another epoch, so
         // that it doesn't shift that epoch's timestamps. A record can arrive under two epochs if
-        // the agent was restored from a snapshot while the manager's disk was failing.
+        // the agent was restored from a snapshot while the manager's disk was failing. If the
+        // other epoch has stored it, the agent is repeating records that couldn't be compared.
         self.clock_sets.retain(|set| {
             let is_same_record = set.seq == record.seq
                 && set.boot == boot
                 && set.base_ms == base_ms
                 && set.up_ms.is_some_and(|(first, _)| first == up_ms);
-            set.epoch == epoch || !is_same_record
+            set.epoch == epoch
+                || !is_same_record
+                || self.stored_steps.contains(&(set.epoch, set.seq))
         });
 
         // Ignore duplicate `clock` records, and small clock steps that only correct drift.

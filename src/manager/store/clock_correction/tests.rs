@@ -600,6 +600,22 @@ fn records_get_their_true_times() {
 }
 
 #[test]
+fn a_stored_clock_step_still_counts_if_a_fork_repeats_it() {
+    let mut play = Play::new(0);
+    play.connects();
+    play.runs(HOUR);
+    play.ahead = HOUR;
+    play.runs(HOUR);
+    let set = play.state.clock_sets.last().unwrap().clone();
+    let (up_ms, _) = set.up_ms.unwrap();
+    let body = Body::Clock { boot: set.boot, up_ms };
+    let step = Record { seq: set.seq, at: Wall(up_ms).offset_by(set.base_ms), body };
+    play.state.mark_stored(set.epoch, std::slice::from_ref(&step));
+    play.state.record_clock_evidence(Epoch(99), &step);
+    assert!(play.worst().0.abs() <= 2 * S);
+}
+
+#[test]
 fn records_get_their_true_times_after_a_snapshot_is_restored() {
     fn runs(play: &mut Play) {
         play.runs(HOUR);

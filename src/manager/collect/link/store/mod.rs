@@ -173,6 +173,9 @@ impl Store {
             }
             Ok(())
         })?;
+        if was_clock_set {
+            self.link.with(|inner| inner.state.mark_stored(epoch, records));
+        }
         let saved = if was_clock_set { self.link.save_if_changed() } else { Ok(()) };
         let written = saved.and_then(|()| self.with_history(History::write));
         match written {
