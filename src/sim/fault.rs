@@ -314,8 +314,6 @@ impl Fleet {
         let day = 86_400_000;
         let off = *self.dice.one_of(&[0, 0, 10_000, 40 * day, -day]);
         self.managers[m].wall_at_zero = BEGINS_MS + off;
-        self.managers[m].clock_was_set = true;
-        self.truth.clock_set(m);
     }
 
     /// Stops an agent, and backs up its directory or restores the last backup.
@@ -367,7 +365,7 @@ impl Fleet {
                 1 => disk.damage(&file, false),
                 _ => disk.lose(&file),
             });
-            self.truth.spool_damaged(a);
+            self.truth.spool_damaged(a, &file);
         }
     }
 

@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use super::Run;
 use super::blinded::Handicap;
-use super::check::{Delivery, Truth, Violation};
+use super::check::{Delivery, Truth, Violation, clock_error_ms};
 use super::devices::{self, is_device};
 use super::extremes::{self, HOSTILE};
 use super::fault::Crashes;
 use super::host::Host;
-use super::operator::{Operator, number};
+use super::operator::{JOB, JOB_PERIOD, Operator, name_of, number};
 use super::wire::{Quality, Wire};
 use crate::agent::simulated::{Finding, SimAgent};
 use crate::base::crypto::sha256;
@@ -37,6 +37,9 @@ const TRIED_WITHIN: Duration = Duration::from_secs(310);
 const SAVED_WITHIN: Duration = Duration::from_secs(10);
 /// How long a calm continues after the recovery, so that all alerts are delivered.
 const CALM_DURATION: Duration = Duration::from_secs(90);
+/// How much longer the calm lasts after the heartbeat's agent has started. After a power cut at a
+/// target's only site, its outage is held back for two minutes.
+const STARTING_UP: Duration = Duration::from_secs(45);
 /// The history limit in runs where managers are short of space, in bytes.
 const SMALL_HISTORY_LIMIT: u64 = 128 * 1024;
 /// The delay before restarting a program that failed to start.
@@ -59,9 +62,11 @@ pub struct Fleet {
     pub faults: u64,
     fault_at: Option<Mono>,
     pub crashes: Option<Crashes>,
+    /// When the heartbeat's job next runs, if the fleet has one.
+    job_at: Option<Mono>,
     receivers_down_until: Mono,
-    /// When a manager last adopted a new time.
-    clock_stepped_at: Mono,
+    /// Until when alerts were held back by a clock step, quiet hours or a power cut.
+    held_back_at: Mono,
     /// The quality of all connections, or `None` to choose one at random for each.
     pub quality: Option<Quality>,
     /// The messages that each manager's receiver has received.
@@ -98,7 +103,7 @@ impl Fleet {
         let history_limit = *dice.one_of(&[u64::MAX, u64::MAX, SMALL_HISTORY_LIMIT]);
         let wires = (0..AGENTS).map(|_| managers.iter().map(|_| Wire::new()).collect()).collect();
         let mut fleet = Fleet {
-            truth: Truth::new(AGENTS, managers.len(), TARGETS, limit < 1 << 20),
+            truth: Truth::new(AGENTS, managers.len(), JOB + 1, limit < 1 << 20),
             operator: Operator::new(&mut dice),
             dice,
             agents,
@@ -111,8 +116,9 @@ impl Fleet {
             faults: 0,
             fault_at: None,
             crashes: None,
+            job_at: None,
             receivers_down_until: Mono(0),
-            clock_stepped_at: Mono(0),
+            held_back_at: Mono(0),
             history_limit,
             trace: Vec::new(),
             hash: 0,
@@ -121,6 +127,15 @@ impl Fleet {
         };
         fleet.change_fleet();
         fleet
+    }
+
+    /// Adds a heartbeat, and quiet hours of a few minutes, which begin within twenty.
+    pub fn add_heartbeat_and_quiet_hours(&mut self) {
+        self.operator.add_heartbeat();
+        self.job_at = Some(clock::mono());
+        let from = 1 + self.dice.below(20);
+        self.operator.quiet_minutes = Some(from..from + 1 + self.dice.below(5));
+        self.save_fleet();
     }
 
     /// Logs an event. It becomes part of the trace, and is shown with a violation.
@@ -186,10 +201,11 @@ impl Fleet {
         while clock::mono() < until && self.managers.iter().any(fails_to_notify) {
             self.run_until(clock::mono().after(Duration::from_secs(1)))?;
         }
-        // A manager follows a step of its host's clock only after minutes, so that can happen here.
+        // A manager follows a step of its host's clock only after minutes, so that can happen here,
+        // and so can quiet hours.
         let recovered_at = clock::mono();
-        while clock::mono() < recovered_at.max(self.clock_stepped_at).after(CALM_DURATION) {
-            self.run_until(recovered_at.max(self.clock_stepped_at).after(CALM_DURATION))?;
+        while clock::mono() < recovered_at.max(self.held_back_at).after(CALM_DURATION) {
+            self.run_until(recovered_at.max(self.held_back_at).after(CALM_DURATION))?;
         }
         let found = self.check_calm();
         found.map_err(|text| self.violation(text))
@@ -248,7 +264,7 @@ impl Fleet {
         let all = agents.chain(managers).chain(agents_disks).chain(clocks);
         let all = all.chain(managers_disks).chain(wires);
         let crash = self.crashes.map(|crashes| crashes.at);
-        all.chain(self.fault_at).chain(crash).min().unwrap_or(Mono(0))
+        all.chain(self.fault_at).chain(crash).chain(self.job_at).min().unwrap_or(Mono(0))
     }
 
     /// Runs all work that is due.
@@ -270,6 +286,7 @@ impl Fleet {
             self.agents[a].enter();
             self.step_agent(a)?;
         }
+        self.run_job();
         for m in 0..self.managers.len() {
             if self.managers[m].disk_fails_until.is_some_and(|at| at <= now) {
                 self.managers[m].repair_disk();
@@ -283,6 +300,17 @@ impl Fleet {
             }
         }
         Ok(())
+    }
+
+    /// Runs the heartbeat's job if it is due. It checks in with the first agent, unless it is down.
+    fn run_job(&mut self) {
+        let now = clock::mono();
+        let Some(job_at) = self.job_at.as_mut().filter(|at| **at <= now) else { return };
+        *job_at = now.after(JOB_PERIOD);
+        self.agents[0].enter();
+        if let Some(agent) = self.agents[0].program.as_ref().filter(|_| self.truth.up[JOB]) {
+            self.truth.secrets.iter().for_each(|secret| agent.check_in(secret));
+        }
     }
 
     fn step_agent(&mut self, a: usize) -> Result<(), String> {
@@ -318,7 +346,8 @@ impl Fleet {
                 1 => HopReply::TimeExceeded([10, 0, 0, 1].into()),
                 _ => HopReply::TimeExceeded([198, 51, 100, 1].into()),
             });
-            self.truth.agent_records(a, agent.last());
+            let last = agent.last();
+            self.truth.agent_records(a, last, &self.agents[a]);
             self.truth.records(a, results);
             return Ok(());
         }
@@ -329,6 +358,9 @@ impl Fleet {
             Ok(agent) => {
                 self.truth.agent_starts(a, agent.epoch());
                 host.program = Some(agent);
+                if a == 0 && self.job_at.is_some() && host.boot.0 > 0 {
+                    self.held_back_at = now.after(STARTING_UP);
+                }
                 self.log_event(&format!("agent {a} starts"));
                 self.check_agents()
             }
@@ -351,6 +383,8 @@ impl Fleet {
             let delivered = &mut self.delivered[m];
             let mut wrong = Ok(());
             let mut notices = Vec::new();
+            let manager_now = manager.now();
+            let is_quiet = self.operator.is_quiet(manager_now);
             manager.turn(|message| {
                 if storm && dice.once_in(30) {
                     *down_until = now.after(Duration::from_secs(dice.below(STORM_MAX_S)));
@@ -365,6 +399,9 @@ impl Fleet {
                 if wrong.is_ok() {
                     wrong = checked;
                 }
+                if is_quiet && self.operator.is_quiet(message.at) {
+                    wrong = Err(format!("manager {m} alerts in its quiet hours"));
+                }
                 match delivery {
                     Delivery::Delivered => {
                         delivered.push(message.clone());
@@ -378,10 +415,15 @@ impl Fleet {
             }
             if host.writes_fail_until.is_none() {
                 self.truth.alerts_saved(m);
+                host.unsaved_step.take_if(|(at, _)| now.since(*at) >= SAVED_WITHIN);
             }
             notices.extend(manager.notices());
             if notices.iter().any(|notice| notice.starts_with("this host's clock is used again")) {
-                self.clock_stepped_at = now;
+                self.held_back_at = self.held_back_at.max(now);
+                host.unsaved_step = Some((now, clock_error_ms(manager_now)));
+            }
+            if is_quiet {
+                self.held_back_at = self.held_back_at.max(now);
             }
             notices.iter().for_each(|notice| self.log_event(notice));
             return wrong;
@@ -397,6 +439,7 @@ impl Fleet {
         let host = &mut self.managers[m];
         match SimManager::start(&host.dir, &host.name, &path, take_over, self.history_limit) {
             Ok(manager) => {
+                self.truth.secrets.extend(manager.heartbeat_secret(&name_of(JOB, 0)));
                 host.program = Some(manager);
                 self.truth.manager_started(m);
                 self.log_event(&format!("manager {m} starts"));
@@ -586,6 +629,12 @@ impl Fleet {
     /// Kills a manager, or cuts its host's power if `power` is set.
     pub fn stop_manager(&mut self, m: usize, start_at: Mono, power: bool) {
         self.truth.manager_stopped(m);
+        let host = &mut self.managers[m];
+        let error_ms = host.program.as_ref().map(|manager| clock_error_ms(manager.now()));
+        let saved_error_ms = host.unsaved_step.take().map(|(_, error_ms)| error_ms);
+        for error_ms in error_ms.into_iter().chain(saved_error_ms) {
+            self.truth.times.stopped(m, error_ms);
+        }
         for a in 0..self.agents.len() {
             self.wires[a][m].manager = None;
             self.wires[a][m].dial_at = start_at;
@@ -623,11 +672,12 @@ impl Fleet {
             })
             .collect();
         let text = format!(
-            r#"{{"agents":[{}],"groups":[{}],"targets":[{}],"maintenance":[{}],"alerts":[{{"name":"log","run":["/log"],"on":["down","up"],"group_wait":"1s"}}]}}"#,
+            r#"{{"agents":[{}],"groups":[{}],"targets":[{}],"maintenance":[{}],"alerts":[{{"name":"log","run":["/log"],"on":["down","up"],"group_wait":"1s"{}}}]}}"#,
             agents.join(","),
             self.operator.devices.groups().join(","),
             targets.join(","),
-            self.operator.maintenance().join(",")
+            self.operator.maintenance().join(","),
+            self.operator.quiet_hours()
         );
         self.truth.fleet = text;
         self.repair_fleet();
@@ -656,7 +706,7 @@ impl Fleet {
 
     /// Takes a random target down or brings it back up, and returns its index.
     pub fn flip_target(&mut self) -> usize {
-        let t = self.dice.below(TARGETS as u64) as usize;
+        let t = self.dice.below(self.operator.target_count() as u64) as usize;
         self.flip(t);
         t
     }

@@ -13,15 +13,16 @@ use super::devices::{Devices, check_results, is_device};
 use super::fleet::{AGENTS, Fleet, TARGETS};
 use super::operator::number;
 use super::wire::Quality;
+use crate::base::json::{self, Value};
 use crate::manager::history::report::{Report, ReportStats, TargetReport};
 use crate::manager::history::uptime::Uptime;
 use crate::manager::history::window::Outage;
 use crate::manager::silences::SilenceRequest;
 use crate::manager::simulated::SimManager;
-use crate::model::Wall;
 use crate::model::alert::{AlertEvent, Condition};
 use crate::model::maintenance::Span;
 use crate::model::stats::percent;
+use crate::model::{Name, Wall};
 use crate::sys::clock;
 use crate::sys::clock::simulated as time;
 use crate::sys::files::simulated as disk;
@@ -54,6 +55,9 @@ fn run_seed(seed: u64) -> CheckResult {
     fleet.history_limit = u64::MAX;
     fleet.operator.down_after = &[1, 1, 3, 6];
     fleet.operator.devices = Devices::new();
+    if seed % 4 < 2 {
+        fleet.operator.use_pauses_and_goals();
+    }
     fleet.save_fleet();
     let delay = Duration::from_millis(1);
     fleet.quality = Some(Quality { delay, bytes_per_s: 10_000_000, doubles: false });
@@ -294,7 +298,8 @@ fn devices_of(report: &Report) -> impl Iterator<Item = &TargetReport> {
     report.targets.iter().filter(|target| is_device(&target.name))
 }
 
-/// Checks that two reports on the same period have the same statistics for each target and group.
+/// Checks that two reports on the same period have the same statistics for each target and group,
+/// and the same verdicts on their goals.
 fn check_same_report(then: &Report, now: &Report) -> CheckResult {
     let [was, is] = [then, now].map(statistics);
     if was == is {
@@ -314,6 +319,17 @@ fn statistics(report: &Report) -> Vec<String> {
     for (group, ReportStats { counted, uptime, .. }) in &report.groups {
         let Uptime { known_ms, down_ms, outages, .. } = uptime;
         lines.push(format!("{group} {} {known_ms} {down_ms} {}", counted.probes, outages.len()));
+    }
+    let text = report.json();
+    let targets = json::parse(text.as_bytes()).ok().and_then(|all| all.get("targets")?.array());
+    for target in targets.expect("a list of targets") {
+        let name: Name = target.field("name").expect("a name");
+        let goal = ["goal", "goal_met", "allowed_down_ms"];
+        lines.push(format!(
+            "{:?} {:?}",
+            number(&name),
+            goal.map(|key| target.get(key).map(Value::brief))
+        ));
     }
     lines.sort();
     lines

@@ -40,8 +40,9 @@ pub struct Host<P> {
     pub clock_back_at: Option<Mono>,
     /// The time of the next small clock step, if the clock is stepped periodically.
     pub corrected_at: Option<Mono>,
-    /// Whether a fault has stepped the clock.
-    pub clock_was_set: bool,
+    /// When a manager adopted a new time that it may not have saved yet, and by how many
+    /// milliseconds it was ahead before.
+    pub unsaved_step: Option<(Mono, i64)>,
 }
 
 impl<P> Host<P> {
@@ -62,7 +63,7 @@ impl<P> Host<P> {
             boot: (0, Mono(0)),
             clock_back_at: None,
             corrected_at: None,
-            clock_was_set: false,
+            unsaved_step: None,
         }
     }
 

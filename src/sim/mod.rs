@@ -55,6 +55,10 @@ fn run(config: RunConfig) -> Result<Run, Violation> {
     let _time = time::start(config.seed);
     let _disk = disk::start();
     let mut fleet = Fleet::new(config.seed);
+    if config.seed % 2 == 1 {
+        fleet.operator.use_pauses_and_goals();
+        fleet.add_heartbeat_and_quiet_hours();
+    }
     let end = clock::mono().after(config.duration);
     while clock::mono() < end {
         fleet.storm()?;

@@ -1,14 +1,17 @@
 //! A simulated operator who edits the fleet file at random times.
 //!
 //! The operator renames, removes and restores targets, and changes rules, dependencies, anchors,
-//! agent assignments and maintenance windows. A target always keeps its address. Odd-numbered
+//! agent assignments and maintenance windows. In some runs, it also pauses targets and changes their
+//! goals, and the fleet has a heartbeat and quiet hours. A target always keeps its address. Odd-numbered
 //! targets declare their previous name when they are renamed. The operations that change which
 //! target a name refers to are in [`super::devices`].
 
+use std::ops::Range;
 use std::time::Duration;
 
 use super::devices::Devices;
 use super::fleet::{AGENTS, TARGETS};
+use super::host::BEGINS_MS;
 use crate::base::units::timestamp;
 use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
@@ -16,6 +19,10 @@ use crate::sys::clock::simulated::SeededRng;
 
 /// Minimum number of unresponsive hosts from which an agent infers that its own network has failed.
 const HOSTS_MIN: usize = 3;
+/// The index of the heartbeat, which follows the other targets, and how often its job runs.
+pub const JOB: usize = TARGETS;
+pub const JOB_PERIOD: Duration = Duration::from_secs(20);
+const GOALS: [&str; 3] = ["50", "90", "99.9"];
 
 /// A target's entry in the fleet file.
 #[derive(Debug, Clone)]
@@ -32,8 +39,10 @@ struct Entry {
     /// Whether the target depends on the first target.
     depends: bool,
     has_depended: bool,
-    /// Whether the target was ever removed, or taken from an agent.
+    /// Whether the target was ever removed, paused, or taken from an agent.
     was_withdrawn: bool,
+    is_paused: bool,
+    goal: Option<&'static str>,
 }
 
 /// The settings that can change or suppress a target's state. Only the first target can be an
@@ -61,6 +70,9 @@ pub struct Operator {
     pub windows: Vec<Span>,
     pub excluded: Vec<Span>,
     pub devices: Devices,
+    has_pauses_and_goals: bool,
+    /// The receiver's daily quiet hours, in minutes after the time of day at which a run begins.
+    pub quiet_minutes: Option<Range<u64>>,
 }
 
 impl Operator {
@@ -76,6 +88,8 @@ impl Operator {
             depends: false,
             has_depended: false,
             was_withdrawn: false,
+            is_paused: false,
+            goal: None,
         };
         let mut operator = Operator {
             targets: vec![entry; TARGETS],
@@ -85,21 +99,59 @@ impl Operator {
             windows: Vec::new(),
             excluded: Vec::new(),
             devices: Devices::default(),
+            has_pauses_and_goals: false,
+            quiet_minutes: None,
         };
         operator.edit(dice);
         operator
     }
 
+    /// Gives each target a goal, and lets later edits change it and pause targets.
+    pub fn use_pauses_and_goals(&mut self) {
+        self.has_pauses_and_goals = true;
+        self.targets.iter_mut().for_each(|entry| entry.goal = Some(GOALS[0]));
+    }
+
+    pub fn add_heartbeat(&mut self) {
+        let plain = Entry { names: 0, written: 0, was: None, ..self.targets[0].clone() };
+        self.targets.push(plain);
+    }
+
+    pub fn target_count(&self) -> usize {
+        self.targets.len()
+    }
+
+    /// Returns whether enough hosts remain if one fewer is probed.
+    fn has_spare_host(&self) -> bool {
+        let probed = self.targets[..TARGETS].iter().filter(|of| of.is_listed && !of.is_paused);
+        probed.count() > HOSTS_MIN
+    }
+
+    /// Changes a target's goal, and resumes a paused target or pauses another.
+    fn edit_pauses_and_goals(&mut self, dice: &mut SeededRng) {
+        let t = dice.below(self.targets.len() as u64) as usize;
+        self.targets[t].goal = Some(*dice.one_of(&GOALS));
+        if let Some(paused) = self.targets.iter_mut().find(|entry| entry.is_paused) {
+            paused.is_paused = dice.once_in(3);
+        } else if t == JOB || self.has_spare_host() {
+            self.targets[t].is_paused = true;
+            self.targets[t].was_withdrawn = true;
+        }
+    }
+
     /// Makes a few random changes, which take effect together.
     pub fn edit(&mut self, dice: &mut SeededRng) {
+        if self.has_pauses_and_goals {
+            self.edit_pauses_and_goals(dice);
+        }
         let was_listed: Vec<bool> = self.targets.iter().map(|entry| entry.is_listed).collect();
         for _ in 0..1 + dice.below(4) {
             let t = dice.below(TARGETS as u64) as usize;
-            let listed = self.targets.iter().filter(|entry| entry.is_listed).count();
+            let has_spare_host = self.has_spare_host();
             let entry = &mut self.targets[t];
             match dice.below(8) {
                 0 => entry.names += 1,
-                1 if t > 0 && (!entry.is_listed || listed > HOSTS_MIN) => {
+                1 if t > 0 && (!entry.is_listed || has_spare_host) => {
                     entry.is_listed = !entry.is_listed;
                     entry.was_withdrawn = true;
                 }
@@ -178,6 +230,23 @@ impl Operator {
         self.targets[t].depends
     }
 
+    pub fn is_paused(&self, t: usize) -> bool {
+        self.targets[t].is_paused
+    }
+
+    /// Returns whether the receiver has its quiet hours at the time `at`.
+    pub fn is_quiet(&self, at: Wall) -> bool {
+        let minute = (at.0 as i64 - BEGINS_MS).div_euclid(60_000).rem_euclid(24 * 60);
+        self.quiet_minutes.as_ref().is_some_and(|minutes| minutes.contains(&(minute as u64)))
+    }
+
+    /// Returns the member that sets the quiet hours of a receiver in a fleet file, with its comma.
+    pub fn quiet_hours(&self) -> String {
+        let Some(minutes) = &self.quiet_minutes else { return String::new() };
+        let time = |minute: u64| timestamp(Wall(BEGINS_MS as u64 + minute * 60_000));
+        format!(r#","quiet":"{}-{}""#, &time(minutes.start)[11..16], &time(minutes.end)[11..16])
+    }
+
     /// Returns whether target `t` is currently absent from the fleet file.
     pub fn has_left(&self, t: usize) -> bool {
         !self.targets[t].is_listed
@@ -214,6 +283,14 @@ impl Operator {
     /// Returns the entries for the `targets` of a fleet file.
     pub fn targets(&self) -> Vec<String> {
         let entry = |(t, entry): (usize, &Entry)| {
+            let goal = entry.goal.map_or(String::new(), |goal| format!(r#","goal":{goal}"#));
+            let terms = if entry.is_paused { goal + r#","paused":true"# } else { goal };
+            if t == JOB {
+                let (name, period) = (self.name(t), JOB_PERIOD.as_secs());
+                return format!(
+                    r#"{{"name":"{name}","heartbeat":"{period}s","agents":["agent-0"]{terms}}}"#
+                );
+            }
             let host = if t % 2 == 0 { format!("192.0.2.{t}") } else { format!("t{t}.example") };
             let Entry { interval, down_after, up_after, .. } = entry;
             let was = entry.was.filter(|_| t % 2 == 1).map(|was| name_of(t, was));
@@ -227,7 +304,7 @@ impl Operator {
             let down_when = self.exceptions.down_when[t].filter(|_| !is_alone);
             let down_when = down_when.unwrap_or("\"majority\"");
             format!(
-                r#"{{"name":"{}","address":"{host}:80","interval":"{interval}","timeout":"3s","down_after":{down_after},"up_after":{up_after},"depends_on":[{depends}],"down_when":{down_when},"agents":[{agents}]{was}}}"#,
+                r#"{{"name":"{}","address":"{host}:80","interval":"{interval}","timeout":"3s","down_after":{down_after},"up_after":{up_after},"depends_on":[{depends}],"down_when":{down_when},"agents":[{agents}]{was}{terms}}}"#,
                 self.name(t)
             )
         };
@@ -241,7 +318,7 @@ impl Operator {
     }
 }
 
-fn name_of(t: usize, version: u64) -> Name {
+pub fn name_of(t: usize, version: u64) -> Name {
     let name = if version == 0 { format!("t{t}") } else { format!("t{t}-{version}") };
     name.parse().expect("a name")
 }

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use super::fleet::{Fleet, finding};
+use super::fleet::{Fleet, TARGETS, finding};
 use crate::agent::simulated::{SimAgent, sample};
 use crate::manager::simulated::SimLink;
 use crate::model::record::{Body, Record};
@@ -84,17 +84,18 @@ impl Fleet {
             self.send_record(a, m, link, epoch, &record)?;
         }
         let current = status.epochs.last_mut().expect("as before");
-        current.last = next - 1 + self.dice.below(UNSENT_MAX);
+        let last = next - 1 + self.dice.below(UNSENT_MAX);
+        current.last = last;
         self.agents[a].enter();
         let beat = Message::Beat { at: clock::wall(), status: Some(status) };
         self.send_message(m, link, &beat)?;
-        self.truth.forgets(m, epoch);
+        self.truth.forgets(m, epoch, last);
         link.settle().map_err(|error| error.to_string())
     }
 
     /// Creates a result that the rollback erases.
     fn forgotten(&mut self, a: usize, seq: u64) -> Record {
-        let target = self.operator.name(self.dice.below(self.truth.up.len() as u64) as usize);
+        let target = self.operator.name(self.dice.below(TARGETS as u64) as usize);
         let mut found = finding(&target, &self.truth.up, &mut self.dice);
         if clock::mono() < self.agents[a].unresponsive_until {
             found = (Duration::from_secs(3), Some(FailureKind::Timeout));

@@ -60,3 +60,24 @@ impl Prober {
         self.wake.notify_one();
     }
 }
+
+#[cfg(test)]
+impl Prober {
+    /// Polls a heartbeat as a worker thread does, and returns the result.
+    pub(crate) fn poll_heartbeat(&self, job: &Job) -> crate::model::Sample {
+        let request = crate::probe::ProbeRequest {
+            resolver: &self.resolver,
+            reach: &self.reach,
+            heartbeats: &self.heartbeats,
+            allowance: &crate::probe::allowance::Allowance::of_test(),
+            target: &job.target,
+            retries: job.retries,
+            due: job.due,
+            is_first: job.is_first,
+        };
+        let sample = crate::probe::run(request).expect("a poll needs no resources").sample;
+        self.handle_result(job, sample.clone());
+        self.follow_up_heartbeat(job);
+        sample
+    }
+}

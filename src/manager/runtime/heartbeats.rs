@@ -102,6 +102,11 @@ impl Core {
         secrets.any(|secret| SecretHash::of(secret) == hash)
     }
 
+    #[cfg(test)]
+    pub(crate) fn heartbeat_secret(&self, name: &Name) -> Option<String> {
+        lock(&self.heartbeat_secrets).secrets.get(name).map(str::to_string)
+    }
+
     /// Returns a message that gives a heartbeat check's URL, or explains why it has none. Returns
     /// `None` if the fleet has no such check.
     pub(crate) fn describe_heartbeat_url(&self, name: &Name) -> Option<String> {

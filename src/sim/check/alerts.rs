@@ -31,6 +31,8 @@ pub struct Notified {
     ended: BTreeSet<(Subject, Wall)>,
     /// Subjects whose last message may or may not have arrived, so the manager may repeat it.
     uncertain: BTreeSet<Subject>,
+    /// Those of them whose last message has arrived, although the manager got no response.
+    unanswered: BTreeSet<Subject>,
     /// The subjects of the latest message.
     latest: Vec<Subject>,
     /// The subjects of the messages that the manager may have been unable to record on its disk.
@@ -64,6 +66,11 @@ impl Notified {
         self.latest = subjects.clone().collect();
         self.unsaved_subjects.extend(subjects.clone());
         match delivery {
+            Delivery::Delivered => self.unanswered.retain(|of| !self.latest.contains(of)),
+            Delivery::Unanswered => self.unanswered.extend(subjects.clone()),
+            Delivery::Lost => {}
+        }
+        match delivery {
             Delivery::Delivered => subjects.for_each(|subject| _ = self.uncertain.remove(&subject)),
             _ => self.uncertain.extend(subjects),
         }
@@ -92,6 +99,10 @@ impl Notified {
     /// Returns whether the manager has lost its record of the last message about `subject`.
     pub fn is_forgotten(&self, subject: &Subject) -> bool {
         self.forgotten.contains(subject)
+    }
+
+    pub fn is_unanswered(&self, subject: &Subject) -> bool {
+        self.unanswered.contains(subject)
     }
 
     fn arrived(&mut self, message: &Notification, check: u32) -> CheckResult {

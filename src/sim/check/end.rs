@@ -25,9 +25,10 @@ impl Fleet {
                     ));
                 }
             }
-            let missing = |epoch: &EpochAudit| match run_ends_at_loss {
-                Some(_) => 0,
-                None => epoch.missing,
+            let lost = &self.truth.managers[m].lost;
+            let missing = |epoch: &EpochAudit| {
+                let has_lost_file = lost.has_file_of(self.truth.record_times.run_of(epoch.epoch));
+                if has_lost_file { 0 } else { epoch.missing }
             };
             let wrong = epochs
                 .clone()
@@ -52,8 +53,10 @@ impl Fleet {
             {
                 let holds = last(epoch);
                 let owner = self.truth.owner.get(epoch);
-                let lossy = owner.is_none_or(|a| self.truth.agents[*a].lossy)
-                    || self.truth.forgotten.contains(&(m, *epoch));
+                let is_lost =
+                    |a: &usize| self.truth.is_among(&self.truth.agents[*a].lost, *epoch, *acked);
+                let lossy =
+                    owner.is_none_or(is_lost) || self.truth.forgotten.contains(&(m, *epoch));
                 if holds < *acked && !lossy {
                     return Err(format!(
                         "manager {m} once had epoch {epoch} of agent {owner:?} up to {acked}, and now accounts for {holds}"
@@ -71,12 +74,12 @@ impl Fleet {
                 }
             }
             let host = &self.managers[m];
-            if let Some(manager) = host.program.as_ref().filter(|_| !host.clock_was_set) {
+            if let Some(manager) = &host.program {
                 host.enter();
                 self.truth.times.check(m, &dir, manager.now())?;
             }
             let root = dir.join("history");
-            let mut counts = vec![Counts::default(); self.agents.len()];
+            let mut counts = BTreeMap::<Epoch, Counts>::new();
             for name in files::list_dir(&root).map_err(|e| e.to_string())? {
                 if name == HOSTILE_ID.to_string() {
                     continue;
@@ -87,16 +90,12 @@ impl Fleet {
                     if found.is_ok() {
                         found = self.stored(m, epoch, line);
                     }
-                    if let Some(a) = self.truth.owner.get(&epoch) {
-                        counts[*a].add(line);
-                    }
+                    counts.entry(self.truth.record_times.run_of(epoch)).or_default().add(line);
                 })
                 .map_err(|e| e.to_string())?;
                 found?;
             }
-            if self.history_limit == u64::MAX && !self.truth.managers[m].rolled_back {
-                self.check_stored_results(m, &mut counts)?;
-            }
+            self.check_stored_results(m, counts)?;
         }
         Ok(records)
     }
@@ -110,19 +109,24 @@ impl Fleet {
             let Some(a) = owner else {
                 return Ok(());
             };
-            let agent = &self.truth.agents[a];
-            // A manager that is short of space summarises results too.
-            let was_full = agent.was_full || self.history_limit < u64::MAX;
-            let was_full = was_full && why == GapReason::Summarised;
-            let lossy = agent.lossy || self.truth.has_small_spool || was_full;
-            let is_forgotten =
-                why == GapReason::Vanished && self.truth.forgotten.contains(&(m, epoch));
-            let lost = lossy || is_forgotten || self.truth.managers[m].rolled_back;
+            let truth = &self.truth;
+            let is_expected = match why {
+                // A manager that is short of space summarises results too.
+                GapReason::Summarised => {
+                    self.history_limit < u64::MAX || truth.may_summarise(a, epoch, span.first)
+                }
+                GapReason::Deleted => truth.has_small_spool,
+                GapReason::Vanished => truth.forgotten.contains(&(m, epoch)),
+                GapReason::Damaged | GapReason::Disk => false,
+            };
+            let lost = is_expected
+                || truth.is_among(&truth.agents[a].lost, epoch, span.first)
+                || truth.is_among(&truth.managers[m].lost, epoch, span.first);
             return if lost {
                 Ok(())
             } else {
                 Err(format!(
-                    "manager {m}: {}..{} of agent {a} is a gap: {}",
+                    "manager {m}: {}..{} of epoch {epoch} of agent {a} is a gap: {}",
                     span.first,
                     span.seq,
                     why.as_str()

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::stored::deleted;
 use super::{CheckResult, Fleet};
 use crate::model::record::{Body, Record};
-use crate::model::{Mono, Name, Sample, Wall};
+use crate::model::{Epoch, Mono, Name, Sample, Wall};
 use crate::sys::clock;
 
 /// A crash may lose results that are younger than this.
@@ -21,28 +21,30 @@ fn key(result: Sample) -> Key {
     (result.target, result.at, result.us)
 }
 
-/// The results of one agent, and when each was recorded.
+/// The results of one agent, with the run and the time in which each was recorded.
 #[derive(Debug, Clone, Default)]
-pub struct AgentResults(pub(super) BTreeMap<Key, Mono>);
+pub struct AgentResults(pub(super) BTreeMap<Key, (Epoch, Mono)>);
 
 impl AgentResults {
     /// Adds results that were recorded now.
-    pub fn add(&mut self, results: Vec<Sample>, now: Mono) {
-        self.0.extend(results.into_iter().map(|result| (key(result), now)));
+    pub fn add(&mut self, results: Vec<Sample>, run: Epoch, now: Mono) {
+        self.0.extend(results.into_iter().map(|result| (key(result), (run, now))));
     }
 
     /// Discards the results that a crash at `now` may have lost.
     pub fn crash(&mut self, now: Mono) {
-        self.0.retain(|_, made| made.after(CRASH_LOSS_MAX) <= now);
+        self.0.retain(|_, (_, made)| made.after(CRASH_LOSS_MAX) <= now);
     }
 }
 
-/// The number of times that a manager has stored each result of an agent.
+/// The number of times that a manager has stored each result of a run.
 #[derive(Debug, Clone, Default)]
 pub struct Counts {
     times: BTreeMap<Key, u32>,
     /// The number of records that gaps, summaries and deletions account for.
     accounted: u64,
+    /// The number of results that are not stored, although no fault has lost them.
+    missing: u64,
 }
 
 impl Counts {
@@ -61,36 +63,44 @@ impl Counts {
 }
 
 impl Fleet {
-    /// Checks that manager `m` has stored each agent's results since their first connection, unless
-    /// the agent may have lost some. Results lost to a full disk must be accounted for.
-    pub fn check_stored_results(&self, m: usize, stored: &mut [Counts]) -> CheckResult {
-        let now = clock::mono();
+    /// Checks that manager `m` has stored each agent's results once, from their first connection
+    /// on. A result may be missing only if a fault has lost it, or its run accounts for it.
+    pub fn check_stored_results(
+        &self,
+        m: usize,
+        mut stored: BTreeMap<Epoch, Counts>,
+    ) -> CheckResult {
+        let (now, truth) = (clock::mono(), &self.truth);
         for run in deleted(&self.managers[m].dir) {
             // Below the history limit, only whole runs are deleted, when there are too many.
-            let is_due = run.deleted.last >= run.end.last;
-            let owner = self.truth.owner.get(&run.run).filter(|_| is_due);
-            let owner = owner.and_then(|a| stored.get_mut(*a));
-            owner.into_iter().for_each(|stored| stored.accounted += run.deleted.last);
+            if self.history_limit < u64::MAX || run.deleted.last >= run.end.last {
+                let counts = stored.entry(truth.record_times.run_of(run.run)).or_default();
+                counts.accounted += run.deleted.last;
+            }
         }
-        for (a, (agent, stored)) in self.truth.agents.iter().zip(stored).enumerate() {
-            // After a rollback, the agent can't compare records that it has since summarised.
-            let was_restored = self
-                .truth
-                .forgotten
-                .iter()
-                .any(|(of, epoch)| *of == m && self.truth.owner.get(epoch) == Some(&a));
-            let may_lack =
-                agent.lossy || self.truth.has_small_spool || agent.was_full && was_restored;
-            let Some(since) = agent.met.get(&m).filter(|_| !may_lack) else { continue };
-            let is_due = |made: &Mono| made >= since && made.after(STORED_WITHIN) <= now;
-            let mut missing = 0;
-            for (key, _) in agent.made.0.iter().filter(|(_, made)| is_due(made)) {
-                let times = stored.times.get(key).copied().unwrap_or(0);
-                missing += u64::from(times == 0);
-                if times > 1 || missing > stored.accounted {
-                    let accounted = stored.accounted;
+        let lost = &truth.managers[m].lost;
+        for (a, agent) in truth.agents.iter().enumerate() {
+            let Some(since) = agent.met.get(&m) else { continue };
+            let is_due = |made: Mono| made >= *since && made.after(STORED_WITHIN) <= now;
+            for (key, &(run, made)) in agent.made.0.iter().filter(|(_, (_, made))| is_due(*made)) {
+                let counts = stored.entry(run).or_default();
+                // Whether the agent and the manager may have been unable to compare their copies.
+                let is_ambiguous = truth.has_small_spool
+                    || Some(made) <= agent.full_at
+                    || agent.lost.has_file_of(run)
+                    || self.history_limit < u64::MAX
+                    || lost.has(run, made);
+                let may_repeat =
+                    || is_ambiguous && truth.record_times.forks_of(run).next().is_some();
+                let may_lack = agent.lost.has(run, made)
+                    || (lost.has_file_of(run) && lost.has(run, made))
+                    || (is_ambiguous && truth.forgotten.contains(&(m, run)));
+                let times = counts.times.get(key).copied().unwrap_or(0);
+                counts.missing += u64::from(times == 0 && !may_lack);
+                let Counts { missing, accounted, .. } = *counts;
+                if (times > 1 && !may_repeat()) || missing > accounted {
                     return Err(format!(
-                        "manager {m} has {key:?} of agent {a} {times} times; {missing} are missing, and it tells of {accounted}"
+                        "manager {m} has {key:?} of epoch {run} of agent {a}, made at {made:?}, {times} times; {missing} are missing, and it accounts for {accounted}"
                     ));
                 }
             }

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use super::exactly_once::Key;
 use super::{CheckResult, Fleet};
-use crate::model::Mono;
+use crate::model::{Mono, micros};
 use crate::sys::clock;
 
 /// How long a record may remain unacknowledged on a working connection. A manager syncs successful
 /// results every 15 s, and a slow disk takes up to 10 s more.
-pub const ACKED_WITHIN: Duration = Duration::from_secs(27);
+const ACKED_WITHIN: Duration = Duration::from_secs(27);
 /// A manager must notice within this time that its disk works again.
 const TRIED_WITHIN: Duration = Duration::from_secs(10);
 /// A board must show an agent's latest result within this time, whatever the state of the disk.
@@ -24,7 +24,8 @@ impl Fleet {
         let now = clock::mono();
         for (a, host) in self.agents.iter().enumerate().filter(|(_, host)| host.program.is_some()) {
             let made = &self.truth.agents[a].made;
-            let due = made.0.values().filter(|made| made.after(SHOWN_WITHIN) <= now).max();
+            let due =
+                made.0.values().map(|(_, at)| at).filter(|at| at.after(SHOWN_WITHIN) <= now).max();
             for (m, wire) in self.wires[a].iter().enumerate() {
                 let settled = Mono(now.0.saturating_sub(SETTLED_US));
                 let manager = self.managers[m].program.as_ref();
@@ -36,7 +37,8 @@ impl Fleet {
                 let is_shown = |(_, at, us): &Key| {
                     latest.iter().any(|(_, shown_at, shown_us)| (shown_at, shown_us) == (at, us))
                 };
-                let shown = made.0.iter().filter(|(key, _)| is_shown(key)).map(|(_, at)| at).max();
+                let shown =
+                    made.0.iter().filter(|(key, _)| is_shown(key)).map(|(_, (_, at))| at).max();
                 if shown < due {
                     return Err(format!(
                         "the latest result of agent {a} on the board of manager {m} is of {shown:?}, and it has told of one of {due:?}"
@@ -66,9 +68,9 @@ impl Fleet {
                     continue;
                 }
                 let acked = current.map_or(0, acked);
-                let mut recorded = self.truth.agents[a].recorded.iter().rev();
-                let due = recorded.find(|(at, _)| at.after(ACKED_WITHIN) < now);
-                if let Some((_, due)) = due.filter(|(_, due)| *due > acked) {
+                let long_ago = Mono(now.0.saturating_sub(micros(ACKED_WITHIN)));
+                let due = self.truth.record_times.last_before(agent.epoch(), long_ago);
+                if let Some(due) = due.filter(|due| *due > acked) {
                     return Err(format!(
                         "agent {a} has recorded {due} long ago, and manager {m}, which is connected, has {acked}"
                     ));

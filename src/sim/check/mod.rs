@@ -15,19 +15,22 @@ mod alerts;
 mod end;
 mod exactly_once;
 mod latency;
+mod losses;
 mod stored;
 mod times;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::Path;
+use std::sync::Arc;
 
 pub use alerts::Delivery;
 use alerts::Notified;
 use exactly_once::{AgentResults, Counts};
-use latency::ACKED_WITHIN;
+use losses::{Losses, RecordTimes, SYNCED_WITHIN};
 use stored::stored_last;
 use times::Times;
+pub use times::clock_error_ms;
 
 use super::devices::is_device;
 use super::extremes::{HOSTILE, HOSTILE_ID};
@@ -45,9 +48,10 @@ use crate::manager::store::replay;
 use crate::manager::store::run_log::{self, Runs};
 use crate::model::alert::{AlertEvent, Condition, Notification as Alert, Subject};
 use crate::model::config::{self, KeyRule};
+use crate::model::heartbeat::SecretHash;
 use crate::model::record::{self, Body, GapReason, Record};
-use crate::model::{ContentHash, Epoch, Mono, Name, Sample, Wall};
-use crate::net::link::protocol::{self, EpochRange, Message};
+use crate::model::{ContentHash, Epoch, Mono, Name, Sample, Target, Wall, micros};
+use crate::net::link::protocol::{self, Message};
 use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::journal::{DamagedLines, SegmentHeader};
@@ -77,6 +81,7 @@ type Acked = BTreeMap<(usize, Epoch), u64>;
 /// The expected state of an agent at its last backup.
 #[derive(Debug, Clone, Default)]
 struct AgentPast {
+    at: Mono,
     known: BTreeSet<usize>,
 }
 
@@ -89,37 +94,35 @@ struct AgentTruth {
     made: AgentResults,
     /// The last sequence number of each epoch at the previous check.
     held: BTreeMap<Epoch, u64>,
-    /// Recent sequence numbers of the current run, each with the time at which it was recorded.
-    recorded: VecDeque<(Mono, u64)>,
-    /// Whether the agent may have lost records that it had announced.
-    lossy: bool,
-    /// Whether the disk has been full, in which case the agent may have summarised successful
-    /// results.
-    was_full: bool,
-    /// Whether a fault has removed or damaged files of its spool.
-    is_spool_damaged: bool,
+    /// The records that the agent may have lost, even if it had announced them.
+    lost: Losses,
+    /// The last records of killed runs. A real host writes them within seconds, but the simulated
+    /// disk doesn't, so a later power cut can lose them.
+    never_synced: Losses,
+    /// The time before which all its other records are durable.
+    synced_until: Mono,
+    /// When its disk was last short of space. It may have summarised earlier successful results.
+    full_at: Option<Mono>,
+    started_at: Mono,
     /// The epoch of its current run.
     current: Option<Epoch>,
     backup: Option<AgentPast>,
     /// The hash and the number of targets of each configuration that the agent may have received.
     published: BTreeMap<ContentHash, usize>,
+    /// The targets of those configurations, without the heartbeat's secret.
+    assigned: Vec<Vec<Target>>,
 }
 
 #[derive(Debug, Clone, Default)]
 struct ManagerTruth {
     notified: Notified,
-    /// Whether the clock was stepped, which can make results from different times appear
-    /// simultaneous.
-    clock_was_set: bool,
-    /// Whether the manager was restored from a backup or lost files, in which case it may lack
-    /// records that agents have deleted.
-    rolled_back: bool,
+    /// Whether the manager was restored from a backup.
+    is_restored: bool,
+    /// The records that a restore or the removal of a file may have taken from the manager.
+    lost: Losses,
     /// If history files were removed, the last sequence number of each run at that time, according
     /// to the run logs.
     run_ends_at_loss: Option<BTreeMap<Epoch, u64>>,
-    /// The runs that lost a file. They are not checked at startup, because an acknowledgement may
-    /// have been in flight.
-    damaged_runs: BTreeSet<Epoch>,
     backup: Option<ManagerPast>,
 }
 
@@ -138,6 +141,8 @@ pub struct Truth {
     pub was_down: Vec<bool>,
     /// The text of the valid fleet file.
     pub fleet: String,
+    /// Every secret that a manager has issued for the heartbeat. Its job calls all their URLs.
+    pub secrets: BTreeSet<String>,
     agents: Vec<AgentTruth>,
     managers: Vec<ManagerTruth>,
     /// The checksums of the lines sent to each manager, indexed by sequence number. A record has
@@ -157,6 +162,7 @@ pub struct Truth {
     forgotten: BTreeSet<(usize, Epoch)>,
     /// Whether the spool limit is so small that agents summarise and drop records.
     has_small_spool: bool,
+    record_times: RecordTimes,
     pub times: Times,
 }
 
@@ -169,6 +175,7 @@ impl Truth {
             up: vec![true; targets],
             was_down: vec![false; targets],
             fleet: String::new(),
+            secrets: BTreeSet::new(),
             agents: vec![AgentTruth::default(); agents],
             managers: vec![ManagerTruth::default(); managers],
             lines: BTreeMap::new(),
@@ -179,6 +186,7 @@ impl Truth {
             announced: Acked::new(),
             forgotten: BTreeSet::new(),
             has_small_spool,
+            record_times: RecordTimes::default(),
             times: Times::default(),
         }
     }
@@ -187,10 +195,30 @@ impl Truth {
     pub fn publish(&mut self, path: &Path, agents: &[Host<SimAgent>]) {
         let fleet = fleet_file::check(path, KeyRule::Required).expect("a fleet file that is right");
         for (truth, host) in self.agents.iter_mut().zip(agents) {
-            let targets = fleet.targets_for(&host.name);
-            let hash = protocol::content_hash(&config::agent_config_json(&targets));
-            truth.published.insert(hash, targets.len());
+            truth.assigned.push(fleet.targets_to_send(&host.name, &|_| None));
         }
+    }
+
+    /// Returns the number of targets in the configuration `hash` of agent `a`, or `None` if it was
+    /// never published.
+    fn published(&mut self, a: usize, hash: ContentHash) -> Option<usize> {
+        let agent = &mut self.agents[a];
+        for targets in agent.assigned.iter_mut().rev() {
+            if agent.published.contains_key(&hash) {
+                break;
+            }
+            let secret_hashes = self.secrets.iter().map(|secret| Some(SecretHash::of(secret)));
+            for secret_hash in secret_hashes.chain([None]) {
+                for target in targets.iter_mut() {
+                    if let Some(job) = Arc::make_mut(&mut target.terms).kind.check_in_settings() {
+                        *job.secret_hash = secret_hash;
+                    }
+                }
+                let hash = protocol::content_hash(&config::agent_config_json(targets));
+                agent.published.insert(hash, targets.len());
+            }
+        }
+        agent.published.get(&hash).copied()
     }
 
     /// Records that agent `a` has connected to manager `m`.
@@ -202,7 +230,30 @@ impl Truth {
 
     /// Adds results that agent `a` has recorded.
     pub fn records(&mut self, a: usize, results: Vec<Sample>) {
-        self.agents[a].made.add(results, clock::mono());
+        let agent = &mut self.agents[a];
+        agent.made.add(results, agent.current.expect("a running agent"), clock::mono());
+    }
+
+    /// Returns whether `losses` include record `seq` of `epoch`.
+    fn is_among(&self, losses: &Losses, epoch: Epoch, seq: u64) -> bool {
+        let run = self.record_times.run_of(epoch);
+        let mut versions = self.record_times.erased_at(epoch, seq);
+        losses.has(run, self.record_times.made_at(run, seq))
+            || versions.any(|at| losses.has(run, at))
+    }
+
+    /// Returns the last record of `run` that manager `m` has acknowledged, under any of its epochs.
+    fn acked_of_run(&self, m: usize, run: Epoch) -> u64 {
+        let own = self.acked_ever.get(&(m, run));
+        let forks =
+            self.record_times.forks_of(run).filter_map(|fork| self.acked_ever.get(&(m, fork)));
+        forks.chain(own).max().copied().unwrap_or(0)
+    }
+
+    /// Returns whether agent `a` may have summarised record `seq` of `epoch` for lack of space.
+    fn may_summarise(&self, a: usize, epoch: Epoch, seq: u64) -> bool {
+        let made = self.record_times.made_at(self.record_times.run_of(epoch), seq);
+        self.has_small_spool || Some(made) <= self.agents[a].full_at
     }
 
     /// Checks the lines that agent `a` sends to manager `m`. Their records belong to `epoch`.
@@ -236,7 +287,7 @@ impl Truth {
                     matches!(record.body, Body::Gap { .. }) && why == GapReason::Summarised;
                 let is_known =
                     self.agents[a].current == Some(epoch) && !self.forgotten.contains(&(m, epoch));
-                if is_cut && is_known && !self.managers[m].rolled_back {
+                if is_cut && is_known && !self.is_among(&self.managers[m].lost, epoch, first) {
                     return Err(format!(
                         "manager {m} is sent only part of summary {first}..{seq} of epoch {epoch} of agent {a}"
                     ));
@@ -246,7 +297,7 @@ impl Truth {
                 if why == GapReason::Vanished && acked {
                     continue;
                 }
-                self.check_gap(a, why)
+                self.check_gap(a, (epoch, first), why)
                     .map_err(|text| format!("gap {first}..{seq} of epoch {epoch}: {text}"))?;
                 continue;
             }
@@ -257,7 +308,8 @@ impl Truth {
             let has_it = |acked: &u64| *acked >= record.seq;
             let has_it = self.acked_ever.get(&(m, epoch)).is_some_and(has_it);
             let compares = self.resumed.get(&(m, epoch)).is_some_and(|seq| *seq > 0);
-            let is_known = has_it && compares && !self.managers[m].rolled_back;
+            let is_known =
+                has_it && compares && !self.is_among(&self.managers[m].lost, epoch, record.seq);
             let is_unknown = self.forgotten.contains(&(m, epoch)) && !is_known;
             let lines = self.lines.entry((m, epoch)).or_default();
             lines.resize(lines.len().max(at + 1), Vec::new());
@@ -273,17 +325,16 @@ impl Truth {
         Ok(())
     }
 
-    /// Checks that a fault explains why agent `a` sends a gap for this reason.
-    fn check_gap(&self, a: usize, why: GapReason) -> CheckResult {
-        let agent = &self.agents[a];
+    /// Checks that a fault explains why agent `a` sends a gap that starts at record `first`.
+    fn check_gap(&self, a: usize, (epoch, first): (Epoch, u64), why: GapReason) -> CheckResult {
+        let lost = &self.agents[a].lost;
         let fine = match why {
-            // All other managers have the records, this one had them before a restore, or space was
-            // short.
+            // This is checked if the manager stores the gap, because it may have the records.
             GapReason::Deleted => true,
             GapReason::Disk => false,
-            GapReason::Damaged => agent.is_spool_damaged,
-            GapReason::Summarised => self.has_small_spool || agent.was_full,
-            GapReason::Vanished => agent.lossy,
+            GapReason::Damaged => lost.has_file_of(self.record_times.run_of(epoch)),
+            GapReason::Summarised => self.may_summarise(a, epoch, first),
+            GapReason::Vanished => self.is_among(lost, epoch, first),
         };
         if fine { Ok(()) } else { Err(format!("no fault explains the reason {}", why.as_str())) }
     }
@@ -326,6 +377,7 @@ impl Truth {
                 let announced = self.announced.entry((m, range.epoch)).or_default();
                 *announced = range.last.max(*announced);
             }
+            status.forks.iter().for_each(|fork| self.record_times.add_fork(fork));
             let has = |of| self.acked_ever.get(&(m, of)).copied().unwrap_or(0);
             for fork in status.forks.iter().filter(|fork| fork.after < has(fork.of)) {
                 let announced = self.announced.entry((m, fork.of)).or_default();
@@ -334,8 +386,10 @@ impl Truth {
         }
     }
 
-    /// Records that manager `m` knows of records in this epoch that a rollback has erased.
-    pub fn forgets(&mut self, m: usize, epoch: Epoch) {
+    /// Records that manager `m` knows of records in this epoch that a rollback has erased, up to
+    /// number `last`.
+    pub fn forgets(&mut self, m: usize, epoch: Epoch, last: u64) {
+        self.record_times.add_erased(epoch, last);
         self.forgotten.insert((m, epoch));
     }
 
@@ -376,7 +430,6 @@ impl Truth {
         let was_down = |name: &Name| number(name).is_none_or(|t| self.was_down[t]);
         let is_wrong = |event: &&AlertEvent| {
             let is_outage = event.is.condition == Condition::Down || event.is_past();
-            let is_outage = is_outage && !self.managers[m].clock_was_set;
             is_outage && matches!(&event.subject, Subject::Target(name) if !was_down(name))
         };
         if let Some(wrong) = message.events.iter().find(is_wrong) {
@@ -391,53 +444,51 @@ impl Truth {
     pub fn agent_stopped(&mut self, a: usize, power: bool, refused: bool) {
         let agent = &mut self.agents[a];
         agent.made.crash(clock::mono());
-        let recorded = std::mem::take(&mut agent.recorded);
+        let current = agent.current.take();
+        let in_time = Mono(clock::mono().0.saturating_sub(micros(FLUSH_DEFAULT)));
         if refused || power {
-            agent.lossy = true;
-            agent.held.clear();
-            return;
+            agent.lost.add_since(agent.synced_until);
         }
-        let now = clock::mono();
-        let mut in_time = recorded.iter().rev().filter(|(at, _)| at.after(FLUSH_DEFAULT) < now);
-        if let (Some(epoch), Some((_, last))) = (agent.current, in_time.next()) {
-            let held = agent.held.entry(epoch).or_default();
-            *held = (*held).max(*last);
+        if power {
+            agent.lost.append(&mut agent.never_synced);
+        }
+        if let Some(run) = current {
+            agent.never_synced.add_since(agent.synced_until);
+            let held = agent.held.entry(run).or_default();
+            *held = self.record_times.last_before(run, in_time).unwrap_or(0).max(*held);
+            self.record_times.end(run);
         }
     }
 
-    /// Records that agent `a` has reached sequence number `last`, which must survive a kill more
-    /// than [`FLUSH_DEFAULT`] later.
-    pub fn agent_records(&mut self, a: usize, last: u64) {
-        let (now, recorded) = (clock::mono(), &mut self.agents[a].recorded);
-        if recorded.back().is_some_and(|(_, before)| *before == last) {
-            return;
+    /// Records that agent `a`, which runs on `host`, has reached sequence number `last`.
+    pub fn agent_records(&mut self, a: usize, last: u64, host: &Host<SimAgent>) {
+        let (now, agent) = (clock::mono(), &mut self.agents[a]);
+        self.record_times.add(agent.current.expect("a running agent"), last);
+        let works_since = agent.started_at.max(host.disk_repaired_at);
+        if host.disk_fails_until.is_none() && works_since.after(SYNCED_WITHIN) <= now {
+            agent.synced_until = Mono(now.0 - micros(SYNCED_WITHIN));
+        } else if agent.full_at >= Some(agent.synced_until) {
+            // The shortage lasts until the agent has caught up.
+            agent.full_at = Some(now);
         }
-        // Of the entries that are old enough to be checked, only the latest matters.
-        while recorded.get(1).is_some_and(|(at, _)| at.after(ACKED_WITHIN) < now) {
-            recorded.pop_front();
-        }
-        recorded.push_back((now, last));
     }
 
     /// Records that agent `a` has started a new run.
     pub fn agent_starts(&mut self, a: usize, epoch: Epoch) {
         self.agents[a].current = Some(epoch);
+        self.agents[a].started_at = clock::mono();
     }
 
     /// Records that a fault has removed or damaged a spool file of agent `a`.
-    pub fn spool_damaged(&mut self, a: usize) {
-        self.agents[a].is_spool_damaged = true;
-        self.agents[a].lossy = true;
+    pub fn spool_damaged(&mut self, a: usize, file: &Path) {
+        if let Some((run, first)) = segment_start(file) {
+            self.agents[a].lost.add_file(run, self.record_times.made_at(run, first));
+        }
     }
 
     /// Records that manager `m` has started. It may not know that its last alert arrived.
     pub fn manager_started(&mut self, m: usize) {
         self.managers[m].notified.mark_latest_uncertain();
-    }
-
-    /// Records that the clock of manager `m` was stepped.
-    pub fn clock_set(&mut self, m: usize) {
-        self.managers[m].clock_was_set = true;
     }
 
     /// Records that manager `m` has had the chance to save which alerts it has sent.
@@ -447,7 +498,7 @@ impl Truth {
 
     /// Records that the disk of agent `a` is full.
     pub fn agents_disk_filled(&mut self, a: usize) {
-        self.agents[a].was_full = true;
+        self.agents[a].full_at = Some(clock::mono());
     }
 
     pub fn agent_backed_up(&self, a: usize) -> bool {
@@ -456,16 +507,15 @@ impl Truth {
 
     pub fn back_up_agent(&mut self, a: usize) {
         let known = self.agents[a].known.clone();
-        self.agents[a].backup = Some(AgentPast { known });
+        self.agents[a].backup = Some(AgentPast { at: clock::mono(), known });
     }
 
     pub fn agent_rolled_back(&mut self, a: usize) {
         let agent = &mut self.agents[a];
         if let Some(past) = &agent.backup {
             agent.known = past.known.clone();
+            agent.lost.add_since(past.at);
         }
-        agent.held.clear();
-        agent.lossy = true;
     }
 
     pub fn manager_backed_up(&self, m: usize) -> bool {
@@ -481,17 +531,20 @@ impl Truth {
     }
 
     pub fn is_rolled_back(&self, m: usize) -> bool {
-        self.managers[m].rolled_back
+        self.managers[m].is_restored
     }
 
     /// Records that a history file of manager `m` was removed. Acknowledged records may be lost,
     /// but the run logs still show where each run ended.
     pub fn manager_lost_file(&mut self, m: usize, data: &Path, file: &Path) {
         let manager = &mut self.managers[m];
-        let name = file.file_name().and_then(|name| name.to_str());
-        let run = name.and_then(SegmentHeader::parse_name);
-        manager.damaged_runs.extend(run.map(|(_, epoch, _)| epoch));
-        manager.rolled_back = true;
+        if let Some((epoch, first)) = segment_start(file) {
+            let run = self.record_times.run_of(epoch);
+            let made = self.record_times.made_at(run, first);
+            manager
+                .lost
+                .add_file(run, self.record_times.erased_at(epoch, first).fold(made, Mono::min));
+        }
         let ends = manager.run_ends_at_loss.get_or_insert_default();
         let ids = run_log::agents(data).unwrap_or_default().into_iter();
         for id in ids.filter(|id| *id != HOSTILE_ID) {
@@ -500,7 +553,6 @@ impl Truth {
                 ends.extend(runs.map(|run| (run.run, run.end.last)));
             }
         }
-        self.acked.retain(|(of, _), _| *of != m);
     }
 
     pub fn manager_rolled_back(&mut self, m: usize) {
@@ -508,7 +560,8 @@ impl Truth {
         let Some(past) = manager.backup.clone() else {
             return;
         };
-        manager.rolled_back = true;
+        manager.is_restored = true;
+        manager.lost.add_since(Mono(0));
         // The run logs were restored too.
         manager.run_ends_at_loss = manager.run_ends_at_loss.take().map(|_| BTreeMap::new());
         // The manager knows only the alerts from before the backup, and resends the one that was in
@@ -520,6 +573,12 @@ impl Truth {
     }
 }
 
+/// Returns the epoch and the first sequence number of a segment file.
+fn segment_start(file: &Path) -> Option<(Epoch, u64)> {
+    let (_, epoch, first) = SegmentHeader::parse_name(file.file_name()?.to_str()?)?;
+    Some((epoch, first))
+}
+
 impl Fleet {
     /// Checks that no agent has lost or deleted records that one of its managers may lack, and that
     /// each uses a whole configuration.
@@ -527,27 +586,22 @@ impl Fleet {
         for (a, host) in self.agents.iter().enumerate() {
             let Some(agent) = &host.program else { continue };
             let truth = &self.truth.agents[a];
-            if truth.is_spool_damaged {
-                continue;
-            }
+            let is_lost = |epoch, seq| self.truth.is_among(&truth.lost, epoch, seq);
             let ranges = agent.ranges();
             let acked = |m: usize, epoch| self.truth.acked_ever.get(&(m, epoch)).copied();
             let lacking = |epoch: Epoch, through: u64| {
-                let lacking = |m: &&usize| acked(**m, epoch).unwrap_or(0) < through;
+                let lacking = |m: &&usize| self.truth.acked_of_run(**m, epoch) < through;
                 truth.known.iter().find(lacking).copied()
             };
-            // After a power cut or a shortage of space, all records of a run may be gone, but the
-            // agent still knows where the run ended.
             let has_small_spool = self.truth.has_small_spool;
-            let may_go = truth.lossy || has_small_spool;
-            let gone = |range: &&EpochRange| may_go && range.first > range.last;
             // A small spool may drop its oldest records.
             let known = truth.known.iter().filter(|_| !has_small_spool);
             for m in known.copied() {
                 let held = agent.ranges_for(&self.managers[m].name).into_iter();
-                for (range, after) in held.filter(|(range, _)| !gone(&range)) {
+                for (range, after) in held {
                     let (epoch, first) = (range.epoch, range.first);
-                    if acked(m, epoch).unwrap_or(0).max(after) < first - 1 {
+                    let needed = acked(m, epoch).unwrap_or(0).max(after) + 1;
+                    if needed < first && !is_lost(epoch, needed) && !is_lost(epoch, first - 1) {
                         return Err(format!(
                             "agent {a} holds epoch {epoch} from {first} on, and manager {m} may lack what is before: it has acknowledged {:?}",
                             acked(m, epoch)
@@ -557,7 +611,7 @@ impl Fleet {
             }
             for (epoch, last) in &truth.held {
                 let found = ranges.iter().find(|r| r.epoch == *epoch);
-                let short = found.is_none_or(|r| r.last < *last);
+                let short = found.is_none_or(|r| r.last < *last) && !is_lost(*epoch, *last);
                 if let (true, Some(m)) = (short, lacking(*epoch, *last)) {
                     return Err(format!(
                         "agent {a} held epoch {epoch} up to {last}, now {found:?}, and manager {m} may lack it"
@@ -565,8 +619,8 @@ impl Fleet {
                 }
             }
             if let Some(hash) = agent.config() {
-                let rows = truth.published.get(&hash);
-                if rows != Some(&agent.rows()) {
+                let rows = self.truth.published(a, hash);
+                if rows != Some(agent.rows()) {
                     let probed = agent.rows();
                     return Err(format!("agent {a} probes {probed} targets of {rows:?}"));
                 }
@@ -580,13 +634,11 @@ impl Fleet {
     /// Checks, before manager `m` starts, that its disk has everything that it has acknowledged.
     pub fn check_histories(&mut self, m: usize) -> CheckResult {
         let last = stored_last(&self.managers[m].dir)?;
-        let damaged_runs = &self.truth.managers[m].damaged_runs;
-        let acked = self.truth.acked.iter();
-        for ((_, epoch), acked) in
-            acked.filter(|((of, e), _)| *of == m && !damaged_runs.contains(e))
-        {
+        let lost = &self.truth.managers[m].lost;
+        for ((_, epoch), acked) in self.truth.acked.iter().filter(|((of, _), _)| *of == m) {
             let holds = last.get(epoch).copied().unwrap_or(0);
-            if holds < *acked {
+            let has_lost_file = lost.has_file_of(self.truth.record_times.run_of(*epoch));
+            if holds < *acked && !(has_lost_file && self.truth.is_among(lost, *epoch, *acked)) {
                 return Err(format!(
                     "manager {m} acknowledged epoch {epoch} up to {acked} and holds {holds}"
                 ));
@@ -643,6 +695,7 @@ impl Fleet {
     /// Checks that each manager has the right states, and has sent the right alerts.
     pub fn check_calm(&mut self) -> CheckResult {
         self.check_agents()?;
+        self.truth.times.recovered();
         for (m, host) in self.managers.iter().enumerate() {
             host.enter();
             let Some(manager) = &host.program else {
@@ -652,8 +705,9 @@ impl Fleet {
             // Whether the target is down together with its dependency.
             let is_hidden = |name: &Name| {
                 let depends = number(name).is_some_and(|t| self.operator.depends(t));
-                depends && !self.truth.up[0] && !is_up(name)
+                depends && !self.truth.up[0] && !self.operator.is_paused(0) && !is_up(name)
             };
+            let is_paused = |name: &Name| number(name).is_some_and(|t| self.operator.is_paused(t));
             for agent in &self.agents {
                 let ours = manager.now();
                 agent.enter();
@@ -675,6 +729,7 @@ impl Fleet {
             for (target, agent, state) in manager.rows().into_iter().filter(of_ours) {
                 let due = is_up(&target);
                 let is_right = match state {
+                    _ if is_paused(&target) => state == State::Unknown,
                     State::Unreachable => is_hidden(&target),
                     _ => (state == State::Up) == due && (state == State::Down) != due,
                 };
@@ -683,18 +738,28 @@ impl Fleet {
                     return Err(format!("manager {m}: {target} is {is} by {agent}, up: {due}"));
                 }
             }
-            let ours =
-                |(target, ..): &(Name, State, bool)| number(target).is_some() && !is_hidden(target);
+            let ours = |(target, ..): &(Name, State, bool)| {
+                number(target).is_some() && (is_paused(target) || !is_hidden(target))
+            };
             for (target, state, is_flapping) in manager.verdicts().into_iter().filter(ours) {
                 let due = is_up(&target);
                 let notified = &self.truth.managers[m].notified;
                 let subject = Subject::Target(first_name(&target));
                 let reported = notified.state(&subject);
+                // A manager can't correct an alert that it doesn't know it has sent, and doesn't
+                // report the removal or pause of a target whose alert may not have arrived.
+                let is_withdrawn = number(&target).is_some_and(|t| self.operator.was_withdrawn(t));
+                let is_unknown = notified.is_forgotten(&subject)
+                    || (is_withdrawn && notified.is_unanswered(&subject));
+                if is_paused(&target) {
+                    if reported != "up" && !is_unknown {
+                        return Err(format!("manager {m}: {target} is paused, and {reported}"));
+                    }
+                    continue;
+                }
                 // A flapping target is reported once, until it is steady.
                 let is_flapping = is_flapping || reported == "flapping";
-                // A manager can't correct an alert that it doesn't know it has sent.
-                let is_exempt = is_flapping || notified.is_forgotten(&subject);
-                let is_right = is_exempt || (reported == "up") == due;
+                let is_right = is_flapping || is_unknown || (reported == "up") == due;
                 if (state == State::Up) != due || !is_right {
                     let is = state.as_str();
                     return Err(format!(

@@ -1,8 +1,9 @@
 //! Checks that managers recover the true time of each result, even when agents' clocks are wrong.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 
+use super::super::host::BEGINS_MS;
 use crate::manager::store::agent_state::AgentState;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
@@ -14,7 +15,7 @@ use crate::sys::clock::steady::NEVER_SET;
 /// Maximum error, in milliseconds. Keepalives may be late, and small offsets are not corrected.
 const ERROR_MAX_MS: i64 = 10_000;
 /// Maximum error for a boot without a clock. Its results are placed just before the next boot,
-/// which may have begun this much later.
+/// which may have begun this much later, unless the manager has missed that one too.
 const ESTIMATE_ERROR_MAX_MS: i64 = 200_000;
 
 /// The true time of each result, and the boots of agents' hosts that each manager has seen.
@@ -24,10 +25,26 @@ pub struct Times {
     met: Met,
     /// The value of `met` at each manager's last backup.
     backed_up: BTreeMap<usize, Met>,
+    stops: Vec<Stop>,
 }
 
-/// The connections that were made, as (agent, boot count, manager).
-type Met = BTreeSet<(usize, u64, usize)>;
+/// The time that a manager kept when it stopped. If its clock differs at the next start, the
+/// manager may be unable to tell which time was right, so earlier results may stay on this one.
+#[derive(Debug)]
+struct Stop {
+    manager: usize,
+    error_ms: i64,
+    /// When the fleet next recovered. Later results are not affected.
+    recovered_at: Option<Mono>,
+}
+
+/// Returns how far `now` is ahead of the true time.
+pub fn clock_error_ms(now: Wall) -> i64 {
+    now.0 as i64 - BEGINS_MS - (clock::mono().0 / 1000) as i64
+}
+
+/// The connections that were made, as (agent, boot count, manager), and the time of the first.
+type Met = BTreeMap<(usize, u64, usize), Mono>;
 
 impl Times {
     /// Records the start of a probe, given the agent's epoch and its host's boot count.
@@ -37,17 +54,43 @@ impl Times {
 
     /// Records that manager `m` has connected to agent `a`.
     pub fn met(&mut self, a: usize, boot: u64, m: usize) {
-        self.met.insert((a, boot, m));
+        self.met.entry((a, boot, m)).or_insert(clock::mono());
+    }
+
+    /// Records that manager `m` has stopped with a time that was ahead by `error_ms`.
+    pub fn stopped(&mut self, m: usize, error_ms: i64) {
+        self.stops.push(Stop { manager: m, error_ms, recovered_at: None });
+    }
+
+    /// Records that all managers have compared their clocks with those of all agents.
+    pub fn recovered(&mut self) {
+        for stop in &mut self.stops {
+            stop.recovered_at.get_or_insert(clock::mono());
+        }
     }
 
     pub fn back_up(&mut self, m: usize) {
-        self.backed_up.insert(m, self.met.iter().filter(|met| met.2 == m).copied().collect());
+        self.backed_up.insert(m, self.met.clone());
     }
 
-    /// Forgets the boots that manager `m` has seen since its last backup.
+    /// Forgets the boots and the times that manager `m` has seen since its last backup.
     pub fn roll_back(&mut self, m: usize) {
+        for stop in self.stops.iter_mut().filter(|stop| stop.manager == m) {
+            stop.recovered_at = None;
+        }
         if let Some(known) = self.backed_up.get(&m) {
-            self.met.retain(|met| met.2 != m || known.contains(met));
+            self.met.retain(|met, _| met.2 != m || known.contains_key(met));
+        }
+    }
+
+    /// Returns how wrong manager `m` may be about the time `made` in a boot without a clock.
+    fn estimate_error_max_ms(&self, a: usize, boot: u64, m: usize, made: Mono) -> i64 {
+        let mut later = self.met.range((a, boot + 1, 0)..(a + 1, 0, 0));
+        match later.find(|((.., by), _)| *by == m) {
+            Some(((_, next, _), at)) if *next > boot + 1 => {
+                ESTIMATE_ERROR_MAX_MS.max(at.since(made).as_millis() as i64)
+            }
+            _ => ESTIMATE_ERROR_MAX_MS,
         }
     }
 
@@ -74,19 +117,26 @@ impl Times {
                 let Some((made, boot)) = made else {
                     return;
                 };
-                let most = match self.met.contains(&(a, *boot, m)) {
+                let most = match self.met.contains_key(&(a, *boot, m)) {
                     true => ERROR_MAX_MS,
-                    false if sample.at < NEVER_SET => ESTIMATE_ERROR_MAX_MS,
+                    false if sample.at < NEVER_SET => {
+                        self.estimate_error_max_ms(a, *boot, m, *made)
+                    }
                     // The manager can't know whether that clock was correct.
                     false => return,
                 };
                 let truth = now.before(clock::mono().since(*made));
                 let corrected = clocks.manager_time(epoch, seq, sample.at);
                 let off = corrected.0 as i64 - truth.0 as i64;
-                if off.abs() > most && found.is_ok() {
+                let is_kept = |stop: &Stop| {
+                    stop.manager == m
+                        && stop.recovered_at.is_none_or(|at| *made <= at)
+                        && (off + clock_error_ms(now) - stop.error_ms).abs() <= most
+                };
+                if off.abs() > most && !self.stops.iter().any(is_kept) && found.is_ok() {
                     found = Err(format!(
-                        "manager {m} misdates record {seq} of epoch {epoch} of {agent} by {off} ms; it knows {:?}, {:?}",
-                        state.clock_sets, state.boots
+                        "manager {m} misdates record {seq} of epoch {epoch} of {agent} by {off} ms, made at {made:?}; it knows {:?}, {:?}, {:?}",
+                        self.stops, state.clock_sets, state.boots
                     ));
                 }
             };

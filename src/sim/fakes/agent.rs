@@ -13,6 +13,7 @@ use crate::base::error::Result;
 use crate::model::{Epoch, Failure, FailureKind, Mono, Name, Phases, Sample, Target, micros};
 use crate::net::link::protocol::{EpochRange, Hello, Status};
 use crate::net::resolve::Resolver;
+use crate::probe::heartbeat::CheckIn;
 use crate::probe::path::{Contact, HopPing, HopReply};
 use crate::probe::schedule::{Job, host_no};
 use crate::sys::clock;
@@ -60,7 +61,8 @@ impl SimAgent {
         if let Some(flush) = flush {
             spool = spool::SpoolOptions { flush, send_within: Duration::ZERO, ..spool };
         }
-        let options = AgentOptions { is_built_in: false, spool, ..usual };
+        let options =
+            AgentOptions { is_built_in: false, receives_heartbeats: true, spool, ..usual };
         let agent = start(dir, options, Resolver::default())?;
         let probes = Vec::new();
         Ok(SimAgent {
@@ -127,6 +129,11 @@ impl SimAgent {
         states.into_iter().map(|state| (state.target, state.ok)).collect()
     }
 
+    /// Passes on a job's successful check-in at the URL with this secret.
+    pub fn check_in(&self, secret: &str) {
+        self.agent.prober.receive_heartbeat(secret, CheckIn::Success);
+    }
+
     /// Returns the next deadline.
     pub fn next_at(&self) -> Option<Mono> {
         let ends = self.probes.iter().map(|probe| probe.0).min();
@@ -161,13 +168,18 @@ impl SimAgent {
             self.unrecorded.push(sample);
         }
         self.exchange_pings(&mut ping);
-        let recorded = self.take_recorded();
+        let mut recorded = self.take_recorded();
         while let Some(job) = self.agent.prober.take() {
             if self.is_exhausted {
                 self.agent.prober.skip_for_lack_of_resources(&job);
                 continue;
             }
             let (takes, why) = probe(&job.target);
+            if job.target.kind.is_heartbeat() {
+                self.unrecorded.push(self.agent.prober.poll_heartbeat(&job));
+                recorded.extend(self.take_recorded());
+                continue;
+            }
             let late = job.started.since(job.due);
             let mut sample = sample(&job.target.name, takes, why, late);
             if self.times_connects && sample.ok() {

@@ -178,6 +178,11 @@ impl SimManager {
         _ = self.core.mute(ask, "");
     }
 
+    /// Returns the secret in the URL of the heartbeat `name`, if the fleet has one.
+    pub fn heartbeat_secret(&self, name: &Name) -> Option<String> {
+        self.core.heartbeat_secret(name)
+    }
+
     /// Returns the manager's `hello` message.
     pub fn hello(&self) -> Hello {
         self.core.me().hello(None)
@@ -274,11 +279,12 @@ impl SimManager {
         rows.map(|row| (row.target, row.agent, row.state)).collect()
     }
 
-    /// Returns the time and duration of the agent's latest probe of each target.
+    /// Returns the time and duration of the agent's latest probe of each target. A heartbeat's
+    /// takes no time.
     pub fn latest(&self, agent: &Name) -> Vec<(Name, Wall, u64)> {
         let rows = self.core.board().snapshot(self.core.now()).rows.into_iter();
         let rows = rows.filter(|row| row.agent == *agent);
-        rows.filter_map(|row| Some((row.target, row.at?, row.us?))).collect()
+        rows.filter_map(|row| Some((row.target, row.at?, row.us.unwrap_or(0)))).collect()
     }
 
     /// Returns each target's combined state across agents, and whether it is flapping.
