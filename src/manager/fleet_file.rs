@@ -9,6 +9,7 @@ use std::slice::from_mut;
 use std::sync::Arc;
 
 use crate::base::error::{Context, Error, Result};
+use crate::base::memory;
 use crate::base::secret::Secrecy;
 use crate::base::text;
 use crate::base::time_zone::Zone;
@@ -461,7 +462,9 @@ pub(crate) fn save_catalogue(data: &Path, catalogue: &Catalogue) -> Result<()> {
     if !has_content(supplement.path(), contents.supplement.as_bytes()) {
         supplement.save_bytes(contents.supplement.as_bytes())?;
     }
-    main.save_bytes(contents.main.as_bytes())
+    let saved = main.save_bytes(contents.main.as_bytes());
+    memory::release(contents.main.into_bytes());
+    saved
 }
 
 /// Backs up the catalogue's damaged files before their damaged lines are dropped. Returns the paths

@@ -20,10 +20,6 @@ pub(crate) fn load(data: &Path) -> Result<Placements> {
     Ok(file(data).load()?.unwrap_or_default())
 }
 
-pub(crate) fn save(data: &Path, placements: &Placements) -> Result<()> {
-    file(data).save(placements)
-}
-
 /// Assigns the targets of `fleet` as the manager that uses `data` does, without writing anything.
 pub(crate) fn assign(data: &Path, fleet: &mut Fleet) {
     let saved = file(data).read().inspect_err(|error| log::line(error));

@@ -372,7 +372,7 @@ pub(super) fn row_status(
         text: row.status_text(),
         loss: row.current().loss().share(),
         recent: row.recent.iter().copied().collect(),
-        certificate: row.certificate.clone(),
+        certificate: row.certificate.as_deref().cloned(),
         last_run: row.last_run,
         next_due: match (row.target.kind.timing(), row.last_run) {
             _ if row.is_paused() => None,

@@ -336,6 +336,8 @@ impl RowTimeline {
     /// Returns the finished timeline. If the target is still being probed, the current probing
     /// period is extended to the end of the timeline's window.
     pub fn finish(mut self) -> Timeline {
+        // The timeline is kept, and mostly has one span, so don't let the list double.
+        self.scheduled.reserve_exact(1);
         self.close_schedule(self.window.until);
         Timeline { changes: self.changes, scheduled: self.scheduled }
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::{Core, lock};
 use crate::base::error::{Error, Result};
@@ -68,17 +69,16 @@ impl Core {
 
     /// Configures the agents, the exports and the receivers.
     fn configure_workers(self: &Arc<Core>, InstalledFleet { fleet, links }: &InstalledFleet) {
-        for (name, link) in links {
-            link.set_targets(self.configuration_of(fleet, name));
-            let slow_limits = fleet.probed_by(name).filter_map(|target| {
+        let targets_by_agent = fleet.targets_by_agent();
+        for agent in &fleet.agents {
+            let Some(link) = links.get(&agent.name) else { continue };
+            let targets = &targets_by_agent[&agent.name];
+            link.set_targets(self.configuration_of(fleet, &agent.name));
+            let slow_limits = targets.iter().filter_map(|target| {
                 fleet.rules_of(target).slow.map(|limit| (target.name.clone(), limit))
             });
             link.set_slow_limits(slow_limits.collect());
-        }
-        for agent in &fleet.agents {
-            if let Some(link) = links.get(&agent.name) {
-                link.set_loss_threshold(agent.loss_threshold());
-            }
+            link.set_loss_threshold(agent.loss_threshold());
         }
         for outcome in
             [self.receivers.set_rules(self, fleet), self.exports.set_rules(self, &fleet.export)]
@@ -157,9 +157,10 @@ impl Core {
             if is_renamed || links.contains_key(&link.name) { link.stop() } else { link.leave() }
         }
         let histories = replay::histories(self.data());
+        let lookback = fleet.lookback();
         for link in links.values().filter(|link| !previous.contains_key(&link.name)) {
             let replayed = match &histories {
-                Ok(histories) => self.replay_history(fleet, link, histories),
+                Ok(histories) => self.replay_history(link, lookback, histories),
                 Err(error) => Err(error.clone()),
             };
             if let Err(error) = replayed {
@@ -172,14 +173,14 @@ impl Core {
     /// last saved states.
     fn replay_history(
         &self,
-        fleet: &Fleet,
         link: &Link,
+        lookback: Duration,
         histories: &[(Name, Id, PathBuf)],
     ) -> Result<()> {
         let agent = &link.name;
         let state = link.state();
         let now = self.now();
-        let since = state.resume_at(now).before(fleet.lookback());
+        let since = state.resume_at(now).before(lookback);
         self.board().set_replay_start(agent, since);
         for (_, id, dir) in histories.iter().filter(|(name, ..)| name == agent) {
             let clocks = Clocks::new(&state, *id);

@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use super::{Core, lock};
 use crate::base::error::Result;
+use crate::base::json::Field;
+use crate::base::memory;
 use crate::base::units::{AddressFilter, AddressScope};
 use crate::manager::pins;
 use crate::model::budget::Cost;
@@ -64,14 +66,14 @@ impl Core {
             return;
         }
         let before = self.fleet();
-        let mut fleet = Fleet::clone(&before);
-        let placements = lock(&self.places).placements.clone();
-        if !fleet.assign(Some(&placements)) {
+        if before.is_assigned_by(&lock(&self.places).placements) {
             return;
         }
-        match self.apply(fleet) {
+        match self.apply(Fleet::clone(&before)) {
             Ok(()) => {
-                for line in self.fleet().reassignments_since(&before, &placements) {
+                let lines =
+                    self.fleet().reassignments_since(&before, &lock(&self.places).placements);
+                for line in lines {
                     self.notice(line);
                 }
             }
@@ -123,9 +125,11 @@ impl Core {
         if !std::mem::take(&mut places.is_unsaved) {
             return Ok(());
         }
-        let placements = places.placements.clone();
+        let text = places.placements.json() + "\n";
         drop(places);
-        pins::save(self.data(), &placements).inspect_err(|_| lock(&self.places).is_unsaved = true)
+        let saved = pins::file(self.data()).save_bytes(text.as_bytes());
+        memory::release(text.into_bytes());
+        saved.inspect_err(|_| lock(&self.places).is_unsaved = true)
     }
 
     /// Tries the addresses in the manager's LAN that another place holds, since a device that was

@@ -141,12 +141,17 @@ fn a_target_goes_to_its_agents_or_to_all() {
         r#"{"agents": [{"name": "a", "address": "h:1"}, {"name": "b", "address": "h:2"}],
             "targets": [{"name": "all", "address": "h:3"},
                         {"name": "one", "address": "h:3", "agents": ["a"]},
-                        {"name": "both", "address": "h:3", "agents": ["b", "a"]}]}"#,
+                        {"name": "both", "address": "h:3", "agents": ["b", "a", "b"]}]}"#,
     );
     for (agent, want) in [("a", "all one both"), ("b", "all both"), ("c", "all")] {
         let targets = fleet.targets_for(&agent.parse().unwrap());
         let names: Vec<&str> = targets.iter().map(|t| t.name.as_str()).collect();
         assert_eq!(names.join(" "), want, "{agent}");
+    }
+    let lists = fleet.targets_by_agent();
+    assert_eq!(lists.len(), 2);
+    for (agent, targets) in lists {
+        assert_eq!(targets, fleet.probed_by(agent).collect::<Vec<_>>(), "{agent}");
     }
 }
 

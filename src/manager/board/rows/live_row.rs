@@ -85,7 +85,7 @@ pub struct LiveRow {
     /// The target's most recent failure before `last`.
     earlier_failure: Option<Box<RowResult>>,
     /// The certificate that the target last presented, if it uses TLS.
-    pub certificate: Option<Certificate>,
+    pub certificate: Option<Box<Certificate>>,
     /// The address that the target's host name last resolved to.
     pub resolved: Option<IpAddr>,
     /// A caveat that the agent reported about this target's successful results, such as a redirect
@@ -242,8 +242,9 @@ impl LiveRow {
         if let Some(addr) = &sample.addr {
             self.resolved = Some(addr.ip());
         }
-        if let Some(tls) = sample.tls.as_ref().filter(|tls| tls.certificate != self.certificate) {
-            self.certificate.clone_from(&tls.certificate);
+        let certificate = sample.tls.as_ref().map(|tls| tls.certificate.as_ref());
+        if let Some(new) = certificate.filter(|new| *new != self.certificate.as_deref()) {
+            self.certificate = new.cloned().map(Box::new);
             self.mark_changed();
         }
         let has_no_certificate = sample.succeeded_without_tls() && !self.target.script.has_tls();

@@ -19,7 +19,7 @@ use crate::manager::evaluate::layout::{AgentNo, FleetLayout, IndexRange, RowNo, 
 use crate::manager::evaluate::record_router::RecordRouter;
 use crate::manager::evaluate::row_driver::{self, RowRef, RowUpdate};
 use crate::model::alert::Condition;
-use crate::model::config::{Catalogue, CatalogueTarget, Fleet, FleetAgent, FleetTarget, Matcher};
+use crate::model::config::{Catalogue, CatalogueTarget, Fleet, FleetTarget, Matcher};
 use crate::model::maintenance::{Span, TargetAndGroup};
 use crate::model::record::Record;
 use crate::model::{Certificate, Name, Rules, Target, Wall};
@@ -76,9 +76,9 @@ impl Rows {
                 old_rows.insert((row.agent.clone(), name), row);
             }
         }
-        for FleetAgent { name, .. } in &fleet.agents {
-            for (monitored, entry) in fleet.watched_by(name).into_iter().zip(fleet.probed_by(name))
-            {
+        for (name, entries) in fleet.targets_by_agent() {
+            self.rows.reserve(entries.len());
+            for (monitored, entry) in fleet.watched_by(name).into_iter().zip(entries) {
                 let old_row = old_rows.remove(&(name.clone(), entry.name.clone()));
                 self.rows.push(match old_row {
                     Some(row) if row.is_paused() == entry.paused => row.reconfigured(monitored),
@@ -306,7 +306,7 @@ impl Rows {
     /// Returns a target's certificate, or the worst one if its agents see several.
     pub fn certificate(&self, target: TargetNo) -> Option<&Certificate> {
         let rows = self.layout.rows_of(target).map(|row| &self.rows[row]);
-        worst(rows.filter_map(|row| row.certificate.as_ref()))
+        worst(rows.filter_map(|row| row.certificate.as_deref()))
     }
 
     /// Returns the agent-target pairs of `target` whose results are consistent with `condition`.

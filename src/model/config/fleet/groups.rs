@@ -4,7 +4,7 @@
 //! Groups often represent separate sites or customers. Selecting a group must therefore yield only
 //! its own targets and agents, never those of another group.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::slice;
 
 use super::settings::{TITLE_LEN_MAX, check_single_line};
@@ -309,10 +309,11 @@ impl Fleet {
     /// Copies each group's list of agents to the group's targets, as the default for targets that
     /// list no agents.
     pub(crate) fn inherit_group_agents(&mut self) {
+        let by_group: HashMap<&Name, &Vec<Name>> =
+            self.groups.iter().rev().map(|group| (&group.name, &group.agents)).collect();
         for target in &mut self.targets {
-            let group = self.groups.iter().find(|group| Some(&group.name) == target.group.as_ref());
-            let agents = group.map(|group| group.agents.clone());
-            target.group_agents = agents.filter(|agents| !agents.is_empty());
+            let agents = target.group.as_ref().and_then(|group| by_group.get(group).copied());
+            target.group_agents = agents.filter(|agents| !agents.is_empty()).cloned();
         }
     }
 

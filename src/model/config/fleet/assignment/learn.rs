@@ -10,6 +10,7 @@ use std::net::IpAddr;
 
 use super::placement::{Placement, Placements, Stage, UNTRIED, add_name, key_of, written_scope};
 use super::{BUILT_IN_ONLY, Candidate, Roster, Rule};
+use crate::base::memory;
 use crate::base::units::AddressScope;
 use crate::model::config::{Fleet, FleetTarget};
 use crate::model::{FailureKind, Name, Want};
@@ -103,12 +104,14 @@ impl Placements {
         fleet: &Fleet,
         sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
     ) -> Placements {
-        let mut by_address: BTreeMap<String, Vec<&FleetTarget>> = BTreeMap::new();
-        for target in fleet.targets.iter().filter(|target| target.probers().is_none()) {
-            if written_scope(target).is_none() || self.of(target).is_some() {
-                by_address.entry(key_of(target)).or_default().push(target);
-            }
-        }
+        let unnamed = fleet.targets.iter().filter(|target| target.probers().is_none());
+        let mut keyed: Vec<(String, &FleetTarget)> = unnamed
+            .filter(|target| {
+                written_scope(target) != Some(AddressScope::Public) || self.of(target).is_some()
+            })
+            .map(|target| (key_of(target), target))
+            .collect();
+        keyed.sort_by(|a, b| a.0.cmp(&b.0));
 
         let roster = Roster::of(fleet);
         let mut learned = Placements {
@@ -119,7 +122,9 @@ impl Placements {
             lans: self.lans.clone(),
             anchored_elsewhere: self.anchored_elsewhere.clone(),
         };
-        for (address, targets) in by_address {
+        for at_address in keyed.chunk_by_mut(|a, b| a.0 == b.0) {
+            let address = std::mem::take(&mut at_address[0].0);
+            let targets: Vec<&FleetTarget> = at_address.iter().map(|(_, target)| *target).collect();
             let mut placement = self.of(targets[0]).unwrap_or(&UNTRIED).clone();
             placement.forget_absent(fleet, |agent| sighting(targets[0], agent).is_revoked);
             let witnesses = roster.witnesses(&targets, &placement, sighting);
@@ -134,8 +139,9 @@ impl Placements {
             if let Some(agents) = roster.pin(&targets, &placement) {
                 learned.pins.insert(address.clone(), agents);
             }
-            learned.by_address.insert(address, placement);
+            learned.push(address, placement);
         }
+        memory::release(keyed);
         learned
     }
 

@@ -22,7 +22,7 @@ mod learn;
 mod placement;
 mod secrets;
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, LazyLock};
 
 pub(crate) use learn::{Location, Outcome, Sighting};
@@ -202,18 +202,39 @@ impl FleetTarget {
 }
 
 impl Fleet {
-    /// Assigns the targets that name no agents, and returns whether any assignment has changed.
+    /// Assigns the targets that name no agents.
     ///
     /// Without `placements`, every address is treated as public.
-    pub(crate) fn assign(&mut self, placements: Option<&Placements>) -> bool {
+    pub(crate) fn assign(&mut self, placements: Option<&Placements>) {
         let assignments = self.assignments(placements);
-        let mut has_changed = false;
         for (target, assignment) in self.targets.iter_mut().zip(assignments) {
-            has_changed |= target.assignment != assignment;
             target.assignment = assignment;
         }
         self.imply_built_in_agent();
-        has_changed
+    }
+
+    /// Returns whether [`Fleet::assign`] would change no assignment.
+    pub(crate) fn is_assigned_by(&self, placements: &Placements) -> bool {
+        let current = self.targets.iter().map(|target| &target.assignment);
+        current.eq(&self.assignments(Some(placements)))
+    }
+
+    /// Returns the result of [`Fleet::probed_by`] for every agent, in one pass over the targets.
+    pub(crate) fn targets_by_agent(&self) -> HashMap<&Name, Vec<&FleetTarget>> {
+        let mut lists: HashMap<&Name, Vec<&FleetTarget>> =
+            self.agents.iter().map(|agent| (&agent.name, Vec::new())).collect();
+        let all: Vec<Name> = self.agents.iter().map(|agent| agent.name.clone()).collect();
+        for target in &self.targets {
+            for agent in target.assigned_agents().unwrap_or(&all) {
+                let Some(list) = lists.get_mut(agent) else { continue };
+                // A target may list an agent twice.
+                let is_repeated = list.last().is_some_and(|last| last.name == target.name);
+                if target.probed_by(agent) && !is_repeated {
+                    list.push(target);
+                }
+            }
+        }
+        lists
     }
 
     fn assignments(&self, placements: Option<&Placements>) -> Vec<Option<Arc<Assignment>>> {

@@ -4,10 +4,10 @@
 //! `agents` of the targets at that address. It ignores the other members, and an empty list.
 
 use std::collections::{BTreeMap, HashSet};
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use super::{Location, Roster, Rule};
-use crate::base::json::{Field, Value, object_fields};
+use crate::base::json::{self, Field, Value, object_fields};
 use crate::base::keyword::words;
 use crate::base::units::{AddressScope, Cidr};
 use crate::model::Name;
@@ -152,7 +152,8 @@ pub(super) fn written_scope(target: &FleetTarget) -> Option<AddressScope> {
 /// The [`Placement`] of each address, as the fleet file writes it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Placements {
-    pub(super) by_address: BTreeMap<String, Placement>,
+    /// Most addresses have the same placement as their neighbour, and share it.
+    pub(super) by_address: BTreeMap<String, Arc<Placement>>,
     /// The agents that an earlier release is to use for each address that not all agents probe.
     pub(super) pins: BTreeMap<String, Vec<Name>>,
     /// Whether these rules have been applied to the fleet before.
@@ -177,6 +178,7 @@ impl Placements {
         let is_private = written_scope(target).is_some_and(|scope| scope != AddressScope::Public);
         let known =
             if self.by_address.is_empty() { None } else { self.by_address.get(&key_of(target)) };
+        let known = known.map(Arc::as_ref);
         let is_in_lan = written_scope(target) == Some(AddressScope::Private)
             && self.lans.iter().any(|lan| {
                 target.address.literal().is_some_and(|address| lan.contains(address.ip()))
@@ -189,6 +191,13 @@ impl Placements {
             return Some(&self.home);
         }
         known.or(is_private.then_some(&*UNTRIED))
+    }
+
+    /// Adds the placement of an address, which should follow the others in alphabetical order.
+    pub(super) fn push(&mut self, address: String, placement: Placement) {
+        let last = self.by_address.values().next_back().filter(|last| ***last == placement);
+        let shared = last.cloned().unwrap_or_else(|| Arc::new(placement));
+        self.by_address.insert(address, shared);
     }
 
     /// Records the manager's `lans` and the agents in them, and returns whether anything has
@@ -232,7 +241,7 @@ impl Placements {
         let roster = Roster::of(fleet);
         for target in fleet.targets.iter().filter(|target| target.probers().is_none()) {
             let Some(agents) = fleet.catalogue.last_agents(target) else { continue };
-            let placement = self.by_address.entry(key_of(target)).or_insert(UNTRIED.clone());
+            let placement = Arc::make_mut(self.by_address.entry(key_of(target)).or_default());
             if fleet.catalogue.was_placed(target) && placement.recover(&roster, target, &agents) {
                 continue;
             }
@@ -284,27 +293,25 @@ impl Field for Placements {
             if !agents.is_empty() {
                 placements.pins.insert(address.clone(), agents);
             }
-            placements.by_address.insert(address, placement);
+            placements.push(address, placement);
         }
         Ok(placements)
     }
 
     fn write(&self, out: &mut String) {
-        let mut list = Vec::new();
-        for (address, placement) in &self.by_address {
-            list.push(Saved {
-                address: address.clone(),
-                agents: self.pins.get(address).cloned().unwrap_or_default(),
-                stage: Some(placement.stage),
-                placement: placement.clone(),
-                lans: Vec::new(),
-            });
-        }
-        if self.is_current {
-            let placement = Placement { holders: self.home.holders.clone(), ..UNTRIED.clone() };
-            let lans = self.lans.clone();
-            list.push(Saved { stage: Some(Stage::Pinned), placement, lans, ..Saved::default() });
-        }
-        list.write(out);
+        let addresses = self.by_address.iter().map(|(address, placement)| Saved {
+            address: address.clone(),
+            agents: self.pins.get(address).cloned().unwrap_or_default(),
+            stage: Some(placement.stage),
+            placement: Placement::clone(placement),
+            lans: Vec::new(),
+        });
+        let marker = self.is_current.then(|| Saved {
+            stage: Some(Stage::Pinned),
+            placement: Placement { holders: self.home.holders.clone(), ..UNTRIED.clone() },
+            lans: self.lans.clone(),
+            ..Saved::default()
+        });
+        json::array(out, addresses.chain(marker), |out, saved| saved.write(out));
     }
 }

@@ -470,3 +470,17 @@ fn places_are_recovered_from_the_catalogue() {
         assert_eq!(play.warnings(), "");
     }
 }
+
+#[test]
+fn addresses_at_one_place_share_their_placement() {
+    let mut play = Play::new(r#""a 10.0.0.1:1", "b 10.0.0.2:1", "c 10.0.0.3:1""#);
+    play.see("+xxxx");
+    assert!(play.fleet.is_assigned_by(&play.placements));
+    assert!(!play.fleet.is_assigned_by(&Placements::default()));
+
+    let saved = Placements::read(&json::parse(play.placements.json().as_bytes()).unwrap()).unwrap();
+    for placements in [&play.placements, &saved] {
+        let first = placements.by_address.values().next().unwrap();
+        assert_eq!(Arc::strong_count(first), 3);
+    }
+}
