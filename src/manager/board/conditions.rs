@@ -331,9 +331,10 @@ impl AlertSource for BoardView<'_> {
             return Vec::new();
         }
         let mut events = Vec::new();
-        for target in self.board.targets.all().filter(|no| !self.board.rows.is_paused(*no)) {
-            let target = &self.board.targets[target];
-            for outage in target.finished_outages().iter().filter(|outage| outage.no > no) {
+        for index in self.board.targets.all() {
+            let target = &self.board.targets[index];
+            let outages = target.finished_outages().iter();
+            for outage in outages.filter(|it| it.no > no && !self.board.rows.is_paused(index)) {
                 events.push(self.event(target.outage_change(outage)));
             }
         }

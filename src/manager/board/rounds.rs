@@ -1,8 +1,8 @@
 //! Schedules evaluation rounds.
 //!
 //! Each round evaluates the targets and agents that have changed. The alert receivers then inspect
-//! the new state if there are new events or one of their timers is due, and at least once per
-//! [`MAX_ROUND_INTERVAL`].
+//! the new state if there are new events or one of their timers is due, and otherwise once per
+//! [`MAX_ROUND_INTERVAL`], unless a great many targets are without results.
 //!
 //! This module performs no I/O, so it is shared by the live manager, replays of stored history and
 //! simulations.
@@ -25,12 +25,18 @@ pub const MAX_ROUND_INTERVAL: Duration = Duration::from_secs(1);
 /// asleep or paused.
 const PAUSE_MIN: Duration = Duration::from_secs(10);
 
+/// Each inspection goes through all targets whose state is unknown, as in a new fleet. The receivers
+/// therefore get one [`MAX_ROUND_INTERVAL`] for this many of them, which makes at most ten.
+const LOST_PER_INTERVAL: usize = 10_000;
+
 /// Schedules and runs evaluation rounds, each of which re-evaluates the targets and agents that
 /// have changed.
 #[derive(Debug, Default)]
 pub struct Rounds {
     /// When the alert receivers must next check for changes, even without new events.
     observe_at: Wall,
+    /// When the alert receivers last checked for changes.
+    pub(crate) observed_at: Wall,
     /// When the previous evaluation round ran.
     previous: Option<Wall>,
 }
@@ -50,9 +56,11 @@ impl Rounds {
     ) -> bool {
         self.detect_sleep(board, now);
         let has_events = board.settle(now, muted);
-        let deadline = now.after(MAX_ROUND_INTERVAL);
-        let clock_went_back = deadline < self.observe_at;
+        let clock_went_back = now < self.observed_at;
         if has_events || now >= self.observe_at || clock_went_back {
+            let intervals = (board.targets.lost().len() / LOST_PER_INTERVAL).max(1);
+            let deadline = now.after(MAX_ROUND_INTERVAL * intervals as u32);
+            self.observed_at = now;
             self.observe_at = observe(&BoardView { board, now }).unwrap_or(deadline).min(deadline);
         }
         has_events

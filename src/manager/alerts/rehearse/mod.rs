@@ -293,23 +293,14 @@ impl<'f> ReplayManager<'f> {
     /// Returns the earliest time at which a state or alert could change even if no new records
     /// arrive. Skipping ahead to that time keeps long replays fast.
     fn idle_until(&mut self, now: Wall) -> Wall {
-        let receivers = self.receivers.iter().map(|(receiver, _)| receiver);
-        let is_waiting = receivers.clone().any(|receiver| receiver.waits_until().is_some());
-        let pause = self.rounds.time_until_next(now);
-        let Some(board_idle_until) = self.board.idle_until() else {
-            return now.after(pause);
+        // Don't skip ahead while the receivers have yet to see the results of this round.
+        let is_observed = self.rounds.observed_at == now;
+        let Some(board_idle_until) = self.board.idle_until().filter(|_| is_observed) else {
+            return now.after(self.rounds.time_until_next(now));
         };
-        // Don't skip ahead while an alert receiver is in its `group_wait` period, or has yet to see
-        // the results of this evaluation round. The second case is detected from `pause`, the time
-        // until the receivers are next updated: it is less than `MAX_ROUND_INTERVAL` only if this
-        // round didn't update them.
-        if is_waiting || pause != rounds::MAX_ROUND_INTERVAL {
-            return now.after(pause);
-        }
-
-        let silence_change = self.silences.next_change(self.fleet, now);
-        let reminder = receivers.filter_map(Receiver::reminds_at).min();
-        silence_change.into_iter().chain(reminder).fold(board_idle_until, Wall::min)
+        let receivers = self.receivers.iter().map(|(receiver, _)| receiver);
+        let timers = receivers.flat_map(|it| it.waits_until().into_iter().chain(it.reminds_at()));
+        timers.chain(self.silences.next_change(self.fleet, now)).fold(board_idle_until, Wall::min)
     }
 }
 
