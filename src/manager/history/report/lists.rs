@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Report;
 use super::ledger::LISTED_MIN_MS;
+use super::wording::GroupsByMembers;
 use super::wording::span_ms;
 use crate::manager::display::locations::strip_connect_prefix;
 use crate::model::maintenance::Span;
@@ -31,12 +32,18 @@ pub(super) struct Entry<'r> {
 const MAJOR_GAP_MS: u64 = 60_000;
 
 impl Report {
-    fn entry<'r>(&self, span: Span, names: Vec<&'r str>, kind: String) -> Entry<'r> {
+    fn entry<'r>(
+        &self,
+        groups: &GroupsByMembers<'_>,
+        span: Span,
+        names: Vec<&'r str>,
+        kind: String,
+    ) -> Entry<'r> {
         Entry {
             from: span.from,
             until: Ok(span.until),
             ms: span_ms(span),
-            targets: self.list_targets(names.iter().copied()),
+            targets: self.list_among(groups, &names),
             names,
             kind,
             details: String::new(),
@@ -51,6 +58,7 @@ impl Report {
 
     pub(super) fn outage_entries(&self) -> Vec<Entry<'_>> {
         let last_moment = Span { from: self.until.offset_by(-1), until: self.until };
+        let groups = self.groups_by_members();
         let mut entries = Vec::new();
         for part in self.outage_parts().into_iter().flatten() {
             let is_end_unknown = part.row.totals(last_moment).unobserved_ms > 0;
@@ -61,24 +69,26 @@ impl Report {
                 until: part.until.ok_or(no_end),
                 ms: part.ms,
                 targets: self.row_title(part.row),
-                ..self.entry(span, vec![part.row.target.name.as_str()], cause)
+                ..self.entry(&groups, span, vec![part.row.target.name.as_str()], cause)
             });
         }
         entries
     }
 
     pub(super) fn partial_outage_entries(&self) -> Vec<Entry<'_>> {
+        let groups = self.groups_by_members();
         let mut entries = Vec::new();
         for outage in &self.partial_outages {
             let kind =
                 format!("from {}: {}", outage.agent, describe_failure(outage.cause.as_ref()));
-            entries.push(self.entry(outage.span, vec![outage.target.as_str()], kind));
+            entries.push(self.entry(&groups, outage.span, vec![outage.target.as_str()], kind));
         }
         entries
     }
 
     /// Returns the occurrences of maintenance windows, with their downtime in `format_length`.
     pub(super) fn maintenance_entries(&self, format_length: fn(u64) -> String) -> Vec<Entry<'_>> {
+        let groups = self.groups_by_members();
         let mut entries = Vec::new();
         for window in &self.maintenance {
             let mut notes: Vec<String> =
@@ -95,7 +105,7 @@ impl Report {
             entries.push(Entry {
                 details: format!("; {down} downtime"),
                 is_minor: !window.exclude && window.down_ms == 0,
-                ..self.entry(window.span, names, notes.join("; "))
+                ..self.entry(&groups, window.span, names, notes.join("; "))
             });
         }
         entries
@@ -115,6 +125,7 @@ impl Report {
             }
         }
 
+        let groups = self.groups_by_members();
         let mut entries = Vec::new();
         for ((_, cause), mut gaps) in by_group_and_cause {
             gaps.sort_unstable();
@@ -129,7 +140,7 @@ impl Report {
             for (span, mut names) in gaps {
                 names.sort_unstable();
                 names.dedup();
-                let entry = self.entry(span, names, cause.description().to_string());
+                let entry = self.entry(&groups, span, names, cause.description().to_string());
                 entries.push(Entry { is_minor: entry.ms < MAJOR_GAP_MS, ..entry });
             }
         }

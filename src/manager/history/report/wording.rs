@@ -15,6 +15,9 @@ use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{Name, Wall};
 
+/// The groups of a report, by the names of all their targets.
+pub(super) type GroupsByMembers<'r> = BTreeMap<BTreeSet<&'r str>, &'r Name>;
+
 /// Maximum number of targets listed by name in one table row.
 const TARGETS_LISTED_MAX: usize = 6;
 /// Maximum number of different periods that the note on partial coverage lists.
@@ -152,13 +155,17 @@ impl Report {
     /// Formats `names` as a list. A long list that covers the whole report or a whole group is
     /// replaced by a phrase such as `all 12 targets of shop`.
     pub(super) fn list_targets<'n>(&self, names: impl IntoIterator<Item = &'n str>) -> String {
-        let names: Vec<&str> = names.into_iter().collect();
+        self.list_among(&self.groups_by_members(), &Vec::from_iter(names))
+    }
+
+    /// Like [`Report::list_targets`], for a caller that formats many lists.
+    pub(super) fn list_among(&self, groups: &GroupsByMembers<'_>, names: &[&str]) -> String {
         let count = format_count(names.len() as u64);
         if names.len() > TARGETS_LISTED_MAX {
             if names.len() == self.targets.len() {
                 return format!("all {count} targets");
             }
-            if let Some(group) = self.group_consisting_of(&names) {
+            if let Some(group) = groups.get(&names.iter().copied().collect()) {
                 return format!("all {count} targets of {group}");
             }
         }
@@ -166,13 +173,14 @@ impl Report {
         format_list(&titles, TARGETS_LISTED_MAX)
     }
 
-    /// Returns the group whose targets are exactly `names`.
-    fn group_consisting_of(&self, names: &[&str]) -> Option<&Name> {
-        let names: BTreeSet<&str> = names.iter().copied().collect();
-        let first = self.targets.iter().find(|target| names.contains(target.name.as_str()))?;
-        let members = self.targets.iter().filter(|target| target.group == first.group);
-        let members: BTreeSet<&str> = members.map(|target| target.name.as_str()).collect();
-        first.group.as_ref().filter(|_| members == names)
+    pub(super) fn groups_by_members(&self) -> GroupsByMembers<'_> {
+        let mut members: BTreeMap<&Name, BTreeSet<&str>> = BTreeMap::new();
+        for target in &self.targets {
+            if let Some(group) = &target.group {
+                members.entry(group).or_default().insert(target.name.as_str());
+            }
+        }
+        members.into_iter().map(|(group, names)| (names, group)).collect()
     }
 }
 

@@ -204,6 +204,12 @@ impl Catalogue {
         latest.map(|(target, _)| target)
     }
 
+    /// Returns whether no other target has been given `name`, one of the names of `target`, since.
+    pub(crate) fn was_last_to_have(&self, target: &CatalogueTarget, name: &Name) -> bool {
+        self.named(name).count() == 1
+            || self.holder(name, Wall::LAST).is_some_and(|holder| holder.id == target.id)
+    }
+
     fn versions_named<'c>(
         &'c self,
         name: &Name,
