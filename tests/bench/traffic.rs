@@ -10,12 +10,12 @@ const MONTHLY: &str = "MB a month";
 
 /// The script's name for each figure, its description, its unit and its reference.
 const FIGURES: [(&str, &str, &str, f64); 9] = [
-    ("idle", "an agent without targets", MONTHLY, 166.0),
-    ("batched", "20 LAN targets, --flush 10s", MONTHLY, 392.0),
-    ("prompt", "20 LAN targets, default --flush", MONTHLY, 1_320.0),
+    ("idle", "an agent without targets", MONTHLY, 102.0),
+    ("batched", "20 LAN targets", MONTHLY, 358.0),
+    ("prompt", "20 LAN targets, --flush 50ms", MONTHLY, 1_320.0),
     ("backlog", "a TCP result in a backlog", "bytes", 27.5),
     ("tcp", "a TCP probe", "bytes", 335.0),
-    ("ping", "a ping probe", "bytes", 168.0),
+    ("ping", "a ping probe", "bytes", 88.0),
     ("dns", "a DNS probe", "bytes", 138.0),
     ("http", "an HTTP probe of 1 kB", "bytes", 1_720.0),
     ("https", "an HTTPS probe of 1 kB", "bytes", 4_200.0),

@@ -41,7 +41,7 @@ mod titles;
 mod unassigned;
 mod zones;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -396,6 +396,20 @@ impl Board {
     /// outage. Call this in every evaluation round.
     pub(crate) fn overrule_guesses(&mut self, now: Wall) -> Vec<Name> {
         self.agents.overrule_guesses(&self.rows, now)
+    }
+
+    /// Returns the agents whose next results an alert is waiting for: those that probe a failed
+    /// target's dependencies, or the targets of an agent that doubts its line.
+    pub(crate) fn awaited_agents(&mut self) -> BTreeSet<Name> {
+        /// A few results settle a question, and asking hundreds of sites would cost each of them traffic.
+        const AGENTS_PER_TARGET_MAX: usize = 8;
+        let layout = self.rows.layout();
+        let parents = self.targets.in_doubt().flat_map(|target| layout.parents(target));
+        let doubted =
+            self.agents.in_doubt().into_iter().flat_map(|agent| self.rows.of_agent(agent));
+        let targets = parents.chain(doubted.map(|row| layout.target_of(row)));
+        let rows = targets.flat_map(|target| layout.rows_of(target).take(AGENTS_PER_TARGET_MAX));
+        rows.map(|row| self.agents[layout.agents[row]].name.clone()).collect()
     }
 
     /// Returns the period of the agent's latest disconnection, if it is assumed to be an outage at

@@ -364,7 +364,11 @@ impl Core {
             self.receivers.observe(&self.options.name, view)
         });
         let overruled = board.overrule_guesses(now);
+        let awaited = board.awaited_agents();
         drop(board);
+        for link in awaited.iter().filter_map(|agent| self.link_named(agent)) {
+            link.request_results();
+        }
         for link in overruled.iter().filter_map(|agent| self.link_named(agent)) {
             link.overrule_guess();
         }

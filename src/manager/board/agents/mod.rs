@@ -339,6 +339,11 @@ impl Agents {
         overruled
     }
 
+    /// Returns the agents whose doubts about their lines wait for witnesses.
+    pub fn in_doubt(&mut self) -> Vec<AgentNo> {
+        self.all().filter(|agent| self.sites.doubts_mut(*agent).is_pending()).collect()
+    }
+
     pub fn take_unexplained_absence(&mut self, agent: AgentNo) -> Option<Span> {
         self.sites.take_unexplained_absence(agent)
     }

@@ -44,7 +44,7 @@ pub(in crate::manager::board) struct LiveTarget {
     /// When the target's state last became known. Zero means never.
     pub visible_at: Wall,
     /// When the announcement of the current outage was first delayed to wait for more evidence.
-    held_since: Option<Wall>,
+    pub(super) held_since: Option<Wall>,
     pub(super) outages: FinishedOutages,
     pub(super) gaps: Gaps,
     /// The periods in which the target had, or could still turn out to have, an outage before the

@@ -194,6 +194,11 @@ impl Targets {
         self.unsettled.iter().any(|target| evidence.has_backlog(*target, now))
     }
 
+    /// Returns the targets whose outage is not announced yet, because it may have another cause.
+    pub fn in_doubt(&self) -> impl Iterator<Item = TargetNo> {
+        self.unsettled.iter().copied().filter(|target| self[*target].held_since.is_some())
+    }
+
     /// Evaluates a target, and schedules its next evaluation.
     pub fn evaluate(&mut self, index: TargetNo, round: Round<'_>) -> Evaluation {
         let target = &mut self.targets[index];

@@ -408,3 +408,27 @@ fn a_dead_family_is_named_and_excuses_only_its_own_addresses() {
     let snapshot = play.board.snapshot(at(111));
     assert_eq!(snapshot.rows.iter().filter(|row| row.state == State::Down).count(), 2);
 }
+
+#[test]
+fn witnesses_are_awaited_only_until_a_doubt_is_settled() {
+    for (rows, is_awaited) in
+        [("++ ++ ++", false), ("++ ++ ++ ++ ++", true), (&"++ ".repeat(10), false)]
+    {
+        let mut play = doubting_agent("10.2.0.2", rows.trim_end(), false, Family::Any);
+        assert_eq!(play.board.awaited_agents().contains(&name("b")), is_awaited, "{rows}");
+    }
+}
+
+#[test]
+fn only_the_agents_of_a_parent_are_awaited_and_only_while_an_outage_waits() {
+    let play = Play::new(&["a", "b", "c"], &["db", "router", "web"], MAJORITY);
+    let mut play = play.only("db", "a").only("router", "b").depends("db", &["router"]);
+    play.one(10, "b", "router", true);
+    for (second, awaited) in [(10, vec![]), (20, vec![]), (21, vec![]), (22, vec![name("b")])] {
+        play.one(second, "a", "db", second == 10);
+        assert_eq!(Vec::from_iter(play.board.awaited_agents()), awaited, "{second}");
+    }
+    play.one(23, "b", "router", true);
+    assert_eq!(play.announced(), ["db down from a: connect: timed out"]);
+    assert!(play.board.awaited_agents().is_empty());
+}

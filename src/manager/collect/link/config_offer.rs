@@ -80,6 +80,17 @@ impl Link {
         self.notifier.notify();
     }
 
+    /// Asks the agent to send its waiting results and its next ones at once. It does that whenever it
+    /// gets the slow limits, so a repeated request only needs them once per keepalive.
+    pub(crate) fn request_results(&self) {
+        let mut inner = lock(&self.inner);
+        if clock::mono() >= inner.request_at {
+            inner.request_at = next_keepalive();
+            inner.are_slow_limits_due = true;
+            self.notifier.notify();
+        }
+    }
+
     /// Queues the settings of the agent's line if `status` shows different ones, unless another
     /// manager configures the agent.
     pub(super) fn correct_line_settings(&self, status: &Status) {

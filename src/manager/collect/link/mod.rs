@@ -91,6 +91,8 @@ struct Inner {
     slow_limits: Vec<(Name, Duration)>,
     /// Whether the agent has yet to get [`Message::SlowLimits`].
     are_slow_limits_due: bool,
+    /// When [`Link::request_results`] may send the next request.
+    request_at: Mono,
     /// Whether the agent has sent a blank keepalive that is yet to be answered.
     owes_blank: bool,
     outbox: VecDeque<Message>,
