@@ -721,6 +721,18 @@ impl crate::probe::schedule::Schedule {
     }
 }
 
+impl crate::model::config::Fleet {
+    /// Returns the targets assigned to `agent`, in their resolved form.
+    pub fn targets_for(&self, agent: &crate::model::Name) -> Vec<crate::model::Target> {
+        self.resolve_all(self.probed_by(agent), &|_| None)
+    }
+
+    /// Returns the targets that `agent` probes, in fleet file order, with their rules.
+    pub fn watched_by(&self, agent: &crate::model::Name) -> Vec<crate::model::MonitoredTarget> {
+        self.monitored(&Vec::from_iter(self.probed_by(agent))).collect()
+    }
+}
+
 impl crate::model::config::Selection {
     /// Replaces the names of targets and agents outside this selection with "others". `is_target`
     /// returns whether a name is that of a target in the fleet.

@@ -73,7 +73,7 @@ impl Core {
         for agent in &fleet.agents {
             let Some(link) = links.get(&agent.name) else { continue };
             let targets = &targets_by_agent[&agent.name];
-            link.set_targets(self.configuration_of(fleet, &agent.name));
+            link.set_targets(self.configuration_of(fleet, targets));
             let slow_limits = targets.iter().filter_map(|target| {
                 fleet.rules_of(target).slow.map(|limit| (target.name.clone(), limit))
             });

@@ -9,7 +9,7 @@ use super::{Core, lock};
 use crate::agent::heartbeat_route::HeartbeatRoute;
 use crate::base::error::Result;
 use crate::manager::store::heartbeat_secrets::HeartbeatSecrets;
-use crate::model::config::{Fleet, FleetAgent};
+use crate::model::config::{Fleet, FleetAgent, FleetTarget};
 use crate::model::heartbeat::{PATH_PREFIX, SecretHash, format_secret};
 use crate::model::{Name, Target};
 use crate::net::http::reply::Reply;
@@ -67,10 +67,11 @@ impl Core {
         }
     }
 
-    /// Returns the targets to send to an agent. Heartbeat checks include the hashes of their URL
-    /// secrets.
-    pub(super) fn configuration_of(&self, fleet: &Fleet, agent: &Name) -> Vec<Target> {
-        let mut targets = fleet.targets_to_send(agent, &environment::variable);
+    /// Returns the targets to send to an agent: those of its `entries` that are not paused, with their
+    /// variables expanded. Heartbeat checks include the hashes of their URL secrets.
+    pub(super) fn configuration_of(&self, fleet: &Fleet, entries: &[&FleetTarget]) -> Vec<Target> {
+        let active = entries.iter().copied().filter(|target| !target.paused);
+        let mut targets = fleet.resolve_all(active, &environment::variable);
         lock(&self.heartbeat_secrets).secrets.add_hashes(&mut targets);
         targets
     }

@@ -125,7 +125,8 @@ fn a_targets_own_rules_override_the_defaults() {
                 "targets": [{{"name": "t", "address": "h:1"{more}}}]}}"#
         );
         let fleet = fleet(&text);
-        let watched = fleet.watched_by(&fleet.agents[0].name);
+        let entries = &fleet.targets_by_agent()[&fleet.agents[0].name];
+        let watched: Vec<_> = fleet.monitored(entries).collect();
         assert_eq!(watched.len(), 1);
         assert_eq!(watched[0].target, fleet.resolved(&fleet.targets[0]));
         let rules = watched[0].rules.now;

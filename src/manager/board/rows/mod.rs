@@ -78,7 +78,7 @@ impl Rows {
         }
         for (name, entries) in fleet.targets_by_agent() {
             self.rows.reserve(entries.len());
-            for (monitored, entry) in fleet.watched_by(name).into_iter().zip(entries) {
+            for (monitored, entry) in fleet.monitored(&entries).zip(&entries) {
                 let old_row = old_rows.remove(&(name.clone(), entry.name.clone()));
                 self.rows.push(match old_row {
                     Some(row) if row.is_paused() == entry.paused => row.reconfigured(monitored),

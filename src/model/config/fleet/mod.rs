@@ -320,12 +320,14 @@ impl Fleet {
     }
 
     /// Returns the targets assigned to `agent`, in their [resolved](Fleet::resolved) form.
-    pub fn targets_for(&self, agent: &Name) -> Vec<Target> {
+    #[cfg(test)]
+    pub(crate) fn targets_for(&self, agent: &Name) -> Vec<Target> {
         self.resolve_all(self.probed_by(agent), &|_| None)
     }
 
     /// Returns the configuration of `agent`: its targets that are not paused, with their variables
     /// expanded.
+    #[cfg(test)]
     pub(crate) fn targets_to_send(
         &self,
         agent: &Name,
@@ -334,7 +336,8 @@ impl Fleet {
         self.resolve_all(self.probed_by(agent).filter(|target| !target.paused), environment)
     }
 
-    fn resolve_all<'f>(
+    /// Like [`Fleet::resolved_in`] for each of `entries`. Targets with equal settings share them.
+    pub(crate) fn resolve_all<'f>(
         &self,
         entries: impl Iterator<Item = &'f FleetTarget>,
         environment: Environment<'_>,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{Catalogue, Fleet, FleetTarget, Settings};
 use crate::model::{
-    CERT_DAYS_DEFAULT, MonitoredTarget, Name, Recheck, Rules, Target, Versioned, Wall, Want,
+    CERT_DAYS_DEFAULT, MonitoredTarget, Recheck, Rules, Target, Versioned, Wall, Want,
 };
 
 /// Lower bound on the default time between rechecks, the extra probes that confirm a state change.
@@ -97,18 +97,19 @@ impl Fleet {
         lookback(self.targets.iter().map(|target| self.rules_of(target)))
     }
 
-    /// Returns the targets that `agent` probes, in fleet file order. Each target comes with the
-    /// current and past rules for evaluating its results.
-    pub fn watched_by(&self, agent: &Name) -> Vec<MonitoredTarget> {
-        let mut watched = Vec::new();
-        for (target, entry) in self.targets_for(agent).into_iter().zip(self.probed_by(agent)) {
+    /// Resolves `entries`, and adds the current and past rules for evaluating their results.
+    pub(crate) fn monitored(
+        &self,
+        entries: &[&FleetTarget],
+    ) -> impl Iterator<Item = MonitoredTarget> {
+        let targets = self.resolve_all(entries.iter().copied(), &|_| None);
+        targets.into_iter().zip(entries).map(|(target, entry)| {
             let rules = match self.catalogue.listed(&target.name) {
                 Some(known) => Versioned::clone(&known.rules),
                 None => Versioned::new(self.rules_of(entry), Vec::new()),
             };
-            watched.push(MonitoredTarget { target, rules });
-        }
-        watched
+            MonitoredTarget { target, rules }
+        })
     }
 }
 
