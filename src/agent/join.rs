@@ -70,7 +70,7 @@ fn reject_if_meant_for_service(dir: &Path) -> Result<()> {
         return Ok(());
     }
     Err(Error::new(format!(
-        "the agent here is a service, and the invitation is still unused: to join with the service, run sudo ./install.sh agent 'tcpmon:...'; to run a second agent, add --data {}",
+        "the agent here is a service, and the invitation is still unused: to join with the service, run sudo ./install.sh agent 'tcpmon:...', or stop it and repeat this with sudo and --no-run --data /var/lib/tcpmon-agent; to run a second agent, add --data {}",
         files::display_path(dir)
     )))
 }
@@ -91,7 +91,7 @@ fn join(dir: &Path, invitation: &Invitation) -> Result<()> {
     files::ensure_dir(dir)?;
     let _lock = files::try_lock(dir)?.ok_or_else(|| {
         Error::new(format!(
-            "an agent is already running on {}: stop it first, or use a different --data; for a service, run ./install.sh agent 'tcpmon:...' instead",
+            "an agent is already running on {}: stop it first, or use a different --data; for a service, run sudo systemctl stop tcpmon-agent first, or ./install.sh agent 'tcpmon:...' instead",
             files::display_path(dir)
         ))
     })?;

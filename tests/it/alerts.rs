@@ -414,7 +414,7 @@ fn a_receiver_can_be_tested_without_a_manager() {
     test(&["alert", "test", "bad"])
         .code(1)
         .stderr_has("no such room")
-        .stderr_has("run /bin/sh: exit status: 3");
+        .stderr_has("tested without a running manager: run /bin/sh: exit status: 3");
     test(&["alert", "test", "opps"])
         .code(1)
         .stderr_has("no alert is named opps: did you mean ops?");

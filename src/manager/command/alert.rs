@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use crate::base::error::{Error, Result};
+use crate::base::error::{Context, Error, Result};
 use crate::base::json;
 use crate::base::units::format_latency;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA, data_dir, fleet_path};
@@ -60,7 +60,8 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         let attempt = test_notification(&fleet, rule, files::host_name("manager")).into();
         let start = clock::mono();
         let result = deliver(&Resolver::default(), rule, &attempt, &fleet.base);
-        Ok(render(args, describe_result(rule, result, start)?))
+        let text = describe_result(rule, result, start);
+        Ok(render(args, text.context(|| "tested without a running manager".into())?))
     })
 }
 

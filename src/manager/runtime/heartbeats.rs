@@ -117,7 +117,7 @@ impl Core {
         let mut agents = fleet.agents.iter().chain(&fleet.invited);
         let receiver = match agents.find(|agent| target.probed_by(&agent.name)) {
             Some(agent) if !agent.is_built_in() => self.agent_receiver(&agent.name, name),
-            _ => Receiver::Manager(self.http_address().map(listen::advertised_address)),
+            _ => Receiver::Manager(self.http_address()),
         };
         Some(describe_url(name, &secret, &receiver))
     }
@@ -157,6 +157,7 @@ fn describe_url(name: &Name, secret: &str, receiver: &Receiver) -> String {
             address.port()
         ),
         Receiver::Manager(Some(address)) | Receiver::Agent(_, Some(address)) => {
+            let address = listen::advertised_address(*address);
             format!("{name}: end the job with curl -fsS http://{address}{PATH_PREFIX}{secret}/$?")
         }
         Receiver::Manager(None) => {
@@ -166,9 +167,7 @@ fn describe_url(name: &Name, secret: &str, receiver: &Receiver) -> String {
             format!("{name} has no URL yet: restart agent {agent} with --http IP:PORT")
         }
         Receiver::OlderAgent(agent) => {
-            format!(
-                "{name} has no URL yet: upgrade agent {agent}, and start it with --http IP:PORT"
-            )
+            format!("{name} has no URL yet: upgrade agent {agent}, and give it --http IP:PORT")
         }
         Receiver::DisconnectedAgent(agent) => format!(
             "{name}: end the job with curl -fsS http://ADDRESS{PATH_PREFIX}{secret}/$? \
