@@ -2,7 +2,7 @@
 //! stay correct.
 //!
 //! A [`ClockStep`] visits every value that implements [`Times`]. Structs implement that with
-//! [`times!`], which doesn't compile until each field is listed as moving or as staying.
+//! `times!`, which doesn't compile until each field is listed as moving or as staying.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
