@@ -96,3 +96,68 @@ fn latest_outcome(row: &LiveRow) -> Outcome {
         _ => Outcome::Untried,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::manager::board::tests::{E, MAJORITY, Play, at, name, record};
+    use crate::model::record::{Body, Record};
+
+    #[test]
+    fn a_sighting_says_where_a_name_leads_and_whether_it_answers() {
+        use AddressScope::{Private, Public};
+        let lans = ["192.168.1.0/24", "192.0.2.0/24"].map(|lan| lan.parse().unwrap());
+        for (resolved, failure, expected) in [
+            ("192.168.1.9:80", None, (Outcome::Answered, Some(Private), true)),
+            ("192.168.1.9:80", Some("timed out"), (Outcome::Unanswered, Some(Private), true)),
+            ("192.168.2.9:80", None, (Outcome::Answered, Some(Private), false)),
+            ("192.0.2.9:80", None, (Outcome::Answered, Some(Public), false)),
+        ] {
+            let mut play = Play::new(&["a"], &["nas"], MAJORITY);
+            play.fleet.targets[0].address = "nas.example:80".parse().unwrap();
+            play.show(0);
+            let (agent, target) = (name("a"), &play.fleet.targets[0]);
+            let body = Body::Began {
+                target: name("nas"),
+                address: target.address.clone(),
+                interval: Duration::from_secs(10),
+                resumed: false,
+            };
+            let mut result = record(2, 10, "nas", 1_000, failure);
+            if let Body::Result(sample) = &mut result.body {
+                sample.addr = Some(Box::new(resolved.parse().unwrap()));
+            }
+            for record in [Record { seq: 1, at: at(5), body }, result] {
+                play.board.record(&agent, E, &record, |at| at, record.at);
+            }
+
+            let seen = play.board.sighting(target, &agent, Some(&lans));
+            assert_eq!((seen.outcome, seen.scope, seen.resolves_to_lan), expected, "{resolved}");
+            assert_eq!((seen.is_probing, seen.has_succeeded), (true, failure.is_none()));
+
+            // The agent's results say nothing about an address that it doesn't probe yet.
+            let edited =
+                FleetTarget { address: "new.example:80".parse().unwrap(), ..target.clone() };
+            assert_eq!(play.board.sighting(&edited, &agent, Some(&lans)).outcome, Outcome::Untried);
+        }
+    }
+
+    #[test]
+    fn only_a_response_of_the_device_itself_is_an_answer() {
+        use crate::model::Want;
+        for (why, expected) in [
+            (None, Outcome::Answered),
+            (Some(FailureKind::Mismatch), Outcome::Answered),
+            (Some(FailureKind::Reset), Outcome::Answered),
+            (Some(FailureKind::Refused), Outcome::Unanswered),
+            (Some(FailureKind::Timeout), Outcome::Unanswered),
+            (Some(FailureKind::Dns), Outcome::Unresolved),
+            (Some(FailureKind::Local), Outcome::Inconclusive),
+        ] {
+            assert_eq!(Outcome::of(why, Want::default()), expected, "{why:?}");
+        }
+        assert_eq!(Outcome::of(None, Want::Closed), Outcome::Unanswered);
+    }
+}

@@ -753,9 +753,10 @@ impl<T> PathMonitor<T> {
         self.judge_line(&census, now);
 
         let mut is_guessing = self.summary.findings.is_guessing;
+        let is_learning = self.routers.iter().any(ReferencePoints::is_learning);
         if self.references().is_in_use() {
             is_guessing = false;
-        } else if self.peers.are_all_probed() && !self.references().is_learning() {
+        } else if self.peers.are_all_probed() && !is_learning {
             is_guessing = self.peers.can_infer_outage();
         }
         // A manager must learn of a doubt before it sees the failures that it may explain.

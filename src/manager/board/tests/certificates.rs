@@ -101,3 +101,18 @@ fn a_tls_version_that_the_agent_lacks_is_no_outage() {
     play.rows(80, "a", "x");
     assert_eq!(play.announced(), ["web down from a: connect: timed out"]);
 }
+
+#[test]
+fn a_bad_certificate_that_outlasts_a_pause_is_announced_again() {
+    let mut play = Play::new(&["a"], &["web"], MAJORITY);
+    for start in [10, 100] {
+        let events = shows(&mut play, start, 99 * DAY, Some(Flaw::OtherName));
+        assert_eq!(events, ["certificate of web is for another name"], "{start}");
+        for (second, paused) in [(start + 10, true), (start + 20, false)] {
+            play.fleet.targets[0].paused = paused;
+            play.fleet.update_catalogue(at(second));
+            play.show(second);
+            play.settle(second);
+        }
+    }
+}

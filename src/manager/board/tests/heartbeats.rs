@@ -63,3 +63,18 @@ fn a_failed_dependency_excuses_a_heartbeat() {
     assert_eq!(play.announced(), ["gateway down from a: connect: timed out"]);
     assert_eq!(play.verdict(51, "backup"), State::Unreachable);
 }
+
+#[test]
+fn a_scheduled_job_that_has_never_run_is_due_until_it_is_down() {
+    let mut play = play();
+    let text = r#"{"targets":[{"name":"backup","cron":"0 2 * * *","zone":"UTC"}]}"#;
+    play.fleet.targets[0] =
+        parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap().targets.remove(0);
+    let mut play = play.only("backup", "a");
+    play.heartbeat_is_unknown(1, WAITING);
+    let two_at_night = Wall((12 * 24 + 2) * 3_600_000);
+    assert_eq!(play.row(2, "a", "backup").next_due, Some(two_at_night));
+    play.failing(10, "a", "backup", Some("no check-in"));
+    let row = play.row(11, "a", "backup");
+    assert_eq!((row.state, row.next_due), (State::Down, None));
+}

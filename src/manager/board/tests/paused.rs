@@ -225,3 +225,35 @@ fn each_group_is_told_its_own_part_of_an_outage() {
     play.rows(120, "a", "++ ++");
     assert_eq!(texts(&play, 131), ["", &up("15s", "13:48"), &up("1m40s", "13:47")]);
 }
+
+#[test]
+fn after_a_pause_results_are_expected_at_the_pace_of_the_remaining_targets() {
+    let mut play = play();
+    play.edit(1, |fleet| fleet.targets[1].settings.interval = Some(Duration::from_secs(3_600)));
+    play.board.storing_manager = Some(name("hq"));
+    play.rows(10, "a", "++");
+    play.set_paused(15, 0, true);
+    let is_alive = [900, 20_000].map(|second| {
+        let view = BoardView { board: &play.board, now: at(second) };
+        view.fact(&Subject::Manager(name("hq"))).is_some()
+    });
+    assert_eq!(is_alive, [true, false]);
+}
+
+#[test]
+fn a_partial_outage_that_outlasts_a_pause_is_a_new_one() {
+    let mut play = Play::new(&["a", "b", "c"], &["web"], MAJORITY);
+    play.edit(0, |_| {});
+    for start in [10, 1_000] {
+        for second in (start..start + 700).step_by(10) {
+            for agent in ["a", "b", "c"] {
+                play.one(second, agent, "web", agent != "c");
+            }
+            let is_due = second == start + 600;
+            let expected = is_due.then_some("web up, but not from c: connect: timed out");
+            assert_eq!(play.announced(), Vec::from_iter(expected), "{second}");
+        }
+        play.set_paused(start + 700, 0, true);
+        play.set_paused(start + 980, 0, false);
+    }
+}

@@ -427,3 +427,15 @@ fn a_long_disconnection_that_was_no_outage_is_still_listed() {
     let outages = [SiteOutage::new(span(205, 255), SiteCause::Line)];
     assert_eq!(context.disconnections_without_outage(&outages, span(60, 600)), [span(300, 400)]);
 }
+
+#[test]
+fn only_an_outage_soon_after_a_boot_continues_the_incident() {
+    for (boot, cut_at, expected) in [("b", 320, 1), ("b", 340, 2), ("a", 320, 2)] {
+        let mut script = Script::default();
+        script.start(0, "a", 500).probe(0, 100);
+        script.start(300, boot, if boot == "a" { 800 } else { 5 }).probe(300, cut_at);
+        script.path(cut_at, None, Some(cut_at)).probe(cut_at, 400).path(400, None, None);
+        let timeline = script.probe(400, 500).timeline(500);
+        assert_eq!(timeline.incidents().len(), expected, "{}", outages(&timeline));
+    }
+}

@@ -1,6 +1,12 @@
 //! Tests the decision's truth table, and the monitor in a small network that fails on a script.
 
+mod far_ends;
 mod line;
+mod meter;
+mod peers;
+mod routers;
+mod steps;
+mod trace;
 
 use std::ops::Range;
 
@@ -71,6 +77,13 @@ fn far_ends_decide_about_the_line_and_the_router_only_locates_its_failure() {
         (Missing, 1, 3, "", Doubt(Some(Guess))),
         (Missing, 1, 3, "manager", Works),
         (Missing, 1, 3, "echo", Works),
+        (Missing, 1, 3, "refusal", Works),
+        (Missing, 0, 2, "untried", Wait),
+        (Answers, 0, 2, "untried", Works),
+        (Answers, 0, 0, "manager-lost untried", Works),
+        (Answers, 1, 1, "manager website untried", Works),
+        (Answers, 2, 2, "echo", Doubt(None)),
+        (Answers, 3, 3, "only-web refusal", Doubt(Some(Networks))),
         (Missing, 1, 2, "", Works),
         (Missing, 3, 3, "refusal", Doubt(Some(Networks))),
     ] {
@@ -127,6 +140,10 @@ struct Outcome {
 
 fn ip(text: &str) -> IpAddr {
     text.parse().unwrap()
+}
+
+fn at(second: u64) -> Mono {
+    Mono(second * S)
 }
 
 fn observation(target: usize, ip: IpAddr, is_answered: bool, started: Mono) -> Observation {
@@ -524,6 +541,17 @@ fn a_public_manager_is_enough_to_measure_the_line() {
     let contact = Some((ip("198.19.0.1"), Contact::ManagerMessage));
     let outcome = Scenario { contact, line_down: 100..200, ..Scenario::new(&[NAS]) }.run();
     outcome.assert_faults(None, Some((Provider, 100..200)));
+}
+
+#[test]
+fn a_manager_in_the_lan_says_nothing_about_the_line() {
+    let contact = Some((ip("192.168.1.2"), Contact::ManagerMessage));
+    for start in 100..110 {
+        let site = Scenario { line_down: start..200, ..Scenario::new(&[NAS, WEB]) };
+        let alone = site.run();
+        let outcome = Scenario { contact, ..site }.run();
+        assert_eq!((outcome.blame(), outcome.reports), (alone.blame(), alone.reports), "{start}");
+    }
 }
 
 #[test]

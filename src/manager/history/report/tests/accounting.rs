@@ -147,6 +147,7 @@ fn deleted_records_are_history_that_is_no_longer_kept() {
     let causes: Vec<_> =
         nas.unobserved_by_cause().into_keys().map(|cause| cause.as_str()).collect();
     assert_eq!(causes, ["history"]);
+    assert!(report.text().contains("\n\nRecords of attic from before "), "{}", report.text());
 }
 
 #[test]
@@ -396,6 +397,49 @@ fn the_parts_add_up_to_the_period_and_two_halves_to_the_whole() {
             let second = totals(&report_on(data.path(), &fleet, middle, until));
             sums.iter_mut().zip(&second).for_each(|(sum, more)| sum.merge(more));
             assert_eq!(sums, totals(&whole), "seed {seed}, split at {middle:?}");
+        }
+    }
+}
+
+#[test]
+fn a_target_without_results_is_final_once_its_agent_has_delivered_later_records() {
+    for (later_s, is_final) in [(110, false), (130, true)] {
+        let data = tempfile::tempdir().unwrap();
+        let mut history = history(data.path(), 7, "attic");
+        probe(&mut history, 1_000, 490 - later_s, true);
+        drop(history);
+        made::note(data.path());
+        let mut fleet = fleet();
+        fleet.agents.truncate(1);
+        let report = report_on(data.path(), &Arc::new(fleet), SINCE, ago(500 * S));
+        assert_eq!(report.is_final(), is_final, "{}", report.describe_finality());
+    }
+}
+
+#[test]
+fn an_eventful_period_matches_the_golden_files_in_every_format() {
+    let data = tempfile::tempdir().unwrap();
+    let from = ago(600 * MINUTE);
+    let attic = "uuuuuuuuuudddddduuuuulllllluuuuurrrrruuuuuhhhhhuuuuu?????uuuuuggggguuuuuaaaaauuuuudddddddddddduuuuuuuuuu";
+    write_script(data.path(), 7, "attic", from, attic);
+    write_script(data.path(), 8, "cellar", from, &format!("{}{}", &attic[..37], "u".repeat(60)));
+    made::note(data.path());
+    let [start, end] =
+        [12, 14].map(|minute| crate::base::units::format_utc(Wall(from.0 + minute * MINUTE)));
+    let more = format!(
+        r#","maintenance":[{{"targets":["nas"],"from":"{start}","to":"{end}","exclude":true,"title":"New disk"}}]"#
+    );
+    let fleet = site_fleet(&["attic", "cellar"], &more);
+    let report =
+        report_on(data.path(), &fleet, Wall(from.0 + 5 * MINUTE), Wall(from.0 + 100 * MINUTE));
+    let customers = report.clone().for_customer(&fleet, &Selection::default());
+    for (audience, report) in [("operator", report), ("customer", customers)] {
+        for (format, extension) in
+            [(Format::Text, "txt"), (Format::Csv, "csv"), (Format::Html, "html")]
+        {
+            let text = report.render(format);
+            let text = text.split_once("<body>").map_or(&*text, |(_, body)| body);
+            made::golden(&format!("eventful-{audience}.{extension}"), text);
         }
     }
 }

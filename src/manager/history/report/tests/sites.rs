@@ -376,3 +376,24 @@ fn an_edit_of_needs_line_applies_from_its_time_on() {
         assert_eq!(is_excused, outage_count == 0, "{}", report.json());
     }
 }
+
+#[test]
+fn a_long_table_of_addresses_has_only_the_last_change_of_each_day() {
+    for (count, rows) in [(1, 0), (40, 40), (41, 1)] {
+        let data = tempfile::tempdir().unwrap();
+        let mut writing = boot(data.path(), 1, 1_000, ONE_SEGMENT);
+        for number in 1..=count {
+            let public = Some([192, 0, 2, number].into());
+            let provider = Some([198, 51, 100, number].into());
+            let addresses = LineAddresses { public, provider, lan: None };
+            evidence(&mut writing, 1_000 - u64::from(number), LineEvidence::Addresses(addresses));
+        }
+        line(&mut writing, 870, Some(900));
+        line(&mut writing, 800, None);
+        probe(&mut writing, 800, 0, true);
+        let html = run(data.path(), &fleet(), SINCE, NOW).unwrap().render(Format::Html);
+        assert_eq!(html.matches("<td>192.0.2.").count(), rows, "{count}");
+        let summaries = html.matches(&format!("the last of {count} changes that day")).count();
+        assert_eq!([summaries, html.matches("that day").count()], [usize::from(rows == 1); 2]);
+    }
+}

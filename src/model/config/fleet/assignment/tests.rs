@@ -484,3 +484,14 @@ fn addresses_at_one_place_share_their_placement() {
         assert_eq!(Arc::strong_count(first), 3);
     }
 }
+
+#[test]
+fn the_reason_claims_an_answer_in_the_managers_lan_only_after_one() {
+    let mut play = Play::new(NAS);
+    play.enter_lan();
+    for (outcomes, expected) in [("x...x", "is in"), ("+...x", "has answered in")] {
+        play.see(outcomes);
+        let reason = play.fleet.describe_probers(&play.fleet.targets[0], &play.placements);
+        assert!(reason.ends_with(&format!("address {expected} the manager's network")), "{reason}");
+    }
+}

@@ -580,6 +580,7 @@ fn only_edits_that_change_a_period_after_its_end_are_revisions() {
         format!("{targets}{}", window(pattern, from, to, r#","exclude":true"#))
     };
     let goal = format!(r#"{BOTH};"groups":[{{"name":"g","goal":99}}]"#);
+    let listed = format!("{BOTH}{}", window("a", 1, 9, ""));
     // The period is the second between the first two fleets. The group `h` is never affected.
     for (fleets, expected) in [
         (vec!["a 1, b 2 group=h", BOTH], vec![(2_000, FirstGroup)]),
@@ -595,6 +596,9 @@ fn only_edits_that_change_a_period_after_its_end_are_revisions() {
         (vec![&goal, &goal.replace("99", "5")], vec![]),
         (vec![BOTH, &with(BOTH, "a", 1, 9), BOTH], vec![(2_000, Maintenance)]),
         (vec![BOTH, &with(BOTH, "a", 2, 9)], vec![]),
+        // A window that isn't excluded from uptime is still listed, and excluding it changes the figures.
+        (vec![BOTH, &listed], vec![(2_000, Maintenance)]),
+        (vec![&listed, &with(BOTH, "a", 1, 9)], vec![(2_000, Maintenance)]),
         (
             vec![BOTH, &with(BOTH, "a", 1, 9), &with(BOTH, "a", 5, 9)],
             vec![(2_000, Maintenance), (3_000, Maintenance)],

@@ -334,3 +334,42 @@ fn removing_the_windows_of_a_target_leaves_those_of_others() {
     assert_eq!(lists, ["b", "*", "c"]);
     assert_eq!(fleet.windows_of(&a), Ok(vec![1]));
 }
+
+#[test]
+fn every_shown_setting_can_be_typed_back() {
+    let text = r#"{"zone":"UTC","defaults":{"interval":"20s"},"page":{"title":"1","hide":["a","b"]},
+        "agents":[{"name":"pi","dials_in":true,"anchors":["a","b"],"note":"x, y"}],
+        "groups":[{"name":"g","agents":["pi"],"goal":99.5}],
+        "targets":[{"name":"a","address":"h:1","tags":["7","b"],"title":"true","down_when":1,"group":"g"},
+            {"name":"b","address":"h:80","script":{"preset":"http","status":[200,"3xx"],"body":"[a]",
+             "json":{"list":["a","b"],"number":1,"text":"1","word":"UP","empty":""}}}],
+        "maintenance":[{"targets":["a","b"],"weekly":"Sat,Sun 02:00-03:00","exclude":true}],
+        "alerts":[{"name":"log","run":["log,all"],"on":["down","up"]}]}"#;
+    let original = fleet(text);
+    for section in Section::ALL {
+        for (index, name) in original.names(section).iter().enumerate() {
+            for setting in original.written_settings(section, index) {
+                let mut edited = original.clone();
+                let selector = Selector::new(section, name);
+                let changes = edited.set(&selector, std::slice::from_ref(&setting), None);
+                assert_eq!(
+                    changes,
+                    Ok(Vec::new()),
+                    "{selector}: {}={}",
+                    setting.key,
+                    setting.value
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn an_agent_is_created_only_with_a_way_to_reach_it() {
+    let mut fleet = fleet(r#"{"agents":[{"name":"pi","dials_in":true}],"targets":["nas h:1"]}"#);
+    let error = set(&mut fleet, "agent:po~note=x", None).unwrap_err();
+    assert_eq!(error, "no agent is named po: did you mean pi?");
+    for command in ["agent:po~dials_in=true", "agent:pa~address=127.0.0.1:1"] {
+        assert!(set(&mut fleet, command, None).unwrap().contains("created"), "{command}");
+    }
+}

@@ -3,6 +3,7 @@
 //! `TCPMON_LINE_SEEDS` sets the number of runs behind each statistical claim.
 
 mod partial;
+mod transcripts;
 
 use std::collections::BTreeMap;
 
@@ -39,6 +40,8 @@ enum Block {
     Core,
     /// IPv4 fails on the line.
     Ipv4,
+    /// IPv4 fails beyond the provider's first router.
+    Ipv4Core,
 }
 
 /// Where packets are lost.
@@ -62,6 +65,10 @@ struct Host {
     down: Range<u64>,
     /// When the host answers with errors.
     broken: Range<u64>,
+    /// When the host's name doesn't resolve.
+    unresolved: Range<u64>,
+    /// The second in which the target is removed from the fleet.
+    removed_at: Option<u64>,
 }
 
 fn host(address: &str, port: u16) -> Host {
@@ -73,6 +80,8 @@ fn host(address: &str, port: u16) -> Host {
         fallback: None,
         down: NEVER,
         broken: NEVER,
+        unresolved: NEVER,
+        removed_at: None,
     }
 }
 
@@ -82,6 +91,10 @@ struct Line {
     hosts: Vec<Host>,
     has_manager: bool,
     manager: &'static str,
+    /// The port at which the agent dials the manager, or `None` if the manager dials the agent.
+    manager_port: Option<u16>,
+    /// When the manager is stopped, while its host keeps running.
+    manager_stopped: Range<u64>,
     settles_doubts: bool,
     /// Whether the agent runs on the site's router.
     is_router: bool,
@@ -96,10 +109,13 @@ struct Line {
     /// When round trips take 2 to 4 seconds.
     slow: Range<u64>,
     cuts: Vec<Range<u64>>,
+    lan_cut: Range<u64>,
     block: (Block, Range<u64>),
     /// The minimum time between the provider's replies.
     router_limit_s: u64,
     reports_routers: bool,
+    /// Replaces the replies to pings, for routers that behave unusually.
+    quirk: fn(&HopPing, HopReply) -> HopReply,
     threshold: LossThreshold,
     /// What the agent knew before it started.
     saved: LineState,
@@ -119,6 +135,12 @@ struct Log {
     /// The monitor's summary at the end, and the families that it has called dead.
     summary: PathSummary,
     dead_families: Vec<Family>,
+    addresses: Vec<(u64, LineAddresses)>,
+    /// The numbers of probes that were requested ahead of schedule.
+    witnesses: usize,
+    rechecks: usize,
+    /// The times at which the monitor began and ceased to suspect its own network, alternately.
+    suspicions: Vec<Mono>,
 }
 
 enum Event {
@@ -126,6 +148,7 @@ enum Event {
     Result(Observation),
     Reply(HopPing, HopReply),
     Keepalive,
+    Removal(usize),
 }
 
 struct Run<'l> {
@@ -147,6 +170,8 @@ impl Line {
             hosts: hosts.to_vec(),
             has_manager: false,
             manager: MANAGER,
+            manager_port: Some(MANAGER_PORT),
+            manager_stopped: NEVER,
             settles_doubts: false,
             is_router: false,
             has_ping: true,
@@ -157,9 +182,11 @@ impl Line {
             tcp_loss: (0, NEVER),
             slow: NEVER,
             cuts: Vec::new(),
+            lan_cut: NEVER,
             block: (Block::Portal, NEVER),
             router_limit_s: 0,
             reports_routers: true,
+            quirk: |_, reply| reply,
             threshold: LossThreshold::default(),
             saved: LineState::default(),
         }
@@ -185,14 +212,18 @@ impl Line {
         let Line { threshold, settles_doubts, .. } = *self;
         monitor.configure_line(LineSettings { threshold, public: None, settles_doubts }, Mono(0));
         if self.has_manager && !self.saved.is_blocked {
-            let dialled = Contact::ManagerDialled(MANAGER_PORT, Dialled::Accepted);
-            monitor.record_contact(ip(self.manager), dialled, Mono(S));
+            let dialled =
+                self.manager_port.map(|port| Contact::ManagerDialled(port, Dialled::Accepted));
+            let contact = dialled.unwrap_or(Contact::ManagerSession);
+            monitor.record_contact(ip(self.manager), contact, Mono(S));
         }
         let mut rng = SeededRng::new(seed);
         let mut events = Vec::new();
         for index in 0..self.hosts.len() {
             monitor.reset_target(index, true);
             events.push((Mono(S + rng.below(self.interval_s * S)), Event::Probe(index)));
+            let removed_at = self.hosts[index].removed_at;
+            events.extend(removed_at.map(|second| (Mono(second * S), Event::Removal(index))));
         }
         events.extend(self.has_manager.then_some((Mono(S), Event::Keepalive)));
         let zeros = vec![0; self.hosts.len()];
@@ -223,6 +254,7 @@ impl Run<'_> {
                 let delay = self.delay(now);
                 let is_late = crosses_line(&ping) && delay > ping.timeout;
                 let reply = if is_late { HopReply::Lost } else { self.reply(&ping, delay) };
+                let reply = (self.line.quirk)(&ping, reply);
                 let takes = match reply {
                     HopReply::Lost => ping.timeout,
                     HopReply::Echo(round_trip) => round_trip,
@@ -235,6 +267,9 @@ impl Run<'_> {
                 self.carry_out(action, now);
             }
             self.log.dead_families.extend(self.monitor.summary().dead_family);
+            if self.monitor.suspects_own_network() != (self.log.suspicions.len() % 2 == 1) {
+                self.log.suspicions.push(now);
+            }
             let times = self.events.iter().map(|(at, _)| *at).chain(self.monitor.next_at());
             now = times.min().unwrap().max(now.after(ms(1)));
         }
@@ -257,24 +292,38 @@ impl Run<'_> {
                 let survives = matches!(self.line.block.0, Block::FullTable | Block::OnlyManager);
                 let arrives = self.passes(now) && (survives || !self.is_blocked(manager, now));
                 let is_overdue = now.since(self.heard_at) > Duration::from_secs(30);
-                if arrives {
+                let is_stopped = self.line.manager_stopped.contains(&(now.0 / S));
+                if arrives && !is_stopped {
                     if is_overdue {
                         self.monitor.record_contact(manager, Contact::ManagerSession, now);
                     }
                     self.heard_at = now;
                     self.monitor.record_contact(manager, Contact::ManagerMessage, now);
-                } else if self.line.saved.is_blocked || is_overdue {
-                    let dialled = Contact::ManagerDialled(MANAGER_PORT, Dialled::Unanswered);
-                    self.monitor.record_contact(manager, dialled, now);
+                } else if self.line.saved.is_blocked || is_overdue || is_stopped {
+                    let dialled = if arrives { Dialled::Refused } else { Dialled::Unanswered };
+                    if let Some(port) = self.line.manager_port {
+                        let contact = Contact::ManagerDialled(port, dialled);
+                        self.monitor.record_contact(manager, contact, now);
+                    }
                 }
                 let delay = ms(if arrives { 10_000 } else { 1000 });
                 self.events.push((now.after(delay), Event::Keepalive));
+            }
+            Event::Removal(target) => {
+                self.events.retain(|(_, event)| match event {
+                    Event::Probe(index) => *index != target,
+                    Event::Result(result) => result.target != target,
+                    _ => true,
+                });
+                self.monitor.reset_target(target, false);
             }
         }
     }
 
     fn carry_out(&mut self, action: Action<(Observation, Mono)>, now: Mono) {
         let log = &mut self.log;
+        log.witnesses += usize::from(matches!(action, Action::ProbeWitness(_)));
+        log.rechecks += usize::from(matches!(action, Action::Recheck(_)));
         match action {
             Action::Record { result: (result, finished), is_excused } => {
                 log.longest_hold = log.longest_hold.max(now.since(finished));
@@ -284,7 +333,7 @@ impl Run<'_> {
                 log.longest_streak = log.longest_streak.max(*streak);
                 if is_excused {
                     log.outcome.excused[result.target] += 1;
-                } else if result.response != Response::Answered || result.is_rejected {
+                } else if counts || result.is_rejected {
                     log.outcome.counted[result.target] += 1;
                 }
             }
@@ -298,7 +347,7 @@ impl Run<'_> {
             Action::Report(findings) => log.outcome.reports.push((now.0 / S, findings)),
             Action::Quality(quality) => log.qualities.push((now.0 / S, quality)),
             Action::Trace(path) => log.traces.push((now.0 / S, path)),
-            Action::Addresses(_) => {}
+            Action::Addresses(addresses) => log.addresses.push((now.0 / S, addresses)),
         }
     }
 
@@ -306,7 +355,7 @@ impl Run<'_> {
     fn is_blocked(&self, ip: IpAddr, now: Mono) -> bool {
         let is_spared = match self.line.block.0 {
             Block::OnlyManager => ip == super::ip(self.line.manager),
-            Block::Ipv4 => ip.is_ipv6(),
+            Block::Ipv4 | Block::Ipv4Core => ip.is_ipv6(),
             _ => false,
         };
         !is_spared && self.line.block.1.contains(&(now.0 / S))
@@ -323,7 +372,7 @@ impl Run<'_> {
         let is_exposed = self.line.lossy_hop as u8 <= hop as u8 && lossy.contains(&(now.0 / S));
         let is_cut = hop != Hop::Lan && self.line.cuts.iter().any(|cut| cut.contains(&(now.0 / S)));
         let is_lost = is_exposed && self.rng.below(100) < *percent;
-        !(is_lost || is_cut)
+        !(is_lost || is_cut || self.line.lan_cut.contains(&(now.0 / S)))
     }
 
     fn passes(&mut self, now: Mono) -> bool {
@@ -342,6 +391,11 @@ impl Run<'_> {
     /// Starts a probe, which sends a second packet if the first is lost.
     fn probe(&mut self, target: usize, now: Mono) {
         let mut host = self.line.hosts[target].clone();
+        if host.unresolved.contains(&(now.0 / S)) {
+            let probe = observation(target, host.ip, false, now);
+            let result = Observation { ip: None, response: Response::Inconclusive, ..probe };
+            return self.events.push((now.after(ms(20)), Event::Result(result)));
+        }
         let has_fallen_back = host.fallback.is_some()
             && self.is_blocked(host.ip, now)
             && !self.fallen_back.contains(&target);
@@ -386,6 +440,9 @@ impl Run<'_> {
             _ if !self.is_blocked(ping.destination, ping.sent) => {}
             Block::Refusal => return HopReply::Refused,
             _ => return HopReply::Lost,
+        }
+        if self.line.manager_stopped.contains(&(ping.sent.0 / S)) && self.passes(ping.sent) {
+            return HopReply::Refused;
         }
         let mut retransmissions = [0, 1, 3].map(Duration::from_secs).into_iter();
         let waited = retransmissions.find(|waited| self.passes(ping.sent.after(*waited)));
@@ -437,7 +494,7 @@ impl Run<'_> {
 }
 
 fn is_in_lan(host: &Host) -> bool {
-    [NAS, "2001:db8:1:1::10"].map(ip).contains(&host.ip)
+    DEVICES.map(ip).contains(&host.ip) || host.ip == ip("2001:db8:1:1::10")
 }
 
 impl Log {

@@ -2,12 +2,12 @@
 
 use super::*;
 
-const FAULT: Range<u64> = 100..200;
-const SHOP: &str = "192.0.2.10";
-const MANAGER_V6: &str = "2001:db8:9::99";
+pub(super) const FAULT: Range<u64> = 100..200;
+pub(super) const SHOP: &str = "192.0.2.10";
+pub(super) const MANAGER_V6: &str = "2001:db8:9::99";
 
 /// A branch with a NAS, a manager on the internet that settles doubts, and these websites.
-fn branch(websites: &[&str]) -> Line {
+pub(super) fn branch(websites: &[&str]) -> Line {
     let hosts: Vec<Host> = [NAS].iter().chain(websites).map(|address| host(address, 443)).collect();
     Line { has_manager: true, settles_doubts: true, length_s: 400, ..Line::new(&hosts) }
 }
@@ -295,5 +295,47 @@ fn a_trace_that_a_cut_interrupts_is_not_reported() {
             !lengths.is_empty() && lengths.iter().all(|hops| *hops == 1),
             "{cut_at}: {lengths:?}"
         );
+    }
+}
+
+#[test]
+fn a_router_that_answers_does_not_end_the_doubt_about_its_family() {
+    let line = Line { block: (Block::Ipv4Core, FAULT), ..branch(&THREE_NETWORKS) };
+    let doubt = Line { manager: MANAGER_V6, ..line }.run(1).doubt();
+    assert_eq!((doubt.family, doubt.evidence), (Family::V4, Some(Networks)));
+}
+
+#[test]
+fn a_failed_lan_is_never_taken_for_the_line() {
+    for has_ping in [true, false] {
+        for seed in seeds(4) {
+            let mut line = Line { has_ping, lan_cut: FAULT, ..branch(&THREE_NETWORKS) };
+            line.hosts.extend(DEVICES[1..].iter().map(|address| host(address, 22)));
+            let log = line.run(seed);
+            assert_eq!(log.doubts(), [], "{has_ping}, seed {seed}");
+            log.outcome.assert_faults(Some((if has_ping { Gateway } else { Guess }, FAULT)), None);
+        }
+    }
+}
+
+#[test]
+fn the_provider_changes_neither_with_a_restart_nor_between_families() {
+    let provider = Some(ip(PROVIDER));
+    let providers = |log: Log| -> Vec<Option<IpAddr>> {
+        log.addresses.iter().map(|(_, addresses)| addresses.provider).collect()
+    };
+    let addresses = LineAddresses { provider, ..LineAddresses::default() };
+    let saved = LineState { addresses, ..LineState::default() };
+    assert_eq!(providers(Line { saved, ..branch(&[SHOP]) }.run(1)), [provider]);
+
+    let dual_stack = Line { length_s: 2_000, ..branch(&["2001:db8:5::10"]) };
+    assert_eq!(providers(dual_stack.run(1)), [None, provider, provider]);
+}
+
+#[test]
+fn an_agent_is_not_said_to_lack_routers_while_it_searches_for_them() {
+    for manager in [MANAGER, MANAGER_V6] {
+        let log = Line { manager, length_s: 60, ..branch(&[]) }.run(1);
+        assert_eq!(log.outcome.reports, [], "{manager}");
     }
 }

@@ -1,6 +1,8 @@
 //! Tests an agent that loses its uplink, including across a manager restart. In the scripts, `o`
 //! means that the agent reports having no network.
 
+mod transcripts;
+
 use super::*;
 
 impl Play {
@@ -160,4 +162,27 @@ fn an_agent_says_since_when_it_has_no_network() {
     // It was restarted.
     assert_eq!(says(30, None), [""; 0]);
     assert_eq!(says(42, Some(Wall(0))), ["agent a has its network again after 30s"]);
+}
+
+#[test]
+fn a_restored_state_is_no_fact_for_alerts_until_an_agent_confirms_it() {
+    for letters in ["+ + +", "x x x"] {
+        let mut play = Play::new(&["a"], &["web"], MAJORITY);
+        play.rows(10, "a", letters);
+        play.board = Board::from_saved(play.board.saved_announcements());
+        play.show(35);
+        for (seq, second) in [(1, 10), (2, 20), (3, 30)] {
+            let stored = record(seq, second, "web", 1_000, letters.contains('x').then_some("no"));
+            play.board.replay_record(&name("a"), E, &stored, |at| at, at(35));
+        }
+        play.link("a", 35, true);
+        let is_fact = |play: &mut Play, second| {
+            play.settle(second);
+            let view = BoardView { board: &play.board, now: at(second) };
+            view.fact(&Subject::Target(name("web"))).is_some()
+        };
+        assert!(!is_fact(&mut play, 36) && !play.board.is_up(&name("web")), "{letters}");
+        play.rows(40, "a", &letters[..1]);
+        assert!(is_fact(&mut play, 41), "{letters}");
+    }
 }

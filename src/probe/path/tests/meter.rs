@@ -1,0 +1,270 @@
+//! Tests which packets the meter counts, which hosts it measures, and what it sends to do so.
+
+use super::super::loss::{Kind, PacketLog, ROUTER};
+use super::*;
+use crate::model::line::{LineQuality, LossPlace};
+
+const MANAGER: &str = "198.19.0.1";
+const ECHO: HopReply = HopReply::Echo(Duration::from_millis(20));
+const ANSWERED: FirstPacket = FirstPacket::Answered(Some(20_000));
+
+fn offer(meter: &mut LineMeter, host: &str, second: u64) {
+    let scope = AddressScope::classify(ip(host), |_| false);
+    meter.offer_host(Address { ip: ip(host), scope }, host == MANAGER, at(second));
+}
+
+fn meter(hosts: &[&str]) -> LineMeter {
+    let mut meter = LineMeter::default();
+    hosts.iter().for_each(|host| offer(&mut meter, host, 0));
+    meter
+}
+
+fn ping(host: &str, purpose: Purpose, second: u64) -> HopPing {
+    HopPing::direct(ip(host), purpose, at(second))
+}
+
+/// Records a ping of `host` for each letter, one a second: `.` is answered, `x` is lost, `n` is not
+/// sent, and `?` finds no `ping` program.
+fn echoes(meter: &mut LineMeter, host: &str, letters: &str) {
+    for (second, letter) in (1..).zip(letters.chars()) {
+        let reply = match letter {
+            '.' => ECHO,
+            'x' => HopReply::Lost,
+            'n' => HopReply::NotSent,
+            _ => HopReply::Unusable,
+        };
+        meter.record_echo(&ping(host, Purpose::Echo, second), reply);
+    }
+}
+
+fn figures(meter: &LineMeter) -> LineQuality {
+    meter.quality(at(100)).unwrap().figures
+}
+
+/// Returns those of `hosts` whose probes are measured.
+fn measured<'h>(meter: &mut LineMeter, hosts: &[&'h str]) -> Vec<&'h str> {
+    let mut measured = Vec::new();
+    for host in hosts {
+        let before = meter.quality(at(1_010)).unwrap().figures.sent;
+        meter.record_probe(ip(host), 0, ANSWERED, at(1_000));
+        if meter.quality(at(1_010)).unwrap().figures.sent > before {
+            measured.push(*host);
+        }
+    }
+    measured
+}
+
+#[test]
+fn four_hosts_are_measured_in_as_many_networks_as_possible() {
+    let [a, b, c, d, e] = ["192.1.0.1", "192.2.0.1", "192.3.0.1", "192.4.0.1", "192.5.0.1"];
+    let [near_a, near_c, vpn, other_vpn] = ["192.1.0.2", "192.3.0.2", "10.8.0.1", "10.9.0.1"];
+    for (what, first, (new, second), expected) in [
+        ("no vacancy", &[a, b, c, d][..], (e, 300), &[a, b, c, d][..]),
+        ("a host has stopped responding", &[a, b, c, d], (e, 301), &[a, b, c, e]),
+        ("a new network", &[a, near_a, c, d], (e, 1), &[a, c, d, e]),
+        ("a known network", &[a, near_a, c, d], (near_c, 1), &[a, near_a, c, d]),
+        ("a public host replaces a private one", &[vpn], (a, 1), &[a]),
+        ("a private host joins no public one", &[a], (vpn, 1), &[a]),
+        ("nor another private one", &[vpn], (other_vpn, 1), &[vpn]),
+    ] {
+        let mut meter = meter(first);
+        offer(&mut meter, new, second);
+        assert_eq!(measured(&mut meter, &[first, &[new]].concat()), expected, "{what}");
+    }
+
+    let mut meter = meter(&[a, b, c, d]);
+    offer(&mut meter, d, 200);
+    meter.record_echo(&ping(c, Purpose::Echo, 200), ECHO);
+    offer(&mut meter, e, 301);
+    assert_eq!(measured(&mut meter, &[a, b, c, d, e]), [a, c, d, e]);
+}
+
+#[test]
+fn one_target_per_host_is_followed_at_most_once_a_second() {
+    for (target, later_ms, sent) in [(0, 899, 1), (0, 900, 2), (1, 19_999, 1), (1, 20_000, 2)] {
+        let mut meter = meter(&[WEB]);
+        meter.record_probe(ip(WEB), 0, ANSWERED, at(1));
+        meter.record_probe(ip(WEB), target, ANSWERED, Mono(S + 1_000 * later_ms));
+        assert_eq!(figures(&meter).sent, sent, "{target} after {later_ms} ms");
+    }
+}
+
+#[test]
+fn a_slow_handshake_is_a_loss_only_if_it_matches_a_retransmission() {
+    for (usual_ms, packet, lost) in [
+        (20, FirstPacket::Lost, 1),
+        (20, FirstPacket::Late(1_020_000), 1),
+        (20, FirstPacket::Late(3_100_000), 1),
+        (20, FirstPacket::Late(1_500_000), 0),
+        (500, FirstPacket::Late(1_500_000), 1),
+        (900, FirstPacket::Late(1_000_000), 0),
+        // On a line that is slow anyway, neither that nor a timeout shows a loss.
+        (2_000, FirstPacket::Late(3_000_000), 0),
+        (2_000, FirstPacket::Lost, 0),
+    ] {
+        let mut meter = meter(&[WEB]);
+        meter.record_probe(ip(WEB), 0, FirstPacket::Answered(Some(1_000 * usual_ms)), at(1));
+        meter.record_probe(ip(WEB), 0, packet, at(2));
+        meter.record_probe(ip(WEB), 0, ANSWERED, at(3));
+        assert_eq!(figures(&meter).lost, lost, "{packet:?} after {usual_ms} ms");
+    }
+}
+
+#[test]
+fn a_lost_ping_counts_only_for_a_host_that_answers_pings() {
+    for (letters, lost, is_left_alone) in [
+        ("xx.", 0, false),
+        (".x.", 1, false),
+        (".n.", 0, false),
+        (".?x.", 0, false),
+        (".xxxx.xxxx.", 8, false),
+        ("xxxx", 0, false),
+        ("xxxxx", 0, true),
+        ("?", 0, true),
+    ] {
+        let mut meter = meter(&[WEB]);
+        assert_eq!(meter.take_pings(at(0)).len(), 1);
+        echoes(&mut meter, WEB, letters);
+        assert_eq!(figures(&meter).lost, lost, "{letters}");
+        assert_eq!(meter.take_pings(at(599)).is_empty(), is_left_alone, "{letters}");
+        assert_eq!(meter.take_pings(at(600)).len(), 1, "{letters}");
+    }
+}
+
+#[test]
+fn a_manager_is_measured_with_connections_only_if_it_ignores_pings() {
+    for (letters, expected) in
+        [("", false), (".", false), (".x", false), ("x", true), ("?", true), (".xxxxx", true)]
+    {
+        for host in [MANAGER, WEB] {
+            let mut meter = meter(&[host]);
+            echoes(&mut meter, host, letters);
+            let expected = expected && host == MANAGER;
+            let every_minute = (ip(MANAGER), Duration::from_secs(60));
+            assert_eq!(meter.connections(), expected.then_some(every_minute), "{host} {letters}");
+        }
+    }
+
+    // The router and another host are enough to notice loss.
+    for (hosts, has_router, expected) in [
+        (&[MANAGER, WEB][..], true, false),
+        (&[MANAGER, WEB], false, true),
+        (&[MANAGER], true, true),
+    ] {
+        let mut meter = meter(hosts);
+        echoes(&mut meter, MANAGER, "x");
+        meter.record_router_ping(&ping(WEB, Purpose::Outer, 1), has_router);
+        assert_eq!(meter.connections().is_some(), expected, "{hosts:?} {has_router}");
+    }
+}
+
+#[test]
+fn a_figure_is_confirmed_by_a_second_network_or_by_the_router() {
+    for (hosts, router, is_confirmed) in [
+        (&ONE_HOSTER[..2], "", false),
+        (&THREE_NETWORKS[..2], "", true),
+        (&[WEB], "....", true),
+        // While the line is calm, nothing suggests that the router limits its replies.
+        (&[WEB], ".x.x.", true),
+    ] {
+        let mut meter = meter(hosts);
+        hosts.iter().for_each(|host| echoes(&mut meter, host, "..."));
+        for (round, letter) in (1..).zip(router.chars()) {
+            meter.record_router_ping(&ping(WEB, Purpose::Outer, 10 * round), letter == '.');
+        }
+        assert_eq!(figures(&meter).unconfirmed, !is_confirmed, "{hosts:?} {router}");
+    }
+}
+
+#[test]
+fn without_a_gateway_to_ping_the_devices_show_loss_in_the_lan() {
+    for (has_gateway, device_loses, expected) in [
+        (false, true, LossPlace::Lan),
+        (false, false, LossPlace::Line),
+        (true, true, LossPlace::Line),
+    ] {
+        let hosts = &THREE_NETWORKS[..2];
+        let mut meter = meter(hosts);
+        for second in 1..150 {
+            for (offset, host) in (0..).zip(hosts) {
+                let reply = if second % 3 == offset { HopReply::Lost } else { ECHO };
+                meter.record_echo(&ping(host, Purpose::Echo, second), reply);
+            }
+            if has_gateway {
+                meter.record_gateway_ping(at(second), true);
+            }
+            let is_late = device_loses && second % 3 == 2;
+            let packet = if is_late { FirstPacket::Late(S) } else { ANSWERED };
+            meter.record_device_probe(packet, at(second));
+            // Further devices in the same second must not dilute the loss.
+            (0..9).for_each(|_| meter.record_device_probe(ANSWERED, at(second)));
+            meter.advance(at(second));
+            if meter.is_degraded() {
+                break;
+            }
+        }
+        assert_eq!(meter.place(), Some(expected), "{has_gateway} {device_loses}");
+    }
+}
+
+#[test]
+fn the_packets_of_an_outage_are_discarded_even_if_they_are_reported_later() {
+    let mut meter = meter(&[WEB]);
+    echoes(&mut meter, WEB, ".xxxx");
+    meter.discard_outage(at(2), at(10));
+    meter.record_echo(&ping(WEB, Purpose::Echo, 9), HopReply::Lost);
+    assert_eq!(meter.take_pings(at(10)).len(), 1);
+    assert_eq!(meter.take_pings(at(11)).len(), 1, "the host doesn't ignore pings");
+    meter.record_echo(&ping(WEB, Purpose::Echo, 11), ECHO);
+    assert_eq!((figures(&meter).sent, figures(&meter).lost), (2, 0));
+}
+
+#[test]
+fn a_degradation_and_the_records_end_with_the_last_host() {
+    let mut meter = meter(&[WEB]);
+    meter.resume_degradation(LossPlace::Line, at(0));
+    assert_eq!(meter.advance(at(1)), None);
+    meter.retain_hosts(|_| false);
+    assert_eq!(meter.advance(at(2)).unwrap().degraded, None);
+    assert_eq!((meter.period_end(), meter.round_at()), (None, None));
+}
+
+#[test]
+fn a_stray_loss_is_one_among_replies_that_no_rate_limit_explains() {
+    const HOST: usize = ROUTER + 1;
+    let extra = Kind { is_extra: true, ..Kind::REGULAR };
+    for (point, kind, packets, expected) in [
+        (HOST, Kind::REGULAR, "..x.", Some(at(20))),
+        (HOST, extra, "..x.", Some(at(20))),
+        (ROUTER, Kind::REGULAR, "..x.", Some(at(20))),
+        (ROUTER, extra, "..x.", None),
+        (HOST, Kind::REGULAR, ".xxx", None),
+        (HOST, Kind::REGULAR, "x...", None),
+    ] {
+        let mut log = PacketLog::default();
+        for (round, letter) in (0..).zip(packets.chars()) {
+            log.add(point, at(10 * round), letter == 'x', kind);
+            log.add(HOST + 1, at(10 * round), round == 1, Kind::REGULAR);
+        }
+        let found = log.first_partial_loss(point, Duration::from_secs(30), at(35));
+        assert_eq!(found, expected, "{point} {kind:?} {packets}");
+    }
+
+    for (letters, except, expected) in
+        [(".x.", NAS, true), (".x.", WEB, false), ("..x", NAS, false)]
+    {
+        let mut meter = meter(&[WEB]);
+        echoes(&mut meter, WEB, letters);
+        assert_eq!(meter.has_stray_loss(ip(except), at(5)), expected, "{letters} {except}");
+    }
+}
+
+#[test]
+fn the_packet_log_is_limited_by_age_and_by_size() {
+    let count = |packets: u64, spacing_us: u64| {
+        let mut log = PacketLog::default();
+        (0..packets).for_each(|n| log.add(ROUTER, Mono(n * spacing_us), false, Kind::REGULAR));
+        log.count(ROUTER, Duration::from_secs(9_000), at(5_000)).sent
+    };
+    assert_eq!([count(100, 10 * S), count(5_000, 1)], [91, 4_096]);
+}

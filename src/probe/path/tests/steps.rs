@@ -1,0 +1,230 @@
+//! Tests the monitor step by step, in situations that the simulated networks don't produce.
+
+use super::*;
+use crate::model::line::LineSettings;
+
+const ROUTE: Route = Route { outer_ttl: 2, has_gateway: true, is_ipv6: false };
+
+fn monitor(targets: usize, saved: Option<Route>) -> PathMonitor<usize> {
+    let mut monitor = PathMonitor::new(AddressFilter::default(), |_| false, saved);
+    for target in 0..targets {
+        monitor.reset_target(target, true);
+    }
+    monitor
+}
+
+fn probe_all(monitor: &mut PathMonitor<usize>, hosts: &[&str], is_answered: bool, second: u64) {
+    for (target, host) in hosts.iter().enumerate() {
+        let probe = observation(target, ip(host), is_answered, at(second));
+        monitor.record_result(probe, target, at(second));
+    }
+    monitor.advance(Mono(second * S + S / 2));
+}
+
+/// Takes all actions, and returns for each recorded result whether it was excused.
+fn recorded(monitor: &mut PathMonitor<usize>) -> Vec<bool> {
+    let mut verdicts = Vec::new();
+    while let Some(action) = monitor.next_action() {
+        if let Action::Record { is_excused, .. } = action {
+            verdicts.push(is_excused);
+        }
+    }
+    verdicts
+}
+
+/// Returns a monitor that holds a failure of [`WEB`] from second 10, for want of a router's reply.
+fn holding() -> PathMonitor<usize> {
+    let mut monitor = monitor(1, Some(ROUTE));
+    probe_all(&mut monitor, &[WEB], true, 1);
+    probe_all(&mut monitor, &[WEB], false, 10);
+    assert_eq!(recorded(&mut monitor), [false]);
+    assert_eq!(monitor.held().count(), 1);
+    monitor
+}
+
+#[test]
+fn too_many_held_results_force_a_verdict_without_the_routers() {
+    let lan = [DEVICES[0], DEVICES[1], DEVICES[2], WEB];
+    for (hosts, is_lan_down, is_excused) in
+        [(&lan[..], true, true), (&ONE_HOSTER, false, true), (&[WEB], false, false)]
+    {
+        let mut monitor = monitor(hosts.len(), Some(ROUTE));
+        probe_all(&mut monitor, hosts, true, 1);
+        probe_all(&mut monitor, hosts, false, 10);
+        recorded(&mut monitor);
+        assert_eq!(monitor.held().count(), hosts.len(), "{hosts:?}");
+
+        for _ in hosts.len()..4_096 {
+            monitor.record_result(observation(0, ip(hosts[0]), false, at(11)), 0, at(11));
+        }
+        monitor.advance(at(12));
+        assert_eq!(recorded(&mut monitor), [is_excused; 4_096], "{hosts:?}");
+        assert_eq!(monitor.summary().findings.lan.is_some(), is_lan_down, "{hosts:?}");
+    }
+}
+
+#[test]
+fn a_result_is_held_for_a_minute_at_most() {
+    let mut monitor = holding();
+    let changes = monitor.held_changes();
+    monitor.advance(at(69));
+    assert_eq!((recorded(&mut monitor), monitor.held_changes()), (vec![], changes));
+    monitor.advance(at(70));
+    assert_eq!(recorded(&mut monitor), [false]);
+    assert_ne!(monitor.held_changes(), changes);
+}
+
+#[test]
+fn a_removed_target_hands_back_its_held_results_in_order() {
+    let mut monitor = holding();
+    let changes = monitor.held_changes();
+    monitor.record_result(observation(0, ip(WEB), false, at(11)), 7, at(11));
+    assert_ne!(monitor.held_changes(), changes);
+    let changes = monitor.held_changes();
+    assert_eq!(monitor.reset_target(0, false), [0, 7]);
+    assert_ne!(monitor.held_changes(), changes);
+    monitor.advance(at(12));
+    assert_eq!(monitor.evaluation.due, None, "nothing is left to decide");
+}
+
+#[test]
+fn the_state_is_known_once_every_target_is_probed_or_the_internet_has_answered() {
+    for (hosts, targets, is_answered, expected) in [
+        (&[NAS][..], 1, true, true),
+        (&[NAS], 2, true, false),
+        (&[NAS], 1, false, false),
+        (&["127.0.0.1"], 1, true, false),
+        (&[WEB], 2, true, true),
+    ] {
+        let mut monitor = monitor(targets, None);
+        probe_all(&mut monitor, hosts, is_answered, 1);
+        assert_eq!(monitor.summary().is_known, expected, "{hosts:?} of {targets}");
+    }
+}
+
+#[test]
+fn a_response_from_before_an_outage_does_not_end_it() {
+    for hosts in [DEVICES, THREE_NETWORKS] {
+        let mut monitor = monitor(3, None);
+        monitor.position.is_router = hosts == THREE_NETWORKS;
+        probe_all(&mut monitor, &hosts, true, 1);
+        probe_all(&mut monitor, &hosts, false, 10);
+        for (started, down_since) in [(9, Some(at(10))), (11, None)] {
+            monitor.record_result(observation(0, ip(hosts[0]), true, at(started)), 0, at(12));
+            assert_eq!(monitor.summary().findings.down_since(), down_since, "{hosts:?}");
+        }
+    }
+}
+
+#[test]
+fn a_doubt_explains_the_absence_of_a_manager_only_with_evidence() {
+    for (hosts, manager, expected) in [
+        (&THREE_NETWORKS[..], None, true),
+        (&THREE_NETWORKS[..2], None, false),
+        (&THREE_NETWORKS, Some("192.168.1.2"), false),
+    ] {
+        let mut monitor = monitor(hosts.len(), None);
+        let settings =
+            LineSettings { threshold: Default::default(), public: None, settles_doubts: true };
+        monitor.configure_line(settings, at(0));
+        manager.inspect(|host| monitor.record_contact(ip(host), Contact::ManagerMessage, at(1)));
+        probe_all(&mut monitor, hosts, true, 1);
+        monitor.position.is_router = true;
+        probe_all(&mut monitor, hosts, false, 10);
+        assert!(monitor.summary().findings.doubt.is_some() && monitor.summary().line.is_blocked);
+        assert_eq!(monitor.is_cut_off_from_managers(), expected, "{hosts:?} {manager:?}");
+    }
+}
+
+#[test]
+fn only_addresses_beyond_the_attached_networks_are_outside_the_lan() {
+    let mut monitor = monitor(0, None);
+    let is_outside = |monitor: &PathMonitor<usize>, host| {
+        let address = monitor.classify(ip(host));
+        (address.scope == AddressScope::Public, monitor.is_outside_lan(address))
+    };
+    assert_eq!(is_outside(&monitor, "10.8.0.1"), (false, false), "the LANs are not known yet");
+
+    let lans = ["192.168.1.0/24", "2001:db8:1::/64"].map(|lan| lan.parse().unwrap()).into();
+    monitor.set_position(&[], HostPosition { lans, is_router: false });
+    let public = Some(ip("192.0.2.7"));
+    let settings = LineSettings { threshold: Default::default(), public, settles_doubts: true };
+    monitor.configure_line(settings, at(0));
+    assert_eq!(monitor.summary().line.addresses.public, public);
+    for (host, expected) in [
+        (WEB, (true, true)),
+        ("10.8.0.1", (false, true)),
+        (NAS, (false, false)),
+        ("2001:db8:1::9", (false, false)),
+        ("192.0.2.7", (false, false)),
+        ("169.254.0.9", (false, false)),
+        ("fe80::9", (false, false)),
+        ("127.0.0.1", (false, false)),
+    ] {
+        assert_eq!(is_outside(&monitor, host), expected, "{host}");
+    }
+}
+
+#[test]
+fn the_saved_state_survives_a_restart_and_learns_both_families() {
+    let [provider, public] = ["198.51.100.1", "192.0.2.7"].map(|address| Some(ip(address)));
+    let saved = LineState {
+        threshold: crate::model::line::LossThreshold { per_mille: 77 },
+        addresses: LineAddresses { provider, public, lan: Some(ip(NAS)) },
+        is_degraded: true,
+        place: crate::model::line::LossPlace::Lan,
+        is_blocked: false,
+        families: Some(Family::V4),
+        settles_doubts: true,
+    };
+    let mut monitor = monitor(1, None);
+    monitor.set_position(&[ip("2001:db8::1"), ip(NAS)], HostPosition::default());
+    monitor.restore_line(saved, at(0));
+    probe_all(&mut monitor, &[WEB], true, 1);
+    assert_eq!(monitor.summary().line, saved);
+    probe_all(&mut monitor, &["2001:db8:5::1"], true, 2);
+    assert_eq!(monitor.summary().line.families, Some(Family::Any));
+}
+
+#[test]
+fn a_doubt_grows_with_the_failures_that_belong_to_it() {
+    let hosts = ["192.1.2.1", "192.2.2.1", "192.3.2.1", "192.4.2.1"];
+    let mut monitor = monitor(hosts.len(), None);
+    let settings =
+        LineSettings { threshold: Default::default(), public: None, settles_doubts: true };
+    monitor.configure_line(settings, at(0));
+    monitor.position.is_router = true;
+    probe_all(&mut monitor, &hosts, true, 1);
+    for (count, second, expected) in [(2, 10, (2, false)), (4, 40, (4, true))] {
+        probe_all(&mut monitor, &hosts[..count], false, second);
+        monitor.advance(at(second + 20));
+        let doubt = monitor.summary().findings.doubt.unwrap();
+        assert_eq!((doubt.since, (doubt.networks, doubt.evidence.is_some())), (at(10), expected));
+    }
+}
+
+#[test]
+fn a_refusal_that_began_on_a_blocked_line_is_excused_even_if_it_ends_later() {
+    let refusal = |target: usize, second| Observation {
+        is_rejected: true,
+        ..observation(target, ip(THREE_NETWORKS[target]), true, at(second))
+    };
+    let mut monitor = monitor(3, None);
+    probe_all(&mut monitor, &THREE_NETWORKS, true, 1);
+    (0..3).for_each(|target| monitor.record_result(refusal(target, 10), target, at(10)));
+    monitor.advance(at(11));
+    probe_all(&mut monitor, &THREE_NETWORKS[..1], true, 20);
+    recorded(&mut monitor);
+    monitor.record_result(refusal(1, 19), 1, at(21));
+    assert_eq!(recorded(&mut monitor), [true]);
+}
+
+#[test]
+fn a_manager_cannot_overrule_an_outage_that_was_not_guessed() {
+    let mut monitor = monitor(0, None);
+    let fault = Fault { since: at(2), evidence: Networks };
+    monitor.line.health = Health::Down(fault);
+    monitor.summary.findings.line = Some(fault);
+    monitor.overrule_guess(at(3));
+    assert_eq!(monitor.summary().findings.line, Some(fault));
+}
