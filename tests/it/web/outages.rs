@@ -10,7 +10,12 @@ fn the_api_lists_current_and_past_outages() {
     let (mut site, _agent) = site("");
     let (_manager, http) = serve(&site, &[]);
     decided(http);
-    get(http, "/api/v1/outages?target=t1")
+    // Outages come from the history, which follows the live state with a delay.
+    let listed = until("the outage of t1", || {
+        let response = get(http, "/api/v1/outages?target=t1");
+        (!response.body.contains(r#""outages":[]"#)).then_some(response)
+    });
+    listed
         .status(200)
         .has(r#""until":null,"duration_ms":"#)
         .has(r#""why":"refused","cause":"connect to 127."#)
