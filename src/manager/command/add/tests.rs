@@ -532,11 +532,14 @@ fn no_device_is_hidden_in_the_row_of_another() {
     for (rows, expected) in [
         (",Name,IP,Port\nnas,10.0.0.7,445,cam,10.0.0.8,80", second),
         (",Room\nnas,10.0.0.7,445,\"\ncam,10.0.0.8,80,\"", second),
+        (",Name.1,IP.1,Port.1\nnas,10.0.0.7,445,cam,10.0.0.8,80", second),
+        (",Room\nnas,10.0.0.7,445,\"\ncam,cam.lan,80,\"", &second.replace("10.0.0.8", "cam.lan")),
         (",Size\nnas,10.0.0.7,445,19\"\ncam,10.0.0.8,80,2\"", "nas 10.0.0.7:445, cam 10.0.0.8:80"),
     ] {
         let list = format!("Name,IP,Port{rows}");
         assert_eq!(added(&mut Fleet::default(), &list), expected, "{list}");
     }
+    assert_eq!(added(&mut Fleet::default(), "nas\t10.0.0.7\t445\t\tcam\t10.0.0.8\t80"), second);
 }
 
 #[test]

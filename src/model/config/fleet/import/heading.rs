@@ -58,7 +58,7 @@ const WORDS: [(Role, &str); 16] = [
     ),
     (
         Role::Group,
-        "group gruppe site standort location branch filiale customer client cliente klant kunde tenant mandant company firma organization organisation",
+        "group gruppe site standort location branch filiale customer client cliente klient klant klantnaam kunde tenant mandant company firma organization organisation",
     ),
     (Role::Type, "type typ kind check monitoring proto protocol protokoll scheme"),
     (Role::Service, "service services dienst"),

@@ -95,7 +95,7 @@ fn is_too_high(text: &str) -> bool {
     numbers.any(|number| number.parse().is_ok_and(|number: u16| number > SOCKETS_MAX))
 }
 
-fn is_full_name(text: &str) -> bool {
+pub(super) fn is_full_name(text: &str) -> bool {
     text.contains('.') && is_host_name(text)
 }
 

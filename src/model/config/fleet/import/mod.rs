@@ -34,7 +34,7 @@ use crate::model::{CheckKind, Name, TargetAddress};
 /// Status values that mark a port as blocked in a table of firewall rules.
 const BLOCKED_STATUSES: [&str; 6] = ["block", "blocked", "deny", "reject", "drop", "closed"];
 /// Words that appear in host columns but are not host names.
-const HOST_PLACEHOLDERS: &str = "all any none tbd dhcp auto dynamic unknown total sum summe port";
+const PLACEHOLDERS: &str = "all any none tbd dhcp auto dynamic unknown total sum summe port ip";
 /// Well-known ports of UDP-only services, such as NTP, SNMP and WireGuard.
 const UDP_PORTS: [&str; 9] = ["67", "69", "123", "137", "161", "162", "500", "4500", "51820"];
 /// The values allowed in the port column for a ping target: an empty string, or the ICMP type of an
@@ -251,7 +251,7 @@ fn parse_section(mut lines: Vec<Line>, has_header: bool, columns: &mut Columns) 
 }
 
 fn is_host_placeholder(text: &str) -> bool {
-    HOST_PLACEHOLDERS.split(' ').any(|word| word.eq_ignore_ascii_case(trim_markup(text)))
+    PLACEHOLDERS.split(' ').any(|word| word.eq_ignore_ascii_case(trim_markup(text)))
 }
 
 /// Splits `list` into lines and strips comments. A quoted cell may span several lines, as in CSV.
@@ -559,11 +559,12 @@ fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> V
     }
     let mut services = Vec::new();
     // Tables may stand side by side, and a stray quote turns the following rows into one cell.
-    let headed = cells.iter().filter(|cell| !cell.heading.is_empty());
-    for cell in headed.filter(|it| it.heading == host_cell.heading || it.text.contains('\n')) {
+    for cell in cells.iter().filter(|it| it.role == host_cell.role || it.text.contains('\n')) {
         let separators = if cell.text.contains('\n') { " \n\t,;|" } else { " " };
         let words = cell.text.split(|c| separators.contains(c));
-        let others = words.filter_map(find_address).filter(|address| !hosts.contains(address));
+        let is_other = |word: &&str| !std::ptr::eq(cell, host_cell) && layout::is_full_name(word);
+        let found = words.filter_map(|word| find_address(word).or(Some(word).filter(is_other)));
+        let others = found.filter(|address| !hosts.contains(address));
         services.extend(others.map(|address| Service::skipped(address.into(), SHARES_ROW)));
     }
     for host in hosts {
