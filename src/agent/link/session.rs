@@ -269,7 +269,14 @@ impl Session {
     fn fork(&self, parent: Epoch, after: u64, is_current: bool) -> Result<(), String> {
         // A VM that is restored twice from one snapshot generates the same random numbers again, so
         // mix the manager's time into the new epoch ID.
-        let epoch = Epoch(clock::random() ^ self.manager.at.0);
+        let mut epoch = Epoch(clock::random() ^ self.manager.at.0);
+        // Restoring a backup can undo the fork but keep its records. If the first one exists, derive
+        // the ID from it, so that the manager recognises the records when they are forked again.
+        let (run, _) = lock(&self.agent.managers).origin_of(parent);
+        if let Some(checksum) = rollbacks::checksum(&self.agent.recorder.spool, run, after + 1) {
+            let origin = format!("{} {parent} {after} {checksum}", self.manager.id);
+            epoch = Epoch(protocol::content_hash(&origin).0);
+        }
         lock(&self.agent.managers).fork(self.serial, Fork { epoch, of: parent, after })?;
         if is_current {
             self.agent.recorder.record_clock(clock::wall(), clock::mono());
@@ -1024,6 +1031,25 @@ mod tests {
             spool.write().unwrap();
             spool.sync().unwrap();
         }
+    }
+
+    #[test]
+    fn an_agent_that_is_restored_again_sends_the_same_records_under_the_same_epoch() {
+        let (_time, _disk) = (time::start(1), disk::start());
+        write_earlier_runs(2..3, 1);
+        let (dir, backup) = (Path::new("/a"), Path::new("/backup"));
+        disk::with(|disk| disk.copy(dir, backup));
+        let fork_for = |manager: &Hello| {
+            disk::with(|disk| disk.copy(backup, dir));
+            let agent = SimAgent::start(dir, &"a".parse().unwrap(), 1 << 20).unwrap();
+            let (_, mut session) = agent.accept(manager).unwrap();
+            let other = Some("00000000".to_string());
+            let cursor = Cursor { epoch: Epoch(2), seq: 1, record: Some(1), c: other };
+            resume(&mut session, cursor).forks[0]
+        };
+        let first = fork_for(&hello());
+        assert_eq!(fork_for(&Hello { at: Wall(77), ..hello() }), first);
+        assert_ne!(fork_for(&Hello { id: Id(77), ..hello() }).epoch, first.epoch);
     }
 
     #[test]
