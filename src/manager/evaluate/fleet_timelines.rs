@@ -180,8 +180,8 @@ impl FleetTimelines {
 
     /// Queues every target that `agent` has seen down for re-evaluation.
     fn mark_failed_rows(&mut self, layout: &FleetLayout, agent: AgentNo) {
-        for row in RowNo::all(&layout.agents) {
-            if layout.agents[row] == agent && self.measured[row].has_failed() {
+        for &row in layout.rows_of_agent(agent) {
+            if self.measured[row].has_failed() {
                 self.dirty_ranks.insert(layout.targets[layout.target_of(row)].rank);
             }
         }

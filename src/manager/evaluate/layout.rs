@@ -62,6 +62,7 @@ pub struct FleetLayout {
     pub agents: Vec<AgentNo>,
     pub targets: Vec<TargetLayout>,
     target_nos: ByName<TargetNo>,
+    rows_by_agent: Vec<Vec<RowNo>>,
     /// For each agent, the targets that currently test its uplink (its anchors), as indices of
     /// agent-target pairs.
     pub anchors: Vec<Vec<RowNo>>,
@@ -112,6 +113,10 @@ impl FleetLayout {
             // An agent that has left the fleet gets the next unused index.
             let next_no = AgentNo(agents.len());
             layout.agents.push(*agents.entry(agent).or_insert(next_no));
+        }
+        layout.rows_by_agent = vec![Vec::new(); agents.len()];
+        for row in RowNo::all(&layout.agents) {
+            layout.rows_by_agent[layout.agents[row]].push(row);
         }
         layout.add_dependencies(catalogue, period);
         layout.add_anchors(catalogue, &agents);
@@ -219,6 +224,10 @@ impl FleetLayout {
 
     pub fn rows_of(&self, target: TargetNo) -> IndexRange<RowNo> {
         self.targets[target].rows.clone().map(RowNo)
+    }
+
+    pub(crate) fn rows_of_agent(&self, agent: AgentNo) -> &[RowNo] {
+        &self.rows_by_agent[agent]
     }
 
     pub fn target_of(&self, row: RowNo) -> TargetNo {

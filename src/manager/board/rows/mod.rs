@@ -108,10 +108,9 @@ impl Rows {
 
     /// Applies `change` to each row of `agent`.
     pub fn update_agent(&mut self, agent: AgentNo, change: impl Fn(&mut LiveRow)) {
-        for row in self.all() {
-            if self.layout.agents[row] == agent {
-                self.update(row, &change);
-            }
+        for &row in self.layout.rows_of_agent(agent) {
+            change(&mut self.rows[row]);
+            mark_dirty(&mut self.dirty, row, &mut self.rows[row]);
         }
     }
 
@@ -258,8 +257,8 @@ impl Rows {
 
     /// Returns the rows that `agent` probes, which excludes those of paused targets.
     pub fn of_agent(&self, agent: AgentNo) -> impl Iterator<Item = RowNo> + Clone {
-        self.all()
-            .filter(move |row| self.layout.agents[*row] == agent && !self.rows[*row].is_paused())
+        let rows = self.layout.rows_of_agent(agent).iter().copied();
+        rows.filter(|row| !self.rows[*row].is_paused())
     }
 
     /// Returns a target as configured in the fleet file.
