@@ -4,9 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::base::error::{Error, Result};
 use crate::base::time_zone::Zone;
-use crate::manager::command::control_client::{
-    self, FLEET_FILE, LOAD, SERVICE_FLEET_FILE, SUMMARY,
-};
+use crate::manager::command::control_client::{self, FLEET_FILE, LOAD, SERVICE_FLEET_FILE};
 use crate::manager::fleet_file::{self, READ};
 use crate::manager::history::report::SINCE_DEFAULT;
 use crate::manager::silences;
@@ -155,7 +153,7 @@ pub fn fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
 pub fn running_fleet_path(args: &Args) -> Option<PathBuf> {
     let path = last_fleet_path(args).filter(|path| path.is_file())?;
     let data = data_dir(args).ok()?;
-    match control_client::send_request(&data, &[SUMMARY]) {
+    match control_client::send_request(&data, &["status", "--check"]) {
         Ok(None) => None,
         // Assume that a manager that fails to respond is still running.
         Ok(Some(_)) | Err(_) => Some(path),

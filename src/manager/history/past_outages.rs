@@ -13,7 +13,7 @@ use crate::model::maintenance::Span;
 use crate::model::{Failure, Name, Wall};
 
 /// Returns the failure that began the `outage` of `target`, or `None` if its records are gone or
-/// not yet written. Only the records around the start of the outage are read.
+/// not yet written. Only its agents' records around the start of the outage are read.
 pub(crate) fn cause(
     data: &Path,
     fleet: &Arc<Fleet>,
@@ -22,7 +22,10 @@ pub(crate) fn cause(
     now: Wall,
 ) -> Result<Option<Failure>> {
     let start = Span { from: outage.from, until: outage.from.after(Duration::from_millis(1)) };
-    let mut scope = Scope::new(start, fleet, usize::MAX)?.for_report(now);
+    let selection =
+        fleet.select(&[target.as_str().parse().expect("every name is a valid pattern")]);
+    let scope = Scope::new(start, fleet, usize::MAX)?.for_report(now);
+    let mut scope = scope.narrowed(data, fleet, &selection)?;
     scope.targets.retain(|name, _| name == target);
     scope.skips_later_records = true;
     let history: HistoryWindow<ProbeCounts> = HistoryWindow::evaluate(data, fleet, scope)?;
