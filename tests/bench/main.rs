@@ -11,6 +11,7 @@ mod kinds;
 mod load;
 mod manager;
 mod parts;
+mod scale;
 mod support;
 mod table;
 mod tcp;
@@ -42,6 +43,8 @@ const PARTS: &[(&str, Measure)] = &[
     ("history", manager::history),
     ("month", manager::month),
     ("edits", edits::edits),
+    ("scale", scale::scale),
+    ("embedded", tcp::embedded),
     ("rehearse", manager::rehearse),
     ("web", web::web),
     ("instructions", instructions::instructions),

@@ -42,8 +42,17 @@ fn agent_cpu_us(dir: &Dir, name: &str, sink: &Sink) -> f64 {
     Stretch::watch(&site, SECONDS).cpu_us_per_probe()
 }
 
-/// Measures a manager that probes, stores and evaluates in one process.
-fn whole_cpu_us(dir: &Dir, name: &str, sink: &Sink) -> f64 {
+/// The memory of a manager that has probed each of its targets three times.
+pub fn embedded(dir: &Dir, table: &mut Table) {
+    let sink = Sink::start(dir, 4, None);
+    let manager = start_whole(dir, "embedded", &sink);
+    clock::sleep(Duration::from_secs(2 * SECONDS));
+    let mib = manager.status("VmRSS") / 1024.0;
+    table.at_most("a manager that probes 10,000 targets: RSS", "MiB", 50.0, mib);
+}
+
+/// Starts a manager that probes, stores and evaluates in one process, and lets it warm up.
+fn start_whole(dir: &Dir, name: &str, sink: &Sink) -> Running {
     let config = dir.join(&format!("{name}.json"));
     let data = dir.join(&format!("{name}-data"));
     let targets = target_list(TARGETS, |n| sink.ports[n % 4]);
@@ -53,9 +62,15 @@ fn whole_cpu_us(dir: &Dir, name: &str, sink: &Sink) -> f64 {
     let manager = Running::start(MANAGER, &args, &dir.join(name));
     until("results are stored", SCRIPT_TIMEOUT, || data.join("history").exists().then_some(()));
     clock::sleep(WARM_UP);
+    manager
+}
+
+fn whole_cpu_us(dir: &Dir, name: &str, sink: &Sink) -> f64 {
+    let manager = start_whole(dir, name, sink);
     let cpu_us = manager.cpu_us_per_second(SECONDS) / POOL_RATE;
 
     // Dividing by the scheduled rate is valid only if the probes were really made.
+    let data = dir.join(&format!("{name}-data"));
     let args = ["export", "--data", arg(&data)];
     let records = Running::start(MANAGER, &args, &dir.join("export")).wait();
     assert!(records.matches(r#""ok":true"#).count() >= 2 * TARGETS, "results are missing");
