@@ -249,17 +249,15 @@ pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
 /// agents, which would make every agent probe it.
 fn remove_revoked(fleet: &mut Fleet, name: &Name, path: &Path) -> Result<String> {
     let path = path.display();
-    let error = match fleet.remove_agent(name) {
-        Ok(true) => return Ok(format!("{name} was removed, and its key no longer works\n")),
-        Ok(false) => return Err(Error::new(format!("{path} has no agent named {name}"))),
-        Err(error) => error,
+    let Some((reason, _)) = fleet.need_for(name) else {
+        if !fleet.remove_agent(name)? {
+            return Err(Error::new(format!("{path} has no agent named {name}")));
+        }
+        return Ok(format!("{name} was removed, and its key no longer works\n"));
     };
     if let Some(agent) = fleet.agents.iter_mut().find(|agent| agent.name == *name) {
         agent.use_join_key();
     }
-    // Keep only the part of the error before the colon. The rest is advice that doesn't apply to
-    // this command.
-    let reason = error.split(": ").next().unwrap_or_default();
     Ok(format!(
         "the key of {name} no longer works\n\
          {reason}, so it stays in {path}: invite it again to replace the machine\n"

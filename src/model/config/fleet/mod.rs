@@ -224,19 +224,8 @@ impl Fleet {
     /// Fails if this is the only agent of a target or group, or if it is the built-in agent and
     /// there is no other. The fleet is then left unchanged.
     pub fn remove_agent(&mut self, name: &Name) -> Result<bool, String> {
-        let dependents = self.probed_only_by(name);
-        if !dependents.is_empty() {
-            let dependents = dependents.join(", ");
-            return Err(format!(
-                "only {name} probes {dependents}: first choose another agent, with: set NAME agents=AGENT"
-            ));
-        }
-        let is_only_agent =
-            matches!(&self.agents[..], [only] if only.name == *name && !only.is_implied);
-        if is_only_agent && name.as_str() == BUILT_IN {
-            return Err(format!(
-                "{name} is the only agent: let another one join first, with tcpmon-manager invite NAME"
-            ));
+        if let Some((reason, remedy)) = self.need_for(name) {
+            return Err(format!("{reason}: {remedy}"));
         }
 
         for agents in self.targets.iter_mut().filter_map(|target| target.agents.as_mut()) {
@@ -263,8 +252,8 @@ impl Fleet {
         Ok(existed)
     }
 
-    /// Returns the targets and groups (as `group:NAME`) that list `agent` as their only agent.
-    fn probed_only_by(&self, agent: &Name) -> Vec<String> {
+    /// Returns why `agent` can't be removed and how to change that, or `None` if it can be.
+    pub(crate) fn need_for(&self, agent: &Name) -> Option<(String, &'static str)> {
         let only_agent = std::slice::from_ref(agent);
         let mut names = Vec::new();
         for target in &self.targets {
@@ -277,7 +266,15 @@ impl Fleet {
                 names.push(format!("{GROUP}{}", group.name));
             }
         }
-        names
+        if !names.is_empty() {
+            let remedy = "first choose another agent, with: set NAME agents=AGENT";
+            return Some((format!("only {agent} probes {}", names.join(", ")), remedy));
+        }
+        let is_only_agent =
+            matches!(&self.agents[..], [only] if only.name == *agent && !only.is_implied);
+        let remedy = "let another one join first, with tcpmon-manager invite NAME";
+        (is_only_agent && agent.as_str() == BUILT_IN)
+            .then(|| (format!("{agent} is the only agent"), remedy))
     }
 
     /// Returns the target's settings, falling back to the fleet's `defaults`.
