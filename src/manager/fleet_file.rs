@@ -395,7 +395,8 @@ pub fn attach_catalogue(fleet: &mut Fleet, data: &Path, now: Wall) -> Result<Cat
         lines => CatalogueSource::DamagedFile(lines),
     };
 
-    let edits = read_if_exists(&data.join(EDITS_FILE), EDITS_BYTES_MAX)?;
+    let edits = StateFile::new(data.join(EDITS_FILE), "edits").with_limit(EDITS_BYTES_MAX);
+    let edits = edits.read_bytes()?.unwrap_or_default();
     let edits = String::from_utf8_lossy(&edits);
     let is_behind =
         if catalogue.is_empty() { has_been_used(data) } else { catalogue.lacks(&edits) };
@@ -441,10 +442,6 @@ fn read_catalogue(data: &Path, now: Wall) -> Result<(Catalogue, CatalogueFiles<u
     damaged.main += usize::from(is_empty(main));
     damaged.supplement += usize::from(is_empty(supplement));
     Ok((catalogue, damaged))
-}
-
-fn read_if_exists(path: &Path, bytes_max: usize) -> Result<Vec<u8>> {
-    if files::exists(path) { files::read_bounded(path, bytes_max) } else { Ok(Vec::new()) }
 }
 
 /// Returns whether a data directory contains any history, or has ever been used to load a fleet.

@@ -458,12 +458,8 @@ pub fn resolve_patterns(texts: &[String], fleet: &Fleet) -> Result<Vec<Pattern>>
 /// Returns the part of the fleet that the command-line patterns in `texts` select. If `texts` is
 /// empty, the whole fleet is selected.
 pub fn select_part(texts: &[String], fleet: &Fleet) -> Result<Selection> {
-    let patterns = resolve_patterns(texts, fleet)?;
-    if patterns.is_empty() {
-        return Ok(Selection::default());
-    }
-    check_patterns(&patterns, fleet)?;
-    Ok(fleet.select(&patterns))
+    check_patterns(&resolve_patterns(texts, fleet)?, fleet)?;
+    select_past(texts, fleet)
 }
 
 /// Like [`select_part`], for a query about the past. The arguments may also name targets and groups

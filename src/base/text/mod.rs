@@ -149,6 +149,15 @@ pub fn format_list<S: Borrow<str>>(names: &[S], max: usize) -> String {
     }
 }
 
+/// Keeps the first `max` lines, and replaces any others with one that `summary` makes from their
+/// number.
+pub(crate) fn limit_lines(lines: &mut Vec<String>, max: usize, summary: fn(usize) -> String) {
+    if lines.len() > max {
+        let omitted = lines.drain(max..).count();
+        lines.push(summary(omitted));
+    }
+}
+
 /// Appends a colon and `cause` to `message`, unless `cause` is empty.
 pub fn with_cause(message: &str, cause: &str) -> String {
     if cause.is_empty() { message.to_string() } else { format!("{message}: {cause}") }

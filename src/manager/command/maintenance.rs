@@ -1,13 +1,14 @@
 //! `tcpmon-manager maintenance`: adds, removes and lists maintenance windows.
 
 use crate::base::error::{Error, Result};
-use crate::base::json::{self, Object};
+use crate::base::json;
 use crate::base::units::pluralize;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
 use crate::manager::command::editor::{FleetEditor, JSON, escaped_lines};
+use crate::manager::command::set::write_entry;
 use crate::manager::fleet_file;
 use crate::model::config::Fleet;
-use crate::model::config::edit::{Section, Setting};
+use crate::model::config::edit::{Section, Selector, Setting};
 use crate::model::maintenance::Pattern;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 
@@ -35,15 +36,9 @@ the time out of reports.
     free_max: WORDS_MAX,
 };
 
-/// A window's number and its settings, for display.
-struct ShownWindow {
-    number: usize,
-    settings: Vec<Setting>,
-}
-
 /// The windows to show after a command, and the number of windows that it has ended.
 struct Outcome {
-    windows: Vec<ShownWindow>,
+    windows: Vec<(Selector, Vec<Setting>)>,
     removed: usize,
 }
 
@@ -79,7 +74,7 @@ pub(super) fn command(args: &Args, editor: &FleetEditor<'_>) -> Result<String, E
     let Outcome { windows, removed } = &edited.output;
     if args.flag("--json") {
         return Ok(editor.document(edited.is_changed, |o| {
-            o.u64("removed", *removed as u64).objects("windows", windows, write_window);
+            o.u64("removed", *removed as u64).objects("windows", windows, write_entry);
         }));
     }
     let mut text = String::new();
@@ -95,9 +90,7 @@ pub(super) fn command(args: &Args, editor: &FleetEditor<'_>) -> Result<String, E
 fn list(fleet: &Fleet, pattern: &Pattern, is_json: bool) -> Result<String> {
     let windows = show(fleet, fleet.windows_of(pattern).map_err(Error::new)?);
     Ok(if is_json {
-        json::document(|o| {
-            _ = o.field("changed", &false).objects("windows", &windows, write_window)
-        })
+        json::document(|o| _ = o.field("changed", &false).objects("windows", &windows, write_entry))
     } else if windows.is_empty() {
         "No maintenance is planned.\n".to_string()
     } else {
@@ -105,26 +98,18 @@ fn list(fleet: &Fleet, pattern: &Pattern, is_json: bool) -> Result<String> {
     })
 }
 
-fn show(fleet: &Fleet, indices: Vec<usize>) -> Vec<ShownWindow> {
+fn show(fleet: &Fleet, indices: Vec<usize>) -> Vec<(Selector, Vec<Setting>)> {
     let mut windows = Vec::new();
     for index in indices {
-        let settings = fleet.written_settings(Section::Window, index);
-        windows.push(ShownWindow { number: index + 1, settings });
+        let entry = Selector::new(Section::Window, &(index + 1).to_string());
+        windows.push((entry, fleet.written_settings(Section::Window, index)));
     }
     windows
 }
 
-fn describe(windows: &[ShownWindow]) -> String {
-    escaped_lines(windows.iter().map(|ShownWindow { number, settings }| {
+fn describe(windows: &[(Selector, Vec<Setting>)]) -> String {
+    escaped_lines(windows.iter().map(|(entry, settings)| {
         let settings = settings.iter().map(|Setting { key, value }| format!("{key} = {value}"));
-        format!("window:{number}: {}", settings.collect::<Vec<_>>().join("; "))
+        format!("{entry}: {}", settings.collect::<Vec<_>>().join("; "))
     }))
-}
-
-fn write_window(o: &mut Object<'_>, window: &ShownWindow) {
-    o.str("entry", &format!("window:{}", window.number)).object("settings", |o| {
-        for Setting { key, value } in &window.settings {
-            o.str(key, value);
-        }
-    });
 }

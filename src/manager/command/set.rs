@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use crate::base::error::{Error, Result};
 use crate::base::json::{self, Object};
-use crate::base::text::format_list;
+use crate::base::text::{format_list, limit_lines};
 use crate::base::units::pluralize;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
 use crate::manager::command::editor::{Edited, FleetEditor, JSON, escaped_lines};
@@ -217,12 +217,9 @@ pub(super) fn describe(editor: &FleetEditor<'_>, edited: &Edited<SetOutcome>) ->
     let SetOutcome { changes, hints } = &edited.output;
     // The `was` key that a rename adds only repeats the old name.
     let is_rename = changes.iter().any(|change| change.key == "name");
-    let changes: Vec<_> = changes.iter().filter(|it| !(is_rename && it.key == "was")).collect();
-    let mut lines: Vec<String> =
-        changes.iter().take(LISTED_CHANGES_MAX).map(|change| change.to_string()).collect();
-    if changes.len() > LISTED_CHANGES_MAX {
-        lines.push(format!("and {}", pluralize(changes.len() - LISTED_CHANGES_MAX, "more change")));
-    }
+    let changes = changes.iter().filter(|it| !(is_rename && it.key == "was"));
+    let mut lines: Vec<String> = changes.map(Change::to_string).collect();
+    limit_lines(&mut lines, LISTED_CHANGES_MAX, |n| format!("and {}", pluralize(n, "more change")));
     lines.extend(hints.iter().cloned());
     escaped_lines(lines) + &editor.describe_saving(edited.is_changed)
 }
@@ -232,13 +229,7 @@ fn list_settings(fleet: &Fleet, selector: &Selector, is_json: bool) -> Result<St
     let entries = fleet.list_settings(selector).map_err(Error::new)?;
     if is_json {
         return Ok(json::document(|o| {
-            o.field("changed", &false).objects("entries", &entries, |o, (entry, settings)| {
-                o.str("entry", &entry.to_string()).object("settings", |o| {
-                    for Setting { key, value } in settings {
-                        o.str(key, value);
-                    }
-                });
-            });
+            o.field("changed", &false).objects("entries", &entries, write_entry);
         }));
     }
     let mut lines = Vec::new();
@@ -249,4 +240,13 @@ fn list_settings(fleet: &Fleet, selector: &Selector, is_json: bool) -> Result<St
         lines.extend(settings.iter().map(|Setting { key, value }| format!("  {key} = {value}")));
     }
     Ok(escaped_lines(lines))
+}
+
+/// Writes an entry of the fleet file with its settings, as they would be typed.
+pub(super) fn write_entry(o: &mut Object<'_>, (entry, settings): &(Selector, Vec<Setting>)) {
+    o.str("entry", &entry.to_string()).object("settings", |o| {
+        for Setting { key, value } in settings {
+            o.str(key, value);
+        }
+    });
 }

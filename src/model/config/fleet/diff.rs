@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use super::Fleet;
 
+use crate::base::text::limit_lines;
 use crate::model::config::schema::settings_with_secrets;
 use crate::model::maintenance::Pattern;
 
@@ -47,11 +48,7 @@ impl Fleet {
         }
         lines.extend(old_entries.into_keys().map(|label| format!("{label} was removed")));
 
-        if lines.len() > LINES_MAX {
-            let omitted = lines.len() - LINES_MAX;
-            lines.truncate(LINES_MAX);
-            lines.push(format!("and {omitted} more changes"));
-        }
+        limit_lines(&mut lines, LINES_MAX, |n| format!("and {n} more changes"));
         lines
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::placement::{Placement, Placements, Stage, written_scope};
 use super::{Candidate, Outcome, Roster, Rule, Sighting};
-use crate::base::text::format_list;
+use crate::base::text::{format_list, limit_lines};
 use crate::base::units::AddressScope;
 use crate::model::Name;
 use crate::model::config::{Fleet, FleetTarget};
@@ -90,10 +90,7 @@ impl Fleet {
             };
             warnings.extend(warning);
         }
-        if warnings.len() > NAMED_MAX {
-            let more = warnings.drain(NAMED_MAX..).count();
-            warnings.push(format!("the same applies to {more} more"));
-        }
+        limit_lines(&mut warnings, NAMED_MAX, |n| format!("the same applies to {n} more"));
         warnings.extend(self.exposure_warnings(targets, Some(placements)));
         warnings
     }

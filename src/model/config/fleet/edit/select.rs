@@ -5,7 +5,7 @@ use std::fmt;
 use std::slice::from_ref;
 
 use crate::base::keyword::words;
-use crate::base::text::format_list;
+use crate::base::text::{format_list, limit_lines};
 use crate::base::units::pluralize;
 use crate::model::config::{Fleet, unknown_name_message};
 use crate::model::maintenance::{Pattern, any_matches};
@@ -172,10 +172,6 @@ pub(crate) fn fail_on_problems(mut problems: Vec<String>) -> Result<(), String> 
     if problems.is_empty() {
         return Ok(());
     }
-    if problems.len() > PROBLEMS_MAX {
-        let omitted = problems.len() - PROBLEMS_MAX;
-        problems.truncate(PROBLEMS_MAX);
-        problems.push(format!("and {}", pluralize(omitted, "more problem")));
-    }
+    limit_lines(&mut problems, PROBLEMS_MAX, |n| format!("and {}", pluralize(n, "more problem")));
     Err(problems.join("\n"))
 }
