@@ -1017,6 +1017,10 @@ mod tests {
 
     /// Adds earlier runs of `records` records each to the spool. Each run's number is also its epoch.
     fn write_earlier_runs(runs: Range<u64>, records: u64) {
+        write_earlier_runs_at(runs, records, Wall(0));
+    }
+
+    fn write_earlier_runs_at(runs: Range<u64>, records: u64, at: Wall) {
         let id = connected_agent().0.hello().id;
         for run in runs {
             let epoch = Epoch(run);
@@ -1024,7 +1028,7 @@ mod tests {
             let mut spool = Appender::new(Path::new("/a/spool"), base, 1 << 20);
             for seq in 1..=records {
                 let mut line = String::new();
-                let record = Record { seq, at: Wall(0), body: Body::Start { version: "1".into() } };
+                let record = Record { seq, at, body: Body::Start { version: "1".into() } };
                 record.write(&mut line);
                 spool.add(&line, record.span(), None);
             }
@@ -1050,6 +1054,20 @@ mod tests {
         let first = fork_for(&hello());
         assert_eq!(fork_for(&Hello { at: Wall(77), ..hello() }), first);
         assert_ne!(fork_for(&Hello { id: Id(77), ..hello() }).epoch, first.epoch);
+    }
+
+    #[test]
+    fn different_records_are_forked_under_different_epochs() {
+        let epochs = [Wall(1), Wall(2)].map(|at| {
+            let (_time, _disk) = (time::start(1), disk::start());
+            write_earlier_runs_at(2..3, 1, at);
+            let agent = SimAgent::start(Path::new("/a"), &"a".parse().unwrap(), 1 << 20).unwrap();
+            let (_, mut session) = agent.accept(&hello()).unwrap();
+            let other = Some("00000000".to_string());
+            let cursor = Cursor { epoch: Epoch(2), seq: 1, record: Some(1), c: other };
+            resume(&mut session, cursor).forks[0].epoch
+        });
+        assert_ne!(epochs[0], epochs[1]);
     }
 
     #[test]
