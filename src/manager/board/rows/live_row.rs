@@ -230,6 +230,10 @@ impl LiveRow {
 
     fn mark_seen(&mut self, at: Wall, ok: bool) {
         self.last_seen = self.last_seen.max(Some(at));
+        if self.is_stale() {
+            // The start of the stale period depends on `last_seen`.
+            self.mark_changed();
+        }
         if ok {
             self.last_success_at = self.last_success_at.max(Some(at));
         }
@@ -286,7 +290,7 @@ impl LiveRow {
             .as_ref()
             .is_some_and(|last| last.at == result.at && last.why.is_none() == is_success);
         if is_duplicate {
-            self.last_seen = self.last_seen.max(Some(probed_at));
+            self.mark_seen(probed_at, false);
             return;
         }
 

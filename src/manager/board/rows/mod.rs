@@ -374,4 +374,18 @@ mod tests {
         rows.update_timelines(at(21));
         assert_eq!(rows.is_responding(TargetNo(0)), Some(false));
     }
+
+    #[test]
+    fn a_repeated_result_can_move_the_start_of_a_stale_period() {
+        let mut rows = rows_of(&fleet(&["a"], &["db"], "1"), &[("a", "db", "++")]);
+        // As after a backlog that ends with a later result than the agent had sent ahead of it.
+        rows.update(RowNo(0), |row| row.last_seen = Some(at(0).before(Duration::from_secs(15))));
+        rows.mark_all_dirty();
+        rows.update_timelines(at(100));
+        let repeated = RowResult::new(at(10), 1_000, None);
+        rows.update(RowNo(0), |row| row.apply_latest_result(repeated, at(0), |at| at, false));
+        rows.update_timelines(at(100));
+        let changes = &rows.timelines().target(TargetNo(0)).changes;
+        assert_eq!(**changes, [(at(0), State::Up), (at(20), State::Stale)]);
+    }
 }
