@@ -11,28 +11,37 @@ const OUTAGES_MAX: usize = 64;
 
 /// The most recent finished outages, in the order in which the manager learned of them.
 #[derive(Debug, Default)]
-pub(super) struct FinishedOutages(Vec<FinishedOutage>);
+pub(super) struct FinishedOutages {
+    list: Vec<FinishedOutage>,
+    /// The latest outage whose end was corrected, as it was first recorded.
+    uncorrected: Option<Span>,
+}
 
-times!(FinishedOutages: 0);
+times!(FinishedOutages: list, uncorrected);
 
 impl FinishedOutages {
     pub fn all(&self) -> &[FinishedOutage] {
-        &self.0
+        &self.list
     }
 
     pub fn push(&mut self, outage: FinishedOutage) {
-        self.0.drain(..(self.0.len() + 1).saturating_sub(OUTAGES_MAX));
-        self.0.push(outage);
+        self.list.drain(..(self.list.len() + 1).saturating_sub(OUTAGES_MAX));
+        self.list.push(outage);
     }
 
-    /// Returns whether `outage` overlaps one that is already recorded.
+    /// Returns whether `outage` overlaps one that is already recorded, or lies within the part that
+    /// a correction has cut off.
     ///
     /// If the list is full, this also returns `true` for an outage that is older than all of its
     /// entries, because the outage may have been dropped from the list.
     pub fn contains(&self, outage: &Span) -> bool {
-        let is_full = self.0.len() == OUTAGES_MAX;
-        (is_full && outage.until <= self.0[0].until)
-            || self.0.iter().any(|known| known.from <= outage.until && outage.from <= known.until)
+        let is_full = self.list.len() == OUTAGES_MAX;
+        (is_full && outage.until <= self.list[0].until)
+            || self.uncorrected.is_some_and(|known| known.overlap(*outage) == Some(*outage))
+            || self
+                .list
+                .iter()
+                .any(|known| known.from <= outage.until && outage.from <= known.until)
     }
 
     /// Moves the end of the latest outage forward if the target's current `outages` show that it
@@ -42,13 +51,15 @@ impl FinishedOutages {
     /// that saw it, for example when probes were backing off. With the correction, a notification
     /// that is still delayed by `group_wait` states the same outage duration as the uptime report.
     pub fn correct_last_recovery(&mut self, outages: &[Span]) -> Option<(Wall, Wall)> {
-        let recorded = self.0.last_mut()?;
+        let recorded = self.list.last_mut()?;
         let outage = outages.iter().find(|outage| outage.contains(recorded.from))?;
         let has_later_outage =
             outages.iter().any(|other| other.from > outage.from && other.from < recorded.until);
         if outage.until >= recorded.until || has_later_outage {
             return None;
         }
+        let span = Span { from: recorded.from, until: recorded.until };
+        self.uncorrected = self.uncorrected.filter(|first| first.from == span.from).or(Some(span));
         Some((std::mem::replace(&mut recorded.until, outage.until), outage.until))
     }
 }
@@ -85,6 +96,17 @@ mod tests {
             (vec![span(100, 120), span(130, 150)], None),
         ] {
             assert_eq!(recorded(1).correct_last_recovery(&outages), expected, "{outages:?}");
+        }
+    }
+
+    #[test]
+    fn the_part_that_a_correction_cuts_off_is_no_new_outage() {
+        let mut outages = recorded(1);
+        for until in [130, 120] {
+            assert!(outages.correct_last_recovery(&[span(100, until)]).is_some());
+            assert!(outages.contains(&span(140, 150)));
+            // Nobody knows of an outage that outlasts the recorded one.
+            assert!(!outages.contains(&span(140, 160)));
         }
     }
 }
