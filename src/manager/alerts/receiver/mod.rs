@@ -7,7 +7,8 @@
 //! At most one message is in flight. If it is overtaken by events while it waits for a retry, or
 //! cannot be delivered for several minutes, it is replaced by one with the current state. The old
 //! message may have arrived despite the error, so the new one repeats the problems that persist and
-//! reports the end of those that don't.
+//! reports the end of those that don't. A message that was never sent, because it was still waiting
+//! for the disk, leaves no such doubt.
 //!
 //! Comparing states would miss an outage that began and ended between two messages. Finished
 //! outages therefore have sequence numbers, and each message lists those that the receiver has not
@@ -125,6 +126,8 @@ pub struct Receiver {
     /// The end of the pause that follows a large message.
     paused_until: Option<Wall>,
     delivery: Delivery,
+    /// Whether the message in flight is known not to have been sent yet.
+    is_unsent: bool,
     /// Whether the message in flight was no longer true when the state was last observed.
     is_overtaken: bool,
     /// Whether the manager's own line was down when the state was last observed.
@@ -154,7 +157,7 @@ impl Times for Origin {
 }
 
 times!(Receiver: state, waiting_since, due_at, origin, paused_until, delivery, disabled,
-    repaired_at, save_at, incident_at; rule, part, zone, routing, is_overtaken,
+    repaired_at, save_at, incident_at; rule, part, zone, routing, is_unsent, is_overtaken,
     is_offline, is_rejecting, is_failure_past);
 
 impl Receiver {
@@ -268,7 +271,12 @@ impl Receiver {
         self.is_overtaken =
             replaceable.is_some_and(|message| self.comparison().is_overtaken(source, message, now));
         if self.is_outdated(now) {
-            self.state.give_up(&self.rule);
+            if self.is_unsent {
+                self.state.in_flight = None;
+                self.state.incidents_in_flight.clear();
+            } else {
+                self.state.give_up(&self.rule);
+            }
             self.delivery = Delivery::Idle;
             self.is_overtaken = false;
             self.save_at = Some(now);
@@ -431,6 +439,7 @@ impl Receiver {
         let incidents = self.state.incidents_after(&message.events, review);
         self.state.put_in_flight(message, last_outage_no, incidents);
         self.delivery = Delivery::Waiting { until: now };
+        self.is_unsent = true;
     }
 
     /// Returns whether to hold back the next message until the `group_wait` delay and any quiet
@@ -538,6 +547,7 @@ impl Receiver {
             return None;
         }
         self.delivery = Delivery::Sending;
+        self.is_unsent = false;
         self.state.in_flight.clone()
     }
 

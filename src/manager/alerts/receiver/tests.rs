@@ -720,6 +720,26 @@ fn an_overtaken_message_that_did_arrive_is_followed_by_its_recovery() {
 }
 
 #[test]
+fn a_message_that_is_overtaken_before_it_is_sent_leaves_no_doubt() {
+    for is_restarted in [false, true] {
+        let mut play = play(chat(), "1 db down:\n20: db down<up");
+        // A slow disk holds up the message about a recovery, which then turns out to be wrong.
+        play.world.facts.insert(subject("db"), Some(Condition::Fine.since(at(21))));
+        for second in 21..40 {
+            play.receiver.observe(&play.world, &name("host"), at(second), || "m".to_string());
+        }
+        assert!(play.receiver.state.in_flight.is_some());
+        if is_restarted {
+            // The previous run may have sent it.
+            play.receiver = Receiver::new(chat(), Selection::default(), play.receiver.state);
+        }
+        play.world.facts.insert(subject("db"), Some(Condition::Down.since(at(1))));
+        play.second = 40;
+        assert_eq!(play.until(99).len(), usize::from(is_restarted));
+    }
+}
+
+#[test]
 fn a_target_that_is_muted_and_removed_before_its_alert_arrives_is_never_mentioned() {
     let unheard = "0 away:\n1 db down:\n20 db muted:\n21 back:\n100 db gone:\n999:";
     play(chat(), unheard);
