@@ -64,6 +64,8 @@ pub struct Fleet {
     pub crashes: Option<Crashes>,
     /// When the heartbeat's job next runs, if the fleet has one.
     job_at: Option<Mono>,
+    /// The latest deadline that the agent may have restored in place of one that it couldn't save.
+    outdated_deadline: Option<Mono>,
     receivers_down_until: Mono,
     /// Until when alerts were held back by a clock step, quiet hours or a power cut.
     held_back_at: Mono,
@@ -117,6 +119,7 @@ impl Fleet {
             fault_at: None,
             crashes: None,
             job_at: None,
+            outdated_deadline: None,
             receivers_down_until: Mono(0),
             held_back_at: Mono(0),
             history_limit,
@@ -346,6 +349,10 @@ impl Fleet {
                 1 => HopReply::TimeExceeded([10, 0, 0, 1].into()),
                 _ => HopReply::TimeExceeded([198, 51, 100, 1].into()),
             });
+            if self.outdated_deadline.is_some_and(|deadline| now <= deadline) {
+                let mut of_job = results.iter().filter(|of| number(&of.target) == Some(JOB));
+                self.truth.has_lost_check_in |= of_job.any(|of| !of.ok() && !of.is_unknown());
+            }
             let last = agent.last();
             self.truth.agent_records(a, last, &self.agents[a]);
             self.truth.records(a, results);
@@ -619,6 +626,12 @@ impl Fleet {
         let refused = self.agents[a].program.as_ref();
         let refused = refused.is_some_and(SimAgent::is_refused);
         self.truth.agent_stopped(a, power, refused);
+        let now = clock::mono();
+        let fails_until = self.agents[a].writes_fail_until;
+        if a == 0 && fails_until.is_some_and(|until| now.since(until) < SAVED_WITHIN) {
+            // The grace time is half of the period.
+            self.outdated_deadline = Some(now.after(JOB_PERIOD * 3 / 2));
+        }
         if power {
             self.agents[a].cut_power(start_at, &mut self.dice)
         } else {

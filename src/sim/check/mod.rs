@@ -36,7 +36,7 @@ use super::devices::is_device;
 use super::extremes::{HOSTILE, HOSTILE_ID};
 use super::fleet::Fleet;
 use super::host::Host;
-use super::operator::{first_name, number};
+use super::operator::{JOB, first_name, number};
 use crate::agent::simulated::{FLUSH_DEFAULT, SimAgent};
 use crate::base::json;
 use crate::manager::command::audit::{self, EpochAudit};
@@ -139,6 +139,8 @@ pub struct Truth {
     pub up: Vec<bool>,
     /// Whether each target has ever been down.
     pub was_down: Vec<bool>,
+    /// Whether a check-in that the agent couldn't save has counted as missed, since the last calm.
+    pub has_lost_check_in: bool,
     /// The text of the valid fleet file.
     pub fleet: String,
     /// Every secret that a manager has issued for the heartbeat. Its job calls all their URLs.
@@ -174,6 +176,7 @@ impl Truth {
         Truth {
             up: vec![true; targets],
             was_down: vec![false; targets],
+            has_lost_check_in: false,
             fleet: String::new(),
             secrets: BTreeSet::new(),
             agents: vec![AgentTruth::default(); agents],
@@ -427,7 +430,9 @@ impl Truth {
     /// Checks an alert that manager `m` tries to deliver. A target that has always responded must
     /// never be reported as down, whatever happened to agents and managers.
     pub fn notify(&mut self, m: usize, message: &Alert, delivery: Delivery) -> CheckResult {
-        let was_down = |name: &Name| number(name).is_none_or(|t| self.was_down[t]);
+        let was_down = |name: &Name| {
+            number(name).is_none_or(|t| self.was_down[t] || (t == JOB && self.has_lost_check_in))
+        };
         let is_wrong = |event: &&AlertEvent| {
             let is_outage = event.is.condition == Condition::Down || event.is_past();
             is_outage && matches!(&event.subject, Subject::Target(name) if !was_down(name))
@@ -696,6 +701,7 @@ impl Fleet {
     pub fn check_calm(&mut self) -> CheckResult {
         self.check_agents()?;
         self.truth.times.recovered();
+        self.truth.has_lost_check_in = false;
         for (m, host) in self.managers.iter().enumerate() {
             host.enter();
             let Some(manager) = &host.program else {
