@@ -295,6 +295,7 @@ impl AgentState {
             None => self.insert_set(ClockSetting { seq: AWAITED, ..measured }),
             Some(set) if set.seq == AWAITED || set.ahead_ms.is_none() => {
                 set.ahead_ms = Some(set.base_ms.saturating_sub(booted_ms));
+                set.is_settled = None;
             }
             // Discard the measurement, because the agent's clock was stepped and the `clock` record
             // for that step has not arrived yet.
@@ -441,15 +442,15 @@ impl AgentState {
         }
 
         let awaited = self.clock_sets.iter().position(|set| set.boot == boot && set.seq == AWAITED);
-        let booted_ms = awaited.and_then(|index| self.clock_sets.remove(index).booted_ms());
+        let measured = awaited.map(|index| self.clock_sets.remove(index)).unwrap_or_default();
         self.insert_set(ClockSetting {
             epoch,
             seq,
             boot,
             base_ms,
             up_ms: Some((up_ms, up_ms)),
-            ahead_ms: booted_ms.map(|booted_ms| base_ms.saturating_sub(booted_ms)),
-            ..ClockSetting::default()
+            ahead_ms: measured.booted_ms().map(|booted_ms| base_ms.saturating_sub(booted_ms)),
+            ..measured
         });
     }
 

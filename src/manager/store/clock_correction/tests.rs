@@ -600,6 +600,25 @@ fn records_get_their_true_times() {
 }
 
 #[test]
+fn an_offset_that_awaits_its_clock_record_follows_only_the_clock_that_measured_it() {
+    for reboots in [false, true] {
+        let mut play = Play::new(0);
+        play.runs(60 * S);
+        // The manager stops after the first keepalive, before any record has arrived.
+        let waiting = std::mem::take(&mut play.waiting);
+        play.connects();
+        play.connected = false;
+        play.waiting = waiting;
+        if reboots {
+            play.boots(0);
+        }
+        play.manager_starts(HOUR);
+        play.manager_sets(0);
+        assert_eq!(play.worst(), (0, 0), "reboots: {reboots}");
+    }
+}
+
+#[test]
 fn a_stored_clock_step_still_counts_if_a_fork_repeats_it() {
     let mut play = Play::new(0);
     play.connects();
