@@ -381,7 +381,6 @@ impl Fleet {
 
     fn step_manager(&mut self, m: usize) -> Result<(), String> {
         let now = clock::mono();
-        let path = fleet_path(m);
         let host = &mut self.managers[m];
         if let Some(manager) = &mut host.program {
             let storm = self.fault_at.is_some();
@@ -422,6 +421,7 @@ impl Fleet {
             }
             if host.writes_fail_until.is_none() {
                 self.truth.alerts_saved(m);
+                self.truth.times.mark_saved(m);
                 host.unsaved_step.take_if(|(at, _)| now.since(*at) >= SAVED_WITHIN);
             }
             notices.extend(manager.notices());
@@ -443,6 +443,7 @@ impl Fleet {
         // manager, only with `take_over`.
         let others = self.managers.len() > 1 || self.truth.is_rolled_back(m);
         let take_over = m == 0 && others;
+        let path = fleet_path(m);
         let host = &mut self.managers[m];
         match SimManager::start(&host.dir, &host.name, &path, take_over, self.history_limit) {
             Ok(manager) => {

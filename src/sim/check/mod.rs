@@ -400,6 +400,7 @@ impl Truth {
     pub fn manager_stopped(&mut self, m: usize) {
         self.announced.retain(|(of, _), _| *of != m);
         self.managers[m].notified.forget_unsaved();
+        self.times.forget_unsaved(m);
     }
 
     /// Fails if a manager ends a session for a reason that only a bug can cause.

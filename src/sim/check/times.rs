@@ -1,6 +1,6 @@
 //! Checks that managers recover the true time of each result, even when agents' clocks are wrong.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use super::super::host::BEGINS_MS;
@@ -25,6 +25,10 @@ pub struct Times {
     met: Met,
     /// The value of `met` at each manager's last backup.
     backed_up: BTreeMap<usize, Met>,
+    /// The keys that a restore has removed from `met`. The first records of such a boot may be lost.
+    rolled_back: BTreeSet<(usize, u64, usize)>,
+    /// When each manager was last able to save its clock measurements.
+    saved_at: BTreeMap<usize, Mono>,
     stops: Vec<Stop>,
 }
 
@@ -57,6 +61,17 @@ impl Times {
         self.met.entry((a, boot, m)).or_insert(clock::mono());
     }
 
+    /// Records that manager `m` has had the chance to save its clock measurements.
+    pub fn mark_saved(&mut self, m: usize) {
+        self.saved_at.insert(m, clock::mono());
+    }
+
+    /// Forgets the boots that manager `m` first saw while its disk was failing.
+    pub fn forget_unsaved(&mut self, m: usize) {
+        let saved_at = self.saved_at.get(&m).copied();
+        self.met.retain(|(.., by), at| *by != m || Some(*at) <= saved_at);
+    }
+
     /// Records that manager `m` has stopped with a time that was ahead by `error_ms`.
     pub fn stopped(&mut self, m: usize, error_ms: i64) {
         self.stops.push(Stop { manager: m, error_ms, recovered_at: None });
@@ -79,6 +94,8 @@ impl Times {
             stop.recovered_at = None;
         }
         if let Some(known) = self.backed_up.get(&m) {
+            let later = self.met.keys().filter(|met| met.2 == m && !known.contains_key(met));
+            self.rolled_back.extend(later);
             self.met.retain(|met, _| met.2 != m || known.contains_key(met));
         }
     }
@@ -87,7 +104,7 @@ impl Times {
     fn estimate_error_max_ms(&self, a: usize, boot: u64, m: usize, made: Mono) -> i64 {
         let mut later = self.met.range((a, boot + 1, 0)..(a + 1, 0, 0));
         match later.find(|((.., by), _)| *by == m) {
-            Some(((_, next, _), at)) if *next > boot + 1 => {
+            Some((next, at)) if next.1 > boot + 1 || self.rolled_back.contains(next) => {
                 ESTIMATE_ERROR_MAX_MS.max(at.since(made).as_millis() as i64)
             }
             _ => ESTIMATE_ERROR_MAX_MS,
