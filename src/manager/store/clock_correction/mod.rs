@@ -422,6 +422,14 @@ impl AgentState {
                 || self.stored_steps.contains(&(set.epoch, set.seq))
         });
 
+        // If the run's first `clock` record was lost, a keepalive from before this step is the only
+        // evidence about the earlier records.
+        for set in self.clock_sets.iter_mut().filter(|set| set.epoch == epoch && seq > 0) {
+            if set.seq == AWAITED && set.up_ms.is_some_and(|(first, _)| first < up_ms) {
+                set.seq = 0;
+            }
+        }
+
         // Ignore duplicate `clock` records, and small clock steps that only correct drift.
         let previous = self.clock_sets.iter().rfind(|set| set.epoch == epoch && set.seq <= seq);
         if previous.is_some_and(|set| is_near(set.base_ms, base_ms)) {

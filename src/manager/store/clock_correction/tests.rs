@@ -704,3 +704,15 @@ fn what_an_earlier_version_worked_out_stays() {
     let time = |epoch, at: i64| clocks.manager_time(Epoch(epoch), 5, Wall(at as u64)).0 as i64;
     assert_eq!([time(1, now - 9), time(2, 60_000), time(3, now)], [now - 9, now, now]);
 }
+
+#[test]
+fn a_step_does_not_move_earlier_results_if_the_first_clock_record_is_lost() {
+    let mut play = Play::new(0);
+    play.runs(60 * S);
+    play.waiting.retain(|(_, record, _)| !matches!(record.body, Body::Clock { .. }));
+    play.connects();
+    play.runs(60 * S);
+    play.ahead += HOUR;
+    play.runs(60 * S);
+    assert_eq!(play.worst(), (0, 0));
+}
