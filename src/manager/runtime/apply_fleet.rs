@@ -183,7 +183,7 @@ impl Core {
         let since = state.resume_at(now).before(lookback);
         self.board().set_replay_start(agent, since);
         for (_, id, dir) in histories.iter().filter(|(name, ..)| name == agent) {
-            let clocks = Clocks::new(&state, *id);
+            let clocks = Clocks::in_run_order(&state, *id);
             // Lock the shared state separately for each record, so that replaying up to an hour of
             // history doesn't block other threads.
             replay::replay_period(

@@ -172,18 +172,20 @@ fn lines_within(
     period: Span,
     mut each: impl FnMut(Epoch, &[u8]),
 ) -> Result<()> {
-    // Sort the epochs by start time. Their numbers reflect the order in which they reached the
-    // manager, which may differ from the order in which they ran. An epoch that begins with a gap
-    // has no start time, and stays behind the one before it.
+    // Sort the epochs by rank and start time. Their numbers reflect the order in which they reached
+    // the manager, which may differ from the order in which they ran. An epoch that begins with a gap
+    // may have neither, and stays behind the one before it.
     let mut dated = Vec::new();
+    let mut rank = None;
     let mut start = None;
     for segments in epochs(dir)? {
         if let Some(first) = first_record(dir, &segments[0]).filter(|first| !is_gap(first)) {
             start = Some(clocks.manager_time(segments[0].epoch, first.seq, first.at));
         }
-        dated.push((start, segments));
+        rank = clocks.rank(segments[0].epoch).or(rank);
+        dated.push(((rank, start), segments));
     }
-    dated.sort_by_key(|(start, _)| *start);
+    dated.sort_by_key(|(order, _)| *order);
     let epochs: Vec<_> = dated.into_iter().map(|(_, segments)| segments).collect();
     let mut segments_left = count_until(dir, &epochs.concat(), clocks, period.until);
 
@@ -492,6 +494,23 @@ pub(in crate::manager) mod tests {
         [270, 0].into_iter().for_each(|at| current.put(minutes(at), ended("x")));
         assert_eq!(replayed(&current.dir, Wall(0)), [(0xe, 1), (0xe, 2), (0xf, 1), (0xf, 2)]);
         assert_eq!(replayed(&current.dir, minutes(1)), [(0xf, 1), (0xf, 2)]);
+    }
+
+    #[test]
+    fn the_latest_run_can_be_read_last_even_if_it_has_the_earliest_times() {
+        let data = tempfile::tempdir().unwrap();
+        let mut current = epoch(data.path(), ID, 1, F, ONE_SEGMENT);
+        current.put(ago(86_400_000), ended("x"));
+        epoch(data.path(), ID, 2, E, ONE_SEGMENT).put(ago(60_000), ended("x"));
+        let sets = [E, F].map(|epoch| agent_state::ClockSetting { epoch, ..Default::default() });
+        let state = AgentState { clock_sets: sets.to_vec(), ..AgentState::default() };
+        for (clocks, expected) in
+            [(Clocks::new(&state, ID), [F, E]), (Clocks::in_run_order(&state, ID), [E, F])]
+        {
+            let mut runs = Vec::new();
+            replay(&current.dir, &clocks, Wall(0), |epoch, _| runs.push(epoch)).unwrap();
+            assert_eq!(runs, expected);
+        }
     }
 
     #[test]

@@ -74,6 +74,8 @@ pub struct Clocks {
     runs: BTreeMap<Epoch, Vec<Offset>>,
     /// The clock offset, in milliseconds, for any agent run that has no entry in `runs`.
     default_ahead_ms: i64,
+    /// The position of each run in the agent's own order, if readers are to follow that order.
+    ranks: BTreeMap<Epoch, usize>,
 }
 
 impl Clocks {
@@ -89,7 +91,21 @@ impl Clocks {
         // different ID may come from another machine that used the same agent name.
         let latest_ms = if state.id == Some(id) { state.clock_offset_ms.unwrap_or(0) } else { 0 };
         let default_ahead_ms = state.otherwise_ms.unwrap_or(ignore_small(latest_ms));
-        Clocks { runs, default_ahead_ms }
+        Clocks { runs, default_ahead_ms, ranks: BTreeMap::new() }
+    }
+
+    /// Like [`Clocks::new`], but runs are read in the order in which they ran, whatever their times.
+    ///
+    /// The two orders differ if the manager's clock was set back and older runs kept their times.
+    /// A reader that rebuilds the current state must end with the latest run.
+    pub(crate) fn in_run_order(state: &AgentState, id: Id) -> Clocks {
+        let ranks = state.clock_sets.iter().map(|set| set.epoch).zip(0..).collect();
+        Clocks { ranks, ..Clocks::new(state, id) }
+    }
+
+    /// Returns the position of a run, or `None` if only its time can place it.
+    pub(super) fn rank(&self, epoch: Epoch) -> Option<usize> {
+        self.ranks.get(&epoch).copied()
     }
 
     /// Converts `at`, a timestamp in record `seq` of `epoch`, to the manager's time.
