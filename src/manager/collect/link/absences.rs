@@ -43,7 +43,7 @@ impl Link {
         }
 
         inner.unsaved |= inner.is_save_due;
-        std::mem::take(&mut inner.is_save_due)
+        inner.is_save_due
     }
 
     /// Marks the agent's ongoing disconnection as ended, because the agent was removed from the

@@ -524,10 +524,16 @@ impl Link {
         drop(board);
         inner.state.saved = now;
         let state = inner.state.clone();
+        let was_due = std::mem::take(&mut inner.is_save_due);
         // Release the lock, because saving can take seconds and would block incoming results.
         drop(inner);
         let saved = state.save(self.manager.data(), &self.name);
-        saved.inspect_err(|_| lock(&self.inner).unsaved = true)
+        if saved.is_err() {
+            let mut inner = lock(&self.inner);
+            inner.unsaved = true;
+            inner.is_save_due |= was_due;
+        }
+        saved
     }
 }
 

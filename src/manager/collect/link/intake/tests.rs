@@ -86,6 +86,22 @@ fn send(session: &mut SimLink, seq: u64) {
 }
 
 #[test]
+fn a_clock_step_stays_due_until_it_is_saved() {
+    let (_time, _disk) = (time::start(1), disk::start());
+    let manager = manager(1 << 30);
+    let session = begin(&manager, "greedy", 1);
+    let link = &session.link;
+    link.move_times(-86_400_000);
+    assert!(link.update_absences());
+    disk::with(|disk| disk.fail(Path::new(DATA), Some((0, disk::Failing::Full))));
+    assert!(link.save_if_changed().is_err());
+    assert!(link.update_absences());
+    disk::with(|disk| disk.fail(Path::new(DATA), None));
+    link.save_if_changed().unwrap();
+    assert!(!link.update_absences());
+}
+
+#[test]
 fn a_blank_line_is_a_keepalive_whose_answer_replaces_the_managers_own() {
     let (_time, _disk) = (time::start(1), disk::start());
     let manager = manager(1 << 30);
