@@ -34,7 +34,7 @@ const CALM_WITHIN: Duration = Duration::from_secs(240);
 /// A manager must retry a failing receiver within this time.
 const TRIED_WITHIN: Duration = Duration::from_secs(310);
 /// After its disk is repaired, a manager must save the state of its alerts within this time.
-const SAVED_WITHIN: Duration = Duration::from_secs(10);
+pub const SAVED_WITHIN: Duration = Duration::from_secs(10);
 /// How long a calm continues after the recovery, so that all alerts are delivered.
 const CALM_DURATION: Duration = Duration::from_secs(90);
 /// How much longer the calm lasts after the heartbeat's agent has started. After a power cut at a

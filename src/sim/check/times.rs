@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use super::super::fleet::SAVED_WITHIN;
 use super::super::host::BEGINS_MS;
 use crate::manager::store::agent_state::AgentState;
 use crate::manager::store::clock_correction::Clocks;
@@ -66,10 +67,11 @@ impl Times {
         self.saved_at.insert(m, clock::mono());
     }
 
-    /// Forgets the boots that manager `m` first saw while its disk was failing.
+    /// Forgets the boots that manager `m` first saw just before it stopped or its disk failed, or
+    /// during that failure.
     pub fn forget_unsaved(&mut self, m: usize) {
         let saved_at = self.saved_at.get(&m).copied();
-        self.met.retain(|(.., by), at| *by != m || Some(*at) <= saved_at);
+        self.met.retain(|(.., by), at| *by != m || Some(at.after(SAVED_WITHIN)) <= saved_at);
     }
 
     /// Records that manager `m` has stopped with a time that was ahead by `error_ms`.
