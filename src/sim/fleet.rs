@@ -17,6 +17,7 @@ use super::operator::{JOB, JOB_PERIOD, Operator, name_of, number};
 use super::wire::{Quality, Wire};
 use crate::agent::simulated::{Finding, SimAgent};
 use crate::base::crypto::sha256;
+use crate::manager::evaluate::site::SIGNIFICANT;
 use crate::manager::simulated::SimManager;
 use crate::model::alert::Notification;
 use crate::model::{FailureKind, Mono, Name, Target};
@@ -69,6 +70,9 @@ pub struct Fleet {
     receivers_down_until: Mono,
     /// Until when alerts were held back by a clock step, quiet hours or a power cut.
     held_back_at: Mono,
+    /// Until when a loss of the network would count as part of the last power cut at the heartbeat's
+    /// site.
+    power_cut_until: Mono,
     /// The quality of all connections, or `None` to choose one at random for each.
     pub quality: Option<Quality>,
     /// The messages that each manager's receiver has received.
@@ -122,6 +126,7 @@ impl Fleet {
             outdated_deadline: None,
             receivers_down_until: Mono(0),
             held_back_at: Mono(0),
+            power_cut_until: Mono(0),
             history_limit,
             trace: Vec::new(),
             hash: 0,
@@ -349,6 +354,9 @@ impl Fleet {
                 1 => HopReply::TimeExceeded([10, 0, 0, 1].into()),
                 _ => HopReply::TimeExceeded([198, 51, 100, 1].into()),
             });
+            if a == 0 && now < unresponsive_until.min(self.power_cut_until) {
+                self.held_back_at = self.held_back_at.max(now.after(STARTING_UP));
+            }
             if self.outdated_deadline.is_some_and(|deadline| now <= deadline) {
                 let mut of_job = results.iter().filter(|of| number(&of.target) == Some(JOB));
                 self.truth.has_lost_check_in |= of_job.any(|of| !of.ok() && !of.is_unknown());
@@ -367,6 +375,7 @@ impl Fleet {
                 host.program = Some(agent);
                 if a == 0 && self.job_at.is_some() && host.boot.0 > 0 {
                     self.held_back_at = now.after(STARTING_UP);
+                    self.power_cut_until = now.after(SIGNIFICANT);
                 }
                 self.log_event(&format!("agent {a} starts"));
                 self.check_agents()
