@@ -38,11 +38,11 @@ pub use fleet::{
     PageSettings, Selection, Service, Settings, SkipReason, default_target_name,
     missing_key_message, parse_fleet, parse_service_list,
 };
-pub(crate) use fleet::{Location, Outcome, Placements, Sighting, WrittenSecrets};
 pub(crate) use fleet::{
-    NO_PORT, SCHEMES_HINT, USES_UDP, default_name_for, has_udp_scheme, parse_list, scheme_problem,
-    to_title, unspoken_scheme,
+    Columns, NO_PORT, SCHEMES_HINT, USES_UDP, default_name_for, has_udp_scheme, parse_list,
+    scheme_problem, to_title, unspoken_scheme,
 };
+pub(crate) use fleet::{Location, Outcome, Placements, Sighting, WrittenSecrets};
 pub use parse_context::{Problem, Problems, locate_problems, quoted, unknown_name_message};
 pub use probe_modules::{
     MODULE_DEFAULT, MODULE_TIMEOUT_MAX, MODULES_BYTES_MAX, ProbeModule, parse_modules,

@@ -7,7 +7,7 @@ use crate::base::error::{Context, Error, Result};
 use crate::base::text::encoding;
 use crate::base::units::format_size;
 use crate::model::Name;
-use crate::model::config::{FLEET_BYTES_MAX, Fleet, parse_list};
+use crate::model::config::{Columns, FLEET_BYTES_MAX, Fleet, parse_list};
 
 const HEADINGS_HINT: &str =
     "to have a column used, head it Name, IP, Host, URL, TCP port, Type or Group";
@@ -34,9 +34,9 @@ pub(super) fn read_list(input: impl Read) -> Result<String> {
 ///
 /// Fails if the text doesn't look like a list of targets. The caller must then discard `fleet`.
 pub(super) fn add_list(fleet: &mut Fleet, list: &str, group: Option<&Name>) -> Result<AddOutcome> {
-    let imported = parse_list(list, fleet, group).map_err(Error::new)?;
-    let mut outcome = add_rows(fleet, &imported.services);
-    outcome.ignored = imported.ignored;
+    let mut columns = Columns::new(fleet, group);
+    let mut outcome = add_rows(fleet, &parse_list(list, &mut columns).map_err(Error::new)?);
+    outcome.ignored = columns.into_notes();
     // If most lines of a list are valid, skip the invalid ones. Otherwise the input is probably
     // not a list of targets at all, so fail and show only the first error.
     if outcome.added.len() + outcome.present.len() > outcome.invalid {

@@ -90,10 +90,12 @@ fn each_port_goes_with_its_own_host() {
         ),
         ("Name;IP;Port\ns3;`10.0.0.9` (direct);9000", "s3 10.0.0.9:9000"),
         ("Name;IP;Port\ndns;10.0.0.1, 10.0.0.2;53", "dns 10.0.0.1:53, dns-53 10.0.0.2:53"),
-        (
-            "Name;IP;Port\ndns;10.0.0.1 / 10.0.0.2;53",
-            "dns 10.0.0.1:53, 10.0.0.2 shares its row with another address",
-        ),
+        ("Name;External IP;External port\nweb;203.0.113.1;8080", "web 203.0.113.1:8080"),
+        ("Name;External port;Internal IP\nweb;8080;10.0.0.9", "web has no port"),
+        ("Name;Public IP;Internal port\nweb;203.0.113.1;3000", "web has no port"),
+        ("Name;Host;Port;Container port\na;h;80;81\nb;h;;82", "a h:80, b has no port"),
+        ("Name;IP;SSH port;Web port\na;h.lan;22;\nb;h.lan;;80", "a h.lan:22, b h.lan:80"),
+        (r#"[{"name": "web", "ip": "10.0.0.9", "external_port": 8080}]"#, "web has no port"),
         ("UIs: http://a/x (first), http://b/x (second)", "UIs a:80, UIs-80 b:80"),
         ("Host;Port;Status\n10.0.0.9;80;online", "10.0.0.9-80 10.0.0.9:80"),
         ("- targets:\n  - localhost\n  - h:22", "h-22 h:22, localhost has no port"),
@@ -447,9 +449,7 @@ fn without_a_known_heading_the_only_column_of_addresses_counts() {
         ("Gateway", "10.0.0.7", "10.0.0.7"),
         ("DNS server", "ns.example.org", "ns.example.org"),
         ("Router,Router IP,Firmware", "edge,10.0.0.7,6.5.28.14", "10.0.0.7"),
-        ("Manual,Mail server", "https://example.org/,mx.example.org", "mx.example.org"),
-        ("Gateway,Where,Note", "10.0.0.1,10.0.0.7,was 10.0.0.3", "10.0.0.7"),
-        ("Backup server,Where", "vault,fd00::7", "[fd00::7]"),
+        ("Gateway,Where", "10.0.0.1,fd00::7", "[fd00::7]"),
     ] {
         let list = format!("Name,{headings},Port\na,{row},22");
         let (targets, output) = imported(&list, None).expect(&list);
@@ -463,6 +463,7 @@ fn another_column_never_stands_in_for_the_address() {
     for list in [
         "Name,Where,Uplink,Port\nold,10.9.9.9,10.0.0.1,443\npc,,10.0.0.1,80",
         "Name,Uplink,Where,Port\npc,10.0.0.1,10.0.0.9,80",
+        "Name,Manual,Mail server,Port\npc,https://example.org/,mx.lan,80",
         "Name,Where,Note,Port\nold,10.9.9.9,,443\npc,,behind 10.0.0.1,80",
         "Name,Where,Gateway,Port\nold,10.9.9.9,10.0.0.1,443\npc,,10.0.0.1,80",
         "Name,Where,Gateway,Port\npc,DHCP,10.0.0.1,80",
@@ -509,12 +510,16 @@ fn a_socket_on_a_switch_is_no_tcp_port() {
         ("Name,IP,Port,Patchpanel,Type\npc,10.0.0.9,12,A,ping", "pc ping://10.0.0.9"),
         ("Name,IP,Switch IP,VLAN,Port\npc,10.0.0.9,10.0.0.2,100,12", "pc has no port"),
         ("Name,IP,Port,Switch\npc,10.0.0.9,445,core", "pc 10.0.0.9:445"),
-        ("Name,IP,TCP port,Switch\npc,10.0.0.9,22,core", "pc 10.0.0.9:22"),
+        (
+            "Name,IP,Connection,Port\na,10.0.0.8,core,22\nb,10.0.0.9,core,3",
+            "a has no port, b has no port",
+        ),
+        ("Name,IP,TCP port,Switch\npc,10.0.0.9,12,core", "pc 10.0.0.9:12"),
         ("Name,IP,Port,Switch,Switch port\npc,10.0.0.9,22,core,12", "pc 10.0.0.9:22"),
         ("Switch,IP,Port\ncore,10.0.0.2,22", "core 10.0.0.2:22"),
         ("Switch name,Switch IP,Port\ncore,10.0.0.2,22", "core 10.0.0.2:22"),
         (
-            "Name,IP,Port\npc,10.0.0.9,1/0/12",
+            "Name,IP,TCP port\npc,10.0.0.9,1/0/12",
             "\"pc,10.0.0.9,1/…\": expected a port from 1 to 65535, not 1/0/12",
         ),
         (
@@ -528,18 +533,54 @@ fn a_socket_on_a_switch_is_no_tcp_port() {
 
 #[test]
 fn no_device_is_hidden_in_the_row_of_another() {
-    let second = "nas 10.0.0.7:445, 10.0.0.8 shares its row with another address";
-    for (rows, expected) in [
-        (",Name,IP,Port\nnas,10.0.0.7,445,cam,10.0.0.8,80", second),
-        (",Room\nnas,10.0.0.7,445,\"\ncam,10.0.0.8,80,\"", second),
-        (",Name.1,IP.1,Port.1\nnas,10.0.0.7,445,cam,10.0.0.8,80", second),
-        (",Room\nnas,10.0.0.7,445,\"\ncam,cam.lan,80,\"", &second.replace("10.0.0.8", "cam.lan")),
-        (",Size\nnas,10.0.0.7,445,19\"\ncam,10.0.0.8,80,2\"", "nas 10.0.0.7:445, cam 10.0.0.8:80"),
+    for list in [
+        "Name,IP,Port,Name,IP,Port\nnas,10.0.0.7,445,cam,10.0.0.8,80",
+        "Name,IP,Port,Name.1,IP.1,Port.1\nnas,10.0.0.7,445,cam,10.0.0.8,80",
+        "Name,IP,Port\nnas,10.0.0.7 / 10.0.0.8,445",
+        "nas\t10.0.0.7\t445\t\tcam\t10.0.0.8\t80",
     ] {
-        let list = format!("Name,IP,Port{rows}");
-        assert_eq!(added(&mut Fleet::default(), &list), expected, "{list}");
+        let (targets, output) = imported(list, None).unwrap();
+        assert_eq!(targets, "nas 10.0.0.7:445", "{list}");
+        assert!(output.contains("another address: \"10.0.0.8\""), "{output}");
+        assert!(!output.contains("left out"), "{output}");
     }
-    assert_eq!(added(&mut Fleet::default(), "nas\t10.0.0.7\t445\t\tcam\t10.0.0.8\t80"), second);
+}
+
+#[test]
+fn a_row_whose_cells_may_be_under_other_headings_is_left_out() {
+    for (rows, left_out) in [
+        ("nas,10.0.0.7,10,20,445,", &["nas"][..]),
+        ("nas,10.0.0.7,10,20,445,B2", &["nas"]),
+        ("\"nas,10.0.0.7,10,445,\ncam\",10.0.0.8,10,80,", &["nas", "cam"]),
+        ("nas,10.0.0.7,10,445,\"\ncam,cam.lan,10,80,\"", &["nas", "cam"]),
+    ] {
+        let mut fleet = Fleet::default();
+        let list = format!("Name,IP,VLAN,Port,Room\n{rows}");
+        let outcome = add_rows(&mut fleet, &parse_service_list(&list));
+        assert!(fleet.targets.is_empty() && outcome.invalid == left_out.len(), "{list}: {outcome}");
+        assert!(left_out.iter().all(|name| outcome.skipped.concat().contains(name)), "{outcome}");
+    }
+    for rows in [
+        "VLAN,Port\nnas,10.0.0.7,\"10,20\",445",
+        "Port,Note\nnas,10.0.0.7,445,old, loud, slow",
+        "Port,Note\nnas,10.0.0.7,445,\"replaces\nold.lan, 10.0.0.3\"",
+        "Size,Port\nnas,10.0.0.7,19\",445",
+    ] {
+        assert_eq!(added(&mut Fleet::default(), &format!("Name,IP,{rows}")), "nas 10.0.0.7:445");
+    }
+}
+
+#[test]
+fn a_table_with_a_device_in_each_column_is_refused() {
+    let list = "Name,nas,cam\nIP,10.0.0.7,10.0.0.8\nPorts,445,80\nVLAN,10,20";
+    assert!(imported(list, None).is_err());
+}
+
+#[test]
+fn a_single_word_is_no_host_name_without_a_note() {
+    let list = "Name,Host,Port\na,10.0.0.7,80\nb,offline,80\nc,localhost,80\nd,d.lan,80";
+    let (_, output) = imported(list, None).unwrap();
+    assert!(output.ends_with("single words: \"offline\""), "{output}");
 }
 
 #[test]
@@ -560,7 +601,7 @@ fn rows_that_may_belong_to_different_customers_are_never_merged_in_silence() {
         ("Acme,fax,10.9.9.9,443", "fax"),
     ] {
         for heading in ["Customer", "Client", "Whose"] {
-            let list = format!("{heading},Name,IP,Port\n{rows}");
+            let list = format!("{heading},Name,IP,TCP port\n{rows}");
             let (targets, output) = imported(&list, None).unwrap();
             assert!(output.contains(expected) && !targets.contains("fax"), "{list}: {output}");
         }
@@ -588,7 +629,10 @@ fn only_the_targets_of_the_named_group_are_already_present() {
 #[test]
 fn a_name_that_had_to_be_changed_becomes_the_title() {
     let mut fleet = Fleet::default();
-    added(&mut fleet, "Name;Host;Port\nDrucker Büro;h;1\nСервер;h;2\n[nas](https://wiki/nas);h;3");
+    added(
+        &mut fleet,
+        "Name;Host;TCP port\nDrucker Büro;h;1\nСервер;h;2\n[nas](https://wiki/nas);h;3",
+    );
     let titles: Vec<_> = fleet.targets.iter().map(|target| target.title.as_deref()).collect();
     assert_eq!(titles, [Some("Drucker Büro"), Some("Сервер"), None]);
 }

@@ -1,6 +1,6 @@
 //! Applies the group and type columns of a list, and tracks what an import did not use.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::super::Fleet;
 use super::super::target_address::{PresetScheme, preset_scheme};
@@ -13,27 +13,32 @@ use crate::model::config::quoted;
 /// Maximum number of different columns, values or lines that each note names.
 const NAMED_MAX: usize = 100;
 
+// The subjects of the notes on what an import did not use, or had to interpret.
+pub(super) const INFERRED: &str =
+    "no heading says IP, Host or URL, so the addresses were taken from";
+pub(super) const SINGLE_WORDS: &str = "taken for host names, although they are single words";
+pub(super) const UNGROUPED: &str = "listed without a group (set NAME group=GROUP moves a target)";
+pub(super) const FURTHER_ADDRESSES: &str = "ignored, because their rows have another address";
+pub(super) const PROSE: &str = "ignored lines";
+const UNUSED: &str = "ignored columns and keys";
+const UNKNOWN_GROUPS: &str = "no such group yet (set group:NAME title=TITLE creates one)";
+const UNKNOWN_TYPES: &str = "ignored, because there is no preset for this type";
+
 /// The state of an import that spans its rows.
 #[derive(Default)]
-pub(super) struct Columns {
+pub(crate) struct Columns {
     /// The fleet's groups, by the [`group_key`] of their names and titles.
     groups: HashMap<String, Name>,
     /// The value of `--group`, which overrides the group column.
     pub given_group: Option<Name>,
-    /// The columns with a value that was not used, and those with one that was.
-    unused: BTreeSet<String>,
-    used: BTreeSet<String>,
-    /// The entries whose group column is empty, or names none of the fleet's groups.
-    pub ungrouped: BTreeSet<String>,
-    /// The columns that were taken for the address because of their cells.
-    pub inferred: BTreeSet<String>,
-    unknown_groups: BTreeSet<String>,
-    unknown_types: BTreeSet<String>,
-    /// The lines that belong to no table.
-    pub prose: BTreeSet<String>,
+    /// Whether any value of a column was used, by its heading.
+    used: HashMap<String, bool>,
+    /// The values that each note names, by its subject.
+    notes: BTreeMap<&'static str, BTreeSet<String>>,
 }
 
 impl Columns {
+    /// Starts an import into `fleet`.
     pub fn new(fleet: &Fleet, given_group: Option<&Name>) -> Columns {
         let mut groups = HashMap::new();
         for group in &fleet.groups {
@@ -48,17 +53,21 @@ impl Columns {
         Columns { groups, given_group: given_group.cloned(), ..Columns::default() }
     }
 
+    /// Adds `text` to the note on `subject`.
+    pub fn note(&mut self, subject: &'static str, text: &str) {
+        self.notes.entry(subject).or_default().insert(text.to_string());
+    }
+
     /// Records that the column `heading` has a value, and whether that was used.
     pub fn record(&mut self, heading: &str, is_used: bool) {
-        let columns = if is_used { &mut self.used } else { &mut self.unused };
         if !heading.is_empty() {
-            columns.insert(heading.to_string());
+            *self.used.entry(heading.to_string()).or_default() |= is_used;
         }
     }
 
     /// Returns the row's group. If a cell names it, that cell is removed, so that it isn't taken for
     /// a name or a host.
-    pub fn take_group(&mut self, cells: &mut Vec<Cell<'_>>) -> Option<Name> {
+    pub(super) fn take_group(&mut self, cells: &mut Vec<Cell<'_>>) -> Option<Name> {
         let mut unknown = None;
         for (index, cell) in cells.iter().enumerate() {
             if cell.role != Role::Group || cell.text.is_empty() || is_address(cell.text) {
@@ -69,14 +78,16 @@ impl Columns {
                 self.record(cells.remove(index).heading, self.given_group.is_none());
                 return self.given_group.clone().or(Some(group));
             }
-            unknown = unknown.or(Some(cell.text.to_string()));
+            unknown = unknown.or(Some(cell.text));
         }
-        self.unknown_groups.extend(unknown.filter(|_| self.given_group.is_none()));
+        if let (Some(unknown), None) = (unknown, &self.given_group) {
+            self.note(UNKNOWN_GROUPS, unknown);
+        }
         self.given_group.clone()
     }
 
     /// Returns the preset that one of the row's type columns names.
-    pub fn find_type(&mut self, cells: &[&Cell<'_>]) -> Option<PresetScheme> {
+    pub(super) fn find_type(&mut self, cells: &[&Cell<'_>]) -> Option<PresetScheme> {
         let mut typed = cells.iter().filter(|cell| matches!(cell.role, Role::Type | Role::Service));
         let found = typed.clone().find_map(|cell| Some((cell, preset_scheme(cell.text)?)));
         if let Some((cell, scheme)) = found {
@@ -87,27 +98,21 @@ impl Columns {
         let unknown = typed.find(|cell| {
             cell.role == Role::Type && !cell.text.is_empty() && find_protocol(cell.text).is_none()
         });
-        self.unknown_types.extend(unknown.map(|cell| cell.text.to_string()));
+        self.note(UNKNOWN_TYPES, unknown?.text);
         None
     }
 
     /// Returns a line for each kind of input that the import did not use, or had to interpret.
-    pub fn notes(&self) -> Vec<String> {
-        let mut notes = Vec::new();
-        for (subject, texts) in [
-            ("no heading says IP, Host or URL, so the addresses were taken from", &self.inferred),
-            ("ignored columns and keys", &(&self.unused - &self.used)),
-            ("no such group yet (set group:NAME title=TITLE creates one)", &self.unknown_groups),
-            ("listed without a group (set NAME group=GROUP moves a target)", &self.ungrouped),
-            ("ignored, because there is no preset for this type", &self.unknown_types),
-            ("ignored lines", &self.prose),
-        ] {
-            let texts: Vec<String> = texts.iter().map(|text| quoted(text)).collect();
-            if !texts.is_empty() {
-                notes.push(format!("{subject}: {}", format_list(&texts, NAMED_MAX)));
-            }
+    pub fn into_notes(mut self) -> Vec<String> {
+        for (heading, _) in self.used.into_iter().filter(|(_, is_used)| !is_used) {
+            self.notes.entry(UNUSED).or_default().insert(heading);
         }
-        notes
+        let mut lines = Vec::new();
+        for (subject, texts) in self.notes {
+            let texts: Vec<String> = texts.iter().map(|text| quoted(text)).collect();
+            lines.push(format!("{subject}: {}", format_list(&texts, NAMED_MAX)));
+        }
+        lines
     }
 }
 

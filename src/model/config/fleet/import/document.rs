@@ -9,7 +9,7 @@ use super::super::target_address::protect_passwords;
 use super::columns::Columns;
 use super::heading::Role;
 use super::yaml::{self, Node, split_key, strip_comment, strip_dash};
-use super::{Cell, NO_HOST, Service, SkipReason, is_address, parse_row, services_in_row};
+use super::{Cell, NO_HOST, Service, SkipReason, is_address, layout, parse_row, services_in_row};
 
 const EXPECTED: &str = "expected a list of objects that each have a name and a host or URL, or Prometheus's \"targets\"";
 
@@ -68,19 +68,19 @@ pub(super) fn parse_document(text: &str, columns: &mut Columns) -> Result<Vec<Se
     }
     ignored.into_iter().for_each(|key| columns.record(key, false));
 
-    let has_host_key = entries.iter().any(|it| has_key(it, |key| Role::of(key).is_address()));
+    let values: Vec<_> = entries.iter().map(|entry| known_values(entry, columns)).collect();
+    let mut rows: Vec<Vec<Cell>> = values
+        .iter()
+        .map(|values| values.iter().map(|(key, text)| Cell::in_column(key, text)).collect())
+        .collect();
+    layout::settle_roles(&mut rows.iter_mut().collect::<Vec<_>>(), columns);
+
     let mut services = Vec::new();
     // Each entry gives at least one service, so that all are accounted for.
-    for (number, entry) in (1..).zip(entries) {
-        let label = format!("entry {number}");
+    for ((number, entry), cells) in (1..).zip(entries).zip(rows) {
         services.extend(match entry {
             Node::Text(text) if text.contains(' ') => parse_row(&protect_passwords(text), columns),
-            Node::Text(text) if !text.is_empty() => {
-                let text = protect_passwords(text);
-                services_in_row(vec![Cell::new(Role::Address, &text)], &text, columns)
-            }
-            Node::Map(members) => read_object(members, has_host_key, label, columns),
-            _ => vec![Service::skipped(label, SkipReason::Unsupported(NO_HOST))],
+            _ => read_object(cells, format!("entry {number}"), columns),
         });
     }
     Ok(services)
@@ -112,33 +112,29 @@ fn find_entries<'n>(
     entries.inspect(|_| ignored.append(&mut others))
 }
 
-/// Reads one entry. Unless some entry `has_host_key`, a key such as `mail_server` holds the host,
-/// provided that it is the only one of its kind.
-fn read_object(
-    members: &[(String, Node)],
-    has_host_key: bool,
-    label: String,
-    columns: &mut Columns,
-) -> Vec<Service> {
-    let other_hosts = members.iter().filter(|(key, _)| Role::of(key).is_other_host()).count();
+/// Returns the members of `entry` whose keys are known. The others may hold secrets.
+fn known_values<'n>(entry: &'n Node, columns: &mut Columns) -> Vec<(&'n str, String)> {
+    let members = match entry {
+        Node::Map(members) => members,
+        Node::Text(text) if !text.is_empty() => return vec![("address", protect_passwords(text))],
+        _ => return Vec::new(),
+    };
     let mut values = Vec::new();
     for (key, value) in members {
-        let mut key = key.as_str();
-        if !has_host_key && other_hosts == 1 && Role::of(key).is_other_host() {
-            columns.inferred.insert(key.to_string());
-            key = "host";
-        }
         match value {
             // A form's placeholder, such as `https://`, is no value.
             Node::Text(text) if text.is_empty() || text.ends_with("://") => {}
-            Node::Text(text) if Role::of(key) <= Role::Status => {
-                values.push((key, protect_passwords(text)));
+            Node::Text(text) if Role::of(key) <= Role::Status || Role::of(key).is_other_host() => {
+                values.push((key.as_str(), protect_passwords(text)));
             }
             _ => columns.record(key, false),
         }
     }
+    values
+}
 
-    let cells: Vec<_> = values.iter().map(|(key, text)| Cell::in_column(key, text)).collect();
+/// Reads one entry, which `label` describes if it has no address.
+fn read_object(cells: Vec<Cell>, label: String, columns: &mut Columns) -> Vec<Service> {
     // Describe the entry without its other values, which may be secrets.
     let mut described = cells.iter().filter(|cell| cell.role.is_address());
     let text = described.next().map_or(label, |cell| cell.text.to_string());

@@ -2,11 +2,16 @@
 //!
 //! Deciding row by row would let any other address stand in wherever a device has none.
 
+use std::collections::BTreeMap;
+
+use super::columns::{Columns, INFERRED};
 use super::heading::Role;
-use super::{Cell, is_address, is_host_name, is_host_placeholder};
+use super::{Cell, has_digit, is_address, is_host_name, is_host_placeholder};
 
 /// The number of sockets of a large switch: 48, and four uplinks.
 const SOCKETS_MAX: u16 = 52;
+/// The TCP ports up to [`SOCKETS_MAX`] that are in use, from echo to TACACS+.
+const LOW_PORTS: [u16; 9] = [7, 9, 21, 22, 23, 25, 37, 43, 49];
 
 struct Column<'a> {
     heading: &'a str,
@@ -19,6 +24,15 @@ impl Column<'_> {
         self.texts.iter().any(|text| is_match(text))
     }
 
+    /// Returns whether a column that is only headed `Port` numbers the sockets of a switch.
+    fn has_sockets(&self) -> bool {
+        let words = self.texts.iter().flat_map(|text| text.split(|c: char| !c.is_alphanumeric()));
+        let mut numbers = words.filter_map(|word| word.parse::<u16>().ok());
+        self.heading.eq_ignore_ascii_case("port")
+            && numbers.clone().all(|number| number <= SOCKETS_MAX)
+            && numbers.any(|number| !LOW_PORTS.contains(&number))
+    }
+
     fn has_hosts(&self) -> bool {
         match self.role {
             Role::Foreign | Role::Port => false,
@@ -29,70 +43,72 @@ impl Column<'_> {
     }
 }
 
-/// Corrects the roles in the `rows` of one table, which all have the same headings. Returns the
-/// heading of the address column if its cells had to identify it.
-pub(super) fn settle_roles<'a>(rows: &mut [&mut Vec<Cell<'a>>]) -> Option<&'a str> {
-    let mut columns = Vec::new();
-    for (index, &Cell { heading, role, .. }) in rows.first()?.iter().enumerate() {
-        let texts = rows.iter().map(|cells| cells[index].text).collect();
-        columns.push(Column { heading, role, texts });
+/// Corrects the roles in the `rows` of one table or document.
+pub(super) fn settle_roles(rows: &mut [&mut Vec<Cell<'_>>], notes: &mut Columns) {
+    let mut by_heading = BTreeMap::new();
+    for &Cell { heading, role, text } in rows.iter().flat_map(|cells| cells.iter()) {
+        let column = Column { heading, role, texts: Vec::new() };
+        by_heading.entry(heading).or_insert(column).texts.push(text);
     }
+    let mut columns: Vec<Column> = by_heading.into_values().collect();
 
     let headed = columns.iter().filter(|column| column.role.is_address()).count();
-    let inferred = if headed == 0 { infer_address_column(&mut columns) } else { None };
+    if let Some(heading) = infer_address_column(&mut columns) {
+        notes.note(INFERRED, heading);
+    }
     let has_role = |role| columns.iter().any(|column| column.role == role);
-    // In a table without names, the switches are the devices.
-    let has_names = [Role::Name, Role::Label, Role::HostName].into_iter().any(has_role);
-    let has_sockets = has_names && lists_sockets(&columns);
-    for (index, column) in columns.iter().enumerate() {
-        let is_postal = column.role == Role::Address && headed > 1 && !column.has(resembles_host);
-        let is_socket =
-            has_sockets && column.heading.eq_ignore_ascii_case("port") && !column.has(is_too_high);
+    let address = columns.iter().min_by_key(|column| column.role).map_or("", |it| it.heading);
+    let best_port = columns.iter().filter_map(|column| rank_port(column, address)).min();
+    let is_best_port = |column| best_port.is_some() && rank_port(column, address) == best_port;
+
+    let mut roles = BTreeMap::new();
+    for column in &columns {
         let role = match column.role {
-            _ if is_postal || is_socket => Role::Foreign,
+            // A postal address.
+            Role::Address if headed > 1 && !column.has(resembles_host) => Role::Foreign,
             // Beside a host name, an address under `Host` is that host's, as in a scanner's output.
             Role::Host if has_role(Role::HostName) && column.has(is_address) => Role::Qualified,
+            Role::Port if column.has(has_digit) && !is_best_port(column) => Role::Foreign,
             role => role,
         };
-        rows.iter_mut().for_each(|cells| cells[index].role = role);
+        roles.insert(column.heading, role);
     }
-    inferred
+    for cell in rows.iter_mut().flat_map(|cells| cells.iter_mut()) {
+        cell.role = roles[cell.heading];
+    }
 }
 
-/// Picks the column that holds the devices' addresses. If two are equally likely, it picks neither.
+/// Ranks a column of ports for the addresses under the heading `address`, best first. Returns `None`
+/// if it has no ports, or if they are on the other side of a port forwarding.
+///
+/// A heading that starts like the address's is best, so that `Internal port` goes with `Internal IP`.
+/// Next is the plainest one that is not the inner side of a mapping.
+fn rank_port(column: &Column<'_>, address: &str) -> Option<[bool; 3]> {
+    let [port, address] = [column.heading, address].map(str::to_lowercase);
+    let is_outer =
+        |heading: &str| ["ext", "public", "wan"].iter().any(|it| heading.starts_with(it));
+    let is_inner = port.starts_with("int") || port.starts_with("container");
+    let is_other_side = if is_outer(&address) { is_inner } else { is_outer(&port) };
+    let [port_word, address_word] = [&port, &address].map(|it| it.split([' ', '_', '-']).next());
+    let rank = [port_word != address_word, is_inner, port.contains(' ')];
+    let has_ports = column.role == Role::Port && column.has(has_digit) && !column.has_sockets();
+    (has_ports && !is_other_side).then_some(rank)
+}
+
+/// Picks the column that holds the devices' addresses, unless a heading announces one. If two have
+/// addresses, it picks neither. A neighbor's column is the last resort.
 fn infer_address_column<'a>(columns: &mut [Column<'a>]) -> Option<&'a str> {
+    if columns.iter().any(|column| column.role.is_address()) {
+        return None;
+    }
     // Such cells are too little to go by, but suggest that the gateway is not the device.
     let may_have_own = columns.iter().any(|it| it.role == Role::Unknown && it.has(resembles_host));
-    let has_ports = columns.iter().any(|it| it.role == Role::Port);
-    let mut candidates: Vec<&mut Column> = columns.iter_mut().collect();
-    candidates.retain(|it| it.has_hosts() && !(it.role == Role::Neighbor && may_have_own));
-    // A neighbor is the last resort, and a remark or a link beside a port is little better. Any
-    // other heading that is known suggests another purpose.
-    let rank = |it: &Column| {
-        let is_remark = it.texts.iter().all(|text| text.is_empty() || text.contains(' '));
-        let is_link = has_ports && it.has(|text| text.contains("://"));
-        (it.role == Role::Neighbor, is_remark || is_link, it.role != Role::Unknown)
-    };
-    let best = candidates.iter().map(|column| rank(column)).min()?;
-    candidates.retain(|column| rank(column) == best);
+    let has_others = columns.iter().any(|it| it.role != Role::Neighbor && it.has_hosts());
+    let mut candidates: Vec<&mut Column> = columns.iter_mut().filter(|it| it.has_hosts()).collect();
+    candidates.retain(|it| it.role != Role::Neighbor || !(has_others || may_have_own));
     let [column] = &mut candidates[..] else { return None };
     column.role = if column.role == Role::OtherHost { Role::Host } else { Role::Qualified };
     Some(column.heading)
-}
-
-/// Returns whether the table says which switch or patch panel each device is on, and has no column
-/// such as `Switch port` for the socket.
-fn lists_sockets(columns: &[Column<'_>]) -> bool {
-    let others = columns.iter().filter(|it| matches!(it.role, Role::Neighbor | Role::Foreign));
-    let mut headings: Vec<String> = others.map(|it| it.heading.to_lowercase()).collect();
-    headings.retain(|heading| heading.contains("switch") || heading.contains("panel"));
-    !headings.is_empty() && !headings.iter().any(|heading| heading.contains("port"))
-}
-
-/// Returns whether `text` has a number that is too high for a socket.
-fn is_too_high(text: &str) -> bool {
-    let mut numbers = text.split(|char: char| !char.is_ascii_digit());
-    numbers.any(|number| number.parse().is_ok_and(|number: u16| number > SOCKETS_MAX))
 }
 
 pub(super) fn is_full_name(text: &str) -> bool {

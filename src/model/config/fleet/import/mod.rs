@@ -17,14 +17,15 @@ mod yaml;
 use std::net::IpAddr;
 use std::str::FromStr;
 
-use self::columns::Columns;
+pub(crate) use self::columns::Columns;
+use self::columns::{FURTHER_ADDRESSES, PROSE, SINGLE_WORDS, UNGROUPED};
 use self::heading::Role;
 use self::table::Table;
+use super::FleetTarget;
 use super::target_address::{
     EXPECTED, PresetScheme, default_name_for, is_udp_scheme, parse_address, parse_host_and_port,
     protect_passwords,
 };
-use super::{Fleet, FleetTarget};
 use crate::base::text::QUOTES;
 use crate::base::units::{HostPort, host_to_ascii, is_host};
 use crate::model::config::script::Exchange;
@@ -45,8 +46,8 @@ const ICMP_PORTS: [&str; 3] = ["", "0", "8"];
 /// mention ping.
 pub(crate) const NO_PORT: &str = "has no port";
 const NO_HOST: &str = "has no usable IP address or host name";
+const MISALIGNED: &str = "expected one cell under each heading; check the separators and quotes";
 const HAS_RANGE: &str = "has a range of ports instead of one";
-const SHARES_ROW: SkipReason = SkipReason::Unsupported("shares its row with another address");
 pub(crate) const USES_UDP: &str = "uses UDP, which can't be checked";
 
 /// A potential target that was found in an imported list.
@@ -67,14 +68,6 @@ impl Service {
     fn skipped(text: String, reason: SkipReason) -> Service {
         Service { text, names: Vec::new(), is_named: false, group: None, endpoint: Err(reason) }
     }
-}
-
-/// The entries of a list, and what else it contained.
-#[derive(Debug)]
-pub(crate) struct ImportedList {
-    pub services: Vec<Service>,
-    /// Lines for the user that name the columns, values and lines that were not used.
-    pub ignored: Vec<String>,
 }
 
 /// The reason why a row does not yield a target.
@@ -155,33 +148,24 @@ fn suggest_ping(host: &str) -> String {
 /// Detects the format of `list` and returns the services in it. A list whose structure is not
 /// understood gives one unparsable service.
 pub fn parse_service_list(list: &str) -> Vec<Service> {
-    match parse_list(list, &Fleet::default(), None) {
-        Ok(imported) => imported.services,
-        Err(error) => vec![Service::skipped(String::new(), SkipReason::Unparsable(error))],
-    }
+    parse_list(list, &mut Columns::default()).unwrap_or_else(|error| {
+        vec![Service::skipped(String::new(), SkipReason::Unparsable(error))]
+    })
 }
 
-/// Detects the format of `list` and reads it for an import into `fleet`. If `group` is given, it
-/// overrides the list's group column.
+/// Detects the format of `list` and reads it. `columns` supplies the groups, and collects the notes.
 ///
 /// # Errors
 ///
 /// Fails if the list is JSON or YAML whose structure is not understood.
-pub(crate) fn parse_list(
-    list: &str,
-    fleet: &Fleet,
-    group: Option<&Name>,
-) -> Result<ImportedList, String> {
+pub(crate) fn parse_list(list: &str, columns: &mut Columns) -> Result<Vec<Service>, String> {
     let list = &without_code_fences(list);
-    let mut columns = Columns::new(fleet, group);
-    let services = if document::is_document(list) {
-        document::parse_document(list, &mut columns)?
-    } else {
-        // Turn Markdown links and line breaks within cells into separate words.
-        let list = protect_passwords(list).replace("](", " (").replace("<br>", " ");
-        parse_table(&split_lines(&split_lines(&list).join("\n")), &mut columns)
-    };
-    Ok(ImportedList { services, ignored: columns.notes() })
+    if document::is_document(list) {
+        return document::parse_document(list, columns);
+    }
+    // Turn Markdown links and line breaks within cells into separate words.
+    let list = protect_passwords(list).replace("](", " (").replace("<br>", " ");
+    Ok(parse_table(&split_lines(&split_lines(&list).join("\n")), columns))
 }
 
 /// Blanks the lines that enclose a block of code in Markdown.
@@ -206,6 +190,9 @@ fn parse_table(lines: &[&str], columns: &mut Columns) -> Vec<Service> {
             services.extend(parse_section(std::mem::take(&mut section), true, columns));
             table = Some(next);
             is_in_table = true;
+        } else if table.as_ref().is_some_and(|table| table.is_misaligned(line)) {
+            let reason = SkipReason::Unparsable(MISALIGNED.to_string());
+            services.extend(line.lines().map(|row| Service::skipped(row.into(), reason.clone())));
         } else {
             let cells = table.as_ref().and_then(|table| table.split_row(line));
             is_in_table = cells.is_some();
@@ -219,7 +206,7 @@ fn parse_table(lines: &[&str], columns: &mut Columns) -> Vec<Service> {
 /// Parses the lines up to the next header row. `has_header` says whether the list has any.
 fn parse_section(mut lines: Vec<Line>, has_header: bool, columns: &mut Columns) -> Vec<Service> {
     let mut rows: Vec<_> = lines.iter_mut().filter_map(|(_, cells)| cells.as_mut()).collect();
-    columns.inferred.extend(layout::settle_roles(&mut rows).map(str::to_string));
+    layout::settle_roles(&mut rows, columns);
     let mut above: &[Cell] = &[];
     for cells in rows {
         table::fill_merged_cells(cells, above);
@@ -242,7 +229,7 @@ fn parse_section(mut lines: Vec<Line>, has_header: bool, columns: &mut Columns) 
             services.is_empty() && detect_separator(line) != ' ' && !has_digit(line);
         if is_unparsable && !is_in_table && (has_header || may_be_header) {
             let is_padding = |c: char| c.is_whitespace() || ",;|".contains(c);
-            columns.prose.insert(line.trim_matches(is_padding).to_string());
+            columns.note(PROSE, line.trim_matches(is_padding));
         } else {
             services.extend(row);
         }
@@ -373,7 +360,10 @@ fn parse_cron_row(line: &str) -> Option<Service> {
 fn infer_roles<'a>(texts: &[&'a str]) -> Vec<Cell<'a>> {
     let find_ports = |start| (start..texts.len()).find(|at| is_port_list(trim_markup(texts[*at])));
     let address_index = texts.iter().position(|text| is_address(text));
-    let Some(host_index) = address_index.or_else(|| Some(find_ports(1)? - 1)) else {
+    let host_index = address_index.or_else(|| Some(find_ports(1)? - 1));
+    // A line such as `Ports,445,80` is from a table with a device in each column.
+    let is_transposed = matches!(Role::of(texts[0]), Role::Ip | Role::Port) && !has_digit(texts[0]);
+    let Some(host_index) = host_index.filter(|_| !is_transposed) else {
         return Vec::new();
     };
 
@@ -512,22 +502,18 @@ fn find_protocol(text: &str) -> Option<Protocol> {
 /// imported list. `cells` is empty if `line` could not be split into cells.
 fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> Vec<Service> {
     let group = columns.take_group(&mut cells);
-    let (port_cells, other_cells): (Vec<&Cell>, Vec<&Cell>) = cells.iter().partition(|cell| {
-        cell.role == Role::Port && has_digit(cell.text) && !is_address(cell.text)
-    });
+    let has_ports =
+        |it: &&Cell| it.role == Role::Port && has_digit(it.text) && !is_address(it.text);
+    let port_cell = cells.iter().find(has_ports);
+    let other_cells: Vec<&Cell> = cells.iter().filter(|cell| !has_ports(cell)).collect();
     let protocol = row_protocol(&other_cells);
-    let needs_bare_host = !port_cells.is_empty() || protocol == Some(Protocol::Icmp);
+    let needs_bare_host = port_cell.is_some() || protocol == Some(Protocol::Icmp);
     let host_cell = choose_host_cell(&other_cells, needs_bare_host);
     let names = candidate_names(&other_cells, host_cell.map(|cell| cell.text));
     let is_blocked = other_cells.iter().any(|cell| {
         cell.role == Role::Status && BLOCKED_STATUSES.contains(&cell.text.to_lowercase().as_str())
     });
 
-    if group.is_none() && host_cell.is_some() && cells.iter().any(|cell| cell.role == Role::Group) {
-        columns.ungrouped.extend(names.first().cloned());
-    }
-
-    let port_cell = choose_port_cell(&port_cells, host_cell);
     let ports = match port_cell {
         Some(cell) => parse_ports(cell.text, protocol),
         None => vec![ListedPort { number: "", protocol }],
@@ -553,20 +539,29 @@ fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> V
         return vec![service(line, Err(reason))];
     };
 
+    if group.is_none() && cells.iter().any(|cell| cell.role == Role::Group) {
+        columns.note(UNGROUPED, names.first().map_or(host_cell.text, String::as_str));
+    }
+
     let mut hosts: Vec<&str> = host_cell.text.split(", ").filter_map(find_address).collect();
     if hosts.is_empty() {
         hosts.push(host_cell.text);
     }
-    let mut services = Vec::new();
-    // Tables may stand side by side, and a stray quote turns the following rows into one cell.
-    for cell in cells.iter().filter(|it| it.role == host_cell.role || it.text.contains('\n')) {
-        let separators = if cell.text.contains('\n') { " \n\t,;|" } else { " " };
-        let words = cell.text.split(|c| separators.contains(c));
-        let is_other = |word: &&str| !std::ptr::eq(cell, host_cell) && layout::is_full_name(word);
-        let found = words.filter_map(|word| find_address(word).or(Some(word).filter(is_other)));
-        let others = found.filter(|address| !hosts.contains(address));
-        services.extend(others.map(|address| Service::skipped(address.into(), SHARES_ROW)));
+    // Tables may stand side by side.
+    for cell in cells.iter().filter(|cell| cell.role == host_cell.role) {
+        let words = cell.text.split_whitespace();
+        let found = words.filter_map(|word| {
+            find_address(word).or(Some(word).filter(|it| layout::is_full_name(it)))
+        });
+        for address in found.filter(|address| !hosts.contains(address)) {
+            columns.note(FURTHER_ADDRESSES, address);
+        }
     }
+    if !host_cell.text.contains(['.', ':']) && host_cell.text != "localhost" {
+        columns.note(SINGLE_WORDS, host_cell.text);
+    }
+
+    let mut services = Vec::new();
     for host in hosts {
         for port in &ports {
             // A type describes one port, so of several it applies only to its usual one.
@@ -587,18 +582,14 @@ fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> V
 /// three words. `cells` excludes the port column.
 fn row_protocol(cells: &[&Cell]) -> Option<Protocol> {
     let has_type = cells.iter().any(|cell| cell.role == Role::Type);
-    let mut words = Vec::new();
-    let mut needs_udp = false;
-    for cell in cells.iter().filter(|cell| cell.text.split(' ').count() <= 3) {
-        let is_type = matches!(cell.role, Role::Type | Role::Service | Role::Port);
-        needs_udp |= cell.role == Role::Type && is_udp_scheme(cell.text);
-        // Skip URLs, because a word in a URL's path could be mistaken for a protocol name.
-        let is_web_address = |word: &str| word.contains("http://") || word.contains("https://");
-        if is_type || !has_type {
-            words.extend(cell.text.split(' ').filter(|word| !is_web_address(word)));
-        }
-    }
-    find_protocol(&words.join(" ")).or(needs_udp.then_some(Protocol::Udp))
+    let is_type = |cell: &Cell| matches!(cell.role, Role::Type | Role::Service | Role::Port);
+    let short =
+        cells.iter().filter(|it| (is_type(it) || !has_type) && it.text.split(' ').count() <= 3);
+    // Skip URLs, because a word in a URL's path could be mistaken for a protocol name.
+    let is_web_address = |word: &str| word.contains("http://") || word.contains("https://");
+    let words = short.flat_map(|cell| cell.text.split(' ')).filter(|word| !is_web_address(word));
+    let needs_udp = cells.iter().any(|cell| cell.role == Role::Type && is_udp_scheme(cell.text));
+    words.filter_map(find_protocol).min().or(needs_udp.then_some(Protocol::Udp))
 }
 
 /// Converts a host and a port into a target address and the settings for probing it. The `preset`
@@ -635,21 +626,6 @@ fn to_endpoint(
     let (address, exchange) = parsed.map_err(SkipReason::Unparsable)?;
     let exchange = preset.map_or(exchange, |preset| preset.exchange_at(address.endpoint.port));
     Ok((address, exchange))
-}
-
-/// Chooses among several port columns.
-///
-/// Prefers a column whose heading starts with the same word as the host's, so that `Internal port`
-/// goes with `Internal IP`. Otherwise, chooses the plainest heading that is not the inner side of a
-/// mapping.
-fn choose_port_cell<'c, 'a>(ports: &[&'c Cell<'a>], host: Option<&Cell>) -> Option<&'c Cell<'a>> {
-    let first_word =
-        |cell: &Cell| cell.heading.split([' ', '_', '-']).next().map(str::to_lowercase);
-    ports.iter().copied().min_by_key(|cell| {
-        let word = first_word(cell);
-        let is_inner = matches!(word.as_deref(), Some("internal" | "container"));
-        (word != host.and_then(first_word), is_inner, cell.heading.contains(' '))
-    })
 }
 
 /// Returns the error for an unparsable line. If its last word resembles an address, the error

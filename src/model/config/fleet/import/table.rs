@@ -40,6 +40,20 @@ impl<'a> Table<'a> {
         (is_header && is_tabular).then_some(Table { header: line, separator, blank_row: cells })
     }
 
+    /// Returns whether the cells of `line` may be under the wrong headings, because a stray quote
+    /// joined several rows, or because a surplus separator may precede the port.
+    pub fn is_misaligned(&self, line: &str) -> bool {
+        let width = self.blank_row.len();
+        let find =
+            |is_wanted: fn(Role) -> bool| self.blank_row.iter().position(|it| is_wanted(it.role));
+        let port = find(|role| role == Role::Port);
+        let may_shift = port > Some(0) && port != find(Role::is_address).map(|index| index + 1);
+        let cells = split_cells(line, self.separator, usize::MAX);
+        let is_too_long = cells.len() > width;
+        let rows = line.lines().filter(|part| part.split(self.separator).count() >= width);
+        self.separator != ' ' && ((may_shift && is_too_long) || rows.count() > 1)
+    }
+
     /// Returns the cells of `line`, or `None` if it doesn't have the shape of a row.
     pub fn split_row(&self, line: &'a str) -> Option<Vec<Cell<'a>>> {
         // Any text beyond the last column stays in the last cell.

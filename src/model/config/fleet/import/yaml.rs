@@ -195,12 +195,8 @@ impl<'a> Block<'_, 'a> {
             let value = if text.is_empty() {
                 self.next += 1;
                 // A list may have the same indentation as its key.
-                match self.peek().filter(|next| next.indent == indent) {
-                    Some(next) if strip_dash(next.text).is_some() => {
-                        self.list(indent, depth + 1)?
-                    }
-                    _ => self.node(Some(indent), depth + 1)?,
-                }
+                let is_list = self.peek().is_some_and(|next| strip_dash(next.text).is_some());
+                self.node(if is_list { indent.checked_sub(1) } else { Some(indent) }, depth + 1)?
             } else {
                 self.lines[self.next].text = text;
                 self.inline_value(Some(indent), depth + 1)?
