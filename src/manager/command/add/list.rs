@@ -4,11 +4,13 @@ use std::io::Read;
 
 use super::rows::{AddOutcome, add_rows};
 use crate::base::error::{Context, Error, Result};
-use crate::base::text::encoding;
+use crate::base::text::{encoding, limit_lines};
 use crate::base::units::format_size;
 use crate::model::Name;
 use crate::model::config::{Columns, FLEET_BYTES_MAX, Fleet, parse_list};
 
+/// Maximum number of errors that are shown for input that is mostly unreadable.
+const ERRORS_MAX: usize = 10;
 const HEADINGS_HINT: &str =
     "to have a column used, head it Name, IP, Host, URL, TCP port, Type or Group";
 
@@ -37,19 +39,23 @@ pub(super) fn add_list(fleet: &mut Fleet, list: &str, group: Option<&Name>) -> R
     let mut columns = Columns::new(fleet, group);
     let mut outcome = add_rows(fleet, &parse_list(list, &mut columns).map_err(Error::new)?);
     outcome.ignored = columns.into_notes();
-    // If most lines of a list are valid, skip the invalid ones. Otherwise the input is probably
-    // not a list of targets at all, so fail and show only the first error.
-    if outcome.added.len() + outcome.present.len() > outcome.invalid {
+    // If most lines of a list are valid, skip the invalid ones. Otherwise the input may not be a
+    // list of targets at all.
+    let usable = outcome.added.len() + outcome.present.len();
+    if usable > outcome.invalid {
         return Ok(outcome);
     }
-    if outcome.invalid > 0 {
-        outcome.skipped.truncate(1);
+    if outcome.invalid > ERRORS_MAX {
+        limit_lines(&mut outcome.skipped, ERRORS_MAX, |count| format!("and {count} more"));
     } else {
         outcome.skipped.extend(outcome.ignored.iter().cloned());
         if !outcome.ignored.is_empty() {
             outcome.skipped.push(HEADINGS_HINT.to_string());
         }
         outcome.skipped.extend(outcome.remedies.iter().map(|remedy| remedy.to_string()));
+    }
+    if usable > 0 {
+        outcome.skipped.push("nothing was added, because too few lines could be read".to_string());
     }
     if outcome.skipped.is_empty() {
         Ok(outcome)

@@ -571,6 +571,46 @@ fn a_row_whose_cells_may_be_under_other_headings_is_left_out() {
 }
 
 #[test]
+fn a_cell_with_two_readings_is_left_out_or_noted() {
+    for (row, named) in [
+        ("x,\"10.0.0.1/24,10.0.1.1/24\",80", "x has no usable"),
+        ("x,10.0.0.1/10.0.0.2,80", "x has no usable"),
+        ("x,10.0.0.51 / .52,80", "another address: \".52\""),
+        ("x,10.0.0.1,\"9,100\"", "not 9,100"),
+    ] {
+        let list = format!("Name,IP,Port\na,a.lan,\"80,443\"\nb,10.0.0.9/255.0.0.0,80\n{row}");
+        let (targets, output) = imported(&list, None).unwrap();
+        assert!(targets.starts_with("a a.lan:80, a-443 a.lan:443, b 10.0.0.9:80"), "{targets}");
+        assert!(output.contains(named), "{row}: {output}");
+    }
+}
+
+#[test]
+fn tables_side_by_side_share_no_ports() {
+    let list = "Name,IP,Port,Name,IP,Port\na,10.0.0.7,,b,10.0.0.8,8443";
+    assert_eq!(added(&mut Fleet::default(), list), "a has no port");
+}
+
+#[test]
+fn a_document_names_the_keys_that_tell_its_lists_apart() {
+    let list = r#"{"north": [{"name": "nas", "host": "h.lan", "port": 445}],
+        "south": [{"name": "pbx", "host": "h.lan", "port": 5060, "transport": "udp"}]}"#;
+    let (targets, output) = imported(list, None).unwrap();
+    assert_eq!(targets, "nas h.lan:445");
+    assert!(output.contains(r#""north", "south""#) && output.contains("pbx uses UDP"), "{output}");
+}
+
+#[test]
+fn a_refused_list_names_each_row_unless_there_are_many_errors() {
+    let error = imported("a 10.0.0.1 port 1\nb h.lan:80\nc 10.0.0.3", None).unwrap_err();
+    for part in ["a 10.0.0.1 port 1", "c has no port", "nothing was added"] {
+        assert!(error.contains(part), "{error}");
+    }
+    let error = imported(&"a 10.0.0.1 port 1\n".repeat(50), None).unwrap_err();
+    assert!(error.lines().count() == 11 && error.ends_with("and 40 more"), "{error}");
+}
+
+#[test]
 fn a_table_with_a_device_in_each_column_is_refused() {
     let list = "Name,nas,cam\nIP,10.0.0.7,10.0.0.8\nPorts,445,80\nVLAN,10,20";
     assert!(imported(list, None).is_err());

@@ -100,16 +100,13 @@ fn find_entries<'n>(
         Node::Map(members) => members.iter().map(|(key, value)| (key.as_str(), value)).collect(),
         Node::Text(_) | Node::Opaque => return None,
     };
-    let mut entries: Option<Vec<&Node>> = None;
-    let mut others = Vec::new();
-    for (child_key, child) in children {
-        match find_entries(child_key, child, is_wanted, ignored) {
-            Some(found) => entries.get_or_insert_default().extend(found),
-            None if child_key != key => others.push(child_key),
-            None => {}
-        }
-    }
-    entries.inspect(|_| ignored.append(&mut others))
+    let results: Vec<_> =
+        children.iter().map(|(key, child)| find_entries(key, child, is_wanted, ignored)).collect();
+    // The keys of several lists tell them apart, as the names of customers do, and are not used.
+    let lists = results.iter().flatten().count();
+    let keys = children.iter().zip(&results).filter(|(_, found)| found.is_none() || lists > 1);
+    ignored.extend(keys.map(|(child, _)| child.0).filter(|child| lists > 0 && *child != key));
+    (lists > 0).then(|| results.into_iter().flatten().flatten().collect())
 }
 
 /// Returns the members of `entry` whose keys are known. The others may hold secrets.
@@ -145,7 +142,7 @@ fn read_object(cells: Vec<Cell>, label: String, columns: &mut Columns) -> Vec<Se
     } else {
         return services_in_row(cells, &text, columns);
     };
-    vec![Service::skipped(text, SkipReason::Unsupported(reason))]
+    vec![Service::new(&text, Err(SkipReason::Unsupported(reason)))]
 }
 
 /// Returns whether `key` plainly announces a host, and can't be a target's name, as `server` can.

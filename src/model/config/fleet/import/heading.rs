@@ -50,7 +50,7 @@ const WORDS: [(Role, &str); 16] = [
     (Role::Name, "name nom nombre nome naam devicename gerätename имя название 名称"),
     (
         Role::Label,
-        "device gerät machine equipment équipement equipo vm asset target label title bezeichnung",
+        "device gerät apparaat machine equipment équipement equipo vm asset target label title bezeichnung",
     ),
     (
         Role::Filler,
@@ -58,9 +58,9 @@ const WORDS: [(Role, &str); 16] = [
     ),
     (
         Role::Group,
-        "group gruppe site standort location branch filiale customer client cliente klient klant klantnaam kunde tenant mandant company firma organization organisation",
+        "group gruppe site standort location locatie branch filiale customer client cliente klient klant klantnaam kunde tenant mandant company firma organization organisation",
     ),
-    (Role::Type, "type typ kind check monitoring proto protocol protokoll scheme"),
+    (Role::Type, "type typ kind check monitoring transport proto protocol protokoll scheme"),
     (Role::Service, "service services dienst"),
     (Role::Status, "status state action aktion"),
     (

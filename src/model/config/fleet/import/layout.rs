@@ -111,7 +111,7 @@ fn infer_address_column<'a>(columns: &mut [Column<'a>]) -> Option<&'a str> {
     Some(column.heading)
 }
 
-pub(super) fn is_full_name(text: &str) -> bool {
+fn is_full_name(text: &str) -> bool {
     text.contains('.') && is_host_name(text)
 }
 

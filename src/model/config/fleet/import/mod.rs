@@ -65,8 +65,8 @@ pub struct Service {
 }
 
 impl Service {
-    fn skipped(text: String, reason: SkipReason) -> Service {
-        Service { text, names: Vec::new(), is_named: false, group: None, endpoint: Err(reason) }
+    fn new(text: &str, endpoint: Result<(TargetAddress, Exchange), SkipReason>) -> Service {
+        Service { text: text.into(), names: Vec::new(), is_named: false, group: None, endpoint }
     }
 }
 
@@ -148,9 +148,8 @@ fn suggest_ping(host: &str) -> String {
 /// Detects the format of `list` and returns the services in it. A list whose structure is not
 /// understood gives one unparsable service.
 pub fn parse_service_list(list: &str) -> Vec<Service> {
-    parse_list(list, &mut Columns::default()).unwrap_or_else(|error| {
-        vec![Service::skipped(String::new(), SkipReason::Unparsable(error))]
-    })
+    parse_list(list, &mut Columns::default())
+        .unwrap_or_else(|error| vec![Service::new("", Err(SkipReason::Unparsable(error)))])
 }
 
 /// Detects the format of `list` and reads it. `columns` supplies the groups, and collects the notes.
@@ -192,7 +191,7 @@ fn parse_table(lines: &[&str], columns: &mut Columns) -> Vec<Service> {
             is_in_table = true;
         } else if table.as_ref().is_some_and(|table| table.is_misaligned(line)) {
             let reason = SkipReason::Unparsable(MISALIGNED.to_string());
-            services.extend(line.lines().map(|row| Service::skipped(row.into(), reason.clone())));
+            services.extend(line.lines().map(|row| Service::new(row, Err(reason.clone()))));
         } else {
             let cells = table.as_ref().and_then(|table| table.split_row(line));
             is_in_table = cells.is_some();
@@ -344,13 +343,8 @@ fn parse_cron_row(line: &str) -> Option<Service> {
     }
     let name = strip_bullet(before.trim_start()).trim_matches(is_padding);
     let endpoint = address.parse().map(|address| (address, Exchange::default()));
-    Some(Service {
-        text: line.to_string(),
-        names: if name.is_empty() { Vec::new() } else { vec![name.to_string()] },
-        is_named: false,
-        group: None,
-        endpoint: endpoint.map_err(SkipReason::Unparsable),
-    })
+    let names = if name.is_empty() { Vec::new() } else { vec![name.to_string()] };
+    Some(Service { names, ..Service::new(line, endpoint.map_err(SkipReason::Unparsable)) })
 }
 
 /// Infers the roles of a row's cells from their content. Returns no cells if it finds no host.
@@ -399,12 +393,10 @@ fn parse_free_form(line: &str) -> Vec<Cell<'_>> {
 
 /// Splits a free-form line into its leading name, which may be empty, and the rest.
 fn split_name(line: &str) -> (&str, &str) {
-    if let Some((name, rest)) = line.split_once('=').or_else(|| line.split_once(": ")) {
-        // Don't split here if `name` contains a colon, because the `=` or `: ` that was found is
-        // then probably part of a URL.
-        if !name.contains(':') {
-            return (name, rest);
-        }
+    // After a colon, an `=` or `: ` is probably part of a URL.
+    let split = line.split_once('=').or_else(|| line.split_once(": "));
+    if let Some((name, rest)) = split.filter(|(name, _)| !name.contains(':')) {
+        return (name, rest);
     }
 
     let (first_word, rest) = split_first_word(line);
@@ -459,10 +451,11 @@ fn find_address(text: &str) -> Option<&str> {
         let word = url.trim_matches(|c| ",`*".contains(c) || QUOTES.contains(&c));
 
         // Accept an IP address only if it refers to a single host. Skip networks (`10.0.0.0/24`)
-        // and shorthand for several hosts (`10.0.0.1/.2`).
+        // and several hosts (`10.0.0.1/.2`), but not an address with a netmask.
         let (ip, suffix) = word.split_once('/').unwrap_or((word, ""));
         let is_network = !suffix.is_empty() && ip.ends_with(".0");
-        if !is_network && !suffix.starts_with('.') && ip.parse::<IpAddr>().is_ok() {
+        let has_several = suffix.contains('.') && !suffix.starts_with("255.");
+        if !is_network && !has_several && ip.parse::<IpAddr>().is_ok() {
             return Some(ip);
         }
         if word.parse::<HostPort>().is_ok() || TargetAddress::heartbeat_period(word).is_some() {
@@ -504,7 +497,9 @@ fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> V
     let group = columns.take_group(&mut cells);
     let has_ports =
         |it: &&Cell| it.role == Role::Port && has_digit(it.text) && !is_address(it.text);
-    let port_cell = cells.iter().find(has_ports);
+    // Tables may stand side by side, so the ports end at the next address.
+    let from_ports = cells.iter().skip_while(|cell| cell.role != Role::Port);
+    let port_cell = from_ports.take_while(|cell| cell.role != Role::Ip).find(has_ports);
     let other_cells: Vec<&Cell> = cells.iter().filter(|cell| !has_ports(cell)).collect();
     let protocol = row_protocol(&other_cells);
     let needs_bare_host = port_cell.is_some() || protocol == Some(Protocol::Icmp);
@@ -529,9 +524,10 @@ fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> V
         columns.record(cell.heading, is_used);
     }
 
-    let service = |text: &str, endpoint| {
-        let text = text.to_string();
-        Service { text, names: names.clone(), is_named: false, group: group.clone(), endpoint }
+    let service = |text: &str, endpoint| Service {
+        names: names.clone(),
+        group: group.clone(),
+        ..Service::new(text, endpoint)
     };
     let Some(host_cell) = host_cell else {
         let reason =
@@ -547,13 +543,11 @@ fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> V
     if hosts.is_empty() {
         hosts.push(host_cell.text);
     }
-    // Tables may stand side by side.
-    for cell in cells.iter().filter(|cell| cell.role == host_cell.role) {
-        let words = cell.text.split_whitespace();
-        let found = words.filter_map(|word| {
-            find_address(word).or(Some(word).filter(|it| layout::is_full_name(it)))
-        });
-        for address in found.filter(|address| !hosts.contains(address)) {
+    let alike = cells.iter().filter(|cell| cell.role == host_cell.role);
+    for word in alike.flat_map(|cell| cell.text.split_whitespace()) {
+        let has_dot = word.trim_end_matches(['.', ')']).contains('.');
+        let address = find_address(word).or(has_dot.then_some(word));
+        if let Some(address) = address.filter(|address| !hosts.contains(address)) {
             columns.note(FURTHER_ADDRESSES, address);
         }
     }
@@ -701,8 +695,7 @@ fn candidate_names(cells: &[&Cell], host: Option<&str>) -> Vec<String> {
         }
     }
 
-    let kept = usize::from(names.len() > 1);
-    let others = names.split_off(kept);
+    let others = names.split_off(usize::from(names.len() > 1));
     names.extend(others.into_iter().filter(|name| Some(name.as_str()) != host));
     names
 }
@@ -740,9 +733,10 @@ fn parse_ports(cell: &str, mut protocol: Option<Protocol>) -> Vec<ListedPort<'_>
             _ => protocol = find_protocol(word).or(protocol),
         }
     }
-    // The other numbers in a cell such as `Gi1/0/12` or `8,080` are no ports either.
-    let is_fragment = |c: char| c == '0' || c.is_alphabetic();
-    if ports.len() > 1 && ports.iter().any(|port| port.number.starts_with(is_fragment)) {
+    // The other numbers in a cell such as `Gi1/0/12` or `9,100` are no ports either.
+    let is_fragment =
+        |text: &str| text.len() == 1 || text.starts_with(|c: char| c == '0' || c.is_alphabetic());
+    if ports.len() > 1 && ports.iter().any(|port| is_fragment(port.number)) {
         return vec![ListedPort { number: cell, protocol }];
     }
     ports
