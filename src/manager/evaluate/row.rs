@@ -55,6 +55,8 @@ pub struct RowTimeline {
     pub rules: Versioned<Rules>,
     /// The probe interval that the agent last reported.
     pub interval: Duration,
+    /// The interval at the time of the latest result, if the agent has reported another one since.
+    former_interval: Option<Duration>,
     health: Health,
     /// The start time of the latest probe.
     pub last: Option<Wall>,
@@ -73,7 +75,7 @@ pub struct RowTimeline {
 }
 
 times!(RowTimeline: window, health, last, changes, scheduled_from, scheduled; rules, interval,
-    changed, is_expired);
+    former_interval, changed, is_expired);
 
 /// Returns how long a target that is probed every `interval` may go without a new result before its
 /// state is considered stale.
@@ -144,6 +146,7 @@ impl RowTimeline {
 
     fn set_last(&mut self, at: Wall) {
         self.last = Some(at);
+        self.former_interval = None;
         // A late result moves the start of the stale period.
         self.changed |= self.is_expired;
     }
@@ -197,7 +200,8 @@ impl RowTimeline {
             Arc::make_mut(&mut self.changes).pop();
         }
         if resumed || has_just_ended {
-            self.mark_stale_if_overdue(at)
+            self.mark_stale_if_overdue(at);
+            self.former_interval = self.last.map(|_| self.validity());
         } else {
             self.mark_stale(at);
             if self.is_overdue(at) {
@@ -243,7 +247,7 @@ impl RowTimeline {
     /// one probe interval after the last result, whichever is earlier.
     pub fn mark_stale(&mut self, at: Wall) {
         if let Some(last) = self.last {
-            self.push_change(last.after(self.interval).min(at), State::Stale);
+            self.push_change(last.after(self.validity()).min(at), State::Stale);
         }
     }
 
@@ -256,7 +260,12 @@ impl RowTimeline {
     }
 
     pub(crate) fn is_overdue(&self, at: Wall) -> bool {
-        self.last.is_some_and(|last| at.since(last) > stale_after(self.interval))
+        self.last.is_some_and(|last| at.since(last) > stale_after(self.validity()))
+    }
+
+    /// Returns how long the latest result is valid. Shortening the interval doesn't change that.
+    pub(crate) fn validity(&self) -> Duration {
+        self.interval.max(self.former_interval.unwrap_or_default())
     }
 
     /// Restores a `state` that began at `since` and was saved before a restart.
@@ -330,7 +339,7 @@ impl RowTimeline {
     /// Returns when the latest result expires, which is when the next probe is due.
     pub fn valid_until(&self) -> Wall {
         let last = self.last.max(self.scheduled_from).unwrap_or_default();
-        last.after(self.interval)
+        last.after(self.validity())
     }
 
     /// Returns the finished timeline. If the target is still being probed, the current probing
@@ -479,6 +488,20 @@ mod tests {
         ] {
             assert_eq!(run_script(results, Rules::default()), changes, "{results}");
         }
+    }
+
+    #[test]
+    fn a_shorter_interval_applies_from_the_next_result() {
+        let window = Span { from: Wall(0), until: Wall(1_000_000) };
+        let mut row = RowTimeline::new(window, Versioned::default(), None);
+        row.start_probing(Wall(0), 30 * TEN, false);
+        row.result(Wall(0), Some(1_000));
+        row.stop_probing(Wall(90_000));
+        row.start_probing(Wall(90_000), TEN, false);
+        assert!(!row.is_overdue(Wall(95_000)));
+        row.result(Wall(95_000), Some(1_000));
+        row.result(Wall(135_000), Some(1_000));
+        assert_eq!(render(&row), "0up 105stale 135up");
     }
 
     #[test]

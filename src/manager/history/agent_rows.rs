@@ -347,7 +347,7 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
     fn withdrawn_after_last_probe(&self) -> Option<Wall> {
         let last = self.timeline.last?;
         let until = self.assigned.iter().find(|period| period.contains(last))?.until;
-        (until.since(last) <= stale_after(self.timeline.interval)).then_some(until)
+        (until.since(last) <= stale_after(self.timeline.validity())).then_some(until)
     }
 
     /// Returns this agent's timeline for the target as of `now`.

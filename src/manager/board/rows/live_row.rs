@@ -446,7 +446,7 @@ impl LiveRow {
     /// Returns when this agent's latest result for the target becomes too old to use, unless
     /// another result arrives first.
     pub fn stale_at(&self) -> Wall {
-        let interval = self.current().interval.max(self.target.interval);
+        let interval = self.current().validity().max(self.target.interval);
         let after = stale_after(interval) + Duration::from_millis(1);
         self.last_seen.map_or(self.created_at, |seen| seen.after(after))
     }
