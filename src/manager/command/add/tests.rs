@@ -586,6 +586,24 @@ fn a_cell_with_two_readings_is_left_out_or_noted() {
 }
 
 #[test]
+fn titles_abbreviations_and_doubled_separators_mislead_nothing() {
+    for list in [
+        "Inventory 2026\nName,IP,Port\nnas,10.0.0.7,445",
+        "Name,Ext IP Addr,Int IP Addr,Port\nnas,203.0.113.5,10.0.0.7,445",
+        "||Name||IP||Port||\n|nas|10.0.0.7|445|",
+    ] {
+        assert_eq!(added(&mut Fleet::default(), list), "nas 10.0.0.7:445", "{list}");
+    }
+}
+
+#[test]
+fn a_second_group_in_a_row_is_noted() {
+    let list = "Site,Customer,IP,Port\ndental-office,bakery,h.lan,80\nHQ,bakery,h.lan,81";
+    let (_, output) = imported(list, None).unwrap();
+    assert!(output.contains("another group: \"bakery\""), "{output}");
+}
+
+#[test]
 fn tables_side_by_side_share_no_ports() {
     let list = "Name,IP,Port,Name,IP,Port\na,10.0.0.7,,b,10.0.0.8,8443";
     assert_eq!(added(&mut Fleet::default(), list), "a has no port");
@@ -716,7 +734,7 @@ fn a_type_column_chooses_a_preset_and_its_port() {
         ("db;h;6379;Redis", "db h:6379 script=redis", ""),
         ("web;h;22, 443;HTTPS", "web h:22, web-HTTPS h:443 script=https", ""),
         ("db;h;5432;TCP", "db h:5432", ""),
-        ("pc;h;3389;RDP", "pc h:3389", "no preset for this type: \"RDP\""),
+        ("pc;h;3389;RDP", "pc h:3389", "which have no preset: \"RDP\""),
         ("old;10.9.9.9;443;HTTPS", "", "1 already present"),
     ] {
         let (targets, output) = imported(&format!("Name;Host;Port;Type\n{row}"), None).unwrap();

@@ -22,7 +22,8 @@ pub(super) const FURTHER_ADDRESSES: &str = "ignored, because their rows have ano
 pub(super) const PROSE: &str = "ignored lines";
 const UNUSED: &str = "ignored columns and keys";
 const UNKNOWN_GROUPS: &str = "no such group yet (set group:NAME title=TITLE creates one)";
-const UNKNOWN_TYPES: &str = "ignored, because there is no preset for this type";
+const FURTHER_GROUPS: &str = "ignored, because their rows have another group";
+const UNKNOWN_TYPES: &str = "ignored types, which have no preset";
 
 /// The state of an import that spans its rows.
 #[derive(Default)]
@@ -69,21 +70,23 @@ impl Columns {
     /// a name or a host.
     pub(super) fn take_group(&mut self, cells: &mut Vec<Cell<'_>>) -> Option<Name> {
         let mut unknown = None;
+        let mut found = None;
         for (index, cell) in cells.iter().enumerate() {
             if cell.role != Role::Group || cell.text.is_empty() || is_address(cell.text) {
                 continue;
             }
-            let group = self.groups.get(cell.text).or(self.groups.get(&group_key(cell.text)));
-            if let Some(group) = group.cloned() {
-                self.record(cells.remove(index).heading, self.given_group.is_none());
-                return self.given_group.clone().or(Some(group));
+            match self.groups.get(cell.text).or(self.groups.get(&group_key(cell.text))).cloned() {
+                None => unknown = unknown.or(Some(cell.text)),
+                Some(group) if found.get_or_insert((index, group.clone())).1 == group => {}
+                Some(_) => self.note(FURTHER_GROUPS, cell.text),
             }
-            unknown = unknown.or(Some(cell.text));
         }
-        if let (Some(unknown), None) = (unknown, &self.given_group) {
+        if let Some((index, _)) = found {
+            self.record(cells.remove(index).heading, self.given_group.is_none());
+        } else if let (Some(unknown), None) = (unknown, &self.given_group) {
             self.note(UNKNOWN_GROUPS, unknown);
         }
-        self.given_group.clone()
+        self.given_group.clone().or(found.map(|(_, group)| group))
     }
 
     /// Returns the preset that one of the row's type columns names.

@@ -54,11 +54,11 @@ const WORDS: [(Role, &str); 16] = [
     ),
     (
         Role::Filler,
-        "display friendly primary main lan local internal private network destination dst ansible of or de du l n s",
+        "display friendly primary main lan local internal int intern interne interno private network destination dst ansible of or de du l n s",
     ),
     (
         Role::Group,
-        "group gruppe site standort location locatie branch filiale customer client cliente klient klant klantnaam kunde tenant mandant company firma organization organisation",
+        "group gruppe site standort location locatie branch filiale customer client cliente klient klant klantnaam kunde tenant mandant company firma société organization organisation",
     ),
     (Role::Type, "type typ kind check monitoring transport proto protocol protokoll scheme"),
     (Role::Service, "service services dienst"),

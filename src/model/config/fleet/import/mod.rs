@@ -216,14 +216,16 @@ fn parse_section(mut lines: Vec<Line>, has_header: bool, columns: &mut Columns) 
     for (line, cells) in lines {
         let is_in_table = cells.is_some();
         let row = match cells {
+            // A title such as `Inventory 2026` is no host and port.
+            None if has_header && !line.contains(['.', ':']) => Vec::new(),
             Some(cells) if parse_cron_row(line).is_none() => services_in_row(cells, line, columns),
             _ => parse_row(line, columns),
         };
 
         // Ignore an unparsable line if it is probably prose outside a table, or a table header in a
         // language that we don't recognize.
-        let is_unparsable =
-            row.iter().any(|service| matches!(service.endpoint, Err(SkipReason::Unparsable(_))));
+        let is_unparsable = row.is_empty()
+            || row.iter().any(|it| matches!(it.endpoint, Err(SkipReason::Unparsable(_))));
         let may_be_header =
             services.is_empty() && detect_separator(line) != ' ' && !has_digit(line);
         if is_unparsable && !is_in_table && (has_header || may_be_header) {

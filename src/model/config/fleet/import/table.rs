@@ -20,7 +20,10 @@ impl<'a> Table<'a> {
     /// headings must then be unmistakable.
     pub fn start(line: &'a str, is_in_table: bool) -> Option<Table<'a>> {
         let separator = detect_separator(line);
-        let headings = split_cells(line, separator, usize::MAX);
+        // Jira and Confluence double the separators of a header row.
+        let step = if line.starts_with("||") && line.ends_with("||") { 2 } else { 1 };
+        let headings: Vec<_> =
+            split_cells(line, separator, usize::MAX).into_iter().step_by(step).collect();
         // A heading such as `host.name` has one dot at most.
         let is_domain = |text: &str| text.matches('.').count() > 1 && is_host_name(text);
         let mut texts = headings.iter().map(|heading| trim_markup(heading));
