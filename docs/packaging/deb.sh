@@ -54,7 +54,7 @@ set -e
 if [ "$1" = configure ] && [ -d /run/systemd/system ]; then
     systemctl daemon-reload
     # Restart running services, but don't start stopped ones.
-    systemctl try-restart tcpmon-agent.service tcpmon-manager.service
+    systemctl try-restart tcpmon-agent.service tcpmon-manager.service || true
 fi
 END
 cat >"$dir/DEBIAN/prerm" <<'END'

@@ -77,7 +77,7 @@ version=$("bin/$name" --version 2>/dev/null) ||
 
 # Starts the service and waits until it responds.
 start() {
-    service restart
+    service restart || :
     for _ in 1 2 3 4 5 6 7 8 9 10; do
         case $1 in
         agent) "$bin/$name" --status ;;

@@ -119,6 +119,7 @@ systemctl stop tcpmon-manager
 types >&2
 check "so it does while the service is stopped" is_services
 systemctl start tcpmon-manager
+check "the manager responds as soon as systemctl returns" tcpmon-manager status --check
 check "the service starts and reads its fleet again" within is_up 1/1 2
 check "the package is upgraded while the programs run" dpkg --force-confold -i /opt/test/tcpmon.deb
 check "targets are up after the upgrade" within is_up 1/1 2
@@ -186,6 +187,10 @@ check "both are upgraded" sh -c './install.sh agent && ./install.sh manager'
 check "the agent is still joined" within is_up 2/2 1
 check "no record is missing" tcpmon-manager audit
 mkdir -p /etc/conf.d
+echo 'TCPMON_MANAGER_ARGS="--bogus"' | tee -a /etc/default/tcpmon-manager >>/etc/conf.d/tcpmon-manager
+check "if the manager does not start, the reason is shown" says "--bogus" ./install.sh manager
+sed -i /bogus/d /etc/default/tcpmon-manager /etc/conf.d/tcpmon-manager
+check "it starts again" ./install.sh manager
 echo 'TCPMON_AGENT_ARGS="--bogus"' | tee /etc/default/tcpmon-agent >/etc/conf.d/tcpmon-agent
 check "if the agent does not start, the reason is shown" says "--bogus" ./install.sh agent
 # Set the options as in the guide. A shell would expand $HOME and run the text after the ampersand.
