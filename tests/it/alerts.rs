@@ -411,6 +411,7 @@ fn a_receiver_can_be_tested_without_a_manager() {
     test(&["alert", "test", "ops"]).code(0).stdout_has("alert ops: delivered in ");
     assert_eq!(subjects(&site, 1).len(), 1);
     assert!(subjects(&site, 1)[0].starts_with("test of alert ops by "));
+    test(&["alert", "test", "alert:ops", "--json"]).code(0).stdout_has(r#""alert":"ops""#);
     test(&["alert", "test", "bad"])
         .code(1)
         .stderr_has("no such room")

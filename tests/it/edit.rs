@@ -129,6 +129,16 @@ fn json_output_says_whether_anything_has_changed() {
 }
 
 #[test]
+fn a_new_window_that_has_already_ended_draws_a_warning() {
+    let site = Site::new(1);
+    write_fleet(&site);
+    for (end, has_ended) in [("2020-01-02T00:00", true), ("2099-01-01T00:00", false)] {
+        let added = command(&site, &["maintenance", "*", "2020-01-01T00:00", end]);
+        assert_eq!(added.code(0).stdout.contains("has already ended"), has_ended, "{end}");
+    }
+}
+
+#[test]
 fn commands_work_at_both_prompts_of_the_menu() {
     let site = Site::new(1);
     write_fleet(&site);

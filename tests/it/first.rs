@@ -377,6 +377,7 @@ fn an_invitation_works_once_and_expires_after_a_day() {
     join("other", &late).code(1).stderr_has("is older than a day");
     on_data(&site, &["revoke", "cellar"]).code(0);
     refused(&["revoke", "cellar"], "has no agent named cellar");
+    refused(&["revoke", "agent:cellar"], "has no agent named cellar");
     // The agent that joined still works, and its key is in no output and no other file.
     let mut attic = site.agent_with("attic", &[]);
     site.grows("attic", 1);

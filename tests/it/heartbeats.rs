@@ -259,7 +259,7 @@ fn add_says_when_http_is_needed() {
         .stderr_has("expected heartbeat:PERIOD with a period from 5s to 366d");
 
     let _manager = serve(&site, &[]);
-    let hint = "has no URL yet: restart the manager with --http";
+    let hint = "no URL yet: restart the manager with --http 0.0.0.0:65430 --http-token-file FILE";
     run(&mut site.reading_command(&["add", "mirror=heartbeat:1h"])).code(0).stdout_has(hint);
     run(&mut site.reading_command(&["status", "backup"])).code(0).stdout_has(hint);
 }

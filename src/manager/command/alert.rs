@@ -43,26 +43,31 @@ pub const PROGRAM: Program = Program {
 /// Runs `alert test NAME`. The running manager sends the test message, unless there is none or
 /// `--config` is given. In those cases it is sent directly, as the data directory's owner.
 pub fn command(args: &Args) -> Result<String, EarlyExit> {
-    let name = match args.positionals() {
-        [verb, name] if verb == "test" => name,
-        _ => return Err(EarlyExit::Usage("expected test NAME".into())),
-    };
+    if !matches!(args.positionals(), [verb, _] if verb == "test") {
+        return Err(EarlyExit::Usage("expected test NAME".into()));
+    }
     if !args.flag("--config") {
         if let Some(response) =
-            control_client::send_request(&data_dir(args)?, &["alert", "test", name])?
+            control_client::send_request(&data_dir(args)?, &["alert", "test", receiver_name(args)])?
         {
             return Ok(render(args, response));
         }
     }
     owner::run_as_owner(args, |args| {
         let fleet = fleet_file::read(&fleet_path(args)?)?;
-        let rule = find_rule(&fleet, &args.positionals()[1])?;
+        let rule = find_rule(&fleet, receiver_name(args))?;
         let attempt = test_notification(&fleet, rule, files::host_name("manager")).into();
         let start = clock::mono();
         let result = deliver(&Resolver::default(), rule, &attempt, &fleet.base);
         let text = describe_result(rule, result, start);
         Ok(render(args, text.context(|| "tested without a running manager".into())?))
     })
+}
+
+/// Returns NAME, which may be written as `alert:NAME`, like in other commands.
+fn receiver_name(args: &Args) -> &str {
+    let name = &args.positionals()[1];
+    name.strip_prefix("alert:").unwrap_or(name)
 }
 
 /// Returns the text of [`describe_result`], or with `--json` the same as a document.
@@ -73,9 +78,7 @@ fn render(args: &Args, text: String) -> String {
     let warnings = text.lines().filter_map(|line| line.strip_prefix(WARNING));
     let warnings: Vec<String> = warnings.map(str::to_string).collect();
     json::document(|o| {
-        o.str("alert", &args.positionals()[1])
-            .field("delivered", &true)
-            .field("warnings", &warnings);
+        o.str("alert", receiver_name(args)).field("delivered", &true).field("warnings", &warnings);
     })
 }
 

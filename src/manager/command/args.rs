@@ -175,12 +175,10 @@ pub(super) fn check_running_fleet_exists(args: &Args) -> Result<()> {
     let data = data_dir(args)?;
     // This succeeds if no manager is running, or if the menu runs one without a fleet file.
     let Err(error) = control_client::send_request(&data, &[LOAD]) else { return Ok(()) };
-    let copy = fleet_file::absolute_path(&fleet_file::copy_path(&data));
+    let command = control_client::restore_command(&fleet_file::copy_path(&data), &path);
     Err(Error::new(format!(
         "{error}\nthe running manager's fleet file is missing; stop the manager to start a new \
-         one, or restore it: cp {} {}",
-        copy.display(),
-        path.display()
+         one, or restore it: {command}"
     )))
 }
 

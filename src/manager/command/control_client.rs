@@ -8,6 +8,7 @@ use std::path::Path;
 use crate::base::error::{Error, Result};
 use crate::base::json::Field;
 use crate::base::text;
+use crate::manager::fleet_file::absolute_path;
 use crate::model::maintenance::AGENT;
 use crate::net::control_socket;
 use crate::sys::files;
@@ -94,6 +95,19 @@ pub fn start_command(path: &Path) -> String {
     }
 }
 
+/// Returns the shell command that replaces the fleet file at `path` with its `copy`.
+pub(super) fn restore_command(copy: &Path, path: &Path) -> String {
+    let sudo = if absolute_path(path) == Path::new(SERVICE_FLEET_FILE) { "sudo " } else { "" };
+    format!("{sudo}cp {} {}", shell_word(copy), shell_word(path))
+}
+
+/// Quotes `path` for a shell, if it needs that.
+fn shell_word(path: &Path) -> String {
+    let text = absolute_path(path).display().to_string();
+    let is_plain = text.chars().all(|char| char.is_alphanumeric() || "/._-".contains(char));
+    if is_plain { text } else { format!("'{}'", text.replace('\'', "'\\''")) }
+}
+
 /// Returns a hint that shows how to run the current command against the installed manager service,
 /// with `extra_args` appended. The hint is empty if no service is installed.
 pub fn service_hint(extra_args: &str) -> String {
@@ -101,5 +115,20 @@ pub fn service_hint(extra_args: &str) -> String {
         format!("; for the service: {}{extra_args}", files::command_line_with("sudo"))
     } else {
         String::new()
+    }
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_services_fleet_file_is_restored_with_sudo() {
+        for (path, expected) in [
+            (SERVICE_FLEET_FILE, "sudo cp /data/fleet.copy /etc/tcpmon/fleet.json"),
+            ("/my site/fleet.json", "cp /data/fleet.copy '/my site/fleet.json'"),
+        ] {
+            assert_eq!(restore_command("/data/fleet.copy".as_ref(), path.as_ref()), expected);
+        }
     }
 }

@@ -20,6 +20,7 @@ use crate::manager::store::invitations;
 use crate::model::Name;
 use crate::model::config::{BUILT_IN, Contact, Fleet, FleetAgent, KeyRule};
 use crate::model::invitation::Invitation;
+use crate::model::maintenance::AGENT;
 use crate::net::listen;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
@@ -267,7 +268,7 @@ fn remove_revoked(fleet: &mut Fleet, name: &Name, path: &Path) -> Result<String>
 fn agent_name(args: &Args) -> Result<Name, EarlyExit> {
     let name =
         args.positionals().first().ok_or_else(|| EarlyExit::Usage("NAME is missing".into()))?;
-    name.parse().map_err(|expected: String| {
+    name.strip_prefix(AGENT).unwrap_or(name).parse().map_err(|expected: String| {
         EarlyExit::Usage(cli::invalid_value_error("NAME", &expected, name))
     })
 }

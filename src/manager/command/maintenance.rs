@@ -11,6 +11,7 @@ use crate::model::config::Fleet;
 use crate::model::config::edit::{Section, Selector, Setting};
 use crate::model::maintenance::Pattern;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
+use crate::sys::clock;
 
 /// Maximum number of words in one command.
 const WORDS_MAX: usize = 32;
@@ -32,14 +33,17 @@ The keys are title (for reports), comment, zone, and exclude=true, which leaves
 the time out of reports.
   maintenance laptop daily 22:00-07:00
   maintenance 'db*' Sun 02:00-04:00 exclude=true title='Weekly backup'
-  maintenance group:bakery 2026-12-01T22:00 2026-12-01T23:30",
+  maintenance group:bakery 2027-12-01T22:00 2027-12-01T23:30",
     free_max: WORDS_MAX,
 };
 
-/// The windows to show after a command, and the number of windows that it has ended.
+/// The windows to show after a command, and what it has changed.
 struct Outcome {
     windows: Vec<(Selector, Vec<Setting>)>,
+    /// The number of windows that the command has ended.
     removed: usize,
+    /// The index of the window that it has added.
+    added: Option<usize>,
 }
 
 pub(super) fn command(args: &Args, editor: &FleetEditor<'_>) -> Result<String, EarlyExit> {
@@ -65,13 +69,14 @@ pub(super) fn command(args: &Args, editor: &FleetEditor<'_>) -> Result<String, E
     let edited = editor.edit(|fleet| {
         if is_removal {
             let removed = fleet.remove_windows(&pattern)?;
-            return Ok(Outcome { windows: show(fleet, fleet.windows_of(&pattern)?), removed });
+            let windows = show(fleet, fleet.windows_of(&pattern)?);
+            return Ok(Outcome { windows, removed, added: None });
         }
         let index = fleet.add_window(&pattern, &when, &settings)?;
-        Ok(Outcome { windows: show(fleet, vec![index]), removed: 0 })
+        Ok(Outcome { windows: show(fleet, vec![index]), removed: 0, added: Some(index) })
     })?;
 
-    let Outcome { windows, removed } = &edited.output;
+    let Outcome { windows, removed, added } = &edited.output;
     if args.flag("--json") {
         return Ok(editor.document(edited.is_changed, |o| {
             o.u64("removed", *removed as u64).objects("windows", windows, write_entry);
@@ -84,7 +89,17 @@ pub(super) fn command(args: &Args, editor: &FleetEditor<'_>) -> Result<String, E
             text += "these windows still apply, through other patterns:\n";
         }
     }
-    Ok(text + &describe(windows) + &editor.describe_saving(edited.is_changed))
+    text += &describe(windows);
+    if added.is_some_and(|index| has_ended(editor, index)) {
+        text += "warning: this window has already ended, so it mutes no alerts, and only affects reports\n";
+    }
+    Ok(text + &editor.describe_saving(edited.is_changed))
+}
+
+/// Returns whether the saved window at `index` is over. Reading the file loads the window's zone.
+fn has_ended(editor: &FleetEditor<'_>, index: usize) -> bool {
+    let Ok(fleet) = fleet_file::read(&editor.path) else { return false };
+    fleet.maintenance.get(index).is_some_and(|window| window.next(clock::wall()).is_none())
 }
 
 fn list(fleet: &Fleet, pattern: &Pattern, is_json: bool) -> Result<String> {

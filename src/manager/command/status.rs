@@ -209,13 +209,11 @@ pub(crate) fn local_probing_hint(core: &Core, agents: &[AgentStatus]) -> Option<
 /// restore the last valid version.
 fn load_failure_notice(core: &Core) -> Option<String> {
     let error = core.load_error()?;
-    let copy = fleet_file::absolute_path(&fleet_file::copy_path(core.data()));
-    let file = fleet_file::absolute_path(&core.fleet_path().unwrap_or_default());
+    let copy = fleet_file::copy_path(core.data());
+    let command = control_client::restore_command(&copy, &core.fleet_path().unwrap_or_default());
     Some(format!(
         "{error}\n\
-         This file is not loaded; the previous configuration stays active. To restore it:\n  cp {} {}\n\n",
-        copy.display(),
-        file.display()
+         This file is not loaded; the previous configuration stays active. To restore it:\n  {command}\n\n"
     ))
 }
 

@@ -136,6 +136,9 @@ impl Core {
     }
 }
 
+/// The options with which a program accepts check-ins from other hosts.
+const SHARED_HTTP: &str = "--http 0.0.0.0:65430 --http-token-file FILE";
+
 /// The process that receives a job's check-ins, with its `--http` address if it has one.
 enum Receiver {
     Manager(Option<SocketAddr>),
@@ -161,13 +164,13 @@ fn describe_url(name: &Name, secret: &str, receiver: &Receiver) -> String {
             format!("{name}: end the job with curl -fsS http://{address}{PATH_PREFIX}{secret}/$?")
         }
         Receiver::Manager(None) => {
-            format!("{name} has no URL yet: restart the manager with --http IP:PORT")
+            format!("{name} has no URL yet: restart the manager with {SHARED_HTTP}")
         }
         Receiver::Agent(agent, None) => {
-            format!("{name} has no URL yet: restart agent {agent} with --http IP:PORT")
+            format!("{name} has no URL yet: restart agent {agent} with {SHARED_HTTP}")
         }
         Receiver::OlderAgent(agent) => {
-            format!("{name} has no URL yet: upgrade agent {agent}, and give it --http IP:PORT")
+            format!("{name} has no URL yet: upgrade agent {agent}, and give it {SHARED_HTTP}")
         }
         Receiver::DisconnectedAgent(agent) => format!(
             "{name}: end the job with curl -fsS http://ADDRESS{PATH_PREFIX}{secret}/$? \

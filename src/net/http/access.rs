@@ -56,7 +56,7 @@ impl Access {
         };
         if !listen.ip().is_loopback() && token_file.is_none() && !is_public {
             return Err(EarlyExit::Usage(format!(
-                "--http {listen}: anyone could read a non-loopback address: use --http-token-file, or --http-public for a status page; {}",
+                "--http {listen}: anyone could read a non-loopback address: use --http-token-file or, on a manager, --http-public; {}",
                 token_instructions()
             )));
         }

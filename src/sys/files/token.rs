@@ -38,7 +38,8 @@ pub fn read_token(path: &Path) -> Result<String> {
 /// Returns instructions for creating a token file that this process can read.
 pub(crate) fn token_instructions() -> String {
     let command = install_command("/proc/sys/kernel/random/uuid".as_ref(), "page.token".as_ref());
-    format!("to create a token file on Linux, run {command}")
+    let as_root = if std::env::var("STATE_DIRECTORY").is_ok() { "as root, " } else { "" };
+    format!("to create a token file on Linux, {as_root}run {command}")
 }
 
 /// Reads a password from a file. Only the line ending is removed, because spaces and quotes may be

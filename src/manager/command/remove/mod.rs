@@ -9,6 +9,7 @@ use crate::base::json::Object;
 use crate::base::text::format_list;
 use crate::base::units::pluralize;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
+use crate::manager::command::control_client::restore_command;
 use crate::manager::command::editor::{FleetEditor, JSON};
 use crate::manager::fleet_file::{self, absolute_path};
 use crate::model::Name;
@@ -103,8 +104,8 @@ fn keep_previous(editor: &FleetEditor<'_>, previous: &[u8]) -> Result<PathBuf> {
 
 /// Returns the lines that say how to undo a removal, and what that can't restore.
 fn describe_way_back(copy: &Path, path: &Path, removed: &Removed) -> String {
-    let [copy, path] = [copy, path].map(shell_word);
-    let mut text = format!("to undo this before the next edit, run: cp {copy} {path}\n");
+    let command = restore_command(copy, path);
+    let mut text = format!("to undo this before the next edit, run: {command}\n");
     if !revoked_urls(removed).is_empty() {
         text += "that can't restore a revoked URL: the heartbeat gets a new one\n";
     }
@@ -112,13 +113,6 @@ fn describe_way_back(copy: &Path, path: &Path, removed: &Removed) -> String {
         text += "the history is kept, but has no results for the time in between\n";
     }
     text
-}
-
-/// Quotes `path` for a shell, if it needs that.
-fn shell_word(path: &Path) -> String {
-    let text = absolute_path(path).display().to_string();
-    let is_plain = text.chars().all(|char| char.is_alphanumeric() || "/._-".contains(char));
-    if is_plain { text } else { format!("'{}'", text.replace('\'', "'\\''")) }
 }
 
 /// Returns the removed heartbeats, whose URLs no longer work.

@@ -138,8 +138,8 @@ fn guessing_note(snapshot: &Snapshot) -> String {
     let Some(first) = names.first() else { return String::new() };
     format!(
         "These agents are guessing whether their own network works: {}\n\
-         They have found no routers to ping. Install the package iputils-ping there.\n\
-         If that doesn't help, give each two public anchors in different networks:\n\
+         They have found no routers to ping. If the package iputils-ping is missing there, install it.\n\
+         Otherwise, give each two public anchors in different networks:\n\
          tcpmon-manager set agent:{first} anchors=TARGET,TARGET\n",
         text::format_list(&names, GUESSING_NAMES_MAX)
     )
