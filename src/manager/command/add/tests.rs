@@ -577,6 +577,8 @@ fn a_cell_with_two_readings_is_left_out_or_noted() {
         ("x,10.0.0.1/10.0.0.2,80", "x has no usable"),
         ("x,10.0.0.51 / .52,80", "another address: \".52\""),
         ("x,10.0.0.1,\"9,100\"", "not 9,100"),
+        ("x,10.0.0.1,\"11,112\"", "not 11,112"),
+        ("## Bakery\nx,10.0.0.1,80", "ignored lines: \"## Bakery\""),
     ] {
         let list = format!("Name,IP,Port\na,a.lan,\"80,443\"\nb,10.0.0.9/255.0.0.0,80\n{row}");
         let (targets, output) = imported(&list, None).unwrap();
@@ -616,6 +618,10 @@ fn a_document_names_the_keys_that_tell_its_lists_apart() {
     let (targets, output) = imported(list, None).unwrap();
     assert_eq!(targets, "nas h.lan:445");
     assert!(output.contains(r#""north", "south""#) && output.contains("pbx uses UDP"), "{output}");
+
+    let list = "- name: bakery\n  devices:\n    - {name: nas, host: h.lan, port: 445}";
+    let (_, output) = imported(list, None).unwrap();
+    assert!(output.ends_with("keys: \"name\""), "{output}");
 }
 
 #[test]

@@ -20,7 +20,7 @@ pub(super) const SINGLE_WORDS: &str = "taken for host names, although they are s
 pub(super) const UNGROUPED: &str = "listed without a group (set NAME group=GROUP moves a target)";
 pub(super) const FURTHER_ADDRESSES: &str = "ignored, because their rows have another address";
 pub(super) const PROSE: &str = "ignored lines";
-const UNUSED: &str = "ignored columns and keys";
+pub(super) const UNUSED: &str = "ignored columns and keys";
 const UNKNOWN_GROUPS: &str = "no such group yet (set group:NAME title=TITLE creates one)";
 const FURTHER_GROUPS: &str = "ignored, because their rows have another group";
 const UNKNOWN_TYPES: &str = "ignored types, which have no preset";

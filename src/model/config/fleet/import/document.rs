@@ -6,7 +6,7 @@
 //! entry is refused.
 
 use super::super::target_address::protect_passwords;
-use super::columns::Columns;
+use super::columns::{Columns, UNUSED};
 use super::heading::Role;
 use super::yaml::{self, Node, split_key, strip_comment, strip_dash};
 use super::{Cell, NO_HOST, Service, SkipReason, is_address, layout, parse_row, services_in_row};
@@ -66,7 +66,7 @@ pub(super) fn parse_document(text: &str, columns: &mut Columns) -> Result<Vec<Se
     if entries.is_empty() {
         return Err(format!("the structure of this JSON or YAML is not understood: {EXPECTED}"));
     }
-    ignored.into_iter().for_each(|key| columns.record(key, false));
+    ignored.into_iter().for_each(|key| columns.note(UNUSED, key));
 
     let values: Vec<_> = entries.iter().map(|entry| known_values(entry, columns)).collect();
     let mut rows: Vec<Vec<Cell>> = values

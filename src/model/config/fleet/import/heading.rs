@@ -54,7 +54,7 @@ const WORDS: [(Role, &str); 16] = [
     ),
     (
         Role::Filler,
-        "display friendly primary main lan local internal int intern interne interno private network destination dst ansible of or de du l n s",
+        "display friendly primary main lan local internal int intern interne interno private system network destination dst ansible of or de du l n s",
     ),
     (
         Role::Group,
@@ -73,7 +73,7 @@ const WORDS: [(Role, &str); 16] = [
     ),
     (
         Role::Foreign,
-        "mac mask netmask subnet patch patchpanel firmware version source src quelle email user old previous",
+        "mac mask netmask subnet patch patchpanel firmware version source src quelle email user old alte previous",
     ),
 ];
 

@@ -162,6 +162,8 @@ pub(crate) fn parse_list(list: &str, columns: &mut Columns) -> Result<Vec<Servic
     if document::is_document(list) {
         return document::parse_document(list, columns);
     }
+    // A Markdown heading is read as a comment, but may name the customer of the rows below it.
+    list.lines().filter(|line| line.starts_with("## ")).for_each(|line| columns.note(PROSE, line));
     // Turn Markdown links and line breaks within cells into separate words.
     let list = protect_passwords(list).replace("](", " (").replace("<br>", " ");
     Ok(parse_table(&split_lines(&split_lines(&list).join("\n")), columns))
@@ -736,8 +738,10 @@ fn parse_ports(cell: &str, mut protocol: Option<Protocol>) -> Vec<ListedPort<'_>
         }
     }
     // The other numbers in a cell such as `Gi1/0/12` or `9,100` are no ports either.
-    let is_fragment =
-        |text: &str| text.len() == 1 || text.starts_with(|c: char| c == '0' || c.is_alphabetic());
+    let is_fragment = |text: &str| {
+        text.parse().is_ok_and(|number: u16| number < 20)
+            || text.starts_with(|c: char| c == '0' || c.is_alphabetic())
+    };
     if ports.len() > 1 && ports.iter().any(|port| is_fragment(port.number)) {
         return vec![ListedPort { number: cell, protocol }];
     }
