@@ -172,8 +172,9 @@ impl Tail {
     /// in `seen`. Returns the ranges of records in those runs that were deleted before they could
     /// be read.
     fn take_deleted(&mut self, id: Id, seen: &HashSet<RunId>) -> Result<Vec<(Epoch, SeqSpan)>> {
-        let mut gone = self.positions.clone();
-        gone.retain(|key, _| key.0 == id && !seen.contains(key));
+        let of_agent = self.positions.range((id, Epoch(0))..=(id, Epoch(u64::MAX)));
+        let mut gone: Positions = of_agent.map(|(key, last)| (*key, *last)).collect();
+        gone.retain(|key, _| !seen.contains(key));
         if gone.is_empty() {
             return Ok(Vec::new());
         }
