@@ -146,7 +146,8 @@ impl RowTimeline {
 
     fn set_last(&mut self, at: Wall) {
         self.last = Some(at);
-        self.former_interval = None;
+        // This result may expire sooner than the previous one would have.
+        self.changed |= self.former_interval.take().is_some();
         // A late result moves the start of the stale period.
         self.changed |= self.is_expired;
     }
@@ -502,6 +503,19 @@ mod tests {
         row.result(Wall(95_000), Some(1_000));
         row.result(Wall(135_000), Some(1_000));
         assert_eq!(render(&row), "0up 105stale 135up");
+    }
+
+    #[test]
+    fn the_first_result_at_a_shorter_interval_calls_for_an_evaluation() {
+        let mut row = RowTimeline::new(Span::ALL, Versioned::default(), None);
+        row.start_probing(Wall(0), 30 * TEN, false);
+        row.result(Wall(0), Some(1_000));
+        row.start_probing(Wall(90_000), TEN, true);
+        row.take_changed(false);
+        for (at, has_changed) in [(95_000, true), (105_000, false)] {
+            row.result(Wall(at), Some(1_000));
+            assert_eq!(row.take_changed(false), has_changed, "{at}");
+        }
     }
 
     #[test]
