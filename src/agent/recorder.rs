@@ -3,7 +3,7 @@
 //! Both are updated under one lock, so the table is always consistent with the spool's last
 //! sequence number.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -40,6 +40,9 @@ const UNRESOLVED_AFTER: Duration = Duration::from_secs(20);
 /// Maximum number of log lines per minute about targets that this agent can't check.
 const UNCHECKED_LINES_MAX: usize = 3;
 
+/// Maximum number of recent notable results that can be found without searching all targets.
+const NOTABLE_MAX: usize = 1024;
+
 struct LatestResult {
     target: Arc<Target>,
     at: Wall,
@@ -65,6 +68,8 @@ struct LatestResult {
 #[derive(Default)]
 struct LatestResults {
     rows: HashMap<Name, LatestResult>,
+    /// The sequence numbers and targets of the latest notable results, oldest first.
+    notable: VecDeque<(u64, Name)>,
     /// The targets that can't be probed because no name server responds, each with the time at
     /// which the failures began.
     unresolved: HashMap<Name, Mono>,
@@ -91,6 +96,25 @@ pub struct Recorder {
 }
 
 impl LatestResults {
+    fn add_notable(&mut self, seq: u64, target: &Name) {
+        if self.notable.len() == NOTABLE_MAX {
+            self.notable.pop_front();
+        }
+        self.notable.push_back((seq, target.clone()));
+    }
+
+    /// Returns the targets that have had a notable result after sequence number `mark`.
+    fn notable_after(&self, mark: u64) -> Vec<&LatestResult> {
+        let older = self.notable.partition_point(|(seq, _)| *seq <= mark);
+        if older == 0 {
+            return self.rows.values().filter(|row| row.notable > mark).collect();
+        }
+        let newer = self.notable.range(older..);
+        newer
+            .filter_map(|(seq, name)| self.rows.get(name).filter(|row| row.notable == *seq))
+            .collect()
+    }
+
     /// If `sample` shows that its target can't be checked, logs the reason. Logs nothing if the
     /// target's previous result had the same kind of failure.
     fn log_if_newly_unchecked(&mut self, sample: &Sample, now: Mono) {
@@ -207,6 +231,7 @@ impl Recorder {
         };
         let Some(previous) = row else {
             table.rows.insert(target.name.clone(), latest);
+            table.add_notable(seq, &target.name);
             return;
         };
         // If a real failure follows the initial wait, its downtime must not include that wait.
@@ -224,6 +249,9 @@ impl Recorder {
             }
         }
         *previous = latest;
+        if previous.notable == seq {
+            table.add_notable(seq, &target.name);
+        }
     }
 
     /// Records a caveat about a successful probe, unless the same one was recorded recently. `None`
@@ -326,9 +354,9 @@ impl Recorder {
         let states =
             names.iter().filter_map(|name| table.rows.get(name)).map(target_state).collect();
         let others =
-            table.rows.iter().filter(|(name, row)| row.notable > mark && !names.contains(name));
+            table.notable_after(mark).into_iter().filter(|row| !names.contains(&row.target.name));
         let mut others: Vec<_> =
-            others.map(|(name, row)| (name.clone(), row.unsettled > 0)).collect();
+            others.map(|row| (row.target.name.clone(), row.unsettled > 0)).collect();
         others.sort_unstable();
         (seq, states, others)
     }

@@ -4,7 +4,7 @@
 //! the manager up to date. If a backlog delays the records, each state is also sent when it
 //! changes, and all states are resent periodically.
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use crate::agent::recorder::Recorder;
@@ -19,13 +19,36 @@ const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
 /// the states use at most a fifth of the bandwidth.
 const ROUND_PAUSE_MIN: Duration = Duration::from_secs(2);
 
+/// A queue in which each name occurs at most once.
+#[derive(Default)]
+struct NameQueue {
+    order: VecDeque<Name>,
+    members: BTreeSet<Name>,
+}
+
+impl NameQueue {
+    fn push(&mut self, name: Name) {
+        if self.members.insert(name.clone()) {
+            self.order.push_back(name);
+        }
+    }
+
+    fn pop(&mut self) -> Option<Name> {
+        self.order.pop_front().inspect(|name| _ = self.members.remove(name))
+    }
+
+    fn is_empty(&self) -> bool {
+        self.order.is_empty()
+    }
+}
+
 /// The targets whose states are waiting to be sent.
 #[derive(Default)]
 pub(super) struct StateQueue {
     /// The targets that have an urgent state change. Their states are sent before all others.
-    urgent: VecDeque<Name>,
+    urgent: NameQueue,
     /// The targets whose states have yet to be sent in the current pass over all targets.
-    round: VecDeque<Name>,
+    round: NameQueue,
     /// The sequence number of the last record whose changes to target states have been sent or
     /// queued. `None` until the states of all targets have been queued for the first time.
     queued_through: Option<u64>,
@@ -57,13 +80,19 @@ impl StateQueue {
     /// The first call always refreshes. Later calls do so only if there is a backlog of records
     /// (`is_behind`) and `REFRESH_INTERVAL` has passed since the last refresh.
     pub fn refresh(&mut self, recorder: &Recorder, is_behind: bool, now: Mono) -> bool {
+        if !is_behind {
+            // The records have kept all states current, so a brief backlog needs no full resend.
+            self.next_round = self.next_round.max(now.after(ROUND_PAUSE_MIN));
+        }
         let next_refresh = self.next_refresh();
         if next_refresh.is_some_and(|at| !is_behind || now < at) {
             return false;
         }
         self.refreshed_at = now;
         if next_refresh.is_none() || (now >= self.next_round && self.round.is_empty()) {
-            self.round = recorder.targets().into();
+            for name in recorder.targets() {
+                self.round.push(name);
+            }
             self.round_started = now;
         }
         if let Some(queued_through) = self.queued_through {
@@ -87,7 +116,7 @@ impl StateQueue {
         let mut names = Vec::new();
         for (queue, max) in [(&mut self.urgent, urgent_max), (&mut self.round, total_max)] {
             while names.len() < max {
-                let Some(name) = queue.pop_front() else { break };
+                let Some(name) = queue.pop() else { break };
                 names.push(name);
             }
         }
@@ -117,15 +146,8 @@ impl StateQueue {
     /// and the others to `self.round`.
     fn enqueue_changed(&mut self, seq: u64, changed: Vec<(Name, bool)>) {
         self.queued_through = Some(seq);
-        if changed.is_empty() {
-            return;
-        }
-        let (urgent, routine): (Vec<_>, Vec<_>) =
-            changed.into_iter().partition(|(_, is_urgent)| *is_urgent);
-        for (queue, changes) in [(&mut self.urgent, urgent), (&mut self.round, routine)] {
-            let queued: HashSet<Name> = queue.iter().cloned().collect();
-            let names = changes.into_iter().map(|(name, _)| name);
-            queue.extend(names.filter(|name| !queued.contains(name)));
+        for (name, is_urgent) in changed {
+            if is_urgent { self.urgent.push(name) } else { self.round.push(name) }
         }
     }
 }
