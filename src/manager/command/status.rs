@@ -11,8 +11,7 @@ use crate::base::text::{display_width, escape, format_list};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_incident_length, pluralize};
 use crate::manager::alerts::receiver::Receiver;
-use crate::manager::board::AgentStatus;
-use crate::manager::board::{FinishedOutage, Snapshot, State, TargetStatus};
+use crate::manager::board::{AgentStatus, Snapshot, State, TargetStatus};
 use crate::manager::command::args::{self, DATA, JSON};
 use crate::manager::command::site_status::{site_status, unknown_agent};
 use crate::manager::command::zone::{ZONE, command_zone};
@@ -20,6 +19,7 @@ use crate::manager::command::{control_client, tokens};
 use crate::manager::display::json;
 use crate::manager::display::locations::strip_connect_prefix;
 use crate::manager::display::view::{short_tables, tables, targets_table};
+use crate::manager::evaluate::timeline::keep_latest;
 use crate::manager::history::past_outages;
 use crate::manager::runtime::Core;
 use crate::manager::{fleet_file, silences};
@@ -350,16 +350,19 @@ fn settings_table(fleet: &Fleet, target: &Name, columns: usize) -> String {
 
 /// Returns the start, end, length and cause of a target's latest outages, the newest first.
 fn outage_rows(core: &Core, target: &Name, snapshot: &Snapshot) -> Vec<[String; 4]> {
-    let mut outages = core.board().ended(target);
+    let ended = core.board().ended(target).into_iter();
+    let mut outages: Vec<Span> = ended.map(|it| Span { from: it.from, until: it.until }).collect();
     outages.sort_by_key(|outage| outage.from);
+    keep_latest(&mut outages, OUTAGES_MAX);
+    let causes = past_outages::causes(core.data(), &core.fleet(), target, &outages, snapshot.now);
     let mut rows = Vec::new();
-    for &FinishedOutage { from, until, .. } in outages.iter().rev().take(OUTAGES_MAX) {
-        let span = Span { from, until };
+    for (index, &span) in outages.iter().enumerate().rev() {
+        let Span { from, until } = span;
         let uncounted = Duration::from_millis(core.board().uncounted_ms(target, span));
         let lasted = format_incident_length(until.since(from).saturating_sub(uncounted));
-        let why = match past_outages::cause(core.data(), &core.fleet(), target, span, snapshot.now)
-        {
-            Ok(cause) => cause.map(|cause| strip_connect_prefix(&cause.text)).unwrap_or_default(),
+        let why = match causes.as_ref().map(|causes| &causes[index]) {
+            Ok(Some(cause)) => strip_connect_prefix(&cause.text),
+            Ok(None) => String::new(),
             Err(error) => format!("unknown: {error}"),
         };
         let [from, until] = [from, until].map(|at| snapshot.zone.local(at).compact());
