@@ -53,18 +53,24 @@ impl Exposition {
         labels: impl Fn(&'t T) -> Labels<'t>,
         metrics: impl Fn(&'t T) -> Vec<Metric<'t>>,
     ) {
-        let all: Vec<_> = items.iter().map(|item| (labels(item), metrics(item))).collect();
-        let Some((_, families)) = all.first() else {
-            return;
-        };
-        for (index, (header, _)) in families.iter().enumerate() {
-            self.family(header);
-            for (labels, metrics) in &all {
-                let (_, samples) = &metrics[index];
+        // Writing each family separately avoids holding the values of all items at once.
+        let mut families: Vec<Exposition> = Vec::new();
+        for item in items {
+            let labels = labels(item);
+            for (index, (header, samples)) in metrics(item).into_iter().enumerate() {
+                if index == families.len() {
+                    families.push(Exposition::default());
+                    families[index].family(header);
+                }
                 for (extra_label, value) in samples {
-                    self.sample(&[labels, extra_label.as_slice()].concat(), *value);
+                    families[index].sample(&[&labels, extra_label.as_slice()].concat(), value);
                 }
             }
+        }
+        for Exposition { out, family, suffix } in families {
+            self.out += &out;
+            self.family = family;
+            self.suffix = suffix;
         }
     }
 
