@@ -434,14 +434,14 @@ impl Board {
         let mut targets = self.targets.take_due(now);
         self.agents.update_faults(&mut self.rows, now);
         targets.append(&mut self.rows.update_timelines(now));
-        if self.agents.settle_doubts(&self.rows, self.started_at, now) {
-            self.agents.update_faults(&mut self.rows, now);
-            targets.append(&mut self.rows.update_timelines(now));
-        }
         // A rehearsal skips the time in which all agents are at rest, so it can skip single ones too.
         let is_due =
             |agent: &AgentNo| !self.is_rehearsal || !self.agents.is_at_rest(&self.rows, *agent);
         let agents: Vec<AgentNo> = self.agents.all().filter(is_due).collect();
+        if self.agents.settle_doubts(&agents, &self.rows, self.started_at, now) {
+            self.agents.update_faults(&mut self.rows, now);
+            targets.append(&mut self.rows.update_timelines(now));
+        }
         for &agent in &agents {
             if let Some(notice) = self.agents.evaluate(&self.rows, agent, now) {
                 self.log_event(notice, now);

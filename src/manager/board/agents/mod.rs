@@ -205,11 +205,17 @@ impl Agents {
         self.sites.update_faults(rows, now);
     }
 
-    /// Settles the agents' doubts about their lines, and returns whether there is a new verdict.
-    pub fn settle_doubts(&mut self, rows: &Rows, started_at: Wall, now: Wall) -> bool {
+    /// Settles the doubts of the agents that are `due`, and returns whether there is a new verdict.
+    pub fn settle_doubts(
+        &mut self,
+        due: &[AgentNo],
+        rows: &Rows,
+        started_at: Wall,
+        now: Wall,
+    ) -> bool {
         self.sites.started_at = started_at;
         let mut has_changed = false;
-        for agent in self.all() {
+        for &agent in due {
             has_changed |=
                 self.sites.settle_doubts(&self.agents, rows, agent, witnesses::compare, now);
         }

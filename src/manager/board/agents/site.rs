@@ -59,14 +59,18 @@ struct LiveSite {
     timeline: SiteTimeline,
     /// When `timeline` was built, or `None` if there is new input for it.
     built_at: Option<Wall>,
+    /// Whether a rebuild would give the same timeline, because nothing in it is ongoing and no
+    /// record has arrived since.
+    is_final: bool,
+    has_ongoing_doubt: bool,
     /// Whether the rows know the current outages of the agent's network.
     has_passed_faults: bool,
     /// The outages of the agent's anchors that `timeline` includes.
     anchors_down: Vec<Span>,
 }
 
-times!(LiveSite: records, doubts, absences, lost_at, unsaved; timeline, built_at, has_passed_faults,
-    anchors_down);
+times!(LiveSite: records, doubts, absences, lost_at, unsaved; timeline, built_at, is_final,
+    has_ongoing_doubt, has_passed_faults, anchors_down);
 
 /// The recent history of each agent's site.
 #[derive(Debug, Default)]
@@ -102,7 +106,8 @@ impl Sites {
     /// its explanation.
     pub fn is_settled(&self, index: AgentNo) -> bool {
         let site = &self.sites[index];
-        site.built_at.is_some() && !site.doubts.is_pending() && site.lost_at.is_none()
+        let has_doubt = site.doubts.is_pending() || site.has_ongoing_doubt;
+        site.built_at.is_some() && !has_doubt && site.lost_at.is_none()
     }
 
     pub fn has_dirty(&self) -> bool {
@@ -112,7 +117,7 @@ impl Sites {
     /// Passes the network faults of each site that has new input on to `rows`.
     pub fn update_faults(&mut self, rows: &mut Rows, now: Wall) {
         for (index, site) in (0..).map(AgentNo).zip(&mut self.sites) {
-            site.built_at.take_if(|at| now.since(*at) >= REBUILD_INTERVAL);
+            site.built_at.take_if(|at| !site.is_final && now.since(*at) >= REBUILD_INTERVAL);
             if site.built_at.is_none() || !site.has_passed_faults {
                 // No target is blamed while the comparison with other places is pending.
                 let context = site.doubts.context(true);
@@ -187,6 +192,10 @@ impl Sites {
         if agents[index.0].name.as_str() == BUILT_IN {
             timeline.forget_own_stops(&site.records);
         }
+        site.has_ongoing_doubt = site.records.doubts().any(|period| period.span.until == ONGOING);
+        site.is_final = !site.has_ongoing_doubt
+            && timeline.outages.iter().all(|outage| outage.until < ONGOING)
+            && timeline.degraded.iter().all(|period| period.until < ONGOING);
         site.timeline = timeline;
         site.built_at = Some(now);
         site.has_passed_faults = false;
@@ -253,6 +262,7 @@ impl Sites {
         let site = &mut self.sites[index];
         site.records.apply(epoch, record, at);
         site.records.keep_latest(RECENT_MAX);
+        site.is_final = false;
         if let Body::Path { .. } = record.body {
             site.doubts.review_now();
         }
