@@ -82,8 +82,8 @@ pub struct Fleet {
     trace: Vec<u8>,
     hash: u64,
     log: Vec<String>,
-    /// Whether to print everything that happens.
-    verbose: bool,
+    /// 1 prints every event, and 2 also every line that a manager receives.
+    verbosity: u64,
 }
 
 fn fails_to_notify(host: &Host<SimManager>) -> bool {
@@ -131,7 +131,7 @@ impl Fleet {
             trace: Vec::new(),
             hash: 0,
             log: Vec::new(),
-            verbose: super::setting("TCPMON_TELL", 0) > 0,
+            verbosity: super::setting("TCPMON_TELL", 0),
         };
         fleet.change_fleet();
         fleet
@@ -153,7 +153,7 @@ impl Fleet {
         if self.log.len() >= LOG_MAX {
             self.log.remove(0);
         }
-        if self.verbose {
+        if self.verbosity > 0 {
             eprintln!("{now:.3} {text}");
         }
         self.log.push(format!("{now:.3} {text}"));
@@ -495,6 +495,9 @@ impl Fleet {
                 break;
             };
             (side.heard_at, has_received) = (now, true);
+            if self.verbosity > 1 {
+                eprintln!("{:.3} {a}>{m} {}", now.0 as f64 / 1e6, String::from_utf8_lossy(&line));
+            }
             ended = side.session.hear(&line).err().map(|e| e.to_string());
             if ended.is_none() {
                 self.truth.record_manager_input(m, &line);
