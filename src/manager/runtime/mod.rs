@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use self::load_status::LoadStatus;
 use crate::base::error::{Error, Result};
+use crate::base::memory;
 use crate::base::units::pluralize;
 use crate::manager::alerts::dispatcher::Receivers;
 use crate::manager::board::rounds::{self, Rounds};
@@ -219,7 +220,7 @@ impl Core {
         }
         if let Some(bytes) = &file.unsaved {
             fleet_file::save_copy(self.data(), path, bytes)?;
-            file.unsaved = None;
+            memory::release(file.unsaved.take().unwrap_or_default());
         }
         placements
     }

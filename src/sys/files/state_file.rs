@@ -117,7 +117,10 @@ impl StateFile {
 
     /// Atomically replaces the file with `value`, serialized as one line of JSON.
     pub fn save(&self, value: &impl Field) -> Result<()> {
-        self.save_bytes((value.json() + "\n").as_bytes())
+        let line = (value.json() + "\n").into_bytes();
+        let saved = self.save_bytes(&line);
+        memory::release(line);
+        saved
     }
 
     /// Like [`StateFile::save`], for a format other than JSON.

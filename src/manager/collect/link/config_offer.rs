@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Inner, LEAVE_TIMEOUT, Link, NEVER, STACK_BYTES, lock, next_keepalive, only_reads};
+use crate::base::memory;
 use crate::model::config::{self, Capabilities, Limitations};
 use crate::model::line::{LineSettings, LossThreshold};
 use crate::model::{ContentHash, Mono, Name, Revision, Target, micros};
@@ -37,7 +38,9 @@ pub(super) struct AgentConfig {
 impl AgentConfig {
     fn new(assigned: Arc<[Target]>, capabilities: &Capabilities) -> AgentConfig {
         let (adapted, limitations) = capabilities.adapt(&assigned);
-        let hash = protocol::content_hash(&config::agent_config_json(&adapted));
+        let text = config::agent_config_json(&adapted);
+        let hash = protocol::content_hash(&text);
+        memory::release(text.into_bytes());
         AgentConfig { assigned, adapted, hash, limitations: Arc::new(limitations) }
     }
 }
@@ -216,7 +219,10 @@ impl Link {
         drop(inner);
 
         let text = config::agent_config_json(&targets);
-        Offer::messages(&revision, self.manager.options.take_over, is_leaving, &text).collect()
+        let take_over = self.manager.options.take_over;
+        let messages = Offer::messages(&revision, take_over, is_leaving, &text).collect();
+        memory::release(text.into_bytes());
+        messages
     }
 
     /// Handles the agent's confirmation that it has applied `revision`. If this is the final, empty

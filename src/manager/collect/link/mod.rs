@@ -28,6 +28,7 @@ use config_offer::AgentConfig;
 use intake::Intake;
 
 use crate::base::error::{Context, Error, Result};
+use crate::base::memory;
 use crate::model::config::{Capabilities, Contact};
 use crate::model::key::{Key, Rights};
 use crate::model::line::LossThreshold;
@@ -453,6 +454,7 @@ impl Link {
             } else if writer.write(out.as_bytes()).is_err() {
                 break;
             }
+            memory::release(out.into_bytes());
         }
         channel::shut_down(&writer.stream);
     }
@@ -514,7 +516,7 @@ impl Link {
         }
         let now = self.manager.now();
         let board = self.manager.board();
-        inner.state.states = board.row_states(&self.name);
+        let states = board.row_states(&self.name);
         if let Some(has_backlog) = board.has_backlog(&self.name, now) {
             inner.state.has_backlog = has_backlog;
             if !has_backlog {
@@ -523,11 +525,12 @@ impl Link {
         }
         drop(board);
         inner.state.saved = now;
-        let state = inner.state.clone();
+        let state = AgentState { states, ..inner.state.clone() };
         let was_due = std::mem::take(&mut inner.is_save_due);
         // Release the lock, because saving can take seconds and would block incoming results.
         drop(inner);
         let saved = state.save(self.manager.data(), &self.name);
+        memory::release(state.states);
         if saved.is_err() {
             let mut inner = lock(&self.inner);
             inner.unsaved = true;

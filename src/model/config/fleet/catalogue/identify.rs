@@ -169,6 +169,16 @@ impl Catalogue {
         declared_renames: &BTreeMap<usize, &Name>,
         identities: &mut Identities<'c>,
     ) {
+        let mut departures: HashMap<Location<'_>, Vec<&CatalogueTarget>> = HashMap::new();
+        for existing in self.targets().filter(|existing| existing.is_listed()) {
+            let is_merged = identities.merges.iter().any(|(earlier, _)| *earlier == existing.id);
+            if !identities.taken.contains(&existing.id) && !is_merged {
+                departures.entry(self.last_location(existing)).or_default().push(existing);
+            }
+        }
+        if departures.is_empty() {
+            return;
+        }
         let mut arrivals: HashMap<Location<'_>, Vec<usize>> = HashMap::new();
         for (index, target) in fleet.targets.iter().enumerate() {
             // Skip rename detection if the target's `was` key, which normally gives its former
@@ -178,13 +188,6 @@ impl Catalogue {
                 && declared_renames.get(&index) != Some(&&target.name);
             if is_undecided && self.listed(&target.name).is_none() {
                 arrivals.entry(location(target)).or_default().push(index);
-            }
-        }
-        let mut departures: HashMap<Location<'_>, Vec<&CatalogueTarget>> = HashMap::new();
-        for existing in self.targets().filter(|existing| existing.is_listed()) {
-            let is_merged = identities.merges.iter().any(|(earlier, _)| *earlier == existing.id);
-            if !identities.taken.contains(&existing.id) && !is_merged {
-                departures.entry(self.last_location(existing)).or_default().push(existing);
             }
         }
 

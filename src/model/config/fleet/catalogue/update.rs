@@ -10,7 +10,7 @@ use super::entry::{
 };
 use super::identify::{GroupChange, Identities, check_of, renamed_groups};
 use super::{Catalogue, NEVER};
-
+use crate::base::memory;
 use crate::model::config::{Fleet, FleetTarget, Settings};
 use crate::model::maintenance::{Maintenance, Pattern, Span};
 use crate::model::{Name, Versioned, Wall};
@@ -77,7 +77,7 @@ impl Catalogue {
     }
 
     /// Returns the catalogue with `changes` appended as one edit.
-    fn appended(&self, changes: Vec<Change>, now: Wall) -> Catalogue {
+    fn appended(&self, mut changes: Vec<Change>, now: Wall) -> Catalogue {
         let mut entries = self.entries.clone();
         // If the last entries have older timestamps than an entry before them, set their timestamps
         // to `now`. A host without a real-time clock may have written them before its clock was
@@ -89,7 +89,8 @@ impl Catalogue {
         }
 
         let stamp = self.next_stamp(now);
-        entries.extend(changes.into_iter().map(|change| Entry { stamp, clock: now, change }));
+        entries.extend(changes.drain(..).map(|change| Entry { stamp, clock: now, change }));
+        memory::release(changes);
         Catalogue::build(entries, now)
     }
 
