@@ -109,18 +109,20 @@ pub fn existing_data_dir(args: &Args) -> Result<PathBuf, EarlyExit> {
 /// [`is_safe_for_root`].
 fn last_fleet_path(args: &Args) -> Option<PathBuf> {
     let data = data_dir(args).ok()?;
-    let file = fleet_file::last_path_file(&data);
+    let path = recorded_fleet_path(&data)?;
+    Owner::controlling(&data).is_none_or(|owner| is_safe_for_root(&path, &owner)).then_some(path)
+}
+
+/// Like [`last_fleet_path`], but without the check, so the caller must not trust the result.
+fn recorded_fleet_path(data: &Path) -> Option<PathBuf> {
+    let file = fleet_file::last_path_file(data);
     // Reject anything but a regular file, because opening a named pipe would block. If root is
     // reading another user's directory, leave this check to `READ.run` below.
-    if Owner::controlling(&data).is_none() && !file.is_file() {
+    if Owner::controlling(data).is_none() && !file.is_file() {
         return None;
     }
     let stored = READ.run(&file, b"").ok()??;
-    let path = PathBuf::from(String::from_utf8(stored).ok()?);
-    match Owner::controlling(&data) {
-        Some(owner) if !is_safe_for_root(&path, &owner) => None,
-        _ => Some(path),
-    }
+    Some(String::from_utf8(stored).ok()?.into())
 }
 
 /// Returns whether it is safe for root to open a path that the user `supplier` provided. The file
@@ -165,17 +167,18 @@ pub fn running_fleet_path(args: &Args) -> Option<PathBuf> {
 /// The edit would start from an empty fleet, which the manager would then load in place of its
 /// own, and of its backup copy.
 pub(super) fn check_running_fleet_exists(args: &Args) -> Result<()> {
-    let Some(path) = last_fleet_path(args).filter(|path| !files::exists(path)) else {
-        return Ok(());
+    let Ok(data) = data_dir(args) else { return Ok(()) };
+    // `last_fleet_path` can't vouch for a missing file of root's, but the service's path is fixed.
+    let path = match args.get("--config") {
+        Some(named) => fleet_file::absolute_path(Path::new(named)),
+        None => last_fleet_path(args).unwrap_or_else(|| SERVICE_FLEET_FILE.into()),
     };
-    if args.get("--config").is_some_and(|named| fleet_file::absolute_path(Path::new(named)) != path)
-    {
+    if files::exists(&path) || recorded_fleet_path(&data).as_ref() != Some(&path) {
         return Ok(());
     }
-    let data = data_dir(args)?;
     // This succeeds if no manager is running, or if the menu runs one without a fleet file.
     let Err(error) = control_client::send_request(&data, &[LOAD]) else { return Ok(()) };
-    let command = control_client::restore_command(&fleet_file::copy_path(&data), &path);
+    let command = control_client::recreate_command(&fleet_file::copy_path(&data), &path);
     Err(Error::new(format!(
         "{error}\nthe running manager's fleet file is missing; stop the manager to start a new \
          one, or restore it: {command}"

@@ -8,15 +8,19 @@ use std::path::Path;
 use crate::base::error::{Error, Result};
 use crate::base::json::Field;
 use crate::base::text;
-use crate::manager::fleet_file::absolute_path;
+use crate::manager::fleet_file::{READ, absolute_path};
+use crate::model::config::{KeyRule, WrittenSecrets, parse_fleet};
 use crate::model::maintenance::AGENT;
 use crate::net::control_socket;
-use crate::sys::files;
+use crate::sys::files::{self, Account, Owner};
 
 /// The default fleet file, relative to the current directory.
 pub const FLEET_FILE: &str = "fleet.json";
 /// The fleet file of a manager that is installed as a service.
 pub const SERVICE_FLEET_FILE: &str = "/etc/tcpmon/fleet.json";
+
+/// The group ID with which systemd 257 and later show the files of a service with a dynamic user.
+const NOBODY_GID: u32 = 65_534;
 
 /// Request to apply the fleet file now. It fails with the file's problems, one per line.
 pub const LOAD: &str = "load";
@@ -101,6 +105,27 @@ pub(super) fn restore_command(copy: &Path, path: &Path) -> String {
     format!("{sudo}cp {} {}", shell_word(copy), shell_word(path))
 }
 
+/// Like [`restore_command`], for a fleet file that is missing. `cp` would make the new file as
+/// private as the copy, and so lock out a manager that runs as another user.
+pub(super) fn recreate_command(copy: &Path, path: &Path) -> String {
+    let is_service = path == Path::new(SERVICE_FLEET_FILE);
+    let manager =
+        Account::owning(copy).filter(|_| is_service || Owner::controlling(copy).is_some());
+    let bytes = READ.run(copy, b"").ok().flatten().unwrap_or_default();
+    let (Some(manager), Ok(fleet)) = (manager, parse_fleet(&bytes, KeyRule::Waived)) else {
+        return restore_command(copy, path);
+    };
+    let access = if is_service && WrittenSecrets::of(&fleet).is_empty() {
+        // This is how the file is installed, because the service's IDs may change at a restart.
+        "-m 644".to_string()
+    } else if is_service && manager.gid == NOBODY_GID {
+        "-m 640 -g tcpmon-manager".to_string()
+    } else {
+        format!("-m 640 -g {}", manager.gid)
+    };
+    format!("sudo install {access} {} {}", shell_word(copy), shell_word(path))
+}
+
 /// Quotes `path` for a shell, if it needs that.
 fn shell_word(path: &Path) -> String {
     let text = absolute_path(path).display().to_string();
@@ -121,6 +146,24 @@ pub fn service_hint(extra_args: &str) -> String {
 #[cfg(all(test, unix))]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_recreated_fleet_file_is_readable_by_the_service_and_exposes_no_secret() {
+        let dir = tempfile::tempdir().unwrap();
+        let copy = dir.path().join("fleet.copy");
+        let gid = Account::owning(dir.path()).unwrap().gid;
+        let secret = r#"{"alerts":[{"name":"chat","webhook":"http://127.0.0.1:9/topic"}]}"#;
+        for (fleet, path, command) in [
+            ("{}", SERVICE_FLEET_FILE, "sudo install -m 644"),
+            (secret, SERVICE_FLEET_FILE, &format!("sudo install -m 640 -g {gid}")),
+            ("not a fleet", SERVICE_FLEET_FILE, "sudo cp"),
+            (secret, "/home/me/fleet.json", "cp"),
+        ] {
+            std::fs::write(&copy, fleet).unwrap();
+            let expected = format!("{command} {} {path}", copy.display());
+            assert_eq!(recreate_command(&copy, path.as_ref()), expected);
+        }
+    }
 
     #[test]
     fn only_the_services_fleet_file_is_restored_with_sudo() {
