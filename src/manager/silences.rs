@@ -16,7 +16,7 @@ use crate::base::text;
 use crate::base::time_zone::Zone;
 use crate::base::units::parse_human_duration;
 use crate::model::config::{Catalogue, FORGOTTEN, Fleet, Selection};
-use crate::model::maintenance::{GROUP, Pattern, Span, TargetAndGroup, any_matches};
+use crate::model::maintenance::{GROUP, Pattern, Span, TargetAndGroup, any_matches, selects_group};
 use crate::model::{Name, TargetAddress, Wall};
 use crate::sys::files::StateFile;
 use crate::sys::log;
@@ -119,12 +119,8 @@ impl Muted<'_> {
     /// Returns why `group` is currently muted, or `None` if it is not. Callers use this to mute the
     /// group's agents too, because they are at the same location as the group's targets.
     pub fn cause_of_group(&self, group: &Name) -> Option<Cause> {
-        for &(cause, patterns) in &self.active {
-            if patterns.iter().any(|pattern| pattern.matches_group(group)) {
-                return Some(cause);
-            }
-        }
-        None
+        let found = self.active.iter().find(|(_, patterns)| selects_group(patterns, group));
+        found.map(|(cause, _)| *cause)
     }
 }
 
@@ -170,8 +166,7 @@ impl Silences {
         }
         for pattern in self.silences.iter_mut().flat_map(|silence| &mut silence.targets) {
             let Ok(name) = pattern.as_str().parse() else { continue };
-            let current = catalogue.current_name(&name, named_at);
-            *pattern = current.as_str().parse().expect("every name is a valid pattern");
+            *pattern = Pattern::of_target(&catalogue.current_name(&name, named_at));
         }
         self.silences.retain(|silence| !silence.is_forgotten(catalogue));
         true
@@ -423,11 +418,7 @@ pub(crate) fn parse_note(text: &str) -> Result<String, String> {
 
 /// Returns whether `pattern` matches at least one target, and all matching targets are up.
 pub fn all_up(pattern: &Pattern, fleet: &Fleet, is_up: impl Fn(&Name) -> bool) -> bool {
-    let mut targets = fleet
-        .targets
-        .iter()
-        .filter(|target| any_matches(from_ref(pattern), target.name_and_group()))
-        .peekable();
+    let mut targets = fleet.targets_matching(from_ref(pattern)).peekable();
     targets.peek().is_some() && targets.all(|target| is_up(&target.name))
 }
 

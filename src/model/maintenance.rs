@@ -32,6 +32,16 @@ impl Pattern {
         Pattern("*".into())
     }
 
+    /// Returns the pattern that matches only the target `name`.
+    pub(crate) fn of_target(name: &Name) -> Pattern {
+        Pattern(name.as_str().into())
+    }
+
+    /// Returns the pattern that matches only the group `name`.
+    pub(crate) fn of_group(name: &Name) -> Pattern {
+        Pattern(format!("{GROUP}{name}").into())
+    }
+
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -100,6 +110,11 @@ pub fn any_matches(patterns: &[Pattern], (target, group): TargetAndGroup<'_>) ->
     patterns.iter().any(|pattern| {
         pattern.matches(target.as_str()) || group.is_some_and(|group| pattern.matches_group(group))
     })
+}
+
+/// Returns whether any pattern matches `group` as a whole.
+pub(crate) fn selects_group(patterns: &[Pattern], group: &Name) -> bool {
+    patterns.iter().any(|pattern| pattern.matches_group(group))
 }
 
 /// A weekly schedule such as `Sun 02:00-04:00`, `Mon-Fri 22:00-06:00` or `Sat,Sun 00:00-24:00`. If

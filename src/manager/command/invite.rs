@@ -152,7 +152,7 @@ pub const DELETE_KEYS: FileOperation = FileOperation("@delete-keys", |data, inpu
     let loaded = fleet_file::load_copy(data, path.as_ref(), KeyRule::Waived, clock::wall());
     let mut keys = Vec::new();
     for fleet in loaded.into_iter().chain(fleet_file::read(path.as_ref())) {
-        let Some(agent) = fleet.agents.iter().find(|agent| agent.name == name) else { continue };
+        let Some(agent) = fleet.agent(&name) else { continue };
         if let Ok(Some(file)) = invitations::open_keys(data, &fleet, agent) {
             keys.extend(file.reread().0);
         }
@@ -224,7 +224,7 @@ pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
         // If the agent stays in the fleet, give it a random key that nobody knows. It would
         // otherwise fall back to the default key file, which may hold the very key that is being
         // revoked.
-        let stays = fleet.agents.iter().any(|agent| agent.name == name);
+        let stays = fleet.agent(&name).is_some();
         if stays && fleet.defaults.key_file.is_some() {
             LOCK_OUT.run(&data, name.as_str().as_bytes())?;
         }
@@ -299,7 +299,7 @@ pub fn handle_invite(core: &Arc<Core>, agent: &str, address: Option<&str>) -> Re
 /// account that macOS and Windows ignore case in file names, and that Windows reserves device
 /// names.
 fn check_key_file_name(name: &Name, fleet: &Fleet) -> Result<()> {
-    let agent_names = || fleet.agents.iter().chain(&fleet.invited).map(|agent| &agent.name);
+    let agent_names = || fleet.all_agents().map(|agent| &agent.name);
     if agent_names().any(|other| other == name) {
         return Ok(());
     }

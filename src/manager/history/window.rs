@@ -544,7 +544,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let mut deleted = Vec::new();
         for (agent, &from) in &self.certain_from {
             let is_in_window = self.scope.window.from < from && from < Wall::LAST;
-            if is_in_window && self.fleet.agents.iter().any(|known| known.name == *agent) {
+            if is_in_window && self.fleet.agent(agent).is_some() {
                 deleted.push((agent.clone(), from));
             }
         }
@@ -767,8 +767,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         report.addresses.sort_by_key(|(at, _)| *at);
         // Earlier notes are not kept, and the current one may be about a later customer's line.
         if periods.covers(Span { from: window.until, until: Wall::LAST }) {
-            let entry = self.fleet.agents.iter().find(|known| known.name == *agent);
-            report.note = entry.and_then(|entry| entry.note.clone());
+            report.note = self.fleet.agent(agent).and_then(|entry| entry.note.clone());
         }
         report
     }
@@ -836,7 +835,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         }
 
         let built_in = self.fleet.agents.iter().find(|fleet_agent| fleet_agent.is_built_in());
-        if self.fleet.agents.iter().all(|known| known.name != *agent) {
+        if self.fleet.agent(agent).is_none() {
             // Don't count the ongoing disconnection of a removed agent as an outage, because the
             // agent is not expected to reconnect.
             context.absences.retain(|absence| absence.span.until != ONGOING);

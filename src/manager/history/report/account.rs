@@ -308,7 +308,8 @@ impl<'w> Accountant<'w> {
     fn never_delivered(&self, target: &Name, existed: &Spans) -> Spans {
         self.periods_of_agents(target, |agent| {
             let mut periods = self.past.handovers(agent);
-            if !self.is_in_fleet(agent) && !self.has_delivered(target, agent, existed) {
+            if self.past.fleet.agent(agent).is_none() && !self.has_delivered(target, agent, existed)
+            {
                 periods.push(Span {
                     from: self.delivered_until(agent).unwrap_or_default(),
                     ..Span::ALL
@@ -367,16 +368,13 @@ impl<'w> Accountant<'w> {
     pub fn pending_agents(&self, target: &Name, periods: &Spans) -> Vec<PendingAgent> {
         let mut pending = Vec::new();
         for agent in self.past.agents_of(target) {
-            if self.is_in_fleet(agent) && !self.has_delivered(target, agent, periods) {
+            if self.past.fleet.agent(agent).is_some() && !self.has_delivered(target, agent, periods)
+            {
                 let delivered_until = self.delivered_until(agent);
                 pending.push(PendingAgent { name: agent.clone(), delivered_until });
             }
         }
         pending
-    }
-
-    fn is_in_fleet(&self, agent: &Name) -> bool {
-        self.past.fleet.agents.iter().any(|fleet_agent| fleet_agent.name == *agent)
     }
 
     /// Returns the time of the agent's latest record. Records arrive in order, so it has delivered

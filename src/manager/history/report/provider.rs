@@ -33,8 +33,7 @@ pub(super) fn build(
 
     let timeline = history.site(agent, evaluated_at);
     let delivered_until = timeline.running.last().map(|span| span.until);
-    let is_in_fleet = fleet.agents.iter().any(|known| known.name == *agent);
-    let is_pending = is_in_fleet && delivered_until < Some(window.until);
+    let is_pending = fleet.agent(agent).is_some() && delivered_until < Some(window.until);
     let pending = is_pending.then(|| PendingAgent { name: agent.clone(), delivered_until });
     let lost = [dropped_records(&history, agent, &timeline), history.handovers(agent)].concat();
     Ok(Report {

@@ -10,7 +10,7 @@ use crate::manager::silences::{resolve_patterns, select_past};
 use crate::model::Name;
 use crate::model::config::{Fleet, Selection, unknown_name_message};
 use crate::model::line::LineQuality;
-use crate::model::maintenance::{AGENT, GROUP, Pattern};
+use crate::model::maintenance::{AGENT, Pattern};
 
 /// The targets or the site that a report covers.
 pub(crate) struct Subject {
@@ -45,20 +45,20 @@ impl Subject {
             )));
         }
         let is_known = |name: &Name| {
-            let mut current = fleet.agents.iter().chain(&fleet.invited);
-            current.any(|agent| agent.name == *name) || fleet.catalogue.remembers_agent(name)
+            fleet.all_agents().any(|agent| agent.name == *name)
+                || fleet.catalogue.remembers_agent(name)
         };
         let Some(agent) = name.parse().ok().filter(is_known) else {
             let known = fleet.agents.iter().map(|agent| agent.name.as_str());
             return Err(Error::new(unknown_name_message("agent", name, known)));
         };
-        let patterns = fleet.groups_of(&agent).iter().filter_map(group_pattern).collect();
+        let patterns = fleet.groups_of(&agent).iter().map(Pattern::of_group).collect();
         Ok(Subject { patterns, selection: Selection::default(), kind: Kind::Site(agent) })
     }
 
     /// Returns the subject for the holders of a group's token.
     pub fn of_group(group: &Name) -> Subject {
-        let patterns = Vec::from_iter(group_pattern(group));
+        let patterns = vec![Pattern::of_group(group)];
         Subject { patterns, selection: Selection::of_group(group), kind: Kind::OwnGroup }
     }
 
@@ -92,8 +92,4 @@ impl Subject {
         report.add_unfinished_minutes(&unfinished_minutes(&report), selection);
         Ok(if customer.is_some() { report.for_customer(fleet, selection) } else { report })
     }
-}
-
-fn group_pattern(group: &Name) -> Option<Pattern> {
-    format!("{GROUP}{group}").parse().ok()
 }

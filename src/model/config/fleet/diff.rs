@@ -64,7 +64,7 @@ impl Fleet {
                     .insert(target.name.to_string(), settings_with_secrets(&self.in_force(target)));
             }
         }
-        for agent in self.agents.iter().chain(&self.invited) {
+        for agent in self.all_agents() {
             entries.insert(format!("agent {}", agent.name), settings_with_secrets(agent));
         }
         for group in &self.groups {

@@ -17,7 +17,9 @@ use crate::base::time_zone::Zone;
 use crate::model::config::AGENTS_MAX;
 use crate::model::config::parse_context::unknown_name_message;
 use crate::model::config::schema::{Entry, Keys};
-use crate::model::maintenance::{AGENT, GROUP, Pattern, TargetAndGroup, any_matches};
+use crate::model::maintenance::{
+    AGENT, GROUP, Pattern, TargetAndGroup, any_matches, selects_group,
+};
 use crate::model::stats::Spans;
 use crate::model::{Goal, Name, Wall};
 
@@ -90,14 +92,11 @@ impl Selection {
     /// Creates a selection for querying the history of `group`. A target is included only for the
     /// periods in which it belonged to the group.
     pub(crate) fn of_group(group: &Name) -> Selection {
-        let pattern =
-            format!("{GROUP}{group}").parse().expect("a group's name makes a valid pattern");
         Selection {
             targets: Some(HashSet::new()),
-            excluded_agents: HashSet::new(),
             allowed_agents: Some(HashSet::new()),
-            patterns: vec![pattern],
-            membership: Membership::Any,
+            patterns: vec![Pattern::of_group(group)],
+            ..Selection::default()
         }
     }
 
@@ -233,11 +232,23 @@ impl FleetTarget {
 }
 
 impl Fleet {
+    /// Iterates over the groups that are declared or that a target is in, with repeats.
+    pub(crate) fn group_names(&self) -> impl Iterator<Item = &Name> {
+        let used = self.targets.iter().filter_map(|target| target.group.as_ref());
+        self.groups.iter().map(|group| &group.name).chain(used)
+    }
+
+    /// Iterates over the targets whose name or group matches one of `patterns`.
+    pub(crate) fn targets_matching(
+        &self,
+        patterns: &[Pattern],
+    ) -> impl Iterator<Item = &FleetTarget> {
+        self.targets.iter().filter(|target| any_matches(patterns, target.name_and_group()))
+    }
+
     /// Returns a warning if the fleet has no `group`, but one whose name is close to it.
     pub(crate) fn new_group_warning(&self, group: &Name) -> Option<String> {
-        let used = self.targets.iter().filter_map(|target| target.group.as_ref());
-        let names = self.groups.iter().map(|group| &group.name).chain(used);
-        let names: BTreeSet<&str> = names.map(Name::as_str).collect();
+        let names: BTreeSet<&str> = self.group_names().map(Name::as_str).collect();
         if names.contains(group.as_str()) {
             return None;
         }
@@ -260,15 +271,11 @@ impl Fleet {
             return Selection::default();
         }
         let selects_by_name = patterns.iter().any(|pattern| !pattern.is_group());
-        let targets: Vec<&FleetTarget> = self
-            .targets
-            .iter()
-            .filter(|target| any_matches(patterns, target.name_and_group()))
-            .collect();
+        let targets: Vec<&FleetTarget> = self.targets_matching(patterns).collect();
 
         let mut selected_agents = HashSet::new();
         let mut excluded_agents = HashSet::new();
-        for agent in self.agents.iter().chain(&self.invited) {
+        for agent in self.all_agents() {
             let groups = self.groups_of(&agent.name);
             let is_selected = groups.iter().any(|group| selects_group(patterns, group))
                 || targets.iter().any(|target| {
@@ -368,9 +375,7 @@ impl Fleet {
 
     /// Returns whether `pattern` matches any target or group.
     pub fn matches_any(&self, pattern: &Pattern) -> bool {
-        self.targets
-            .iter()
-            .any(|target| any_matches(slice::from_ref(pattern), target.name_and_group()))
+        self.targets_matching(slice::from_ref(pattern)).next().is_some()
             || self.groups.iter().any(|group| pattern.matches_group(&group.name))
     }
 
@@ -380,9 +385,7 @@ impl Fleet {
         if used_groups.any(|group| group.as_str() == pattern) {
             return format!("no target is named {pattern}: did you mean {GROUP}{pattern}?");
         }
-        let find_agent = |name: &str| {
-            self.agents.iter().chain(&self.invited).find(|agent| agent.name.as_str() == name)
-        };
+        let find_agent = |name: &str| self.all_agents().find(|agent| agent.name.as_str() == name);
         if find_agent(pattern).is_some() {
             return format!(
                 "no target is named {pattern}, but an agent is: to remove it, run tcpmon-manager revoke {pattern}; to mute it, silence its group"
@@ -400,19 +403,13 @@ impl Fleet {
             };
         }
         if let Some(group) = pattern.strip_prefix(GROUP) {
-            let declared = self.groups.iter().map(|group| &group.name);
-            let used = self.targets.iter().filter_map(|target| target.group.as_ref());
-            return unknown_name_message("group", group, declared.chain(used).map(Name::as_str));
+            return unknown_name_message("group", group, self.group_names().map(Name::as_str));
         }
         let groups: Vec<String> =
             self.groups.iter().map(|group| format!("{GROUP}{}", group.name)).collect();
         let targets = self.targets.iter().map(|target| target.name.as_str());
         unknown_name_message("target", pattern, targets.chain(groups.iter().map(String::as_str)))
     }
-}
-
-fn selects_group(patterns: &[Pattern], group: &Name) -> bool {
-    patterns.iter().any(|pattern| pattern.matches_group(group))
 }
 
 #[cfg(test)]

@@ -207,6 +207,16 @@ impl Fleet {
         self.targets.iter().find(|target| target.name == *name)
     }
 
+    /// Returns the active agent called `name`.
+    pub(crate) fn agent(&self, name: &Name) -> Option<&FleetAgent> {
+        self.agents.iter().find(|agent| agent.name == *name)
+    }
+
+    /// Iterates over the active agents, and then the invited ones.
+    pub(crate) fn all_agents(&self) -> impl Iterator<Item = &FleetAgent> {
+        self.agents.iter().chain(&self.invited)
+    }
+
     /// Moves the agents for which `is_invited` returns true into [`Fleet::invited`], and the rest
     /// into [`Fleet::agents`]. An agent counts as invited until it has joined.
     pub fn set_invited(&mut self, is_invited: impl Fn(&FleetAgent) -> bool) {

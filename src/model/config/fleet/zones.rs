@@ -6,7 +6,7 @@
 use super::Fleet;
 use crate::base::time_zone::Zone;
 use crate::model::Name;
-use crate::model::maintenance::{Pattern, any_matches};
+use crate::model::maintenance::{Pattern, selects_group};
 
 /// Describes the value of a `zone` key, for error messages.
 pub(super) const ZONE_EXPECTED: &str = "a time zone such as \"Europe/Berlin\"";
@@ -25,14 +25,10 @@ impl Fleet {
         if patterns.contains(&Pattern::any()) {
             return None;
         }
-        let mut groups = Vec::new();
-        for target in &self.targets {
-            if any_matches(patterns, target.name_and_group()) {
-                groups.push(target.group.as_ref());
-            }
-        }
+        let mut groups: Vec<_> =
+            self.targets_matching(patterns).map(|target| target.group.as_ref()).collect();
         for group in &self.groups {
-            if patterns.iter().any(|pattern| pattern.matches_group(&group.name)) {
+            if selects_group(patterns, &group.name) {
                 groups.push(Some(&group.name));
             }
         }

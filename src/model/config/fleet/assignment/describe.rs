@@ -103,8 +103,7 @@ fn unanswered_warning(
     sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
 ) -> Option<String> {
     let mut outcomes = fleet.agents.iter().map(|agent| sighting(target, &agent.name).outcome);
-    let has_other_sites =
-        fleet.agents.iter().chain(&fleet.invited).any(|agent| !target.probed_by(&agent.name));
+    let has_other_sites = fleet.all_agents().any(|agent| !target.probed_by(&agent.name));
     (has_other_sites && outcomes.any(|outcome| outcome == Outcome::Unanswered)).then(|| {
         format!(
             "{name}: {} has never answered in the manager's network; if the device is at another \

@@ -91,7 +91,7 @@ impl<'f> Roster<'f> {
             is_grouped: grouped.contains(&agent.name) && !agent.is_built_in(),
         });
         let customers = fleet.groups.iter().filter(|group| group.token_file.is_some());
-        let mut all = fleet.agents.iter().chain(&fleet.invited);
+        let mut all = fleet.all_agents();
         Roster {
             candidates: candidates.collect(),
             invited: &fleet.invited,
@@ -261,8 +261,7 @@ impl Fleet {
     pub(super) fn imply_built_in_agent(&mut self) {
         let [built_in] = &*BUILT_IN_ONLY;
         self.agents.retain(|agent| !agent.is_implied);
-        let is_listed = self.agents.iter().any(|agent| agent.name == *built_in);
-        let is_implied = !is_listed
+        let is_implied = self.agent(built_in).is_none()
             && self.targets.iter().any(|target| {
                 let may_imply = target.needs_named_agents() || target.assignment.is_some();
                 may_imply && target.assigned_agents().is_some_and(|list| list.contains(built_in))

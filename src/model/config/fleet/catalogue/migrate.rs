@@ -394,8 +394,7 @@ impl<'f> FleetState<'f> {
     }
 
     fn agent_change(&self, name: Name, anchors: Vec<TargetId>) -> Change {
-        let is_implied =
-            self.fleet.agents.iter().any(|agent| agent.is_implied && agent.name == name);
+        let is_implied = self.fleet.agent(&name).is_some_and(|agent| agent.is_implied);
         Change::Agent(name, Membership { anchors, is_implied, ..Membership::default() })
     }
 }

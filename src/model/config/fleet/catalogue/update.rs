@@ -12,7 +12,7 @@ use super::identify::{GroupChange, Identities, check_of, renamed_groups};
 use super::{Catalogue, NEVER};
 use crate::base::memory;
 use crate::model::config::{Fleet, FleetTarget, Settings};
-use crate::model::maintenance::{Maintenance, Pattern, Span};
+use crate::model::maintenance::{Maintenance, Pattern, Span, selects_group};
 use crate::model::{Name, Versioned, Wall};
 
 /// The IDs of a fleet's targets, by name.
@@ -112,8 +112,8 @@ impl Catalogue {
                 moves.push(GroupChange { from, to: target.group.as_ref(), is_at_same_site });
             }
         }
-        let renamed =
-            renamed_groups(&moves, |old| !has_group(fleet, old), |new| !self.has_group(new));
+        let is_gone = |old: &Name| fleet.group_names().all(|group| group != old);
+        let renamed = renamed_groups(&moves, is_gone, |new| !self.has_group(new));
         for &(from, to) in &renamed {
             changes.push(Change::GroupRenamed { from: from.clone(), to: to.clone() });
         }
@@ -255,7 +255,7 @@ impl Catalogue {
         }
         let mut names: BTreeSet<&Name> = names.iter().collect();
         for group in self.group_names() {
-            if patterns.iter().any(|pattern| pattern.matches_group(group)) {
+            if selects_group(patterns, group) {
                 changes.push(Change::ForgottenGroup(group.clone()));
                 names.insert(group);
             }
@@ -377,11 +377,6 @@ pub(super) fn diff_windows<'w>(
 fn is_same_window(a: &Maintenance, b: &Maintenance) -> bool {
     (a.span, a.weekly, a.exclude, &a.zone, &a.targets)
         == (b.span, b.weekly, b.exclude, &b.zone, &b.targets)
-}
-
-fn has_group(fleet: &Fleet, name: &Name) -> bool {
-    fleet.groups.iter().any(|group| group.name == *name)
-        || fleet.targets.iter().any(|target| target.group.as_ref() == Some(name))
 }
 
 pub(super) fn state_of(target: &FleetTarget, traits: Arc<Traits>) -> TargetState {

@@ -4,7 +4,7 @@ use std::slice::from_ref;
 
 use crate::model::Name;
 use crate::model::config::{Fleet, FleetTarget};
-use crate::model::maintenance::{GROUP, Pattern, any_matches};
+use crate::model::maintenance::{Pattern, any_matches};
 
 impl Fleet {
     /// Updates the references to the target at `index`, which was `old` before an edit.
@@ -20,7 +20,7 @@ impl Fleet {
             replace_name(&mut agent.anchors, &old.name, &name);
         }
         self.follow_patterns(
-            [pattern(old.name.as_str()), pattern(name.as_str())],
+            [&old.name, &name].map(Pattern::of_target),
             |pattern| pattern.matches(old.name.as_str()),
             |pattern| any_matches(from_ref(pattern), (&name, group.as_ref())),
         );
@@ -34,7 +34,7 @@ impl Fleet {
             replace_name(target.group.as_mut_slice(), old, new);
         }
         self.follow_patterns(
-            [pattern(&format!("{GROUP}{old}")), pattern(&format!("{GROUP}{new}"))],
+            [old, new].map(Pattern::of_group),
             |pattern| pattern.matches_group(old),
             |pattern| pattern.matches_group(new),
         );
@@ -113,8 +113,4 @@ fn replace_name(names: &mut [Name], old: &Name, new: &Name) {
     for name in names.iter_mut().filter(|name| *name == old) {
         name.clone_from(new);
     }
-}
-
-fn pattern(text: &str) -> Pattern {
-    text.parse().expect("a name is a valid pattern")
 }

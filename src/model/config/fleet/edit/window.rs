@@ -82,12 +82,12 @@ impl Fleet {
     /// Returns the positions of the windows that mute any target that `pattern` selects.
     pub(crate) fn windows_of(&self, pattern: &Pattern) -> Result<Vec<usize>, String> {
         self.require_match(pattern)?;
-        let selection = self.select(std::slice::from_ref(pattern));
+
         let mut indices = Vec::new();
         for (index, window) in self.maintenance.iter().enumerate() {
-            let mut targets = self.targets.iter().map(|target| target.name_and_group());
-            let is_shared = targets
-                .any(|target| selection.matches(target) && any_matches(&window.targets, target));
+            let mut targets = self.targets_matching(std::slice::from_ref(pattern));
+            let is_shared =
+                targets.any(|target| any_matches(&window.targets, target.name_and_group()));
             if is_shared || *pattern == Pattern::any() || window.targets.contains(pattern) {
                 indices.push(index);
             }
