@@ -10,6 +10,7 @@ use std::time::Duration;
 use super::Wall;
 use super::cron::Cron;
 use crate::base::crypto::sha256;
+use crate::base::text::hex;
 use crate::base::time_zone::Zone;
 use crate::base::units::{Host, HostPort, format_duration};
 
@@ -175,7 +176,8 @@ pub(crate) struct SecretHash([u8; 16]);
 
 impl SecretHash {
     pub(crate) fn of(secret: &str) -> SecretHash {
-        SecretHash(first_128_bits(&sha256(secret.as_bytes())))
+        let hash = sha256(secret.as_bytes());
+        SecretHash(std::array::from_fn(|index| hash[index]))
     }
 }
 
@@ -200,11 +202,7 @@ impl FromStr for SecretHash {
 
 /// Formats 32 bytes of key material as the secret for a heartbeat URL.
 pub(crate) fn format_secret(key: &[u8; 32]) -> String {
-    format!("{:032x}", u128::from_be_bytes(first_128_bits(key)))
-}
-
-fn first_128_bits(bytes: &[u8; 32]) -> [u8; 16] {
-    std::array::from_fn(|index| bytes[index])
+    hex::encode(&key[..16])
 }
 
 #[cfg(test)]

@@ -144,7 +144,7 @@ impl Measurement {
     /// the initial retransmission timeout (RFC 6298).
     pub(crate) fn retransmissions(self) -> u32 {
         match self {
-            Measurement::Connected(us) => u32::from(us >= 1_000_000),
+            Measurement::Connected(us) => u32::from(us >= INITIAL_RTO_US),
             Measurement::Answered(lost) => lost,
             Measurement::Unanswered(_) => 0,
         }

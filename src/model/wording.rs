@@ -14,40 +14,26 @@ use crate::base::text::format_list;
 /// Maximum number of locations that a [`Diagnosis`] lists by name.
 const LOCATIONS_LISTED_MAX: usize = 2;
 
-/// A target's state as people are told it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Status {
-    Down,
-    /// The target fails while one of its dependencies is down.
-    Unreachable,
-    Slow,
-    /// The target responds now, but keeps going down.
-    Flapping,
-    /// The latest result is too old to count.
-    Stale,
-    /// A heartbeat has not had its first check-in.
-    Waiting,
-    Paused,
-    Unknown,
-    Up,
+words! {
+    /// A target's state as people are told it, with the single word for tables in the terminal.
+    pub(crate) enum Status {
+        Down = "down",
+        /// The target fails while one of its dependencies is down.
+        Unreachable = "unreachable",
+        Slow = "slow",
+        /// The target responds now, but keeps going down.
+        Flapping = "flapping",
+        /// The latest result is too old to count.
+        Stale = "stale",
+        /// A heartbeat has not had its first check-in.
+        Waiting = "waiting",
+        Paused = "paused",
+        Unknown = "unknown",
+        Up = "up",
+    }
 }
 
 impl Status {
-    /// Returns the single word for tables in the terminal.
-    pub fn word(self) -> &'static str {
-        match self {
-            Status::Down => "down",
-            Status::Unreachable => "unreachable",
-            Status::Slow => "slow",
-            Status::Flapping => "flapping",
-            Status::Stale => "stale",
-            Status::Waiting => "waiting",
-            Status::Paused => "paused",
-            Status::Unknown => "unknown",
-            Status::Up => "up",
-        }
-    }
-
     /// Returns the label that stands alone on a page.
     pub fn label(self) -> &'static str {
         match self {
@@ -68,7 +54,7 @@ impl Status {
         match self {
             Status::Stale | Status::Unknown => "without results",
             Status::Waiting => "waiting for a first heartbeat",
-            _ => self.word(),
+            _ => self.as_str(),
         }
     }
 }
@@ -189,8 +175,8 @@ impl fmt::Display for Diagnosis<'_> {
         match self {
             Diagnosis::DependencyDown => f.write_str("a dependency is down"),
             Diagnosis::Intermittent => f.write_str("intermittent"),
-            Diagnosis::Everywhere(status) => write!(f, "{} everywhere", status.word()),
-            Diagnosis::From(status, names) => write!(f, "{} from {}", status.word(), list(names)),
+            Diagnosis::Everywhere(status) => write!(f, "{status} everywhere"),
+            Diagnosis::From(status, names) => write!(f, "{status} from {}", list(names)),
             Diagnosis::UpOnlyFrom(names) => write!(f, "up only from {}", list(names)),
             Diagnosis::WeakerCheckPasses => f.write_str("only a weaker check passes"),
         }
@@ -257,26 +243,19 @@ impl SiteProblem {
     }
 }
 
-/// The result of one run of a heartbeat's job.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum RunResult {
-    Succeeded,
-    Failed,
-    /// The job did not check in on time.
-    Missed,
+words! {
+    /// The result of one run of a heartbeat's job.
+    pub(crate) enum RunResult {
+        Succeeded = "succeeded",
+        Failed = "failed",
+        /// The job did not check in on time.
+        Missed = "missed",
+    }
 }
 
 impl RunResult {
     pub fn of(run: JobRun) -> RunResult {
         if run.has_failed { RunResult::Failed } else { RunResult::Succeeded }
-    }
-
-    pub fn word(self) -> &'static str {
-        match self {
-            RunResult::Succeeded => "succeeded",
-            RunResult::Failed => "failed",
-            RunResult::Missed => "missed",
-        }
     }
 }
 

@@ -378,7 +378,7 @@ fn describe_check(fleet: &Fleet, target: &TargetStatus<'_>, zone: &Zone) -> Stri
         if let Some(run) = row.last_run {
             facts.push((
                 "Last run",
-                format!("{}, {}", zone.local(run.at), RunResult::of(run).word()),
+                format!("{}, {}", zone.local(run.at), RunResult::of(run).as_str()),
             ));
         }
         facts.extend(row.next_due.map(|due| ("Next run due", zone.local(due).to_string())));

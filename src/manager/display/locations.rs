@@ -275,7 +275,7 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
     let reason = row.why.map(|why| Reason::new(kind, why, &row.text).label());
     Some(match row.state {
         State::Unknown if target.is_waiting => {
-            Cell::with_text(StateClass::Unreachable, Status::Waiting.word())
+            Cell::with_text(StateClass::Unreachable, Status::Waiting.as_str())
         }
         State::Up if kind.is_heartbeat() => Cell::with_text(StateClass::Up, "on time"),
         State::Up => Cell::with_latency(StateClass::Up, row),

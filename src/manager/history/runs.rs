@@ -92,7 +92,7 @@ mod tests {
                 &Vec::from_iter(outages.iter().map(outage)),
                 &daily,
             );
-            let letters: String = runs.iter().map(|result| &result.word()[..1]).collect();
+            let letters: String = runs.iter().map(|result| &result.as_str()[..1]).collect();
             assert_eq!(letters, expected, "{check_ins:?} {outages:?}");
         }
     }

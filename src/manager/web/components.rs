@@ -102,7 +102,7 @@ fn describe_runs(view: &View, status: &TargetStatus<'_>) -> Html {
     let Some(row) = status.rows.first() else { return Html::default() };
     let time = |at| time_element(at, view.now, &view.zone);
     let last =
-        row.last_run.map(|run| html!("last run {} {}", time(run.at), RunResult::of(run).word()));
+        row.last_run.map(|run| html!("last run {} {}", time(run.at), RunResult::of(run).as_str()));
     let next = row.next_due.map(|due| {
         html!("{} {}", if due > view.now { "next due" } else { "the next was due" }, time(due))
     });

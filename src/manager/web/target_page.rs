@@ -150,7 +150,7 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5
 fn run_tiles(view: &View, status: &TargetStatus<'_>) -> [Html; 2] {
     let Some(row) = status.rows.first() else { return Default::default() };
     let time = |at| time_element(at, view.now, &view.zone);
-    let last = row.last_run.map(|run| tile("Last run", time(run.at), RunResult::of(run).word()));
+    let last = row.last_run.map(|run| tile("Last run", time(run.at), RunResult::of(run).as_str()));
     let next = row.next_due.map(|due| {
         let note = if due > view.now {
             format!("in {}", format_elapsed_coarse(due.since(view.now)))

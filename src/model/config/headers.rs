@@ -1,7 +1,7 @@
 //! The JSON form of custom HTTP headers: an object that maps names to values.
 
 use super::parse_context::ParseContext;
-use super::schema::Keys;
+use super::schema::{Keys, spaced_object};
 use crate::base::json::{Member, quote};
 use crate::base::secret::{HEADERS_MAX, HeaderTemplate};
 
@@ -63,7 +63,6 @@ fn write_templates(headers: &[HeaderTemplate], hides_secrets: bool) -> String {
 /// Writes a JSON object from keys and the JSON of their values. If there are no members, returns the
 /// JSON string `""`, which stands for an absent setting.
 pub(super) fn write_members<'k>(members: impl Iterator<Item = (&'k str, String)>) -> String {
-    let members: Vec<String> =
-        members.map(|(key, json)| format!("{}: {json}", quote(key))).collect();
-    if members.is_empty() { quote("") } else { format!("{{ {} }}", members.join(", ")) }
+    let members: Vec<_> = members.collect();
+    if members.is_empty() { quote("") } else { spaced_object(members) }
 }

@@ -16,7 +16,7 @@ use super::{duration_in_range, integer_in_range};
 use crate::base::json::{self, Field, Kind, Value, quote};
 use crate::base::secret::{Template, Written};
 use crate::base::text::closest_match;
-use crate::base::units::{HostPort, format_duration, parse_duration};
+use crate::base::units::{format_duration, parse_duration};
 use crate::model::Name;
 use crate::model::alert::{ServerUrl, UrlTemplate};
 
@@ -219,10 +219,6 @@ impl<'v> Keys<'_, 'v> {
 
     pub fn name(&mut self, slot: &mut Name) {
         self.text("name", slot, "a name in quotes");
-    }
-
-    pub fn address(&mut self, slot: &mut impl KeyField<HostPort>) {
-        self.text("address", slot, "HOST:PORT in quotes");
     }
 
     pub fn path(&mut self, name: &'static str, slot: &mut impl KeyField<String>) {
@@ -466,21 +462,20 @@ pub fn non_default_members<T: Entry>(
     })
 }
 
-/// Writes an object on one line, with spaces for readability.
-fn spaced_object(members: Vec<(&str, String)>) -> String {
-    let members: Vec<_> =
-        members.iter().map(|(name, json)| format!("\"{name}\": {json}")).collect();
-    format!("{{ {} }}", members.join(", "))
+/// Like [`non_default_members`], for one item.
+pub(super) fn members_of<T: Entry>(item: &T) -> impl Iterator<Item = (&'static str, String)> {
+    non_default_members(std::iter::once(item.clone())).flatten()
+}
+
+/// Writes an object on one line, with spaces for readability. The values are JSON.
+pub(super) fn spaced_object<'k>(members: impl IntoIterator<Item = (&'k str, String)>) -> String {
+    let members = members.into_iter().map(|(key, json)| format!("{}: {json}", quote(key)));
+    format!("{{ {} }}", members.collect::<Vec<_>>().join(", "))
 }
 
 /// Serializes `item` as a single line of JSON, with spaces for readability.
 pub fn to_json_line<T: Entry>(item: &T) -> String {
-    non_default_members(std::iter::once(item.clone())).map(spaced_object).collect()
-}
-
-/// Like [`to_json_line`], but for display: secrets are redacted.
-pub(super) fn to_redacted_json_line<T: Entry>(item: &T) -> String {
-    spaced_object(redacted_members(item))
+    spaced_object(members_of(item))
 }
 
 /// Like [`non_default_members`] for one item, but for display: secrets are redacted.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::http::{self, HTTP_KEYS, check_server_name};
 use super::parse_context::ParseContext;
-use super::schema::{Entry, Keys, to_compact_json, to_json_line, to_redacted_json_line};
+use super::schema::{Entry, Keys, redacted_members, spaced_object, to_compact_json, to_json_line};
 use crate::base::json::{Kind, quote};
 use crate::base::secret::{Environment, Secrecy, Written, hide_sent};
 use crate::base::text::closest_match;
@@ -16,8 +16,7 @@ use crate::base::units::{Family, Host, HostPort, is_host};
 use crate::model::http::HttpCheck;
 use crate::model::script::preset::{NAMES, Preset, is_preset_data};
 use crate::model::script::{
-    CertRule, Expect, PATTERNS_MAX, STEPS_MAX, Script, StartTls, Step, TEXT_BYTES_MAX, escape,
-    unescape,
+    CertRule, Expect, PATTERNS_MAX, STEPS_MAX, Script, StartTls, Step, escape, unescape,
 };
 use crate::model::{CheckKind, ProbeSettings, Want};
 
@@ -253,7 +252,7 @@ impl FleetScript {
             FleetScript::Preset(preset) if **preset == Preset::new(preset.name) => self.json(),
             FleetScript::Preset(preset) => {
                 let path = preset.path.as_deref().map(|path| Written::Path(path).shown());
-                to_redacted_json_line(&Preset { path, ..Preset::clone(preset) })
+                spaced_object(redacted_members(&Preset { path, ..Preset::clone(preset) }))
             }
             FleetScript::Steps(steps) => to_compact_json(steps.iter().map(|step| {
                 let hide = |sent: &[u8]| {
@@ -308,13 +307,6 @@ fn parse_preset_name(text: &str) -> Result<&'static str, String> {
         Some(similar) => Err(format!("expected a preset such as \"{similar}\"")),
         None => Err(format!("expected a preset ({})", NAMES.join(", "))),
     }
-}
-
-fn check_length(bytes: &[u8]) -> Result<(), String> {
-    if !(1..=TEXT_BYTES_MAX).contains(&bytes.len()) {
-        return Err(format!("expected 1 to {TEXT_BYTES_MAX} bytes"));
-    }
-    Ok(())
 }
 
 fn read_fleet_script(cx: &mut ParseContext<'_, '_>) -> Option<FleetScript> {
@@ -429,7 +421,7 @@ fn read_text(cx: &mut ParseContext<'_, '_>) -> Option<Vec<u8>> {
 /// length.
 fn parse_text(text: &str) -> Result<Vec<u8>, String> {
     let bytes = unescape(text)?;
-    check_length(&bytes)?;
+    http::check_length(&bytes)?;
     Ok(bytes)
 }
 

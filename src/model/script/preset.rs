@@ -71,6 +71,16 @@ impl Preset {
         self.name.starts_with("http")
     }
 
+    /// Returns the HTTP method, whose default depends on whether there is a request body.
+    pub(crate) fn method(&self) -> &str {
+        let default = if self.http.request_body.is_some() { "POST" } else { "GET" };
+        self.http.method.as_deref().unwrap_or(default)
+    }
+
+    pub(crate) fn accepted_statuses(&self) -> &[StatusPattern] {
+        if self.status.is_empty() { &StatusPattern::DEFAULT } else { &self.status }
+    }
+
     /// Returns the preset's steps for a server at `address`.
     pub fn steps(&self, address: &HostPort) -> Vec<Step> {
         let dialogue = self.dialogue(address, false);
@@ -306,11 +316,9 @@ fn http(preset: &Preset, address: &HostPort) -> Vec<Step> {
     );
 
     // Don't expect a space after the status code, because some servers end the status line there.
-    let statuses =
-        if preset.status.is_empty() { &StatusPattern::DEFAULT } else { &preset.status[..] };
     let mut status_lines = Vec::new();
     for version in ["HTTP/1.1", "HTTP/1.0"] {
-        for status in statuses {
+        for status in preset.accepted_statuses() {
             let (StatusPattern::Code(digits) | StatusPattern::Class(digits)) = status;
             status_lines.push(format!("{version} {digits}"));
         }

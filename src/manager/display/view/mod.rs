@@ -181,7 +181,7 @@ fn overflow_label(target: &TargetStatus<'_>) -> String {
     } else if target.is_partly_down {
         format!("{} partly up", target.name)
     } else {
-        format!("{} {}", target.name, target.status().word())
+        format!("{} {}", target.name, target.status().as_str())
     }
 }
 

@@ -262,7 +262,7 @@ fn shortened(name: &str, max_len: usize) -> String {
 
 /// Returns the name of the state, in parentheses if the target is muted but still probed.
 fn state_label(target: &TargetStatus<'_>) -> String {
-    let word = target.status().word();
+    let word = target.status().as_str();
     if target.muted.is_some() && !target.is_paused() {
         format!("({word})")
     } else {

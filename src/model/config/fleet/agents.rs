@@ -117,7 +117,7 @@ impl Entry for FleetAgent {
             Contact::DialsIn | Contact::BuiltIn => None,
         };
         keys.describe("the address that the manager connects to");
-        keys.address(&mut address);
+        keys.text::<HostPort>("address", &mut address, "HOST:PORT in quotes");
         let mut dials_in = (self.contact == Contact::DialsIn).then_some(true);
         keys.describe("whether the agent connects to the manager; replaces `address`");
         keys.flag("dials_in", &mut dials_in);

@@ -4,7 +4,7 @@ use super::FleetTarget;
 use crate::base::secret::Written;
 use crate::base::units::{Host, HostPort, HttpUrl};
 use crate::model::config::script::FleetScript;
-use crate::model::http::{Redirects, StatusPattern};
+use crate::model::http::Redirects;
 use crate::model::script::preset::Preset;
 use crate::model::{CheckKind, Want};
 
@@ -49,8 +49,7 @@ impl FleetTarget {
             address: HostPort { host, port: self.address.port },
             target: Written::Path(preset.path.as_deref().unwrap_or("/")).shown().into(),
         };
-        let default_method = if options.request_body.is_some() { "POST" } else { "GET" };
-        let method = options.method.as_deref().unwrap_or(default_method);
+        let method = preset.method();
 
         let mut extras = Vec::new();
         if preset.user.is_some() {
@@ -70,9 +69,7 @@ impl FleetTarget {
 
 fn http_conditions(preset: &Preset) -> Vec<String> {
     let options = &preset.http;
-    let statuses =
-        if preset.status.is_empty() { &StatusPattern::DEFAULT } else { &preset.status[..] };
-    let statuses: Vec<String> = statuses.iter().map(ToString::to_string).collect();
+    let statuses: Vec<_> = preset.accepted_statuses().iter().map(ToString::to_string).collect();
     let mut conditions = vec![format!("status {}", statuses.join(" or "))];
     conditions.extend(preset.body.as_ref().map(|text| format!("the text \"{text}\"")));
     conditions.extend(options.body_absent.as_ref().map(|text| format!("not the text \"{text}\"")));

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::parse_context::{Problem, locate_problems, parse};
-use super::schema::{Entry, Keys, non_default_members};
+use super::schema::{Entry, Keys, members_of};
 use super::{
     AGENTS_MAX, ALERTS_MAX, EXPORTS_MAX, INTERVAL_DEFAULT, MAINTENANCE_MAX, RETRIES_DEFAULT,
     TARGETS_MAX, TIMEOUT_DEFAULT,
@@ -200,7 +200,7 @@ impl Fleet {
     /// Serializes the fleet with one agent or target per line and a trailing newline. The output is
     /// deterministic and round-trips through [`parse_fleet`].
     pub fn to_json(&self) -> String {
-        format_file(non_default_members(std::iter::once(self.clone())).flatten())
+        format_file(members_of(self))
     }
 
     pub fn target(&self, name: &Name) -> Option<&FleetTarget> {

@@ -8,7 +8,7 @@ use crate::base::units::{
 };
 use crate::model::config::http::{check_path, set_login};
 use crate::model::config::script::{Exchange, FleetScript, TlsMode};
-use crate::model::script::preset::{NAMES, Preset};
+use crate::model::script::preset::Preset;
 use crate::model::{CheckKind, NAME_LEN_MAX, TargetAddress};
 
 /// The error for a line that is not recognizable as a target.
@@ -276,7 +276,7 @@ fn parse_url(scheme: &str, rest: &str) -> Result<(HostPort, Exchange), String> {
     if defaults.uses_tls {
         exchange.tls = Some(TlsMode::Implicit);
     }
-    if let Some(name) = NAMES.into_iter().find(|name| Some(*name) == defaults.preset) {
+    if let Some(name) = defaults.preset {
         let mut preset = Preset::new(name);
         if preset.is_http() && !matches!(path, "" | "/") {
             preset.path = Some(check_path(&encode_path(path))?);

@@ -180,10 +180,10 @@ impl Preset {
         environment: Environment<'_>,
     ) -> HttpCheck {
         let options = self.http.clone();
-        let default_method = if options.request_body.is_some() { "POST" } else { "GET" };
+
         let written = HttpCheck {
             server_name,
-            method: options.method.unwrap_or_else(|| default_method.to_string()),
+            method: self.method().to_string(),
             path: self.path.clone().unwrap_or_else(|| "/".to_string()),
             request_body: options.request_body,
             has_credentials: self.has_credentials(),
@@ -411,10 +411,14 @@ pub(super) fn check_server_name(name: &str) -> Result<String, String> {
 }
 
 fn check_text(text: &str) -> Result<String, String> {
-    if !(1..=TEXT_BYTES_MAX).contains(&text.len()) {
+    check_length(text.as_bytes()).map(|()| text.to_string())
+}
+
+pub(super) fn check_length(bytes: &[u8]) -> Result<(), String> {
+    if !(1..=TEXT_BYTES_MAX).contains(&bytes.len()) {
         return Err(format!("expected 1 to {TEXT_BYTES_MAX} bytes"));
     }
-    Ok(text.to_string())
+    Ok(())
 }
 
 fn read_secret_headers(cx: &mut ParseContext<'_, '_>) -> Option<Vec<SecretHeader>> {

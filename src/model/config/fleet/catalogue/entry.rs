@@ -13,6 +13,7 @@ use crate::base::json::{
 };
 use crate::base::units::{Cidr, HostPort};
 use crate::model::config::Settings;
+use crate::model::key::first_64_bits;
 use crate::model::maintenance::{Maintenance, Span, Zone};
 use crate::model::{DownWhen, Goal, Name, TargetGoal, Wall, Want, micros};
 
@@ -25,8 +26,7 @@ impl TargetId {
     /// counter is not used because it would restart if the catalogue were lost, and would then give
     /// old IDs to different targets.
     pub(super) fn derive(name: &Name, stamp: Wall) -> TargetId {
-        let hash = sha256(format!("{} {name}", stamp.0).as_bytes());
-        TargetId(u64::from_be_bytes(std::array::from_fn(|index| hash[index])))
+        TargetId(first_64_bits(&sha256(format!("{} {name}", stamp.0).as_bytes())))
     }
 }
 
@@ -44,7 +44,7 @@ impl fmt::Display for TargetId {
     }
 }
 
-text_fields!(TargetId);
+text_fields!(TargetId, Zone);
 
 /// One change to the fleet.
 #[derive(Debug, Clone, PartialEq)]
@@ -314,17 +314,7 @@ object_fields!(Traits: group, agents, was, settings as inline, is_heartbeat as "
     tags or Vec::<Name>::new());
 object_fields!(Membership: anchors, main_line or Vec::new(), is_implied as "implied" or false);
 
-impl Members for Terms {
-    fn read_members(members: &[Member<'_>]) -> Result<Terms, String> {
-        let zone: Option<String> = read_member(members, "zone")?;
-        let zone = zone.map(|name| name.parse()).transpose()?;
-        Ok(Terms { zone, goal: read_member(members, "goal")? })
-    }
-
-    fn write_members(&self, o: &mut Object<'_>) {
-        o.field("zone", &self.zone.as_ref().map(Zone::to_string)).field("goal", &self.goal);
-    }
-}
+object_fields!(Terms: zone, goal);
 
 /// Returns the settings that affect how results are evaluated, omitting those that only affect
 /// probing.

@@ -7,7 +7,7 @@
 use super::Setting;
 use crate::base::json::{self, quote};
 use crate::model::config::parse_context::{Problem, parse};
-use crate::model::config::schema::{Entry, non_default_members, unknown_key_message};
+use crate::model::config::schema::{Entry, members_of, unknown_key_message};
 use crate::model::http::compact_json;
 
 /// The keys whose value is an object with free-form keys. `KEY.NAME` stands for one member.
@@ -20,8 +20,7 @@ pub(super) struct Draft(Vec<(String, String)>);
 
 impl Draft {
     pub(super) fn of<T: Entry>(entry: &T) -> Draft {
-        let members = non_default_members(std::iter::once(entry.clone())).flatten();
-        Draft(members.map(|(key, json)| (key.to_string(), json)).collect())
+        Draft(members_of(entry).map(|(key, json)| (key.to_string(), json)).collect())
     }
 
     /// Splits a JSON object into its members. Returns `None` for any other text.

@@ -6,10 +6,10 @@
 
 use std::collections::HashMap;
 
-use crate::base::json::{self, Kind, Value, quote};
+use crate::base::json::{self, Kind, Value};
 use crate::base::text::encoding;
 use crate::model::config::fleet::format_file;
-use crate::model::config::schema::non_default_members;
+use crate::model::config::schema::{members_of, spaced_object};
 use crate::model::config::{Fleet, KeyRule, parse_fleet};
 use crate::model::http::compact_json;
 
@@ -34,10 +34,6 @@ impl Fleet {
                 .is_ok_and(|fleet| fleet.to_json() == canonical);
         if is_equivalent { text } else { canonical }
     }
-}
-
-fn members_of(fleet: &Fleet) -> impl Iterator<Item = (&'static str, String)> {
-    non_default_members(std::iter::once(fleet.clone())).flatten()
 }
 
 /// Merges a top-level value. `old` and `new` are its canonical forms before and after the edit.
@@ -86,14 +82,11 @@ fn merge(written: Value<'_>, old: Value<'_>, new: Value<'_>) -> Option<String> {
     if compact_json(new) == canonical {
         return Some(one_line(written));
     }
-    let mut members = Vec::new();
-    for member in new.object()? {
+    Some(spaced_object(new.object()?.iter().map(|member| {
         let merged = written.get(&member.key).zip(old.get(&member.key));
         let merged = merged.and_then(|(written, old)| merge(written, old, member.value));
-        let value = merged.unwrap_or_else(|| one_line(member.value));
-        members.push(format!("{}: {value}", quote(&member.key)));
-    }
-    Some(format!("{{ {} }}", members.join(", ")))
+        (&*member.key, merged.unwrap_or_else(|| one_line(member.value)))
+    })))
 }
 
 /// Formats a value on one line, with the spaces of the canonical form.
@@ -102,8 +95,7 @@ fn one_line(value: Value<'_>) -> String {
         return format!("[{}]", items.into_iter().map(one_line).collect::<Vec<_>>().join(", "));
     }
     let Some(members) = value.object() else { return compact_json(value) };
-    let members = members.iter().map(|m| format!("{}: {}", quote(&m.key), one_line(m.value)));
-    format!("{{ {} }}", members.collect::<Vec<_>>().join(", "))
+    spaced_object(members.iter().map(|member| (&*member.key, one_line(member.value))))
 }
 
 #[cfg(test)]
