@@ -132,14 +132,8 @@ impl DailyStats {
         }
 
         let cutoff_day = (until.0 / Series::Days.size().0).saturating_sub(DAYS_MAX as u64);
-        for old in &self.targets {
-            if current.contains(&old.name) {
-                continue;
-            }
-            if old.last_day() > cutoff_day {
-                saved.push(old.clone());
-            }
-        }
+        let former = self.targets.iter().filter(|old| !current.contains(&old.name));
+        saved.extend(former.filter(|old| old.last_day() > cutoff_day).cloned());
         DailyStats { targets: saved, until: Some(until) }
     }
 
@@ -150,8 +144,7 @@ impl DailyStats {
 
     /// Returns the period that the saved timeline of `target` covers, if there is one.
     pub(super) fn saved_period(&self, target: &Name) -> Option<Span> {
-        let changes = decode_changes(self.target(target)?.changes.as_deref()?);
-        Some(Span { from: changes.first()?.0, until: self.until? })
+        Some(Span { from: self.target(target)?.changes().first()?.0, until: self.until? })
     }
 
     /// Returns a target's state changes, taken from the saved statistics before `from` and from

@@ -66,15 +66,7 @@ impl Scope {
                     .insert(target.label.clone(), ScopeTarget::new(target, &occurrences, window)?);
             }
         }
-        Ok(Scope {
-            window,
-            read,
-            changes_max,
-            skips_later_records: false,
-            targets,
-            catalogue,
-            agents: None,
-        })
+        Ok(Scope { window, read, changes_max, targets, catalogue, ..Scope::default() })
     }
 
     /// Extends the scope for a report that is made at `now`, so that it also reads the results just
@@ -126,6 +118,11 @@ impl Scope {
     ) -> Option<RowRef<'s, &'s ScopeTarget>> {
         let scoped = self.targets.get(&target.label)?;
         Some(RowRef { target, key: scoped, host: scoped.host })
+    }
+
+    /// Iterates over the catalogue's entries for the targets in this scope.
+    pub(super) fn known_targets(&self) -> impl Iterator<Item = &CatalogueTarget> {
+        self.catalogue.targets().filter(|target| self.targets.contains_key(&target.label))
     }
 
     pub(super) fn has_agent(&self, agent: &Name) -> bool {

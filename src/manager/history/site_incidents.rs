@@ -195,11 +195,15 @@ pub(crate) fn summarise(incidents: &[SiteIncident<'_>]) -> String {
 
     let mut parts = Vec::new();
     for (label, (count, length)) in totals {
-        let times =
-            if count == 1 { "once".to_string() } else { format!("{} times", format_count(count)) };
+        let times = format_times(count);
         parts.push(format!("{label} {times} ({})", format_length(millis(length))));
     }
     parts.join("; ")
+}
+
+/// Formats a count as `once` or `3 times`.
+pub(super) fn format_times(count: u64) -> String {
+    if count == 1 { "once".to_string() } else { format!("{} times", format_count(count)) }
 }
 
 /// Formats a plain-text table of `incidents`, or nothing if there are none. `no_end` stands for the

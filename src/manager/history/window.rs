@@ -347,9 +347,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         });
         let mut rows: Vec<RowName> = recorded.collect();
         let catalogue = &self.scope.catalogue;
-        for target in
-            catalogue.targets().filter(|target| self.scope.targets.contains_key(&target.label))
-        {
+        for target in self.scope.known_targets() {
             for agent in catalogue.candidate_agents(target) {
                 let has_records = self.rows_of(&target.label, agent).next().is_some();
                 if !has_records
@@ -459,15 +457,20 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         runs
     }
 
+    /// Iterates over the rows of `target`: that of `agent`, or all of them if that is `None`.
+    fn row_nos(&self, target: &Name, agent: Option<&Name>) -> impl Iterator<Item = RowNo> {
+        let rows = self.layout.target_index(target).map(|index| self.layout.rows_of(index));
+        let rows = rows.into_iter().flatten();
+        rows.filter(move |row| agent.is_none_or(|agent| self.rows[*row].agent == *agent))
+    }
+
     fn row_no(&self, target: &Name, agent: &Name) -> Option<RowNo> {
-        let mut rows = self.layout.rows_of(self.layout.target_index(target)?);
-        rows.find(|row| self.rows[*row].agent == *agent)
+        self.row_nos(target, Some(agent)).next()
     }
 
     /// Returns the agents that have probed the target or are configured to.
     pub fn agents_of(&self, target: &Name) -> impl Iterator<Item = &Name> {
-        let rows = self.layout.target_index(target).map(|no| self.layout.rows_of(no));
-        rows.into_iter().flatten().map(|row| &self.rows[row].agent)
+        self.row_nos(target, None).map(|row| &self.rows[row].agent)
     }
 
     /// Returns a target's state changes, either overall or as seen by `agent`. The result is only
@@ -527,15 +530,10 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         agent: &Name,
         selection: &Selection,
     ) -> Vec<DownSpan> {
-        let row = self.row_no(target, agent).map(|row| &*self.timelines.measured[row].changes);
-        let excluded = &self.scope.targets[target].excluded;
-        let changes = Cow::Borrowed(row.map_or(&[][..], |changes| changes));
-        Uptime::new(
-            self.scope.window,
-            excluded,
-            &restrict(changes, &self.selected_spans(target, selection)),
-        )
-        .outages
+        let Some(row) = self.row_no(target, agent) else { return Vec::new() };
+        let changes = Cow::Borrowed(&self.timelines.measured[row].changes[..]);
+        let changes = restrict(changes, &self.selected_spans(target, selection));
+        Uptime::new(self.scope.window, &self.scope.targets[target].excluded, &changes).outages
     }
 
     /// Returns the current agents whose records have been deleted for part of this time window,
@@ -576,14 +574,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         selection: &Selection,
     ) -> Spans {
         let mut scheduled = Vec::new();
-        for name in self.agents_of(target) {
-            if agent.is_some_and(|agent| agent != name) {
-                continue;
-            }
-            if let Some(row) = self.row_no(target, name) {
-                let spans = self.timelines.measured[row].scheduled.iter();
-                scheduled.extend(spans.filter_map(|span| span.overlap(self.scope.window)));
-            }
+        for row in self.row_nos(target, agent) {
+            let spans = self.timelines.measured[row].scheduled.iter();
+            scheduled.extend(spans.filter_map(|span| span.overlap(self.scope.window)));
         }
         Spans::new(scheduled).intersection(&self.selected_spans(target, selection))
     }
@@ -722,9 +715,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             state == State::Down && period.from < span.until && span.from < period.until
         })
     }
-}
 
-impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Returns the availability of each agent's site within `window`.
     ///
     /// Current sites come first, in the order of the fleet file, followed by former sites that were
@@ -858,12 +849,10 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         days: impl Fn(&Self, &Name) -> Days,
     ) -> DailyStats {
         let all = Selection::default();
-        let known = self.scope.catalogue.targets();
-        let targets =
-            known.filter(|target| self.scope.targets.contains_key(&target.label)).map(|target| {
-                let changes = self.changes(&target.label, None, Span::ALL.from, &all).into_owned();
-                (target, days(self, &target.label), changes)
-            });
+        let targets = self.scope.known_targets().map(|target| {
+            let changes = self.changes(&target.label, None, Span::ALL.from, &all).into_owned();
+            (target, days(self, &target.label), changes)
+        });
         self.saved.updated(now, targets)
     }
 

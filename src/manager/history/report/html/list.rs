@@ -6,10 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{intro, length_html, section, table};
 use crate::base::html::{Html, element, html};
-use crate::base::units::{format_count, format_spaced_length, pluralize};
+use crate::base::units::{format_spaced_length, pluralize};
 use crate::manager::history::report::Report;
 use crate::manager::history::report::ledger::LISTED_MIN_MS;
 use crate::manager::history::report::lists::Entry;
+use crate::manager::history::site_incidents::format_times;
 use crate::model::Wall;
 
 /// Maximum number of entries that are listed one by one. That is about a printed page.
@@ -161,10 +162,7 @@ pub(super) fn tally(entries: &[Entry<'_>], max: usize) -> Html {
 
     let mut parts = Vec::new();
     for &(kind, (count, ms)) in totals.iter().take(max) {
-        let times = match count {
-            1 => "once".to_string(),
-            _ => format!("{} times", format_count(count)),
-        };
+        let times = format_times(count);
         parts.push(html!(
             "{} <span class=\"length\">({}, {})</span>",
             kind,

@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 use std::iter::once;
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::entry::{Change, Entry, TargetId, TargetState, Traits};
 use super::revisions::{RevisionKind, Rewrite};
@@ -55,8 +54,8 @@ impl Catalogue {
             Change::Started => self.started = self.started.or(Some(at)),
             Change::Target(id, state) => self.add_version(*id, state, entry.stamp, at),
             Change::Removed(id) => {
-                if let Some(version) = self.versions_mut(*id).last_mut() {
-                    version.span.until = version.span.until.min(at);
+                if let Some(&index) = self.by_id.get(id) {
+                    self.targets[index].end_at(at);
                 }
             }
             Change::Merged { earlier, into } => self.merge(*earlier, *into, at),
@@ -146,13 +145,6 @@ impl Catalogue {
     fn reuse_name(&mut self, name: &Name, at: Wall) {
         if let Some(reused_at) = self.forgotten_names.get_mut(name) {
             *reused_at = at.min(*reused_at);
-        }
-    }
-
-    fn versions_mut(&mut self, id: TargetId) -> &mut [Version] {
-        match self.by_id.get(&id) {
-            Some(index) => &mut self.targets[*index].versions,
-            None => &mut [],
         }
     }
 
@@ -264,7 +256,7 @@ impl Catalogue {
     /// Computes the rules that applied to each target over time. Targets share one copy of the
     /// rules if their own settings are identical and have never changed.
     fn derive_rules(&mut self) {
-        let mut cache = RulesCache::new(&self.defaults);
+        let mut cache = RulesCache { defaults: &self.defaults, ..RulesCache::default() };
         let mut shared = HashMap::new();
         for target in &mut self.targets {
             let own = OwnSettings::of(target.latest());
@@ -327,6 +319,7 @@ impl OwnSettings {
 
 /// Caches the rules that result from combining a target's own settings with each version of the
 /// fleet's defaults.
+#[derive(Default)]
 struct RulesCache<'c> {
     defaults: &'c [(Wall, Settings)],
     by_settings: HashMap<OwnSettings, Dated<Arc<Rules>>>,
@@ -335,11 +328,7 @@ struct RulesCache<'c> {
     interned: HashMap<Rules, Arc<Rules>>,
 }
 
-impl<'c> RulesCache<'c> {
-    fn new(defaults: &'c [(Wall, Settings)]) -> RulesCache<'c> {
-        RulesCache { defaults, by_settings: HashMap::new(), interned: HashMap::new() }
-    }
-
+impl RulesCache<'_> {
     /// Returns the rules that result from combining a target's `own` settings with each version of
     /// the fleet's defaults. Each entry includes the time at which that version took effect.
     fn dated(&mut self, own: OwnSettings) -> &Dated<Arc<Rules>> {
@@ -389,9 +378,4 @@ fn former_names(name: Name) -> impl Iterator<Item = Name> {
         let stem = &name.as_str()[..name.as_str().len().min(NAME_LEN_MAX - suffix.len())];
         format!("{stem}{suffix}").parse().expect("the suffix is valid in a name")
     })
-}
-
-/// Returns the millisecond after `at`.
-pub(super) fn just_after(at: Wall) -> Wall {
-    at.after(Duration::from_millis(1)).min(Wall::LAST)
 }

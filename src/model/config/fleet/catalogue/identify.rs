@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::Catalogue;
 use super::entry::TargetId;
-use super::target::CatalogueTarget;
+use super::target::{CatalogueTarget, Version};
 
 use crate::base::crc32::crc32;
 use crate::base::units::HostPort;
@@ -238,28 +238,30 @@ impl Catalogue {
     /// address alone proves nothing, because different sites can use the same private addresses.
     pub(super) fn is_at_same_site(&self, known: &CatalogueTarget, target: &FleetTarget) -> bool {
         let last = known.latest();
-        let mut last_agents = None;
-        self.visit_agents(last, |_, agents| last_agents = agents);
-        let shares_agent = match (last_agents, target.probers()) {
+        let shares_agent = match (self.final_agents(last), target.probers()) {
             (Some(old), Some(new)) => old.iter().any(|agent| new.contains(agent)),
             _ => true,
         };
         shares_agent && last.state.address == target.address
     }
 
+    /// Returns the last list of agents that a target had in `version`. `None` means all agents.
+    fn final_agents<'c>(&'c self, version: &'c Version) -> Option<&'c [Name]> {
+        let mut last = None;
+        self.visit_agents(version, |_, agents| last = agents);
+        last
+    }
+
     fn last_location<'c>(&'c self, known: &'c CatalogueTarget) -> Location<'c> {
         let last = known.latest();
-        let mut first_agent = last.state.traits.agents.as_ref().and_then(|agents| agents.first());
-        self.visit_agents(last, |_, agents| first_agent = agents.and_then(<[Name]>::first));
+        let first_agent = self.final_agents(last).and_then(<[Name]>::first);
         (&last.state.address, first_agent.filter(|_| !last.state.traits.is_derived))
     }
 
     /// Returns the agents that were probing `target` when the catalogue was last updated, or `None`
     /// if the target is new or has another address now.
     pub(crate) fn last_agents(&self, target: &FleetTarget) -> Option<Vec<Name>> {
-        let last = self.predecessor(target)?.latest();
-        let mut listed = None;
-        self.visit_agents(last, |_, agents| listed = agents);
+        let listed = self.final_agents(self.predecessor(target)?.latest());
         let mut agents = Vec::new();
         for (name, history) in &self.agents {
             let Some((_, Some(membership))) = history.last() else { continue };

@@ -424,7 +424,7 @@ impl Catalogue {
             let belongs = match members.peek() {
                 Some(_) => members.any(|member| member == agent),
                 None => {
-                    !self.is_in_any_group(agent, span)
+                    !self.was_member(&Selection::default(), agent, span)
                         && self.candidate_agents(target).contains(agent)
                 }
             };
@@ -501,10 +501,6 @@ impl Catalogue {
         }
         spans.sort_unstable();
         spans.windows(2).any(|pair| pair[1].from < pair[0].until)
-    }
-
-    fn is_in_any_group(&self, agent: &Name, period: Span) -> bool {
-        self.groups.keys().any(|group| self.members(group, period).any(|member| member == agent))
     }
 
     /// Iterates over the agents that a group had during `period`, possibly with repeats.

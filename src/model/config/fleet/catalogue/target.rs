@@ -268,13 +268,18 @@ impl CatalogueTarget {
         next.group.is_some() && self.versions.iter().all(|known| known.group.is_none())
     }
 
+    /// Ends the current version at the time `at`, unless it has ended before.
+    pub(super) fn end_at(&mut self, at: Wall) {
+        if let Some(last) = self.versions.last_mut() {
+            last.span.until = last.span.until.min(at);
+        }
+    }
+
     /// Appends a new version of the target's configuration, and ends the current version. If the
     /// target has never been in a group and now joins one, its earlier history is attributed to
     /// that group too.
     pub(super) fn push(&mut self, version: Version) {
-        if let Some(last) = self.versions.last_mut() {
-            last.span.until = last.span.until.min(version.span.from);
-        }
+        self.end_at(version.span.from);
         if self.is_first_group(&version) {
             for known in &mut self.versions {
                 known.group.clone_from(&version.group);

@@ -63,7 +63,7 @@ impl TermsHistory {
         for group in &fleet.groups {
             groups.insert(&group.name, Terms { zone: group.zone.clone(), goal: group.goal });
         }
-        for name in fleet.targets.iter().filter_map(|target| target.group.as_ref()) {
+        for name in fleet.group_names() {
             groups.entry(name).or_default();
         }
         for (name, terms) in groups {

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
-use super::build::{dates, just_after};
+use super::build::dates;
 use super::entry::{
     Change, Entry, Membership, TargetId, TargetState, Traits, TraitsInterner, rule_settings,
 };
@@ -65,7 +65,7 @@ impl Catalogue {
     }
 
     fn next_stamp(&self, now: Wall) -> Wall {
-        if self.is_empty() { now } else { now.max(just_after(self.stamp())) }
+        if self.is_empty() { now } else { now.max(self.stamp().offset_by(1).min(Wall::LAST)) }
     }
 
     /// Returns whether the latest edit was made while the system clock was behind, and the clock
