@@ -126,10 +126,10 @@ pub(crate) fn find_problems(
     let mut fleet = parse_fleet(bytes, rule)?;
     fleet.base = base_dir(path).to_path_buf();
 
-    let mut problems = match key_files {
-        KeyFiles::Open => key_problems(&fleet, rule),
-        KeyFiles::Skip => Problems::default(),
-    };
+    let mut problems = Problems::default();
+    if rule == KeyRule::Required && key_files == KeyFiles::Open {
+        check_key_files(&fleet, &mut problems);
+    }
     load_zones(&mut fleet, &mut problems);
     if !problems.is_empty() {
         return Err(locate_problems(bytes, problems));
@@ -363,7 +363,7 @@ pub(crate) fn is_same_file(first: &Path, second: &Path) -> bool {
 
 /// Reads a fleet file, and attaches its history of changes from `data`. See [`attach_catalogue`].
 pub fn read_with_catalogue(data: &Path, path: &Path, now: Wall) -> Result<Fleet> {
-    let mut fleet = parse_and_check(&read_bytes(path)?, path, KeyRule::Waived)?;
+    let mut fleet = read(path)?;
     attach_catalogue(&mut fleet, data, now)?;
     pins::assign(data, &mut fleet);
     Ok(fleet)
@@ -567,12 +567,8 @@ pub fn base_dir(path: &Path) -> &Path {
     path.parent().unwrap_or(Path::new(""))
 }
 
-/// Opens each agent's key file, if `rule` requires keys, and returns the problems found.
-fn key_problems(fleet: &Fleet, rule: KeyRule) -> Problems {
-    let mut problems = Problems::default();
-    if rule != KeyRule::Required {
-        return problems;
-    }
+/// Opens each agent's key file, adding failures to `problems`.
+fn check_key_files(fleet: &Fleet, problems: &mut Problems) {
     for (index, agent) in fleet.agents.iter().enumerate() {
         let Some(path) = fleet.key_file_of(agent) else { continue };
         let holder = KeyHolder::ManagerOf(agent.name.clone());
@@ -580,34 +576,28 @@ fn key_problems(fleet: &Fleet, rule: KeyRule) -> Problems {
             problems.report(format_args!("agents[{index}].key_file"), || error.to_string());
         }
     }
-    problems
 }
 
 /// Loads the files of the time zones that `fleet` names, adding failures to `problems`.
 fn load_zones(fleet: &mut Fleet, problems: &mut Problems) {
     let mut loader = ZoneLoader::default();
-    if let Err(error) = load_zone(&mut fleet.zone, &mut loader) {
-        problems.report(format_args!("zone"), || error.to_string());
-    }
+    load_zone(&mut fleet.zone, "zone", &mut loader, problems);
     for (index, group) in fleet.groups.iter_mut().enumerate() {
-        if let Err(error) = load_zone(&mut group.zone, &mut loader) {
-            problems.report(format_args!("groups[{index}].zone"), || error.to_string());
-        }
+        load_zone(&mut group.zone, &format!("groups[{index}].zone"), &mut loader, problems);
     }
     for (index, target) in fleet.targets.iter_mut().enumerate() {
         let Some(cron) = target.kind.cron_mut() else { continue };
-        if let Err(error) = load_zone(&mut cron.zone, &mut loader) {
-            problems.report(format_args!("targets[{index}].zone"), || error.to_string());
-        }
+        load_zone(&mut cron.zone, &format!("targets[{index}].zone"), &mut loader, problems);
     }
     load_window_zones(&mut fleet.maintenance, &mut loader, problems);
 }
 
-fn load_zone(zone: &mut Option<Zone>, loader: &mut ZoneLoader) -> Result<()> {
-    if let Some(zone) = zone {
-        *zone = loader.load(zone.name())?;
+fn load_zone(zone: &mut Option<Zone>, key: &str, loader: &mut ZoneLoader, problems: &mut Problems) {
+    let Some(zone) = zone else { return };
+    match loader.load(zone.name()) {
+        Ok(loaded) => *zone = loaded,
+        Err(error) => problems.report(key, || error.to_string()),
     }
-    Ok(())
 }
 
 /// Loads the time zones of `windows`, adding failures to `problems`.

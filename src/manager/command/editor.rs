@@ -13,7 +13,7 @@ use crate::manager::command::live::AskManager;
 use crate::manager::fleet_file::{self, READ, is_same_file};
 use crate::manager::runtime::Core;
 use crate::model::Name;
-use crate::model::config::{Fleet, KeyRule, parse_fleet};
+use crate::model::config::{Fleet, FleetTarget, KeyRule, parse_fleet};
 use crate::sys::cli::{Args, EarlyExit};
 use crate::sys::files;
 
@@ -223,6 +223,12 @@ pub(super) fn heartbeat_urls(heartbeats: &[Name], ask: &AskManager) -> Result<St
         lines += &ask(&request)?;
     }
     Ok(lines)
+}
+
+/// Returns the names of the heartbeats among `targets`.
+pub(super) fn heartbeat_names(targets: &[FleetTarget]) -> Vec<Name> {
+    let heartbeats = targets.iter().filter(|target| target.kind.is_heartbeat());
+    heartbeats.map(|target| target.name.clone()).collect()
 }
 
 /// Joins lines that may contain outside text, and ends each with a newline.

@@ -1,18 +1,18 @@
 //! `tcpmon-manager validate`: checks a fleet file and lists every problem with its position.
 
-use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use crate::base::json;
 use crate::base::text::encoding;
-use crate::base::units::{Host, pluralize};
+use crate::base::units::pluralize;
 use crate::manager::command::args::{DATA, INSECURE, data_dir, key_rule, startup_fleet_path};
 use crate::manager::command::control_client::{TOKEN_FILE, send_request};
 use crate::manager::command::tokens;
 use crate::manager::fleet_file::{
     KeyFiles, effective_key_rule, find_problems, list_problems, read_bytes,
 };
+use crate::model::config::edit::require_interface;
 use crate::model::config::{Fleet, Problem, scheme_problem};
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::environment;
@@ -158,7 +158,7 @@ fn name_warnings(fleet: &Fleet) -> impl Iterator<Item = String> {
             ));
         }
         let lacks_zone =
-            matches!(target.address.host, Host::Ip(IpAddr::V6(ip)) if ip.is_unicast_link_local());
+            require_interface(&target.address.host).is_err();
         lacks_zone.then(|| format!("{name} is link-local and needs an interface: [fe80::7%eth0]"))
     })
 }

@@ -11,11 +11,11 @@ use std::process::ExitCode;
 
 use crate::base::error::Result;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
-use crate::manager::command::editor::{FleetEditor, JSON};
+use crate::manager::command::editor::{FleetEditor, JSON, heartbeat_names};
 use crate::manager::fleet_file::READ;
 use crate::manager::pins;
 use crate::model::Name;
-use crate::model::config::edit::{self, Setting};
+use crate::model::config::edit::Setting;
 use crate::model::config::{Fleet, FleetTarget, TARGETS_MAX};
 use crate::model::heartbeat::PATH_PREFIX;
 use crate::sys::cli::{Args, EarlyExit, Program};
@@ -132,9 +132,7 @@ fn to_json(
     outcome: &AddOutcome,
     targets: &[FleetTarget],
 ) -> Result<String> {
-    let heartbeats = targets.iter().filter(|target| target.kind.is_heartbeat());
-    let heartbeats: Vec<Name> = heartbeats.map(|target| target.name.clone()).collect();
-    let instructions = editor.heartbeat_urls(&heartbeats)?;
+    let instructions = editor.heartbeat_urls(&heartbeat_names(targets))?;
     let mut hints = outcome.hints();
     hints.extend(instructions.lines().map(str::to_string));
 
@@ -160,11 +158,6 @@ fn find_url(instructions: &str, name: &Name) -> Option<String> {
     let line = instructions.lines().find(|line| line.starts_with(&prefix))?;
     let url = line.split(' ').find(|word| word.contains(PATH_PREFIX))?.trim_end_matches("/$?");
     (!url.starts_with("http://ADDRESS")).then(|| url.to_string())
-}
-
-/// Fails if there are any problems, listing the first few and counting the rest.
-fn fail_on_problems(problems: Vec<String>) -> Result<()> {
-    Ok(edit::fail_on_problems(problems)?)
 }
 
 /// Test helper that imports the targets in `list` into an empty fleet, and returns the resulting

@@ -3,13 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt;
-use std::net::IpAddr;
 
-use super::{LISTED_NAMES_MAX, fail_on_problems, names};
+use super::{LISTED_NAMES_MAX, names};
 use crate::base::error::Result;
 use crate::base::secret::Credentials;
 use crate::base::text::format_list;
-use crate::base::units::Host;
+use crate::model::config::edit::{fail_on_problems, require_interface};
 use crate::model::config::{
     Exchange, Fleet, FleetAgent, FleetTarget, NO_PORT, Placements, SCHEMES_HINT, Service,
     SkipReason, USES_UDP, default_name_for, has_udp_scheme, quoted, scheme_problem,
@@ -328,11 +327,7 @@ fn new_target<'f>(
         return Err(SkipReason::Unparsable(message));
     }
     let (address, exchange) = row.endpoint.clone()?;
-    if matches!(address.endpoint.host, Host::Ip(IpAddr::V6(ip)) if ip.is_unicast_link_local()) {
-        let expected =
-            "expected a link-local address with its interface, such as [fe80::7%eth0]:22";
-        return Err(SkipReason::Unparsable(expected.to_string()));
-    }
+    require_interface(&address.endpoint.host).map_err(SkipReason::Unparsable)?;
     let mut names = names::candidates(row, &address);
     let is_named = row.is_named || address.kind.is_heartbeat();
     if let Some(group) = &row.group {

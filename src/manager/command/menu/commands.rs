@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use super::{Console, Menu};
 use crate::base::error::{Context, Error, Result};
 use crate::base::text::format_list;
-use crate::manager::command::editor::{Caller, EditCommand, FleetEditor};
+use crate::manager::command::editor::{Caller, EditCommand, FleetEditor, heartbeat_names};
 use crate::manager::command::{COMMANDS, add, live, maintenance, remove, set, synonym_hint, zone};
 use crate::manager::fleet_file;
 use crate::model::config::KeyRule;
@@ -38,11 +38,7 @@ pub(super) fn refuse_synonym(word: &str) -> Result<()> {
     }
 }
 
-pub(super) fn is_edit_command(name: &str) -> bool {
-    find_edit_command(name).is_some()
-}
-
-fn find_edit_command(name: &str) -> Option<EditCommand> {
+pub(super) fn find_edit_command(name: &str) -> Option<EditCommand> {
     let entry = EDIT_COMMANDS.into_iter().find(|(program, _)| program.command() == name);
     entry.map(|(_, command)| command)
 }
@@ -123,7 +119,7 @@ impl Menu<'_> {
                 if !removed.locked_out.is_empty() {
                     warning += "A removed agent is locked out until you invite it again. ";
                 }
-                if !remove::revoked_urls(&removed).is_empty() {
+                if !heartbeat_names(&removed.targets).is_empty() {
                     warning += "A removed heartbeat loses its URL for good. ";
                 }
                 Some(format!("{warning}Remove {}?", list(&removed.names())))

@@ -3,7 +3,7 @@
 
 use std::io;
 
-use super::commands::{is_edit_command, normalize};
+use super::commands::{find_edit_command, normalize};
 use super::input::{HELP, Request, View, typed_setting};
 use super::mail::NewMailReceiver;
 use super::screen::{self, PAGE_ROWS};
@@ -97,7 +97,7 @@ impl Menu<'_> {
         if let Some(entry) = &screen.selected {
             if let Ok(index) = screen.view(&fleet).position(entry) {
                 if entry.section == Section::Target {
-                    self.print_heartbeat_urls(console, [&fleet.targets[index]])?;
+                    self.print_heartbeat_urls(console, &fleet.targets[index..=index])?;
                 }
                 let rows = fleet.setting_rows(entry.section, index);
                 let text = screen::settings_page(entry, &rows, screen.settings_page);
@@ -126,7 +126,7 @@ impl Menu<'_> {
             request => matches!(request, Request::AddMailReceiver(_)),
         };
         let is_edit = match &request {
-            Request::Command(words) => is_edit_command(&words[0]),
+            Request::Command(words) => find_edit_command(&words[0]).is_some(),
             _ => true,
         };
         let redraw = self.carry_out(console, screen, request)?;

@@ -108,9 +108,7 @@ impl Menu<'_> {
     fn print_overview(&self, console: &mut Console<'_>) -> io::Result<()> {
         console.print_line("")?;
         if let Some(core) = self.core {
-            for notice in core.take_notices() {
-                console.print_line(&notice)?;
-            }
+            console.print_lines(core.take_notices())?;
         }
         let summary =
             (self.ask)(&[control_client::SUMMARY]).unwrap_or_else(|error| error.to_string());
@@ -132,29 +130,15 @@ impl Menu<'_> {
         self.core.and_then(|core| core.fleet_path()).unwrap_or_else(|| self.path.clone())
     }
 
-    /// Confirms that the fleet file was saved, and makes the manager load it.
-    fn apply_saved(&self, console: &mut Console<'_>, path: &Path) -> io::Result<()> {
-        console.print_line(&format!("Saved {}.", path.display()))?;
-        let loaded = match self.core {
-            Some(core) => core.load(path),
-            None => (self.ask)(&[control_client::LOAD]).map(drop),
-        };
-        loaded.or_else(|error| console.print_error(&error))
-    }
-
     /// Prints the check-in URL of each heartbeat check in `targets`. Returns whether `targets`
     /// contains any heartbeat checks.
-    fn print_heartbeat_urls<'t>(
+    fn print_heartbeat_urls(
         &self,
         console: &mut Console<'_>,
-        targets: impl IntoIterator<Item = &'t FleetTarget>,
+        targets: &[FleetTarget],
     ) -> io::Result<bool> {
-        let heartbeats = targets.into_iter().filter(|target| target.kind.is_heartbeat());
-        let names: Vec<Name> = heartbeats.map(|target| target.name.clone()).collect();
-        match editor::heartbeat_urls(&names, self.ask) {
-            Ok(urls) => console.print_lines(urls.lines())?,
-            Err(error) => console.print_error(&error)?,
-        }
+        let names = editor::heartbeat_names(targets);
+        console.print_outcome(editor::heartbeat_urls(&names, self.ask))?;
         Ok(!names.is_empty())
     }
 
@@ -170,13 +154,13 @@ impl Menu<'_> {
             console.prompt(&prompt, &[FILE_HELP], |text| parse_file_answer(text, &default))?;
         let Some((path, target)) = answer else { return Ok(()) };
         if !files::exists(&path) {
-            return self.create(console, &path, &target);
+            return self.create(console, core, &path, &target);
         }
 
         let added = fleet_file::change(&path, KeyRule::Waived, |fleet| add_line(fleet, &target));
         match added.and_then(|hints| core.load(&path).map(|()| hints)) {
             Ok(hints) => {
-                console.print_lines(hints.iter().map(String::as_str))?;
+                console.print_lines(&hints)?;
                 console.print_line(&format!("Loaded {}.", path.display()))
             }
             Err(error) => console.print_error(&error),
@@ -187,13 +171,19 @@ impl Menu<'_> {
     ///
     /// `first_target` is the target that the user already typed at the previous prompt, or an empty
     /// string if there is none.
-    fn create(&self, console: &mut Console<'_>, path: &Path, first_target: &str) -> io::Result<()> {
+    fn create(
+        &self,
+        console: &mut Console<'_>,
+        core: &Arc<Core>,
+        path: &Path,
+        first_target: &str,
+    ) -> io::Result<()> {
         console.print_line(&format!("{} is a new file.", path.display()))?;
         console.print_line(TARGETS_HELP)?;
         // Save each target immediately, so that nothing is lost if the input ends.
         let mut hints = self.add_to_new_file(path, first_target).unwrap_or_default();
         loop {
-            console.print_lines(hints.iter().map(String::as_str))?;
+            console.print_lines(&hints)?;
             let wants_more = console.prompt("Target: ", &[TARGETS_HELP], |text| {
                 hints = self.add_to_new_file(path, text)?;
                 Ok(!text.is_empty())
@@ -207,7 +197,8 @@ impl Menu<'_> {
         }
 
         self.adopt_local_agent(console, path)?;
-        self.apply_saved(console, path)?;
+        console.print_line(&format!("Saved {}.", path.display()))?;
+        core.load(path).or_else(|error| console.print_error(&error))?;
         let targets = fleet_file::read(path).map(|fleet| fleet.targets).unwrap_or_default();
         // Don't open the live view after printing heartbeat URLs, because it would clear the screen
         // before the user can copy them.
@@ -304,8 +295,8 @@ impl<'a> Console<'a> {
         writeln!(self.out, "{}", text::escape(line))
     }
 
-    fn print_lines<'l>(&mut self, lines: impl IntoIterator<Item = &'l str>) -> io::Result<()> {
-        lines.into_iter().try_for_each(|line| self.print_line(line))
+    fn print_lines(&mut self, lines: impl IntoIterator<Item: AsRef<str>>) -> io::Result<()> {
+        lines.into_iter().try_for_each(|line| self.print_line(line.as_ref()))
     }
 
     /// Prints an error, indented below the input that caused it.
@@ -364,7 +355,7 @@ impl<'a> Console<'a> {
 
             match &*line.trim().to_lowercase() {
                 "<" | "q" | "quit" | "exit" => return Ok(None),
-                "?" | "help" => self.print_lines(help.iter().copied())?,
+                "?" | "help" => self.print_lines(help)?,
                 _ => match accept(line.trim()) {
                     Ok(value) => return Ok(Some(value)),
                     Err(error) => self.print_error(&error)?,

@@ -85,10 +85,9 @@ pub(super) fn remove_with_data(args: &Args, editor: &FleetEditor<'_>) -> Result<
         text += &describe_removal(path, &removal.removed);
     }
     if !removal.others.is_empty() {
-        let names: Vec<&str> = removal.others.iter().map(Name::as_str).collect();
         text += &format!(
             "agents, groups, receivers and exports removed with them: {}\n",
-            format_list(&names, LISTED_NAMES_MAX)
+            format_list(&removal.others, LISTED_NAMES_MAX)
         );
     }
     if !removal.earlier.is_empty() {

@@ -10,9 +10,8 @@ use crate::base::text::format_list;
 use crate::base::units::pluralize;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
 use crate::manager::command::control_client::restore_command;
-use crate::manager::command::editor::{FleetEditor, JSON};
+use crate::manager::command::editor::{FleetEditor, JSON, heartbeat_names};
 use crate::manager::fleet_file::{self, absolute_path};
-use crate::model::Name;
 use crate::model::config::edit::Removed;
 use crate::model::config::{Fleet, TARGETS_MAX};
 use crate::model::maintenance::GROUP;
@@ -106,7 +105,7 @@ fn keep_previous(editor: &FleetEditor<'_>, previous: &[u8]) -> Result<PathBuf> {
 fn describe_way_back(copy: &Path, path: &Path, removed: &Removed) -> String {
     let command = restore_command(copy, path);
     let mut text = format!("to undo this before the next edit, run: {command}\n");
-    if !revoked_urls(removed).is_empty() {
+    if !heartbeat_names(&removed.targets).is_empty() {
         text += "that can't restore a revoked URL: the heartbeat gets a new one\n";
     }
     if !removed.targets.is_empty() {
@@ -115,14 +114,8 @@ fn describe_way_back(copy: &Path, path: &Path, removed: &Removed) -> String {
     text
 }
 
-/// Returns the removed heartbeats, whose URLs no longer work.
-pub(super) fn revoked_urls(removed: &Removed) -> Vec<Name> {
-    let heartbeats = removed.targets.iter().filter(|target| target.kind.is_heartbeat());
-    heartbeats.map(|target| target.name.clone()).collect()
-}
-
 fn write_removed(o: &mut Object<'_>, removed: &Removed) {
-    o.field("removed", &removed.names()).field("revoked", &revoked_urls(removed));
+    o.field("removed", &removed.names()).field("revoked", &heartbeat_names(&removed.targets));
 }
 
 /// Returns the lines that confirm a removal from the fleet file at `path`.
@@ -135,7 +128,7 @@ fn describe_removal(path: &Path, removed: &Removed) -> String {
     if removed.others.is_empty() {
         text += &format!(" ({})", pluralize(removed.targets.len(), "target"));
     }
-    let revoked = revoked_urls(removed);
+    let revoked = heartbeat_names(&removed.targets);
     if !revoked.is_empty() {
         text += &format!("\nrevoked the URL of {}", format_list(&revoked, REMOVED_NAMES_MAX));
     }

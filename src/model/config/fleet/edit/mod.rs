@@ -28,7 +28,7 @@ use draft::Draft;
 pub(crate) use remove::Removed;
 pub(crate) use select::{Section, Selector, fail_on_problems};
 pub(crate) use show::{Change, SettingRow, describe_problem};
-pub(crate) use target::{is_target_key, parse_typed_address};
+pub(crate) use target::{is_target_key, parse_typed_address, require_interface};
 
 /// A key and the value that a user typed for it. An empty value restores the default.
 #[derive(Debug, Clone, PartialEq, Eq)]

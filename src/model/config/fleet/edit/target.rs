@@ -27,11 +27,17 @@ pub(crate) fn parse_typed_address(text: &str) -> Result<(TargetAddress, Exchange
         return Err(message);
     }
     let (address, exchange) = parse_address(&protect_passwords(text))?;
-    if matches!(address.endpoint.host, Host::Ip(IpAddr::V6(ip)) if ip.is_unicast_link_local()) {
+    require_interface(&address.endpoint.host)?;
+    Ok((address, exchange))
+}
+
+/// Fails for a link-local address without its interface, because no probe could reach it.
+pub(crate) fn require_interface(host: &Host) -> Result<(), String> {
+    if matches!(host, Host::Ip(IpAddr::V6(ip)) if ip.is_unicast_link_local()) {
         return Err("expected a link-local address with its interface, such as [fe80::7%eth0]:22"
             .to_string());
     }
-    Ok((address, exchange))
+    Ok(())
 }
 
 /// Returns whether `key` is a key of a probed target or of its preset.
