@@ -33,9 +33,9 @@ pub(super) struct Outlook {
 }
 
 impl Outlook {
-    /// Returns whether the verdict may change with time alone.
-    pub fn is_open(&self) -> bool {
-        self.verdict == LineVerdict::Wait
+    /// Returns whether the verdict still depends on far ends or on a router.
+    fn is_undecided(&self) -> bool {
+        matches!(self.verdict, LineVerdict::Wait | LineVerdict::AwaitsRouter)
     }
 
     /// Merges a `new` finding into the doubt. A doubt only grows until a far end is back, because
@@ -80,13 +80,12 @@ impl<T> PathMonitor<T> {
 
     /// Returns whether a failure may turn out to be one of a blocked line or a dead family.
     pub(super) fn awaits_far_ends(&self) -> bool {
-        self.outlooks.iter().any(Outlook::is_open)
+        self.outlooks.iter().any(|outlook| outlook.verdict == LineVerdict::Wait)
     }
 
     /// Returns whether the reply to a ping could change a verdict.
     pub(super) fn has_open_question(&self) -> bool {
-        let mut verdicts = self.outlooks.iter().map(|outlook| outlook.verdict);
-        verdicts.any(|verdict| matches!(verdict, LineVerdict::Wait | LineVerdict::AwaitsRouter))
+        self.outlooks.iter().any(Outlook::is_undecided)
     }
 
     /// Returns whether the line may yet turn out to explain a probe that started at `started`.
@@ -102,12 +101,8 @@ impl<T> PathMonitor<T> {
     /// Returns whether the routers with the index `side` can help with a question or a doubt.
     pub(super) fn needs_router(&self, side: usize) -> bool {
         self.dead_family().is_some()
-            || [Family::Any, FAMILIES[side]].into_iter().any(|family| {
-                matches!(
-                    self.outlook(family).verdict,
-                    LineVerdict::Wait | LineVerdict::AwaitsRouter
-                )
-            })
+            || self.outlook(Family::Any).is_undecided()
+            || self.outlook(FAMILIES[side]).is_undecided()
     }
 
     /// Returns the family that has failed while the other works, unless only one far end says so.
@@ -232,7 +227,7 @@ impl<T> PathMonitor<T> {
         if family == Family::Any {
             self.meter.discard_outage(doubt.since, now);
             self.end_trace(Subject::Line);
-            self.unblocked_at = if was_blocked { now } else { self.unblocked_at };
+            self.unblocked_at = if was_blocked { Some(now) } else { self.unblocked_at };
         }
         self.query.request();
         self.evaluation.request();
@@ -253,12 +248,6 @@ impl<T> PathMonitor<T> {
         if self.outlook(family).doubt.and_then(|doubt| doubt.evidence).is_some_and(is_measured) {
             self.end_doubt(family, family, sent, now);
         }
-    }
-
-    /// Records the reply to a ping of the ISP's router.
-    pub(super) fn record_router_reply(&mut self, ping: &HopPing, now: Mono) {
-        self.end_cut(ping.destination, ping.sent, now);
-        self.summary.is_known = true;
     }
 
     pub(super) fn record_echo(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
@@ -300,12 +289,8 @@ impl<T> PathMonitor<T> {
         if let Some(packet) = packet {
             self.meter.record_connection(ping, packet);
         }
-        self.record_exchange(
-            ping.destination,
-            Contact::ManagerDialled(port, dialled),
-            ping.sent,
-            now,
-        );
+        let contact = Contact::ManagerDialled(port, dialled);
+        self.record_exchange(ping.destination, contact, ping.sent, now);
     }
 
     /// Returns when to connect to a manager next, to test or to measure the line, and its address.
@@ -316,10 +301,8 @@ impl<T> PathMonitor<T> {
             None => self.meter.connections().filter(|(ip, _)| self.far_ends.is_connected(*ip))?,
         };
         self.far_ends.manager_port(ip)?;
-        Some((
-            self.tests.dialled_at.map_or(Mono(0), |at| at.after(pace.max(CONNECTION_SPACING))),
-            ip,
-        ))
+        let spacing = pace.max(CONNECTION_SPACING);
+        Some((self.tests.dialled_at.map_or(Mono(0), |at| at.after(spacing)), ip))
     }
 
     /// Returns the test connection and the ping of an abandoned address, if they are due.
@@ -471,7 +454,8 @@ impl<T> PathMonitor<T> {
         if self.is_full() && evidence.router == Reference::Awaited {
             evidence.router = Reference::Missing;
         }
-        if now < self.overruled_until && evidence.router == Reference::Missing {
+        let is_overruled = self.overruled_until.is_some_and(|until| now < until);
+        if is_overruled && evidence.router == Reference::Missing {
             return LineVerdict::Works;
         }
 
@@ -561,10 +545,8 @@ impl<T> PathMonitor<T> {
             LineVerdict::Doubt(Some(evidence)) if !worst_case.has_response => {
                 let since = survey.lost_since?.max(self.recovered(AddressScope::Public));
                 let is_located = self.has_router_replied_during(Family::Any, survey);
-                Some(Fault {
-                    since,
-                    evidence: if is_located { evidence } else { PathEvidence::Guess },
-                })
+                let evidence = if is_located { evidence } else { PathEvidence::Guess };
+                Some(Fault { since, evidence })
             }
             _ => None,
         }

@@ -50,7 +50,7 @@ struct FarEnd {
     host: u64,
     has_worked: bool,
     /// When the latest probe started that succeeded.
-    worked_at: Mono,
+    worked_at: Option<Mono>,
     /// When the latest attempt started.
     tried_at: Mono,
     /// When the first of the consecutive failures started.
@@ -71,7 +71,7 @@ impl FarEnd {
             port,
             host,
             has_worked: true,
-            worked_at: Mono(0),
+            worked_at: None,
             tried_at,
             stopped_at: None,
             failures: 0,
@@ -195,7 +195,7 @@ impl FarEnds {
     pub fn record_success(&mut self, probe: &Observation, ip: IpAddr) -> Option<Mono> {
         let ends = self.ends_of(probe.target);
         let end = FarEnd::new(ip, probe.port, probe.host, probe.started);
-        let end = FarEnd { worked_at: probe.started, ..end };
+        let end = FarEnd { worked_at: Some(probe.started), ..end };
         let previous = ends[side_of(ip)].replace(end).filter(|previous| !previous.is_idle);
         if let Some(other) = ends[1 - side_of(ip)].as_mut().filter(|other| !other.is_idle) {
             // The address that worked last is tried first, so it has failed if it was tried at all.
@@ -540,7 +540,7 @@ impl Candidates<'_> {
         // The line can't have failed before the last of them worked.
         let Some(worked_at) = stopped.iter().map(|end| end.worked_at).max() else { return };
         survey.lost_since =
-            stopped.iter().filter_map(|end| end.stopped_at).find(|at| *at >= worked_at);
+            stopped.iter().filter_map(|end| end.stopped_at).find(|at| Some(*at) >= worked_at);
         let asked_at = Some(survey.asked_at);
 
         let mut lost = Count::default();

@@ -9,8 +9,10 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::decision::{LanVerdict, decide_lan};
-use super::peers::Census;
-use super::{Action, Fault, Findings, Interruption, LOSSY_MISSES_MIN, PathMonitor, Response};
+use super::peers::{Address, Census};
+use super::{
+    Action, Fault, Findings, Interruption, LOSSY_MISSES_MIN, Observation, PathMonitor, Response,
+};
 use crate::base::units::AddressScope;
 use crate::model::Mono;
 use crate::model::line::LossPlace;
@@ -34,7 +36,7 @@ const LOSSY_INTERRUPTION_MIN: Duration = Duration::from_secs(15);
 /// the agent's network) is still unknown, or it is queued behind an earlier result of the same
 /// target.
 #[derive(Debug)]
-pub(super) struct Held<T> {
+struct Held<T> {
     result: T,
     response: Response,
     /// Whether the response is a failure that a blocked line may have caused.
@@ -48,26 +50,6 @@ pub(super) struct Held<T> {
     /// that were in the queue when an extra probe was last requested, or `None` if none has been
     /// requested.
     rechecked_at: Option<usize>,
-}
-
-impl<T> Held<T> {
-    pub fn new(
-        result: T,
-        response: Response,
-        is_rejected: bool,
-        scope: AddressScope,
-        started: Mono,
-    ) -> Held<T> {
-        Held {
-            result,
-            response,
-            is_rejected,
-            scope,
-            started,
-            interruption: None,
-            rechecked_at: None,
-        }
-    }
 }
 
 /// The held results of each target that has any, sorted by target. A `BTreeMap` would add 6 KiB to
@@ -167,7 +149,18 @@ impl<T> PathMonitor<T> {
 
     /// Records a probe result immediately if it is already clear whether the agent's own network
     /// affected it. Otherwise, buffers the result until that is known.
-    pub(super) fn hold_or_record(&mut self, target: usize, held: Held<T>) {
+    pub(super) fn hold_or_record(&mut self, probe: &Observation, to: Option<Address>, result: T) {
+        let target = probe.target;
+        let scope = to.map_or(AddressScope::Own, |address| address.scope);
+        let held = Held {
+            result,
+            response: if to.is_some() { probe.response } else { Response::Inconclusive },
+            is_rejected: probe.is_rejected && scope == AddressScope::Public,
+            scope,
+            started: probe.started,
+            interruption: None,
+            rechecked_at: None,
+        };
         if self.held.get(target).is_none() {
             if let Some(is_excused) = self.obvious_verdict(target, &held) {
                 self.release(target, held, is_excused);
@@ -189,7 +182,7 @@ impl<T> PathMonitor<T> {
     /// evidence is needed.
     fn obvious_verdict(&self, target: usize, held: &Held<T>) -> Option<bool> {
         if held.is_rejected {
-            if self.is_blocked() || held.started < self.unblocked_at {
+            if self.is_blocked() || self.unblocked_at.is_some_and(|at| held.started < at) {
                 return Some(true);
             }
             // Only a target that has just stopped working can be the first sign of a blocked line.
@@ -249,14 +242,12 @@ impl<T> PathMonitor<T> {
             }
             while let Some(mut held) = queue.pop_front() {
                 let is_overdue = is_full || now.since(held.started) >= HOLD_MAX;
-                let mut verdict = self.obvious_verdict(target, &held);
-                if verdict.is_none() && is_overdue {
-                    verdict = Some(false);
-                } else if verdict.is_none() && held.is_rejected {
-                    verdict = (!self.awaits_far_ends()).then_some(false);
-                } else if verdict.is_none() {
-                    verdict = self.judge(target, &mut held, &queue, census, now);
-                }
+                let verdict = match self.obvious_verdict(target, &held) {
+                    None if is_overdue => Some(false),
+                    None if held.is_rejected => (!self.awaits_far_ends()).then_some(false),
+                    None => self.judge(target, &mut held, &queue, census, now),
+                    obvious => obvious,
+                };
                 let Some(is_excused) = verdict else {
                     queue.push_front(held);
                     *self.held.queue(target) = queue;

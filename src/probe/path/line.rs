@@ -37,12 +37,23 @@ pub(crate) struct LineState {
 object_fields!(LineState: threshold, addresses, is_degraded, place or LossPlace::Line,
     is_blocked or false, families, settles_doubts or false);
 
+/// The current addresses of the line, and when to record them next.
+#[derive(Debug, Default)]
+pub(super) struct AddressTracker {
+    provider: Provider,
+    public: Option<IpAddr>,
+    lan: Option<IpAddr>,
+    /// When to record the addresses even if they have not changed, or `None` until a target or
+    /// contact is on another host.
+    pub due: Option<Mono>,
+}
+
 impl<T> PathMonitor<T> {
     /// Restores the state from before the agent restarted.
     pub fn restore_line(&mut self, state: LineState, now: Mono) {
         self.meter.threshold = state.threshold;
-        self.provider = Provider::new(state.addresses.provider);
-        self.public_address = state.addresses.public;
+        self.addresses.provider = Provider::new(state.addresses.provider);
+        self.addresses.public = state.addresses.public;
         if state.is_degraded {
             self.meter.resume_degradation(state.place, now);
         }
@@ -53,14 +64,14 @@ impl<T> PathMonitor<T> {
     /// Applies the settings from a manager.
     pub fn configure_line(&mut self, settings: LineSettings, now: Mono) {
         self.meter.threshold = settings.threshold;
-        self.public_address = settings.public;
+        self.addresses.public = settings.public;
         self.summary.line.settles_doubts = settings.settles_doubts;
         self.advance(now);
     }
 
     /// Sets this host's addresses on its default routes, and where it is in its site's network.
     pub fn set_position(&mut self, addresses: &[IpAddr], position: HostPosition) {
-        self.lan_address = addresses.iter().copied().find(IpAddr::is_ipv4);
+        self.addresses.lan = addresses.iter().copied().find(IpAddr::is_ipv4);
         for routers in &mut self.routers {
             routers.set_router(position.is_router);
         }
@@ -76,7 +87,7 @@ impl<T> PathMonitor<T> {
     pub(super) fn classify(&self, ip: IpAddr) -> Address {
         let scope = AddressScope::classify(ip, self.is_own_address);
         // The site's own public address is answered by the gateway.
-        let is_near = self.is_in_lan(ip) || Some(ip) == self.public_address;
+        let is_near = self.is_in_lan(ip) || Some(ip) == self.addresses.public;
         Address { ip, scope: if is_near { scope.min(AddressScope::Private) } else { scope } }
     }
 
@@ -92,7 +103,7 @@ impl<T> PathMonitor<T> {
             AddressScope::Own => false,
             AddressScope::Private if is_link_local || self.position.lans.is_empty() => false,
             AddressScope::Private => {
-                !self.is_in_lan(address.ip) && Some(address.ip) != self.public_address
+                !self.is_in_lan(address.ip) && Some(address.ip) != self.addresses.public
             }
             AddressScope::Public => true,
         }
@@ -145,15 +156,15 @@ impl<T> PathMonitor<T> {
         match reply {
             HopReply::TimeExceeded(router) if routers.is_provider(ping, router) => {
                 self.summary.cannot_trace = false;
-                if self.provider.record_reply(router) {
+                if self.addresses.provider.record_reply(router) {
                     // On another line, the ISP's first router may be nearer.
                     routers.request_search();
-                } else if self.provider.is_in_doubt() {
+                } else if self.addresses.provider.is_in_doubt() {
                     routers.bring_forward(now);
                 }
             }
             _ if ping.purpose == Purpose::Search && routers.has_given_up() => {
-                self.provider = Provider::default();
+                self.addresses.provider = Provider::default();
             }
             _ => {}
         }
@@ -239,18 +250,15 @@ impl<T> PathMonitor<T> {
             || self.before_restart.is_some_and(|(state, _)| state.is_blocked);
 
         // An agent that only talks to its own host has no line to describe.
-        let Some(due) = self.addresses_due else {
-            self.summary.line.addresses.public = self.public_address;
+        let Some(due) = self.addresses.due else {
+            self.summary.line.addresses.public = self.addresses.public;
             return;
         };
-        let addresses = LineAddresses {
-            provider: self.provider.address,
-            public: self.public_address,
-            lan: self.lan_address,
-        };
+        let AddressTracker { ref provider, public, lan, .. } = self.addresses;
+        let addresses = LineAddresses { provider: provider.address, public, lan };
         if addresses != self.summary.line.addresses || now >= due {
             self.summary.line.addresses = addresses;
-            self.addresses_due = Some(now.after(REPEAT_INTERVAL));
+            self.addresses.due = Some(now.after(REPEAT_INTERVAL));
             self.actions.push_back(Action::Addresses(addresses));
         }
     }

@@ -70,6 +70,12 @@ pub(super) struct Count {
 }
 
 impl Count {
+    fn of<'p>(packets: impl Iterator<Item = &'p Packet>) -> Count {
+        let mut count = Count::default();
+        packets.for_each(|packet| count.add(packet));
+        count
+    }
+
     fn add(&mut self, packet: &Packet) {
         self.sent += 1;
         self.lost += u64::from(packet.is_lost);
@@ -144,13 +150,10 @@ impl PacketLog {
 
     /// Counts all settled packets to `point` within `window` before `now`.
     pub fn count(&self, point: usize, window: Duration, now: Mono) -> Count {
-        let mut count = Count::default();
         let ages = SETTLED_AFTER..=window;
-        let packets = self.packets.iter().filter(|packet| {
+        Count::of(self.packets.iter().filter(|packet| {
             usize::from(packet.point) == point && ages.contains(&now.since(packet.sent))
-        });
-        packets.for_each(|packet| count.add(packet));
-        count
+        }))
     }
 
     /// Returns the packets that measure the line.
@@ -348,13 +351,9 @@ impl CommonLoss {
     /// Counts the packets that were sent after `from` and up to `until`, but at most `window`
     /// before `until`.
     pub fn between(&self, from: Mono, until: Mono, window: Duration) -> Count {
-        let mut count = Count::default();
-        for packet in &self.packets {
-            if from < packet.sent && packet.sent <= until && until.since(packet.sent) <= window {
-                count.add(packet);
-            }
-        }
-        count
+        Count::of(self.packets.iter().filter(|packet| {
+            from < packet.sent && packet.sent <= until && until.since(packet.sent) <= window
+        }))
     }
 
     /// Counts the packets that no quality record has included yet.
@@ -387,9 +386,7 @@ impl CommonLoss {
     /// consecutive losses at several points, which the remaining loss can't explain.
     fn without_cuts(&self) -> Vec<Packet> {
         let runs = || self.packets.chunk_by(|a, b| a.is_lost == b.is_lost);
-        let others: Vec<Packet> =
-            runs().filter(|run| !may_be_cut(run)).flatten().copied().collect();
-        let rate = Count::sum(&count_by_point(&others)).rate();
+        let rate = Count::of(runs().filter(|run| !may_be_cut(run)).flatten()).rate();
         let kept = runs().filter(|run| {
             let expected = self.packets.len() as f64 * rate.powi(run.len() as i32);
             !may_be_cut(run) || expected >= RUNS_BY_CHANCE_MAX

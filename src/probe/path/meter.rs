@@ -120,7 +120,7 @@ struct Host {
     seen_at: Mono,
     /// Whether the host answers pings. Until it does, an unanswered ping is not a loss.
     answers_echo: bool,
-    echoed_at: Mono,
+    echoed_at: Option<Mono>,
     missed_echoes: usize,
     /// The latest round-trip time, in microseconds.
     latest_us: Option<u64>,
@@ -352,16 +352,14 @@ impl LineMeter {
             pinged_at: None,
             seen_at: now,
             answers_echo: false,
-            echoed_at: Mono(0),
+            echoed_at: None,
             missed_echoes: 0,
             latest_us: None,
             round_trips: Vec::new(),
         });
         // Find out at once whether a manager answers pings, which may have to test it.
         self.wants_round |= is_manager;
-        if self.period.is_none() {
-            self.period = Some((now, now.after(FIRST_PERIOD)));
-        }
+        self.period.get_or_insert((now, now.after(FIRST_PERIOD)));
     }
 
     /// Returns the point that a new host may take: a free one, that of a host that has stopped
@@ -430,24 +428,16 @@ impl LineMeter {
         if !self.gateway.is_present(sent) && sent.since(self.device_probed_at) >= PROBE_SPACING {
             self.device_probed_at = sent;
             self.gateway.unlimited_at = Some(sent);
-            self.lan_log.add(
-                ROUTER,
-                sent,
-                !matches!(packet, FirstPacket::Answered(_)),
-                Kind::REGULAR,
-            );
+            let is_lost = !matches!(packet, FirstPacket::Answered(_));
+            self.lan_log.add(ROUTER, sent, is_lost, Kind::REGULAR);
         }
     }
 
     /// Measures a connection to a manager.
     pub fn record_connection(&mut self, ping: &HopPing, packet: FirstPacket) {
         if let Some(point) = self.point_of(ping.destination) {
-            self.record_packet(
-                point,
-                packet,
-                ping.sent,
-                Kind { is_echo: false, is_extra: self.is_in_doubt },
-            );
+            let kind = Kind { is_echo: false, is_extra: self.is_in_doubt };
+            self.record_packet(point, packet, ping.sent, kind);
         }
     }
 
@@ -460,7 +450,7 @@ impl LineMeter {
         match reply {
             HopReply::Echo(round_trip) => {
                 host.answers_echo = true;
-                host.echoed_at = host.echoed_at.max(ping.sent);
+                host.echoed_at = host.echoed_at.max(Some(ping.sent));
                 host.missed_echoes = 0;
                 host.seen_at = host.seen_at.max(ping.sent);
                 let packet = FirstPacket::Answered(Some(micros(round_trip)));
@@ -474,7 +464,8 @@ impl LineMeter {
             _ => {
                 let is_loss = host.answers_echo && reply == HopReply::Lost;
                 // A lossy line sometimes loses many pings in a row.
-                if !(is_loss && is_lossy && ping.sent.since(host.echoed_at) < MINUTE) {
+                let has_recent_echo = host.echoed_at.is_some_and(|at| ping.sent.since(at) < MINUTE);
+                if !(is_loss && is_lossy && has_recent_echo) {
                     host.missed_echoes = host.missed_echoes.saturating_add(1);
                 }
                 host.answers_echo &= host.missed_echoes < OUTAGE_RUN_MIN;

@@ -36,13 +36,13 @@ use decision::{LanEvidence, LanVerdict, Reference, decide_lan};
 use doubt::{LineTests, Outlook};
 pub(crate) use far_ends::is_web_port;
 use far_ends::{FarEnds, side_of};
-use held::{Held, HeldQueues};
+use held::HeldQueues;
+use line::AddressTracker;
 pub(crate) use line::LineState;
 use meter::LineMeter;
 pub(crate) use meter::{FirstPacket, Quality};
 use peers::{Address, Census, Peers, Period, TargetPeer};
 pub(crate) use peers::{Contact, Dialled, Response};
-use provider::Provider;
 pub(crate) use reference::{HopPing, HopReply, Route};
 use reference::{Purpose, ReferencePoints};
 use trace::Tracer;
@@ -254,27 +254,22 @@ pub(crate) struct PathMonitor<T> {
     /// What is known about the whole line, about IPv4 and about IPv6, indexed by [`Family`].
     outlooks: [Outlook; 3],
     /// When the latest fault ended that excused refusals too.
-    unblocked_at: Mono,
+    unblocked_at: Option<Mono>,
     /// What the agent knew before it started, and when it started, for the first minute.
     before_restart: Option<(LineState, Mono)>,
     tests: LineTests,
 
     meter: LineMeter,
     tracer: Tracer,
-    provider: Provider,
-    public_address: Option<IpAddr>,
-    lan_address: Option<IpAddr>,
+    addresses: AddressTracker,
     position: HostPosition,
-    /// When to record the addresses even if they have not changed, or `None` until a target or
-    /// contact is on another host.
-    addresses_due: Option<Mono>,
 
     held: HeldQueues<T>,
     actions: VecDeque<Action<T>>,
     summary: PathSummary,
     /// When to report an ongoing fault again.
     repeat_at: Option<Mono>,
-    overruled_until: Mono,
+    overruled_until: Option<Mono>,
     /// Asks the agent to test its connections to the managers.
     query: Throttled,
     evaluation: Throttled,
@@ -305,22 +300,19 @@ impl<T> PathMonitor<T> {
             lan: Part::default(),
             line: Part::default(),
             outlooks: Default::default(),
-            unblocked_at: Mono(0),
+            unblocked_at: None,
             before_restart: None,
             tests: LineTests::default(),
             meter: LineMeter::default(),
             tracer: Tracer::default(),
-            provider: Provider::default(),
-            public_address: None,
-            lan_address: None,
+            addresses: AddressTracker::default(),
             position: HostPosition::default(),
-            addresses_due: None,
             held: HeldQueues::new(),
 
             actions: VecDeque::new(),
             summary: PathSummary::default(),
             repeat_at: None,
-            overruled_until: Mono(0),
+            overruled_until: None,
             query: Throttled::default(),
             evaluation: Throttled::default(),
         }
@@ -387,7 +379,7 @@ impl<T> PathMonitor<T> {
         let address = self.update_peer(observation);
         self.update_far_end(&observation, address, now);
         if let Some(address) = address.filter(|address| address.scope != AddressScope::Own) {
-            self.addresses_due.get_or_insert(now);
+            self.addresses.due.get_or_insert(now);
             if response == Response::Answered {
                 self.end_trace(Subject::Target(target));
                 self.routers[side_of(address.ip)].record_target_answer(address.ip, started);
@@ -396,10 +388,7 @@ impl<T> PathMonitor<T> {
             }
             self.measure_probe(&observation, address, now);
         }
-        let response = if address.is_some() { response } else { Response::Inconclusive };
-        let scope = address.map_or(AddressScope::Own, |address| address.scope);
-        let is_rejected = observation.is_rejected && scope == AddressScope::Public;
-        self.hold_or_record(target, Held::new(result, response, is_rejected, scope, started));
+        self.hold_or_record(&observation, address, result);
         self.advance(now);
     }
 
@@ -456,7 +445,7 @@ impl<T> PathMonitor<T> {
         if address.scope == AddressScope::Own {
             return;
         }
-        self.addresses_due.get_or_insert(now);
+        self.addresses.due.get_or_insert(now);
         let is_message = matches!(contact, Contact::ManagerMessage | Contact::AgentMessage);
         if !is_message || (known_scope.is_none() && contact == Contact::ManagerMessage) {
             self.evaluation.request();
@@ -470,11 +459,8 @@ impl<T> PathMonitor<T> {
             return;
         }
 
-        if is_new_contact {
-            self.record_answer(address, sent, now);
-        } else {
-            self.record_answer(Address { ip, scope: AddressScope::Private }, sent, now);
-        }
+        let scope = if is_new_contact { address.scope } else { AddressScope::Private };
+        self.record_answer(Address { ip, scope }, sent, now);
         if address.scope == AddressScope::Public {
             self.line.answered = self.line.answered.max(Some(sent));
         }
@@ -490,7 +476,7 @@ impl<T> PathMonitor<T> {
     /// this inference for a while. A manager requests this when other agents can't reach those
     /// hosts either, unless it settles doubts itself.
     pub fn overrule_guess(&mut self, now: Mono) {
-        self.overruled_until = now.after(OVERRULED_FOR);
+        self.overruled_until = Some(now.after(OVERRULED_FOR));
         if self.line.fault().is_some_and(|fault| fault.evidence == PathEvidence::Guess) {
             self.line.health = Health::Up;
             self.outlooks[Family::Any as usize].doubt = None;
@@ -570,7 +556,8 @@ impl<T> PathMonitor<T> {
         let routers = &self.routers[side];
         match ping.purpose {
             Purpose::Outer | Purpose::ExtraOuter if has_replied => {
-                self.record_router_reply(ping, now)
+                self.end_cut(ping.destination, ping.sent, now);
+                self.summary.is_known = true;
             }
             Purpose::Outer if routers.outer.misses == MISSES_BEFORE_WITNESSES => {
                 self.line.wants_witnesses = true;
@@ -589,7 +576,7 @@ impl<T> PathMonitor<T> {
     /// should be called, or `None` if nothing is scheduled.
     pub fn next_at(&self) -> Option<Mono> {
         let records =
-            [self.repeat_at, self.meter.period_end(), self.addresses_due, self.far_ends.next_at()];
+            [self.repeat_at, self.meter.period_end(), self.addresses.due, self.far_ends.next_at()];
         let tasks = [self.evaluation.due, self.query.due, self.next_ping_at()];
         tasks.into_iter().chain(records).flatten().min()
     }
@@ -607,7 +594,7 @@ impl<T> PathMonitor<T> {
         if self.evaluation.take(EVALUATION_SPACING, now) {
             self.evaluate(now);
 
-            let is_open = self.held.count > 0 || self.outlooks.iter().any(Outlook::is_open);
+            let is_open = self.held.count > 0 || self.awaits_far_ends();
             self.evaluation.due = is_open.then(|| now.after(POLL_INTERVAL));
         }
         if self.summary.findings.down_since().is_none() && self.summary.findings.doubt.is_none() {
