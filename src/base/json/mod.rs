@@ -43,18 +43,13 @@ pub struct SyntaxError {
     pub at: usize,
     /// The message, in lower case and without the position or a final period.
     pub text: Cow<'static, str>,
+    /// Whether the document is nested deeper than [`DEPTH_MAX`], and so may still be valid JSON.
+    pub(crate) is_too_deep: bool,
 }
 
 impl SyntaxError {
-    /// Returns the error for nesting beyond [`DEPTH_MAX`] at the offset `at`.
-    fn too_deep(at: usize) -> SyntaxError {
-        SyntaxError { at, text: format!("nested deeper than {DEPTH_MAX}").into() }
-    }
-
-    /// Returns whether the error was caused by this parser's nesting limit, in which case the text
-    /// may still be valid JSON.
-    pub(crate) fn is_too_deep(&self) -> bool {
-        *self == SyntaxError::too_deep(self.at)
+    fn new(at: usize, text: impl Into<Cow<'static, str>>) -> SyntaxError {
+        SyntaxError { at, text: text.into(), is_too_deep: false }
     }
 }
 

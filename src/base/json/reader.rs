@@ -38,7 +38,7 @@ impl<'a> Reader<'a> {
     }
 
     fn error(&self, text: impl Into<Cow<'static, str>>) -> SyntaxError {
-        SyntaxError { at: self.pos, text: text.into() }
+        SyntaxError::new(self.pos, text)
     }
 
     /// Reads an array. `each` is called at every item and must consume it completely.
@@ -73,7 +73,8 @@ impl<'a> Reader<'a> {
         mut each: impl FnMut(&mut Self) -> Result<()>,
     ) -> Result<()> {
         if self.depth == DEPTH_MAX {
-            return Err(SyntaxError::too_deep(self.pos));
+            let error = self.error(format!("nested deeper than {DEPTH_MAX}"));
+            return Err(SyntaxError { is_too_deep: true, ..error });
         }
         if !self.consume(open) {
             return Err(self.expected("expected a value"));
@@ -163,7 +164,7 @@ impl<'a> Reader<'a> {
             // section 7).
             let is_special = |byte: u8| byte < b' ' || matches!(byte, b'"' | b'\\');
             let Some(len) = rest.bytes().position(is_special) else {
-                return Err(SyntaxError { at: open, text: "unterminated string".into() });
+                return Err(SyntaxError::new(open, "unterminated string"));
             };
             if self.pos == open + 1 {
                 string = Cow::Borrowed(&rest[..len]);

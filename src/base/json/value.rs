@@ -55,8 +55,7 @@ pub(crate) fn parse_object(text: &[u8]) -> Result<Vec<Member<'_>>, SyntaxError> 
 }
 
 fn as_utf8(text: &[u8]) -> Result<&str, SyntaxError> {
-    std::str::from_utf8(text)
-        .map_err(|error| SyntaxError { at: error.valid_up_to(), text: NOT_UTF8.into() })
+    std::str::from_utf8(text).map_err(|error| SyntaxError::new(error.valid_up_to(), NOT_UTF8))
 }
 
 impl<'a> Value<'a> {
