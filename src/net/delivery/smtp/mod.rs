@@ -9,7 +9,7 @@ mod session;
 use std::time::Duration;
 
 use self::reply::Reply;
-use self::session::{Session, TlsError, base64, plain_response, temporary};
+use self::session::{Session, base64, plain_response, temporary};
 use super::{Receipt, RefusedRecipient};
 use crate::base::secret::Credentials;
 use crate::model::alert::SmtpUrl;
@@ -55,20 +55,6 @@ enum OptionalTls {
     Skip,
 }
 
-/// The reason why a session ended without a delivery.
-enum SessionError {
-    /// The TLS handshake failed, but TLS is optional, so the mail can be sent over a new,
-    /// unencrypted connection.
-    OptionalTlsFailed(DeliveryError),
-    Failed(DeliveryError),
-}
-
-impl From<DeliveryError> for SessionError {
-    fn from(failed: DeliveryError) -> SessionError {
-        SessionError::Failed(failed)
-    }
-}
-
 impl Server<'_> {
     /// Submits one e-mail. The delivery succeeds if the server accepts at least one recipient and
     /// the message.
@@ -76,13 +62,7 @@ impl Server<'_> {
     /// If TLS is optional and its handshake fails, the e-mail is sent over a second, unencrypted
     /// connection.
     pub(super) fn submit(&self, envelope: &Envelope<'_>) -> Result<Receipt, DeliveryError> {
-        let mut outcome = self.run_session(envelope, OptionalTls::Try);
-        if matches!(outcome, Err(SessionError::OptionalTlsFailed(_))) {
-            outcome = self.run_session(envelope, OptionalTls::Skip);
-        }
-        outcome.map_err(
-            |(SessionError::OptionalTlsFailed(failed) | SessionError::Failed(failed))| failed,
-        )
+        self.run_session(envelope, OptionalTls::Try)
     }
 
     /// Connects to the server, submits the e-mail and closes the connection.
@@ -90,24 +70,26 @@ impl Server<'_> {
         &self,
         envelope: &Envelope<'_>,
         optional_tls: OptionalTls,
-    ) -> Result<Receipt, SessionError> {
+    ) -> Result<Receipt, DeliveryError> {
         let connection = (self.connect)().map_err(temporary)?;
         let mut session = Session::new(connection, self.login);
-        let outcome = self.open(&mut session, optional_tls).and_then(|warning| {
+        let is_local = session.is_loopback() && !self.is_proxied;
+        let outcome = self.open(&mut session, is_local, optional_tls).and_then(|warning| {
             let refused = self.transfer(&mut session, envelope)?;
             Ok(Receipt { refused, warning })
         });
+        let should_skip_tls = session.has_failed_handshake && !self.requires_tls(is_local);
         session.close();
-        outcome
+        if should_skip_tls { self.run_session(envelope, OptionalTls::Skip) } else { outcome }
     }
 
     /// Greets the server, starts TLS and logs in. Returns a warning if the connection is not secure.
     fn open(
         &self,
         session: &mut Session,
+        is_local: bool,
         optional_tls: OptionalTls,
-    ) -> Result<Option<&'static str>, SessionError> {
-        let is_local = session.is_loopback() && !self.is_proxied;
+    ) -> Result<Option<&'static str>, DeliveryError> {
         // Whether the certificate is trusted, or `None` while the connection is unencrypted.
         let mut is_trusted = None;
         if self.url.is_implicit_tls {
@@ -117,7 +99,7 @@ impl Server<'_> {
         let mut extensions = hello(session)?;
 
         if !self.url.is_implicit_tls {
-            let is_tls_required = self.demands_certificate() || (self.login.is_some() && !is_local);
+            let is_tls_required = self.requires_tls(is_local);
             if is_tls_required || optional_tls == OptionalTls::Try {
                 is_trusted = self.upgrade(session, &extensions, is_tls_required)?;
             }
@@ -137,9 +119,11 @@ impl Server<'_> {
         })
     }
 
-    /// Returns whether the receiver's `cert` setting explicitly asks for a verified certificate.
-    fn demands_certificate(&self) -> bool {
-        matches!(self.cert, Some(CertRule::Required | CertRule::Trusted))
+    /// Returns whether the scheme, the certificate rule or a password rules out plain text.
+    fn requires_tls(&self, is_local: bool) -> bool {
+        self.url.is_implicit_tls
+            || matches!(self.cert, Some(CertRule::Required | CertRule::Trusted))
+            || (self.login.is_some() && !is_local)
     }
 
     /// Reads the server's greeting, and fails unless it is positive. If no greeting arrives, the
@@ -171,18 +155,12 @@ impl Server<'_> {
         session: &mut Session,
         extensions: &Reply,
         is_required: bool,
-    ) -> Result<Option<bool>, SessionError> {
+    ) -> Result<Option<bool>, DeliveryError> {
         let mut problem = "the server does not offer it".to_string();
         if extensions.extension("STARTTLS").is_some() {
             let reply = session.command("STARTTLS", "STARTTLS")?;
             if reply.is_success() {
-                return match self.start_tls(session) {
-                    Ok(is_trusted) => Ok(Some(is_trusted)),
-                    Err(SessionError::OptionalTlsFailed(failed)) if is_required => {
-                        Err(failed.into())
-                    }
-                    Err(error) => Err(error),
-                };
+                return self.start_tls(session).map(Some);
             }
             problem = session.describe(&reply);
         }
@@ -192,30 +170,28 @@ impl Server<'_> {
         let cause = if self.login.is_some() { "a password" } else { "\"cert\"" };
         let text =
             format!("STARTTLS: {problem}, but {cause} requires TLS; try smtps:// or port 587");
-        Err(temporary(text).into())
+        Err(temporary(text))
     }
 
     /// Performs the TLS handshake. Returns whether the certificate is trusted.
-    fn start_tls(&self, session: &mut Session) -> Result<bool, SessionError> {
+    fn start_tls(&self, session: &mut Session) -> Result<bool, DeliveryError> {
         // If TLS is optional, accept any certificate by default. Unauthenticated encryption is
         // still better than the plain text that would be used otherwise (RFC 7435).
         let is_opportunistic = !self.url.is_implicit_tls && self.login.is_none();
         let default = if is_opportunistic { CertRule::Warn } else { CertRule::Trusted };
-        match session.start_tls(&self.url.address.host.to_string(), self.cert.unwrap_or(default)) {
-            Ok(is_trusted) => Ok(is_trusted),
-            Err(TlsError::Certificate(failure)) => {
-                let hint = "check the host name, or set \"cert\": \"warn\" for an internal relay";
-                Err(temporary(format!("TLS: {}; {hint}", failure.text)).into())
-            }
-            Err(TlsError::Handshake(failure)) if self.url.is_implicit_tls => {
-                let hint = "if this port uses STARTTLS, as 587 and 25 do, write smtp://";
-                Err(temporary(format!("{}; {hint}", failure.text)).into())
-            }
-            Err(TlsError::Handshake(failure)) => {
-                let text = format!("{}; check that the server supports TLS 1.2", failure.text);
-                Err(SessionError::OptionalTlsFailed(temporary(text)))
-            }
-        }
+        let rule = self.cert.unwrap_or(default);
+        let problem = match session.start_tls(&self.url.address.host.to_string(), rule) {
+            Ok(is_trusted) => return Ok(is_trusted),
+            Err(failure) => failure.text,
+        };
+        Err(temporary(if !session.has_failed_handshake {
+            let hint = "check the host name, or set \"cert\": \"warn\" for an internal relay";
+            format!("TLS: {problem}; {hint}")
+        } else if self.url.is_implicit_tls {
+            format!("{problem}; if this port uses STARTTLS, as 587 and 25 do, write smtp://")
+        } else {
+            format!("{problem}; check that the server supports TLS 1.2")
+        }))
     }
 
     /// Sends the envelope and the content. Returns the recipients that the server refused.

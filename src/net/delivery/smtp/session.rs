@@ -29,12 +29,15 @@ pub(super) struct Session {
     /// Whether the connection still works, so that QUIT can be sent. An I/O error, a malformed
     /// reply or a failed TLS handshake clears this flag.
     is_usable: bool,
+    /// Whether a TLS handshake has failed. A rejected certificate does not count.
+    pub(super) has_failed_handshake: bool,
 }
 
 impl Session {
     pub(super) fn new(connection: Connection, login: Option<&Credentials>) -> Session {
         let redactor = redactor_for(login.map(RequestPart::from));
-        Session { connection, input: Vec::new(), redactor, is_usable: true }
+        let input = Vec::new();
+        Session { connection, input, redactor, is_usable: true, has_failed_handshake: false }
     }
 
     /// Returns whether the other end of the connection is a loopback address.
@@ -89,20 +92,19 @@ impl Session {
 
     /// Performs the TLS handshake and applies `rule` to the certificate. Returns whether the
     /// certificate is valid and trusted.
-    pub(super) fn start_tls(&mut self, host: &str, rule: CertRule) -> Result<bool, TlsError> {
+    pub(super) fn start_tls(&mut self, host: &str, rule: CertRule) -> Result<bool, Failure> {
         // Discard plain-text input, so that it is not mistaken for data sent over TLS (RFC 3207,
         // section 4.2).
         self.input.clear();
         let (details, handshake) = self.connection.start_tls(host, rule != CertRule::Warn);
         self.is_usable = handshake.is_ok();
+        self.has_failed_handshake = handshake.is_err();
         let certificate = details.as_ref().and_then(|details| details.certificate.as_ref());
         let is_trusted = certificate.is_some_and(|certificate| {
             certificate.flaw.is_none() && certificate.trust == Some(Trust::Trusted)
         });
-        if let Err(error) = handshake {
-            return Err(TlsError::Handshake(io_failure("TLS", &error)));
-        }
-        evaluate_tls(details.as_ref(), Ok(()), rule, false).map_err(TlsError::Certificate)?;
+        handshake.map_err(|error| io_failure("TLS", &error))?;
+        evaluate_tls(details.as_ref(), Ok(()), rule, false)?;
         Ok(is_trusted)
     }
 
@@ -124,12 +126,6 @@ impl Session {
         let _ = self.connection.shutdown();
         self.connection.stream.finish();
     }
-}
-
-/// The reason why TLS could not be started.
-pub(super) enum TlsError {
-    Handshake(Failure),
-    Certificate(Failure),
 }
 
 /// Returns a failure that is retried with the normal backoff.
