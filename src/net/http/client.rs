@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::Dialer;
 use super::exchange::{self, ClientRequest, ExchangeError};
 use super::message::{Headers, MessageError};
-use super::reply::reason_phrase;
+use super::reply::describe_status;
 use crate::base::error::{Context, Error, ErrorKind, Result, tidy_os_message};
 use crate::base::secret::{RequestPart, redactor_for};
 use crate::base::text;
@@ -180,8 +180,8 @@ impl<'a> Post<'a> {
         };
         let Some(status) = status else { return Ok(()) };
 
-        let answer = format!("{} {}", response.status, reason_phrase(response.status));
-        let mut text = format!("{error_context}: answered {}", answer.trim_end());
+        let answer = describe_status(response.status);
+        let mut text = format!("{error_context}: answered {answer}");
         let quote = self.quote(&reply);
         if response.headers.get("location").is_some() {
             text += &describe_redirect(&response, self.url);
@@ -212,8 +212,7 @@ impl<'a> Post<'a> {
 
 /// Returns the secret parts of a webhook's URL: its whole path, and the values in its query.
 pub(crate) fn secrets_in(url: &HttpUrl) -> [RequestPart<'_>; 2] {
-    let path = url.target.split('?').next().unwrap_or_default();
-    [RequestPart::Variable(path), RequestPart::Path(&url.target)]
+    [RequestPart::Variable(url.path()), RequestPart::Path(&url.target)]
 }
 
 /// The server's response to an HTTP request. The headers and body are read only if they may
@@ -260,17 +259,13 @@ fn deliver(
 pub(super) fn describe_exchange_error(error: &ExchangeError, timeout: Duration) -> String {
     match error {
         ExchangeError::Send(error) | ExchangeError::Receive(MessageError::Io(error)) => {
-            describe_io_error(error, timeout)
+            match error.kind() {
+                io::ErrorKind::TimedOut => format!("timed out after {}", format_duration(timeout)),
+                _ => tidy_os_message(&error.to_string()),
+            }
         }
         ExchangeError::Receive(MessageError::Truncated) => "closed without a response".to_string(),
         ExchangeError::Receive(_) | ExchangeError::NotHttp(_) => "expected HTTP".to_string(),
-    }
-}
-
-fn describe_io_error(error: &io::Error, timeout: Duration) -> String {
-    match error.kind() {
-        io::ErrorKind::TimedOut => format!("timed out after {}", format_duration(timeout)),
-        _ => tidy_os_message(&error.to_string()),
     }
 }
 

@@ -120,7 +120,8 @@ impl<S: BufRead> Response<S> {
         let mut status = read_status(&mut source, &mut budget)?;
         // Unlike other 1xx responses, 101 (Switching Protocols) is not followed by a final one.
         while status / 100 == 1 && status != 101 {
-            skip_headers(&mut source, &mut budget).map_err(ExchangeError::Receive)?;
+            let mut interim = Headers::default();
+            interim.read_from(&mut source, &mut budget).map_err(ExchangeError::Receive)?;
             status = read_status(&mut source, &mut budget)?;
         }
         let has_body = method != "HEAD" && !matches!(status, 101 | 204 | 304);
@@ -129,7 +130,7 @@ impl<S: BufRead> Response<S> {
 
     /// Reads the headers. Call this at most once, and before [`Response::body`].
     pub(crate) fn read_headers(&mut self) -> Result<(), MessageError> {
-        self.headers.read_from(&mut self.source, self.budget)
+        self.headers.read_from(&mut self.source, &mut self.budget)
     }
 
     /// Returns a reader for the body.
@@ -142,11 +143,12 @@ impl<S: BufRead> Response<S> {
 impl Response<ConnectionReader<'_>> {
     /// Returns the `Content-Length` if it has already arrived, without waiting for more headers.
     pub(crate) fn peek_length(&self) -> Option<u64> {
+        let mut budget = self.budget;
         let mut arrived = &self.source.buffer[self.source.consumed..];
         let mut headers = Headers::default();
         // Parsing fails if only some of the headers have arrived. Ignore the error, because the
         // headers parsed so far may already include `Content-Length`.
-        let _ = headers.read_from(&mut arrived, self.budget);
+        let _ = headers.read_from(&mut arrived, &mut budget);
         match headers.framing() {
             Ok(Framing::Length(length)) if self.has_body => Some(length),
             _ => None,
@@ -185,17 +187,6 @@ fn parse_status(line: &[u8]) -> Option<u16> {
     let code = after_version.trim_ascii_start().split(|byte| !byte.is_ascii_digit()).next()?;
     let status = std::str::from_utf8(code).ok()?.parse().ok()?;
     (100..=999).contains(&status).then_some(status)
-}
-
-fn skip_headers(source: &mut dyn BufRead, budget: &mut usize) -> Result<(), MessageError> {
-    let mut line = Vec::new();
-    loop {
-        read_line(source, &mut line, budget)?;
-        if line.is_empty() {
-            return Ok(());
-        }
-        line.clear();
-    }
 }
 
 /// Buffers the input of a connection.

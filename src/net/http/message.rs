@@ -64,16 +64,17 @@ pub(crate) struct Header<'a> {
 
 impl Headers {
     /// Reads headers up to and including the empty line that ends them, in at most `budget` bytes.
+    /// The bytes read are deducted from `budget`.
     ///
     /// After an error, the headers that had arrived completely are still available.
     pub(crate) fn read_from(
         &mut self,
         source: &mut dyn BufRead,
-        mut budget: usize,
+        budget: &mut usize,
     ) -> Result<(), MessageError> {
         loop {
             let start = self.lines.len();
-            if let Err(error) = read_line(source, &mut self.lines, &mut budget) {
+            if let Err(error) = read_line(source, &mut self.lines, budget) {
                 self.lines.truncate(start);
                 return Err(error);
             }
@@ -268,7 +269,7 @@ mod tests {
         let mut headers = Headers::default();
         let mut body = Vec::new();
         headers
-            .read_from(&mut source, 100)
+            .read_from(&mut source, &mut 100)
             .and_then(|()| Body::new(&mut source, headers.framing()?).read_to_end(&mut body, 10))
             .map_err(|error| format!("{error:?}"))?;
         Ok(String::from_utf8(body).unwrap())
@@ -314,7 +315,7 @@ mod tests {
     fn malformed_and_incomplete_headers_are_not_found() {
         let mut text = &b"A: 1\r\nB : 2\r\nC: \x00\r\na:\t\xfc,\t2 \r\nD: incomplete"[..];
         let mut headers = Headers::default();
-        assert!(matches!(headers.read_from(&mut text, 100), Err(MessageError::Truncated)));
+        assert!(matches!(headers.read_from(&mut text, &mut 100), Err(MessageError::Truncated)));
         assert_eq!(headers.list("a").collect::<Vec<_>>(), [&b"1"[..], b"\xfc", b"2"]);
         assert_eq!(["b", "c", "d"].map(|name| headers.get(name)), [None; 3]);
         let is_valid: Vec<bool> = headers.iter().map(|header| header.is_some()).collect();

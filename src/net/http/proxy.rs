@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::Dialer;
 use super::client::{DeliveryError, PROXY_LOGIN_HINT, Post, describe_exchange_error};
 use super::exchange::{self, ClientRequest, ExchangeError};
-use super::reply::reason_phrase;
+use super::reply::describe_status;
 use crate::base::secret::{Credentials, Secret};
 use crate::base::units::HostPort;
 use crate::model::alert::{Endpoint, ProxyUrl, ServerUrl};
@@ -78,8 +78,7 @@ impl Proxy {
             401 | 407 => PROXY_LOGIN_HINT,
             _ => "",
         };
-        let status = format!("{status} {}", reason_phrase(status));
-        Err(format!("the proxy answered CONNECT with {}{hint}", status.trim_end()))
+        Err(format!("the proxy answered CONNECT with {}{hint}", describe_status(status)))
     }
 
     fn authorization_header(&self) -> Option<(&str, &str)> {

@@ -92,6 +92,12 @@ impl Reply {
     }
 }
 
+/// Formats a status with its standard reason phrase, rather than the server's, which could be any
+/// text.
+pub(crate) fn describe_status(status: u16) -> String {
+    format!("{status} {}", reason_phrase(status)).trim_end().to_string()
+}
+
 /// Returns the reason phrase of a common status code (RFC 9110, section 15), or an empty string.
 pub fn reason_phrase(status: u16) -> &'static str {
     match status {

@@ -76,7 +76,7 @@ pub(super) fn read_head(source: &mut dyn BufRead) -> Result<RequestHead, Option<
         budget = HEAD_BYTES_MAX;
     }
     let mut headers = Headers::default();
-    headers.read_from(source, budget).map_err(refuse_head)?;
+    headers.read_from(source, &mut budget).map_err(refuse_head)?;
 
     let request = parse_head(&line, &headers)?;
     let framing = body_framing(&headers)?;

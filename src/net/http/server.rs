@@ -18,6 +18,7 @@ use crate::net::listen;
 use crate::net::stream::TimedStream;
 use crate::sys::clock;
 use crate::sys::log::{self, LogLimit};
+use crate::sys::threads::lock;
 
 /// Maximum number of concurrent connections, not counting the slots that are reserved for
 /// previously authenticated clients.
@@ -126,7 +127,7 @@ fn handle_connection(
         Answer::Events(event_source) => (Reply::new(EVENTS, ""), Some(event_source)),
     };
     if let Some(cause) = &reply.cause {
-        let mut limit = state.failures.lock().expect("log limit lock poisoned");
+        let mut limit = lock(&state.failures);
         let line = limit.allow(format!("http: {cause}"), FAILURE_LINES_MAX, clock::mono());
         line.into_iter().for_each(log::line);
     }

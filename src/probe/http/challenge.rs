@@ -40,7 +40,7 @@ mod tests {
         ] {
             let mut headers = Headers::default();
             let text = format!("WWW-Authenticate: {challenges}\r\n\r\n");
-            headers.read_from(&mut text.as_bytes(), 1000).unwrap();
+            headers.read_from(&mut text.as_bytes(), &mut 1000).unwrap();
             let advice = advice(&headers);
             assert_eq!(advice.as_ref().and_then(|text| text.split(' ').next()), expected, "{text}");
         }

@@ -15,7 +15,7 @@ use crate::model::script::{StartTls, Step};
 use crate::model::{Failure, FailureKind, Target, Wall};
 use crate::net::http::exchange::ClientRequest;
 use crate::net::http::message::Headers;
-use crate::net::http::reply::reason_phrase;
+use crate::net::http::reply::describe_status;
 
 pub(super) const REDIRECTS_MAX: usize = 10;
 /// Maximum length of a URL in a failure message, which leaves room for the rest of the text.
@@ -415,12 +415,6 @@ fn mismatch(text: String) -> Failure {
     Failure { why: FailureKind::Mismatch, text }
 }
 
-/// Formats a status with its standard reason phrase, rather than the server's, which could be any
-/// text.
-fn describe_status(status: u16) -> String {
-    format!("{status} {}", reason_phrase(status)).trim_end().to_string()
-}
-
 fn describe_unfollowed(destination: &str, obstacle: Obstacle) -> String {
     format!("the redirect{destination} was not followed, because {}", obstacle.description())
 }
@@ -701,7 +695,7 @@ mod tests {
         let target = target("h:80", "", "");
         let mut navigation = Navigation::new(&target, check_of(&target));
         let mut headers = Headers::default();
-        headers.read_from(&mut &b"Set-Cookie: town=K\xf6ln\r\n\r\n"[..], 100).unwrap();
+        headers.read_from(&mut &b"Set-Cookie: town=K\xf6ln\r\n\r\n"[..], &mut 100).unwrap();
         assert_eq!(navigation.redirect(302, b"/", &headers, Wall(0)), Next::Follow);
         let request = navigation.with_request(|request| request.to_bytes());
         assert!(request.ends_with(b"\r\nCookie: town=K\xf6ln\r\n\r\n"));
