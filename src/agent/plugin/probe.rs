@@ -40,20 +40,12 @@ pub struct CheckResult {
     pub steps: String,
 }
 
-/// A timestamped log of the probe's steps. `text` is `None` unless `--verbose` is set.
-struct Trace {
+/// A probe in progress.
+struct Probe<'c> {
+    check: &'c Check,
     start: Mono,
-    text: Option<String>,
-}
-
-impl Trace {
-    fn add(&mut self, step: fmt::Arguments) {
-        let spent = clock::mono().since(self.start).as_secs_f64();
-        if let Some(text) = &mut self.text {
-            // Escape `|`, which monitoring systems would take as the start of the performance data.
-            text.push_str(&format!("{spent:.6} s: {step}\n").replace('|', "\\x7c"));
-        }
-    }
+    deadline: Mono,
+    result: CheckResult,
 }
 
 /// Runs the probe and closes the connection gracefully. If the server rejects the offered TLS
@@ -61,38 +53,36 @@ impl Trace {
 pub fn run_probe(check: &Check) -> CheckResult {
     let start = clock::mono();
     let deadline = start.after(check.timeout);
-    let mut trace = Trace { start, text: check.is_verbose.then(String::new) };
-    let mut result = CheckResult::default();
+    let mut probe = Probe { check, start, deadline, result: CheckResult::default() };
     let endpoint = endpoint_text(check);
-    trace.add(format_args!("connect to {endpoint}"));
+    probe.trace(format_args!("connect to {endpoint}"));
     match connect(check, deadline) {
-        Err(failure) => result.failure = Some(failure),
+        Err(failure) => probe.result.failure = Some(failure),
         Ok(mut client) => {
             let ip = client.peer.map(|(addr, _)| format!(" to {}", addr.ip())).unwrap_or_default();
-            trace.add(format_args!("connected{ip}"));
-            let mut outcome = exchange(check, &mut client, deadline, &mut result, &mut trace);
+            probe.trace(format_args!("connected{ip}"));
+            let mut outcome = probe.exchange(&mut client);
             if client.connection.is_offer_refused {
-                trace.add(format_args!("TLS handshake refused; reconnecting with all ciphers"));
+                probe.trace(format_args!("TLS handshake refused; reconnecting with all ciphers"));
                 if let Ok(second) = connect(check, deadline) {
                     client = second;
                     client.connection.offer = Offer::Full;
-                    outcome = exchange(check, &mut client, deadline, &mut result, &mut trace);
+                    outcome = probe.exchange(&mut client);
                 }
             }
-            result.failure = outcome.err().map(|failure| with_address(&endpoint, failure));
+            probe.result.failure = outcome.err().map(|failure| with_address(&endpoint, failure));
 
             let now = clock::mono();
-            result.took = now.since(start).saturating_sub(client.paused);
-            result.slow = client.slow;
+            probe.result.took = now.since(start).saturating_sub(client.paused);
+            probe.result.slow = client.slow;
             client.close_within(deadline.since(now).min(CLOSE_TIMEOUT));
-            trace.add(format_args!("closed"));
+            probe.trace(format_args!("closed"));
         }
     }
-    if let Some(failure) = &result.failure {
-        trace.add(format_args!("{}", failure.text));
+    if let Some(failure) = probe.result.failure.clone() {
+        probe.trace(format_args!("{}", failure.text));
     }
-    result.steps = trace.text.unwrap_or_default();
-    result
+    probe.result
 }
 
 /// Formats the server's address for messages.
@@ -118,139 +108,141 @@ fn connect(check: &Check, until: Mono) -> Result<InteractiveConnection, Failure>
     InteractiveConnection::connect(&HostPort { host: check.host.into(), port }, check.family, until)
 }
 
-/// Performs the TLS handshake, if any, then sends the request, checks the response and sends the
-/// `--quit` text. The TLS details are stored in `result`.
-fn exchange(
-    check: &Check,
-    client: &mut InteractiveConnection,
-    until: Mono,
-    result: &mut CheckResult,
-    trace: &mut Trace,
-) -> Result<(), Failure> {
-    client.connection.stream.deadline = until;
-    if let Some(name) = &check.tls {
-        let (tls, handshake) = client.connection.start_tls(name, false);
-        if let Some(tls) = &tls {
-            trace.add(format_args!("{} with {}", tls.version, tls.cipher));
-            if let Some(trust) = tls.certificate.as_ref().and_then(|certificate| certificate.trust)
-            {
-                trace.add(format_args!("its certificate {}", trust.description()));
+impl Probe<'_> {
+    /// Performs the TLS handshake, if any, then sends the request, checks the response and sends the
+    /// `--quit` text. The TLS details are stored in `result`.
+    fn exchange(&mut self, client: &mut InteractiveConnection) -> Result<(), Failure> {
+        let Probe { check, deadline, .. } = *self;
+        client.connection.stream.deadline = deadline;
+        if let Some(name) = &check.tls {
+            let (tls, handshake) = client.connection.start_tls(name, false);
+            if let Some(tls) = &tls {
+                self.trace(format_args!("{} with {}", tls.version, tls.cipher));
+                if let Some(trust) =
+                    tls.certificate.as_ref().and_then(|certificate| certificate.trust)
+                {
+                    self.trace(format_args!("its certificate {}", trust.description()));
+                }
+            }
+            self.result.tls = tls;
+            if !self.should_exchange(handshake)? {
+                return Ok(());
             }
         }
-        result.tls = tls;
-        if !should_exchange(check, result, handshake)? {
-            return Ok(());
+        if let Some(text) = &check.send {
+            self.send(client, text);
         }
-    }
-    if let Some(text) = &check.send {
-        send(client, text, trace);
-    }
-    if !check.delay.is_zero() {
-        clock::sleep(check.delay.min(until.since(clock::mono())));
-        client.paused += check.delay;
-        trace.add(format_args!("waited"));
-        if clock::mono() >= until {
-            return Err(Failure { why: FailureKind::Timeout, text: timeout_message(check) });
-        }
-    }
-
-    let outcome =
-        if check.wanted.texts.is_empty() { Ok(()) } else { receive(check, client, until, trace) };
-    let may_quit =
-        outcome.as_ref().err().is_none_or(|failure| failure.why == FailureKind::Mismatch);
-    if let Some(text) = &check.quit {
-        // Don't send the `--quit` text if the server's protocol has its own command for ending the
-        // session.
-        if may_quit && !client.connection.graceful_close.overrides_script_goodbye() {
-            send(client, text, trace);
-            client.connection.graceful_close.abandon();
-        }
-    }
-    outcome
-}
-
-/// Returns whether to exchange data after the TLS handshake.
-///
-/// There is no exchange if the certificate has already failed the check, or if the handshake is
-/// unsupported but the check needs only the certificate.
-fn should_exchange(
-    check: &Check,
-    result: &CheckResult,
-    handshake: io::Result<()>,
-) -> Result<bool, Failure> {
-    let has_certificate = result.tls.as_ref().is_some_and(|tls| tls.certificate.is_some());
-    let certificate_fails = has_certificate
-        && check_expiry(check, result.tls.as_ref(), clock::wall()).0 != PluginState::Ok;
-    let Err(error) = handshake else {
-        return Ok(!certificate_fails);
-    };
-
-    let failure = io_failure("TLS", &error);
-    if failure.why != FailureKind::Unsupported {
-        // Report a failed handshake as `Closed`, which is always CRITICAL. With `Refused` or
-        // `Mismatch`, the `--refuse` or `--mismatch` option could change the resulting state.
-        return Err(Failure { why: FailureKind::Closed, ..failure });
-    }
-    let needs_exchange = check.send.is_some() || !check.wanted.texts.is_empty();
-    if certificate_fails || (has_certificate && !needs_exchange) {
-        return Ok(false);
-    }
-    Err(failure)
-}
-
-/// Sends `text`. A write error is only logged in the verbose trace, because the check will detect
-/// the missing response anyway.
-fn send(client: &mut InteractiveConnection, text: &[u8], trace: &mut Trace) {
-    let quoted_text = quoted(text, RESPONSE_BYTES_MAX);
-    match client.connection.send(text) {
-        Ok(()) => trace.add(format_args!("sent {quoted_text}")),
-        Err(error) => trace.add(format_args!("sent {quoted_text}: {error}")),
-    }
-}
-
-/// Reads until the response matches or can no longer match.
-fn receive(
-    check: &Check,
-    client: &mut InteractiveConnection,
-    until: Mono,
-    trace: &mut Trace,
-) -> Result<(), Failure> {
-    let mut response = Vec::new();
-    loop {
-        let idle_deadline =
-            if response.is_empty() { until } else { clock::mono().after(IDLE_TIMEOUT) };
-        client.connection.stream.deadline = until.min(idle_deadline);
-        let received = match client.connection.receive() {
-            Ok(received) if !received.is_empty() => received,
-            end => {
-                let failure = end_of_response(check, &response, end.err());
-                trace.add(format_args!("end of response"));
-                return Err(failure);
+        if !check.delay.is_zero() {
+            clock::sleep(check.delay.min(deadline.since(clock::mono())));
+            client.paused += check.delay;
+            self.trace(format_args!("waited"));
+            if clock::mono() >= deadline {
+                return Err(Failure { why: FailureKind::Timeout, text: timeout_message(check) });
             }
+        }
+
+        let outcome = if check.wanted.texts.is_empty() { Ok(()) } else { self.receive(client) };
+        let may_quit =
+            outcome.as_ref().err().is_none_or(|failure| failure.why == FailureKind::Mismatch);
+        if let Some(text) = &check.quit {
+            // Don't send the `--quit` text if the server's protocol has its own command for ending the
+            // session.
+            if may_quit && !client.connection.graceful_close.overrides_script_goodbye() {
+                self.send(client, text);
+                client.connection.graceful_close.abandon();
+            }
+        }
+        outcome
+    }
+
+    /// Returns whether to exchange data after the TLS handshake.
+    ///
+    /// There is no exchange if the certificate has already failed the check, or if the handshake is
+    /// unsupported but the check needs only the certificate.
+    fn should_exchange(&self, handshake: io::Result<()>) -> Result<bool, Failure> {
+        let check = self.check;
+        let tls = self.result.tls.as_ref();
+        let has_certificate = tls.is_some_and(|tls| tls.certificate.is_some());
+        let certificate_fails =
+            has_certificate && check_expiry(check, tls, clock::wall()).0 != PluginState::Ok;
+        let Err(error) = handshake else {
+            return Ok(!certificate_fails);
         };
-        trace.add(format_args!("received {}", quoted(&received, RESPONSE_BYTES_MAX)));
-        for chunk in received.chunks(CHUNK_BYTES) {
-            let is_first = response.is_empty();
-            response.extend_from_slice(chunk);
-            let verdict = if check.bytes_max > 0 && response.len() >= check.bytes_max {
-                // The response has reached `--maxbytes`. Mimic `check_tcp`, which then ignores the
-                // content: the check passes if the first chunk alone reached the limit, and fails
-                // otherwise.
-                Some(is_first)
-            } else {
-                match check.wanted.evaluate(&response) {
-                    None if response.len() >= RESPONSE_BYTES_MAX => Some(false),
-                    verdict => verdict,
+
+        let failure = io_failure("TLS", &error);
+        if failure.why != FailureKind::Unsupported {
+            // Report a failed handshake as `Closed`, which is always CRITICAL. With `Refused` or
+            // `Mismatch`, the `--refuse` or `--mismatch` option could change the resulting state.
+            return Err(Failure { why: FailureKind::Closed, ..failure });
+        }
+        let needs_exchange = check.send.is_some() || !check.wanted.texts.is_empty();
+        if certificate_fails || (has_certificate && !needs_exchange) {
+            return Ok(false);
+        }
+        Err(failure)
+    }
+
+    /// Sends `text`. A write error is only logged in the verbose trace, because the check will detect
+    /// the missing response anyway.
+    fn send(&mut self, client: &mut InteractiveConnection, text: &[u8]) {
+        let quoted_text = quoted(text, RESPONSE_BYTES_MAX);
+        match client.connection.send(text) {
+            Ok(()) => self.trace(format_args!("sent {quoted_text}")),
+            Err(error) => self.trace(format_args!("sent {quoted_text}: {error}")),
+        }
+    }
+
+    /// Reads until the response matches or can no longer match.
+    fn receive(&mut self, client: &mut InteractiveConnection) -> Result<(), Failure> {
+        let Probe { check, deadline, .. } = *self;
+        let mut response = Vec::new();
+        loop {
+            let idle_deadline =
+                if response.is_empty() { deadline } else { clock::mono().after(IDLE_TIMEOUT) };
+            client.connection.stream.deadline = deadline.min(idle_deadline);
+            let received = match client.connection.receive() {
+                Ok(received) if !received.is_empty() => received,
+                end => {
+                    let failure = end_of_response(check, &response, end.err());
+                    self.trace(format_args!("end of response"));
+                    return Err(failure);
                 }
             };
-            match verdict {
-                Some(true) => {
-                    trace.add(format_args!("response accepted"));
-                    return Ok(());
+            self.trace(format_args!("received {}", quoted(&received, RESPONSE_BYTES_MAX)));
+            for chunk in received.chunks(CHUNK_BYTES) {
+                let is_first = response.is_empty();
+                response.extend_from_slice(chunk);
+                let verdict = if check.bytes_max > 0 && response.len() >= check.bytes_max {
+                    // The response has reached `--maxbytes`. Mimic `check_tcp`, which then ignores the
+                    // content: the check passes if the first chunk alone reached the limit, and fails
+                    // otherwise.
+                    Some(is_first)
+                } else {
+                    match check.wanted.evaluate(&response) {
+                        None if response.len() >= RESPONSE_BYTES_MAX => Some(false),
+                        verdict => verdict,
+                    }
+                };
+                match verdict {
+                    Some(true) => {
+                        self.trace(format_args!("response accepted"));
+                        return Ok(());
+                    }
+                    Some(false) => {
+                        return Err(unexpected(check, &response, FailureKind::Mismatch, ""));
+                    }
+                    None => {}
                 }
-                Some(false) => return Err(unexpected(check, &response, FailureKind::Mismatch, "")),
-                None => {}
             }
+        }
+    }
+
+    /// Adds a timestamped step to the trace, if `--verbose` is set.
+    fn trace(&mut self, step: fmt::Arguments) {
+        if self.check.is_verbose {
+            let spent = clock::mono().since(self.start).as_secs_f64();
+            // Escape `|`, which monitoring systems would take as the start of the performance data.
+            self.result.steps += &format!("{spent:.6} s: {step}\n").replace('|', "\\x7c");
         }
     }
 }
