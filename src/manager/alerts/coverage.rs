@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use crate::base::json::object_fields;
-use crate::base::text::format_list;
+use crate::base::text::{format_list, limit_lines};
 use crate::base::units::format_incident_length;
 use crate::manager::board::{BlindSpot, Visibility};
 use crate::manager::evaluate::blindness::Blindness;
@@ -256,11 +256,7 @@ impl AgentReview {
         if parts.is_empty() {
             return format!("{agent} has no unchecked targets left");
         }
-        let omitted = parts.len().saturating_sub(INCIDENTS_NAMED_MAX);
-        if omitted > 0 {
-            parts.truncate(INCIDENTS_NAMED_MAX);
-            parts.push(format!("and {omitted} more"));
-        }
+        limit_lines(&mut parts, INCIDENTS_NAMED_MAX, |omitted| format!("and {omitted} more"));
         parts.join("; ")
     }
 }

@@ -3,25 +3,18 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use super::state::{Notified, ReceiverState, covers};
+use super::Receiver;
+use super::state::{Notified, covers};
 use crate::manager::alerts::coverage::{AgentReview, Observer, Review};
 use crate::manager::board::{AlertSource, BlindSpot, Visibility, VisibleTrouble};
 use crate::manager::evaluate::blindness::Blindness;
 use crate::model::alert::{
-    AlertEvent, AlertRule, Change, Condition, EventKind, Notification, PayloadFormat, Subject,
-    TimedCondition,
+    AlertEvent, Change, Condition, EventKind, Notification, PayloadFormat, Subject, TimedCondition,
 };
 use crate::model::config::Selection;
 use crate::model::{Name, Wall};
 
-/// A read-only view of what a receiver is subscribed to and what it already knows.
-pub(super) struct Comparison<'r> {
-    pub rule: &'r AlertRule,
-    pub part: &'r Selection,
-    pub state: &'r ReceiverState,
-}
-
-impl Comparison<'_> {
+impl Receiver {
     /// Returns the changes to report to the receiver. Considers every target, agent or other
     /// subject that has a problem now, or had one when it was last reported to this receiver.
     /// `finished_outages` holds the outages that have ended but have not been reported yet.
@@ -72,7 +65,7 @@ impl Comparison<'_> {
 
     /// Returns whether `message` says something that is no longer true, or is about a problem that
     /// has been muted since.
-    pub(super) fn is_overtaken(
+    pub(super) fn is_no_longer_true(
         &self,
         source: &impl AlertSource,
         message: &Notification,
@@ -214,7 +207,7 @@ impl Comparison<'_> {
     ) -> VisibleTrouble {
         match subject {
             Subject::Agent(agent) if is.condition == Condition::Trouble => {
-                source.visible_trouble(agent, self.part)
+                source.visible_trouble(agent, &self.part)
             }
             _ => VisibleTrouble::All,
         }
@@ -310,10 +303,8 @@ impl Comparison<'_> {
             let subject = Subject::Coverage(agent.clone());
             let notified = self.last_certain_notification(&subject, current, observer.now);
             if review.has_news() || self.is_news(notified, current, observer.now) {
-                changes.push((
-                    Change::new(subject, notified.timed(), current),
-                    review.text(agent, observer),
-                ));
+                let change = Change::new(subject, notified.timed(), current);
+                changes.push((change, review.text(agent, observer)));
             }
         }
         changes
@@ -344,10 +335,10 @@ impl Comparison<'_> {
         // Limit the number of state changes in this message. The rest go into the next one.
         wanted.truncate(self.rule.events_max());
         let mut events: Vec<AlertEvent> =
-            wanted.into_iter().map(|change| source.event_for(change, self.part)).collect();
+            wanted.into_iter().map(|change| source.event_for(change, &self.part)).collect();
         let mut finished_outages: Vec<AlertEvent> = finished_outages
             .into_iter()
-            .map(|outage| source.event_for(outage.change, self.part))
+            .map(|outage| source.event_for(outage.change, &self.part))
             .collect();
         let all_outages = finished_outages.clone();
         finished_outages.retain(|outage| self.needs_own_entry(outage, &all_outages, &events));
@@ -357,13 +348,13 @@ impl Comparison<'_> {
             if has_ended && !event.is_past() && self.is_unheard(event) {
                 // This is a recovery if the first message arrived, and the whole story if not.
                 let outage = Change { on: EventKind::Down, ..event.change.clone() };
-                event.text = source.event_for(outage, self.part).text;
+                event.text = source.event_for(outage, &self.part).text;
                 continue;
             }
             if let Some(text) = texts.get(&event.subject) {
                 event.text.clone_from(text);
             }
-            for detail in source.site_details(event, self.part) {
+            for detail in source.site_details(event, &self.part) {
                 event.text += &format!("; {detail}");
             }
         }
@@ -410,7 +401,7 @@ impl Comparison<'_> {
     }
 
     /// Returns whether the receiver is subscribed to events about `subject`.
-    pub(super) fn concerns(&self, subject: &Subject) -> bool {
+    pub fn concerns(&self, subject: &Subject) -> bool {
         match subject {
             Subject::Certificate(_) if !self.wants(EventKind::Certificate) => false,
             Subject::Locations(_) if !self.wants(EventKind::Partly) => false,
@@ -421,7 +412,7 @@ impl Comparison<'_> {
                 self.wants(EventKind::Agent) && self.part.has_agent(name)
             }
             Subject::Receiver(_) | Subject::Export(_) | Subject::FleetFile(_) => {
-                self.wants(EventKind::Agent) && *self.part == Selection::default()
+                self.wants(EventKind::Agent) && self.part == Selection::default()
             }
             Subject::Coverage(_) => self.wants(EventKind::Agent),
             Subject::Manager(_) => self.wants(EventKind::Alive),

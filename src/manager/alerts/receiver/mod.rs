@@ -27,7 +27,6 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use self::comparison::Comparison;
 use self::identities::Routing;
 use self::state::is_site_problem;
 pub use self::state::{Notified, ReceiverState};
@@ -269,7 +268,7 @@ impl Receiver {
     fn abandon_outdated_message(&mut self, source: &impl AlertSource, now: Wall) {
         let replaceable = self.state.in_flight.as_ref().filter(|_| !self.rule.tracks_messages());
         self.is_overtaken =
-            replaceable.is_some_and(|message| self.comparison().is_overtaken(source, message, now));
+            replaceable.is_some_and(|message| self.is_no_longer_true(source, message, now));
         if self.is_outdated(now) {
             if self.is_unsent {
                 self.state.in_flight = None;
@@ -304,23 +303,22 @@ impl Receiver {
     /// Compares the current state with what the receiver has been told, and reviews its incidents.
     fn find_news(&mut self, source: &impl AlertSource, now: Wall) -> News {
         let mut incidents = std::mem::take(&mut self.state.incidents);
-        let comparison = self.comparison();
-        let finished_outages = comparison.unreported_outages(source);
-        let mut differences = comparison.differences(source, &finished_outages, now);
+        let finished_outages = self.unreported_outages(source);
+        let mut differences = self.differences(source, &finished_outages, now);
         let other_agents = coverage::other_agents();
-        let spots = comparison.blind_spots(source, &other_agents);
-        let visibility = |target: &Name| comparison.visibility(source, target);
+        let spots = self.blind_spots(source, &other_agents);
+        let visibility = |target: &Name| self.visibility(source, target);
         let group_wait = self.rule.group_wait;
         let title = |target: &Name| source.title_of(target);
         let observer =
             Observer { spots: &spots, sight: &visibility, title: &title, group_wait, now };
         let review = coverage::review(&mut incidents, &observer);
         let mut texts = HashMap::new();
-        for (change, text) in comparison.coverage_changes(&review, &observer) {
+        for (change, text) in self.coverage_changes(&review, &observer) {
             texts.insert(change.subject.clone(), text);
             differences.push(change);
         }
-        let renewals = comparison.renewals(&differences, now);
+        let renewals = self.renewals(&differences, now);
         let renewed = renewals.iter().map(|change| change.subject.clone()).collect();
         differences.extend(renewals);
         self.apply_review(incidents, &review, now);
@@ -351,7 +349,7 @@ impl Receiver {
     ) {
         let News { differences, finished_outages, last_outage_no, texts, renewed, review } = news;
         let (mut events, unwanted) =
-            self.comparison().pick_events(source, differences, &texts, finished_outages);
+            self.pick_events(source, differences, &texts, finished_outages);
         for event in events.iter_mut().filter(|event| renewed.contains(&event.subject)) {
             event.text = self.state.last_summary(event);
         }
@@ -436,8 +434,9 @@ impl Receiver {
         } else if groups_bursts && message.events.len() >= BURST_MIN {
             self.paused_until = Some(now.after(BURST_WAIT));
         }
-        let incidents = self.state.incidents_after(&message.events, review);
-        self.state.put_in_flight(message, last_outage_no, incidents);
+        self.state.incidents_in_flight = self.state.incidents_after(&message.events, review);
+        self.state.ended_in_flight = last_outage_no;
+        self.state.in_flight = Some(message);
         self.delivery = Delivery::Waiting { until: now };
         self.is_unsent = true;
     }
@@ -478,11 +477,8 @@ impl Receiver {
     /// Returns when the receiver will stop collecting changes into one message (the `group_wait`
     /// period). Returns `None` if it isn't collecting any, or if a message is in flight.
     pub fn waits_until(&self) -> Option<Wall> {
-        if self.waiting_since.is_some() && self.delivery == Delivery::Idle {
-            Some(self.due_at)
-        } else {
-            None
-        }
+        let is_grouping = self.waiting_since.is_some() && self.delivery == Delivery::Idle;
+        is_grouping.then_some(self.due_at)
     }
 
     /// Returns when the next reminder or the next "target can't be checked" alert is due, whichever
@@ -570,15 +566,6 @@ impl Receiver {
             && !message.events.iter().all(|event| self.ignores_quiet_hours(event));
         let age = Duration::from_millis(message.at.0.abs_diff(now.0));
         is_held || self.is_overtaken || age >= MESSAGE_LIFETIME
-    }
-
-    /// Returns whether the receiver is subscribed to events about `subject`.
-    pub fn concerns(&self, subject: &Subject) -> bool {
-        self.comparison().concerns(subject)
-    }
-
-    fn comparison(&self) -> Comparison<'_> {
-        Comparison { rule: &self.rule, part: &self.part, state: &self.state }
     }
 }
 

@@ -126,19 +126,6 @@ object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flig
     opened or BTreeMap::new());
 
 impl ReceiverState {
-    /// Puts `message` in flight. Once it is delivered, the receiver knows of the finished outages up
-    /// to `last_outage_no` and of the open `incidents`.
-    pub(super) fn put_in_flight(
-        &mut self,
-        message: Notification,
-        last_outage_no: Option<u64>,
-        incidents: Vec<Incident>,
-    ) {
-        self.in_flight = Some(message);
-        self.ended_in_flight = last_outage_no;
-        self.incidents_in_flight = incidents;
-    }
-
     /// Clears the message in flight and records its contents as reported.
     pub(super) fn mark_delivered(&mut self, rule: &AlertRule) {
         let Some(message) = self.in_flight.take() else {
