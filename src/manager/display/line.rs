@@ -58,21 +58,17 @@ pub(crate) fn line_hints(agent: &AgentStatus) -> Vec<&'static str> {
 /// Returns what else is known about the site, such as its last addresses and its note, each with a
 /// label. They are untrusted text.
 pub(crate) fn line_facts(agent: &AgentStatus) -> Vec<(&'static str, String)> {
+    let line = &agent.line;
     let mut facts = Vec::new();
-    facts.extend(
-        describe_quality(&agent.line.manager_path).map(|text| ("Path to the manager", text)),
-    );
-    if let Some(family) = agent.line.dead_family {
+    facts.extend(describe_quality(&line.manager_path).map(|text| ("Path to the manager", text)));
+    if let Some(family) = line.dead_family {
         facts.push(("IP families", format!("IPv{family} is down, and the other family works")));
     }
-    if agent.line.state == LineState::Degraded && agent.line.place != LossPlace::Line {
-        facts.push((
-            "Packet loss",
-            format!("in the {}", agent.line.place.describe(agent.name.as_str())),
-        ));
+    if line.state == LineState::Degraded && line.place != LossPlace::Line {
+        facts.push(("Packet loss", format!("in the {}", line.place.describe(agent.name.as_str()))));
     }
     for (label, address) in
-        [("Public address", agent.line.public_address), ("Provider's router", agent.line.provider)]
+        [("Public address", line.public_address), ("Provider's router", line.provider)]
     {
         facts.push((label, address.map_or("unknown".to_string(), |address| address.to_string())));
     }

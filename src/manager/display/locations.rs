@@ -245,7 +245,7 @@ fn merge_cells(cells: &[&Cell]) -> Option<Cell> {
         return Some(first.clone());
     }
     if cells.iter().all(|cell| cell.class == first.class) {
-        return Some(Cell { class: first.class, us: None, text: first.class.to_string() });
+        return Some(Cell::with_text(first.class, first.class.as_str()));
     }
     let up = cells.iter().filter(|cell| cell.us.is_some() || cell.class == StateClass::Up).count();
     Some(Cell { class: StateClass::Slow, us: None, text: format!("{up} of {} up", cells.len()) })

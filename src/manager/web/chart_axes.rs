@@ -104,7 +104,7 @@ impl TimeAxis {
                 class,
                 format_args!("{x:.1}"),
                 y,
-                format.label(zone.local(at))
+                format(zone.local(at))
             );
         }
         out
@@ -136,23 +136,8 @@ impl LatencyAxis {
     }
 }
 
-/// The format of a label on the time axis.
-#[derive(Clone, Copy)]
-enum TimeFormat {
-    Clock,
-    Weekday,
-    Date,
-}
-
-impl TimeFormat {
-    fn label(self, time: LocalTime<'_>) -> String {
-        match self {
-            TimeFormat::Clock => time.minute(),
-            TimeFormat::Weekday => time.date().weekday().to_string(),
-            TimeFormat::Date => time.date().day_and_month(),
-        }
-    }
-}
+/// Formats a label of the time axis.
+type TimeFormat = fn(LocalTime<'_>) -> String;
 
 /// Chooses the time between labels, in milliseconds, and their format.
 fn time_step(span_ms: u64) -> (u64, TimeFormat) {
@@ -161,13 +146,13 @@ fn time_step(span_ms: u64) -> (u64, TimeFormat) {
 
     for minutes in [1, 2, 5, 10, 30, 60, 240] {
         if span_ms < TIME_LABELS_MAX * minutes * MINUTE_MS {
-            return (minutes * MINUTE_MS, TimeFormat::Clock);
+            return (minutes * MINUTE_MS, |time| time.minute());
         }
     }
     if span_ms < TIME_LABELS_MAX * DAY_MS {
-        return (DAY_MS, TimeFormat::Weekday);
+        return (DAY_MS, |time| time.date().weekday().to_string());
     }
-    (5 * DAY_MS, TimeFormat::Date)
+    (5 * DAY_MS, |time| time.date().day_and_month())
 }
 
 /// Returns the grid spacing in microseconds: the smallest of 10, 20, 30, 50, 100 and so on that makes

@@ -40,13 +40,10 @@ pub fn render(
     let mut outage_bands = Html::default();
     let mut backup_bands = Html::default();
     for SiteIncident { kind, from, until, .. } in incidents {
+        let band = |class| time_axis.band(*from, *until, class, LOSS_BOTTOM);
         match kind {
-            IncidentKind::Outage(_) => {
-                outage_bands += time_axis.band(*from, *until, "down", LOSS_BOTTOM)
-            }
-            IncidentKind::Backup => {
-                backup_bands += time_axis.band(*from, *until, "muted", LOSS_BOTTOM)
-            }
+            IncidentKind::Outage(_) => outage_bands += band("down"),
+            IncidentKind::Backup => backup_bands += band("muted"),
             IncidentKind::Degraded(..) => {}
         }
     }

@@ -34,9 +34,10 @@ use std::time::Duration;
 use self::page::Page;
 use self::public_names::DisplayNames;
 use self::query::{Query, Topic};
-use self::view::{ListedTarget, Schedule, View};
+use self::view::{ListedTarget, View};
 use crate::agent::heartbeat_route::HeartbeatRoute;
 use crate::base::error::{self, Error};
+use crate::sys::threads::lock;
 
 use crate::manager::board::Snapshot;
 use crate::manager::history::trends::Trends;
@@ -143,7 +144,7 @@ impl Web {
 
     /// Returns the display names for the current fleet, or for one of its groups.
     fn names(&self, group: Option<&Name>) -> Arc<DisplayNames> {
-        let mut cache = self.names.lock().expect("the name cache is not poisoned");
+        let mut cache = lock(&self.names);
         let fleet = self.core.fleet();
         if !Arc::ptr_eq(&cache.fleet, &fleet) {
             *cache = NameCache { fleet: Arc::clone(&fleet), by_group: HashMap::new() };
@@ -188,7 +189,7 @@ impl Web {
     /// Returns a snapshot of the data that is visible at the access level `grant`. A cached
     /// snapshot is reused if it is recent enough.
     fn view(&self, grant: &Grant) -> Arc<View> {
-        let mut views = self.views.lock().expect("the view cache is not poisoned");
+        let mut views = lock(&self.views);
         let now = clock::mono();
         views.retain(|view| now.since(view.created) < VIEW_LIFETIME);
         if let Some(view) = views.iter().find(|view| view.grant == *grant) {
@@ -203,7 +204,7 @@ impl Web {
     /// later response shows data older than this snapshot.
     fn full_snapshot(&self, view: &View) -> Snapshot {
         let snapshot = self.core.snapshot(view.now);
-        self.views.lock().expect("the view cache is not poisoned").clear();
+        lock(&self.views).clear();
         snapshot
     }
 }

@@ -52,10 +52,6 @@ impl Cursor {
         let target = parts.next()?.parse().ok()?;
         window.contains(from).then_some(Cursor { window, from, target })
     }
-
-    fn to_text(&self) -> String {
-        format!("{}.{}.{}.{}", self.window.from.0, self.window.until.0, self.from.0, self.target)
-    }
 }
 
 /// Handles `/api/v1/outages`, with a query such as `?target=web&since=7d`. With `sites=true`, it also
@@ -109,8 +105,9 @@ pub fn api(web: &Web, view: &View, request: &Request) -> Result {
 
 /// Returns the link to the outages that follow `last`.
 fn next_page(request: &Request, window: Span, last: &Outage) -> String {
-    let cursor = Cursor { window, from: last.from, target: last.target.clone() };
-    let mut link = format!("{}?cursor={}", request.path, percent_encode(&cursor.to_text()));
+    // This is the form that `Cursor::parse` reads.
+    let cursor = format!("{}.{}.{}.{}", window.from.0, window.until.0, last.from.0, last.target);
+    let mut link = format!("{}?cursor={}", request.path, percent_encode(&cursor));
     if let Some(target) = request.query("target") {
         link += &format!("&target={}", percent_encode(target));
     }

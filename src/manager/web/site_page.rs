@@ -87,20 +87,13 @@ fn add_verdict(page: &mut Page, view: &View, agent: &AgentStatus) {
     };
 
     let mut parts = Vec::new();
-    parts.extend(
-        agent
-            .line
-            .since
-            .map(|since| format!("For {}", format_elapsed_coarse(view.now.since(since)))),
-    );
+    if let Some(since) = agent.line.since {
+        parts.push(format!("For {}", format_elapsed_coarse(view.now.since(since))));
+    }
     parts.extend(agent.notes(view.now));
     parts.extend(line_hints(agent).into_iter().map(str::to_string));
-    page.add_verdict(
-        line_class(agent),
-        heading,
-        ("p", Html::default()),
-        if parts.is_empty() { Html::default() } else { element("p", parts.join(" · ")) },
-    );
+    let notes = if parts.is_empty() { Html::default() } else { element("p", parts.join(" · ")) };
+    page.add_verdict(line_class(agent), heading, ("p", Html::default()), notes);
 }
 
 fn statistics(view: &View, agent: &AgentStatus, age: Duration) -> [Html; 5] {
@@ -144,12 +137,8 @@ fn incident_list(
             length += ", ongoing";
         }
         let path = incident.describe_path().map(|path| element("small", path));
-        items += list_item(
-            class,
-            start,
-            element("time", length),
-            Html::text(incident.describe()) + path.unwrap_or_default(),
-        );
+        let text = Html::text(incident.describe()) + path.unwrap_or_default();
+        items += list_item(class, start, element("time", length), text);
     }
     let mut list =
         list_or_message("inc", items, &format!("None in {}.", format_window(DAYS.into(), age)));

@@ -2,7 +2,7 @@
 //! site is the location of one agent.
 
 use super::View;
-use super::components::{format_uptime, list_item, time_element};
+use super::components::{format_uptime, list_item, site_link, time_element};
 use super::outages::RECENT;
 use super::page::Page;
 use crate::base::html::{Html, element, html};
@@ -66,7 +66,7 @@ fn outage_item(view: &View, site: &SiteReport, outage: &SiteOutage) -> Html {
         text += ", ongoing";
         class = StateClass::Down;
     }
-    let name = html!("<a class=\"i\" href=\"site/{}\">{}</a>", site.name, site.name);
+    let name = site_link(&site.name, "i", &site.name);
     list_item(class, name, time_element(outage.from, view.now, &view.zone), text)
 }
 
@@ -74,7 +74,7 @@ fn outage_item(view: &View, site: &SiteReport, outage: &SiteOutage) -> Html {
 /// that agent's outages in `sites`. The list of outages then already covers the recovery.
 pub fn is_listed(change: &Change, sites: &[SiteReport]) -> bool {
     let Subject::Agent(agent) = &change.subject else { return false };
-    let span = Span { from: change.was.since, until: change.is.since };
+    let span = change.previous_span();
     let mut outages =
         sites.iter().filter(|site| site.name == *agent).flat_map(|site| &site.outages);
     outages.any(|outage| outage.within(span).is_some())

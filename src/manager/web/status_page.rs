@@ -610,12 +610,8 @@ fn add_group_heading(page: &mut Page, table: &Table<'_>, query: &Query, group: &
     let [day, month] = table.uptime_cells(&uptime);
     let strip = table.combined_strip(&uptime, names);
     let cells = [("span", heading), ("span", day), ("span", month), ("span class=\"g\"", strip)];
-    page.add_live_element(
-        &format!("g-{name}"),
-        failure.map_or("", StateClass::as_str),
-        "summary",
-        &cells,
-    );
+    let class = failure.map_or("", StateClass::as_str);
+    page.add_live_element(&format!("g-{name}"), class, "summary", &cells);
 }
 
 /// Describes a group whose targets all have the same kind of failure, `class`. For example:

@@ -11,10 +11,10 @@ use super::components::{
 use super::page::Page;
 use super::query::Query;
 use super::status_page::{HOUR, needs_attention};
-use super::{ListedTarget, Result, Schedule, View, latency_chart, not_found, outages};
+use super::{ListedTarget, Result, View, latency_chart, not_found, outages};
 use crate::base::html::{Html, element, html};
 use crate::base::text::truncate;
-use crate::base::units::{format_duration, format_spaced_length};
+use crate::base::units::format_spaced_length;
 use crate::manager::board::{OverallStatus, RowStatus, State, TargetStatus};
 use crate::manager::display::locations::{StateClass, class, describe_missing_agents};
 use crate::manager::evaluate::certificate::describe;
@@ -269,13 +269,8 @@ fn details(view: &View, status: &TargetStatus<'_>, target: &ListedTarget) -> Htm
         out += html!("<dt>Certificate</dt><dd>{}; issued by {}; {}</dd>", validity, issuer, trust);
     }
 
-    out += match view.schedule(target) {
-        Schedule::Heartbeat(timing) => html!("<dt>Heartbeat</dt><dd>{}</dd>", timing.to_string()),
-        Schedule::Probe { interval, timeout } => {
-            let [interval, timeout] = [interval, timeout].map(format_duration);
-            html!("<dt>Probe</dt><dd>every {}, timeout {}</dd>", interval, timeout)
-        }
-    };
+    let (heading, schedule) = view.describe_schedule(target);
+    out += element("dt", heading) + element("dd", schedule);
 
     if view.title_of(status.name) != status.name.as_str() {
         out += html!("<dt>Name</dt><dd>{}</dd>", status.name);

@@ -7,7 +7,6 @@
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::Duration;
 
 use super::components::UptimeSummary;
 use super::page::Page;
@@ -16,6 +15,7 @@ use super::query::Query;
 use super::strip::Scale;
 use super::{Result, Web, bad_request, history_unread, not_found};
 use crate::base::time_zone::Zone;
+use crate::base::units::format_duration;
 use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{AgentStatus, OverallStatus, RowStatus, State, TargetStatus};
 use crate::manager::display::locations::{StateClass, class};
@@ -29,7 +29,7 @@ use crate::manager::history::window::Outage;
 use crate::manager::runtime::Core;
 use crate::model::alert::Change;
 use crate::model::config::{Fleet, FleetTarget, Selection};
-use crate::model::heartbeat::{JobRun, Timing};
+use crate::model::heartbeat::JobRun;
 use crate::model::maintenance::{AGENT, GROUP, Pattern, Span};
 use crate::model::stats::charts::{Probes, Series};
 use crate::model::wording::RunResult;
@@ -104,12 +104,6 @@ impl OperatorView {
     pub fn config(&self, target: &ListedTarget) -> &FleetTarget {
         &self.fleet.targets[target.position.index]
     }
-}
-
-/// How often a target is checked.
-pub enum Schedule {
-    Probe { interval: Duration, timeout: Duration },
-    Heartbeat(Timing),
 }
 
 impl View {
@@ -227,13 +221,15 @@ impl View {
         Some(self.operator.as_ref()?.config(target).full_address().to_string())
     }
 
-    pub fn schedule(&self, target: &ListedTarget) -> Schedule {
+    /// Describes when the target is checked, as a heading and a text.
+    pub fn describe_schedule(&self, target: &ListedTarget) -> (&'static str, String) {
         let config = self.config(target);
         if let Some(timing) = config.kind.timing() {
-            return Schedule::Heartbeat(timing);
+            return ("Heartbeat", timing.to_string());
         }
         let settings = self.names.fleet.resolved(config);
-        Schedule::Probe { interval: settings.interval, timeout: settings.timeout }
+        let [interval, timeout] = [settings.interval, settings.timeout].map(format_duration);
+        ("Probe", format!("every {interval}, timeout {timeout}"))
     }
 
     /// Returns the name on the public page of the target that the fleet file or this view calls
