@@ -18,6 +18,7 @@ use crate::net::stream::TimedStream;
 use crate::net::tls::{self, Chain, Client, Offer, TlsSession};
 use crate::sys::clock;
 use crate::sys::files;
+use crate::sys::threads::lock;
 
 /// Maximum number of bytes returned by one read without TLS.
 const READ_BYTES: usize = 4096;
@@ -145,7 +146,7 @@ fn seed() -> io::Result<[u8; 32]> {
             SECRET.get_or_init(|| fresh)
         }
     };
-    let mut count = COUNT.lock().expect("connection counter lock poisoned");
+    let mut count = lock(&COUNT);
     *count += 1;
     Ok(hmac_sha256(secret, &count.to_be_bytes()))
 }

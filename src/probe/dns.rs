@@ -74,12 +74,8 @@ fn ask_address(
         Ok(response) => response,
         Err(error) => {
             let failure = Some(udp_failure(target, addr, &error)?);
-            return Ok(Finding {
-                addr,
-                tries: sent.len().max(1) as u32,
-                round_trip: None,
-                failure,
-            });
+            let tries = sent.len().max(1) as u32;
+            return Ok(Finding { addr, tries, round_trip: None, failure });
         }
     };
 

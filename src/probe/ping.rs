@@ -48,7 +48,7 @@ fn send_echoes(request: ProbeRequest<'_>, attempts: Attempts<'_>) -> Result<Find
             allowance.require(echoes(pending.len() + 1), echoes(rounds as usize * addrs.len()))?;
             let request = EchoRequest { addr: addr.ip(), timeout: deadline.since(now), ttl: None };
             let scope_id = if let SocketAddr::V6(addr) = addr { addr.scope_id() } else { 0 };
-            match Ping::start_on(scope_id, request) {
+            match Ping::start(request, scope_id) {
                 Ok(ping) => pending.push(PendingEcho { ping, addr, number }),
                 Err(error) => return to_finding(target, addr, 0, Err(error)),
             }

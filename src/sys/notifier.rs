@@ -4,6 +4,7 @@ use std::sync::{Condvar, Mutex};
 
 use crate::model::Mono;
 use crate::sys::clock;
+use crate::sys::threads::lock;
 
 /// A condition variable with a generation counter.
 ///
@@ -18,25 +19,22 @@ pub struct Notifier {
 impl Notifier {
     /// Wakes all waiting threads.
     pub fn notify(&self) {
-        *self.counter.lock().expect("mutex poisoned") += 1;
+        *lock(&self.counter) += 1;
         self.changed.notify_all();
     }
 
     /// Returns the current generation. Read it before checking for changes, and then pass it to
     /// [`Notifier::wait`].
     pub fn generation(&self) -> u64 {
-        *self.counter.lock().expect("mutex poisoned")
+        *lock(&self.counter)
     }
 
     /// Blocks until the generation counter differs from `seen`, or until `deadline`. Every
     /// notification advances the counter.
     pub fn wait(&self, seen: u64, deadline: Mono) {
-        let counter = self.counter.lock().expect("mutex poisoned");
+        let counter = lock(&self.counter);
         let timeout = deadline.since(clock::mono());
-        drop(
-            self.changed
-                .wait_timeout_while(counter, timeout, |counter| *counter == seen)
-                .expect("mutex poisoned"),
-        );
+        let woken = self.changed.wait_timeout_while(counter, timeout, |counter| *counter == seen);
+        drop(woken.expect("mutex poisoned"));
     }
 }

@@ -3,10 +3,7 @@
 use std::fmt;
 
 use super::{DAY_S, Zone, number};
-use crate::base::units::{MONTHS, Wall, civil_from_days, days_from_civil};
-
-/// The names of the weekdays, starting with Thursday, the weekday of 1970-01-01.
-const WEEKDAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
+use crate::base::units::{MONTHS, WEEKDAYS, Wall, civil_from_days, days_from_civil};
 
 const MONTH_NAMES: [&str; 12] = [
     "January",

@@ -293,13 +293,14 @@ fn parse_zone_offset_ms(zone: &str) -> Option<i64> {
 
 pub(crate) const MONTHS: [&str; 12] =
     ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
+/// The days of the week, starting with that of 1970-01-01.
+pub(crate) const WEEKDAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
 
 /// Formats an HTTP date (RFC 9110, section 5.6.7): `Sun, 06 Nov 1994 08:49:37 GMT`.
 pub fn http_date(at: Wall) -> String {
-    const DAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
     let days = at.0 / 1000 / DAY_S;
     let (year, month, day) = civil_from_days(days);
-    let weekday = DAYS[days as usize % 7];
+    let weekday = WEEKDAYS[days as usize % 7];
     let month = MONTHS[month as usize - 1];
     format!("{weekday}, {day:02} {month} {year:04} {} GMT", format_time_of_day(at))
 }

@@ -46,22 +46,18 @@ pub fn run(argv: &[String], message: &Notification, timeout: Duration, dir: &Pat
     let error_context = || format!("run {}", text::escape(&Written::Program(program).shown()));
     let deadline = clock::mono().after(timeout);
     let mut child = start(program, args, message, dir).context(error_context)?;
-    match wait(&mut child, deadline).context(error_context)? {
-        Some(status) if status.success() => Ok(()),
-        Some(status) if status.code() == Some(EXIT_NOT_FOUND) => Err(Error::new(format!(
-            "{}: {status}: it calls a program that was not found",
-            error_context()
-        ))),
-        Some(status) => Err(Error::new(format!("{}: {status}", error_context()))),
+    let problem = match wait(&mut child, deadline).context(error_context)? {
+        Some(status) if status.success() => return Ok(()),
+        Some(status) if status.code() == Some(EXIT_NOT_FOUND) => {
+            format!("{status}: it calls a program that was not found")
+        }
+        Some(status) => status.to_string(),
         None => {
             kill(&mut child);
-            Err(Error::new(format!(
-                "{}: killed after {}",
-                error_context(),
-                format_duration(timeout)
-            )))
+            format!("killed after {}", format_duration(timeout))
         }
-    }
+    };
+    Err(Error::new(format!("{}: {problem}", error_context())))
 }
 
 /// Spawns `program` in `dir`, passing it `message` in environment variables and as a line of JSON

@@ -140,10 +140,8 @@ impl Delivery<'_> {
                 return self.send_mail(mail, attempt).map_err(|failed| {
                     let server = mail.server.origin();
                     self.dialer.record_failure(failed).reworded(|text| {
-                        format!(
-                            "mail through {server}: {}",
-                            mail.server.conceal(text, self.environment)
-                        )
+                        let cause = mail.server.conceal(text, self.environment);
+                        format!("mail through {server}: {cause}")
                     })
                 });
             }

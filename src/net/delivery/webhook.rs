@@ -132,7 +132,7 @@ fn teams_connector_status(reply: &str) -> Option<u16> {
 /// Matrix requires a transaction ID at the end of the path (see "Sending events to a room" in its
 /// specification). A retry has the same ID, so the room gets the message only once.
 fn matrix_transaction(url: &HttpUrl, message: &Notification) -> Option<HttpUrl> {
-    let (path, query) = url.target.split_at(url.target.find('?').unwrap_or(url.target.len()));
+    let (path, query) = url.target.split_at(url.path().len());
     if !path.contains("/_matrix/client/") || !path.ends_with("/send/m.room.message") {
         return None;
     }

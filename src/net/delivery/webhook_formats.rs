@@ -14,6 +14,7 @@ use crate::base::units::{HttpUrl, percent_encode, timestamp};
 use crate::model::alert::{
     AlertEvent, Condition, EventKind, Labels, Notification, PayloadFormat, Subject,
 };
+use crate::net::http::reply::{JSON, TEXT};
 use crate::net::http::request::query_pairs;
 
 /// Maximum size of the message text for ntfy. This leaves a margin below ntfy's limits of 4,096
@@ -41,9 +42,6 @@ const CLOCK_SKEW_MARGIN: Duration = Duration::from_secs(30);
 /// interval at which a watchdog alert is resent, so the alert expires if two resends in a row fail
 /// to arrive.
 const ALIVE_FIRING_FOR: Duration = Duration::from_secs(600);
-
-const JSON: &str = "application/json";
-const TEXT: &str = "text/plain; charset=utf-8";
 
 /// The message format of a chat service.
 struct ChatFormat {
@@ -186,7 +184,7 @@ fn is_for_pushover(url: &HttpUrl, template: &str) -> bool {
 
 /// Returns whether `url` is that of Pushover's "Message API". The host may be a relay.
 pub(super) fn is_pushover(url: &HttpUrl) -> bool {
-    url.target.split('?').next() == Some("/1/messages.json")
+    url.path() == "/1/messages.json"
 }
 
 /// Inserts zero-width spaces so that chat services don't turn the text into mentions or links,
@@ -324,15 +322,13 @@ fn pagerduty(message: &Notification, event: &AlertEvent) -> String {
         Condition::Away | Condition::UplinkDown | Condition::Trouble => ("trigger", "error"),
         _ => ("trigger", "warning"),
     };
+    let summary = escape_and_truncate(&text::escape(&event.text), SUMMARY_LEN_MAX, String::from);
     object(|o| {
         o.str("event_action", action).str("dedup_key", &key).object("payload", |o| {
-            o.str(
-                "summary",
-                &escape_and_truncate(&text::escape(&event.text), SUMMARY_LEN_MAX, String::from),
-            )
-            .str("source", text::truncate(&source, SOURCE_LEN_MAX))
-            .str("severity", severity)
-            .str("timestamp", &timestamp(event.is.since));
+            o.str("summary", &summary)
+                .str("source", text::truncate(&source, SOURCE_LEN_MAX))
+                .str("severity", severity)
+                .str("timestamp", &timestamp(event.is.since));
         });
         if let Some(url) = &event.url {
             o.objects("links", [url], |o, url| {

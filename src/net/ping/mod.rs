@@ -70,7 +70,7 @@ pub(crate) enum PingError {
 /// request's timeout.
 pub(crate) fn echo(request: EchoRequest) -> Result<EchoOutcome, PingError> {
     let started = clock::mono();
-    let mut ping = Ping::start(request)?;
+    let mut ping = Ping::start(request, 0)?;
     loop {
         clock::sleep(child_process::poll_interval(clock::mono().since(started)));
         if let Some(outcome) = ping.poll() {
@@ -92,13 +92,9 @@ pub(crate) struct Ping {
 
 impl Ping {
     /// Spawns the `ping` program without waiting for a reply.
-    pub(crate) fn start(request: EchoRequest) -> Result<Ping, PingError> {
-        Ping::start_on(0, request)
-    }
-
-    /// Like [`Ping::start`], for a link-local destination on the interface with the index `scope_id`.
-    /// Zero selects no interface.
-    pub(crate) fn start_on(scope_id: u32, request: EchoRequest) -> Result<Ping, PingError> {
+    ///
+    /// `scope_id` selects the interface for a link-local IPv6 address, and is otherwise 0.
+    pub(crate) fn start(request: EchoRequest, scope_id: u32) -> Result<Ping, PingError> {
         let request = EchoRequest { addr: request.addr.to_canonical(), ..request };
         let deadline = clock::mono().after(request.timeout);
         let variant = Variant::of(installed::last_known(), request.addr);

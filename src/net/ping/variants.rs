@@ -158,14 +158,11 @@ impl Variant {
         arguments.extend([self.count_option.to_string(), count.to_string()]);
         // Avoid a timeout of zero, which some implementations of `ping` treat as unlimited.
         let timeout_ms = request.timeout.min(WAIT_MAX).as_millis().max(1);
-        match self.wait {
-            WaitOption::Seconds(option) => {
-                arguments.extend([option.to_string(), timeout_ms.div_ceil(1000).to_string()]);
-            }
-            WaitOption::Millis(option) => {
-                arguments.extend([option.to_string(), timeout_ms.to_string()]);
-            }
-        }
+        let (wait_option, wait) = match self.wait {
+            WaitOption::Seconds(option) => (option, timeout_ms.div_ceil(1000)),
+            WaitOption::Millis(option) => (option, timeout_ms),
+        };
+        arguments.extend([wait_option.to_string(), wait.to_string()]);
         if let Some(bytes) = self.data_bytes_min {
             arguments.extend(["-s".to_string(), bytes.to_string()]);
         }

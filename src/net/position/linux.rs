@@ -27,7 +27,7 @@ pub(super) trait Kernel {
     fn list(&self, dir: &str) -> Vec<String>;
 }
 
-struct ThisHost;
+pub(super) struct ThisHost;
 
 impl Kernel for ThisHost {
     fn read(&self, path: &str) -> Option<String> {
@@ -67,10 +67,6 @@ impl Route<'_> {
         (is_network && is_attached && !self.destination.is_multicast())
             .then(|| Cidr::new(self.destination, self.prefix_len))
     }
-}
-
-pub(super) fn read() -> Option<HostNetwork> {
-    read_from(&ThisHost)
 }
 
 pub(super) fn read_from(kernel: &dyn Kernel) -> Option<HostNetwork> {

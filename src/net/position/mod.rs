@@ -55,7 +55,7 @@ impl HostNetwork {
         if crate::sys::clock::simulated::is_on() {
             return None;
         }
-        linux::read()
+        linux::read_from(&linux::ThisHost)
     }
 
     /// Returns whether the host has a route to the internet, which a cut may remove.

@@ -142,7 +142,7 @@ impl CachedName {
 
     /// Returns whether the latest DNS answer contained any addresses.
     pub fn has_addrs(&self) -> bool {
-        matches!(self.answer, Some((DnsAnswer::Addrs(_), _)))
+        self.address_count().is_some()
     }
 
     pub(super) fn address_count(&self) -> Option<usize> {

@@ -186,13 +186,7 @@ impl Inbox {
 
     /// Reads a state file. If it is unusable, the error is logged and the heartbeat starts afresh.
     fn load(&self, hash: SecretHash) -> Option<SavedState> {
-        match self.file(hash).load() {
-            Ok(state) => state,
-            Err(error) => {
-                log::line(error);
-                None
-            }
-        }
+        self.file(hash).load().inspect_err(|error| log::line(error)).ok()?
     }
 
     fn file(&self, hash: SecretHash) -> StateFile {

@@ -95,7 +95,7 @@ pub(super) fn repeat_if_moved(
     target: &Target,
     due: Mono,
     probe: ProbeOnce<'_>,
-) -> Result<(Sample, Option<OpenConnection>), String> {
+) -> Probed {
     let started = clock::mono();
     let first = probe(due);
     if target.address.literal().is_some() {
@@ -195,11 +195,7 @@ struct Probe<'a> {
 impl Probe<'_> {
     /// Connects and runs the target's script. `offer` selects the cipher suites for any TLS
     /// handshake.
-    fn attempt(
-        &self,
-        retries: u32,
-        offer: Offer,
-    ) -> Result<(Sample, Option<OpenConnection>), String> {
+    fn attempt(&self, retries: u32, offer: Offer) -> Probed {
         let target = self.target;
         let mut sample = start_sample(target, self.due);
         let began = clock::mono();

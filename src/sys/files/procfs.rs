@@ -72,8 +72,7 @@ pub fn boot_id() -> String {
 }
 
 fn first_word(path: &str) -> Option<String> {
-    let text = String::from_utf8(read_bounded(Path::new(path), FILE_BYTES_MAX).ok()?).ok()?;
-    text.split_whitespace().next().map(str::to_string)
+    read_text(Path::new(path)).split_whitespace().next().map(str::to_string)
 }
 
 /// Returns the CPU seconds from fields 14 and 15 of `/proc/self/stat`. Field 2, the command name,

@@ -67,10 +67,9 @@ fn from_threads() -> Result<[u8; SECRET_LEN]> {
 pub fn read_keys(path: &Path) -> Result<Vec<Key>> {
     let keys = read_keys_or_empty(path)?;
     if keys.is_empty() {
-        Err(Error::new(format!("key file {}: empty", path.display())))
-    } else {
-        Ok(keys)
+        return Err(Error::new(format!("key file {}: empty", path.display())));
     }
+    Ok(keys)
 }
 
 /// Like [`read_keys`], but accepts an empty file.
@@ -227,11 +226,8 @@ impl KeyFile {
         let problem = match read {
             Ok(keys) => {
                 state.keys = keys;
-                if state.keys.is_empty() {
-                    Some(format!("key file {path} is empty: its keys are no longer valid"))
-                } else {
-                    None
-                }
+                let is_empty = state.keys.is_empty();
+                is_empty.then(|| format!("key file {path} is empty: its keys are no longer valid"))
             }
             Err(_) if !exists(&self.path) => {
                 state.keys.clear();
