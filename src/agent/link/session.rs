@@ -597,7 +597,7 @@ mod tests {
                 let terms = ProbeSettings::every(interval, Duration::from_secs(1));
                 Target::new(
                     format!("t{n}").parse().unwrap(),
-                    "192.0.2.1:80".parse().unwrap(),
+                    format!("192.0.2.{}:80", 1 + n % 3).parse().unwrap(),
                     terms,
                 )
             })
@@ -850,6 +850,56 @@ mod tests {
         site.agent.write_spool();
         drop(site);
         assert_eq!(connected_agent().0.ranges()[0].last, last);
+    }
+
+    #[test]
+    fn a_restart_recovers_held_results_but_none_that_were_released_on_a_full_disk() {
+        for are_released in [false, true] {
+            let (_time, _disk) = (time::start(1), disk::start());
+            let (mut agent, mut session) = connected_agent();
+            configure(&mut session, 3);
+            run_for(&mut agent, Duration::from_secs(20));
+            let waiting = Path::new("/a/waiting");
+            while disk::metadata(waiting).map_or(0, |file| file.bytes) == 0 {
+                assert!(clock::mono() < Mono(60_000 * MS), "no result was held");
+                time::set_mono(clock::mono().after(Duration::from_millis(10)));
+                agent.step(|_| (Duration::from_secs(1), Some(FailureKind::Timeout)));
+            }
+            if are_released {
+                disk::with(|disk| disk.fail(Path::new("/a"), Some((0, disk::Failing::Taken))));
+                run_for(&mut agent, Duration::from_secs(60));
+                disk::with(|disk| disk.fail(Path::new("/a"), None));
+            }
+            drop((agent, session));
+
+            let (agent, mut session) = connected_agent();
+            hear(&mut session, Message::Resume(vec![(agent.epoch(), 0).into()])).unwrap();
+            time::set_mono(clock::mono().after(FLUSH_DEFAULT));
+            agent.write_spool();
+            let (_, records) = session.memory().unwrap();
+            let has_failure = String::from_utf8_lossy(&records).contains(r#""ok":false"#);
+            assert_eq!(has_failure, !are_released);
+        }
+    }
+
+    #[test]
+    fn the_changed_targets_are_found_however_many_there_are() {
+        let (_time, _disk) = (time::start(1), disk::start());
+        let (mut agent, mut session) = connected_agent();
+        configure(&mut session, 1_500);
+        run_for(&mut agent, Duration::from_secs(6));
+        assert_eq!(agent.changed_after(0).len(), 1_500);
+
+        let mark = agent.last();
+        assert_eq!(agent.changed_after(mark), []);
+        for _ in 0..1_200 {
+            time::set_mono(clock::mono().after(Duration::from_millis(10)));
+            agent.step(|target| {
+                let why = (target.name.as_str() == "t7").then_some(FailureKind::Refused);
+                (Duration::from_millis(1), why)
+            });
+        }
+        assert_eq!(agent.changed_after(mark), [("t7".parse().unwrap(), true)]);
     }
 
     #[test]

@@ -88,8 +88,11 @@ impl Prober {
             drop(pool);
             if !(lines.is_empty() && pending_file.is_empty) {
                 pending_file.is_empty = lines.is_empty();
-                // Ignore a failed write, because the results are still in memory.
-                let _ = files::write_unsynced(&pending_file.path, lines.as_bytes());
+                if files::write_unsynced(&pending_file.path, lines.as_bytes()).is_err() {
+                    // The results are still in memory, but a restart must not find the previous
+                    // ones, which may have been recorded since.
+                    pending_file.is_empty = files::remove(&pending_file.path).is_ok();
+                }
             }
             drop(pending_file);
             pool = lock(&self.pool);

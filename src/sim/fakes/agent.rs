@@ -129,6 +129,11 @@ impl SimAgent {
         states.into_iter().map(|state| (state.target, state.ok)).collect()
     }
 
+    /// Returns the targets with a notable result after record `mark`, and whether each is urgent.
+    pub fn changed_after(&self, mark: u64) -> Vec<(Name, bool)> {
+        self.agent.recorder.states(&[], mark).2
+    }
+
     /// Passes on a job's successful check-in at the URL with this secret.
     pub fn check_in(&self, secret: &str) {
         self.agent.prober.receive_heartbeat(secret, CheckIn::Success);
