@@ -724,7 +724,7 @@ impl crate::probe::schedule::Schedule {
 impl crate::model::config::Fleet {
     /// Returns the targets assigned to `agent`, in their resolved form.
     pub fn targets_for(&self, agent: &crate::model::Name) -> Vec<crate::model::Target> {
-        self.resolve_all(self.probed_by(agent), &|_| None)
+        self.resolve_all(self.probed_by(agent), &|_| None).collect()
     }
 
     /// Returns the targets that `agent` probes, in fleet file order, with their rules.

@@ -71,7 +71,7 @@ impl Core {
     /// variables expanded. Heartbeat checks include the hashes of their URL secrets.
     pub(super) fn configuration_of(&self, fleet: &Fleet, entries: &[&FleetTarget]) -> Vec<Target> {
         let active = entries.iter().copied().filter(|target| !target.paused);
-        let mut targets = fleet.resolve_all(active, &environment::variable);
+        let mut targets: Vec<Target> = fleet.resolve_all(active, &environment::variable).collect();
         lock(&self.heartbeat_secrets).secrets.add_hashes(&mut targets);
         targets
     }

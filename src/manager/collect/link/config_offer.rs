@@ -48,12 +48,13 @@ impl AgentConfig {
 impl Link {
     /// Sets the agent's targets. If they have changed, they are sent to the agent once it is
     /// connected.
-    pub fn set_targets(&self, targets: Vec<Target>) {
+    pub fn set_targets(&self, mut targets: Vec<Target>) {
         let reads_only = self.current_keys().is_some_and(|keys| only_reads(keys.first()));
         // Don't hold the lock while building the configuration, because hashing a large one is
         // slow.
         let capabilities = lock(&self.inner).capabilities.clone();
-        let mut config = AgentConfig::new(targets.into(), &capabilities);
+        let mut config = AgentConfig::new(targets.drain(..).collect(), &capabilities);
+        memory::release(targets);
 
         let mut inner = lock(&self.inner);
         if inner.capabilities != capabilities {

@@ -329,7 +329,7 @@ impl Fleet {
     /// Returns the targets assigned to `agent`, in their [resolved](Fleet::resolved) form.
     #[cfg(test)]
     pub(crate) fn targets_for(&self, agent: &Name) -> Vec<Target> {
-        self.resolve_all(self.probed_by(agent), &|_| None)
+        self.resolve_all(self.probed_by(agent), &|_| None).collect()
     }
 
     /// Returns the configuration of `agent`: its targets that are not paused, with their variables
@@ -341,6 +341,7 @@ impl Fleet {
         environment: Environment<'_>,
     ) -> Vec<Target> {
         self.resolve_all(self.probed_by(agent).filter(|target| !target.paused), environment)
+            .collect()
     }
 
     /// Like [`Fleet::resolved_in`] for each of `entries`. Targets with equal settings share them.
@@ -348,15 +349,13 @@ impl Fleet {
         &self,
         entries: impl Iterator<Item = &'f FleetTarget>,
         environment: Environment<'_>,
-    ) -> Vec<Target> {
+    ) -> impl Iterator<Item = Target> {
         let mut interner = SettingsInterner::default();
-        let mut targets = Vec::new();
-        for entry in entries {
+        entries.map(move |entry| {
             let mut target = self.resolved_in(entry, environment);
             interner.intern(&mut target);
-            targets.push(target);
-        }
-        targets
+            target
+        })
     }
 
     /// Returns the targets that `agent` probes, in file order.

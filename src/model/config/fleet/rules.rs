@@ -103,7 +103,7 @@ impl Fleet {
         entries: &[&FleetTarget],
     ) -> impl Iterator<Item = MonitoredTarget> {
         let targets = self.resolve_all(entries.iter().copied(), &|_| None);
-        targets.into_iter().zip(entries).map(|(target, entry)| {
+        targets.zip(entries).map(|(target, entry)| {
             let rules = match self.catalogue.listed(&target.name) {
                 Some(known) => Versioned::clone(&known.rules),
                 None => Versioned::new(self.rules_of(entry), Vec::new()),
