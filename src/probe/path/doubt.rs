@@ -570,3 +570,32 @@ impl<T> PathMonitor<T> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn doubt(second: u64, networks: u64, evidence: Option<PathEvidence>) -> Doubt<Mono> {
+        let since = Mono(1).after(Duration::from_secs(second));
+        Doubt { since, family: Family::Any, networks, manager: false, evidence }
+    }
+
+    #[test]
+    fn a_doubt_grows_and_only_an_unproven_one_yields_to_a_later_loss_of_several_networks() {
+        let evidence = Some(PathEvidence::Provider);
+        let weak = doubt(0, 1, None);
+        let strong = Doubt { manager: true, ..doubt(0, 3, evidence) };
+        for (first, second, expected) in [
+            (weak, Doubt { manager: true, ..doubt(60, 3, evidence) }, strong),
+            (strong, doubt(60, 1, None), strong),
+            (weak, doubt(61, 1, None), weak),
+            (weak, doubt(61, 2, None), doubt(61, 2, None)),
+            (strong, doubt(61, 4, None), strong),
+        ] {
+            let mut outlook = Outlook::default();
+            outlook.raise(first);
+            outlook.raise(second);
+            assert_eq!(outlook.doubt, Some(expected), "{first:?}, then {second:?}");
+        }
+    }
+}

@@ -650,3 +650,31 @@ impl Count {
         is_new_network
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_manager_is_lost_only_after_more_than_a_missed_keepalive_or_ping() {
+        for (what, port, is_heard, failures, expected) in [
+            ("a missed keepalive", 7000, false, 0, false),
+            ("a failed connection", 7000, true, 1, true),
+            ("a failed connection to a web port", 443, true, 1, false),
+            ("a missed keepalive of a manager that dials", 0, false, 0, false),
+            ("a missed keepalive and a missed ping", 0, false, 1, true),
+            ("two missed pings", 0, true, 2, false),
+            ("three missed pings", 0, true, 3, true),
+        ] {
+            let end = FarEnd::new([192, 0, 2, 1].into(), port, MANAGER_HOST, Mono(1));
+            let mut manager =
+                Manager { end, heard_at: is_heard.then_some(Mono(1)), answers_echo: true };
+            for _ in 0..failures {
+                manager.end.fail(Mono(2), false);
+            }
+            assert_eq!(manager.is_lost(), expected, "{what}");
+            manager.end.reset();
+            assert!(!manager.is_lost(), "{what}");
+        }
+    }
+}

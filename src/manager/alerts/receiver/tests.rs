@@ -1,13 +1,14 @@
 //! Scripted tests: each changes the states of targets and agents and lists the expected alerts.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::*;
 use crate::base::error::{Error, ErrorKind};
 use crate::base::json::{self, Field};
 use crate::manager::board::{BlindSpot, Visibility};
 use crate::model::alert::{Condition, PayloadFormat, TimedCondition};
-use crate::model::config::{Catalogue, KeyRule, parse_fleet};
+use crate::model::config::{Catalogue, FORGOTTEN, KeyRule, parse_fleet};
 use crate::net::delivery::{Attempt, Receipt, RefusedRecipient};
 use crate::net::http::{DeliveryError, Retry};
 
@@ -1065,4 +1066,100 @@ fn only_a_new_destination_ends_the_wait_for_a_retry() {
     let corrected = AlertRule { way: DeliveryMethod::Run(vec!["./other".to_string()]), ..rule() };
     play.receiver.set_rule(&corrected, Selection::default());
     assert_eq!(play.until(181), ["db down<up"]);
+}
+
+fn rule_with_format(body: PayloadFormat) -> AlertRule {
+    let url = "http://127.0.0.1:9/".parse().unwrap();
+    AlertRule { way: DeliveryMethod::Webhook { url, body }, ..rule() }
+}
+
+/// Returns the state of a receiver that was notified at second 1 that `down` is down.
+fn notified_of(down: &str) -> ReceiverState {
+    let known = state::Notified::new(Condition::Down.since(at(1)), at(1));
+    let notified = BTreeMap::from([(subject(down), known)]);
+    ReceiverState { notified, named_at: Some(at(1)), ..ReceiverState::default() }
+}
+
+/// Returns a catalogue in which `targets` replace `db` of the group `shop` at second 2.
+fn catalogue_after(targets: &str) -> Arc<Catalogue> {
+    let mut catalogue = Arc::<Catalogue>::default();
+    for (second, targets) in [(1, r#"{"name":"db","address":"h:1","group":"shop"}"#), (2, targets)]
+    {
+        let text = format!(r#"{{"targets":[{targets}]}}"#);
+        let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+        catalogue = catalogue.updated(&fleet, at(second));
+    }
+    catalogue
+}
+
+fn renamed_in(group: &str) -> Arc<Catalogue> {
+    catalogue_after(&format!(r#"{{"name":"sql","was":"db","address":"h:1","group":"{group}"}}"#))
+}
+
+#[test]
+fn labels_are_kept_only_for_the_open_problems_of_a_receiver_with_incidents() {
+    let paging = rule_with_format(PayloadFormat::PagerDuty);
+    for (rule, expected) in [(&paging, vec![subject("web")]), (&rule(), vec![])] {
+        let mut state = notified_of("db");
+        state.sync_opened(&paging, &name("host"));
+        state.notified = notified_of("web").notified;
+        state.sync_opened(rule, &name("host"));
+        assert_eq!(state.opened.into_keys().collect::<Vec<_>>(), expected);
+    }
+}
+
+#[test]
+fn a_problem_follows_a_rename_unless_that_leaks_a_name_or_merges_incidents() {
+    let shop = Selection::of_group(&name("shop"));
+    let all = Selection::default();
+    let forgotten = catalogue_after("").forgetting(&["db".parse().unwrap()], &[], at(3));
+    for (catalogue, audience, format, expected) in [
+        (&*renamed_in("shop"), &shop, PayloadFormat::PagerDuty, "sql"),
+        (&*renamed_in("bank"), &all, PayloadFormat::Json, "sql"),
+        (&*renamed_in("bank"), &shop, PayloadFormat::Json, "db"),
+        (&forgotten, &all, PayloadFormat::PagerDuty, "db"),
+        (&forgotten, &all, PayloadFormat::Json, FORGOTTEN),
+    ] {
+        let mut state = notified_of("db");
+        state.apply_renames(&rule_with_format(format), audience, catalogue);
+        assert_eq!(state.notified, notified_of(expected).notified);
+    }
+}
+
+#[test]
+fn a_rename_in_the_receivers_state_is_saved_once() {
+    let text =
+        br#"{"agent":"a","cause":"away","reason":"","since":1,"notified_at":1,"targets":["db"]}"#;
+    let incidents = vec![Field::read(&json::parse(text).unwrap()).unwrap()];
+    let latest = Some(vec![(name("db"), notified_of("db").notified[&subject("db")])]);
+    let empty = ReceiverState { named_at: Some(at(1)), ..ReceiverState::default() };
+    let catalogue = renamed_in("shop");
+    let all = Selection::default();
+    for (mut state, has_name) in [
+        (ReceiverState { incidents, ..empty.clone() }, true),
+        (ReceiverState { latest, ..empty.clone() }, true),
+        (empty, false),
+    ] {
+        assert_eq!(state.apply_renames(&rule(), &all, &catalogue), has_name, "{state:?}");
+        assert_eq!(state.json().contains(r#""sql""#), has_name, "{state:?}");
+        assert!(!state.apply_renames(&rule(), &all, &catalogue), "{state:?}");
+    }
+}
+
+#[test]
+fn a_late_outage_of_a_site_is_known_only_if_it_overlaps_a_reported_one() {
+    let site_problems = vec![(subject("agent-1"), (at(100), at(200)))];
+    let state = ReceiverState { site_problems, ..ReceiverState::default() };
+    for (site, from, until, expected) in [
+        ("agent-1", 50, 100, false),
+        ("agent-1", 50, 101, true),
+        ("agent-1", 120, 180, true),
+        ("agent-1", 199, 250, true),
+        ("agent-1", 200, 250, false),
+        ("agent-2", 120, 180, false),
+    ] {
+        let period =
+            Change { subject: subject(site), ..Change::outage(name(site), at(from), at(until)) };
+        assert_eq!(state.knows_of(&period), expected, "{site} {from}-{until}");
+    }
 }

@@ -89,3 +89,38 @@ impl Doubts {
         std::mem::take(&mut self.is_unsaved).then(|| self.verdicts.clone())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::units::Family;
+    use crate::manager::board::tests::at;
+    use crate::model::Doubt;
+    use crate::model::maintenance::Span;
+
+    #[test]
+    fn a_pending_doubt_is_reviewed_sooner_than_a_disproved_one_and_a_final_one_never() {
+        let since = at(0);
+        let doubt =
+            Doubt { since, family: Family::Any, networks: 1, manager: false, evidence: None };
+        // The last column is the number of reviews in 20 seconds.
+        for (is_line, until, expected) in [
+            (None, ONGOING, 20),
+            (None, at(5), 20),
+            (Some(false), ONGOING, 2),
+            (Some(false), at(5), 0),
+            (Some(true), ONGOING, 0),
+        ] {
+            let period =
+                DoubtedPeriod { doubt, span: Span { from: since, until }, recorded_at: since };
+            let mut doubts = Doubts::default();
+            doubts.verdicts.extend(is_line.map(|line| Verdict { since, line }));
+            let mut reviews = 0;
+            for now in (at(10).0..at(30).0).step_by(500) {
+                reviews += doubts.take_due([period].into_iter(), Wall(now)).len();
+            }
+            assert_eq!(reviews, expected, "{is_line:?} {until:?}");
+            assert_eq!(doubts.is_pending(), is_line.is_none());
+        }
+    }
+}

@@ -388,4 +388,15 @@ mod tests {
         let changes = &rows.timelines().target(TargetNo(0)).changes;
         assert_eq!(**changes, [(at(0), State::Up), (at(20), State::Stale)]);
     }
+
+    #[test]
+    fn the_latest_failure_outlasts_any_number_of_successes() {
+        for (results, second) in
+            [("++", None), ("x+x", Some(20)), ("xx+", Some(10)), ("+x+++", Some(10))]
+        {
+            let rows = rows_of(&fleet(&["a"], &["db"], "1"), &[("a", "db", results)]);
+            let failure = live_row::latest_failure(&[&rows[RowNo(0)]]);
+            assert_eq!(failure.map(|failure| failure.at), second.map(at), "{results}");
+        }
+    }
 }

@@ -93,3 +93,30 @@ fn stale_addresses_cause_one_event_and_label_only_their_targets() {
         ]
     );
 }
+
+#[test]
+fn a_site_shows_its_worst_problem_and_when_that_began() {
+    use crate::manager::evaluate::site::LineState::{Degraded, Up};
+    use crate::model::wording::SiteProblem;
+
+    let mut play = Play::new(&["a"], &["web"], MAJORITY);
+    play.settle(0);
+    let mut agent = play.board.snapshot(at(0)).agents[0].clone();
+    agent.uplink_down = Some(at(2));
+    agent.line.since = Some(at(3));
+    let degraded = SiteProblem::Degraded(agent.line.place);
+    for (connected, is_lost, state, is_backup, expected) in [
+        (false, true, Degraded, true, Some((SiteProblem::Away, Some(at(1))))),
+        (true, true, Degraded, true, Some((SiteProblem::NoNetwork, Some(at(2))))),
+        (true, false, Degraded, true, Some((degraded, Some(at(3))))),
+        (true, false, Up, true, Some((SiteProblem::OnBackup, None))),
+        (true, false, Up, false, None),
+        (false, false, Up, false, None),
+    ] {
+        agent.link = Some(LinkState { connected, since: at(1), ..LinkState::default() });
+        agent.is_lost = is_lost;
+        agent.line.state = state;
+        agent.line.is_backup = Some(is_backup);
+        assert_eq!(agent.site_problem(), expected, "{agent:?}");
+    }
+}

@@ -116,3 +116,21 @@ fn a_bad_certificate_that_outlasts_a_pause_is_announced_again() {
         }
     }
 }
+
+#[test]
+fn an_edit_keeps_the_certificate_only_if_the_target_may_still_use_tls() {
+    for (keys, is_kept) in [
+        (r#""tls":true"#, true),
+        (r#""script":"https""#, true),
+        (r#""script":"http""#, true),
+        (r#""slow":"1s""#, false),
+    ] {
+        let mut play = Play::new(&["a"], &["web"], MAJORITY);
+        shows(&mut play, 10, 99 * DAY, None);
+        let text = format!(r#"{{"targets":[{{"name":"web","address":"10.0.0.7:1",{keys}}}]}}"#);
+        let edited = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+        play.fleet.targets = edited.targets;
+        play.show(11);
+        assert_eq!(play.row(11, "a", "web").certificate.is_some(), is_kept, "{keys}");
+    }
+}

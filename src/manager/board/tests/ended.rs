@@ -155,14 +155,17 @@ fn an_outage_waits_a_minute_for_a_missing_agent_and_survives_edits() {
 
 #[test]
 fn an_edit_hides_the_outages_that_it_reveals_but_none_that_arrive_with_it() {
-    let mut play = Play::new(&["a", "b"], &["web"], MAJORITY);
-    play.at_once(0, "a", "+xxx++");
-    play.at_once(0, "b", "++++++");
-    assert_eq!(play.ended(50), [""; 0]);
-    play.fleet.agents.pop();
-    play.show(51);
-    play.at_once(60, "a", "+xxx++");
-    assert_eq!(play.ended(110), ["web 70-100"]);
+    // Agent `c` never has a result.
+    for agents in [&["a", "b"][..], &["a", "b", "c"]] {
+        let mut play = Play::new(agents, &["web"], MAJORITY);
+        play.at_once(0, "a", "+xxx++");
+        play.at_once(0, "b", "++++++");
+        assert_eq!(play.ended(50), [""; 0], "{agents:?}");
+        play.fleet.agents.truncate(1);
+        play.show(51);
+        play.at_once(60, "a", "+xxx++");
+        assert_eq!(play.ended(110), ["web 70-100"], "{agents:?}");
+    }
 }
 
 #[test]

@@ -191,4 +191,40 @@ mod tests {
             assert!(!OwnSite { offline_since: None, ..own }.explains(away), "{what}");
         }
     }
+
+    fn span(from_s: u64, until_s: u64) -> Span {
+        Span { from: Wall(from_s * 1000), until: Wall(until_s * 1000) }
+    }
+
+    #[test]
+    fn a_gap_in_the_results_is_a_pause_only_if_it_is_long_and_no_records_were_lost() {
+        for (what, running, gap, expected) in [
+            ("a pause", span(100, 300), span(100, 300), true),
+            ("a pause for half of the time", span(1, 400), span(100, 200), true),
+            ("a shorter pause", span(1, 400), span(100, 199), false),
+            ("records that end just before the return", span(1, 270), span(100, 300), true),
+            ("lost records at the start", span(200, 400), span(100, 300), false),
+            ("lost records at the end", span(1, 200), span(100, 300), false),
+        ] {
+            let changes =
+                vec![(Wall(1), State::Up), (gap.from, State::Stale), (gap.until, State::Up)];
+            let timeline = &Timeline { changes: changes.into(), ..Timeline::default() };
+            let disconnection = Disconnection {
+                span: span(100, 300),
+                site: SiteTimeline { running: vec![running], ..SiteTimeline::default() },
+                rows: vec![RowHistory {
+                    timeline,
+                    interval: Duration::from_secs(10),
+                    is_public: false,
+                }],
+                has_doubt: false,
+                has_routers: true,
+                is_outside: true,
+                woke_at: Wall(0),
+                own_site: None,
+                others: Vec::new(),
+            };
+            assert_eq!(disconnection.is_unexplained(), expected, "{what}");
+        }
+    }
 }

@@ -118,3 +118,27 @@ impl Report {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_report_calls_itself_final_only_if_no_results_are_pending_or_lost() {
+        for (until, is_pending, has_lost_results, start) in [
+            (Wall(1), false, false, "Final:"),
+            (Wall(1), false, true, "Incomplete:"),
+            (Wall(1), true, false, "Not final:"),
+            (Wall(1), true, true, "Not final:"),
+            (Wall(2), true, false, "Based on the results delivered so far"),
+            (Wall(2), true, true, "Based on the results delivered so far"),
+        ] {
+            let mut report = Report { until, is_pending, has_lost_results, ..Report::default() };
+            report.request.period.until = until;
+            report.request.now = Wall(2);
+            let text = report.describe_finality();
+            assert!(text.starts_with(start), "{start} {text}");
+            assert_eq!(text.contains("lost"), has_lost_results, "{text}");
+        }
+    }
+}

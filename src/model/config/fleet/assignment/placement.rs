@@ -315,3 +315,40 @@ impl Field for Placements {
         json::array(out, addresses.chain(marker), |out, saved| saved.write(out));
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::config::{KeyRule, parse_fleet};
+
+    fn names(text: &str) -> Vec<Name> {
+        text.split(' ').map(|name| name.parse().unwrap()).collect()
+    }
+
+    #[test]
+    fn a_place_is_recovered_only_if_nothing_else_explains_the_agents() {
+        for (host, agents, expected) in [
+            ("192.168.1.10", "local", Some(Stage::Home)),
+            ("192.168.1.10", "cabin", Some(Stage::Elsewhere)),
+            ("nas.lan", "cabin", Some(Stage::Elsewhere)),
+            ("192.168.1.10", "cabin local", None),
+            ("192.168.1.10", "removed", None),
+            ("203.0.113.1", "cabin", None),
+        ] {
+            let text = format!(
+                r#"{{"local": true, "agents": [{{"name": "cabin", "dials_in": true}}],
+                    "targets": ["nas {host}:445"]}}"#
+            );
+            let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+            let mut placement = Placement::default();
+            let is_recovered =
+                placement.recover(&Roster::of(&fleet), &fleet.targets[0], &names(agents));
+            assert_eq!(is_recovered.then_some(placement.stage), expected, "{host} {agents}");
+            if is_recovered {
+                assert_eq!(placement.holders, names(agents), "{host}");
+            } else {
+                assert_eq!(placement, *UNTRIED, "{host} {agents}");
+            }
+        }
+    }
+}

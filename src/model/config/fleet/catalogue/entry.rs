@@ -415,3 +415,25 @@ impl Members for Maintenance {
         Ok(window)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_one_newer_key_is_enough_to_need_the_supplement() {
+        let old = Traits { is_heartbeat: true, check: 7, ..Traits::default() };
+        assert!(!old.has_newer_keys());
+        let settings = Settings { needs_line: Some(false), ..Settings::default() };
+        for traits in [
+            Traits { is_derived: true, ..old.clone() },
+            Traits { is_trial: true, ..old.clone() },
+            Traits { is_paused: true, ..old.clone() },
+            Traits { title: Some("Shop".into()), ..old.clone() },
+            Traits { goal: Some(TargetGoal::Own("99".parse().unwrap())), ..old.clone() },
+            Traits { settings, ..old },
+        ] {
+            assert!(traits.has_newer_keys(), "{traits:?}");
+        }
+    }
+}

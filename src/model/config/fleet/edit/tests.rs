@@ -63,6 +63,8 @@ fn an_edit_of_a_target_changes_only_what_it_names() {
         ),
         (&web(r#","headers":{"X-A":"1"}"#), "headers.x-a=", web("")),
         (&tcp(""), "body=a~script=http", web(r#","body":"a""#)),
+        (&tcp(""), "body=a~script.preset=http", web(r#","body":"a""#)),
+        (&tcp(""), "body=", tcp("")),
         (
             &tcp(""),
             "tags=7, b~interval=30~title=12~down_when=1",
