@@ -358,7 +358,7 @@ fn a_long_outage_gives_one_message_and_one_recovery() {
             ),
         ]
     );
-    assert_eq!(world.told[0].0, 135);
+    assert_eq!(world.told[0].0, 141);
     assert_eq!(world.told[1].1.lasted().unwrap().as_secs(), 180);
     assert!(world.board.events_after(0).iter().all(|event| !event.text.contains("198.51")));
 }

@@ -1163,3 +1163,22 @@ fn a_late_outage_of_a_site_is_known_only_if_it_overlaps_a_reported_one() {
         assert_eq!(state.knows_of(&period), expected, "{site} {from}-{until}");
     }
 }
+
+#[test]
+fn an_agent_has_a_keepalive_interval_to_notice_that_its_connection_is_dead() {
+    // The manager last hears from the agent at second 0, and gives up at 30.
+    for (back_at, alerted_at) in [(31, None), (40, None), (60, Some(41))] {
+        let rule = AlertRule { group_wait: Duration::from_secs(30), ..rule() };
+        let mut receiver = Receiver::new(rule, Selection::default(), ReceiverState::default());
+        let mut world = World::default();
+        world.set(subject("agent"), Condition::Away, 0);
+        let first = (30..100).find(|&second| {
+            if second == back_at {
+                world.set(subject("agent"), Condition::Fine, second);
+            }
+            receiver.observe(&world, &name("host"), at(second), String::new);
+            receiver.state.in_flight.is_some()
+        });
+        assert_eq!(first, alerted_at, "back at {back_at}");
+    }
+}
