@@ -80,6 +80,8 @@ pub struct LiveRow {
     /// A provisional timeline that includes the agent's newest results. It exists only while the
     /// agent is still delivering a backlog of older records.
     present: Option<Box<RowTimeline>>,
+    /// The time of the last result before the backlog, while `present` exists.
+    pub backlog_from: Option<Wall>,
     /// The most recent result.
     pub last: Option<RowResult>,
     /// The target's most recent failure before `last`.
@@ -124,9 +126,9 @@ pub struct LiveRow {
     pub resumed_at: Wall,
 }
 
-times!(LiveRow: timeline, present, last_run, last_seen, last_success_at, created_at, started_at,
-    usable_at, resumed_at; agent, target, last, earlier_failure, certificate, resolved, note,
-    reported, is_skipped, is_dirty, stale_timer_at, recent);
+times!(LiveRow: timeline, present, backlog_from, last_run, last_seen, last_success_at, created_at,
+    started_at, usable_at, resumed_at; agent, target, last, earlier_failure, certificate, resolved,
+    note, reported, is_skipped, is_dirty, stale_timer_at, recent);
 
 impl LiveRow {
     pub fn new(agent: Name, watched: MonitoredTarget, now: Wall) -> LiveRow {
@@ -138,7 +140,12 @@ impl LiveRow {
 
     /// Applies new settings from the fleet file, keeping the results so far.
     pub fn reconfigured(mut self, watched: MonitoredTarget) -> LiveRow {
+        let stale_at = self.stale_at();
+        let is_lengthened = watched.target.interval > self.target.interval;
         for timeline in self.timelines() {
+            if is_lengthened && timeline.is_expired {
+                timeline.mark_stale(stale_at);
+            }
             timeline.rules = watched.rules.clone();
             // Keep the longer of the old and new intervals until the agent reports that it uses the
             // new one.
@@ -312,8 +319,9 @@ impl LiveRow {
             since: manager_time(since),
         };
 
-        if is_behind {
-            self.present.get_or_insert_with(|| Box::new(self.timeline.clone()));
+        if is_behind && self.present.is_none() {
+            self.present = Some(Box::new(self.timeline.clone()));
+            self.backlog_from = self.timeline.last;
         }
         let timeline = self.present.as_deref_mut().unwrap_or(&mut self.timeline);
         match result.why {
@@ -350,6 +358,7 @@ impl LiveRow {
     /// becomes the permanent one instead.
     pub fn caught_up(&mut self) {
         if let Some(present) = self.present.take() {
+            self.backlog_from = None;
             self.timeline.is_expired = present.is_expired;
             if self.timeline.last.is_none() {
                 self.timeline = *present;

@@ -245,10 +245,11 @@ impl Rows {
         &self.timelines
     }
 
-    /// Returns the time from which the stored history was replayed. The timelines are incomplete
-    /// before it.
-    pub fn replayed_from(&self) -> Wall {
-        self.replayed_from
+    /// Returns the period for which a target's timeline has all results: from the start of the
+    /// replayed history to that of any backlog that is still arriving.
+    pub fn delivered(&self, target: TargetNo) -> Span {
+        let backlogs = self.layout.rows_of(target).filter_map(|row| self.rows[row].backlog_from);
+        Span { from: self.replayed_from, until: backlogs.min().unwrap_or(Wall::LAST) }
     }
 
     pub fn all(&self) -> IndexRange<RowNo> {

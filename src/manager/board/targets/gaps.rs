@@ -20,13 +20,13 @@ pub(super) struct Gaps(Vec<Span>);
 times!(Gaps: 0);
 
 impl Gaps {
-    /// Recomputes the gaps from the target's timeline, which is complete from `replayed_from` on.
+    /// Recomputes the gaps from the target's timeline, which is complete within `delivered`.
     /// `excluded` returns the excluded maintenance within a period. Returns whether the gaps have
     /// changed.
     pub fn update<E: IntoIterator<Item = Span>>(
         &mut self,
         timeline: &Timeline,
-        replayed_from: Wall,
+        delivered: Span,
         excluded: impl Fn(Span) -> E,
         now: Wall,
     ) -> bool {
@@ -40,13 +40,13 @@ impl Gaps {
         // Recompute the periods without results from `horizon` on, because late results may have
         // filled some of them. Keep the earlier periods as they are, because the timeline is
         // incomplete before `horizon`.
-        let horizon = replayed_from.max(*first_result);
+        let horizon = delivered.from.max(*first_result);
         let mut gaps = Vec::new();
         for gap in self.0.iter().filter(|gap| gap.from < horizon) {
             let is_open = gap.until > now;
             gaps.push(if is_open { Span { until: horizon, ..*gap } } else { *gap });
         }
-        let complete = Span { from: horizon, until: Wall::LAST };
+        let complete = Span { from: horizon, ..delivered };
         gaps.extend(unmeasured_spans(timeline).into_iter().filter_map(|gap| gap.overlap(complete)));
         for outage in timeline.outages() {
             gaps.extend(excluded(Span { until: outage.until.min(now), ..outage }));
@@ -109,8 +109,8 @@ mod tests {
         let timeline = Timeline { changes: changes.into(), ..Timeline::default() };
         let window = Span { from: at(80), until: at(200) };
         let mut gaps = Gaps::default();
-        assert!(gaps.update(&timeline, at(0), |span| span.overlap(window), at(100)));
-        assert!(!gaps.update(&timeline, at(0), |span| span.overlap(window), at(110)));
+        assert!(gaps.update(&timeline, Span::ALL, |span| span.overlap(window), at(100)));
+        assert!(!gaps.update(&timeline, Span::ALL, |span| span.overlap(window), at(110)));
         assert_eq!(gaps.uncounted_ms(Span { from: at(0), until: at(100) }), 40_000);
     }
 }

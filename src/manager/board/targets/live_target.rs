@@ -112,7 +112,7 @@ impl LiveTarget {
 
         self.update_visibility(rows, target, now);
         let excluded = |span| muted.excluded(rows.name_and_group(target), span);
-        let has_new_gaps = self.gaps.update(timeline, rows.replayed_from(), excluded, now);
+        let has_new_gaps = self.gaps.update(timeline, rows.delivered(target), excluded, now);
 
         let outages = timeline.outages();
         self.correct_last_recovery(&outages);

@@ -340,3 +340,33 @@ fn a_round_looks_only_at_what_may_have_changed() {
     assert_eq!(play.board.rows.update_timelines(at(100)).len(), 2);
     assert_eq!(play.board.rows.update_timelines(at(110)).len(), 0);
 }
+
+#[test]
+fn time_within_an_outage_counts_until_the_backlog_shows_that_it_has_no_results() {
+    let outage = Span { from: at(20), until: at(400) };
+    let mut play = web();
+    play.play(10, "+xxx");
+    play.settle(300);
+    play.now(6, true, 400, 400, 401);
+    play.now(6, true, 410, 400, 411);
+    assert_eq!(play.board.uncounted_ms(&name("web"), outage), 0);
+
+    for (seq, second) in [(5, 400), (6, 410)] {
+        play.board.record(&name("a"), E, &record(seq, second, "web", 1, None), |at| at, at(412));
+    }
+    play.settle(412);
+    assert_eq!(play.board.uncounted_ms(&name("web"), outage), 350_000);
+}
+
+#[test]
+fn a_longer_interval_prolongs_a_valid_result_but_revives_no_stale_one() {
+    for (edited_at, expected) in [(15, State::Up), (100, State::Stale)] {
+        let mut play = web();
+        play.play(10, "+");
+        play.fleet.defaults.settings.interval = Some(Duration::from_secs(3600));
+        play.show(edited_at);
+        assert_eq!(play.state(200).0, expected, "{edited_at}");
+        play.play(210, "+");
+        assert_eq!(play.state(210).0, State::Up);
+    }
+}
