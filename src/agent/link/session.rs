@@ -528,9 +528,10 @@ mod tests {
     use crate::net::link::protocol::{
         self, Cursor, EpochRange, Fork, Hello, Message, Offer, Role, Status,
     };
+    use crate::probe::path::HopReply;
     use crate::sys::clock;
     use crate::sys::clock::simulated::{self as time, SeededRng};
-    use crate::sys::files::simulated as disk;
+    use crate::sys::files::{self, simulated as disk};
     use crate::sys::journal::{Appender, SegmentHeader};
     use std::time::Duration;
 
@@ -879,6 +880,34 @@ mod tests {
             let (_, records) = session.memory().unwrap();
             let has_failure = String::from_utf8_lossy(&records).contains(r#""ok":false"#);
             assert_eq!(has_failure, !are_released);
+        }
+    }
+
+    #[test]
+    fn held_results_are_saved_as_excused_only_while_the_network_is_suspect() {
+        for is_cut in [false, true] {
+            let (_time, _disk) = (time::start(1), disk::start());
+            let (mut agent, mut session) = connected_agent();
+            configure(&mut session, 1);
+            let mut last_saved = String::new();
+            for ms in (0..120_000).step_by(100) {
+                time::set_mono(Mono(ms * MS));
+                let why = (ms >= 60_000).then_some(FailureKind::Timeout);
+                agent.step_with_pings(
+                    |_| (Duration::from_millis(500), why),
+                    |ping| match ping.ttl {
+                        1 => HopReply::TimeExceeded([10, 0, 0, 1].into()),
+                        _ if is_cut && why.is_some() => HopReply::Lost,
+                        _ => HopReply::TimeExceeded([198, 51, 100, 1].into()),
+                    },
+                );
+                let saved = files::read_bounded(Path::new("/a/waiting"), 1 << 20);
+                if let Some(saved) = saved.ok().filter(|saved| !saved.is_empty()) {
+                    last_saved = String::from_utf8(saved).unwrap();
+                }
+            }
+            assert!(last_saved.contains(r#""ok":false"#));
+            assert_eq!(last_saved.contains(r#""network":false"#), is_cut, "{last_saved}");
         }
     }
 

@@ -81,7 +81,12 @@ impl Prober {
                     let body = Body::Clock { boot, up_ms };
                     Record { seq: 1, at: clock::wall(), body }.write(&mut lines);
                 }
-                Record { seq, at: sample.at, body: Body::Result(sample.clone()) }.write(&mut lines);
+                // The next run can't decide the cause, so give the target the benefit of a doubt.
+                let mut sample = sample.clone();
+                if pool.path.suspects_own_network() && sample.is_unresponsive() {
+                    mark_cause(&mut sample, true);
+                }
+                Record { seq, at: sample.at, body: Body::Result(sample) }.write(&mut lines);
             }
 
             // Release the lock before writing, because the disk may hang.
