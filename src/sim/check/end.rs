@@ -51,7 +51,12 @@ impl Fleet {
             };
             for ((_, epoch), acked) in self.truth.acked_ever.iter().filter(|((of, _), _)| *of == m)
             {
-                let holds = last(epoch);
+                let mut holds = last(epoch);
+                if self.truth.is_rolled_back(m) {
+                    // Records that have been forked since come back under the fork's epoch.
+                    let forks = self.truth.record_times.children_of(*epoch);
+                    holds = forks.map(|fork| last(&fork)).fold(holds, u64::max);
+                }
                 let owner = self.truth.owner.get(epoch);
                 let is_lost =
                     |a: &usize| self.truth.is_among(&self.truth.agents[*a].lost, *epoch, *acked);

@@ -94,6 +94,11 @@ impl RecordTimes {
         self.parents.keys().copied().filter(move |fork| self.run_of(*fork) == run)
     }
 
+    /// Returns the forks that branched off from `epoch` itself.
+    pub fn children_of(&self, epoch: Epoch) -> impl Iterator<Item = Epoch> {
+        self.parents.iter().filter(move |(_, parent)| **parent == epoch).map(|(fork, _)| *fork)
+    }
+
     /// Returns the run whose records a manager knows as `epoch`.
     pub fn run_of(&self, epoch: Epoch) -> Epoch {
         self.parents.get(&epoch).map_or(epoch, |parent| self.run_of(*parent))
