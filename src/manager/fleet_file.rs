@@ -357,8 +357,15 @@ fn print_notice(line: &str) {
 }
 
 pub(crate) fn is_same_file(first: &Path, second: &Path) -> bool {
-    let resolve = |path: &Path| path.canonicalize().unwrap_or_else(|_| absolute_path(path));
-    resolve(first) == resolve(second)
+    resolve(&absolute_path(first)) == resolve(&absolute_path(second))
+}
+
+/// Resolves the links and `..` in an absolute path, as far as it exists.
+fn resolve(path: &Path) -> PathBuf {
+    path.canonicalize().unwrap_or_else(|_| match path.parent().zip(path.file_name()) {
+        Some((dir, name)) => resolve(dir).join(name),
+        None => path.to_path_buf(),
+    })
 }
 
 /// Reads a fleet file, and attaches its history of changes from `data`. See [`attach_catalogue`].

@@ -99,7 +99,7 @@ check "root adds a target" manager add web=127.0.0.1:22
 check "the fleet file keeps owner, group and mode" [ "$(stat -c %u:%g:%a "$dir/etc/fleet.json")" = 0:$service:640 ]
 check "the manager loads it" within says web manager status
 mv "$dir/etc/fleet.json" "$dir/etc/moved.json"
-check "root's edit is refused while the manager's fleet file is missing" says "fleet file is missing" manager add db=127.0.0.1:24 --config ../etc/fleet.json
+check "root's edit is refused while the manager's fleet file is missing" says "fleet file is missing" manager add db=127.0.0.1:24 --config "$dir/etc/fleet.json"
 check "no new file replaces the fleet" [ ! -e "$dir/etc/fleet.json" ]
 mv "$dir/etc/moved.json" "$dir/etc/fleet.json"
 check "the manager accepts the restored file" manager reload

@@ -173,7 +173,8 @@ pub(super) fn check_running_fleet_exists(args: &Args) -> Result<()> {
         Some(named) => fleet_file::absolute_path(Path::new(named)),
         None => last_fleet_path(args).unwrap_or_else(|| SERVICE_FLEET_FILE.into()),
     };
-    if files::exists(&path) || recorded_fleet_path(&data).as_ref() != Some(&path) {
+    let is_recorded = |recorded: PathBuf| fleet_file::is_same_file(&recorded, &path);
+    if files::exists(&path) || !recorded_fleet_path(&data).is_some_and(is_recorded) {
         return Ok(());
     }
     // This succeeds if no manager is running, or if the menu runs one without a fleet file.

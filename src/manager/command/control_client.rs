@@ -113,7 +113,8 @@ pub(super) fn recreate_command(copy: &Path, path: &Path) -> String {
         Account::owning(copy).filter(|_| is_service || Owner::controlling(copy).is_some());
     let bytes = READ.run(copy, b"").ok().flatten().unwrap_or_default();
     let (Some(manager), Ok(fleet)) = (manager, parse_fleet(&bytes, KeyRule::Waived)) else {
-        return restore_command(copy, path);
+        let sudo = if is_service { "sudo " } else { "" };
+        return format!("{sudo}cp -p {} {}", shell_word(copy), shell_word(path));
     };
     let access = if is_service && WrittenSecrets::of(&fleet).is_empty() {
         // This is how the file is installed, because the service's IDs may change at a restart.
@@ -156,8 +157,8 @@ mod tests {
         for (fleet, path, command) in [
             ("{}", SERVICE_FLEET_FILE, "sudo install -m 644"),
             (secret, SERVICE_FLEET_FILE, &format!("sudo install -m 640 -g {gid}")),
-            ("not a fleet", SERVICE_FLEET_FILE, "sudo cp"),
-            (secret, "/home/me/fleet.json", "cp"),
+            ("not a fleet", SERVICE_FLEET_FILE, "sudo cp -p"),
+            (secret, "/home/me/fleet.json", "cp -p"),
         ] {
             std::fs::write(&copy, fleet).unwrap();
             let expected = format!("{command} {} {path}", copy.display());

@@ -31,7 +31,7 @@ use crate::model::maintenance::{AGENT, Span};
 use crate::model::wording::RunResult;
 use crate::model::{Name, Wall};
 use crate::sys::cli::{Args, EarlyExit, Program};
-use crate::sys::terminal;
+use crate::sys::{files, terminal};
 
 #[cfg(not(test))]
 #[doc(hidden)]
@@ -210,7 +210,12 @@ pub(crate) fn local_probing_hint(core: &Core, agents: &[AgentStatus]) -> Option<
 fn load_failure_notice(core: &Core) -> Option<String> {
     let error = core.load_error()?;
     let copy = fleet_file::copy_path(core.data());
-    let command = control_client::restore_command(&copy, &core.fleet_path().unwrap_or_default());
+    let path = core.fleet_path().unwrap_or_default();
+    let command = if files::exists(&path) {
+        control_client::restore_command(&copy, &path)
+    } else {
+        control_client::recreate_command(&copy, &path)
+    };
     Some(format!(
         "{error}\n\
          This file is not loaded; the previous configuration stays active. To restore it:\n  {command}\n\n"
