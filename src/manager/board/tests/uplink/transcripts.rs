@@ -513,7 +513,7 @@ fn outages_of_a_site_are_told_once_with_their_cause() {
             "cabin cut 100-200, cabin lan 200-260, cabin cut 260-300",
             "cabin cut 100-300, cabin trickle 300-400",
             "cabin cut 100-300, cam down 150-250",
-            "cabin cut 100-300, depot off 110-200",
+            "cabin cut 100-300, depot off 114-200",
             "set agent:cabin outage_after=2m 0, cabin cut 100-180, cabin cut 300-500",
             "group:acme muted 50-250, shop off 100-200",
             "group:acme muted 50-200, shop off 100-300",
