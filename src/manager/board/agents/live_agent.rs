@@ -105,6 +105,7 @@ impl LiveAgent {
             newest => newest != Some((epoch, seq)),
         };
         self.awaited_record = is_behind.then_some((epoch, seq));
+        let has_restarted = self.newest.is_none_or(|(newest_epoch, _)| newest_epoch != epoch);
         let manager_time = self.clock(now);
         for entry in entries {
             let target = self.matcher.target_at(&entry.target, &entry.address, now);
@@ -115,7 +116,11 @@ impl LiveAgent {
                 let failure = entry.failure.as_ref().map(|(why, text)| (*why, &**text));
                 let latest = RowResult::new(entry.at, entry.us, failure);
                 rows.update(row, |row| {
-                    row.apply_latest_result(latest, entry.since, &manager_time, is_behind)
+                    row.apply_latest_result(latest, entry.since, &manager_time, is_behind);
+                    if has_restarted {
+                        // A new run doesn't know when a state began before its start.
+                        row.backlog_from = None;
+                    }
                 });
             }
         }

@@ -80,7 +80,7 @@ pub struct LiveRow {
     /// A provisional timeline that includes the agent's newest results. It exists only while the
     /// agent is still delivering a backlog of older records.
     present: Option<Box<RowTimeline>>,
-    /// The time of the last result before the backlog, while `present` exists.
+    /// The time of the last result before the backlog, while `present` stands in for all of it.
     pub backlog_from: Option<Wall>,
     /// The most recent result.
     pub last: Option<RowResult>,

@@ -359,6 +359,20 @@ fn time_within_an_outage_counts_until_the_backlog_shows_that_it_has_no_results()
 }
 
 #[test]
+fn the_latest_state_of_a_restarted_agent_does_not_show_how_long_an_outage_lasted() {
+    let mut play = web();
+    for seq in 1..=4 {
+        let record = record(seq, 10 * seq, "web", 1, (seq > 1).then_some("refused"));
+        play.board.record(&name("a"), Epoch(7), &record, |at| at, record.at);
+    }
+    play.settle(300);
+    play.now(6, true, 400, 400, 401);
+    play.now(6, true, 410, 400, 411);
+    let outage = Span { from: at(20), until: at(400) };
+    assert_eq!(play.board.uncounted_ms(&name("web"), outage), 350_000);
+}
+
+#[test]
 fn a_longer_interval_prolongs_a_valid_result_but_revives_no_stale_one() {
     for (edited_at, expected) in [(15, State::Up), (100, State::Stale)] {
         let mut play = web();
