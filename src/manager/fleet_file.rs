@@ -362,10 +362,17 @@ pub(crate) fn is_same_file(first: &Path, second: &Path) -> bool {
 
 /// Resolves the links and `..` in an absolute path, as far as it exists.
 fn resolve(path: &Path) -> PathBuf {
-    path.canonicalize().unwrap_or_else(|_| match path.parent().zip(path.file_name()) {
-        Some((dir, name)) => resolve(dir).join(name),
-        None => path.to_path_buf(),
-    })
+    match (path.canonicalize(), path.parent().zip(path.file_name())) {
+        (Ok(resolved), _) => resolved,
+        // A loop of links fails with another error.
+        (Err(error), Some((dir, name))) if error.kind() == io::ErrorKind::NotFound => {
+            match path.read_link() {
+                Ok(destination) => resolve(&dir.join(destination)),
+                Err(_) => resolve(dir).join(name),
+            }
+        }
+        _ => path.to_path_buf(),
+    }
 }
 
 /// Reads a fleet file, and attaches its history of changes from `data`. See [`attach_catalogue`].
@@ -708,6 +715,30 @@ mod tests {
             let problems = problems.map(|text| text.replace(&format!("{}/", dir.display()), ""));
             assert_eq!(problems, expected.map(|text| format!("fleet.json{text}")));
             assert!(read(&path).is_ok());
+        }
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn a_missing_file_is_recognised_through_links_and_parent_directories() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = |name: &str| dir.path().join(name);
+        std::fs::create_dir(path("etc")).unwrap();
+        for (link, to) in
+            [("dir", "etc"), ("file", "etc/fleet.json"), ("loop", "loop"), ("far", "no/../far")]
+        {
+            std::os::unix::fs::symlink(to, path(link)).unwrap();
+        }
+        for (name, is_same) in [
+            ("etc/../etc/fleet.json", true),
+            ("dir/fleet.json", true),
+            ("file", true),
+            ("fleet.json", false),
+            ("dir/other.json", false),
+            ("loop", false),
+            ("far", false),
+        ] {
+            assert_eq!(is_same_file(&path(name), &path("etc/fleet.json")), is_same, "{name}");
         }
     }
 }
