@@ -455,9 +455,13 @@ impl LiveRow {
     /// Returns when this agent's latest result for the target becomes too old to use, unless
     /// another result arrives first.
     pub fn stale_at(&self) -> Wall {
-        let interval = self.current().validity().max(self.target.interval);
-        let after = stale_after(interval) + Duration::from_millis(1);
-        self.last_seen.map_or(self.created_at, |seen| seen.after(after))
+        let Some(seen) = self.last_seen else { return self.created_at };
+        let mut interval = self.current().validity();
+        // A result from before the manager's start may also be from before the current interval.
+        if seen >= self.created_at {
+            interval = interval.max(self.target.interval);
+        }
+        seen.after(stale_after(interval) + Duration::from_millis(1))
     }
 
     /// Returns the time at which the latest result will be too old to use, and notes that a timer

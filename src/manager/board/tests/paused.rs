@@ -144,6 +144,21 @@ fn results_from_before_a_pause_do_not_return_with_a_restart() {
 }
 
 #[test]
+fn after_a_restart_a_result_lasts_as_long_as_the_interval_at_its_time() {
+    for (edited_at, expected) in [(5, State::Up), (100, State::Stale)] {
+        let mut play = play();
+        let hourly = Some(Duration::from_secs(3600));
+        play.edit(edited_at, |fleet| fleet.defaults.settings.interval = hourly);
+
+        play.board = Board::from_saved(play.board.saved_announcements());
+        play.show(200);
+        play.board.set_replay_start(&name("a"), at(8));
+        play.board.replay_record(&name("a"), E, &record(1, 10, "db", 1, None), |at| at, at(200));
+        assert_eq!(play.verdict(201, "db"), expected, "{edited_at}");
+    }
+}
+
+#[test]
 fn a_paused_target_excuses_nothing_as_a_dependency_or_an_anchor() {
     let edits: [fn(&mut Fleet); 2] = [
         |fleet| fleet.targets[0].depends_on = vec![name("gateway")],
