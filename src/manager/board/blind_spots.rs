@@ -78,7 +78,13 @@ impl<'a> BlindSpots<'a> {
     /// stale or unknown. This includes problems that are too recent to be reported yet.
     pub fn all(&self) -> Vec<BlindSpot<'a>> {
         let mut spots = Vec::new();
+        let layout = self.rows.layout();
+        let has_records = |row: RowNo| self.agents[layout.agents[row]].newest.is_some();
         for &target in self.targets.lost() {
+            // Everything is inconclusive before an agent's first record, so skip the diagnosis.
+            if self.is_rehearsal && !layout.rows_of(target).any(has_records) {
+                continue;
+            }
             let target_state = &self.targets[target];
             let Some(since) = target_state.lost_at else { continue };
             if target_state.muted.is_some() {

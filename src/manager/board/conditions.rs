@@ -36,6 +36,10 @@ pub trait AlertSource {
     fn is_responding(&self, subject: &Subject) -> bool;
     /// Returns whether the fleet has a target with this name.
     fn has_target(&self, name: &Name) -> bool;
+    /// Returns whether the fleet has an agent with this name.
+    fn has_agent(&self, name: &Name) -> bool {
+        self.fact(&Subject::Agent(name.clone())).is_none_or(|is| is.condition != Condition::Gone)
+    }
     /// Returns all subjects, such as targets and agents, that currently have a problem.
     fn failing(&self) -> Vec<Subject>;
     /// Returns the finished outages with a sequence number greater than `no`, sorted by start time.
@@ -235,7 +239,7 @@ impl BoardView<'_> {
 impl AlertSource for BoardView<'_> {
     fn fact(&self, subject: &Subject) -> Option<TimedCondition> {
         match self.board.find_subject(subject) {
-            _ if self.board.is_paused(subject, &Selection::default()) => {
+            Some(index) if index.target().is_some_and(|no| self.board.rows.is_paused(no)) => {
                 Some(Condition::Gone.since(self.now))
             }
             Some(SubjectIndex::Agent(agent)) if !matches!(subject, Subject::Agent(_)) => {
@@ -283,6 +287,10 @@ impl AlertSource for BoardView<'_> {
         self.board.find_target(name).is_some()
     }
 
+    fn has_agent(&self, name: &Name) -> bool {
+        self.board.agents.find(name).is_some()
+    }
+
     fn failing(&self) -> Vec<Subject> {
         let board = self.board;
         let mut targets = Vec::new();
@@ -304,7 +312,7 @@ impl AlertSource for BoardView<'_> {
         let mut subjects = targets;
         subjects.extend(certificates);
         subjects.extend(partial_outages);
-        for agent in board.agents.iter() {
+        for agent in board.agents.active().map(|agent| &board.agents[agent]) {
             if agent.announced.problem().is_some() || agent.site.flapping_since.is_some() {
                 subjects.push(Subject::Agent(agent.name.clone()));
             }
@@ -331,17 +339,14 @@ impl AlertSource for BoardView<'_> {
             return Vec::new();
         }
         let mut events = Vec::new();
-        for index in self.board.targets.all() {
+        for index in self.board.targets.recovered_after(no) {
             let target = &self.board.targets[index];
             let outages = target.finished_outages().iter();
             for outage in outages.filter(|it| it.no > no && !self.board.rows.is_paused(index)) {
                 events.push(self.event(target.outage_change(outage)));
             }
         }
-        for agent in self.board.agents.iter() {
-            let changes = agent.site.finished_after(&agent.name, no);
-            events.extend(changes.into_iter().map(|change| self.event(change)));
-        }
+        events.extend(self.board.agents.finished_after(no).map(|change| self.event(change)));
         events.sort_by_key(|event| event.began());
         events
     }

@@ -434,15 +434,11 @@ impl Board {
         let mut targets = self.targets.take_due(now);
         self.agents.update_faults(&mut self.rows, now);
         targets.append(&mut self.rows.update_timelines(now));
-        // A rehearsal skips the time in which all agents are at rest, so it can skip single ones too.
-        let is_due =
-            |agent: &AgentNo| !self.is_rehearsal || !self.agents.is_at_rest(&self.rows, *agent);
-        let agents: Vec<AgentNo> = self.agents.all().filter(is_due).collect();
-        if self.agents.settle_doubts(&agents, &self.rows, self.started_at, now) {
+        if self.agents.settle_doubts(&self.rows, self.started_at, now) {
             self.agents.update_faults(&mut self.rows, now);
             targets.append(&mut self.rows.update_timelines(now));
         }
-        for &agent in &agents {
+        for agent in self.agents.active().collect::<Vec<_>>() {
             if let Some(notice) = self.agents.evaluate(&self.rows, agent, now) {
                 self.log_event(notice, now);
             }
@@ -450,7 +446,7 @@ impl Board {
         }
         self.update_mutes(now, muted);
         let next_no = &mut || self.targets.next_outage_no();
-        for change in self.agents.evaluate_sites(&agents, &self.rows, next_no, now) {
+        for change in self.agents.evaluate_sites(&self.rows, next_no, now) {
             self.log_change(change, now);
         }
         if std::mem::take(&mut self.is_resuming) {
@@ -463,6 +459,10 @@ impl Board {
             for change in evaluation.changes {
                 self.log_change(change, now);
             }
+        }
+        // A rehearsal skips the time in which all agents are at rest, so it can skip single ones too.
+        if self.is_rehearsal {
+            self.agents.deactivate_resting(&self.rows);
         }
     }
 
@@ -520,9 +520,8 @@ impl Board {
         self.active_mutes = None;
         self.rows.mark_all_dirty();
         self.targets.mark_all_dirty();
-        let is_rehearsal = std::mem::take(&mut self.is_rehearsal);
+        self.agents.activate_all();
         self.run_round(now, muted);
-        self.is_rehearsal = is_rehearsal;
         assert_eq!(
             capture_state(self),
             before,

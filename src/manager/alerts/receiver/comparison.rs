@@ -1,7 +1,7 @@
 //! Compares the current state of the fleet with what one receiver has been told, to find the events
 //! of its next message.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::Receiver;
 use super::state::{Notified, covers};
@@ -24,21 +24,30 @@ impl Receiver {
         finished_outages: &[AlertEvent],
         now: Wall,
     ) -> Vec<Change> {
-        let mut subjects: BTreeSet<Subject> = source.failing().into_iter().collect();
+        let mut failing = source.failing();
         // If this receiver is itself failing, don't notify it about the failures of other
         // receivers.
         let is_failing = self.state.failing.is_some();
-        subjects.retain(|subject| {
+        failing.retain(|subject| {
             self.concerns(subject) && !(is_failing && matches!(subject, Subject::Receiver(_)))
         });
-        subjects.extend(self.state.notified.keys().cloned());
+        // Both lists are mostly in order, so a stable sort merges them quickly. It also keeps the
+        // entry with a notification first.
+        let notified = self.state.notified.iter().map(|(subject, known)| (subject, Some(known)));
+        let mut subjects: Vec<_> = notified.chain(failing.iter().map(|new| (new, None))).collect();
+        subjects.sort_by_key(|(subject, _)| *subject);
+        subjects.dedup_by_key(|(subject, _)| *subject);
         // Skip the `Coverage` subjects, which report that an agent can't check some targets. Their
         // state is specific to each receiver, so `coverage_changes` handles them separately.
-        subjects.retain(|subject| !matches!(subject, Subject::Coverage(_)));
+        subjects.retain(|(subject, _)| !matches!(subject, Subject::Coverage(_)));
+        let mut last_outages = BTreeMap::new();
+        last_outages.extend(finished_outages.iter().map(|outage| (&outage.subject, outage)));
         let mut changes = Vec::new();
-        for subject in subjects {
-            let last_outage = finished_outages.iter().rfind(|outage| outage.subject == subject);
-            changes.extend(self.difference(source, last_outage, subject, now));
+        for (subject, known) in subjects {
+            let Some(is) = self.wanted_condition(source, subject, now) else { continue };
+            let notified = last_certain_notification(known, is, now);
+            let difference = self.difference(notified, last_outages.get(subject).copied(), is, now);
+            changes.extend(difference.map(|(was, is)| Change::new(subject.clone(), was, is)));
         }
         changes
     }
@@ -84,25 +93,23 @@ impl Receiver {
         })
     }
 
-    /// Returns the change to report for `subject`, if any.
+    /// Returns the old and the new condition to report for a subject that `is` in this one, if any.
     ///
     /// `last_outage` is the recovery event of the subject's most recent finished outage. Its
     /// `was.since` and `is.since` fields give the start and the end of that outage.
     fn difference(
         &self,
-        source: &impl AlertSource,
+        notified: Notified,
         last_outage: Option<&AlertEvent>,
-        subject: Subject,
+        is: TimedCondition,
         now: Wall,
-    ) -> Option<Change> {
-        let is = self.wanted_condition(source, &subject, now)?;
-        let notified = self.last_certain_notification(&subject, is, now);
+    ) -> Option<(TimedCondition, TimedCondition)> {
         // Use `last_outage` only if the last notification to this receiver said that the target was
         // down, and `last_outage` ended after the start time given in that notification.
         let knows_outage = notified.condition == Condition::Down;
         let reported_outage =
             last_outage.filter(|outage| knows_outage && outage.is.since > notified.since);
-        let (was, is) = match reported_outage {
+        Some(match reported_outage {
             // The target or agent is healthy now, so report the end of `outage` as its recovery. If
             // it failed again after `outage`, that failure was too short to count as an outage,
             // because `outage` is the most recent one.
@@ -113,24 +120,7 @@ impl Receiver {
             Some(outage) => (outage.was, is),
             None if self.is_news(notified, is, now) => (notified.timed(), is),
             None => return None,
-        };
-        Some(Change::new(subject, was, is))
-    }
-
-    /// Returns the last notification about `subject` (such as a target or agent) that can be
-    /// assumed to have reached the receiver. `is` is the subject's current condition.
-    ///
-    /// If the last notification reported that same condition but may have been lost, this returns a
-    /// `Fine` notification instead, so that an ongoing problem is reported again.
-    fn last_certain_notification(
-        &self,
-        subject: &Subject,
-        is: TimedCondition,
-        now: Wall,
-    ) -> Notified {
-        let known = self.state.notified.get(subject).copied();
-        let known = known.filter(|known| !(known.unsure && known.condition == is.condition));
-        known.unwrap_or(Notified::new(Condition::Fine.since(is.since), now))
+        })
     }
 
     /// Returns whether the receiver should be notified. This is the case if the current condition
@@ -301,7 +291,8 @@ impl Receiver {
             let review = review.agents.get(agent).unwrap_or(&nothing_open);
             let Some(current) = review.condition(observer) else { continue };
             let subject = Subject::Coverage(agent.clone());
-            let notified = self.last_certain_notification(&subject, current, observer.now);
+            let notified =
+                last_certain_notification(self.state.notified.get(&subject), current, observer.now);
             if review.has_news() || self.is_news(notified, current, observer.now) {
                 let change = Change::new(subject, notified.timed(), current);
                 changes.push((change, review.text(agent, observer)));
@@ -418,4 +409,14 @@ impl Receiver {
             Subject::Manager(_) => self.wants(EventKind::Alive),
         }
     }
+}
+
+/// Returns the last notification about a subject that can be assumed to have reached the receiver.
+/// `is` is the subject's current condition.
+///
+/// If the `known` one reported that same condition but may have been lost, this returns a `Fine`
+/// notification instead, so that an ongoing problem is reported again.
+fn last_certain_notification(known: Option<&Notified>, is: TimedCondition, now: Wall) -> Notified {
+    let known = known.filter(|known| !(known.unsure && known.condition == is.condition));
+    known.copied().unwrap_or(Notified::new(Condition::Fine.since(is.since), now))
 }

@@ -162,8 +162,7 @@ impl ReceiverState {
     pub(super) fn forget_removed_sites(&mut self, source: &impl AlertSource) -> bool {
         let problems = &mut self.site_problems;
         let count = problems.len();
-        problems
-            .retain(|(site, _)| source.fact(site).is_none_or(|is| is.condition != Condition::Gone));
+        problems.retain(|(site, _)| source.has_agent(site.name()));
         problems.len() < count
     }
 

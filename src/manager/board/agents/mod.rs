@@ -9,7 +9,7 @@ mod site;
 mod site_alerts;
 mod witnesses;
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::ops::Index;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use crate::model::alert::{Change, Condition};
 use crate::model::config::{BUILT_IN, Catalogue, Fleet};
 use crate::model::maintenance::Span;
 use crate::model::record::Record;
-use crate::model::{Epoch, Name, Wall};
+use crate::model::{ByName, Epoch, Name, Wall};
 use crate::net::link::protocol::TargetNow;
 
 pub(crate) use link_state::AWAY_AFTER;
@@ -39,12 +39,16 @@ pub(super) use site::{describe_path_fault, has_caught_up};
 pub(super) struct Agents {
     /// In fleet file order.
     agents: Vec<LiveAgent>,
-    indexes: HashMap<Name, AgentNo>,
+    indexes: ByName<AgentNo>,
     sites: Sites,
+    /// The agents that each round evaluates: all of them, except those at rest in a rehearsal.
+    active: BTreeSet<AgentNo>,
+    /// An upper bound on the numbers of each site's finished periods.
+    last_period_nos: Vec<u64>,
     is_rehearsal: bool,
 }
 
-times!(Agents: agents, sites; indexes, is_rehearsal);
+times!(Agents: agents, sites; indexes, active, last_period_nos, is_rehearsal);
 
 impl Index<AgentNo> for Agents {
     type Output = LiveAgent;
@@ -74,6 +78,8 @@ impl Agents {
             self.indexes.insert(name.clone(), no);
         }
         self.sites.set_agents(&old_names, &self.agents);
+        self.activate_all();
+        self.last_period_nos = vec![u64::MAX; self.agents.len()];
     }
 
     pub fn find(&self, name: &Name) -> Option<AgentNo> {
@@ -88,13 +94,35 @@ impl Agents {
         self.agents.iter()
     }
 
+    /// Returns the agents that need evaluation, which include all that have a problem.
+    pub fn active(&self) -> impl Iterator<Item = AgentNo> {
+        self.active.iter().copied()
+    }
+
+    pub fn activate_all(&mut self) {
+        self.active = self.all().collect();
+    }
+
+    /// Leaves the agents that are at rest out of further rounds, until they have new input.
+    pub fn deactivate_resting(&mut self, rows: &Rows) {
+        self.active = self.active().filter(|agent| !self.is_at_rest(rows, *agent)).collect();
+    }
+
+    /// Returns the finished periods of all sites that have a sequence number greater than `no`.
+    pub fn finished_after(&self, no: u64) -> impl Iterator<Item = Change> {
+        let agents = self.iter().zip(&self.last_period_nos).filter(move |(_, last)| **last > no);
+        agents.flat_map(move |(agent, _)| agent.site.finished_after(&agent.name, no))
+    }
+
     /// Returns whether an agent is fine and has no new input, so that only time could change its state.
-    pub fn is_at_rest(&self, rows: &Rows, index: AgentNo) -> bool {
+    fn is_at_rest(&self, rows: &Rows, index: AgentNo) -> bool {
         let agent = &self.agents[index];
         self.sites.is_settled(index)
             && !agent.site.is_unsettled()
             && agent.connected_link().is_some()
             && agent.announced.is(Condition::Fine)
+            && agent.site.line.problem().is_none()
+            && agent.site.backup.problem().is_none()
             && agent.held_until.is_none()
             && rows.timelines().uplink_down(index).is_none()
     }
@@ -130,7 +158,11 @@ impl Agents {
         now: Wall,
     ) -> Option<RowNo> {
         self.sites.apply_record(agent, epoch, record, manager_time(record.at));
-        self.agents[agent].apply_record(rows, epoch, record, manager_time, now)
+        let row = self.agents[agent].apply_record(rows, epoch, record, manager_time, now);
+        if row.is_none_or(|row| rows[row].is_dirty) {
+            self.active.insert(agent);
+        }
+        row
     }
 
     /// Records that the outages in all records so far are recorded, except in unfinished backlogs.
@@ -165,6 +197,7 @@ impl Agents {
     /// what is wrong with the link.
     pub fn set_link(&mut self, rows: &Rows, index: AgentNo, link: LinkState) -> Option<String> {
         let agent = &mut self.agents[index];
+        self.active.insert(index);
         let mut notice = None;
         if agent.connected_link().is_some() && !link.connected {
             self.sites.begin_absence(index, link.last_contact());
@@ -202,20 +235,16 @@ impl Agents {
 
     /// Passes new outages of the agents' networks on to the timelines of their targets.
     pub fn update_faults(&mut self, rows: &mut Rows, now: Wall) {
-        self.sites.update_faults(rows, now);
+        for &agent in &self.active {
+            self.sites.update_faults(rows, agent, now);
+        }
     }
 
-    /// Settles the doubts of the agents that are `due`, and returns whether there is a new verdict.
-    pub fn settle_doubts(
-        &mut self,
-        due: &[AgentNo],
-        rows: &Rows,
-        started_at: Wall,
-        now: Wall,
-    ) -> bool {
+    /// Settles the doubts of the active agents, and returns whether there is a new verdict.
+    pub fn settle_doubts(&mut self, rows: &Rows, started_at: Wall, now: Wall) -> bool {
         self.sites.started_at = started_at;
         let mut has_changed = false;
-        for &agent in due {
+        for &agent in &self.active {
             has_changed |=
                 self.sites.settle_doubts(&self.agents, rows, agent, witnesses::compare, now);
         }
@@ -231,25 +260,25 @@ impl Agents {
         self.sites.mark_dirty(agent);
     }
 
-    /// Evaluates the sites of the agents that are `due`, after their conditions have been announced,
+    /// Evaluates the sites of the active agents, after their conditions have been announced,
     /// and returns the further changes to announce. `next_no` numbers the finished periods.
     pub fn evaluate_sites(
         &mut self,
-        due: &[AgentNo],
         rows: &Rows,
         next_no: &mut dyn FnMut() -> u64,
         now: Wall,
     ) -> Vec<Change> {
-        let built_in = self.all().find(|index| self[*index].name.as_str() == BUILT_IN);
+        let built_in = self.indexes.get(BUILT_IN).copied();
         let own = built_in.map(|own| holds::own_site(&self.agents, rows, own, now));
         self.sites.own = own.unwrap_or_default();
         let reconnected_at = built_in.map(|own| self[own].resumed_at);
         let resumed_at = self.sites.woke_at().max(reconnected_at.unwrap_or_default());
         let mut changes = Vec::new();
-        for &index in due {
+        for &index in &self.active {
             let agent = &mut self.agents[index];
             let mut alerts = std::mem::take(&mut agent.site);
             changes.extend(alerts.evaluate(&self.sites.current(agent, index, now), next_no, now));
+            self.last_period_nos[index] = alerts.last_period_no();
             agent.site = alerts;
             agent.held_until = holds::held_until(agent, &self.sites.own, resumed_at, now);
         }
@@ -259,10 +288,11 @@ impl Agents {
     /// Returns the time until which no site needs to be evaluated without new input, or `None` if
     /// one does now.
     pub fn idle_until(&self) -> Option<Wall> {
-        if self.sites.has_dirty() || self.iter().any(|agent| agent.site.is_unsettled()) {
+        if self.active().any(|agent| self.sites.is_dirty(agent) || self[agent].site.is_unsettled())
+        {
             return None;
         }
-        Some(self.iter().filter_map(|agent| agent.held_until).min().unwrap_or(Wall::LAST))
+        Some(self.active().filter_map(|agent| self[agent].held_until).min().unwrap_or(Wall::LAST))
     }
 
     /// Returns the recent history of an agent's site, as of the last evaluation.
@@ -318,7 +348,7 @@ impl Agents {
     /// Returns whether the timelines show a change of some agent's uplink that has not been
     /// evaluated yet.
     pub fn has_uplink_change(&self, rows: &Rows) -> bool {
-        self.all().any(|agent| {
+        self.active().any(|agent| {
             let is_down = rows.timelines().uplink_down(agent).is_some();
             let was_down = self.agents[agent].uplink_down.is_some();
             !rows.layout().anchors[agent].is_empty() && is_down != was_down

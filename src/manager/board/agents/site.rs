@@ -107,23 +107,22 @@ impl Sites {
     pub fn is_settled(&self, index: AgentNo) -> bool {
         let site = &self.sites[index];
         let has_doubt = site.doubts.is_pending() || site.has_ongoing_doubt;
-        site.built_at.is_some() && !has_doubt && site.lost_at.is_none()
+        site.built_at.is_some() && site.has_passed_faults && !has_doubt && site.lost_at.is_none()
     }
 
-    pub fn has_dirty(&self) -> bool {
-        self.sites.iter().any(|site| site.built_at.is_none() || site.doubts.is_pending())
+    pub fn is_dirty(&self, index: AgentNo) -> bool {
+        self.sites[index].built_at.is_none() || self.sites[index].doubts.is_pending()
     }
 
-    /// Passes the network faults of each site that has new input on to `rows`.
-    pub fn update_faults(&mut self, rows: &mut Rows, now: Wall) {
-        for (index, site) in (0..).map(AgentNo).zip(&mut self.sites) {
-            site.built_at.take_if(|at| !site.is_final && now.since(*at) >= REBUILD_INTERVAL);
-            if site.built_at.is_none() || !site.has_passed_faults {
-                // No target is blamed while the comparison with other places is pending.
-                let context = site.doubts.context(true);
-                rows.set_faults(index, network_faults(&[&site.records], &context, now));
-                site.has_passed_faults = true;
-            }
+    /// Passes a site's network faults on to `rows`, if it has new input.
+    pub fn update_faults(&mut self, rows: &mut Rows, index: AgentNo, now: Wall) {
+        let site = &mut self.sites[index];
+        site.built_at.take_if(|at| !site.is_final && now.since(*at) >= REBUILD_INTERVAL);
+        if site.built_at.is_none() || !site.has_passed_faults {
+            // No target is blamed while the comparison with other places is pending.
+            let context = site.doubts.context(true);
+            rows.set_faults(index, network_faults(&[&site.records], &context, now));
+            site.has_passed_faults = true;
         }
     }
 

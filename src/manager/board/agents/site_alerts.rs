@@ -239,6 +239,11 @@ impl SiteAlerts {
         self.known_from.is_none() || self.has_pending || self.flapping_since.is_some()
     }
 
+    /// Returns the highest sequence number of a finished period, or 0 if there is none.
+    pub(super) fn last_period_no(&self) -> u64 {
+        self.finished.iter().flat_map(|list| list.all()).map(|period| period.no).max().unwrap_or(0)
+    }
+
     /// Returns the finished periods that have a sequence number greater than `no`.
     pub fn finished_after(&self, name: &Name, no: u64) -> Vec<Change> {
         let mut changes = Vec::new();

@@ -128,8 +128,9 @@ impl Rows {
         let layout = &self.layout;
         let mut result_row = None;
         let find = |target: &'c CatalogueTarget| {
-            let key = layout.row(agent, &target.label)?;
-            Some(RowRef { target, key, host: layout.targets[layout.target_of(key)].host })
+            let index = layout.target_index(&target.label)?;
+            let key = layout.rows_of(index).find(|row| layout.agents[*row] == agent)?;
+            Some(RowRef { target, key, host: layout.targets[index].host })
         };
         let update = |RowRef { key, .. }: RowRef<'_, RowNo>, at, update: RowUpdate<'_>| {
             let row = &mut self.rows[key];

@@ -36,6 +36,8 @@ pub(super) struct Targets {
     /// is added back.
     removed_outages: VecDeque<(Name, FinishedOutage)>,
     last_outage_no: u64,
+    /// An upper bound on the numbers of each target's finished outages.
+    last_outage_nos: Vec<u64>,
     /// The targets to evaluate in the next round, even if their timelines don't change.
     unsettled: BTreeSet<TargetNo>,
     timers: BTreeSet<(Wall, TargetNo)>,
@@ -43,7 +45,8 @@ pub(super) struct Targets {
     lost: BTreeSet<TargetNo>,
 }
 
-times!(Targets: targets, removed_outages; last_outage_no, unsettled, timers, failing, lost);
+times!(Targets: targets, removed_outages; last_outage_no, last_outage_nos, unsettled, timers,
+    failing, lost);
 
 impl Index<TargetNo> for Targets {
     type Output = LiveTarget;
@@ -85,6 +88,7 @@ impl Targets {
                 self.restore_outage(rows, name.clone(), *outage);
             }
         }
+        self.last_outage_nos = vec![u64::MAX; self.targets.len()];
         self.mark_all_dirty();
     }
 
@@ -203,6 +207,7 @@ impl Targets {
     pub fn evaluate(&mut self, index: TargetNo, round: Round<'_>) -> Evaluation {
         let target = &mut self.targets[index];
         let evaluation = target.evaluate(index, round, &mut self.last_outage_no);
+        self.last_outage_nos[index] = self.last_outage_no;
         set_member(&mut self.failing, index, target.problems().next().is_some());
         set_member(&mut self.lost, index, target.lost_at.is_some());
         set_member(&mut self.unsettled, index, evaluation.is_unsettled);
@@ -241,6 +246,11 @@ impl Targets {
     /// partial outages.
     pub fn failing(&self) -> &BTreeSet<TargetNo> {
         &self.failing
+    }
+
+    /// Returns the targets that may have a finished outage with a sequence number greater than `no`.
+    pub fn recovered_after(&self, no: u64) -> impl Iterator<Item = TargetNo> {
+        self.all().filter(move |target| self.last_outage_nos[*target] > no)
     }
 
     /// Returns the targets whose state is stale or unknown.
