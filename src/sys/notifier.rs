@@ -1,5 +1,6 @@
 //! Wakes threads that are waiting for a change, without lost wakeups.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Condvar, Mutex};
 
 use crate::model::Mono;
@@ -12,29 +13,36 @@ use crate::sys::threads::lock;
 /// arrives before it starts to wait.
 #[derive(Debug, Default)]
 pub struct Notifier {
-    counter: Mutex<u64>,
+    counter: AtomicU64,
+    /// The number of waiting threads. Without any, a notification needs no system call.
+    waiters: Mutex<usize>,
     changed: Condvar,
 }
 
 impl Notifier {
     /// Wakes all waiting threads.
     pub fn notify(&self) {
-        *lock(&self.counter) += 1;
-        self.changed.notify_all();
+        self.counter.fetch_add(1, Ordering::SeqCst);
+        // A thread that isn't counted yet reads the counter after it has taken this lock.
+        if *lock(&self.waiters) > 0 {
+            self.changed.notify_all();
+        }
     }
 
     /// Returns the current generation. Read it before checking for changes, and then pass it to
     /// [`Notifier::wait`].
     pub fn generation(&self) -> u64 {
-        *lock(&self.counter)
+        self.counter.load(Ordering::SeqCst)
     }
 
     /// Blocks until the generation counter differs from `seen`, or until `deadline`. Every
     /// notification advances the counter.
     pub fn wait(&self, seen: u64, deadline: Mono) {
-        let counter = lock(&self.counter);
+        let mut waiters = lock(&self.waiters);
+        *waiters += 1;
         let timeout = deadline.since(clock::mono());
-        let woken = self.changed.wait_timeout_while(counter, timeout, |counter| *counter == seen);
-        drop(woken.expect("mutex poisoned"));
+        let woken =
+            self.changed.wait_timeout_while(waiters, timeout, |_| self.generation() == seen);
+        *woken.expect("mutex poisoned").0 -= 1;
     }
 }

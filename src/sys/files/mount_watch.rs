@@ -32,7 +32,7 @@ pub fn watch_data_dir(
     threads::start("data", STACK_BYTES, move || {
         loop {
             clock::sleep(POLL_INTERVAL);
-            let stored_id = if still_locks(&lock, &dir) { None } else { read_id(&dir) };
+            let stored_id = if still_locks(&lock, &dir) { None } else { read_id(&dir, id) };
             let dir_name = display_path(&dir);
             match stored_id {
                 Some(stored_id) if stored_id == id => {}
@@ -84,7 +84,7 @@ fn exit_with(reason: &dyn std::fmt::Display) -> ! {
 /// Fails if the ID stored in the data directory `dir` differs from `id`. This can happen when the
 /// directory's disk is unmounted, revealing another data directory beneath the mount point.
 pub fn check_dir_identity(dir: &Path, id: Id) -> Result<()> {
-    match read_id(dir) {
+    match read_id(dir, id) {
         Some(stored_id) if stored_id != id => Err(Error::new(format!(
             "data directory {} now belongs to a different instance; check that its disk is mounted",
             display_path(dir)
@@ -93,8 +93,13 @@ pub fn check_dir_identity(dir: &Path, id: Id) -> Result<()> {
     }
 }
 
-fn read_id(dir: &Path) -> Option<Id> {
+/// Returns the ID stored in `dir`. Verifying it against its key is slow, so that is only done if it
+/// isn't the `expected` one.
+fn read_id(dir: &Path, expected: Id) -> Option<Id> {
     let bytes = read_bounded(&dir.join("id"), ID_BYTES_MAX).ok()?;
+    if bytes.starts_with(format!("{expected} ").as_bytes()) {
+        return Some(expected);
+    }
     parse_identity(&bytes).ok().map(|identity| identity.id)
 }
 
