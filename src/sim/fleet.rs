@@ -3,6 +3,8 @@
 //! Each iteration advances the clock to the next deadline, then lets every agent, manager and
 //! connection run the work that is due.
 
+use std::collections::VecDeque;
+use std::hash::{DefaultHasher, Hasher};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -16,7 +18,6 @@ use super::host::Host;
 use super::operator::{JOB, JOB_PERIOD, Operator, name_of, number};
 use super::wire::{Quality, Wire};
 use crate::agent::simulated::{Finding, SimAgent};
-use crate::base::crypto::sha256;
 use crate::manager::evaluate::site::SIGNIFICANT;
 use crate::manager::simulated::SimManager;
 use crate::model::alert::Notification;
@@ -79,9 +80,8 @@ pub struct Fleet {
     pub delivered: Vec<Vec<Notification>>,
     /// Each manager's history limit, in bytes.
     pub history_limit: u64,
-    trace: Vec<u8>,
-    hash: u64,
-    log: Vec<String>,
+    trace: DefaultHasher,
+    log: VecDeque<String>,
     /// 1 prints every event, and 2 also every line that a manager receives.
     verbosity: u64,
 }
@@ -128,9 +128,8 @@ impl Fleet {
             held_back_at: Mono(0),
             power_cut_until: Mono(0),
             history_limit,
-            trace: Vec::new(),
-            hash: 0,
-            log: Vec::new(),
+            trace: DefaultHasher::new(),
+            log: VecDeque::new(),
             verbosity: super::setting("TCPMON_TELL", 0),
         };
         fleet.change_fleet();
@@ -149,18 +148,18 @@ impl Fleet {
     /// Logs an event. It becomes part of the trace, and is shown with a violation.
     pub fn log_event(&mut self, text: &str) {
         let now = clock::mono().0 as f64 / 1e6;
-        self.trace.extend_from_slice(text.as_bytes());
+        self.trace.write(text.as_bytes());
         if self.log.len() >= LOG_MAX {
-            self.log.remove(0);
+            self.log.pop_front();
         }
         if self.verbosity > 0 {
             eprintln!("{now:.3} {text}");
         }
-        self.log.push(format!("{now:.3} {text}"));
+        self.log.push_back(format!("{now:.3} {text}"));
     }
 
     fn violation(&mut self, text: String) -> Violation {
-        Violation::new(text, std::mem::take(&mut self.log))
+        Violation::new(text, std::mem::take(&mut self.log).into())
     }
 
     /// Runs the fleet with faults, for a random time.
@@ -223,16 +222,7 @@ impl Fleet {
     pub fn finish(mut self) -> Result<Run, Violation> {
         let found = self.check_final_state();
         let records = found.map_err(|text| self.violation(text))?;
-        self.fold();
-        Ok(Run { trace: self.hash, records, faults: self.faults })
-    }
-
-    /// Adds the trace to the hash, and empties it.
-    fn fold(&mut self) {
-        self.trace.extend_from_slice(&self.hash.to_be_bytes());
-        let hash = sha256(&self.trace);
-        self.hash = u64::from_be_bytes(hash[..8].try_into().expect("eight bytes"));
-        self.trace.clear();
+        Ok(Run { trace: self.trace.finish(), records, faults: self.faults })
     }
 
     /// Runs the simulation until `end`.
@@ -248,9 +238,6 @@ impl Fleet {
             done.map_err(|text| self.violation(text))?;
             for line in time::logged() {
                 self.log_event(&line);
-            }
-            if self.trace.len() > 64 * 1024 {
-                self.fold();
             }
         }
     }
@@ -518,7 +505,7 @@ impl Fleet {
                 break;
             }
             self.truth.record_manager_output(m, output.as_bytes())?;
-            self.trace.extend_from_slice(output.as_bytes());
+            self.trace.write(output.as_bytes());
             let quality = wire.quality;
             wire.to_agent.send(output.as_bytes(), now, &quality, &mut self.dice);
         }
@@ -613,7 +600,7 @@ impl Fleet {
             if wire.to_manager.is_open() {
                 self.truth.check_agent_output(a, m, &output, &mut wire.epoch)?;
             }
-            self.trace.extend_from_slice(&output);
+            self.trace.write(&output);
             let quality = wire.quality;
             wire.to_manager.send(&output, now, &quality, &mut self.dice);
         }

@@ -242,6 +242,9 @@ impl SimManager {
 
     /// Completes the fsyncs that the background threads would have finished by now.
     pub fn end_syncs(&mut self, now: Mono) {
+        if !self.core.syncers.has_jobs() && self.syncs.iter().all(|(at, _)| *at > now) {
+            return;
+        }
         let takes = disk::with(|disk| disk.sync_takes(self.core.data())).unwrap_or_default();
         let jobs = self.core.syncers.take_jobs().into_iter();
         self.syncs.extend(jobs.map(|job| (now.after(takes), job)));
