@@ -8,6 +8,7 @@ A question's cost is that of the command, plus the CPU time and the additional m
 """
 
 import contextlib
+import fcntl
 import json
 import resource
 import shutil
@@ -32,7 +33,7 @@ TOKEN = "a-token-for-the-benchmark"
 # The manager reuses its view of the fleet for half a second, which would hide the cost of building it.
 VIEW_LIFETIME_S = 0.55
 # A question is repeated up to three times while it has cost less than this, and the cheapest run counts.
-REPEAT_BELOW_MS = 50
+REPEAT_BELOW_MS = 4_000
 BACKGROUND_THREADS = ("link-", "judge", "keeper", "trends")
 
 
@@ -313,10 +314,19 @@ def wait_until_ready(url: str) -> None:
             time.sleep(0.2)
 
 
+@contextlib.contextmanager
+def alone() -> Iterator[None]:
+    """Keeps the other workers idle. They would evict a large fleet from the processor's caches, and add to its cost."""
+    with open(__file__) as script:
+        fcntl.flock(script, fcntl.LOCK_EX)
+        yield
+
+
 def measure(program: str, folder: Path, dimension: str, times: int) -> dict[str, Cost]:
-    World(folder, DIMENSIONS[dimension](times))
+    with alone():
+        World(folder, DIMENSIONS[dimension](times))
     # The first start completes the data directory.
-    with Manager(program, folder) as manager:
+    with alone(), Manager(program, folder) as manager:
         manager.wait_for_address("listening on")
 
     costs: dict[str, Cost] = {}
@@ -326,7 +336,8 @@ def measure(program: str, folder: Path, dimension: str, times: int) -> dict[str,
         for _ in range(3):
             for question in questions:
                 time.sleep(pause_s)
-                runs[question].append(manager.cost_of(ask, question))
+                with alone():
+                    runs[question].append(manager.cost_of(ask, question))
             if sum(ms for ms, _ in runs[questions[0]]) > REPEAT_BELOW_MS:
                 break
         for question, found in runs.items():
@@ -351,7 +362,7 @@ def measure(program: str, folder: Path, dimension: str, times: int) -> dict[str,
 def main() -> None:
     program, folder, *dimensions = sys.argv[1:]
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    # The measurements mostly wait, and CPU times don't depend on what else is running.
+    # The workers overlap their pauses.
     with ProcessPoolExecutor(4) as pool:
         jobs = {
             dimension: [pool.submit(measure, program, Path(folder, f"{dimension}-{times}"), dimension, times) for times in (1, 10)]
