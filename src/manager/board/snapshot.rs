@@ -371,7 +371,7 @@ pub(super) fn row_status(
         why: last.and_then(|last| last.why),
         text: row.status_text(),
         loss: row.current().loss().share(),
-        recent: row.recent.iter().copied().collect(),
+        recent: row.recent.to_vec(),
         certificate: row.certificate.as_deref().cloned(),
         last_run: row.last_run,
         next_due: match (row.target.kind.timing(), row.last_run) {

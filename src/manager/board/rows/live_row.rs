@@ -5,11 +5,10 @@
 //! immediately. Those results go into a provisional copy of the timeline, which is used until the
 //! backlog has been delivered.
 
-use std::collections::VecDeque;
 use std::net::IpAddr;
-use std::num::NonZeroU32;
 use std::time::Duration;
 
+use super::recent::RecentLatencies;
 use crate::base::json::object_fields;
 use crate::base::units::AddressScope;
 use crate::manager::evaluate::blindness::{Blindness, LatestProbe};
@@ -19,7 +18,6 @@ use crate::manager::evaluate::row_driver::RowUpdate;
 use crate::manager::evaluate::timeline::Timeline;
 use crate::model::heartbeat::JobRun;
 use crate::model::maintenance::Span;
-use crate::model::stats::CompactLatency;
 use crate::model::{
     Certificate, CheckKind, FailureDetail, FailureKind, MonitoredTarget, Name, Sample, Target,
     Wall, millis,
@@ -28,8 +26,6 @@ use crate::model::{
 /// Maximum number of state changes kept per agent and target. This is enough for the outages of an
 /// agent that was disconnected overnight.
 const CHANGES_MAX: usize = 60;
-/// Maximum number of recent results kept per row, for statistics and the sparkline.
-const RECENT_MAX: usize = 128;
 /// How long before the end of a pause a result may seem to be, and still count. This allows for the
 /// error in the estimate of the agent's clock.
 const RESUME_TOLERANCE: Duration = Duration::from_secs(1);
@@ -115,8 +111,7 @@ pub struct LiveRow {
     /// When to next check if the latest result has become too old to use. Zero if no check is
     /// scheduled.
     pub stale_timer_at: Wall,
-    /// The most recent results, oldest first.
-    pub recent: VecDeque<CompactLatency>,
+    pub recent: RecentLatencies,
     /// The end of the target's latest pause, which is [`Wall::LAST`] while it lasts, and zero if
     /// there has been none.
     ///
@@ -221,11 +216,7 @@ impl LiveRow {
         }
         if let RowRecord::Result { answered_us, .. } = record {
             self.usable_at = at;
-            let surplus = (self.recent.len() + 1).saturating_sub(RECENT_MAX);
-            self.recent.drain(..surplus);
-            // Store at least 1 microsecond, because zero would be read as a failed probe.
-            let latency = answered_us.map(|us| u32::try_from(us).unwrap_or(u32::MAX).max(1));
-            self.recent.push_back(latency.and_then(NonZeroU32::new));
+            self.recent.push(answered_us);
         }
     }
 

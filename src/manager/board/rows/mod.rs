@@ -6,6 +6,7 @@
 //! than the number of targets.
 
 mod live_row;
+mod recent;
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Index;
