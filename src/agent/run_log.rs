@@ -9,6 +9,7 @@
 //! needs to know them before any manager has connected. Each saved range reaches ahead of what was
 //! sent, and is renewed when half of that margin is used, so that sending rarely waits for a save.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
@@ -70,6 +71,8 @@ pub struct RunLog {
     margin: u64,
     /// The last record of the current run that all managers have acknowledged.
     pub delivered: u64,
+    /// The ended runs whose deletion waits for a save of their last sequence numbers.
+    pub(crate) postponed: BTreeSet<Epoch>,
     /// When to check next whether the managers keep up, and the record that they must have by then.
     next_check: (Mono, u64),
 }
@@ -104,6 +107,18 @@ impl RunLog {
             let shortest = (0..RUNS_MAX).min_by_key(|index| self.all[*index].last);
             self.all.remove(shortest.unwrap_or(0));
         }
+    }
+
+    /// Returns whether the file lacks the last sequence number of `epoch`.
+    pub(crate) fn is_end_unsaved(&self, epoch: Epoch) -> bool {
+        let last = |runs| find(runs, epoch).map_or(0, |run| run.last);
+        last(&self.saved) < last(&self.all)
+    }
+
+    /// Returns the runs whose deletion was postponed, once the save has succeeded.
+    pub(crate) fn take_deletable(&mut self) -> BTreeSet<Epoch> {
+        let must_wait = self.postponed.first().is_some_and(|run| self.is_end_unsaved(*run));
+        if must_wait { BTreeSet::new() } else { std::mem::take(&mut self.postponed) }
     }
 
     /// Makes a save due if a manager has been behind for [`SAVE_EVERY`]. `last` is the current run's

@@ -500,17 +500,20 @@ impl Agent {
     }
 
     /// Applies `update` to the state of the known managers. Then, in the agent run that `epoch`
-    /// belongs to, deletes the records that every manager has acknowledged.
+    /// belongs to and in those whose deletion was postponed, deletes the records that every manager
+    /// has acknowledged.
     pub(crate) fn update_progress(&self, epoch: Epoch, update: impl FnOnce(&mut KnownManagers)) {
         let mut managers = lock(&self.managers);
         update(&mut managers);
         let (run, _) = managers.origin_of(epoch);
-        let acknowledged = managers.acknowledged_by_all(run);
         let in_flight = managers.in_flight(run);
         drop(managers);
         self.recorder.spool.set_in_flight(run, in_flight);
-        if acknowledged > 0 {
-            self.recorder.spool.delete_through(run, acknowledged);
+        for run in self.recorder.spool.take_deletable().chain([run]) {
+            let acknowledged = lock(&self.managers).acknowledged_by_all(run);
+            if acknowledged > 0 {
+                self.recorder.spool.delete_through(run, acknowledged);
+            }
         }
     }
 }
@@ -1328,6 +1331,26 @@ mod tests {
                 }
             }
             assert!(agent.last() - known.last <= 100, "more than 10 s behind after {ms} ms");
+        }
+    }
+
+    #[test]
+    fn an_ended_run_is_deleted_only_once_its_last_number_is_saved() {
+        for is_killed in [true, false] {
+            let (_time, _disk) = (time::start(1), disk::start());
+            write_earlier_runs(2..3, 7);
+            let (mut agent, mut session) = connected_agent();
+            hear(&mut session, Message::Resume(vec![(Epoch(2), 7).into()])).unwrap();
+            if !is_killed {
+                run_for(&mut agent, SECOND);
+                hear(&mut session, Message::Resume(vec![(agent.epoch(), 0).into()])).unwrap();
+            }
+            drop((agent, session));
+            let first = if is_killed { 1 } else { 8 };
+            assert_eq!(
+                connected_agent().0.ranges()[0],
+                EpochRange { epoch: Epoch(2), first, last: 7 }
+            );
         }
     }
 }

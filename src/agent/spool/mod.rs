@@ -302,16 +302,28 @@ impl Spool {
     }
 
     /// Deletes the records of `epoch` up to `through`, which every manager has acknowledged.
+    ///
+    /// An ended run keeps its newest segment until its last sequence number is saved. Otherwise, a
+    /// manager that is restored from a backup might never learn how many records it has lost.
     pub fn delete_through(&self, epoch: Epoch, through: u64) {
+        let mut kept = self.epoch;
         if epoch == self.epoch {
             lock(&self.queue).drop_through(through);
             lock(&self.runs).delivered = through;
+        } else if lock(&self.runs).is_end_unsaved(epoch) {
+            lock(&self.runs).postponed.insert(epoch);
+            kept = epoch;
         }
         let mut index = lock(&self.index);
-        let removed = index.remove_through(epoch, through, Some(self.epoch));
+        let removed = index.remove_through(epoch, through, Some(kept));
         if let Err(error) = removed {
             log::line(format_args!("spool: {error}"));
         }
+    }
+
+    /// Returns the runs that [`Spool::delete_through`] had to keep, and can now delete.
+    pub(crate) fn take_deletable(&self) -> impl Iterator<Item = Epoch> + use<> {
+        lock(&self.runs).take_deletable().into_iter()
     }
 
     /// Blocks until the deadline that `due` computes. The deadline is recomputed whenever `wakes`
