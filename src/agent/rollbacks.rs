@@ -11,7 +11,7 @@
 
 use super::spool::{RunPart, Spool};
 use crate::model::Epoch;
-use crate::model::record;
+use crate::model::record::{self, GapReason, Record, SEQ_MAX};
 use crate::net::link::protocol::{EpochRange, Fork};
 use crate::sys::journal::Follower;
 
@@ -64,6 +64,9 @@ pub struct ForkSearch {
     differs: u64,
     /// Whether the agent's and the manager's records are known to have diverged.
     pub is_forked: bool,
+    /// The first and the last record between `last_common` and `differs` that could not be compared.
+    /// The search continues on both sides of them.
+    unknown: Option<(u64, u64)>,
 }
 
 impl ForkSearch {
@@ -77,7 +80,8 @@ impl ForkSearch {
     pub fn new(range: &EpochRange, seq: u64, acknowledged: u64, is_current: bool) -> ForkSearch {
         let last = seq.min(range.last);
         let last_common = acknowledged.max(range.first - 1).min(last);
-        ForkSearch { last_common, differs: last + 1, is_forked: is_current && seq > range.last }
+        let is_forked = is_current && seq > range.last;
+        ForkSearch { last_common, differs: last + 1, is_forked, unknown: None }
     }
 
     /// Narrows the search for the point where the agent's and the manager's records diverge, by
@@ -89,15 +93,55 @@ impl ForkSearch {
         if seq <= self.last_common || seq >= self.differs {
             return;
         }
-        let are_known = ours.is_some() && theirs.is_some();
-        self.is_forked |= are_known && ours != theirs;
-        let is_same = if are_known { ours == theirs } else { !self.is_forked };
-        if is_same { self.last_common = seq } else { self.differs = seq }
+        match (ours, theirs) {
+            (Some(ours), Some(theirs)) => self.narrow(seq, ours == theirs),
+            // A manager summarises and deletes its oldest records first, so it lacks earlier ones too.
+            (_, None) if !self.is_forked => self.narrow(seq, true),
+            _ => self.skip(seq),
+        }
+    }
+
+    fn narrow(&mut self, seq: u64, is_same: bool) {
+        if is_same {
+            self.last_common = seq;
+        } else {
+            self.differs = seq;
+            self.is_forked = true;
+        }
+        self.unknown.take_if(|(first, last)| *first <= self.last_common || *last >= self.differs);
+    }
+
+    fn skip(&mut self, seq: u64) {
+        let (first, last) = self.unknown.unwrap_or((seq, seq));
+        self.unknown = Some((first.min(seq), last.max(seq)));
+    }
+
+    /// Like [`ForkSearch::next`], but passes over the records of `run` that the spool no longer has.
+    pub(crate) fn advance(&mut self, spool: &Spool, run: Epoch) -> Option<u64> {
+        loop {
+            let seq = self.next()?;
+            let record = read_line(spool, run, seq).and_then(|line| Record::parse(&line).ok());
+            match record.map(|record| record.body.gap_reason()) {
+                Some(None) => return Some(seq),
+                // The managers acknowledged the record before it could be written.
+                Some(Some(GapReason::Deleted)) => self.narrow(seq, true),
+                _ => self.skip(seq),
+            }
+        }
     }
 
     /// Returns the sequence number of the next record to compare, or `None` if the search is
     /// finished.
     pub fn next(&self) -> Option<u64> {
+        if let Some((first, last)) = self.unknown {
+            if last + 1 < self.differs {
+                return Some(last.midpoint(self.differs));
+            }
+            // Most holes are short, so look for the start of this one in steps that double.
+            let before = first.saturating_sub(last - first + 1);
+            let seq = self.last_common.midpoint(first).max(before);
+            return (seq > self.last_common).then_some(seq);
+        }
         let last = self.differs - 1;
         if self.last_common >= last {
             return None;
@@ -110,10 +154,16 @@ impl ForkSearch {
 
 /// Returns the checksum of record `seq` of `run`, if the spool still has the record.
 pub fn checksum(spool: &Spool, run: Epoch, seq: u64) -> Option<String> {
+    record::checksum_of(&read_line(spool, run, seq)?, seq)
+}
+
+/// Returns record `seq` of `run`, or the gap or summary that replaces it.
+fn read_line(spool: &Spool, run: Epoch, seq: u64) -> Option<Vec<u8>> {
     let mut follower = Follower::new(run, seq);
     let mut line = Vec::new();
-    spool.read(&mut follower, seq, 1, &mut line).ok()?;
-    record::checksum_of(line.trim_ascii_end(), seq)
+    spool.read(&mut follower, SEQ_MAX, 1, &mut line).ok()?;
+    line.truncate(line.iter().position(|byte| *byte == b'\n')?);
+    Some(line)
 }
 
 #[cfg(test)]
@@ -197,5 +247,40 @@ mod tests {
         assert_eq!(search((9, 20, 9), 9, true, |_| false), (None, 0));
         // What can't be compared is sent again.
         assert_eq!(search((9, 5, 5), 2, true, |n| n > 3).0, Some(3));
+    }
+
+    #[test]
+    fn records_that_only_the_manager_has_left_neither_hide_nor_prove_a_fork() {
+        let range = EpochRange { epoch: RUN, first: 1, last: 30 };
+        for kept in 0..30 {
+            for same in 0..=30 {
+                let mut search = ForkSearch::new(&range, 40, 0, false);
+                while let Some(n) = search.next() {
+                    search.compare(
+                        n,
+                        (n <= kept).then(|| n.to_string()),
+                        Some(n.min(same).to_string()),
+                    );
+                }
+                let found = search.is_forked.then_some(search.last_common);
+                assert_eq!(found, (same < kept).then_some(same), "{kept} {same}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_fork_follows_the_last_common_record_on_either_side_of_a_hole() {
+        for first in 1..30 {
+            for last in first..30 {
+                let hole = first..=last;
+                for same in 0..30 {
+                    let (found, questions) =
+                        search((30, 30, same), 0, false, |n| hole.contains(&n));
+                    let proven = if hole.contains(&same) { first - 1 } else { same };
+                    assert_eq!(found, Some(proven), "{hole:?} {same}");
+                    assert!(questions <= 15, "{questions}");
+                }
+            }
+        }
     }
 }

@@ -235,7 +235,7 @@ impl Session {
         if let Some(record) = record_to_compare {
             let checksum = rollbacks::checksum(&self.agent.recorder.spool, run, record);
             search.compare(record, checksum, cursor.c);
-            if let Some(seq) = search.next() {
+            if let Some(seq) = search.advance(&self.agent.recorder.spool, run) {
                 let mut shared = lock(&self.shared);
                 shared.searches.insert(epoch, search);
                 shared.compare_requests.push_back((epoch, seq).into());
@@ -526,7 +526,7 @@ mod tests {
 
     use crate::agent::simulated::{FLUSH_DEFAULT, SimAgent, SimSession};
     use crate::model::config::agent_config_json;
-    use crate::model::record::{Body, Record, SEQ_MAX};
+    use crate::model::record::{Body, GapReason, Record, SEQ_MAX};
     use crate::model::{Epoch, FailureKind, Id, Mono, Name, ProbeSettings, Revision, Target, Wall};
     use crate::net::link::protocol::{
         self, Cursor, EpochRange, Fork, Hello, Message, Offer, Role, Status,
@@ -1351,6 +1351,33 @@ mod tests {
                 connected_agent().0.ranges()[0],
                 EpochRange { epoch: Epoch(2), first, last: 7 }
             );
+        }
+    }
+
+    #[test]
+    fn a_fork_has_a_gap_for_lost_records_but_none_for_delivered_ones() {
+        for (why, after) in [(GapReason::Deleted, 8), (GapReason::Disk, 0)] {
+            let (_time, _disk) = (time::start(1), disk::start());
+            let mut text = SegmentHeader::new(connected_agent().0.hello().id, Epoch(2), 2).line();
+            Record { seq: 8, at: Wall(0), body: Body::Gap { first: 1, why } }.write(&mut text);
+            Record { seq: 9, at: Wall(0), body: Body::Start { version: "1".into() } }
+                .write(&mut text);
+            let name = SegmentHeader::new(Id(0), Epoch(2), 2).file_name();
+            files::replace(&Path::new("/a/spool").join(name), text.as_bytes()).unwrap();
+
+            let (_agent, mut session) = connected_agent();
+            let differing = |seq| Cursor {
+                epoch: Epoch(2),
+                seq: 9,
+                record: Some(seq),
+                c: Some("00000000".into()),
+            };
+            let mut status = resume(&mut session, differing(9));
+            while let Some(request) = status.compare {
+                time::set_mono(clock::mono().after(SECOND * 10));
+                status = resume(&mut session, differing(request.seq));
+            }
+            assert_eq!(status.forks[0].after, after);
         }
     }
 }
