@@ -252,30 +252,30 @@ impl KnownManagers {
     /// The first acknowledgement in a session replaces the stored position, even if it is lower.
     /// Later ones can only advance it.
     pub fn record_acknowledged(&mut self, serial: u64, epoch: Epoch, seq: u64) {
-        self.update_cursor(serial, epoch, |in_flight| {
-            in_flight.acknowledged = seq.max(in_flight.acknowledged);
-            in_flight.sent = in_flight.acknowledged.max(in_flight.sent);
-        });
+        self.advance_cursor(serial, epoch, seq, seq);
     }
 
     /// Records that everything in `epoch` up to sequence number `seq` has been sent to a manager.
     /// `serial` identifies the manager's session.
     pub fn record_sent(&mut self, serial: u64, epoch: Epoch, seq: u64) {
-        self.update_cursor(serial, epoch, |in_flight| in_flight.sent = seq);
+        self.advance_cursor(serial, epoch, 0, seq);
     }
 
-    /// Applies `update` to a manager's cursor for `epoch`, which tracks the records that were sent
+    /// Advances a manager's cursor for `epoch`, which tracks the records that were sent
     /// and those that were acknowledged. `serial` identifies the manager's session. A cursor left
-    /// over from an earlier session is first reset to zero.
-    fn update_cursor(&mut self, serial: u64, epoch: Epoch, update: impl FnOnce(&mut InFlight)) {
+    /// over from an earlier session is first reset.
+    fn advance_cursor(&mut self, serial: u64, epoch: Epoch, acknowledged: u64, sent: u64) {
         let Some(known) = self.in_session_mut(serial) else {
             return;
         };
         let mut in_flight = match known.cursors.get(&epoch) {
             Some(cursor) if cursor.serial == serial => cursor.in_flight,
+            // A manager whose disk fails resumes from 0, but may have any record that it was sent.
+            Some(cursor) if acknowledged == 0 => InFlight { acknowledged, ..cursor.in_flight },
             _ => InFlight::default(),
         };
-        update(&mut in_flight);
+        in_flight.acknowledged = in_flight.acknowledged.max(acknowledged);
+        in_flight.sent = in_flight.sent.max(sent);
         known.cursors.insert(epoch, Progress { serial, in_flight });
     }
 
@@ -739,5 +739,18 @@ mod tests {
         // It was added again.
         serial(later.admit(&hello(1, 2), None, Mono(5)));
         assert_eq!(heard(&KnownManagers::open(dir.path(), 3).unwrap()), Some(0));
+    }
+
+    #[test]
+    fn records_stay_in_flight_until_a_manager_can_tell_which_it_has() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut managers = KnownManagers::open(dir.path(), 1).unwrap();
+        for (acknowledged, through, sent) in [(50, 70, 70), (0, 10, 70), (0, 20, 70), (60, 61, 61)]
+        {
+            let session = serial(managers.admit(&hello(1, 10), None, Mono(0)));
+            managers.record_acknowledged(session, Epoch(1), acknowledged);
+            managers.record_sent(session, Epoch(1), through);
+            assert_eq!(managers.in_flight(Epoch(1)), [InFlight { acknowledged, sent }]);
+        }
     }
 }
