@@ -51,7 +51,7 @@ pub(crate) struct SessionState {
     pub sent: HashMap<Epoch, u64>,
     /// The searches in progress, one per agent run. Each looks for the point at which the agent's
     /// records diverge from the manager's copy.
-    searches: HashMap<Epoch, ForkSearch>,
+    pub searches: HashMap<Epoch, ForkSearch>,
     /// The records whose checksums the agent still has to request from the manager. Each keepalive
     /// carries at most one request.
     pub compare_requests: VecDeque<Cursor>,
@@ -288,21 +288,23 @@ impl Session {
         Ok(())
     }
 
-    /// Shortens a `status` that asks the manager for a checksum, by omitting the agent runs that
-    /// are still being compared with the manager's records. The current run and the run whose
-    /// checksum is requested are always kept.
+    /// Shortens a `status` while runs are being compared, by omitting those that the manager already
+    /// knows. The current run and the run whose checksum is requested are always kept.
     ///
     /// After a power cut, hundreds of deleted runs can reappear on disk, and comparing each one
     /// takes several requests. Listing every run in every request would occupy a slow link for
     /// minutes.
     pub(crate) fn omit_compared_runs(&self, status: &mut Status) {
-        let (Some(request), Some(current)) = (&status.compare, status.epochs.last()) else {
+        let SessionState { searches, sent, .. } = &*lock(&self.shared);
+        let Some(current) = status.epochs.last().filter(|_| !searches.is_empty()) else {
             return;
         };
-        let needed = [request.epoch, current.epoch];
+        let requested = status.compare.as_ref().map_or(current.epoch, |request| request.epoch);
+        let needed = [requested, current.epoch];
         let listed = status.epochs.len();
-        let searches = &lock(&self.shared).searches;
-        let is_listed = |epoch: &Epoch| needed.contains(epoch) || !searches.contains_key(epoch);
+        let is_listed = |epoch: &Epoch| {
+            needed.contains(epoch) || !(searches.contains_key(epoch) || sent.contains_key(epoch))
+        };
         status.epochs.retain(|range| is_listed(&range.epoch));
         status.forks.retain(|fork| is_listed(&fork.epoch));
         status.more |= status.epochs.len() < listed;
@@ -1168,6 +1170,7 @@ mod tests {
 
         // Run 121 is not being compared, so it must still be listed.
         for run in 2..121 {
+            time::set_mono(clock::mono().after(SECOND / 10));
             let output = session.next_output();
             let keepalive = output.split(|byte| *byte == b'\n').next().unwrap();
             let Ok(Message::Beat { status: Some(status), .. }) = Message::parse(keepalive) else {
@@ -1378,6 +1381,31 @@ mod tests {
                 status = resume(&mut session, differing(request.seq));
             }
             assert_eq!(status.forks[0].after, after);
+        }
+    }
+
+    #[test]
+    fn comparing_many_runs_takes_short_requests_within_the_rate_limit() {
+        let (_time, _disk) = (time::start(1), disk::start());
+        write_earlier_runs(2..42, 7);
+        let (agent, mut session) = connected_agent();
+        drain(&agent, &mut session);
+        let differing =
+            |run| Cursor { epoch: Epoch(run), seq: 7, record: Some(7), c: Some("00000000".into()) };
+        let to_fetch = (22..42).map(|run| (Epoch(run), 0).into());
+        hear(&mut session, Message::Resume((2..22).map(differing).chain(to_fetch).collect()))
+            .unwrap();
+        for run in 2..22 {
+            let due = clock::mono().after(SECOND / 10);
+            assert!(session.next_at() <= due);
+            time::set_mono(due);
+            let mut listed = Vec::new();
+            for line in lines(&drain(&agent, &mut session)) {
+                if let Ok(Message::Beat { status: Some(status), .. }) = Message::parse(line) {
+                    listed.extend(status.epochs.iter().map(|range| range.epoch));
+                }
+            }
+            assert_eq!(listed, [Epoch(run), agent.epoch()]);
         }
     }
 }

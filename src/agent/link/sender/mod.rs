@@ -39,6 +39,9 @@ const STATUS_INTERVAL: Duration = Duration::from_secs(60);
 /// The number of new records that makes a status worth sending earlier. With fewer, it would take
 /// as many bytes as they do.
 const STATUS_RECORDS: u64 = 16;
+/// Minimum time between checksum requests while several runs are being compared. A manager ends the
+/// session after 200 keepalives in 10 s.
+const REQUEST_SPACING: Duration = Duration::from_millis(100);
 
 /// The sending half of a session.
 pub struct Sender {
@@ -110,7 +113,8 @@ impl Sender {
             push(out, &message);
         }
         let path = agent.prober.path_summary();
-        let queued = lock(&self.session.shared).compare_requests.pop_front();
+        let due = self.request_at().filter(|at| *at <= now);
+        let queued = due.and_then(|_| lock(&self.session.shared).compare_requests.pop_front());
         let compare = queued.or_else(|| self.network_probe(path));
         let compare = compare.or_else(|| self.window_probe(now));
         if now >= self.next_keepalive {
@@ -147,6 +151,13 @@ impl Sender {
         if let Some((epoch, seq)) = last_record {
             shared.flow.mark(epoch, seq, now);
         }
+    }
+
+    /// Returns when the next queued checksum request may be sent, if there is one.
+    fn request_at(&self) -> Option<Mono> {
+        let shared = lock(&self.session.shared);
+        let spacing = if shared.searches.len() > 1 { REQUEST_SPACING } else { Duration::ZERO };
+        shared.compare_requests.front().map(|_| self.reported_at.after(spacing))
     }
 
     /// Appends the agent's status if the manager needs it, and a blank line if that is due.
@@ -198,6 +209,9 @@ impl Sender {
 
     /// Returns when to call [`Sender::fill`] again if no notification arrives first.
     pub fn wake_at(&self) -> Mono {
+        if let Some(at) = self.request_at() {
+            return at;
+        }
         if self.reported.trouble.is_some() {
             // Poll while the disk is failing. Completed writes normally wake this thread, but a
             // failing disk produces none.
