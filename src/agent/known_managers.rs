@@ -501,13 +501,17 @@ mod tests {
     impl KnownManagers {
         /// What is in these runs, as the manager of this name calls it, with the number before each
         /// epoch's first.
-        pub fn ranges_for(&self, manager: &Name, runs: Vec<RunPart>) -> Vec<(EpochRange, u64)> {
+        pub fn ranges_for(
+            &self,
+            manager: &Name,
+            runs: Vec<RunPart>,
+        ) -> Vec<(EpochRange, (Epoch, u64))> {
             let known = self.known.iter().find(|known| known.name == *manager);
             let parts = runs.into_iter().flat_map(|run| match known {
                 Some(known) => known.parts(run),
                 None => vec![run],
             });
-            parts.map(|part| (part.range, self.origin_of(part.range.epoch).1)).collect()
+            parts.map(|part| (part.range, self.origin_of(part.range.epoch))).collect()
         }
     }
 

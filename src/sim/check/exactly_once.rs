@@ -23,12 +23,21 @@ fn key(result: Sample) -> Key {
 
 /// The results of one agent, with the run and the time in which each was recorded.
 #[derive(Debug, Clone, Default)]
-pub struct AgentResults(pub(super) BTreeMap<Key, (Epoch, Mono)>);
+pub struct AgentResults(
+    pub(super) BTreeMap<Key, (Epoch, Mono)>,
+    /// The number of further results of that run with the same key. A heartbeat's poll takes no
+    /// time, so two can be alike.
+    BTreeMap<Key, u32>,
+);
 
 impl AgentResults {
     /// Adds results that were recorded now.
     pub fn add(&mut self, results: Vec<Sample>, run: Epoch, now: Mono) {
-        self.0.extend(results.into_iter().map(|result| (key(result), (run, now))));
+        for key in results.into_iter().map(key) {
+            if self.0.insert(key.clone(), (run, now)).is_some_and(|(earlier, _)| earlier == run) {
+                *self.1.entry(key).or_default() += 1;
+            }
+        }
     }
 
     /// Discards the results that a crash at `now` may have lost.
@@ -98,7 +107,8 @@ impl Fleet {
                 let times = counts.times.get(key).copied().unwrap_or(0);
                 counts.missing += u64::from(times == 0 && !may_lack);
                 let Counts { missing, accounted, .. } = *counts;
-                if (times > 1 && !may_repeat()) || missing > accounted {
+                let recorded = 1 + agent.made.1.get(key).copied().unwrap_or(0);
+                if (times > recorded && !may_repeat()) || missing > accounted {
                     return Err(format!(
                         "manager {m} has {key:?} of epoch {run} of agent {a}, made at {made:?}, {times} times; {missing} are missing, and it accounts for {accounted}"
                     ));

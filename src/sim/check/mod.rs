@@ -604,10 +604,12 @@ impl Fleet {
             let known = truth.known.iter().filter(|_| !has_small_spool);
             for m in known.copied() {
                 let held = agent.ranges_for(&self.managers[m].name).into_iter();
-                for (range, after) in held {
+                for (range, (run, after)) in held {
                     let (epoch, first) = (range.epoch, range.first);
                     let needed = acked(m, epoch).unwrap_or(0).max(after) + 1;
-                    if needed < first && !is_lost(epoch, needed) && !is_lost(epoch, first - 1) {
+                    // A fork may be so new that no keepalive has named its run yet.
+                    let is_excused = |seq| is_lost(epoch, seq) || is_lost(run, seq);
+                    if needed < first && !is_excused(needed) && !is_excused(first - 1) {
                         return Err(format!(
                             "agent {a} holds epoch {epoch} from {first} on, and manager {m} may lack what is before: it has acknowledged {:?}",
                             acked(m, epoch)

@@ -80,9 +80,9 @@ impl SimAgent {
         self.agent.recorder.spool.ranges()
     }
 
-    /// Returns the epochs as the named manager identifies them, each with the sequence number
-    /// preceding its first record.
-    pub fn ranges_for(&self, manager: &Name) -> Vec<(EpochRange, u64)> {
+    /// Returns the epochs as the named manager identifies them, each with its run and the sequence
+    /// number preceding its first record.
+    pub fn ranges_for(&self, manager: &Name) -> Vec<(EpochRange, (Epoch, u64))> {
         let runs = self.agent.recorder.spool.runs();
         lock(&self.agent.managers).ranges_for(manager, runs)
     }

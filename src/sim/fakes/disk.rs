@@ -322,12 +322,24 @@ impl Disk {
 
     fn sync_dir(&mut self, dir: &Path) -> io::Result<()> {
         spend_on_sync(&self.faults, dir)?;
+        self.commit(dir);
+        Ok(())
+    }
+
+    /// Makes the changes to `dir` durable. A rename is atomic, so one that moves a file out of `dir`
+    /// commits its destination too.
+    fn commit(&mut self, dir: &Path) {
+        let mut dirs = vec![dir.to_path_buf()];
+        for change in &self.changes {
+            if matches!(change, Change::Rename(from, _) if from.parent() == Some(dir)) {
+                dirs.extend(change.dir().map(Path::to_path_buf));
+            }
+        }
         let (here, elsewhere) = std::mem::take(&mut self.changes)
             .into_iter()
-            .partition(|change| change.dir() == Some(dir));
+            .partition(|change| dirs.iter().any(|dir| change.dir() == Some(dir)));
         self.changes = elsewhere;
         here.iter().for_each(|c| apply(&mut self.durable, c));
-        Ok(())
     }
 
     /// Makes the disk at `root` fail after the given number of operations. `None` repairs it.
@@ -449,7 +461,7 @@ impl Disk {
 }
 
 impl Change {
-    /// Returns the directory that this change affects. Renames never cross directories.
+    /// Returns the directory that this change affects. For a rename, that is the destination's.
     fn dir(&self) -> Option<&Path> {
         match self {
             Change::Link(path, _) | Change::Unlink(path) | Change::Rename(_, path) => path.parent(),
