@@ -38,6 +38,9 @@ const OUTBOX_MAX: usize = 64;
 /// The rest of `FORKS_MAX` is reserved for restores from a VM snapshot. After a restore, the
 /// session can't continue without a new fork.
 const REFILL_FORKS_MAX: usize = FORKS_MAX / 2;
+/// Maximum number of runs that a keepalive lists in full during a comparison. Older managers lose
+/// track of the order of omitted runs.
+const FULL_LIST_MAX: usize = 32;
 
 /// State shared by a session's reader and writer threads.
 #[derive(Default)]
@@ -296,7 +299,8 @@ impl Session {
     /// minutes.
     pub(crate) fn omit_compared_runs(&self, status: &mut Status) {
         let SessionState { searches, sent, .. } = &*lock(&self.shared);
-        let Some(current) = status.epochs.last().filter(|_| !searches.is_empty()) else {
+        let is_long = status.epochs.len() > FULL_LIST_MAX;
+        let Some(current) = status.epochs.last().filter(|_| is_long && !searches.is_empty()) else {
             return;
         };
         let requested = status.compare.as_ref().map_or(current.epoch, |request| request.epoch);

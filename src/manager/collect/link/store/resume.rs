@@ -1,12 +1,14 @@
 //! Compares an agent's spool with the stored history, to detect lost records and to tell the agent
 //! where to resume.
 
+use std::collections::HashMap;
+
 use super::{HeldRecords, Store, lock};
 use crate::base::error::Result;
 use crate::manager::store::history::History;
 use crate::model::Epoch;
 use crate::model::record::GapReason;
-use crate::net::link::protocol::{self, Cursor, EpochRange, Message, Status};
+use crate::net::link::protocol::{self, Cursor, EpochRange, Fork, Message, Status};
 use crate::sys::journal::SyncTrust;
 
 /// Maximum number of runs to keep tracking per agent in addition to those listed in its latest
@@ -30,6 +32,9 @@ impl Store {
         let mut announced = self.link.announced_epochs();
         let mut ranges = status.epochs.clone();
         let mut unlisted = Vec::new();
+        let ranks = announced.iter().map(|range| range.epoch).zip(0..).collect();
+        // An agent that compares many runs omits most of them, and lists them again later.
+        let is_shortened = status.more && ranges.len() < protocol::EPOCHS_MAX;
         let now = self.link.manager.now();
         let has_lost = self.with_history(|history| {
             let mut has_lost = false;
@@ -44,7 +49,8 @@ impl Store {
                 let held = ranges.iter_mut().find(|held| held.epoch == earlier.epoch);
                 let held_last = held.as_ref().map_or(0, |held| held.last);
                 let stored_last = history.cursor(earlier.epoch);
-                if earlier.last <= held_last.max(stored_last) {
+                let is_omitted = is_shortened && held.is_none();
+                if earlier.last <= held_last.max(stored_last) && !is_omitted {
                     continue;
                 }
                 match held {
@@ -72,7 +78,7 @@ impl Store {
             self.link.manager.enforce_retention();
         }
         let surplus = unlisted.len().saturating_sub(UNLISTED_MAX);
-        ranges.splice(0..0, unlisted.drain(surplus..));
+        let ranges = merge(&ranges, &unlisted[surplus..], &ranks, &status.forks);
         let to_fetch = self.with_history(|history| Ok(history.to_fetch(&ranges)))?;
         Ok(HeldRecords { ranges, to_fetch })
     }
@@ -107,6 +113,28 @@ impl Store {
         };
         self.post(Message::Resume(cursors));
     }
+}
+
+/// Inserts the `unlisted` runs among the `listed` ones, by their `ranks` in the previous list.
+/// Clock correction relies on that order. The current run stays last.
+fn merge(
+    listed: &[EpochRange],
+    unlisted: &[EpochRange],
+    ranks: &HashMap<Epoch, usize>,
+    forks: &[Fork],
+) -> Vec<EpochRange> {
+    let mut unlisted = unlisted.iter().peekable();
+    let mut merged = Vec::new();
+    for range in &listed[..listed.len().saturating_sub(1)] {
+        let parent = || ranks.get(&forks.iter().find(|fork| fork.epoch == range.epoch)?.of);
+        let rank = ranks.get(&range.epoch).or_else(parent).unwrap_or(&usize::MAX);
+        while let Some(earlier) = unlisted.next_if(|run| ranks.get(&run.epoch) <= Some(rank)) {
+            merged.push(*earlier);
+        }
+        merged.push(*range);
+    }
+    merged.extend(unlisted.chain(listed.last()));
+    merged
 }
 
 /// Returns the position from which the agent should resume sending the records in `range`.
@@ -148,4 +176,27 @@ fn resume_cursor(
         return Ok(Cursor { epoch, seq, record: None, c: None });
     }
     Ok(Cursor { epoch, seq, record: Some(compared), c: history.checksum(epoch, compared) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn omitted_runs_keep_their_order() {
+        let runs = |epochs: &[u64]| -> Vec<EpochRange> {
+            epochs.iter().map(|n| EpochRange { epoch: Epoch(*n), first: 1, last: 1 }).collect()
+        };
+        let ranks = (1..=4).map(Epoch).zip(0..).collect();
+        let forks = [Fork { epoch: Epoch(9), of: Epoch(1), after: 0 }];
+        for (listed, unlisted, expected) in [
+            (&[2, 4][..], &[1, 3][..], &[1, 2, 3, 4][..]),
+            (&[9, 3, 4], &[1, 2], &[1, 9, 2, 3, 4]),
+            (&[5, 6], &[3, 4], &[3, 4, 5, 6]),
+            (&[2, 1, 3], &[4], &[2, 1, 4, 3]),
+            (&[], &[1], &[1]),
+        ] {
+            assert_eq!(merge(&runs(listed), &runs(unlisted), &ranks, &forks), runs(expected));
+        }
+    }
 }
