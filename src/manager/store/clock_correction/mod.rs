@@ -338,11 +338,11 @@ impl AgentState {
         if let Some((_, booted_ms)) = self.boots.iter().rfind(|(name, _)| name == boot) {
             return Some(*booted_ms);
         }
-        self.clock_sets
-            .iter()
-            .rev()
-            .filter(|set| set.boot == boot)
-            .find_map(ClockSetting::booted_ms)
+        self.last_measurement(boot)?.booted_ms()
+    }
+
+    fn last_measurement(&self, boot: &str) -> Option<&ClockSetting> {
+        self.clock_sets.iter().rfind(|set| set.boot == boot && set.booted_ms().is_some())
     }
 
     /// Creates the `ClockSetting` for a fork, unless it already has one. A fork is the new epoch
@@ -366,12 +366,15 @@ impl AgentState {
             .rfind(|set| set.epoch == fork.of && set.seq <= fork.after)
             .unwrap_or(&self.clock_sets[parent_index]);
         let booted_ms = self.booted_ms(&common.boot);
+        // The time of an earlier boot may have been measured before the manager restarted.
+        let is_current = self.boots.iter().any(|(boot, _)| *boot == common.boot);
+        let measured = self.last_measurement(&common.boot).filter(|_| !is_current);
         let set = ClockSetting {
             epoch: fork.epoch,
             seq: 0,
             ahead_ms: booted_ms.map(|booted_ms| common.base_ms.saturating_sub(booted_ms)),
             is_estimate: None,
-            is_settled: None,
+            is_settled: measured.and_then(|set| set.is_settled),
             ..common.clone()
         };
         self.clock_sets.insert(parent_index + 1, set);

@@ -716,3 +716,25 @@ fn a_step_does_not_move_earlier_results_if_the_first_clock_record_is_lost() {
     play.runs(60 * S);
     assert_eq!(play.worst(), (0, 0));
 }
+
+#[test]
+fn a_forks_offset_follows_only_the_clock_that_measured_it() {
+    for reboots in [false, true] {
+        let mut play = Play::new(0);
+        play.connects();
+        play.runs(60 * S);
+        play.connected = false;
+        let fork = Fork { epoch: Epoch(2), of: Epoch(1), after: play.seq };
+        play.epoch += 1;
+        play.runs(60 * S);
+        if reboots {
+            play.boots(0);
+        } else {
+            play.restarts();
+        }
+        play.manager_starts(HOUR);
+        play.state.record_fork(&fork);
+        play.manager_sets(0);
+        assert_eq!(play.worst(), (0, 0), "reboots: {reboots}");
+    }
+}
