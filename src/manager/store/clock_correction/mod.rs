@@ -172,6 +172,10 @@ impl ClockSetting {
         Some(self.base_ms.saturating_sub(self.ahead_ms?))
     }
 
+    fn began_before(&self, up_ms: u64) -> bool {
+        self.up_ms.is_some_and(|(first, _)| first < up_ms)
+    }
+
     /// Returns the time, in Unix milliseconds, of the first record that the agent wrote while this
     /// setting of its host's clock was in effect. `booted_ms` is when the host booted.
     fn first_record_ms(&self, booted_ms: i64) -> Option<i64> {
@@ -444,7 +448,7 @@ impl AgentState {
         // If the run's first `clock` record was lost, a keepalive from before this step is the only
         // evidence about the earlier records.
         for set in self.clock_sets.iter_mut().filter(|set| set.epoch == epoch && seq > 0) {
-            if set.seq == AWAITED && set.up_ms.is_some_and(|(first, _)| first < up_ms) {
+            if set.seq == AWAITED && set.began_before(up_ms) {
                 set.seq = 0;
             }
         }
@@ -468,7 +472,11 @@ impl AgentState {
             self.otherwise_ms.get_or_insert(0);
         }
 
-        let awaited = self.clock_sets.iter().position(|set| set.boot == boot && set.seq == AWAITED);
+        // An earlier run keeps its measurement, because its own `clock` record may be lost.
+        let awaited = self.clock_sets.iter().position(|set| {
+            let is_earlier_run = set.epoch != epoch && set.began_before(up_ms);
+            set.boot == boot && set.seq == AWAITED && !is_earlier_run
+        });
         let measured = awaited.map(|index| self.clock_sets.remove(index)).unwrap_or_default();
         self.insert_set(ClockSetting {
             epoch,

@@ -738,3 +738,16 @@ fn a_forks_offset_follows_only_the_clock_that_measured_it() {
         assert_eq!(play.worst(), (0, 0), "reboots: {reboots}");
     }
 }
+
+#[test]
+fn a_run_without_a_clock_record_keeps_its_offset_when_the_agent_restarts() {
+    let mut play = Play::new(HOUR);
+    play.waiting.clear();
+    play.connects();
+    play.runs(60 * S);
+    play.ahead = -HOUR;
+    play.restarts();
+    play.connects();
+    play.runs(60 * S);
+    assert_eq!(play.worst(), (0, 0));
+}
