@@ -364,11 +364,7 @@ impl AgentState {
         else {
             return;
         };
-        let common = self
-            .clock_sets
-            .iter()
-            .rfind(|set| set.epoch == fork.of && set.seq <= fork.after)
-            .unwrap_or(&self.clock_sets[parent_index]);
+        let common = self.set_of(fork.of, fork.after).unwrap_or(&self.clock_sets[parent_index]);
         let booted_ms = self.booted_ms(&common.boot);
         // The time of an earlier boot may have been measured before the manager restarted.
         let is_current = self.boots.iter().any(|(boot, _)| *boot == common.boot);
@@ -385,10 +381,14 @@ impl AgentState {
     }
 
     /// Uses a received record to update what is known about the agent's clock. Returns `true` if it
-    /// is a `clock` record.
+    /// is a `clock` record, or stands in for a lost one.
     pub fn record_clock_evidence(&mut self, epoch: Epoch, record: &Record) -> bool {
         match &record.body {
             Body::Clock { boot, up_ms } => {
+                self.record_clock_step(epoch, record, boot_name(boot, epoch), *up_ms);
+                true
+            }
+            Body::Path { boot, up_ms, .. } if self.set_of(epoch, record.seq).is_none() => {
                 self.record_clock_step(epoch, record, boot_name(boot, epoch), *up_ms);
                 true
             }
@@ -398,6 +398,11 @@ impl AgentState {
             }
             _ => false,
         }
+    }
+
+    /// Returns the `ClockSetting` that applies to record `seq` of `epoch`.
+    fn set_of(&self, epoch: Epoch, seq: u64) -> Option<&ClockSetting> {
+        self.clock_sets.iter().rfind(|set| set.epoch == epoch && set.seq <= seq)
     }
 
     /// Records that `records` of `epoch` are written to the history.
@@ -454,8 +459,7 @@ impl AgentState {
         }
 
         // Ignore duplicate `clock` records, and small clock steps that only correct drift.
-        let previous = self.clock_sets.iter().rfind(|set| set.epoch == epoch && set.seq <= seq);
-        if previous.is_some_and(|set| is_near(set.base_ms, base_ms)) {
+        if self.set_of(epoch, seq).is_some_and(|set| is_near(set.base_ms, base_ms)) {
             return;
         }
 

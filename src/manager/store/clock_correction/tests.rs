@@ -751,3 +751,20 @@ fn a_run_without_a_clock_record_keeps_its_offset_when_the_agent_restarts() {
     play.runs(60 * S);
     assert_eq!(play.worst(), (0, 0));
 }
+
+#[test]
+fn a_path_record_stands_in_for_a_lost_clock_record() {
+    let mut play = Play::new(HOUR);
+    play.waiting.clear();
+    play.runs(60 * S);
+    let HostUptime { boot, up_ms } = play.up();
+    play.record(Body::Path { boot, up_ms, path: Default::default() });
+    let (epoch, path, _) = play.waiting.last().unwrap().clone();
+    play.ahead = 0;
+    play.runs(60 * S);
+    play.connects();
+    assert_eq!(play.worst(), (0, 0));
+
+    // Path records are frequent, so the others must not cause the state to be saved.
+    assert!(!play.state.record_clock_evidence(epoch, &Record { seq: path.seq + 1, ..path }));
+}
