@@ -19,8 +19,8 @@
 //! evidence are kept in one list of [`ClockSetting`]s, in record order.
 //!
 //! A boot during which the agent never connected has no keepalive. Its own clock is trusted if its
-//! records then fit between the neighbouring boots. Otherwise, the records are placed directly
-//! before the next boot and marked as estimates.
+//! records then fit between the neighbouring boots. Otherwise, their times are estimates: they get
+//! the offset with which the next boot began if that fits, or are placed directly before that boot.
 //!
 //! The manager's clock can be wrong too. When it is stepped, the boot times measured with it move
 //! as well ([`AgentState::move_times`]).
@@ -62,9 +62,8 @@ struct Offset {
 #[derive(Debug, Clone, Copy)]
 struct BootTime {
     ms: i64,
-    /// Whether the boot time is only an estimate. The estimate assumes that the host rebooted right
-    /// after the last record of this boot. It is computed as the time of the next boot minus the
-    /// host's uptime at that last record.
+    /// Whether the boot time is only an estimate. An estimate assumes that the clock kept its
+    /// offset until the next boot, or that the host rebooted right after this boot's last record.
     is_estimate: bool,
 }
 
@@ -525,13 +524,17 @@ impl AgentState {
         // The time of the first record after the host's next reboot, in Unix milliseconds on the
         // manager's clock.
         let mut next_ms: Option<i64> = None;
+        // The clock's offset at that record.
+        let mut next_ahead_ms = 0;
         let mut earlier = self.clock_sets.as_slice();
         for boot in self.clock_sets.chunk_by(|a, b| a.boot == b.boot).rev() {
             earlier = &earlier[..earlier.len() - boot.len()];
             let booted = self
                 .date_by_keepalives(boot)
-                .or_else(|| self.date_by_own_clock(boot, earlier, next_ms?));
-            by_boot.push(self.offsets_in_boot(boot, booted));
+                .or_else(|| Self::date_by_own_clock(boot, earlier, next_ms?, next_ahead_ms));
+            let offsets = self.offsets_in_boot(boot, booted);
+            next_ahead_ms = offsets[0].1.ahead_ms;
+            by_boot.push(offsets);
             next_ms = booted.and_then(|booted| boot[0].first_record_ms(booted.ms));
         }
         by_boot.into_iter().rev().flatten()
@@ -573,17 +576,17 @@ impl AgentState {
     }
 
     /// Estimates when the agent's host booted, for a boot during which the agent never connected.
-    /// `next_ms` is the time of the next boot's first record.
+    /// `next_ms` is the time of the next boot's first record, and `next_ahead_ms` its offset.
     ///
     /// Two candidates are tried in order: the boot time according to the host's clock, and that
-    /// time corrected by the latest known clock offset. A candidate is accepted if it places this
+    /// time corrected by the offset of the next boot. A candidate is accepted if it places this
     /// boot's records after those of the `earlier` boots and before `next_ms`. If neither fits,
     /// this boot's last record is assumed to have been written at `next_ms`.
     fn date_by_own_clock(
-        &self,
         boot: &[ClockSetting],
         earlier: &[ClockSetting],
         next_ms: i64,
+        next_ahead_ms: i64,
     ) -> Option<BootTime> {
         let first = boot.first()?;
         let last = boot.last()?;
@@ -592,12 +595,12 @@ impl AgentState {
             .filter_map(|set| set.last_record_ms(set.booted_ms()?))
             .fold(signed(NEVER_SET.0), i64::max);
 
-        for ahead_ms in [0, ignore_small(self.clock_offset_ms.unwrap_or(0))] {
+        for ahead_ms in [0, next_ahead_ms] {
             let ms = last.base_ms.saturating_sub(ahead_ms);
             let fits = first.first_record_ms(ms)? >= earliest_ms - MAX_CLOCK_SKEW_MS
                 && last.last_record_ms(ms)? <= next_ms.saturating_add(MAX_CLOCK_SKEW_MS);
             if fits {
-                return Some(BootTime { ms, is_estimate: false });
+                return Some(BootTime { ms, is_estimate: ahead_ms != 0 });
             }
         }
 

@@ -768,3 +768,30 @@ fn a_path_record_stands_in_for_a_lost_clock_record() {
     // Path records are frequent, so the others must not cause the state to be saved.
     assert!(!play.state.record_clock_evidence(epoch, &Record { seq: path.seq + 1, ..path }));
 }
+
+#[test]
+fn a_later_step_does_not_move_a_boot_without_a_connection() {
+    for ahead in [0, 9 * HOUR, DAYS_1970] {
+        let mut play = Play::new(ahead);
+        play.runs(60 * S);
+        let estimates = if ahead == 0 { 0 } else { play.waiting.len() };
+        play.now += HOUR;
+        play.boots(ahead);
+        play.connects();
+        play.ahead += 2 * HOUR;
+        play.runs(60 * S);
+        assert_eq!(play.worst(), (0, estimates), "ahead: {ahead}");
+    }
+}
+
+#[test]
+fn a_correct_clock_is_trusted_even_if_the_next_boot_has_a_wrong_one() {
+    for ahead in [HOUR, -HOUR, DAYS_1970] {
+        let mut play = Play::new(0);
+        play.runs(60 * S);
+        play.now += 5 * HOUR;
+        play.boots(ahead);
+        play.connects();
+        assert_eq!(play.worst(), (0, 0), "ahead: {ahead}");
+    }
+}
