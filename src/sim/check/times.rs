@@ -113,6 +113,22 @@ impl Times {
         }
     }
 
+    /// Returns the errors of the clocks in the boots that manager `m` missed directly after `boot`.
+    /// The manager can't verify those clocks, and places a boot without a clock just before them.
+    fn unseen_errors_ms(&self, a: usize, boot: u64, m: usize, state: &AgentState) -> Vec<i64> {
+        let mut errors = Vec::new();
+        for ((epoch, _, at), (made, later)) in &self.made {
+            if *later > boot
+                && *at >= NEVER_SET
+                && (boot..=*later).all(|boot| !self.met.contains_key(&(a, boot, m)))
+                && state.clock_sets.iter().any(|set| set.epoch == *epoch)
+            {
+                errors.push(at.0 as i64 - BEGINS_MS - (made.0 / 1000) as i64);
+            }
+        }
+        errors
+    }
+
     /// Compares the corrected times in manager `m`'s data directory with the true ones. `now` is
     /// that manager's current time.
     pub fn check(&self, m: usize, data: &Path, now: Wall) -> Result<(), String> {
@@ -147,12 +163,17 @@ impl Times {
                 let truth = now.before(clock::mono().since(*made));
                 let corrected = clocks.manager_time(epoch, seq, sample.at);
                 let off = corrected.0 as i64 - truth.0 as i64;
+                let explains = |error_ms: i64| (off + clock_error_ms(now) - error_ms).abs() <= most;
                 let is_kept = |stop: &Stop| {
                     stop.manager == m
                         && stop.recovered_at.is_none_or(|at| *made <= at)
-                        && (off + clock_error_ms(now) - stop.error_ms).abs() <= most
+                        && explains(stop.error_ms)
                 };
-                if off.abs() > most && !self.stops.iter().any(is_kept) && found.is_ok() {
+                if off.abs() > most
+                    && !self.stops.iter().any(is_kept)
+                    && found.is_ok()
+                    && !self.unseen_errors_ms(a, *boot, m, &state).into_iter().any(explains)
+                {
                     found = Err(format!(
                         "manager {m} misdates record {seq} of epoch {epoch} of {agent} by {off} ms, made at {made:?}; it knows {:?}, {:?}, {:?}",
                         self.stops, state.clock_sets, state.boots
