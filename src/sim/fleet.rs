@@ -488,6 +488,9 @@ impl Fleet {
             ended = side.session.hear(&line).err().map(|e| e.to_string());
             if ended.is_none() {
                 self.truth.record_manager_input(m, &line);
+                if line.starts_with(br#"{"msg":"beat""#) {
+                    self.truth.times.met(a, self.agents[a].boot.0, m);
+                }
             }
         }
         if ended.is_none() && wire.to_manager.is_ended(now) {
@@ -551,7 +554,6 @@ impl Fleet {
             Ok((theirs, session)) => match manager.begin(&self.agents[a].name, &theirs) {
                 Ok(link) => {
                     self.truth.knows(a, m);
-                    self.truth.times.met(a, self.agents[a].boot.0, m);
                     let wire = &mut self.wires[a][m];
                     let any = Quality::any(&mut self.dice);
                     wire.quality = self.quality.unwrap_or(any);

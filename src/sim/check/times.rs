@@ -48,7 +48,7 @@ pub fn clock_error_ms(now: Wall) -> i64 {
     now.0 as i64 - BEGINS_MS - (clock::mono().0 / 1000) as i64
 }
 
-/// The connections that were made, as (agent, boot count, manager), and the time of the first.
+/// The keepalives that arrived, as (agent, boot count, manager), and the time of the first.
 type Met = BTreeMap<(usize, u64, usize), Mono>;
 
 impl Times {
@@ -57,7 +57,7 @@ impl Times {
         self.made.insert((epoch, target.clone(), clock::wall()), (clock::mono(), boot));
     }
 
-    /// Records that manager `m` has connected to agent `a`.
+    /// Records that manager `m` has received a keepalive from agent `a`. A `hello` names no boot.
     pub fn met(&mut self, a: usize, boot: u64, m: usize) {
         self.met.entry((a, boot, m)).or_insert(clock::mono());
     }
