@@ -521,6 +521,7 @@ impl Truth {
         if let Some(past) = &agent.backup {
             agent.known = past.known.clone();
             agent.lost.add_since(past.at);
+            self.times.roll_back_agent(a, past.at);
         }
     }
 

@@ -28,6 +28,8 @@ pub struct Times {
     backed_up: BTreeMap<usize, Met>,
     /// The keys that a restore has removed from `met`. The first records of such a boot may be lost.
     rolled_back: BTreeSet<(usize, u64, usize)>,
+    /// The keys of `met` whose runs a restore of the agent has erased, and the time of the backup.
+    erased: Met,
     /// When each manager was last able to save its clock measurements.
     saved_at: BTreeMap<usize, Mono>,
     stops: Vec<Stop>,
@@ -102,10 +104,18 @@ impl Times {
         }
     }
 
+    /// Records that agent `a` no longer lists the runs since its backup. A manager then can't tell
+    /// whether they came before or after the runs that it fetches from that backup.
+    pub fn roll_back_agent(&mut self, a: usize, backed_up_at: Mono) {
+        let later = self.met.iter().filter(|(met, at)| met.0 == a && **at >= backed_up_at);
+        self.erased.extend(later.map(|(met, _)| (*met, backed_up_at)));
+    }
+
     /// Returns how wrong manager `m` may be about the time `made` in a boot without a clock.
     fn estimate_error_max_ms(&self, a: usize, boot: u64, m: usize, made: Mono) -> i64 {
         let mut later = self.met.range((a, boot + 1, 0)..(a + 1, 0, 0));
-        match later.find(|((.., by), _)| *by == m) {
+        let is_erased = |met| self.erased.get(met).is_some_and(|backup| made <= *backup);
+        match later.find(|&(met, _)| met.2 == m && !is_erased(met)) {
             Some((next, at)) if next.1 > boot + 1 || self.rolled_back.contains(next) => {
                 ESTIMATE_ERROR_MAX_MS.max(at.since(made).as_millis() as i64)
             }
