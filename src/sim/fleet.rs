@@ -39,8 +39,8 @@ const TRIED_WITHIN: Duration = Duration::from_secs(310);
 pub const SAVED_WITHIN: Duration = Duration::from_secs(10);
 /// How long a calm continues after the recovery, so that all alerts are delivered.
 const CALM_DURATION: Duration = Duration::from_secs(90);
-/// How much longer the calm lasts after the heartbeat's agent has started. After a power cut at a
-/// target's only site, its outage is held back for two minutes.
+/// How much longer the calm lasts after agents have started. After a power cut at all of a
+/// target's sites, its outage is held back for two minutes.
 const STARTING_UP: Duration = Duration::from_secs(45);
 /// The history limit in runs where managers are short of space, in bytes.
 const SMALL_HISTORY_LIMIT: u64 = 128 * 1024;
@@ -71,9 +71,10 @@ pub struct Fleet {
     receivers_down_until: Mono,
     /// Until when alerts were held back by a clock step, quiet hours or a power cut.
     held_back_at: Mono,
-    /// Until when a loss of the network would count as part of the last power cut at the heartbeat's
-    /// site.
-    power_cut_until: Mono,
+    /// Until when a loss of the network would count as part of the last power cut at each site.
+    power_cut_until: [Mono; AGENTS],
+    /// [`STARTING_UP`] after the end of that power cut.
+    started_up_at: [Mono; AGENTS],
     /// The quality of all connections, or `None` to choose one at random for each.
     pub quality: Option<Quality>,
     /// The messages that each manager's receiver has received.
@@ -126,7 +127,8 @@ impl Fleet {
             outdated_deadline: None,
             receivers_down_until: Mono(0),
             held_back_at: Mono(0),
-            power_cut_until: Mono(0),
+            power_cut_until: [Mono(0); AGENTS],
+            started_up_at: [Mono(0); AGENTS],
             history_limit,
             trace: DefaultHasher::new(),
             log: VecDeque::new(),
@@ -341,9 +343,6 @@ impl Fleet {
                 1 => HopReply::TimeExceeded([10, 0, 0, 1].into()),
                 _ => HopReply::TimeExceeded([198, 51, 100, 1].into()),
             });
-            if a == 0 && now < unresponsive_until.min(self.power_cut_until) {
-                self.held_back_at = self.held_back_at.max(now.after(STARTING_UP));
-            }
             if self.outdated_deadline.is_some_and(|deadline| now <= deadline) {
                 let mut of_job = results.iter().filter(|of| number(&of.target) == Some(JOB));
                 self.truth.has_lost_check_in |= of_job.any(|of| !of.ok() && !of.is_unknown());
@@ -351,6 +350,9 @@ impl Fleet {
             let last = agent.last();
             self.truth.agent_records(a, last, &self.agents[a]);
             self.truth.records(a, results);
+            if now < unresponsive_until.min(self.power_cut_until[a]) {
+                self.extend_power_cut(a);
+            }
             return Ok(());
         }
         if host.start_at > now {
@@ -360,9 +362,9 @@ impl Fleet {
             Ok(agent) => {
                 self.truth.agent_starts(a, agent.epoch());
                 host.program = Some(agent);
-                if a == 0 && self.job_at.is_some() && host.boot.0 > 0 {
-                    self.held_back_at = now.after(STARTING_UP);
-                    self.power_cut_until = now.after(SIGNIFICANT);
+                if host.boot.0 > 0 {
+                    self.power_cut_until[a] = now.after(SIGNIFICANT);
+                    self.extend_power_cut(a);
                 }
                 self.log_event(&format!("agent {a} starts"));
                 self.check_agents()
@@ -373,6 +375,15 @@ impl Fleet {
                 Ok(())
             }
         }
+    }
+
+    /// Records that a power cut at the site of agent `a` may have lasted until now.
+    fn extend_power_cut(&mut self, a: usize) {
+        self.started_up_at[a] = clock::mono().after(STARTING_UP);
+        // Only the first agent has the heartbeat, and every agent has the other targets.
+        let sites = if self.job_at.is_some() { 1 } else { AGENTS };
+        let first = self.started_up_at[..sites].iter().min().expect("a site");
+        self.held_back_at = self.held_back_at.max(*first);
     }
 
     fn step_manager(&mut self, m: usize) -> Result<(), String> {
