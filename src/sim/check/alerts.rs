@@ -33,6 +33,9 @@ pub struct Notified {
     uncertain: BTreeSet<Subject>,
     /// Those of them whose last message has arrived, although the manager got no response.
     unanswered: BTreeSet<Subject>,
+    /// The states between which the manager has to guess, because deliveries have failed since the
+    /// last confirmed one.
+    possible: BTreeSet<(Subject, Condition)>,
     /// The subjects of the latest message.
     latest: Vec<Subject>,
     /// The subjects of the messages that the manager may have been unable to record on its disk.
@@ -58,6 +61,11 @@ impl Notified {
         for event in &mut message.events {
             event.change.subject = event.subject.clone().renamed(first_name);
         }
+        let mut possible = Vec::new();
+        for event in &message.events {
+            let states = self.states.get(&event.subject).into_iter().chain([&event.is.condition]);
+            possible.extend(states.map(|state| (event.subject.clone(), *state)));
+        }
         let arrived = match delivery {
             Delivery::Lost => Ok(()),
             _ => self.arrived(&message, check),
@@ -70,9 +78,12 @@ impl Notified {
             Delivery::Unanswered => self.unanswered.extend(subjects.clone()),
             Delivery::Lost => {}
         }
-        match delivery {
-            Delivery::Delivered => subjects.for_each(|subject| _ = self.uncertain.remove(&subject)),
-            _ => self.uncertain.extend(subjects),
+        if delivery == Delivery::Delivered {
+            self.uncertain.retain(|of| !self.latest.contains(of));
+            self.possible.retain(|(of, _)| !self.latest.contains(of));
+        } else {
+            self.uncertain.extend(subjects);
+            self.possible.extend(possible);
         }
         arrived
     }
@@ -154,6 +165,7 @@ impl Notified {
                 let is_uncertain = self.uncertain.contains(subject);
                 *known == event.was.condition
                     || is_next
+                    || self.possible.contains(&(subject.clone(), event.was.condition))
                     || (is_uncertain
                         && (*known == event.is.condition || event.is.condition == Condition::Gone))
             };
