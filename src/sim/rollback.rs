@@ -98,7 +98,8 @@ impl Fleet {
         let target = self.operator.name(self.dice.below(TARGETS as u64) as usize);
         let mut found = finding(&target, &self.truth.up, &mut self.dice);
         if clock::mono() < self.agents[a].unresponsive_until {
-            found = (Duration::from_secs(3), Some(FailureKind::Timeout));
+            // An agent without a network doesn't blame its targets.
+            found = (Duration::from_secs(3), Some(FailureKind::Local));
         }
         let (takes, why) = found;
         self.agents[a].enter();
