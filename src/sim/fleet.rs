@@ -320,6 +320,7 @@ impl Fleet {
                 (host.unresponsive_until, host.dns_fails_until);
             agent.is_exhausted = host.handicap == Some(Handicap::Exhausted);
             let is_forbidden = host.handicap == Some(Handicap::Forbidden);
+            let lost_probes = &mut self.truth.lost_probes;
             let probe = |target: &Target| {
                 times.probed(epoch, boot, &target.name);
                 let found = if is_device(&target.name) {
@@ -327,22 +328,32 @@ impl Fleet {
                 } else {
                     finding(&target.name, up, dice)
                 };
-                match target.address.literal() {
-                    _ if is_forbidden => (Duration::ZERO, Some(FailureKind::Unsupported)),
-                    None if now < dns_fails_until => {
-                        (Duration::from_secs(3), Some(FailureKind::Local))
-                    }
-                    _ if now < unresponsive_until => {
-                        (Duration::from_secs(3), Some(FailureKind::Timeout))
-                    }
-                    _ => found,
+                if is_forbidden {
+                    return (Duration::ZERO, Some(FailureKind::Unsupported));
                 }
+                if target.address.literal().is_none() && now < dns_fails_until {
+                    return (Duration::from_secs(3), Some(FailureKind::Local));
+                }
+                let is_lost = now < unresponsive_until;
+                if let Some(t) = number(&target.name).filter(|t| *t != JOB) {
+                    lost_probes.probed(a, t, is_lost);
+                }
+                if is_lost { (Duration::from_secs(3), Some(FailureKind::Timeout)) } else { found }
             };
+            let mut has_lost_router_ping = false;
             let results = agent.step_with_pings(probe, |ping| match ping.ttl {
-                _ if now < unresponsive_until => HopReply::Lost,
+                ttl if now < unresponsive_until => {
+                    has_lost_router_ping |= ttl <= 2;
+                    HopReply::Lost
+                }
                 1 => HopReply::TimeExceeded([10, 0, 0, 1].into()),
                 _ => HopReply::TimeExceeded([198, 51, 100, 1].into()),
             });
+            if has_lost_router_ping {
+                lost_probes.lose_ping(a);
+            } else if now >= unresponsive_until {
+                lost_probes.end_loss(a);
+            }
             if self.outdated_deadline.is_some_and(|deadline| now <= deadline) {
                 let mut of_job = results.iter().filter(|of| number(&of.target) == Some(JOB));
                 self.truth.has_lost_check_in |= of_job.any(|of| !of.ok() && !of.is_unknown());
@@ -361,6 +372,7 @@ impl Fleet {
         match SimAgent::start(&host.dir, &host.name, self.spool_limit) {
             Ok(agent) => {
                 self.truth.agent_starts(a, agent.epoch());
+                self.truth.lost_probes.end_loss(a);
                 host.program = Some(agent);
                 if host.boot.0 > 0 {
                     self.power_cut_until[a] = now.after(SIGNIFICANT);

@@ -16,6 +16,7 @@ mod end;
 mod exactly_once;
 mod latency;
 mod losses;
+mod lost_probes;
 mod stored;
 mod times;
 
@@ -28,6 +29,7 @@ pub use alerts::Delivery;
 use alerts::Notified;
 use exactly_once::{AgentResults, Counts};
 use losses::{Losses, RecordTimes, SYNCED_WITHIN};
+use lost_probes::LostProbes;
 use stored::stored_last;
 use times::Times;
 pub use times::clock_error_ms;
@@ -141,6 +143,7 @@ pub struct Truth {
     pub was_down: Vec<bool>,
     /// Whether a check-in that the agent couldn't save has counted as missed, since the last calm.
     pub has_lost_check_in: bool,
+    pub lost_probes: LostProbes,
     /// The text of the valid fleet file.
     pub fleet: String,
     /// Every secret that a manager has issued for the heartbeat. Its job calls all their URLs.
@@ -177,6 +180,7 @@ impl Truth {
             up: vec![true; targets],
             was_down: vec![false; targets],
             has_lost_check_in: false,
+            lost_probes: LostProbes::default(),
             fleet: String::new(),
             secrets: BTreeSet::new(),
             agents: vec![AgentTruth::default(); agents],
@@ -431,12 +435,17 @@ impl Truth {
     /// Checks an alert that manager `m` tries to deliver. A target that has always responded must
     /// never be reported as down, whatever happened to agents and managers.
     pub fn notify(&mut self, m: usize, message: &Alert, delivery: Delivery) -> CheckResult {
-        let was_down = |name: &Name| {
-            number(name).is_none_or(|t| self.was_down[t] || (t == JOB && self.has_lost_check_in))
+        let was_down = |name: &Name, began| {
+            number(name).is_none_or(|t| {
+                self.was_down[t]
+                    || (t == JOB && self.has_lost_check_in)
+                    || self.lost_probes.may_cause(t, began)
+            })
         };
         let is_wrong = |event: &&AlertEvent| {
             let is_outage = event.is.condition == Condition::Down || event.is_past();
-            is_outage && matches!(&event.subject, Subject::Target(name) if !was_down(name))
+            is_outage
+                && matches!(&event.subject, Subject::Target(name) if !was_down(name, event.began()))
         };
         if let Some(wrong) = message.events.iter().find(is_wrong) {
             return Err(format!("manager {m}: it was never down: {}", wrong.text));
