@@ -16,6 +16,7 @@
 //! is polled regularly, and assumes that the process was listening between any two closely spaced
 //! polls. If it was not listening at the due time or at the deadline, the state becomes unknown
 //! once the deadline passes. The job then gets another period and grace time in which to check in.
+//! Unless a check-in began the wait, the job may be due at any time in the period.
 //! A cron job checks in whenever it finishes, so the process must also have been listening between
 //! those two times, apart from a quick restart.
 
@@ -85,8 +86,8 @@ words! {
         /// The check-in is overdue, but the grace period has not expired yet. This process was
         /// listening when the check-in became due; otherwise the phase would be `Excused`.
         Late = "late",
-        /// The check-in is overdue, but this is not held against the job, because this process was
-        /// not accepting check-ins when it was due.
+        /// A missing check-in is not held against the job, because this process was not accepting
+        /// check-ins when it may have been due.
         Excused = "excused",
         Missed = "missed",
     }
@@ -122,7 +123,7 @@ pub(super) struct Tracker {
     /// Whether the current wait for a check-in began before the agent restarted. If so, its length
     /// must be measured with the wall clock.
     is_restored: bool,
-    /// The time of the previous poll or check-in, or `None` before this process's first one.
+    /// When this process was last known to be running, or `None` right after a restart.
     polled_at: Option<Moment>,
     /// Whether the job has signalled a failure that `poll` has not returned yet.
     has_unreported_failure: bool,
@@ -146,9 +147,9 @@ impl Tracker {
         let mut tracker = Tracker {
             timing,
             is_restored: saved.is_some(),
+            polled_at: saved.is_none().then_some(now),
             state: saved.unwrap_or(initial),
             steady_since: now.steady,
-            polled_at: None,
             has_unreported_failure: false,
             has_news: false,
         };
@@ -177,7 +178,8 @@ impl Tracker {
         self.update_due_start(now);
         let Timing::Period(heartbeat) = self.timing else { return };
         let age = self.age(now);
-        if age < heartbeat.period {
+        let stays_excused = self.state.phase == Phase::Excused && self.may_be_due(heartbeat, age);
+        if age < heartbeat.period && !stays_excused {
             self.state.phase = Phase::Early;
         } else if age < heartbeat.time_limit() && self.state.phase == Phase::Missed {
             self.state.phase = Phase::Late;
@@ -292,8 +294,12 @@ impl Tracker {
             return;
         }
 
-        if self.state.phase == Phase::Early && age >= heartbeat.period {
-            self.state.phase = if was_listening { Phase::Late } else { Phase::Excused };
+        if self.state.phase == Phase::Early {
+            if !was_listening && self.may_be_due(heartbeat, age) {
+                self.state.phase = Phase::Excused;
+            } else if age >= heartbeat.period {
+                self.state.phase = Phase::Late;
+            }
         }
         if age < heartbeat.time_limit() {
             self.follow_wall_clock(age, now);
@@ -302,6 +308,11 @@ impl Tracker {
         } else {
             self.start_period(Origin::Unobserved, now);
         }
+    }
+
+    /// Returns whether a punctual job may have tried to check in during a wait of length `age`.
+    fn may_be_due(&self, heartbeat: Heartbeat, age: Duration) -> bool {
+        self.state.origin != Origin::Success || age + CLOCK_ERROR_MAX >= heartbeat.period
     }
 
     /// Corrects the saved start time of the wait for the next check-in if the wall clock has been
@@ -601,7 +612,6 @@ mod tests {
         check(&[
             ("ok, run 5m, off 50m, run 1h", "up@0s missed@1h10m"),
             ("ok, run 62m, off 1m, run 1h", "up@0s missed@1h10m"),
-            ("run 30m, off 1s, run 1h", "missed@1h10m"),
             ("fail, off 5h, run 5h", "failed@0s"),
             ("ok, run 2h, off 5h, run 5h", "up@0s missed@1h10m"),
             ("ok, run 59m, off 2m, run 5m, ok, run 1h", "up@0s"),
@@ -618,6 +628,27 @@ mod tests {
             ("off 5h, off 1s, run 1h", "unknown@5h"),
             ("ok, sleep 5h, run 1h", "up@0s unknown@5h"),
             ("deaf, run 9h", "unknown@1h10m"),
+        ]);
+    }
+
+    #[test]
+    fn without_a_previous_call_the_next_may_be_due_at_any_time() {
+        check(&[
+            ("ok, off 5h, run 5m, off 1m, run 3h", "up@0s unknown@5h missed@7h20m"),
+            ("run 30m, off 1m, run 2h", "unknown@1h10m missed@2h20m"),
+            ("run 30m, sleep 1m, period 1h, run 1h", "unknown@1h10m"),
+            ("run 30m, off 1m, run 5m, ok, run 2h", "up@36m missed@1h46m"),
+            ("run 62m, off 1m, run 1h", "missed@1h10m"),
+        ]);
+    }
+
+    #[test]
+    fn a_small_clock_step_does_not_move_the_due_time_past_a_restart() {
+        check(&[
+            ("ok, clock- 2s, off 1h1s, run 1h", "up@0s unknown@1h10m2s"),
+            ("ok, clock- 2s, off 1h1s, period 1h, run 1h", "up@0s unknown@1h10m2s"),
+            ("ok, off 59m57s, run 1h", "up@0s missed@1h10m"),
+            ("ok, off 61m, period 2h, run 2h", "up@0s missed@2h10m"),
         ]);
     }
 
