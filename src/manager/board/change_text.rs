@@ -145,30 +145,32 @@ fn describe_target(
     let agents = names.sites(rows.iter().map(|row| &row.agent));
     let total = board.rows.layout().rows_of(target).len();
     let observers = match rows.len() {
+        // The target's state has changed again, but that has not been announced yet.
+        0 => String::new(),
         count if count < total => {
-            format!("from {} ({count} of {total})", format_list(&agents, MAX_LISTED_NAMES))
+            format!(" from {} ({count} of {total})", format_list(&agents, MAX_LISTED_NAMES))
         }
-        2.. => format!("from all {total} agents"),
-        _ => format!("from {}", agents.concat()),
+        2.. => format!(" from all {total} agents"),
+        _ => format!(" from {}", agents.concat()),
     };
 
     let suffix = duration_suffix(change);
     match change.is.condition {
         Condition::Down => {
             let cause = latest_failure(&rows).map_or("", |last| &last.text);
-            with_cause(&format!("{name} down {observers}"), cause)
+            with_cause(&format!("{name} down{observers}"), cause)
         }
         Condition::Flapping => {
-            format!("{name} flapping {observers}: its outages are not reported one by one")
+            format!("{name} flapping{observers}: its outages are not reported one by one")
         }
         Condition::Slow => {
             let loss = highest_loss(rows.iter().map(|row| row.current().loss().share()));
             let latency = latest_result(&rows).map(|last| format_latency(last.us));
             let limits = describe_slow_criteria(board.rows.rules(target), loss, format_duration);
             let details: Vec<String> = latency.into_iter().chain(limits).collect();
-            with_cause(&format!("{name} slow {observers}"), &details.join(", ")) + &suffix
+            with_cause(&format!("{name} slow{observers}"), &details.join(", ")) + &suffix
         }
-        _ => format!("{name} up {observers}{suffix}"),
+        _ => format!("{name} up{observers}{suffix}"),
     }
 }
 
@@ -323,5 +325,26 @@ pub fn describe_observers(agents: &[impl Borrow<str>], all: usize) -> String {
     match agents.len() {
         count if count == all && all > 1 => format!("from all {all} agents"),
         _ => format!("from {}", format_list(agents, MAX_LISTED_NAMES)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manager::board::tests::{MAJORITY, Play, at, name};
+
+    #[test]
+    fn a_recovery_names_no_agents_if_the_target_has_failed_again() {
+        for (results, expected) in
+            [("x x x", "web up after 30s"), ("+ +", "web up from a (1 of 2) after 30s")]
+        {
+            let mut play = Play::new(&["a", "b"], &["web"], MAJORITY);
+            play.rows(50, "a", results);
+            let was = Condition::Down.since(at(10));
+            let change =
+                Change::new(Subject::Target(name("web")), was, Condition::Fine.since(at(40)));
+            let names = Names { audience: &Selection::default(), titles: None };
+            assert_eq!(describe_change(&play.board, &change, names, at(70)), expected);
+        }
     }
 }
