@@ -116,6 +116,7 @@ impl LiveTarget {
 
         let outages = timeline.outages();
         self.correct_last_recovery(&outages);
+        self.correct_announced_start(&outages);
         let unfinished = outages.last().copied().filter(|last| self.may_continue(last, now));
         let (certain, pending): (Vec<Span>, Vec<Span>) = outages
             .into_iter()
@@ -290,6 +291,18 @@ impl LiveTarget {
         }
     }
 
+    /// Moves the start of the announced outage past any that a restart or an edit reveals, so that
+    /// their ends aren't taken for its own. The start may have been saved while the clock was behind.
+    fn correct_announced_start(&mut self, outages: &[Span]) {
+        let Some(since) = self.announced.since(Condition::Down) else { return };
+        for (earlier, next) in outages.iter().zip(outages.iter().skip(1)) {
+            if since < earlier.until && self.is_revealed(earlier) && !self.outages.contains(earlier)
+            {
+                self.announced = Announced(Some(Condition::Down.since(next.from)));
+            }
+        }
+    }
+
     /// Returns whether a finished outage can be recorded without waiting for more probe results.
     /// This is the case if any of the following is true:
     ///
@@ -311,11 +324,13 @@ impl LiveTarget {
     /// target was flapping just before the outage, or if an edit has revealed the outage
     /// ([`LiveTarget::before_edit`]).
     fn is_suppressed(&self, timeline: &Timeline, outage: &Span) -> bool {
-        let is_revealed = self
-            .before_edit
+        self.is_revealed(outage) || timeline.flapped_before(outage.from)
+    }
+
+    fn is_revealed(&self, outage: &Span) -> bool {
+        self.before_edit
             .as_ref()
-            .is_some_and(|periods| periods.iter().all(|period| period.overlap(*outage).is_none()));
-        is_revealed || timeline.flapped_before(outage.from)
+            .is_some_and(|periods| periods.iter().all(|period| period.overlap(*outage).is_none()))
     }
 
     /// Records a finished outage, and returns a change for it if it was never announced. A muted or

@@ -83,6 +83,32 @@ fn an_outage_known_only_from_a_backlog_is_noted_once() {
 }
 
 #[test]
+fn an_earlier_outage_does_not_end_one_that_was_saved_on_a_wrong_clock() {
+    let was_down = "web was down from 1970-01-12 13:47:40 to 13:48:10 UTC (30s)";
+    for (meanwhile, expected) in [
+        ("", vec![]),
+        ("x", vec![]),
+        ("++", vec!["web up from a after 30s"]),
+        ("++xxx", vec![was_down, "web down from a: connect: timed out"]),
+    ] {
+        let mut play = Play::new(&["a"], &["web"], MAJORITY);
+        play.rows(0, "a", "+ x x x + + x x x");
+        play.announced();
+        play.board.mark_evaluated(at(80));
+        play.board.shift_times(-86_400_000);
+
+        let now = 80 + 10 * meanwhile.len() as u64;
+        play.board = Board::from_saved(play.board.saved_announcements());
+        play.show(now);
+        play.board.set_replay_start(&name("a"), at(0));
+        play.seq = 0;
+        play.at_once(0, "a", &format!("+xxx++xxx{meanwhile}"));
+        play.settle(now);
+        assert_eq!(play.announced(), expected, "{meanwhile}");
+    }
+}
+
+#[test]
 fn an_outage_that_ended_without_an_event_is_saved_too() {
     let mut play = Play::new(&["a"], &["web"], MAJORITY);
     play.rows(0, "a", "+ x x x");
