@@ -159,6 +159,10 @@ impl RowTimeline {
         std::mem::take(&mut self.changed) || was_expired != is_expired
     }
 
+    pub(crate) fn has_failed(&self) -> bool {
+        self.changes.iter().any(|(_, state)| *state == State::Down)
+    }
+
     fn is_stale(&self) -> bool {
         self.changes.last().is_some_and(|(_, state)| *state == State::Stale)
     }

@@ -242,7 +242,10 @@ impl LiveRow {
     /// reported a newer result.
     fn apply_sample(&mut self, sample: &Sample) {
         if let Some(addr) = &sample.addr {
-            self.resolved = Some(addr.ip());
+            // The address decides whether an outage of the line excuses the target's outages.
+            if self.resolved.replace(addr.ip()) != Some(addr.ip()) && self.current().has_failed() {
+                self.mark_changed();
+            }
         }
         let certificate = sample.tls.as_ref().map(|tls| tls.certificate.as_ref());
         if let Some(new) = certificate.filter(|new| *new != self.certificate.as_deref()) {

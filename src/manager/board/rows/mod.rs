@@ -353,7 +353,9 @@ fn mark_dirty(dirty: &mut Vec<RowNo>, no: RowNo, row: &mut LiveRow) {
 mod tests {
     use super::*;
     use crate::manager::board::tests::at;
-    use crate::manager::board::tests::{fleet, name, rows_of};
+    use crate::manager::board::tests::{fleet, name, record, rows_of};
+    use crate::manager::evaluate::row::RowRecord;
+    use crate::model::record::Body;
 
     #[test]
     fn only_rows_with_new_input_or_an_overdue_result_are_recomputed() {
@@ -390,6 +392,23 @@ mod tests {
         rows.update_timelines(at(100));
         let changes = &rows.timelines().target(TargetNo(0)).changes;
         assert_eq!(**changes, [(at(0), State::Up), (at(20), State::Stale)]);
+    }
+
+    #[test]
+    fn only_a_new_address_calls_for_an_evaluation_of_a_failing_row() {
+        let mut rows = rows_of(&fleet(&["a"], &["db"], "1"), &[("a", "db", "xxx")]);
+        for (second, address, is_new) in
+            [(30, "192.0.2.1:80", true), (40, "192.0.2.1:80", false), (50, "10.0.0.1:80", true)]
+        {
+            let failure = record(0, second, "db", 1_000, Some("timed out"));
+            let Body::Result(mut sample) = failure.body else { unreachable!() };
+            sample.addr = Some(Box::new(address.parse().unwrap()));
+            let result = RowRecord::Result { answered_us: None, packets: None };
+            let update = RowUpdate::Timeline(result, Some(&sample));
+            rows.update(RowNo(0), |row| row.apply(at(second), update, at(second)));
+            assert_eq!(rows.has_dirty(), is_new, "{second}");
+            rows.update_timelines(at(second));
+        }
     }
 
     #[test]
