@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::super::operator::number;
 use super::exactly_once::Key;
 use super::{CheckResult, Fleet};
 use crate::model::{Mono, micros};
@@ -24,8 +25,6 @@ impl Fleet {
         let now = clock::mono();
         for (a, host) in self.agents.iter().enumerate().filter(|(_, host)| host.program.is_some()) {
             let made = &self.truth.agents[a].made;
-            let due =
-                made.0.values().map(|(_, at)| at).filter(|at| at.after(SHOWN_WITHIN) <= now).max();
             for (m, wire) in self.wires[a].iter().enumerate() {
                 let settled = Mono(now.0.saturating_sub(SETTLED_US));
                 let manager = self.managers[m].program.as_ref();
@@ -39,7 +38,12 @@ impl Fleet {
                 };
                 let shown =
                     made.0.iter().filter(|(key, _)| is_shown(key)).map(|(_, (_, at))| at).max();
-                if shown < due {
+                let overdue = made.0.iter().filter(|(key, (_, at))| {
+                    Some(at) > shown
+                        && at.after(SHOWN_WITHIN) <= now
+                        && !self.is_obsolete(a, key, &latest)
+                });
+                if let Some(due) = overdue.map(|(_, (_, at))| at).max() {
                     return Err(format!(
                         "the latest result of agent {a} on the board of manager {m} is of {shown:?}, and it has told of one of {due:?}"
                     ));
@@ -47,6 +51,21 @@ impl Fleet {
             }
         }
         Ok(())
+    }
+
+    /// Returns whether an edit explains why a result of agent `a` is not among the `latest` that a
+    /// board shows.
+    fn is_obsolete(&self, a: usize, (name, at, _): &Key, latest: &[Key]) -> bool {
+        let Some(t) = number(name) else { return false };
+        let Some((_, shown_at, shown_us)) = latest.iter().find(|key| number(&key.0) == Some(t))
+        else {
+            // A board drops the results of a target that is paused or removed.
+            return self.operator.was_withdrawn(t);
+        };
+        // An edit makes the agent record the results that it was holding back. The simulator misses
+        // those, because the agent forgets their target in the same step.
+        let mut known = self.truth.agents[a].made.0.keys();
+        shown_at > at && !known.any(|(_, at, us)| (at, us) == (shown_at, shown_us))
     }
 
     /// Checks that a manager with a working disk acknowledges records soon, if its connection has
