@@ -387,9 +387,10 @@ impl AgentState {
                 self.record_clock_step(epoch, record, boot_name(boot, epoch), *up_ms);
                 true
             }
-            Body::Path { boot, up_ms, .. } if self.set_of(epoch, record.seq).is_none() => {
+            // These repeat the clock's setting, which matters if a gap has hidden a step.
+            Body::Path { boot, up_ms, .. } | Body::Line { boot, up_ms, .. } => {
                 self.record_clock_step(epoch, record, boot_name(boot, epoch), *up_ms);
-                true
+                self.clock_sets.iter().any(|set| set.epoch == epoch && set.seq == record.seq)
             }
             Body::Result(_) => {
                 self.extend_uptime_range(epoch, record);

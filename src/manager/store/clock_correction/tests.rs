@@ -678,6 +678,28 @@ fn records_get_their_true_times_after_a_snapshot_is_restored() {
 }
 
 #[test]
+fn a_path_record_reveals_a_step_whose_clock_record_is_lost() {
+    for step in [HOUR, -HOUR, 0] {
+        let mut play = Play::new(0);
+        play.connects();
+        play.runs(60 * S);
+        play.connected = false;
+        play.ahead += step;
+        play.runs(60 * S);
+        play.waiting.clear();
+        let HostUptime { boot, up_ms } = play.up();
+        play.record(Body::Path { boot, up_ms, path: Default::default() });
+        let (epoch, path, _) = play.waiting[0].clone();
+        play.runs(60 * S);
+        play.connects();
+        play.runs(60 * S);
+        assert_eq!(play.worst(), (0, 0), "{step}");
+        assert_eq!(play.state.clock_sets.len(), if step == 0 { 1 } else { 2 });
+        assert_eq!(play.state.record_clock_evidence(epoch, &path), step != 0);
+    }
+}
+
+#[test]
 fn what_an_earlier_version_worked_out_stays() {
     // A host without a clock, then one with a good one that is an hour ahead by now.
     let set = |epoch, boot: &str, base_ms, ahead_ms, is_estimate| ClockSetting {
