@@ -156,7 +156,7 @@ impl<C: ResultAccumulator> AgentReplay<C> {
 }
 
 /// Returns a callback that applies a [`RowUpdate`] to its row, creating the row if necessary.
-/// `is_estimate` means that the record's time is estimated, because the agent's clock was not set.
+/// `is_estimate` means that the record's time is estimated, because the agent's clock was wrong.
 fn row_updater<'w, C: ResultAccumulator>(
     rows: &mut ByName<Box<HistoricalRow<C>>>,
     site: &mut SiteRecords,

@@ -91,7 +91,7 @@ pub struct ReportStats {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ProbeCounts {
     pub probes: u64,
-    /// The number of probes whose timestamp is estimated because the agent's clock was not set.
+    /// The number of probes whose timestamp is estimated because the agent's clock was wrong.
     pub estimated: u64,
     /// The latencies of successful probes.
     pub latencies: Histogram,

@@ -92,7 +92,7 @@ impl Report {
         let estimated: u64 = probed.map(|target| target.all.counted.estimated).sum();
         if estimated > 0 {
             caveats.push(format!(
-                "Probes with estimated times, because the agent's clock was not set: {}",
+                "Probes with estimated times, because the agent's clock was wrong: {}",
                 format_count(estimated)
             ));
         }
