@@ -632,5 +632,12 @@ mod tests {
         let all =
             sums.past.days(&web, NOW, &Selection::default()).into_values().collect::<Vec<_>>();
         assert_eq!(all, [Probes { probes: 2, lost: 1 }]);
+        for series in [Series::Hours, Series::Days] {
+            let mut total = Bar::default();
+            for bar in sums.past.bars(&web, None, series, NOW, &Selection::default()) {
+                total.merge(&bar);
+            }
+            assert_eq!(total.probes, all[0], "{series:?}");
+        }
     }
 }

@@ -9,6 +9,7 @@ use crate::base::json::{self, Field};
 use crate::manager::board::{BlindSpot, Visibility};
 use crate::model::alert::{Condition, PayloadFormat, TimedCondition};
 use crate::model::config::{Catalogue, FORGOTTEN, KeyRule, parse_fleet};
+use crate::model::maintenance::Span;
 use crate::net::delivery::{Attempt, Receipt, RefusedRecipient};
 use crate::net::http::{DeliveryError, Retry};
 
@@ -1180,5 +1181,51 @@ fn an_agent_has_a_keepalive_interval_to_notice_that_its_connection_is_dead() {
             receiver.state.in_flight.is_some()
         });
         assert_eq!(first, alerted_at, "back at {back_at}");
+    }
+}
+
+#[test]
+fn the_replacement_of_an_undelivered_burst_is_sent_without_a_pause() {
+    for targets in [BURST_MIN - 1, BURST_MIN] {
+        let mut play = play(chat(), "1 away:");
+        (0..targets).for_each(|n| play.change(&format!("t{n} down")));
+        let mut play = follow(play, "25 t0 up:\n26 back:\n31:");
+        let delivered = play.until(32).concat();
+        assert_eq!(delivered.matches("down<up").count(), targets - 1, "{delivered}");
+    }
+}
+
+#[test]
+fn a_receiver_is_fine_since_it_was_last_enabled() {
+    let mut receiver = Play::new(rule()).receiver;
+    for (second, problem, expected) in [
+        (1, None, Condition::Fine.since(at(1))),
+        (2, None, Condition::Fine.since(at(1))),
+        (3, Some("no URL"), Condition::Trouble.since(at(3))),
+        (4, None, Condition::Fine.since(at(4))),
+        (5, None, Condition::Fine.since(at(4))),
+    ] {
+        receiver.set_problem(problem.map(str::to_string), at(second));
+        assert_eq!(receiver.fact().0, Some(expected), "{second}");
+    }
+}
+
+#[test]
+fn a_finished_period_is_covered_only_by_a_site_problem_that_began_before_its_end() {
+    let site = subject("agent-a");
+    let period = Change::past_period(site.clone(), Span { from: at(10), until: at(20) });
+    for (condition, since, expected) in [
+        (Condition::Away, 19, true),
+        (Condition::Away, 20, false),
+        (Condition::UplinkDown, 10, true),
+        (Condition::Flapping, 5, true),
+        (Condition::Slow, 10, true),
+        (Condition::Partly, 10, true),
+        (Condition::Trouble, 10, false),
+        (Condition::Fine, 5, false),
+    ] {
+        let mut known = ReceiverState::default();
+        known.notified.insert(site.clone(), Notified::new(condition.since(at(since)), at(30)));
+        assert_eq!(known.knows_of(&period), expected, "{condition:?} since {since}");
     }
 }

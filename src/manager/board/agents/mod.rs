@@ -422,7 +422,10 @@ impl Agents {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manager::board::tests::{agents_of, at, fleet, name, rows_of};
+    use crate::base::units::Family;
+    use crate::manager::board::tests::{E, agents_of, at, fleet, name, rows_of};
+    use crate::model::record::Body;
+    use crate::model::{Doubt, PathEvidence, PathState};
 
     fn link(connected: bool, second: u64) -> LinkState {
         let last_error = if connected { "" } else { "closed" }.to_string();
@@ -457,5 +460,91 @@ mod tests {
         assert_eq!(agents.find(&name("b")), Some(AgentNo(0)));
         assert_eq!(agents.find(&name("a")), None);
         assert_eq!(agents.uplink_outages().collect::<Vec<_>>(), [(name("b"), at(5))]);
+    }
+
+    #[test]
+    fn a_link_update_invalidates_the_site_only_if_the_agent_connects_or_disconnects() {
+        let fleet = fleet(&["a"], &["web"], "1");
+        let rows = rows_of(&fleet, &[]);
+        let mut agents = agents_of(&fleet);
+        let a = AgentNo(0);
+        for (second, connected, expected) in [
+            (0, true, true),
+            (1, true, false),
+            (2, false, true),
+            (3, false, false),
+            (4, true, true),
+        ] {
+            agents.update_site(&rows, a, at(second));
+            agents.set_link(&rows, a, link(connected, second));
+            assert_eq!(agents.sites.is_dirty(a), expected, "{second}");
+        }
+    }
+
+    #[test]
+    fn an_agent_at_rest_is_inactive_until_it_has_new_input() {
+        let fleet = fleet(&["a", "b"], &["web"], "1");
+        let mut rows = rows_of(&fleet, &[("a", "web", "+")]);
+        let mut agents = agents_of(&fleet);
+        let [fine, away] = [AgentNo(0), AgentNo(1)];
+        for agent in [fine, away] {
+            agents.set_link(&rows, agent, link(agent == fine, 0));
+            agents.evaluate(&rows, agent, at(0));
+            agents.announce(&rows, agent, at(0));
+        }
+        agents.evaluate_sites(&rows, &mut || 1, at(0));
+        agents.update_faults(&mut rows, at(0));
+        agents.deactivate_resting(&rows);
+        assert_eq!(agents.active().collect::<Vec<_>>(), [away]);
+        agents.set_link(&rows, fine, link(false, 1));
+        assert_eq!(agents.active().collect::<Vec<_>>(), [fine, away]);
+    }
+
+    #[test]
+    fn a_lost_agent_is_held_back_while_the_managers_own_line_is_unconfirmed() {
+        for (address, results, second, expected) in [
+            ("192.0.2.1:80", "++", 40, Some(at(70))),
+            ("192.0.2.1:80", "++", 69, Some(at(70))),
+            ("192.0.2.1:80", "++", 70, None),
+            ("192.0.2.1:80", "++++", 40, None),
+            // Without a public target, waiting would reveal nothing about the line.
+            ("10.0.0.7:80", "++", 40, None),
+        ] {
+            let mut fleet = fleet(&["home", "shop"], &["web"], "1");
+            fleet.targets[0].address = address.parse().unwrap();
+            let rows = rows_of(&fleet, &[("home", "web", results)]);
+            let mut agents = agents_of(&fleet);
+            let [home, shop] = [AgentNo(0), AgentNo(1)];
+            agents.agents[shop].outage_after = std::time::Duration::ZERO;
+            agents.set_link(&rows, shop, LinkState { last_seen: Some(at(10)), ..link(false, 40) });
+            agents.announce(&rows, shop, at(40));
+            let own = holds::own_site(&agents.agents, &rows, home, at(second));
+            let held_until = holds::held_until(&agents[shop], &own, at(0), at(second));
+            assert_eq!(held_until, expected, "{address} {results} {second}");
+        }
+    }
+
+    #[test]
+    fn a_doubt_suggests_a_cut_if_the_manager_was_lost_or_it_is_wide_and_without_contact() {
+        let fleet = fleet(&["a"], &["web"], "1");
+        let rows = rows_of(&fleet, &[]);
+        for (manager, networks, evidence, was_in_contact, expected) in [
+            (true, 1, None, true, true),
+            (false, 1, None, false, false),
+            (false, 2, None, false, true),
+            (false, 2, None, true, false),
+            (false, 1, Some(PathEvidence::Networks), false, true),
+        ] {
+            let doubt = Doubt { since: at(10), family: Family::Any, networks, manager, evidence };
+            let path = PathState { doubt: Some(doubt), ..PathState::default() };
+            let body = Body::Path { boot: "one".into(), up_ms: 0, path };
+            let mut agents = agents_of(&fleet);
+            agents.sites.apply_record(AgentNo(0), E, &Record { seq: 1, at: at(10), body }, at(10));
+            let view = agents.sites.view(&agents.agents, &rows);
+            let was_cut_off = [5, 20].map(|until| {
+                view.was_cut_off(AgentNo(0), Span { from: at(0), until: at(until) }, was_in_contact)
+            });
+            assert_eq!(was_cut_off, [false, expected], "{doubt:?} {was_in_contact}");
+        }
     }
 }

@@ -3,6 +3,7 @@
 use super::*;
 use crate::model::alert::Subject;
 use crate::model::stats::RecentStats;
+use crate::model::wording::Problem;
 use crate::model::{Certificate, Flaw, Tls};
 
 const DAY: u64 = 86_400;
@@ -132,5 +133,25 @@ fn an_edit_keeps_the_certificate_only_if_the_target_may_still_use_tls() {
         play.fleet.targets = edited.targets;
         play.show(11);
         assert_eq!(play.row(11, "a", "web").certificate.is_some(), is_kept, "{keys}");
+    }
+}
+
+#[test]
+fn an_alert_names_the_worst_problem_of_a_certificate() {
+    for (second, flaw, expected) in [
+        (DAY - 1, None, Problem::CertificateExpiring),
+        (DAY - 1, Some(Flaw::OtherName), Problem::CertificateInvalid),
+        (DAY, None, Problem::CertificateExpired),
+        (DAY + 1, Some(Flaw::OtherName), Problem::CertificateExpired),
+    ] {
+        let mut play = Play::new(&["a"], &["web"], MAJORITY);
+        shows(&mut play, 10, DAY, flaw);
+        let change = Change::new(
+            Subject::Certificate(name("web")),
+            Condition::Fine.since(at(0)),
+            Condition::Certificate.since(at(10)),
+        );
+        let event = BoardView { board: &play.board, now: at(second) }.event(change);
+        assert_eq!(event.problem, Some(expected), "{second} {flaw:?}");
     }
 }

@@ -227,4 +227,54 @@ mod tests {
             assert_eq!(disconnection.is_unexplained(), expected, "{what}");
         }
     }
+
+    /// Returns a disconnection from second 100 to 300, with no evidence about its cause.
+    fn without_evidence() -> Disconnection<'static> {
+        Disconnection {
+            span: span(100, 300),
+            site: SiteTimeline::default(),
+            rows: Vec::new(),
+            has_doubt: false,
+            has_routers: false,
+            is_outside: true,
+            woke_at: Wall(0),
+            own_site: None,
+            others: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn a_public_target_clears_the_line_only_if_it_responded_throughout() {
+        for (what, scheduled, down, expected) in [
+            ("an earlier outage", span(1, 400), span(10, 20), false),
+            ("a later outage", span(1, 400), span(310, 320), false),
+            ("an outage in between", span(1, 400), span(120, 150), true),
+            ("not probed at the start", span(150, 400), span(310, 320), true),
+        ] {
+            let changes =
+                vec![(Wall(1), State::Up), (down.from, State::Down), (down.until, State::Up)];
+            let timeline = &Timeline { changes: changes.into(), scheduled: vec![scheduled] };
+            let row = RowHistory { timeline, interval: Duration::from_secs(10), is_public: true };
+            let disconnection = Disconnection { rows: vec![row], ..without_evidence() };
+            assert_eq!(disconnection.is_unexplained(), expected, "{what}");
+        }
+    }
+
+    #[test]
+    fn the_manager_is_blamed_only_if_it_lost_another_agent_and_kept_none() {
+        let from = without_evidence().span.from;
+        let lost = |at| OtherAgent { connected_since: Some(Wall(300_000)), lost_at: vec![at] };
+        let kept = || OtherAgent { connected_since: Some(from), lost_at: Vec::new() };
+        for (what, others, expected) in [
+            ("no other agent", vec![], false),
+            ("one lost", vec![lost(from)], true),
+            ("one lost earlier", vec![lost(from.before(SIGNIFICANT))], false),
+            ("one lost later", vec![lost(from.after(SIGNIFICANT))], false),
+            ("one kept", vec![kept()], false),
+            ("one lost and one kept", vec![lost(from), kept()], false),
+        ] {
+            let disconnection = Disconnection { others, ..without_evidence() };
+            assert_eq!(disconnection.was_manager_away(), expected, "{what}");
+        }
+    }
 }

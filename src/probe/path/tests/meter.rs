@@ -268,3 +268,20 @@ fn the_packet_log_is_limited_by_age_and_by_size() {
     };
     assert_eq!([count(100, 10 * S), count(5_000, 1)], [91, 4_096]);
 }
+
+#[test]
+fn a_lossy_host_is_avoided_only_until_its_losses_have_aged_out() {
+    let [lossy, clean, _] = THREE_NETWORKS;
+    let mut meter = meter(&[lossy, clean]);
+    let mut pinged = Vec::new();
+    for second in (5..=1_200).step_by(5) {
+        let reply = if second <= 200 && second % 10 == 0 { HopReply::Lost } else { ECHO };
+        meter.record_echo(&ping(lossy, Purpose::Echo, second), reply);
+        meter.record_echo(&ping(clean, Purpose::Echo, second), ECHO);
+        meter.advance(at(second));
+        if second % 600 == 0 {
+            pinged.extend(meter.take_pings(at(second)).iter().map(|ping| ping.destination));
+        }
+    }
+    assert_eq!(pinged, [ip(clean), ip(lossy)]);
+}

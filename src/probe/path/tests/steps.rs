@@ -228,3 +228,19 @@ fn a_manager_cannot_overrule_an_outage_that_was_not_guessed() {
     monitor.overrule_guess(at(3));
     assert_eq!(monitor.summary().findings.line, Some(fault));
 }
+
+#[test]
+fn reaching_the_manager_ends_a_doubt_unless_the_line_may_let_only_the_manager_through() {
+    for (manager, evidence, remains) in
+        [(false, None, true), (true, None, false), (false, Some(Networks), false)]
+    {
+        for family in [Family::Any, Family::V4] {
+            let mut monitor = monitor(0, None);
+            let doubt = Doubt { since: at(10), family, networks: 2, manager, evidence };
+            monitor.outlooks[family as usize].doubt = Some(doubt);
+            let address = monitor.classify(ip("198.19.0.1"));
+            monitor.update_contact(address, Contact::ManagerSession, at(20), at(20));
+            assert_eq!(monitor.outlook(family).doubt.is_some(), remains, "{doubt:?}");
+        }
+    }
+}

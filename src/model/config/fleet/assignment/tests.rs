@@ -495,3 +495,20 @@ fn the_reason_claims_an_answer_in_the_managers_lan_only_after_one() {
         assert!(reason.ends_with(&format!("address {expected} the manager's network")), "{reason}");
     }
 }
+
+#[test]
+fn locating_reports_a_change_of_either_the_lans_or_the_agents_in_them() {
+    let mut play = Play::new(NAS);
+    play.enter_lan();
+    let other: Vec<Cidr> = vec!["192.168.2.0/24".parse().unwrap()];
+    for (lans, location, expected) in [
+        (None, None, false),
+        (Some(play.lans.as_slice()), None, false),
+        (Some(other.as_slice()), None, true),
+        (None, Some(Location::Home), true),
+    ] {
+        let mut placements = play.placements.clone();
+        let has_changed = placements.locate(&play.fleet, lans, &|_| location);
+        assert_eq!(has_changed, expected, "{lans:?} {location:?}");
+    }
+}
