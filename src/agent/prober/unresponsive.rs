@@ -72,6 +72,7 @@ impl Prober {
         while pool.path.held_changes() != pool.saved_changes {
             let Ok(mut pending_file) = self.pending_file.try_lock() else { return };
             pool.saved_changes = pool.path.held_changes();
+            let is_network_suspect = pool.path.may_excuse_held();
             let mut lines = String::new();
             // Number the results from 2, because record 1 is a clock record. `restore` uses that
             // record to tell whether the host has rebooted.
@@ -83,7 +84,7 @@ impl Prober {
                 }
                 // The next run can't decide the cause, so give the target the benefit of a doubt.
                 let mut sample = sample.clone();
-                if pool.path.suspects_own_network() && sample.is_unresponsive() {
+                if is_network_suspect && sample.is_unresponsive() {
                     mark_cause(&mut sample, true);
                 }
                 Record { seq, at: sample.at, body: Body::Result(sample) }.write(&mut lines);
@@ -146,7 +147,7 @@ impl Prober {
     /// targets.
     pub(super) fn reset_changed_targets(&self, pool: &mut PoolState) {
         let mut shortest_interval = INTERVAL_MAX;
-        let is_network_suspect = pool.path.suspects_own_network();
+        let is_network_suspect = pool.path.may_excuse_held();
         for (index, target) in pool.schedule.targets().enumerate() {
             if let Some(target) = target.filter(|target| !target.kind.is_heartbeat()) {
                 shortest_interval = shortest_interval.min(target.interval);

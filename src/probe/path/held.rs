@@ -115,6 +115,18 @@ impl<T> PathMonitor<T> {
         self.held.changes
     }
 
+    /// Returns whether there is evidence that the agent's own network has caused the held failures.
+    /// That is their verdict if an edit or a restart cuts the wait short.
+    pub fn may_excuse_held(&self) -> bool {
+        self.suspects_own_network()
+            || self.held.queues.iter().any(|(target, queue)| {
+                queue.iter().any(|held| {
+                    held.interruption.or(self.interruptions_at(held).next()).is_some()
+                        || self.is_behind_lossy_line(*target, held)
+                })
+            })
+    }
+
     /// Returns whether so many results are held back that their cause has to be decided now.
     pub(super) fn is_full(&self) -> bool {
         self.held.count >= HELD_MAX

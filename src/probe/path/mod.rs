@@ -340,7 +340,7 @@ impl<T> PathMonitor<T> {
     }
 
     /// Returns whether the LAN or the line will count as down unless a response arrives soon.
-    pub fn suspects_own_network(&self) -> bool {
+    fn suspects_own_network(&self) -> bool {
         self.lan.is_suspected() || self.line.is_suspected()
     }
 

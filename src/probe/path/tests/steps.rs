@@ -75,6 +75,28 @@ fn a_result_is_held_for_a_minute_at_most() {
 }
 
 #[test]
+fn failures_from_a_brief_outage_remain_excusable_after_its_end() {
+    let hosts = [DEVICES[0], WEB];
+    for is_gateway_silent in [true, false] {
+        let mut monitor = monitor(hosts.len(), Some(ROUTE));
+        probe_all(&mut monitor, &hosts, true, 1);
+        probe_all(&mut monitor, &hosts, false, 10);
+        for second in 11..30 {
+            if is_gateway_silent && !monitor.suspects_own_network() {
+                for ping in monitor.take_pings(at(second)) {
+                    monitor.record_ping(&ping, HopReply::Lost, at(second));
+                }
+            }
+            monitor.advance(at(second));
+        }
+        assert_eq!((monitor.held().count(), monitor.may_excuse_held()), (2, is_gateway_silent));
+        monitor.record_result(observation(1, ip(WEB), true, at(30)), 1, at(30));
+        assert!(!monitor.suspects_own_network());
+        assert_eq!(monitor.may_excuse_held(), is_gateway_silent);
+    }
+}
+
+#[test]
 fn a_removed_target_hands_back_its_held_results_in_order() {
     let mut monitor = holding();
     let changes = monitor.held_changes();
