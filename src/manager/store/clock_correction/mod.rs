@@ -503,7 +503,10 @@ impl AgentState {
             }
             new_rank.is_some() && self.announced_rank(set.epoch) > new_rank
         });
-        self.clock_sets.insert(first_later.unwrap_or(self.clock_sets.len()), new);
+        // The list omits delivered runs, but an old run can't follow those of a later boot.
+        let last_of_boot = self.clock_sets.iter().rposition(|set| set.boot == new.boot);
+        let index = first_later.map(|index| last_of_boot.map_or(index, |last| index.min(last + 1)));
+        self.clock_sets.insert(index.unwrap_or(self.clock_sets.len()), new);
 
         let excess = self.clock_sets.len().saturating_sub(CLOCK_SETS_MAX);
         self.clock_sets.drain(..excess);

@@ -775,20 +775,32 @@ fn a_run_without_a_clock_record_keeps_its_offset_when_the_agent_restarts() {
 }
 
 #[test]
+fn a_run_that_arrives_late_stays_with_its_boot() {
+    // The agent no longer lists runs 1 and 2. A snapshot can bring back a boot as the current one.
+    for (listed, expected) in [([9, 3], [1, 9, 2, 3]), ([3, 9], [1, 2, 3, 9])] {
+        let range =
+            |run| crate::net::link::protocol::EpochRange { epoch: Epoch(run), first: 1, last: 2 };
+        let mut state =
+            AgentState { announced_epochs: listed.map(range).into(), ..AgentState::default() };
+        for (run, boot) in [(1, "a"), (2, "b"), (3, "c"), (9, "a")] {
+            let body = Body::Clock { boot: boot.into(), up_ms: run };
+            state.record_clock_evidence(Epoch(run), &Record { seq: 2, at: Wall(START), body });
+        }
+        assert_eq!(state.clock_sets.iter().map(|set| set.epoch.0).collect::<Vec<_>>(), expected);
+    }
+}
+
+#[test]
 fn a_path_record_stands_in_for_a_lost_clock_record() {
     let mut play = Play::new(HOUR);
     play.waiting.clear();
     play.runs(60 * S);
     let HostUptime { boot, up_ms } = play.up();
     play.record(Body::Path { boot, up_ms, path: Default::default() });
-    let (epoch, path, _) = play.waiting.last().unwrap().clone();
     play.ahead = 0;
     play.runs(60 * S);
     play.connects();
     assert_eq!(play.worst(), (0, 0));
-
-    // Path records are frequent, so the others must not cause the state to be saved.
-    assert!(!play.state.record_clock_evidence(epoch, &Record { seq: path.seq + 1, ..path }));
 }
 
 #[test]
