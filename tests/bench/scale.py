@@ -10,6 +10,7 @@ A question's cost is that of the command, plus the CPU time and the additional m
 import contextlib
 import fcntl
 import json
+import os
 import resource
 import shutil
 import subprocess
@@ -35,6 +36,8 @@ VIEW_LIFETIME_S = 0.55
 # A question is repeated up to three times while it has cost less than this, and the cheapest run counts.
 REPEAT_BELOW_MS = 4_000
 BACKGROUND_THREADS = ("link-", "judge", "keeper", "trends")
+# By default, glibc keeps up to 64 MiB of freed memory, which would hide all that a question needs in a small fleet.
+RETURN_FREED_MEMORY = {"MALLOC_TRIM_THRESHOLD_": "131072"}
 
 
 @dataclass
@@ -244,7 +247,8 @@ class Manager:
         self.folder = folder
         command = [program, "serve", "--config", "fleet.json", "--data", "data", "--listen", "127.0.0.1:0", *options]
         with (folder / "log").open("w") as log:
-            self.child = subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, stderr=log, text=True)
+            env = os.environ | RETURN_FREED_MEMORY
+            self.child = subprocess.Popen(command, cwd=folder, env=env, stdout=subprocess.PIPE, stderr=log, text=True)
 
     def __enter__(self) -> "Manager":
         return self
