@@ -7,9 +7,10 @@
 //! This module replaces `disk` in unit tests. Threads without a simulated disk use the real one.
 
 use std::cell::RefCell;
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Seek, SeekFrom, Write};
-use std::ops::Bound;
+use std::ops::{Bound, Deref};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime};
@@ -40,6 +41,41 @@ type Node = Arc<Mutex<Content>>;
 
 fn lock(node: &Node) -> MutexGuard<'_, Content> {
     node.lock().expect("simulated file")
+}
+
+/// A path as a map key. It sorts like a normalised [`Path`], without the cost of parsing components.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Key(PathBuf);
+
+impl Key {
+    fn of(path: &Path) -> Key {
+        Key(path.to_path_buf())
+    }
+}
+
+impl Deref for Key {
+    type Target = Path;
+
+    fn deref(&self) -> &Path {
+        &self.0
+    }
+}
+
+impl Ord for Key {
+    fn cmp(&self, other: &Key) -> Ordering {
+        let [ours, theirs] = [self, other].map(|key| key.as_os_str().as_encoded_bytes());
+        let rank = |byte: u8| if std::path::is_separator(byte.into()) { 0 } else { byte };
+        match ours.iter().zip(theirs).find(|(a, b)| a != b && rank(**a) != rank(**b)) {
+            Some((a, b)) => rank(*a).cmp(&rank(*b)),
+            None => ours.len().cmp(&theirs.len()),
+        }
+    }
+}
+
+impl PartialOrd for Key {
+    fn partial_cmp(&self, other: &Key) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
 }
 
 /// A directory change that is not durable yet.
@@ -86,9 +122,9 @@ pub enum Failing {
 /// The state of the simulated disk.
 #[derive(Debug, Default)]
 pub struct Disk {
-    dirs: BTreeSet<PathBuf>,
-    names: BTreeMap<PathBuf, Node>,
-    durable: BTreeMap<PathBuf, Node>,
+    dirs: BTreeSet<Key>,
+    names: BTreeMap<Key, Node>,
+    durable: BTreeMap<Key, Node>,
     changes: Vec<Change>,
     faults: SharedFaults,
     inodes: u64,
@@ -212,7 +248,7 @@ fn spend_on_sync(faults: &SharedFaults, path: &Path) -> io::Result<()> {
 
 impl Disk {
     fn node(&self, path: &Path) -> io::Result<&Node> {
-        self.names.get(path).ok_or_else(not_found)
+        self.names.get(&Key::of(path)).ok_or_else(not_found)
     }
 
     fn opened(&self, path: &Path, node: Node) -> Opened {
@@ -226,10 +262,10 @@ impl Disk {
 
     fn create(&mut self, path: &Path) -> io::Result<Opened> {
         spend(&self.faults, path)?;
-        if !path.parent().is_some_and(|dir| self.dirs.contains(dir)) {
+        if !path.parent().is_some_and(|dir| self.dirs.contains(&Key::of(dir))) {
             return Err(not_found());
         }
-        let node = match self.names.get(path) {
+        let node = match self.names.get(&Key::of(path)) {
             Some(node) => {
                 let mut there = lock(node);
                 resize(&self.faults, path, there.bytes.len(), 0);
@@ -259,7 +295,7 @@ impl Disk {
     }
 
     fn look(&mut self, path: &Path) -> io::Result<FileMetadata> {
-        if self.dirs.contains(path) {
+        if self.dirs.contains(&Key::of(path)) {
             return Ok(FileMetadata {
                 modified: None,
                 bytes: 0,
@@ -272,15 +308,15 @@ impl Disk {
     }
 
     fn names(&mut self, dir: &Path) -> io::Result<Vec<String>> {
-        if !self.dirs.contains(dir) {
+        if !self.dirs.contains(&Key::of(dir)) {
             return Err(not_found());
         }
-        let from = (Bound::Excluded(dir), Bound::Unbounded);
-        let is_below = |path: &&PathBuf| path.starts_with(dir);
-        let dirs = self.dirs.range::<Path, _>(from).take_while(is_below);
-        let files = self.names.range::<Path, _>(from).map(|(path, _)| path).take_while(is_below);
+        let from = (Bound::Excluded(&Key::of(dir)), Bound::Unbounded);
+        let is_below = |path: &&Key| path.starts_with(dir);
+        let dirs = self.dirs.range::<Key, _>(from).take_while(is_below);
+        let files = self.names.range::<Key, _>(from).map(|(path, _)| path).take_while(is_below);
         let within = dirs.chain(files).filter(|path| path.parent() == Some(dir));
-        let name = |path: &PathBuf| Some(path.file_name()?.to_str()?.to_string());
+        let name = |path: &Key| Some(path.file_name()?.to_str()?.to_string());
         Ok(within.filter_map(name).collect())
     }
 
@@ -298,7 +334,7 @@ impl Disk {
     fn rename(&mut self, from: &Path, to: &Path) -> io::Result<()> {
         spend_in_place(&self.faults, to)?;
         self.node(from)?;
-        let replaced = self.names.get(to).map_or(0, |node| lock(node).bytes.len());
+        let replaced = self.names.get(&Key::of(to)).map_or(0, |node| lock(node).bytes.len());
         resize(&self.faults, to, replaced, 0);
         self.change(Change::Rename(from.to_path_buf(), to.to_path_buf()));
         Ok(())
@@ -308,7 +344,7 @@ impl Disk {
         check(&self.faults, path, Failing::ReadOnly, io::ErrorKind::ReadOnlyFilesystem)?;
         let bytes = lock(self.node(path)?).bytes.len();
         resize(&self.faults, path, bytes, 0);
-        if self.durable.contains_key(path) {
+        if self.durable.contains_key(&Key::of(path)) {
             make_room(&self.faults, path);
         }
         self.change(Change::Unlink(path.to_path_buf()));
@@ -316,7 +352,7 @@ impl Disk {
     }
 
     fn make_dirs(&mut self, path: &Path) -> io::Result<()> {
-        self.dirs.extend(path.ancestors().map(Path::to_path_buf));
+        self.dirs.extend(path.ancestors().map(Key::of));
         Ok(())
     }
 
@@ -371,8 +407,9 @@ impl Disk {
 
     /// Whether a file below `root` has bytes that can be read but will never be durable.
     pub fn has_lost(&self, root: &Path) -> bool {
-        let mut below = self.names.iter().filter(|(path, _)| path.starts_with(root));
-        below.any(|(_, node)| lock(node).lost_from.is_some())
+        self.names
+            .iter()
+            .any(|(path, node)| lock(node).lost_from.is_some() && path.starts_with(root))
     }
 
     /// Simulates a power cut on the host at `root`. A random prefix of each directory's unsynced
@@ -402,12 +439,14 @@ impl Disk {
     /// Copies everything below `from` to `to`, to make or restore a backup.
     pub fn copy(&mut self, from: &Path, to: &Path) {
         self.wipe(to);
-        let moved = |path: &Path| to.join(path.strip_prefix(from).expect("below it"));
+        let moved = |path: &Path| {
+            Key(to.iter().chain(path.strip_prefix(from).expect("below it")).collect())
+        };
         let dirs = self.dirs.iter().filter(|path| path.starts_with(from));
-        let dirs: Vec<PathBuf> = dirs.map(|path| moved(path)).collect();
+        let dirs: Vec<Key> = dirs.map(|path| moved(path)).collect();
         self.dirs.extend(dirs);
         let below = self.names.iter().filter(|(path, _)| path.starts_with(from));
-        let copies: Vec<(PathBuf, Node)> = below
+        let copies: Vec<(Key, Node)> = below
             .map(|(path, node)| {
                 let old = lock(node);
                 let copy = Content {
@@ -434,12 +473,12 @@ impl Disk {
     /// Removes a file, durably. Programs that have it open can still use it.
     pub fn lose(&mut self, path: &Path) {
         self.change(Change::Unlink(path.to_path_buf()));
-        self.durable.remove(path);
+        self.durable.remove(&Key::of(path));
     }
 
     /// Damages a file: removes its second half, or fills it with zeros.
     pub fn damage(&mut self, path: &Path, is_cut: bool) {
-        let Some(node) = self.names.get(path) else {
+        let Some(node) = self.names.get(&Key::of(path)) else {
             return;
         };
         let mut there = lock(node);
@@ -456,7 +495,7 @@ impl Disk {
     /// The files below `root`, with their contents.
     pub fn files(&self, root: &Path) -> Vec<(PathBuf, Vec<u8>)> {
         let below = self.names.iter().filter(|(path, _)| path.starts_with(root));
-        below.map(|(path, node)| (path.clone(), lock(node).bytes.clone())).collect()
+        below.map(|(path, node)| (path.to_path_buf(), lock(node).bytes.clone())).collect()
     }
 }
 
@@ -469,17 +508,17 @@ impl Change {
     }
 }
 
-fn apply(names: &mut BTreeMap<PathBuf, Node>, change: &Change) {
+fn apply(names: &mut BTreeMap<Key, Node>, change: &Change) {
     match change {
         Change::Link(path, node) => {
-            names.insert(path.clone(), Arc::clone(node));
+            names.insert(Key::of(path), Arc::clone(node));
         }
         Change::Unlink(path) => {
-            names.remove(path);
+            names.remove(&Key::of(path));
         }
         Change::Rename(from, to) => {
-            if let Some(node) = names.remove(from) {
-                names.insert(to.clone(), node);
+            if let Some(node) = names.remove(&Key::of(from)) {
+                names.insert(Key::of(to), node);
             }
         }
     }
