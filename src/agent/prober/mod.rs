@@ -88,8 +88,8 @@ struct PoolState {
     /// Monitors the agent's own network, and holds back the results of unanswered probes until
     /// their cause is known.
     path: PathMonitor<(Job, Sample)>,
-    /// The value of `path.held_changes` when the held-back probe results were last saved to disk.
-    saved_changes: u64,
+    /// The value of `path.held_version` when the held-back probe results were last saved to disk.
+    saved_version: (u64, bool),
     /// The state of the LAN and the internet connection, as last announced to the threads that send
     /// records to managers.
     notified_path: PathSummary,

@@ -69,9 +69,9 @@ impl Prober {
     /// If another worker is already saving, this returns immediately, and that worker saves the
     /// change too.
     pub(super) fn save_pending<'p>(&'p self, mut pool: MutexGuard<'p, PoolState>) {
-        while pool.path.held_changes() != pool.saved_changes {
+        while pool.path.held_version() != pool.saved_version {
             let Ok(mut pending_file) = self.pending_file.try_lock() else { return };
-            pool.saved_changes = pool.path.held_changes();
+            pool.saved_version = pool.path.held_version();
             let is_network_suspect = pool.path.may_excuse_held();
             let mut lines = String::new();
             // Number the results from 2, because record 1 is a clock record. `restore` uses that
@@ -219,7 +219,7 @@ impl Prober {
             // report the network's new state.
             self.recorder.spool.notifier.notify();
         }
-        let has_unsaved = pool.path.held_changes() != pool.saved_changes;
+        let has_unsaved = pool.path.held_version() != pool.saved_version;
         if has_unsaved || pool.path.next_at().is_some_and(|due| due < pool.path_wakes_at) {
             self.path_wake.notify();
         }

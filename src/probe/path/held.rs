@@ -110,9 +110,10 @@ impl<T> PathMonitor<T> {
         self.held.iter().map(|held| &held.result)
     }
 
-    /// Returns a counter that is incremented whenever the set of held results changes.
-    pub fn held_changes(&self) -> u64 {
-        self.held.changes
+    /// Returns a value that changes with the set of held results, and when the agent's own network
+    /// becomes or ceases to be their suspected cause.
+    pub fn held_version(&self) -> (u64, bool) {
+        (self.held.changes, self.held.count > 0 && self.suspects_own_network())
     }
 
     /// Returns whether there is evidence that the agent's own network has caused the held failures.

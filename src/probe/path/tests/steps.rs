@@ -66,12 +66,12 @@ fn too_many_held_results_force_a_verdict_without_the_routers() {
 #[test]
 fn a_result_is_held_for_a_minute_at_most() {
     let mut monitor = holding();
-    let changes = monitor.held_changes();
+    let changes = monitor.held_version();
     monitor.advance(at(69));
-    assert_eq!((recorded(&mut monitor), monitor.held_changes()), (vec![], changes));
+    assert_eq!((recorded(&mut monitor), monitor.held_version()), (vec![], changes));
     monitor.advance(at(70));
     assert_eq!(recorded(&mut monitor), [false]);
-    assert_ne!(monitor.held_changes(), changes);
+    assert_ne!(monitor.held_version(), changes);
 }
 
 #[test]
@@ -81,6 +81,7 @@ fn failures_from_a_brief_outage_remain_excusable_after_its_end() {
         let mut monitor = monitor(hosts.len(), Some(ROUTE));
         probe_all(&mut monitor, &hosts, true, 1);
         probe_all(&mut monitor, &hosts, false, 10);
+        let saved = monitor.held_version();
         for second in 11..30 {
             if is_gateway_silent && !monitor.suspects_own_network() {
                 for ping in monitor.take_pings(at(second)) {
@@ -90,6 +91,7 @@ fn failures_from_a_brief_outage_remain_excusable_after_its_end() {
             monitor.advance(at(second));
         }
         assert_eq!((monitor.held().count(), monitor.may_excuse_held()), (2, is_gateway_silent));
+        assert_eq!(monitor.held_version() != saved, is_gateway_silent, "saved for a restart");
         monitor.record_result(observation(1, ip(WEB), true, at(30)), 1, at(30));
         assert!(!monitor.suspects_own_network());
         assert_eq!(monitor.may_excuse_held(), is_gateway_silent);
@@ -97,14 +99,30 @@ fn failures_from_a_brief_outage_remain_excusable_after_its_end() {
 }
 
 #[test]
+fn a_held_failure_is_excusable_if_another_host_has_just_lost_a_packet() {
+    let answered = FirstPacket::Answered(Some(10_000));
+    for (packet, is_excusable) in [(FirstPacket::Late(1_010_000), true), (answered, false)] {
+        let mut monitor = monitor(2, Some(ROUTE));
+        probe_all(&mut monitor, &[WEB], true, 1);
+        for second in 1..10 {
+            let first_packet = Some(if second == 8 { packet } else { answered });
+            let probe = observation(1, ip("192.0.2.77"), true, at(second));
+            monitor.record_result(Observation { first_packet, ..probe }, 1, at(second));
+        }
+        probe_all(&mut monitor, &[WEB], false, 10);
+        assert_eq!((monitor.held().count(), monitor.may_excuse_held()), (1, is_excusable));
+    }
+}
+
+#[test]
 fn a_removed_target_hands_back_its_held_results_in_order() {
     let mut monitor = holding();
-    let changes = monitor.held_changes();
+    let changes = monitor.held_version();
     monitor.record_result(observation(0, ip(WEB), false, at(11)), 7, at(11));
-    assert_ne!(monitor.held_changes(), changes);
-    let changes = monitor.held_changes();
+    assert_ne!(monitor.held_version(), changes);
+    let changes = monitor.held_version();
     assert_eq!(monitor.reset_target(0, false), [0, 7]);
-    assert_ne!(monitor.held_changes(), changes);
+    assert_ne!(monitor.held_version(), changes);
     monitor.advance(at(12));
     assert_eq!(monitor.evaluation.due, None, "nothing is left to decide");
 }
