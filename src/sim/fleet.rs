@@ -83,7 +83,7 @@ pub struct Fleet {
     pub history_limit: u64,
     trace: DefaultHasher,
     log: VecDeque<String>,
-    /// 1 prints every event, and 2 also every line that a manager receives.
+    /// 1 prints every event, and 2 also every line that an agent or a manager receives.
     verbosity: u64,
 }
 
@@ -603,6 +603,9 @@ impl Fleet {
                 break;
             };
             side.heard_at = now;
+            if self.verbosity > 1 {
+                eprintln!("{:.3} {a}<{m} {}", now.0 as f64 / 1e6, String::from_utf8_lossy(&line));
+            }
             ended = side.session.receive(&line).err();
         }
         if ended.is_none() && wire.to_agent.is_ended(now) {

@@ -300,8 +300,8 @@ impl Truth {
                     ));
                 }
                 // Acknowledged records may have been lost with a broken disk.
-                let acked = self.acked_ever.get(&(m, epoch)).is_some_and(|acked| *acked >= seq);
-                if why == GapReason::Vanished && acked {
+                let acked = self.acked_of_run(m, self.record_times.run_of(epoch));
+                if why == GapReason::Vanished && acked >= seq {
                     continue;
                 }
                 self.check_gap(a, (epoch, first), why)
