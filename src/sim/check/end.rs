@@ -81,7 +81,7 @@ impl Fleet {
             let host = &self.managers[m];
             if let Some(manager) = &host.program {
                 host.enter();
-                self.truth.times.check(m, &dir, manager.now())?;
+                self.truth.times.check(m, &dir, manager.now(), &self.truth.record_times)?;
             }
             let root = dir.join("history");
             let mut counts = BTreeMap::<Epoch, Counts>::new();

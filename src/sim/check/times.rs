@@ -5,6 +5,7 @@ use std::path::Path;
 
 use super::super::fleet::SAVED_WITHIN;
 use super::super::host::BEGINS_MS;
+use super::losses::RecordTimes;
 use crate::manager::store::agent_state::AgentState;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
@@ -22,7 +23,9 @@ const ESTIMATE_ERROR_MAX_MS: i64 = 200_000;
 /// The true time of each result, and the boots of agents' hosts that each manager has seen.
 #[derive(Debug, Default)]
 pub struct Times {
-    made: BTreeMap<(Epoch, Name, Wall), (Mono, u64)>,
+    /// The boot count at each probe, by run, target, recorded time and true time. After a clock has
+    /// been set back, two probes can have the same recorded time.
+    made: BTreeMap<(Epoch, Name, Wall, Mono), u64>,
     met: Met,
     /// The value of `met` at each manager's last backup.
     backed_up: BTreeMap<usize, Met>,
@@ -56,7 +59,7 @@ type Met = BTreeMap<(usize, u64, usize), Mono>;
 impl Times {
     /// Records the start of a probe, given the agent's epoch and its host's boot count.
     pub fn probed(&mut self, epoch: Epoch, boot: u64, target: &Name) {
-        self.made.insert((epoch, target.clone(), clock::wall()), (clock::mono(), boot));
+        self.made.insert((epoch, target.clone(), clock::wall(), clock::mono()), boot);
     }
 
     /// Records that manager `m` has received a keepalive from agent `a`. A `hello` names no boot.
@@ -127,7 +130,7 @@ impl Times {
     /// The manager can't verify those clocks, and places a boot without a clock just before them.
     fn unseen_errors_ms(&self, a: usize, boot: u64, m: usize, state: &AgentState) -> Vec<i64> {
         let mut errors = Vec::new();
-        for ((epoch, _, at), (made, later)) in &self.made {
+        for ((epoch, _, at, made), later) in &self.made {
             if *later > boot
                 && *at >= NEVER_SET
                 && (boot..=*later).all(|boot| !self.met.contains_key(&(a, boot, m)))
@@ -141,7 +144,13 @@ impl Times {
 
     /// Compares the corrected times in manager `m`'s data directory with the true ones. `now` is
     /// that manager's current time.
-    pub fn check(&self, m: usize, data: &Path, now: Wall) -> Result<(), String> {
+    pub fn check(
+        &self,
+        m: usize,
+        data: &Path,
+        now: Wall,
+        records: &RecordTimes,
+    ) -> Result<(), String> {
         for (agent, id, dir) in replay::histories(data).map_err(|error| error.to_string())? {
             let Some(a) = agent.as_str().strip_prefix("agent-").and_then(|a| a.parse().ok()) else {
                 continue;
@@ -158,8 +167,9 @@ impl Times {
                     Ok(Record { body: Body::Clock { .. }, .. }) => return has_gap = false,
                     _ => return,
                 };
-                let made = self.made.get(&(epoch, sample.target.clone(), sample.at));
-                let Some((made, boot)) = made else {
+                let key = |made| (epoch, sample.target.clone(), sample.at, made);
+                let mut probes = self.made.range(key(Mono(0))..=key(records.made_at(epoch, seq)));
+                let Some(((.., made), boot)) = probes.next_back() else {
                     return;
                 };
                 let most = match self.met.contains_key(&(a, *boot, m)) {
