@@ -43,3 +43,32 @@ pub(crate) fn causes(
     }
     Ok(found)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manager::store::replay::tests::made::{self, NOW, ago};
+    use crate::model::config::{KeyRule, parse_fleet};
+    use crate::model::{Epoch, FailureKind, Id};
+
+    /// The fleet has no configuration history, so a report would read all later records.
+    #[test]
+    fn the_cause_of_an_outage_is_not_searched_for_long_after_its_start() {
+        let text = r#"{"agents":[{"name":"attic","address":"h:1"}],
+            "targets":[{"name":"web","address":"w:80","interval":"10s"}]}"#;
+        let fleet = Arc::new(parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap());
+        let outage = Span { from: ago(86_400_000), until: NOW };
+        for (first, expected) in [(outage.from, Some(FailureKind::Refused)), (ago(60_000), None)] {
+            let data = tempfile::tempdir().unwrap();
+            made::called(data.path(), Id(7), "attic");
+            // Each record gets its own segment, because only whole segments are skipped.
+            let mut history = made::epoch(data.path(), Id(7), 1, Epoch(1), 1);
+            for at in (0..5).map(|step| first.offset_by(step * 10_000)) {
+                history.put(at, made::result("web", at, false));
+            }
+            made::note(data.path());
+            let found = causes(data.path(), &fleet, &made::name("web"), &[outage], NOW).unwrap();
+            assert_eq!(found[0].as_ref().map(|failure| failure.why), expected, "{first:?}");
+        }
+    }
+}

@@ -936,6 +936,15 @@ fn reminders_and_recoveries_reply_to_the_first_mail_about_their_outage() {
 }
 
 #[test]
+fn mails_that_the_manager_is_alive_form_no_thread() {
+    let mut play = Play::new(AlertRule { on: vec![EventKind::Alive], ..mail_rule(r#""a@h""#) });
+    play.change("host alive");
+    for second in [1, 3601, 7201] {
+        assert_eq!(play.deliver_mail(second, &Receipt::default()).replies_to, [""; 0], "{second}");
+    }
+}
+
+#[test]
 fn a_deferred_recipient_is_retried_alone_and_delays_nobody() {
     let mut play = Play::new(mail_rule(r#""a@h","b@h""#));
     play.change("db down");

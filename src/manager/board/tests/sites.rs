@@ -396,6 +396,50 @@ fn a_doubt_is_the_sites_outage_only_if_another_place_reaches_the_targets() {
 }
 
 #[test]
+fn a_doubt_is_not_settled_until_the_backlog_of_a_witness_has_arrived() {
+    for (failure, is_line) in [(None, true), (Some("connect: timed out"), false)] {
+        let mut play = doubting_agent("10.2.0.2", "++ ++ ++ .. .. .. ..", false, Family::Any);
+        let mut backlog = Vec::new();
+        for second in (40..=80).step_by(10) {
+            for target in ["crm", "www"] {
+                play.seq += 1;
+                backlog.push(record(
+                    play.seq,
+                    second,
+                    target,
+                    1_000,
+                    failure.filter(|_| second < 80),
+                ));
+            }
+        }
+
+        // The latest results arrive first, and don't show what the witness saw in the meantime.
+        let latest =
+            [("crm", "192.0.2.1:80"), ("www", "198.18.0.1:80")].map(|(target, address)| {
+                TargetNow {
+                    target: name(target),
+                    address: address.parse().unwrap(),
+                    ok: true,
+                    at: at(80),
+                    us: 1_000,
+                    since: at(if is_line { 10 } else { 80 }),
+                    failure: None,
+                }
+            });
+        play.board.apply_latest_results(&name("b"), E, play.seq, &latest, at(80));
+        play.settle(80);
+        assert_eq!(play.board.take_changed_verdicts(&name("a")), None, "{failure:?}");
+
+        for record in &backlog {
+            play.board.record(&name("b"), E, record, |at| at, at(82));
+        }
+        play.settle(82);
+        let expected = vec![Verdict { since: at(40), line: is_line }];
+        assert_eq!(play.board.take_changed_verdicts(&name("a")), Some(expected), "{failure:?}");
+    }
+}
+
+#[test]
 fn a_dead_family_is_named_and_excuses_only_its_own_addresses() {
     let rows = "++ ++ ++ ++ ++ ++ ++ ++ ++ ++ ++";
     let mut play = doubting_agent("10.2.0.2", rows, false, Family::V4);

@@ -226,6 +226,9 @@ mod tests {
             ("a guess with one shared failure", "x..", None, Some(Guess), true),
             ("a guess with mostly shared failures", "xx+", None, Some(Guess), false),
             ("a guess about headquarters", "hh", Some(Away), Some(Guess), false),
+            ("a guess while it may be cut off", "hh", Some(Unknown), Some(Guess), false),
+            ("a guess that needs a stopped manager", "..", Some(Away), Some(Guess), false),
+            ("a guess that holds without it", "...", Some(Away), Some(Guess), true),
         ] {
             let comparison = compare(targets, manager, evidence);
             assert_eq!(comparison.blames_line(), is_line, "{what}");

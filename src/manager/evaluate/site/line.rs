@@ -752,6 +752,22 @@ mod tests {
     }
 
     #[test]
+    fn a_measurement_describes_either_the_line_or_the_path_to_the_manager() {
+        for (private, degraded, expected) in [
+            (false, None, [Some(1_000), None]),
+            (true, None, [None, Some(1_000)]),
+            (true, Some(minute(1)), [Some(1_000), None]),
+        ] {
+            let quality = Some(LineQuality { private, degraded, ..quality(10, 1) });
+            let status = Some(LineStatus { quality, ..LineStatus::default() });
+            let link = LineLink { is_connected: true, status, ..LineLink::default() };
+            let line = CurrentLine::new(&LineRecords::default(), link, &[], minute(2));
+            let losses = [line.quality, line.manager_path].map(|path| path.loss().hundredths());
+            assert_eq!(losses, expected, "{quality:?}");
+        }
+    }
+
+    #[test]
     fn a_site_is_on_its_backup_line_if_no_known_address_is_on_the_main_line() {
         for (networks, provider, public, expected) in [
             ("", "192.0.2.1", "192.0.2.2", None),

@@ -416,6 +416,20 @@ fn a_spliced_timeline_keeps_an_outage_whole() {
 }
 
 #[test]
+fn a_joined_outage_names_a_family_only_if_both_parts_do() {
+    use Family::{Any, V4, V6};
+    let timeline = |family| SiteTimeline {
+        outages: vec![SiteOutage { family, ..SiteOutage::new(span(10, 90), SiteCause::Line) }],
+        ..SiteTimeline::default()
+    };
+    for (earlier, later, expected) in [(V6, V6, V6), (V4, V6, Any), (Any, V6, Any), (V6, Any, Any)]
+    {
+        let spliced = timeline(earlier).spliced(at(50), &timeline(later));
+        assert_eq!(spliced.outages, timeline(expected).outages, "{earlier:?} {later:?}");
+    }
+}
+
+#[test]
 fn a_long_disconnection_that_was_no_outage_is_still_listed() {
     let span = |from_s: u64, until_s: u64| Span {
         from: Wall(from_s * 1000),

@@ -268,6 +268,19 @@ fn an_address_is_abandoned_by_a_fallback_and_returns_with_a_ping() {
 }
 
 #[test]
+fn abandoned_addresses_are_pinged_in_turn() {
+    let mut ends = far_ends(".1:22 .2:22");
+    for (index, v6) in [ip("2001:db8::1"), ip("2001:db8::2")].into_iter().enumerate() {
+        let probe = observation(index, v6, true, at(100 + index as u64));
+        ends.record_success(&Observation { has_fallen_back: true, ..probe }, v6);
+    }
+    for (second, expected) in (110..).zip(["192.1.2.0", "192.2.2.1", "192.1.2.0", "192.2.2.1"]) {
+        assert_eq!(ends.abandoned(Family::V4), Some(ip(expected)), "{second}");
+        ends.record_echo(ip(expected), at(second), false);
+    }
+}
+
+#[test]
 fn only_a_recent_miss_of_a_manager_that_answers_pings_is_a_failure() {
     for (letters, sent, expected) in [("e", 101, true), ("e", 99, false), ("", 101, false)] {
         let mut ends = with_manager("", None, letters);

@@ -80,6 +80,21 @@ fn four_hosts_are_measured_in_as_many_networks_as_possible() {
 }
 
 #[test]
+fn a_manager_that_ignores_pings_gets_connections_even_if_its_host_is_also_a_target() {
+    let address = Address { ip: ip(MANAGER), scope: AddressScope::Public };
+    for (offers, expected) in
+        [([false, true], true), ([true, false], true), ([false, false], false)]
+    {
+        let mut meter = LineMeter::default();
+        for is_manager in offers {
+            meter.offer_host(address, is_manager, at(0));
+        }
+        echoes(&mut meter, MANAGER, "xxx");
+        assert_eq!(meter.connections().is_some(), expected, "{offers:?}");
+    }
+}
+
+#[test]
 fn one_target_per_host_is_followed_at_most_once_a_second() {
     for (target, later_ms, sent) in [(0, 899, 1), (0, 900, 2), (1, 19_999, 1), (1, 20_000, 2)] {
         let mut meter = meter(&[WEB]);

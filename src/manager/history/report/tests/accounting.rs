@@ -123,6 +123,8 @@ fn unobserved_time_has_its_cause() {
         ("??????", &[("uncheckable", 6)]),
         ("gggggg", &[("history", 6)]),
         ("hhhhhhuuuuuulllll", &[("line", 5), ("host", 6)]),
+        ("hhhhhhuuuuuuggggg", &[("host", 6), ("history", 5)]),
+        ("llllluuuuuugggggg", &[("line", 5), ("history", 6)]),
     ] {
         let report = report_on_script(&format!("uuuuuuuuuu{middle}uuuuuuuuuu"), 5);
         let causes = report.targets[1].unobserved_by_cause();

@@ -248,6 +248,31 @@ fn check_sum(operator: &Operator, data: &Path, whole: &Report, seed: u64) {
 }
 
 #[test]
+fn an_agent_that_begins_to_probe_after_a_period_leaves_its_figures_alone() {
+    let fleet = customers::fleet_after(&[(2_000, r#""targets":["db w:80","web w:80"]"#.into())]);
+    let [never, late] = [None, Some(150)].map(|begins| {
+        let data = tempfile::tempdir().unwrap();
+        let mut history = history(data.path(), 7, "attic");
+        for left in (1..=120).rev().map(|step| step * 10) {
+            history.put(ago(left * S), result("db", ago(left * S), true));
+            if Some(left) == begins {
+                history.put(ago(left * S), began("web", TEN));
+            }
+            if begins.is_some_and(|begins| left <= begins) {
+                history.put(ago(left * S), result("web", ago(left * S), true));
+            }
+        }
+        made::note(data.path());
+        customers::operators(data.path(), &fleet, customers::PERIOD, &Selection::default())
+    });
+    for report in [&never, &late] {
+        assert_eq!(report.targets[1].agents.len(), 1);
+        assert_eq!(row_stats(report, "web", "attic"), (0, 0, 0, 0, 800));
+    }
+    assert_eq!(figures(&late), figures(&never));
+}
+
+#[test]
 fn an_edit_leaves_a_closed_month_alone_or_is_listed_as_a_revision() {
     let start = parse_utc("2026-10-30T12:00Z").unwrap();
     let mut revised_count = 0;

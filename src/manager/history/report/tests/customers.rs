@@ -279,6 +279,24 @@ fn the_customers_document_names_the_sender_and_has_nothing_private() {
 }
 
 #[test]
+fn the_operator_gets_the_customers_document_only_in_html() {
+    let keys = r#""targets":[{"name":"web","address":"w:80","group":"acme"}]"#;
+    let fleet = fleet_after(&[(2_000, keys.to_string())]);
+    let data = probed(&[("web", |left| left == 500)]);
+    for pattern in ["group:acme", "web"] {
+        let subject = Subject::parse(&[pattern.to_string()], &fleet).unwrap();
+        for format in Format::ALL {
+            let request = ReportRequest::new(PERIOD, NOW, fleet.zone_of(None));
+            let report =
+                subject.report(data.path(), &fleet, request, format, |_| Vec::new()).unwrap();
+            let is_reduced = format == Format::Html;
+            assert_eq!(report.audience == Audience::Customer, is_reduced, "{pattern} {format:?}");
+            assert_eq!(report.targets[0].agents.is_empty(), is_reduced, "{pattern} {format:?}");
+        }
+    }
+}
+
+#[test]
 fn a_long_list_is_summarised_by_day_only_in_html() {
     let keys = r#""targets":["a w:80","b w:80"]"#.to_string();
     let fleet = fleet_after(&[(2_000, keys)]);

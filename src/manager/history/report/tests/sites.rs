@@ -175,6 +175,38 @@ fn a_manager_without_http_saves_outages_once_its_history_is_half_full() {
 }
 
 #[test]
+fn a_running_manager_restores_saved_outages_whose_file_is_damaged() {
+    let _time = time::start(1);
+    time::set_wall_at_zero(NOW.0 as i64);
+    let data = tempfile::tempdir().unwrap();
+    let data = data.path();
+    troubled_history(data, 4_096);
+    made::note(data);
+    let options = ManagerOptions { history_limit: 4_096, ..ManagerOptions::of_test(data) };
+    let core = Core::assemble(options, None).unwrap();
+    std::fs::write(data.join("fleet.json"), customer_fleet(Some("acme"))).unwrap();
+    core.load(&data.join("fleet.json")).unwrap();
+    archive::save_if_needed(&core).unwrap();
+
+    let fleet = Arc::new(fleet());
+    let report = || run(data, &fleet, SINCE, NOW).unwrap();
+    let mut history = History::open(data, Id(7), &made::name("attic")).unwrap();
+    while !report().deleted.iter().any(|(_, from)| *from >= ago(450 * S)) {
+        assert!(history.delete_oldest().unwrap() > 0);
+    }
+    let scope = Scope::new(Span { from: SINCE, until: NOW }, &fleet, 100).unwrap();
+    let mut past: HistoryWindow<Charts> =
+        HistoryWindow::read(data, &fleet, scope, NOW, |_, _, _, _| {}).unwrap();
+
+    // From now on, the only copy of the outages is in memory.
+    std::fs::write(data.join("sites.json"), "{").unwrap();
+    let days =
+        |past: &HistoryWindow<Charts>, target: &Name| past.days(target, NOW, &Selection::default());
+    archive::Archive::new(&core, &mut past, days).unwrap().save(data).unwrap();
+    assert_eq!(site_outages(&report(), "attic"), ["line 900-800", "host 600-450"]);
+}
+
+#[test]
 fn saved_timelines_are_not_replaced_while_one_of_their_files_cannot_be_read() {
     let _time = time::start(1);
     time::set_wall_at_zero(NOW.0 as i64);
