@@ -439,7 +439,8 @@ fn an_eventful_period_matches_the_golden_files_in_every_format() {
         for (format, extension) in
             [(Format::Text, "txt"), (Format::Csv, "csv"), (Format::Html, "html")]
         {
-            let text = report.render(format);
+            let program = concat!("tcpmon ", env!("CARGO_PKG_VERSION"));
+            let text = report.render(format).replace(program, "tcpmon VERSION");
             let text = text.split_once("<body>").map_or(&*text, |(_, body)| body);
             made::golden(&format!("eventful-{audience}.{extension}"), text);
         }
