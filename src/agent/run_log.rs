@@ -121,6 +121,11 @@ impl RunLog {
         if must_wait { BTreeSet::new() } else { std::mem::take(&mut self.postponed) }
     }
 
+    /// Makes a save due, because a new segment allows the previous one to be deleted.
+    pub(crate) fn record_new_segment(&mut self) {
+        self.is_save_due = true;
+    }
+
     /// Makes a save due if a manager has been behind for [`SAVE_EVERY`]. `last` is the current run's
     /// last durable record.
     pub fn check_delivery(&mut self, last: u64, now: Mono) {

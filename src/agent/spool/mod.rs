@@ -450,6 +450,9 @@ impl Spool {
         let mut runs = lock(&self.runs);
         runs.record_last_seq(self.epoch, self.order, last);
         runs.check_delivery(last, clock::mono());
+        if job.has_fresh {
+            runs.record_new_segment();
+        }
         drop(runs);
         // Save each run's last sequence number before `keep_within_limit` can delete the run's
         // files, which are the only other place where it is recorded.

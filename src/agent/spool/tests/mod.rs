@@ -759,6 +759,22 @@ fn the_list_of_runs_is_rewritten_only_while_a_manager_lacks_records() {
 }
 
 #[test]
+fn deleted_records_are_accounted_for_even_if_the_later_files_are_lost() {
+    let limit = SEGMENT_BYTES_MIN * SEGMENTS_PER_LIMIT;
+    let mut rig = Rig::new(limit);
+    while rig.spool.ranges()[0].first == 1 {
+        rig.push(10);
+        rig.pass(50 * MS + SYNC_EVERY);
+        rig.spool.delete_through(rig.spool.epoch, rig.spool.last());
+    }
+    let deleted = rig.spool.ranges()[0].first - 1;
+    disk::with(|disk| disk.wipe(&Path::new(DIR).join("spool")));
+    restart(&mut rig, limit);
+    let gaps = read(&rig.spool, rig.spool.ranges()[0], 0);
+    assert!(total(&gaps) >= deleted, "{deleted} were deleted: {gaps:?}");
+}
+
+#[test]
 fn a_reused_reserve_contains_no_records_of_an_earlier_run() {
     let mut rig = Rig::new(64 << 20);
     // The first run leaves many lines in the reserve, and the second one only a few.
