@@ -135,7 +135,7 @@ pub(crate) enum HopReply {
 #[derive(Debug, Default)]
 pub(super) struct Point {
     /// The router that replied last.
-    router: Option<IpAddr>,
+    pub router: Option<IpAddr>,
     /// When the latest answered ping was sent.
     pub replied: Option<Mono>,
     /// The same for the last [`REPLIES_MAX`] answered pings.
@@ -148,6 +148,9 @@ pub(super) struct Point {
     /// The send time of the latest packet that is known to have passed through this router.
     passed: Option<Mono>,
     contradictions: u32,
+    /// The send time of the packet that ended the latest series of misses. Earlier pings that were
+    /// still in flight belong to that series, which counts as one contradiction.
+    series_ended: Option<Mono>,
 }
 
 impl Point {
@@ -163,8 +166,8 @@ impl Point {
     }
 
     fn record_miss(&mut self, sent: Mono) {
-        if self.replied > Some(sent) {
-            // A later ping has overtaken this one.
+        if self.replied.max(self.series_ended) > Some(sent) {
+            // A later packet has overtaken this ping.
         } else if self.passed >= Some(sent) {
             self.contradictions = self.contradictions.saturating_add(1);
         } else if sent >= self.counts_from {
@@ -180,6 +183,7 @@ impl Point {
         if self.misses > 0 && self.first_miss <= sent {
             self.misses = 0;
             self.contradictions = self.contradictions.saturating_add(1);
+            self.series_ended = Some(sent);
         }
     }
 

@@ -274,6 +274,19 @@ fn a_router_that_forwards_but_keeps_ignoring_pings_is_given_up() {
 }
 
 #[test]
+fn the_pings_that_one_outage_has_lost_are_no_reason_to_give_up_a_router() {
+    let mut routers = found();
+    routers.set_shortest_interval(Duration::from_secs(2));
+    round(&mut routers, 2, |_| Lost);
+    let in_flight = [4, 6].map(|second| take(&mut routers, second).pop().unwrap());
+    routers.record_public_answer(at(7), at(7));
+    for ping in in_flight {
+        routers.record_outcome(&ping, Lost, ping.sent.after(ping.timeout));
+    }
+    assert_eq!(routers.outer_state(at(7)), Awaited);
+}
+
+#[test]
 fn a_reply_may_be_late_after_a_miss_until_the_router_is_silent() {
     let mut routers = found();
     let timeouts = [10, 20, 30, 40].map(|second| {
