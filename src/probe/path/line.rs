@@ -197,9 +197,10 @@ impl<T> PathMonitor<T> {
         }
     }
 
-    pub(super) fn continue_trace(&mut self, reply: HopReply, now: Mono) {
+    pub(super) fn continue_trace(&mut self, destination: IpAddr, reply: HopReply, now: Mono) {
         self.summary.cannot_trace = reply == HopReply::Unusable;
-        if let Some(path) = self.tracer.record(reply, now) {
+        let provider = self.routers[side_of(destination)].outer.router;
+        if let Some(path) = self.tracer.record(reply, provider, now) {
             self.report_trace(path);
         }
     }

@@ -532,7 +532,7 @@ impl<T> PathMonitor<T> {
                 self.record_echo(ping, reply, now);
             }
             Purpose::Connection(port) => self.record_connection(ping, port, reply, now),
-            Purpose::Trace => self.continue_trace(reply, now),
+            Purpose::Trace => self.continue_trace(ping.destination, reply, now),
             _ => {
                 self.record_router_ping(ping, reply, now);
                 self.measure_router(ping, reply, now);

@@ -115,7 +115,13 @@ impl Tracer {
     }
 
     /// Records the outcome of the ping in flight, and returns the path if the trace is finished.
-    pub fn record(&mut self, reply: HopReply, now: Mono) -> Option<TracedPath> {
+    /// `provider` is the ISP's first router, if it is known.
+    pub fn record(
+        &mut self,
+        reply: HopReply,
+        provider: Option<IpAddr>,
+        now: Mono,
+    ) -> Option<TracedPath> {
         let running = self.running.as_mut()?;
         let TracedPath { destination, hops, .. } = &mut running.path;
         let hop = running.ttl;
@@ -127,8 +133,10 @@ impl Tracer {
                 false
             }
             HopReply::Unreachable(address) => {
-                // The router that can't deliver the ping has usually replied as an earlier hop.
-                if hops.iter().all(|earlier| earlier.address != address) {
+                // This reply doesn't show the router's distance. It usually comes from an earlier
+                // hop, which may use another of its addresses.
+                let is_known = hop == 1 || provider == Some(address);
+                if is_known && hops.iter().all(|earlier| earlier.address != address) {
                     hops.push(Hop { hop, address });
                 }
                 true

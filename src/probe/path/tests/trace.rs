@@ -6,11 +6,13 @@ fn router(digit: char) -> IpAddr {
     ip(&format!("198.18.0.{digit}"))
 }
 
-/// A digit is the router that replies. `U` is "unreachable" from router 2, `E` a reply of the
-/// destination, `x` a loss, `n` a ping that was not sent, and `?` a host without `ping`.
+/// A digit is the router that replies. `U` is "unreachable" from router 2, which is the provider's,
+/// and `W` from another address. `E` is a reply of the destination, `x` a loss, `n` a ping that was
+/// not sent, and `?` a host without `ping`.
 fn reply(letter: char) -> HopReply {
     match letter {
         'U' => HopReply::Unreachable(router('2')),
+        'W' => HopReply::Unreachable(router('9')),
         'E' => HopReply::Echo(Duration::ZERO),
         'x' => HopReply::Lost,
         'n' => HopReply::NotSent,
@@ -26,7 +28,7 @@ fn answer(tracer: &mut Tracer, replies: &str) -> (String, Option<TracedPath>) {
     for letter in replies.chars() {
         ttls += &tracer.take_ping(at(1)).unwrap().ttl.to_string();
         assert_eq!(tracer.next_at(), None, "only one ping is in flight");
-        path = tracer.record(reply(letter), at(1));
+        path = tracer.record(reply(letter), Some(router('2')), at(1));
     }
     (ttls, path)
 }
@@ -47,6 +49,9 @@ fn each_hop_is_tried_twice_until_four_are_silent() {
         ("1xxxxxxxx", "122334455", Some(vec![1])),
         ("1U", "12", Some(vec![1, 2])),
         ("12U", "123", Some(vec![1, 2])),
+        ("W", "1", Some(vec![1])),
+        ("1W", "12", Some(vec![1])),
+        ("1xxW", "1223", Some(vec![1])),
         ("1?", "12", Some(vec![])),
         ("1n", "12", None),
     ] {
