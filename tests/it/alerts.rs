@@ -554,6 +554,13 @@ fn a_missing_variable_is_reported_until_the_manager_has_it() {
     ]);
     assert_eq!(site.reading(&["status"]).matches(problem).count(), 2);
     noted(&site, count);
+    let edit = site.reading_command(&["set", "alert:chat", "body=ntfy"]).output().unwrap();
+    let warnings = String::from_utf8(edit.stderr).unwrap();
+    assert!(edit.status.success(), "{warnings}");
+    assert!(
+        warnings.contains(&format!("warning: alert chat is disabled: {problem}")),
+        "{warnings}"
+    );
     manager.kill();
 
     let url = format!("http://{}/", site.ports[0]);

@@ -1,5 +1,6 @@
 //! Saves an edit to the fleet file, and waits until the manager that uses the file has applied it.
 
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -136,7 +137,11 @@ impl FleetEditor<'_> {
     }
 
     fn reload(&self) -> Result<()> {
-        self.ask.as_ref().map_or(Ok(()), |ask| ask(&[LOAD]).map(drop))
+        let Some(ask) = &self.ask else { return Ok(()) };
+        for warning in ask(&[LOAD])?.lines().filter(|line| line.starts_with("warning: ")) {
+            let _ = writeln!(io::stderr(), "{warning}");
+        }
+        Ok(())
     }
 
     /// Returns the fleet that a manager loaded last, if there is one.

@@ -7,6 +7,7 @@ use crate::base::json;
 use crate::manager::command::args::{DATA, data_dir, running_fleet_path};
 use crate::manager::command::control_client::{LOAD, send_request_or_fail};
 use crate::manager::command::status::describe_monitoring;
+use crate::manager::command::validate::environment_warnings;
 use crate::manager::runtime::Core;
 use crate::sys::cli::{Args, EarlyExit, Program};
 
@@ -30,8 +31,14 @@ pub(super) fn command(args: &Args) -> Result<String, EarlyExit> {
     Ok(json::document(|o| _ = o.field("applied", &true).or_null("file", file)))
 }
 
-/// Handles a [`LOAD`] request in the running manager.
+/// Handles a [`LOAD`] request in the running manager. The response may end with warnings.
 pub(super) fn handle_load(core: &Arc<Core>) -> Result<String> {
     core.reload()?;
-    Ok(describe_monitoring(core) + "\n")
+    let mut text = describe_monitoring(core) + "\n";
+    for warning in environment_warnings(&core.fleet(), "is disabled") {
+        text += &format!(
+            "warning: {warning}; correct the manager's environment (with systemd, in /etc/default/tcpmon-manager), and restart it\n"
+        );
+    }
+    Ok(text)
 }

@@ -90,7 +90,8 @@ fn check(args: &Args, path: &Path, bytes: &[u8]) -> Result<ValidFile, Vec<Proble
     warnings.extend(fleet.cron_zone_warnings());
     warnings.extend(fleet.window_zone_warnings());
     warnings.extend(scheme_warnings(bytes));
-    warnings.extend(environment_warnings(&fleet));
+    let effect = "is disabled if the manager has the same environment as this command";
+    warnings.extend(environment_warnings(&fleet, effect));
     warnings.extend(fleet.alerts.iter().filter_map(|rule| rule.placeholder_warning()));
     warnings.extend(fleet.credential_warnings(&environment::variable));
     if !args.flag(NO_SECRETS) {
@@ -129,10 +130,9 @@ fn running_token_file(args: &Args) -> Option<PathBuf> {
     (!path.is_empty()).then(|| path.into())
 }
 
-/// Warns about receivers and exports that a manager would disable if it ran with this process's
-/// environment variables.
-fn environment_warnings(fleet: &Fleet) -> Vec<String> {
-    let effect = "is disabled if the manager has the same environment as this command";
+/// Warns about receivers and exports that can't work with this process's environment variables.
+/// `effect` follows the name of each.
+pub(super) fn environment_warnings(fleet: &Fleet, effect: &str) -> Vec<String> {
     let mut warnings = Vec::new();
     for rule in &fleet.alerts {
         if let Err(problem) = rule.check_environment(&environment::variable) {
