@@ -556,7 +556,10 @@ impl<T> PathMonitor<T> {
         let routers = &self.routers[side];
         match ping.purpose {
             Purpose::Outer | Purpose::ExtraOuter if has_replied => {
-                self.end_cut(ping.destination, ping.sent, now);
+                // A router that rejects packets is up, but doesn't show that the line works again.
+                if !matches!(reply, HopReply::Unreachable(_)) {
+                    self.end_cut(ping.destination, ping.sent, now);
+                }
                 self.summary.is_known = true;
             }
             Purpose::Outer if routers.outer.misses == MISSES_BEFORE_WITNESSES => {

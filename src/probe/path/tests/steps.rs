@@ -99,6 +99,34 @@ fn failures_from_a_brief_outage_remain_excusable_after_its_end() {
 }
 
 #[test]
+fn a_router_that_rejects_packets_does_not_end_a_cut() {
+    let provider = ip("198.51.100.1");
+    for (reply, is_down) in
+        [(HopReply::Unreachable(provider), true), (HopReply::TimeExceeded(provider), false)]
+    {
+        let mut monitor = monitor(1, Some(ROUTE));
+        for second in 1..=90 {
+            probe_all(&mut monitor, &[WEB], second < 20, second);
+            for ping in monitor.take_pings(at(second + 1)) {
+                let reply = match second {
+                    20.. if ping.purpose != Purpose::Outer && ping.destination == ip(WEB) => {
+                        HopReply::Lost
+                    }
+                    20..70 if ping.purpose == Purpose::Outer => HopReply::Lost,
+                    70.. if ping.purpose == Purpose::Outer => reply,
+                    _ => home_routers(&ping),
+                };
+                monitor.record_ping(&ping, reply, at(second + 1));
+            }
+            assert!(second != 69 || monitor.summary().findings.line.is_some());
+        }
+        assert_eq!(monitor.summary().findings.line.is_some(), is_down, "{reply:?}");
+        probe_all(&mut monitor, &[WEB], true, 92);
+        assert!(monitor.summary().findings.line.is_none());
+    }
+}
+
+#[test]
 fn a_held_failure_is_excusable_if_another_host_has_just_lost_a_packet() {
     let answered = FirstPacket::Answered(Some(10_000));
     for (packet, is_excusable) in [(FirstPacket::Late(1_010_000), true), (answered, false)] {
