@@ -274,15 +274,19 @@ impl Catalogue {
 /// Returns the time at which each entry takes effect, adjusted so that the times never decrease.
 ///
 /// If an entry is dated after `now`, the clock must have been set back since it was written, so the
-/// entry is treated as already in effect. It is given the time of the next entry that isn't in the
-/// future, or `now` if there is none.
+/// entry is treated as already in effect. It is dated just before the next edit, so that its names
+/// still belong to some period, or `now` if there is none.
 pub(super) fn dates(entries: &[Entry], now: Wall) -> Vec<Wall> {
     let mut dates = vec![now; entries.len()];
     let mut next = now;
+    let mut next_stamp = None;
     for (date, entry) in dates.iter_mut().zip(entries).rev() {
         if entry.clock <= now {
             next = entry.clock;
+        } else if next_stamp.is_some_and(|stamp| stamp != entry.stamp) {
+            next = next.offset_by(-1);
         }
+        next_stamp = Some(entry.stamp);
         *date = next;
     }
     let mut previous = Wall(0);

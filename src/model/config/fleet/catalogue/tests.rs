@@ -375,7 +375,14 @@ fn a_wrong_clock_does_not_misdate_edits_permanently() {
     // An edit is made while the clock is far ahead.
     let late =
         edited.updated(&fleet("a 1, c 3"), Wall(NOW.0 * 9)).updated(&fleet("a 1"), Wall(3_000));
-    assert_eq!(removed(&reloaded(&late, NOW)), Some(Wall(3_000)));
+    assert_eq!(removed(&reloaded(&late, NOW)), Some(Wall(2_999)));
+}
+
+#[test]
+fn a_name_that_was_given_while_the_clock_was_ahead_keeps_its_results() {
+    let ahead = catalogue(&["b 1"]).updated(&fleet("a 1"), Wall(NOW.0 * 9));
+    let renamed = ahead.updated(&fleet("c 1"), Wall(5_000));
+    assert_eq!(matches(&reloaded(&renamed, NOW), "+1@2000 3000 6000"), "c c");
 }
 
 #[test]
