@@ -7,9 +7,12 @@ use crate::base::json;
 use crate::manager::command::args::{DATA, data_dir, running_fleet_path};
 use crate::manager::command::control_client::{LOAD, send_request_or_fail};
 use crate::manager::command::status::describe_monitoring;
-use crate::manager::command::validate::environment_warnings;
 use crate::manager::runtime::Core;
 use crate::sys::cli::{Args, EarlyExit, Program};
+use crate::sys::environment;
+
+/// Maximum number of warnings in a response. Thousands of targets may share one variable.
+const WARNINGS_MAX: usize = 5;
 
 pub(super) const PROGRAM: Program = Program {
     name: "tcpmon-manager reload",
@@ -35,7 +38,8 @@ pub(super) fn command(args: &Args) -> Result<String, EarlyExit> {
 pub(super) fn handle_load(core: &Arc<Core>) -> Result<String> {
     core.reload()?;
     let mut text = describe_monitoring(core) + "\n";
-    for warning in environment_warnings(&core.fleet(), "is disabled") {
+    let warnings = core.fleet().environment_warnings(&environment::variable, "is disabled");
+    for warning in warnings.iter().take(WARNINGS_MAX) {
         text += &format!(
             "warning: {warning}; correct the manager's environment (with systemd, in /etc/default/tcpmon-manager), and restart it\n"
         );

@@ -91,9 +91,9 @@ fn check(args: &Args, path: &Path, bytes: &[u8]) -> Result<ValidFile, Vec<Proble
     warnings.extend(fleet.window_zone_warnings());
     warnings.extend(scheme_warnings(bytes));
     let effect = "is disabled if the manager has the same environment as this command";
-    warnings.extend(environment_warnings(&fleet, effect));
+    warnings.extend(fleet.environment_warnings(&environment::variable, effect));
     warnings.extend(fleet.alerts.iter().filter_map(|rule| rule.placeholder_warning()));
-    warnings.extend(fleet.credential_warnings(&environment::variable));
+    warnings.extend(fleet.credential_warnings());
     if !args.flag(NO_SECRETS) {
         warnings.extend(tokens::duplicate_warnings(&fleet, running_token_file(args).as_deref()));
     }
@@ -128,23 +128,6 @@ fn to_json(path: &Path, outcome: &Result<ValidFile, Vec<Problem>>) -> String {
 fn running_token_file(args: &Args) -> Option<PathBuf> {
     let path = send_request(&data_dir(args).ok()?, &[TOKEN_FILE]).ok()??;
     (!path.is_empty()).then(|| path.into())
-}
-
-/// Warns about receivers and exports that can't work with this process's environment variables.
-/// `effect` follows the name of each.
-pub(super) fn environment_warnings(fleet: &Fleet, effect: &str) -> Vec<String> {
-    let mut warnings = Vec::new();
-    for rule in &fleet.alerts {
-        if let Err(problem) = rule.check_environment(&environment::variable) {
-            warnings.push(format!("alert {} {effect}: {problem}", rule.name));
-        }
-    }
-    for rule in &fleet.export {
-        if let Err(problem) = rule.check_environment(&environment::variable) {
-            warnings.push(format!("export {} {effect}: {problem}", rule.name));
-        }
-    }
-    warnings
 }
 
 /// Returns warnings about targets that are valid but likely to cause trouble: those whose name

@@ -46,9 +46,35 @@ pub(super) fn check_credentials(fleet: &Fleet, problems: &mut Problems) {
 }
 
 impl Fleet {
-    /// Returns warnings about credentials that could reach the wrong server, and about variables
-    /// that are missing from `environment`.
-    pub(crate) fn credential_warnings(&self, environment: Environment<'_>) -> Vec<String> {
+    /// Warns about the receivers, exports and targets that can't work with the variables of
+    /// `environment`. `effect` follows the name of each.
+    pub(crate) fn environment_warnings(
+        &self,
+        environment: Environment<'_>,
+        effect: &str,
+    ) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for rule in &self.alerts {
+            if let Err(problem) = rule.check_environment(environment) {
+                warnings.push(format!("alert {} {effect}: {problem}", rule.name));
+            }
+        }
+        for rule in &self.export {
+            if let Err(problem) = rule.check_environment(environment) {
+                warnings.push(format!("export {} {effect}: {problem}", rule.name));
+            }
+        }
+        for target in self.targets.iter().filter(|target| target.has_credentials()) {
+            let check = target.exchange.http_check(environment);
+            if let Some(problem) = check.and_then(|check| check.disabled) {
+                warnings.push(format!("target {} {effect}: {problem}", target.name));
+            }
+        }
+        warnings
+    }
+
+    /// Returns warnings about credentials that could reach the wrong server.
+    pub(crate) fn credential_warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
         let mut unencrypted = Vec::new();
         let mut unverified = Vec::new();
@@ -58,11 +84,6 @@ impl Fleet {
                 unencrypted.push(name);
             } else if target.exchange.cert != CertRule::Trusted {
                 unverified.push(name);
-            }
-            let check = target.exchange.http_check(environment);
-            if let Some(reason) = check.and_then(|check| check.disabled) {
-                let effect = "is disabled if the manager has the same environment as this command";
-                warnings.push(format!("target {name} {effect}: {reason}"));
             }
         }
 
@@ -132,7 +153,9 @@ mod tests {
                 {"name": "safe", "address": "h:1", "cert": "trusted",
                  "script": {"preset": "https", "headers": {"A": "${SET}"}}}]}"#,
         );
-        let warnings = fleet.credential_warnings(&|name| (name == "SET").then(|| "x".to_string()));
+        let environment = |name: &str| (name == "SET").then(|| "x".to_string());
+        let mut warnings = fleet.environment_warnings(&environment, "is disabled");
+        warnings.extend(fleet.credential_warnings());
         let starts = ["target plain is disabled", "plain: credentials", "lax: credentials"];
         assert_eq!(warnings.len(), starts.len(), "{warnings:?}");
         for (warning, start) in warnings.iter().zip(starts) {

@@ -61,7 +61,15 @@ impl Draft {
     /// Applies `settings`, and parses the result.
     pub(super) fn into_entry<T: Entry>(mut self, settings: &[Setting]) -> Result<T, String> {
         self.apply::<T>(settings, &[])?;
-        self.finish()
+        // In double quotes, the shell replaces a variable, usually with nothing.
+        self.finish().map_err(|error| match settings.iter().find(|it| it.value.is_empty()) {
+            Some(Setting { key, .. }) => {
+                format!(
+                    "{error}\n{key:?} is empty; if you wrote ${{NAME}}, put it in single quotes"
+                )
+            }
+            None => error,
+        })
     }
 
     /// Applies `settings` to the draft of a `T`. An unknown key is compared with the keys of `T`

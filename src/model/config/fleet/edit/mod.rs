@@ -258,14 +258,7 @@ impl Fleet {
             }
             _ => return Err(unknown),
         };
-        created.map_err(|mut error| {
-            // The shell replaces a variable in double quotes, usually with nothing.
-            if let Some(Setting { key, .. }) = settings.iter().find(|it| it.value.is_empty()) {
-                error +=
-                    &format!("\n{key:?} is empty; if you wrote ${{NAME}}, put it in single quotes");
-            }
-            format!("{unknown}\n{}", about(&"to create it", &error))
-        })
+        created.map_err(|error| format!("{unknown}\n{}", about(&"to create it", &error)))
     }
 
     /// Applies `settings` to the last `count` targets, which `add` has just created.

@@ -122,6 +122,7 @@ fn an_invalid_edit_says_what_is_wrong() {
         ("phone~on=down", "did you mean alert:phone?"),
         ("alert:phon~on=down", "did you mean phone?\nto create it: an alert needs exactly one of"),
         ("alert:chat~webhook=~body=ntfy", r#""webhook" is empty; if you wrote ${NAME}, put it in"#),
+        ("alert:phone~run=", r#""run" is empty"#),
         ("agent:po~note=x", "no agent is named po: did you mean pi?"),
         ("agent:pi~name=po", "invite po, and then revoke pi"),
         ("window:1~exclude=true", "no window is named 1"),
