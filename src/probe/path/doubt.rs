@@ -223,7 +223,16 @@ impl<T> PathMonitor<T> {
             self.end_fault(AddressScope::Public, responder, sent, now);
         }
         let Some(doubt) = doubt else { return };
+        let has_stopped = |target: &usize| self.far_ends.stopped_at(*target).is_some();
+        let stopped: Vec<usize> = (0..self.peers.targets.len()).filter(has_stopped).collect();
         self.far_ends.forgive(family, doubt.since, now);
+        // The forgiven failures don't show that a target is down, so its next one is held back too.
+        for target in stopped {
+            let is_forgiven = self.far_ends.stopped_at(target).is_none();
+            if let Some(peer) = self.peers.target(target).filter(|_| is_forgiven) {
+                peer.counted = 0;
+            }
+        }
         if family == Family::Any {
             self.meter.discard_outage(doubt.since, now);
             self.end_trace(Subject::Line);

@@ -50,10 +50,10 @@ fn run_until(next: &AtomicU64, end: u64) -> Vec<String> {
 }
 
 /// These seeds have a dead provider with the manager behind a VPN, a cut that follows the failure of a
-/// hoster, and a line that stays down after a brief power cut.
+/// hoster, a line that stays down after a brief power cut, and a cut seconds after a portal has gone.
 #[test]
 fn rare_sequences_are_reported_rightly() {
-    for seed in [506, 978, 160] {
+    for seed in [506, 978, 160, 948] {
         assert_eq!(run(seed), Ok(()));
     }
 }
