@@ -169,7 +169,7 @@ impl Follower {
         // the oldest remaining segment, and as damaged otherwise.
         let reason = if is_oldest { GapReason::Deleted } else { GapReason::Damaged };
         self.give_up(preceding_seq.min(until), reason, now, out);
-        self.open = (preceding_seq <= until).then_some((path, scanner, self.next));
+        self.open = (preceding_seq < until).then_some((path, scanner, self.next));
         Ok(self.open.is_some())
     }
 }

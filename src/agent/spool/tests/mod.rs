@@ -775,6 +775,26 @@ fn deleted_records_are_accounted_for_even_if_the_later_files_are_lost() {
 }
 
 #[test]
+fn a_read_that_ends_with_a_gap_ignores_damage_in_the_next_segment() {
+    let limit = SEGMENT_BYTES_MIN * SEGMENTS_PER_LIMIT;
+    let mut rig = Rig::new(limit);
+    while rig.spool.ranges()[0].first == 1 {
+        rig.push(10);
+        rig.pass(50 * MS + SYNC_EVERY);
+        rig.spool.delete_through(rig.spool.epoch, rig.spool.last());
+    }
+    let run = rig.spool.ranges()[0];
+    let (path, bytes) =
+        disk::with(|disk| disk.files(&Path::new(DIR).join("spool"))).unwrap().remove(0);
+    let damaged = String::from_utf8(bytes).unwrap().replacen("ended", "xxxxx", 1);
+    files::replace(&path, damaged.as_bytes()).unwrap();
+    restart(&mut rig, limit);
+    let last = run.first - 1;
+    let spans = read(&rig.spool, EpochRange { last, ..run }, 0).into_iter().map(|r| r.span());
+    assert_eq!(spans.collect::<Vec<_>>(), [SeqSpan { first: 1, seq: last }]);
+}
+
+#[test]
 fn a_reused_reserve_contains_no_records_of_an_earlier_run() {
     let mut rig = Rig::new(64 << 20);
     // The first run leaves many lines in the reserve, and the second one only a few.
