@@ -758,15 +758,21 @@ fn the_list_of_runs_is_rewritten_only_while_a_manager_lacks_records() {
     assert_eq!([true, true, false, false, true].map(saves), [1, 0, 9, 10, 1]);
 }
 
-#[test]
-fn deleted_records_are_accounted_for_even_if_the_later_files_are_lost() {
-    let limit = SEGMENT_BYTES_MIN * SEGMENTS_PER_LIMIT;
-    let mut rig = Rig::new(limit);
+/// Returns a spool that has delivered records until it could delete its first segment.
+fn with_first_segment_deleted(limit: u64) -> Rig {
+    let rig = Rig::new(limit);
     while rig.spool.ranges()[0].first == 1 {
         rig.push(10);
         rig.pass(50 * MS + SYNC_EVERY);
         rig.spool.delete_through(rig.spool.epoch, rig.spool.last());
     }
+    rig
+}
+
+#[test]
+fn deleted_records_are_accounted_for_even_if_the_later_files_are_lost() {
+    let limit = SEGMENT_BYTES_MIN * SEGMENTS_PER_LIMIT;
+    let mut rig = with_first_segment_deleted(limit);
     let deleted = rig.spool.ranges()[0].first - 1;
     disk::with(|disk| disk.wipe(&Path::new(DIR).join("spool")));
     restart(&mut rig, limit);
@@ -777,12 +783,7 @@ fn deleted_records_are_accounted_for_even_if_the_later_files_are_lost() {
 #[test]
 fn a_read_that_ends_with_a_gap_ignores_damage_in_the_next_segment() {
     let limit = SEGMENT_BYTES_MIN * SEGMENTS_PER_LIMIT;
-    let mut rig = Rig::new(limit);
-    while rig.spool.ranges()[0].first == 1 {
-        rig.push(10);
-        rig.pass(50 * MS + SYNC_EVERY);
-        rig.spool.delete_through(rig.spool.epoch, rig.spool.last());
-    }
+    let mut rig = with_first_segment_deleted(limit);
     let run = rig.spool.ranges()[0];
     let (path, bytes) =
         disk::with(|disk| disk.files(&Path::new(DIR).join("spool"))).unwrap().remove(0);
