@@ -137,6 +137,9 @@ impl LiveTarget {
         if is_new_outage && evidence.is_in_doubt(target, now.since(held_since), now) {
             self.held_since = Some(held_since);
         } else {
+            if let Some(next) = condition.filter(|next| next.condition != Condition::Down) {
+                self.record_announced_outage(next.since);
+            }
             changes.extend(self.announced.update(Subject::Target(self.name.clone()), condition));
         }
 
@@ -180,17 +183,21 @@ impl LiveTarget {
     /// Forgets the problems of a target that is paused or relocated, so that they are new if they
     /// persist. An ongoing outage ends here, but not with a recovery, so nobody is notified.
     pub(super) fn close_problems(&mut self, now: Wall) {
-        if let Some(from) = self.announced.since(Condition::Down) {
-            let outage = Span { from, until: now };
-            if !self.outages.contains(&outage) {
-                self.outages.push(FinishedOutage { no: 0, from, until: now });
-            }
-        }
+        self.record_announced_outage(now);
         self.announced = Announced::default();
         self.certificate = Announced::default();
         self.partial_outage = PartialOutage::default();
         self.held_since = None;
         self.lost_at = None;
+    }
+
+    /// Records that the announced outage, if any, has ended. The timeline may not show it, and it must
+    /// not be taken for a new one if an edit reveals it.
+    fn record_announced_outage(&mut self, until: Wall) {
+        let Some(from) = self.announced.since(Condition::Down) else { return };
+        if from <= until && !self.outages.contains(&Span { from, until }) {
+            self.outages.push(FinishedOutage { no: 0, from, until });
+        }
     }
 
     /// Returns the announced problems of the target and its certificate, and its partial outage.

@@ -323,6 +323,22 @@ mod tests {
     }
 
     #[test]
+    fn an_outage_ends_only_once_even_if_the_timeline_shows_it_only_later() {
+        let mut before = Targets::default();
+        evaluate(&mut before, "++xxx", None);
+        let mut saved = SavedAnnouncements::default();
+        before.save(&mut saved);
+
+        // The failures have been deleted from the history, or are masked by a dependency.
+        let mut after = Targets::default();
+        let changes = evaluate(&mut after, ".....++", Some(&saved));
+        assert!(matches!(&changes[..], [recovery] if recovery.is.is_fine()), "{changes:?}");
+        assert_eq!(evaluate(&mut after, "++xxx++", None), []);
+        let changes = evaluate(&mut after, "++xxx++xxx++", None);
+        assert!(matches!(&changes[..], [next] if next.began() == at(70)), "{changes:?}");
+    }
+
+    #[test]
     fn past_outages_that_an_edit_reveals_are_not_announced() {
         let mut targets = Targets::default();
         assert_eq!(evaluate(&mut targets, "++xxx++", None), []);

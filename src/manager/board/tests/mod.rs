@@ -49,7 +49,7 @@ pub(super) fn agents_of(fleet: &Fleet) -> Agents {
 }
 
 /// Returns the rows of `fleet` after some results. Each entry has an agent, a target, and a letter
-/// for every ten seconds from second 0: `+` for a response and `x` for none.
+/// for every ten seconds from second 0: `+` for a response, `x` for none and `.` for no result.
 pub(super) fn rows_of(fleet: &Fleet, results: &[(&str, &str, &str)]) -> Rows {
     let mut rows = Rows::default();
     rows.set_fleet(fleet, &fleet.catalogue(), Name::clone, at(0));
@@ -57,7 +57,7 @@ pub(super) fn rows_of(fleet: &Fleet, results: &[(&str, &str, &str)]) -> Rows {
     let mut now = at(0);
     for (agent, target, letters) in results {
         let agent = agents.find(&name(agent)).unwrap();
-        for (seq, letter) in (0..).zip(letters.chars()) {
+        for (seq, letter) in (0..).zip(letters.chars()).filter(|(_, letter)| *letter != '.') {
             let record =
                 record(seq, 10 * seq, target, 1_000, (letter == 'x').then_some("timed out"));
             now = record.at;
