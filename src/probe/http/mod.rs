@@ -93,7 +93,10 @@ pub(crate) fn probe_once(
 /// Returns the probe result for an HTTP check that is disabled for the given reason.
 fn disabled(request: ProbeRequest<'_>, reason: &str) -> Sample {
     let mut sample = start_sample(request.target, request.due);
-    sample.failure = Some(Failure { why: FailureKind::Local, text: format!("disabled: {reason}") });
+    sample.failure = Some(Failure {
+        why: FailureKind::Local,
+        text: format!("disabled by the manager: {reason}"),
+    });
     // Report a DNS duration of zero rather than `None`. Managers interpret a `Local` failure that
     // has no DNS duration as "no name server responded".
     sample.phases.dns = Some(0);

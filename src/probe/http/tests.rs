@@ -122,7 +122,11 @@ fn each_response_has_its_verdict_and_reason() {
             "",
             "mismatch: 500 Internal Server Error after a redirect to /500/***",
         ),
-        ("/${env:UNSET}", "", "local: disabled: the environment variable UNSET is not set"),
+        (
+            "/${env:UNSET}",
+            "",
+            "local: disabled by the manager: the environment variable UNSET is not set",
+        ),
         ("/404", r#", "status": ["2xx", 401]"#, "mismatch: 404 Not Found, expected 2xx or 401"),
         ("/500", hello, "mismatch: 500 Internal Server Error"),
         ("/go;to=/200", hello, "up"),
@@ -173,7 +177,7 @@ fn each_response_has_its_verdict_and_reason() {
         (
             "/200",
             r#", "headers": {"X-Key": "${UNSET}"}"#,
-            "local: disabled: the environment variable UNSET is not set",
+            "local: disabled by the manager: the environment variable UNSET is not set",
         ),
         ("/ssh", "", "mismatch: site.test:PORT: expected HTTP, got \"SSH-2.0-x\\r\\n\""),
         ("/nothing", "", "closed: site.test:PORT: closed without a response"),
