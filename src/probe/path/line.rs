@@ -61,6 +61,12 @@ impl<T> PathMonitor<T> {
         self.summary.line = state;
     }
 
+    /// Returns whether the agent has just restarted, and doubted its line before that. A single
+    /// response then doesn't show that the line works.
+    pub(super) fn was_blocked_before_restart(&self) -> bool {
+        self.before_restart.is_some_and(|(state, _)| state.is_blocked)
+    }
+
     /// Applies the settings from a manager.
     pub fn configure_line(&mut self, settings: LineSettings, now: Mono) {
         self.meter.threshold = settings.threshold;
@@ -247,8 +253,8 @@ impl<T> PathMonitor<T> {
         self.summary.line.is_degraded = self.meter.is_degraded();
         self.summary.line.place = self.meter.place().unwrap_or_default();
         self.before_restart.take_if(|(_, at)| now.since(*at) > TOGETHER);
-        self.summary.line.is_blocked = self.outlook(Family::Any).doubt.is_some()
-            || self.before_restart.is_some_and(|(state, _)| state.is_blocked);
+        self.summary.line.is_blocked =
+            self.outlook(Family::Any).doubt.is_some() || self.was_blocked_before_restart();
 
         // An agent that only talks to its own host has no line to describe.
         let Some(due) = self.addresses.due else {

@@ -560,7 +560,7 @@ impl<T> PathMonitor<T> {
                 if !matches!(reply, HopReply::Unreachable(_)) {
                     self.end_cut(ping.destination, ping.sent, now);
                 }
-                self.summary.is_known = true;
+                self.summary.is_known |= !self.was_blocked_before_restart();
             }
             Purpose::Outer if routers.outer.misses == MISSES_BEFORE_WITNESSES => {
                 self.line.wants_witnesses = true;
@@ -621,7 +621,7 @@ impl<T> PathMonitor<T> {
             self.far_ends.record_response(address.ip, sent);
             self.routers[side_of(address.ip)].record_public_answer(sent, now);
             self.end_cut(address.ip, sent, now);
-            self.summary.is_known = true;
+            self.summary.is_known |= !self.was_blocked_before_restart();
             self.summary.line.families = match self.summary.line.families {
                 Some(known) if !known.includes(address.ip) => Some(Family::Any),
                 known => known.or(Some(family_of(address.ip))),

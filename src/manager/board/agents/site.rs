@@ -20,8 +20,8 @@ use crate::manager::evaluate::behind_line::Lans;
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
     Absence, Comparison, CurrentLine, Disconnection, DoubtedPeriod, LineLink, LineState, ONGOING,
-    OtherAgent, OwnSite, RESTART_MAX, RowHistory, SiteCause, SiteContext, SiteOutage, SiteRecords,
-    SiteTimeline, describe_evidence, network_faults,
+    OtherAgent, OwnSite, RESTART_MAX, RowHistory, SIGNIFICANT, SiteCause, SiteContext, SiteOutage,
+    SiteRecords, SiteTimeline, describe_evidence, network_faults,
 };
 use crate::model::alert::Condition;
 use crate::model::config::BUILT_IN;
@@ -357,6 +357,14 @@ impl SitesView<'_> {
         let lans = built_in.and_then(|agent| self.site(agent).records.line.lans(ONGOING));
         matches!(lans, Some(Lans::Attached(lans)) if lans.iter().any(|lan| lan.contains(ip)))
             || listen::is_local_address(ip)
+    }
+
+    /// Returns the start of the series of outages of an agent's site that leads up to `at`, or `at`
+    /// if there is none.
+    pub fn troubled_since(&self, index: AgentNo, at: Wall) -> Wall {
+        self.site(index).timeline.outages.iter().rev().fold(at, |since, outage| {
+            if since.since(outage.until) < SIGNIFICANT { since.min(outage.from) } else { since }
+        })
     }
 
     /// Returns whether an agent's records show that it had lost its network at some time in `span`, or

@@ -89,16 +89,17 @@ impl Inquiry<'_> {
     /// Returns whether the agent's target in `row`, whose address is `ip`, stopped with the doubt.
     fn is_lost(&self, row: RowNo, ip: IpAddr) -> bool {
         let span = self.period.span;
-        let from = span.from.before(START_TOLERANCE);
         let timeline = &self.view.rows.timelines().measured[row];
         let has_stopped = if span.until == ONGOING {
             self.view.rows[row].last_success_at < Some(self.period.recorded_at)
         } else {
             timeline.outages().iter().any(|outage| outage.overlap(span).is_some())
         };
-        self.period.doubt.family.includes(ip)
-            && has_stopped
-            && timeline.at(from) != Some(State::Down)
+        // After a restart, the agent's new doubt is about targets that an earlier one has lost.
+        let was_down = [span.from, self.view.troubled_since(self.agent, span.from)]
+            .into_iter()
+            .all(|at| timeline.at(at.before(START_TOLERANCE)) == Some(State::Down));
+        self.period.doubt.family.includes(ip) && has_stopped && !was_down
     }
 
     /// Returns what the agent of `row` saw of its target, whether or not it is a witness.

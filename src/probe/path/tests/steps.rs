@@ -171,6 +171,18 @@ fn the_state_is_known_once_every_target_is_probed_or_the_internet_has_answered()
 }
 
 #[test]
+fn after_a_restart_in_doubt_a_manager_does_not_show_that_the_line_works() {
+    for is_blocked in [false, true] {
+        let mut monitor = monitor(2, None);
+        monitor.restore_line(LineState { is_blocked, ..LineState::default() }, at(1));
+        monitor.record_contact(ip("198.19.0.1"), Contact::ManagerSession, at(1));
+        assert_eq!(monitor.summary().is_known, !is_blocked);
+        probe_all(&mut monitor, &THREE_NETWORKS[..2], true, 2);
+        assert!(monitor.summary().is_known, "{is_blocked}");
+    }
+}
+
+#[test]
 fn a_response_from_before_an_outage_does_not_end_it() {
     for hosts in [DEVICES, THREE_NETWORKS] {
         let mut monitor = monitor(3, None);

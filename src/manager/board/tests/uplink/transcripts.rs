@@ -114,6 +114,9 @@ struct Site {
     is_running: bool,
     epoch: u64,
     booted_at: u64,
+    started_at: u64,
+    /// Whether the agent had a doubt when it last stopped.
+    was_in_doubt: bool,
     path: PathState,
     line: LineStatus,
     records: Vec<(Epoch, Record)>,
@@ -176,6 +179,8 @@ impl Site {
     fn start(&mut self, targets: &[&FleetTarget], second: u64) {
         self.is_running = true;
         self.epoch += 1;
+        self.started_at = second;
+        self.was_in_doubt = self.path.doubt.is_some();
         self.path = PathState::default();
         self.line = LineStatus::default();
         self.put(second, Body::Start { version: String::new() });
@@ -205,7 +210,8 @@ impl Site {
         let manager = script.unlinked_since(&self.name, second);
         let doubt =
             stops.chain(manager.map(Some)).collect::<Option<Vec<u64>>>().and_then(|stops| {
-                let since = stops.iter().copied().max().filter(is_detected)?;
+                let since = stops.iter().copied().max().max(Some(self.started_at));
+                let since = since.filter(is_detected)?;
                 let is_presumed = stops.len() >= 3 && (manager.is_some() || self.name == "local");
                 Some(Doubt {
                     since: at(since),
@@ -298,7 +304,8 @@ impl Site {
         self.link.to_fetch = (self.records.len() - self.delivered) as u64;
         self.link.path = Some(self.path);
         self.link.line = Some(self.line);
-        self.link.offline = Some(fault.map_or(Wall(0), |fault| fault.since));
+        let is_known = !self.was_in_doubt || second >= self.started_at + DETECTION_S;
+        self.link.offline = fault.map(|fault| fault.since).or(is_known.then_some(Wall(0)));
         self.link.spool_error = if has("full") { "disk full" } else { "" }.to_string();
         self.link.unresolved = has("nodns").into();
         self.link.rejected = has("rejected").then(|| "too many targets".to_string());
@@ -564,6 +571,10 @@ fn other_places_settle_a_doubt() {
             "cabin core 100-300",
             "cabin blocked 100-300",
             "cabin blocked 100-124",
+            "cabin blocked 100-400, cabin stopped 200-202",
+            "cabin blocked 100-400, cabin stopped 200-202, cabin stopped 220-240",
+            "cabin blocked 100-200, cabin stopped 200-202",
+            "cabin blocked 100-200, cabin stopped 200-202, crm down 200-300, mail down 200-300, www down 200-300",
             "shop core 100-300",
             "local core 100-300",
             &format!("{down}, www down 100-300"),
