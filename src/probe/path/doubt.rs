@@ -220,7 +220,8 @@ impl<T> PathMonitor<T> {
         let was_blocked = self.is_blocked();
         let doubt = self.outlooks[family as usize].doubt.take_if(|doubt| doubt.since <= sent);
         if family == Family::Any {
-            self.end_fault(AddressScope::Public, responder, sent, now);
+            self.end_fault(AddressScope::Public, sent, now);
+            self.forgive_interruption(responder, sent, now);
         }
         let Some(doubt) = doubt else { return };
         let has_stopped = |target: &usize| self.far_ends.stopped_at(*target).is_some();
@@ -243,6 +244,14 @@ impl<T> PathMonitor<T> {
         self.report_findings(self.summary.findings.is_guessing);
     }
 
+    /// Discards the failures of a suspected cut, once a host in `family` has responded. A router's reply
+    /// is not enough: one that limits its replies would hide a lasting failure behind it.
+    pub(super) fn forgive_interruption(&mut self, family: Family, sent: Mono, now: Mono) {
+        if let Some(since) = self.interrupted_since.take_if(|since| *since <= sent) {
+            self.far_ends.forgive(family, since, now);
+        }
+    }
+
     /// Ends a cut that the ISP's router has confirmed, because that router or a host behind it has
     /// responded to a request for `ip`. The far ends then decide from scratch.
     pub(super) fn end_cut(&mut self, ip: IpAddr, sent: Mono, now: Mono) {
@@ -250,7 +259,7 @@ impl<T> PathMonitor<T> {
             |evidence| matches!(evidence, PathEvidence::Gateway | PathEvidence::Provider);
         if let Health::Suspected(fault) | Health::Down(fault) = self.line.health {
             if is_measured(fault.evidence) {
-                self.end_fault(AddressScope::Public, family_of(ip), sent, now);
+                self.end_fault(AddressScope::Public, sent, now);
             }
         }
         let family = family_of(ip);
@@ -528,6 +537,7 @@ impl<T> PathMonitor<T> {
         if family != Family::Any && evidence.is_none() && doubt.networks < 2 {
             return;
         }
+        self.interrupted_since = None;
         let outlook = &mut self.outlooks[family as usize];
         let was_presumed = outlook.doubt.is_some_and(|doubt| doubt.evidence.is_some());
         outlook.raise(doubt);

@@ -255,6 +255,8 @@ pub(crate) struct PathMonitor<T> {
     outlooks: [Outlook; 3],
     /// When the latest fault ended that excused refusals too.
     unblocked_at: Option<Mono>,
+    /// The start of a suspected cut after which only the ISP's router has responded.
+    interrupted_since: Option<Mono>,
     /// What the agent knew before it started, and when it started, for the first minute.
     before_restart: Option<(LineState, Mono)>,
     tests: LineTests,
@@ -301,6 +303,7 @@ impl<T> PathMonitor<T> {
             line: Part::default(),
             outlooks: Default::default(),
             unblocked_at: None,
+            interrupted_since: None,
             before_restart: None,
             tests: LineTests::default(),
             meter: LineMeter::default(),
@@ -615,12 +618,13 @@ impl<T> PathMonitor<T> {
     /// Records a response from `address`, to new contact that began at `sent`.
     fn record_answer(&mut self, address: Address, sent: Mono, now: Mono) {
         self.lan.answered = self.lan.answered.max(Some(sent));
-        self.end_fault(AddressScope::Private, Family::Any, sent, now);
+        self.end_fault(AddressScope::Private, sent, now);
         if address.scope == AddressScope::Public {
             self.line.answered = self.line.answered.max(Some(sent));
             self.far_ends.record_response(address.ip, sent);
             self.routers[side_of(address.ip)].record_public_answer(sent, now);
             self.end_cut(address.ip, sent, now);
+            self.forgive_interruption(family_of(address.ip), sent, now);
             self.summary.is_known |= !self.was_blocked_before_restart();
             self.summary.line.families = match self.summary.line.families {
                 Some(known) if !known.includes(address.ip) => Some(Family::Any),
@@ -635,10 +639,10 @@ impl<T> PathMonitor<T> {
         }
     }
 
-    /// Ends any confirmed or suspected network fault in `scope`, after an address in that scope and
-    /// `family` has responded to a request sent at `sent`. A fault that began after `sent` is kept, because the
+    /// Ends any confirmed or suspected network fault in `scope`, after an address in that scope has
+    /// responded to a request sent at `sent`. A fault that began after `sent` is kept, because the
     /// response doesn't show that the fault is over.
-    fn end_fault(&mut self, scope: AddressScope, family: Family, sent: Mono, now: Mono) {
+    fn end_fault(&mut self, scope: AddressScope, sent: Mono, now: Mono) {
         let is_lan = scope != AddressScope::Public;
         let part = if is_lan { &mut self.lan } else { &mut self.line };
         let fault = match part.health {
@@ -646,9 +650,8 @@ impl<T> PathMonitor<T> {
             Health::Suspected(fault) if fault.since <= sent => {
                 part.health = Health::Up;
                 part.interruption = Some(Interruption { fault, until: now, is_lan });
-                // Only the far ends of `family` are known to be reachable again.
                 if !is_lan {
-                    self.far_ends.forgive(family, fault.since, now);
+                    self.interrupted_since.get_or_insert(fault.since);
                 }
                 return;
             }
@@ -733,7 +736,7 @@ impl<T> PathMonitor<T> {
                 && !self.references().is_in_use()
                 && !self.peers.has_unresponsive(scope, now)
             {
-                self.end_fault(scope, Family::Any, now, now);
+                self.end_fault(scope, now, now);
             }
         }
 

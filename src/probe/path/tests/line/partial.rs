@@ -78,6 +78,21 @@ fn lost_far_ends_are_left_to_the_manager_while_the_router_answers() {
 }
 
 #[test]
+fn a_router_that_answers_only_sometimes_does_not_hide_a_failure_behind_it() {
+    for router_limit_s in [15, 25] {
+        for seed in seeds(8) {
+            let line = Line { block: (Block::Core, FAULT), ..branch(&[SHOP, WEB]) };
+            let log = Line { router_limit_s, ..line }.run(seed);
+            let doubts = log.doubts().into_iter().map(|(_, seconds)| seconds);
+            let cuts = log.outcome.faults(|findings| findings.line);
+            let found: Vec<_> = doubts.chain(cuts.into_iter().map(|(_, cut)| cut)).collect();
+            let missed = FAULT.filter(|second| !found.iter().any(|span| span.contains(second)));
+            assert!(missed.count() <= 12, "every {router_limit_s}s, seed {seed}: {found:?}");
+        }
+    }
+}
+
+#[test]
 fn one_dead_network_raises_no_doubt_and_is_not_held_back() {
     for has_ping in [true, false] {
         let mut line = Line { has_ping, ..branch(&ONE_HOSTER) };
