@@ -1,6 +1,6 @@
 //! Wakes threads that are waiting for a change, without lost wakeups.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Condvar, Mutex};
 
 use crate::model::Mono;
@@ -13,7 +13,7 @@ use crate::sys::threads::lock;
 /// arrives before it starts to wait.
 #[derive(Debug, Default)]
 pub struct Notifier {
-    counter: AtomicU64,
+    counter: AtomicUsize,
     /// The number of waiting threads. Without any, a notification needs no system call.
     waiters: Mutex<usize>,
     changed: Condvar,
@@ -32,7 +32,7 @@ impl Notifier {
     /// Returns the current generation. Read it before checking for changes, and then pass it to
     /// [`Notifier::wait`].
     pub fn generation(&self) -> u64 {
-        self.counter.load(Ordering::SeqCst)
+        self.counter.load(Ordering::SeqCst) as u64
     }
 
     /// Blocks until the generation counter differs from `seen`, or until `deadline`. Every

@@ -40,8 +40,15 @@ const RESTRICTED_APIS: [(&str, &[&str], &[&str]); 3] = [
 ];
 
 /// The rules about a single file.
-pub const ALL: [fn(&Source) -> Vec<String>; 6] =
-    [module_header, banned_words, unfinished_work, printing, sleeping_tests, restricted_apis];
+pub const ALL: [fn(&Source) -> Vec<String>; 7] = [
+    module_header,
+    banned_words,
+    unfinished_work,
+    printing,
+    wide_atomics,
+    sleeping_tests,
+    restricted_apis,
+];
 
 fn module_header(source: &Source) -> Vec<String> {
     let mut complaints = Vec::new();
@@ -76,6 +83,14 @@ fn unfinished_work(source: &Source) -> Vec<String> {
 fn printing(source: &Source) -> Vec<String> {
     let found = PRINTING.iter().flat_map(|word| {
         let complain = move |at| source.complain(at, &format!("{word} panics on a broken pipe"));
+        occurrences(source.product(), word).map(complain)
+    });
+    found.collect()
+}
+
+fn wide_atomics(source: &Source) -> Vec<String> {
+    let found = ["AtomicU64", "AtomicI64"].into_iter().flat_map(|word| {
+        let complain = move |at| source.complain(at, &format!("32-bit MIPS has no {word}"));
         occurrences(source.product(), word).map(complain)
     });
     found.collect()
@@ -142,6 +157,7 @@ fn each_rule_finds_files_that_break_it() {
         ("src/sys/clock/mod.rs", "//! x\n#[cfg(test)]\nmod tests {\nthread::sleep(d)}", 4),
         ("src/a.rs", "//! x\nfn f() { println!(); }", 2),
         ("src/a.rs", "//! x\nfn f() { std::eprint!(); }", 2),
+        ("src/a.rs", "//! x\nuse std::sync::atomic::AtomicU64;", 2),
         ("src/net/a.rs", "//! x\nlet t = Instant::now();", 2),
         ("src/agent/a.rs", "//! x\nTcpStream::connect(a)", 2),
         ("src/net/a.rs", "//! x\nuse std::fs;", 2),
