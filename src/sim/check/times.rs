@@ -53,6 +53,17 @@ pub fn clock_error_ms(now: Wall) -> i64 {
     now.0 as i64 - BEGINS_MS - (clock::mono().0 / 1000) as i64
 }
 
+/// Returns whether the history in `dir` has a gap after record `seq` of `epoch`.
+fn has_later_gap(dir: &Path, clocks: &Clocks, epoch: Epoch, seq: u64) -> bool {
+    let mut is_found = false;
+    let each = |run, line: &[u8]| {
+        let is_later_gap =
+            |record: Record| record.seq > seq && matches!(record.body, Body::Gap { .. });
+        is_found |= run == epoch && Record::parse(line).is_ok_and(is_later_gap);
+    };
+    replay::lines(dir, clocks, Wall(0), each).is_ok() && is_found
+}
+
 /// The keepalives that arrived, as (agent, boot count, manager), and the time of the first.
 type Met = BTreeMap<(usize, u64, usize), Mono>;
 
@@ -142,6 +153,15 @@ impl Times {
         errors
     }
 
+    /// Returns the error of the estimate for a result of `epoch` that was recorded with the time `at`,
+    /// if a gap has hidden a later step of the clock. The manager takes that step for uptime.
+    fn hidden_step_error_ms(&self, epoch: Epoch, at: Wall, made: Mono) -> Option<i64> {
+        let probes = self.made.keys().filter(|probe| probe.0 == epoch);
+        let (.., last_at, last_made) = probes.max_by_key(|probe| probe.3)?;
+        let base_ms = |at: Wall, made: Mono| at.0 as i64 - (made.0 / 1000) as i64;
+        Some(base_ms(at, made) - base_ms(*last_at, *last_made))
+    }
+
     /// Compares the corrected times in manager `m`'s data directory with the true ones. `now` is
     /// that manager's current time.
     pub fn check(
@@ -189,10 +209,18 @@ impl Times {
                         && stop.recovered_at.is_none_or(|at| *made <= at)
                         && explains(stop.error_ms)
                 };
+                let has_hidden_step = || {
+                    clocks.is_estimate(epoch, seq)
+                        && has_later_gap(&dir, &clocks, epoch, seq)
+                        && self
+                            .hidden_step_error_ms(epoch, sample.at, *made)
+                            .is_some_and(|error_ms| (off - error_ms).abs() <= most)
+                };
                 if off.abs() > most
                     && !self.stops.iter().any(is_kept)
                     && found.is_ok()
                     && !self.unseen_errors_ms(a, *boot, m, &state).into_iter().any(explains)
+                    && !has_hidden_step()
                 {
                     found = Err(format!(
                         "manager {m} misdates record {seq} of epoch {epoch} of {agent} by {off} ms, made at {made:?}; it knows {:?}, {:?}, {:?}",
