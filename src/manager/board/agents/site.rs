@@ -27,6 +27,7 @@ use crate::model::alert::Condition;
 use crate::model::config::BUILT_IN;
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record};
+use crate::model::stats::Spans;
 use crate::model::{Epoch, Name, PathEvidence, Wall};
 use crate::net::listen;
 
@@ -359,11 +360,16 @@ impl SitesView<'_> {
             || listen::is_local_address(ip)
     }
 
-    /// Returns the start of the series of outages of an agent's site that leads up to `at`, or `at`
-    /// if there is none.
+    /// Returns the start of the series of a site's outages and earlier doubts that leads up to `at`,
+    /// or `at` if there is none.
     pub fn troubled_since(&self, index: AgentNo, at: Wall) -> Wall {
-        self.site(index).timeline.outages.iter().rev().fold(at, |since, outage| {
-            if since.since(outage.until) < SIGNIFICANT { since.min(outage.from) } else { since }
+        let site = self.site(index);
+        let doubts =
+            site.records.doubts().map(|period| period.span).filter(|span| span.until <= at);
+        let outages = site.timeline.outages.iter().map(SiteOutage::span);
+        let spans = Vec::from(Spans::new(doubts.chain(outages).collect()));
+        spans.iter().rev().fold(at, |since, span| {
+            if since.since(span.until) < SIGNIFICANT { since.min(span.from) } else { since }
         })
     }
 

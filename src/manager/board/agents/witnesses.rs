@@ -11,7 +11,7 @@ use crate::manager::board::rows::LiveRow;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::manager::evaluate::site::{
-    Comparison, DoubtedPeriod, LostTarget, ONGOING, Presence, Testimony,
+    Comparison, DoubtedPeriod, LostTarget, ONGOING, Presence, SIGNIFICANT, Testimony,
 };
 use crate::model::config::BUILT_IN;
 use crate::model::maintenance::Span;
@@ -95,10 +95,11 @@ impl Inquiry<'_> {
         } else {
             timeline.outages().iter().any(|outage| outage.overlap(span).is_some())
         };
-        // After a restart, the agent's new doubt is about targets that an earlier one has lost.
-        let was_down = [span.from, self.view.troubled_since(self.agent, span.from)]
+        // After a restart, a doubt may begin late, or be about targets that an earlier one has lost.
+        let calm_at = self.view.troubled_since(self.agent, span.from).before(SIGNIFICANT);
+        let was_down = [span.from.before(START_TOLERANCE), calm_at]
             .into_iter()
-            .all(|at| timeline.at(at.before(START_TOLERANCE)) == Some(State::Down));
+            .all(|at| timeline.at(at) == Some(State::Down));
         self.period.doubt.family.includes(ip) && has_stopped && !was_down
     }
 
