@@ -306,7 +306,7 @@ impl AgentState {
     /// Stores a clock offset that was measured from a keepalive, if either of these holds:
     ///
     /// - This is the first measurement since the agent's host booted.
-    /// - The measured and the stored offset imply different boot times. The measured offset then
+    /// - The stored offset is final, or implies a different boot time. The measured offset then
     ///   applies from record `next_seq` on.
     fn record_measurement(&mut self, measured: ClockSetting, next_seq: u64) {
         let booted_ms = measured.booted_ms().unwrap_or_default();
@@ -320,7 +320,9 @@ impl AgentState {
             // for that step has not arrived yet.
             Some(set) if !is_near(set.base_ms, measured.base_ms) => {}
             Some(set) => {
-                if !set.booted_ms().is_some_and(|stored_ms| is_near(stored_ms, booted_ms)) {
+                let is_same =
+                    set.booted_ms().is_some_and(|stored_ms| is_near(stored_ms, booted_ms));
+                if !is_same || set.is_settled.is_some() {
                     self.insert_set(ClockSetting { seq: next_seq, ..measured });
                 }
             }

@@ -762,6 +762,23 @@ fn a_forks_offset_follows_only_the_clock_that_measured_it() {
 }
 
 #[test]
+fn only_the_offsets_from_before_a_restart_become_final() {
+    let mut play = Play::new(0);
+    play.connects();
+    // The last measurement and the next one disagree, but both are close to the stored offset.
+    play.manager_ahead = -1_500;
+    play.runs(60 * S);
+    play.manager_starts(1_500);
+    play.runs(60 * S);
+    play.manager_sets(HOUR);
+
+    let clocks = Clocks::new(&play.state, ID);
+    let moved = [play.stored[3], play.stored[play.stored.len() - 1]]
+        .map(|(epoch, seq, at, _)| clocks.manager_time(epoch, seq, at).since(at).as_secs());
+    assert_eq!(moved, [0, 3_600]);
+}
+
+#[test]
 fn a_run_without_a_clock_record_keeps_its_offset_when_the_agent_restarts() {
     let mut play = Play::new(HOUR);
     play.waiting.clear();
