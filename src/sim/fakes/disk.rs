@@ -311,7 +311,8 @@ impl Disk {
         if !self.dirs.contains(&Key::of(dir)) {
             return Err(not_found());
         }
-        let from = (Bound::Excluded(&Key::of(dir)), Bound::Unbounded);
+        let key = Key::of(dir);
+        let from = (Bound::Excluded(&key), Bound::Unbounded);
         let is_below = |path: &&Key| path.starts_with(dir);
         let dirs = self.dirs.range::<Key, _>(from).take_while(is_below);
         let files = self.names.range::<Key, _>(from).map(|(path, _)| path).take_while(is_below);
