@@ -7,21 +7,25 @@ ARGS    ?=
 NAME    ?=
 HOST    ?=
 JOIN    ?=
-# Ask cargo for the target directory, because its configuration may change it. `sudo make install` may find no cargo.
 PROFILE ?= release
-RELEASE = $(or $(shell $(CARGO) metadata --no-deps --format-version 1 2>/dev/null | \
+BUILD = $(CARGO) build --profile $(PROFILE) --bins
+# Ask cargo for the target directory, because its configuration may change it. `sudo make install` may find no cargo.
+BUILT = $(or $(shell $(CARGO) metadata --no-deps --format-version 1 2>/dev/null | \
     sed 's/.*"target_directory":"\([^"]*\)".*/\1/'),target)/$(PROFILE)
 # `make install` takes the programs from BINS. It installs into PREFIX, SYSCONFDIR and UNITDIR, all below DESTDIR.
 # The systemd units are omitted if UNITDIR is empty, which is the default on systems other than Linux.
 PREFIX     ?= /usr/local
 SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX)),/etc,$(PREFIX)/etc)
 UNITDIR    ?= $(if $(DESTDIR)$(filter Linux,$(shell uname)),$(PREFIX)/lib/systemd/system)
-BINS       ?= $(RELEASE)
+BINS       ?= $(BUILT)
 TARGET     ?= $(shell uname -m)-unknown-linux-musl
 ARCH       ?= $(shell dpkg --print-architecture 2>/dev/null)
 TO = $(DESTDIR)$(PREFIX)
 
 .PHONY: help build programs run-server run-agent run-manager demo drill test crypto stale check suite suites bench install uninstall static deb agent manager dist clean
+
+# What a newcomer runs prints only its results, not each command.
+.SILENT: build run-server run-agent run-manager demo test crypto install
 
 # BSD make runs this rule first, and GNU make ignores it.
 .BEGIN:
@@ -30,31 +34,40 @@ TO = $(DESTDIR)$(PREFIX)
 help: ## shows this list
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-12s %s\n", $$1, $$2}' Makefile
 	@echo "  The run-* commands pass ARGS='...' on to the program. Without ARGS, CONFIG and DATA, their files are in $(TRYOUT)."
+	@echo "  Without any variable, they use a quick, unoptimised build, as demo and test do."
 
 build: ## builds the three programs, optimised, in target/release
-	$(CARGO) build --profile $(PROFILE) --bins
+	$(BUILD)
 
 programs: build ## builds them, and prints their directory
-	@echo $(RELEASE)
+	@echo "$(BUILT)"
 
-run-server: build ## runs a test target: LISTEN=ADDR
-	$(RELEASE)/tcpmon-server $(if $(LISTEN),--listen $(LISTEN)) $(ARGS)
+# A first try shouldn't wait minutes for the optimiser. Whoever sets a variable may be monitoring in earnest.
+demo: PROFILE = quick
+run-server run-agent run-manager: PROFILE = $(if $(LISTEN)$(CONFIG)$(DATA)$(ARGS),release,quick)
+
+run-server: ## runs a test target: LISTEN=ADDR
+	$(BUILD)
+	"$(BUILT)/tcpmon-server" $(if $(LISTEN),--listen $(LISTEN)) $(ARGS)
 
 # Without options, run-agent and run-manager are a tryout, which must not touch the fleet file or data of a real setup.
 TRYOUT = target/tryout
 tryout = $(if $(ARGS)$(CONFIG)$(DATA),,mkdir -p $(TRYOUT) && cd $(TRYOUT) && STATE_DIRECTORY="$$PWD/$1")
 
-run-agent: build ## runs an agent: LISTEN=ADDR DATA=DIR
-	$(call tryout,agent) $(RELEASE)/tcpmon-agent $(if $(LISTEN),--listen $(LISTEN)) $(if $(DATA),--data $(DATA)) $(ARGS)
+run-agent: ## runs an agent: LISTEN=ADDR DATA=DIR
+	$(BUILD)
+	$(call tryout,agent) "$(BUILT)/tcpmon-agent" $(if $(LISTEN),--listen $(LISTEN)) $(if $(DATA),--data $(DATA)) $(ARGS)
 
-run-manager: build ## opens the manager's menu: CONFIG=FILE DATA=DIR; ARGS=serve runs the manager
-	$(call tryout,manager) $(RELEASE)/tcpmon-manager $(if $(ARGS)$(CONFIG)$(DATA),,--config fleet.json) $(ARGS) $(if $(CONFIG),--config $(CONFIG)) $(if $(DATA),--data $(DATA))
+run-manager: ## opens the manager's menu: CONFIG=FILE DATA=DIR; ARGS=serve runs the manager
+	$(BUILD)
+	$(call tryout,manager) "$(BUILT)/tcpmon-manager" $(if $(ARGS)$(CONFIG)$(DATA),,--config fleet.json) $(ARGS) $(if $(CONFIG),--config $(CONFIG)) $(if $(DATA),--data $(DATA))
 
-demo: build ## shows test targets on this machine in the live view; Enter ends it
-	sh tests/demo.sh $(RELEASE)
+demo: ## shows test targets on this machine in the live view; Enter ends it
+	$(BUILD)
+	sh tests/demo.sh "$(BUILT)"
 
 drill: build ## stops a test target and an agent, and times each alert; ARGS=MS adds tolerance for a busy machine
-	sh tests/drill.sh $(RELEASE) $(ARGS)
+	sh tests/drill.sh "$(BUILT)" $(ARGS)
 
 # The programs under test write and fsync constantly, so keep their data in memory, away from other disk traffic.
 # /dev/shm is skipped if it is too small (64 MB in Docker) or mounted noexec.
@@ -63,15 +76,18 @@ MEMORY = $(shell grep -q ' /dev/shm [^ ]* [^ ]*noexec' /proc/mounts 2>/dev/null 
 
 TESTS = $(if $(MEMORY),TMPDIR=$(MEMORY)) RUST_TEST_THREADS=8 $(CARGO) test
 LIBRARY_TESTS = $(TESTS) --profile unit --lib
-PROGRAM_TESTS = $(TESTS) --profile integration --test it
+PROGRAM_TESTS = $(TESTS) --profile quick --test it
 
 # The programs' tests mostly wait, so the library's tests are built meanwhile. Unlike a background job, a pipeline ends
-# with Ctrl-C. It ignores a failure of that build, which the next command then reports.
+# with Ctrl-C. It ignores a failure of that build, which the next command then reports. Each part runs even if an
+# earlier one has failed.
 test: ## runs all tests that need only Rust; ARGS= selects some
 	$(if $(ARGS),{ $(LIBRARY_TESTS) -- --list && $(PROGRAM_TESTS) -- --list; } | sh tests/filters.sh check $(ARGS))
-	nice $(CARGO) test --profile unit --lib --no-run --quiet | $(PROGRAM_TESTS) -- $(ARGS)
-	$(LIBRARY_TESTS) -- $(ARGS)
-	$(if $(ARGS),,$(MAKE) --no-print-directory crypto)
+	failed=; \
+	nice $(CARGO) test --profile unit --lib --no-run --quiet | $(PROGRAM_TESTS) -- $(ARGS) || failed=', programs'; \
+	$(LIBRARY_TESTS) -- $(ARGS) || failed="$$failed, library"; \
+	$(if $(ARGS),:,$(MAKE_COMMAND) --no-print-directory crypto) || failed="$$failed, cryptography"; \
+	[ -z "$$failed" ] || { echo "These tests failed: $${failed#, }" >&2; exit 1; }
 
 # Tests the cryptography again with the optimisation level of the small builds.
 crypto:
@@ -104,17 +120,15 @@ suites:
 bench: ## measures speed and memory, and shows the goals; ARGS= selects parts
 	$(CARGO) bench --bench figures -- $(ARGS)
 
-# Print only the result, not each command.
-.SILENT: install
 install: ## installs programs, manuals, completions and units: PREFIX= DESTDIR=
-	test -x $(BINS)/tcpmon-manager || { echo "install: no programs in $(BINS): run make build first"; exit 1; }
+	test -x "$(BINS)/tcpmon-manager" || { echo "install: no programs in $(BINS): run make build first"; exit 1; }
 	install -d $(TO)/bin $(TO)/share/man/man1 $(TO)/share/man/man5 $(TO)/share/doc/tcpmon/examples \
 	    $(TO)/share/bash-completion/completions $(TO)/share/zsh/site-functions $(TO)/share/fish/vendor_completions.d \
 	    $(DESTDIR)$(UNITDIR) $(DESTDIR)$(SYSCONFDIR)/tcpmon
 	umask 022 && sh docs/packaging/man.sh $(TO)/share/man
 	install -m 644 docs/packaging/completion.zsh $(TO)/share/zsh/site-functions/_tcpmon
 	for p in server agent manager; do \
-	    install -m 755 $(BINS)/tcpmon-$$p $(TO)/bin && \
+	    install -m 755 "$(BINS)/tcpmon-$$p" $(TO)/bin && \
 	    install -m 644 docs/packaging/completion.bash $(TO)/share/bash-completion/completions/tcpmon-$$p && \
 	    install -m 644 docs/packaging/completion.fish $(TO)/share/fish/vendor_completions.d/tcpmon-$$p.fish || exit 1; done
 	umask 022 && for p in agent manager; do [ -z '$(UNITDIR)' ] || sed 's#@BINDIR@#$(PREFIX)/bin#; s#@SYSCONFDIR@#$(SYSCONFDIR)#' \

@@ -1,11 +1,11 @@
 #!/bin/sh
 # Shows a few test targets on loopback in the live view:
-#   sh tests/demo.sh RELEASE_DIR
+#   sh tests/demo.sh PROGRAM_DIR
 # In a terminal, it runs until you press Enter. Otherwise it prints the first records as JSON lines. On exit, it stops
 # all programs and deletes their files.
 set -eu
 
-release=${1:?usage: sh tests/demo.sh RELEASE_DIR}
+programs=${1:?usage: sh tests/demo.sh PROGRAM_DIR}
 dir=$(mktemp -d "${TMPDIR:-/tmp}/tcpmon-demo.XXXXXX")
 pids=
 finish() {
@@ -23,7 +23,7 @@ server() {
     shift
     : >"$dir/$name"
     # Keep the server's log out of the live view.
-    "$release/tcpmon-server" --quiet --listen 127.0.0.1:0 "$@" >"$dir/$name" 2>"$dir/log" &
+    "$programs/tcpmon-server" --quiet --listen 127.0.0.1:0 "$@" >"$dir/$name" 2>"$dir/log" &
     pids="$pids $!"
     until address=$(sed -n 's/^listening on //p' "$dir/$name") && [ -n "$address" ]; do
         kill -0 $! 2>/dev/null || { cat "$dir/log" >&2 && exit 1; }
@@ -40,21 +40,21 @@ cat >"$dir/fleet.json" <<END
   "targets": [ "web $web", "mail $mail", "restarting $restarting", "printer 127.0.0.1:1",
                "router ping://127.0.0.1", "pihole dns://127.0.0.1:1/example.org", "backup heartbeat:1d" ] }
 END
-"$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$dir/data" --http 127.0.0.1:0 >"$dir/log" 2>&1 &
+"$programs/tcpmon-manager" serve --config "$dir/fleet.json" --data "$dir/data" --http 127.0.0.1:0 >"$dir/log" 2>&1 &
 pids="$pids $!"
-until "$release/tcpmon-manager" status --check --data "$dir/data" >/dev/null 2>&1; do
+until "$programs/tcpmon-manager" status --check --data "$dir/data" >/dev/null 2>&1; do
     kill -0 $! 2>/dev/null || { cat "$dir/log" >&2 && exit 1; }
     sleep 0.1 2>/dev/null || sleep 1
 done
 # Report a successful backup, as a job would. Without curl, the heartbeat keeps waiting for its first call.
 if command -v curl >/dev/null; then
-    url=$("$release/tcpmon-manager" status backup --data "$dir/data" | sed -n 's#.* \(http://[^ ]*\)/[$]?.*#\1#p')
+    url=$("$programs/tcpmon-manager" status backup --data "$dir/data" | sed -n 's#.* \(http://[^ ]*\)/[$]?.*#\1#p')
     curl -fs --noproxy '*' --retry 5 "$url" >/dev/null || :
 fi
 if [ -t 0 ] && [ -t 1 ]; then
-    "$release/tcpmon-manager" watch --data "$dir/data"
+    "$programs/tcpmon-manager" watch --data "$dir/data"
 else
-    "$release/tcpmon-manager" watch --data "$dir/data" | head -n 24
+    "$programs/tcpmon-manager" watch --data "$dir/data" | head -n 24
 fi
-command -v tcpmon-manager >/dev/null || echo "To install tcpmon: sudo make install" >&2
+command -v tcpmon-manager >/dev/null || echo "To install tcpmon: make build && sudo make install" >&2
 echo "To watch your own: tcpmon-manager watch NAME=HOST:PORT" >&2

@@ -1,4 +1,4 @@
-//! Tests the scripts that run the checks, with stand-ins for `make` and `cargo`.
+//! Tests the Makefile and the scripts that run the checks, with stand-ins for `make` and `cargo`.
 
 use std::fs;
 use std::path::Path;
@@ -13,7 +13,7 @@ const TEST_LIST: &str = "net::tls::accepts: test\nsim::repeats: test\n\n2 tests,
 /// Creates a checkout that has the real `scripts`, and the given other files.
 fn checkout(scripts: &[&str], files: &[(&str, &str)]) -> TempDir {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let dir = tempfile::tempdir().unwrap();
+    let dir = tempfile::Builder::new().prefix("my checkout").tempdir().unwrap();
     fs::create_dir_all(dir.path().join("tests/suites")).unwrap();
     fs::create_dir(dir.path().join(".ci")).unwrap();
     for script in scripts {
@@ -43,11 +43,12 @@ fn run_ci(args: &[&str], failing: &str) -> Finished {
     ];
     let dir = checkout(&[".ci/run"], &files);
     let script = r#"
-        make() { echo "test result: make $*"; [ "$*" != "$FAILING" ]; }
+        make() { echo "test result: make $*${TCPMON_BINS:+ with other programs}"; [ "$*" != "$FAILING" ]; }
         cargo() { :; }
         rustup() { :; }
         . .ci/run"#;
-    run(sh(&dir, &["-c", script, ".ci/run"]).args(args).env("FAILING", failing))
+    let mut ci = sh(&dir, &["-c", script, ".ci/run"]);
+    run(ci.args(args).env("FAILING", failing).env_remove("TCPMON_BINS"))
 }
 
 #[test]
@@ -67,8 +68,13 @@ fn the_last_line_of_ci_accounts_for_every_step() {
         let done = run_ci(args, failing);
         assert_eq!(done.code(code).stdout.lines().last(), Some(expected), "{done}");
     }
-    run_ci(&[], "").stdout_has("summary\ntest result: make test\n");
     run_ci(&["dist", "sock"], "").code(2).stderr_has("unknown part 'sock'");
+}
+
+#[test]
+fn ci_runs_make_test_as_the_readme_gives_it() {
+    run_ci(&[], "").stdout_has("summary\ntest result: make test\n");
+    run_ci(&["optimised"], "").stdout_has("make test with other programs\n");
 }
 
 #[test]
@@ -125,6 +131,68 @@ fn stale_filters_and_paths_are_found_without_running_the_suite() {
         match problem {
             None => done.code(0),
             Some(problem) => done.code(1).stderr_has("suites/one.sh: ").stderr_has(problem),
+        };
+    }
+}
+
+/// Runs the Makefile with a `cargo` whose programs print their profile, and whose tests fail if they
+/// are selected by `failing`. Only Linux is sure to call GNU make `make`.
+#[cfg(target_os = "linux")]
+fn make(args: &[&str], failing: &str) -> Finished {
+    let cargo = r#"
+        case $1 in
+        metadata) echo "{\"target_directory\":\"$PWD/target\"}" ;;
+        build)
+            mkdir -p "target/$3"
+            for program in server agent manager; do ln -s "$PWD/program" "target/$3/tcpmon-$program"; done ;;
+        test) echo "ran $*"; [ "$4" != "$FAILING" ] ;;
+        esac"#;
+    let files = [
+        ("cargo", cargo),
+        ("program", "#!/bin/sh\nbasename \"${0%/*}\""),
+        ("tests/demo.sh", "\"$1/tcpmon-manager\""),
+    ];
+    let dir = checkout(&["Makefile"], &files);
+    // Copying in a child process avoids ETXTBSY, which a file written by this process can cause.
+    let script = r#"mv program text && install text program && exec make "$@""#;
+    let mut make = sh(&dir, &["-c", script, "make", "CARGO=sh cargo", "MAKE_COMMAND=echo ran"]);
+    // Don't inherit the variables of the `make test` that runs this test.
+    for name in ["MAKEFLAGS", "MAKELEVEL", "LISTEN", "CONFIG", "DATA", "ARGS", "PROFILE"] {
+        make.env_remove(name);
+    }
+    run(make.args(args).env("FAILING", failing))
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_first_try_uses_the_quick_build_and_prints_no_commands() {
+    for (args, profile) in [
+        (&["demo"][..], "quick"),
+        (&["run-server"], "quick"),
+        (&["run-agent"], "quick"),
+        (&["run-manager"], "quick"),
+        (&["run-server", "LISTEN=127.0.0.1:0"], "release"),
+        (&["run-agent", "DATA=data"], "release"),
+        (&["run-manager", "CONFIG=fleet.json"], "release"),
+        (&["run-manager", "ARGS=serve"], "release"),
+        (&["demo", "PROFILE=dist"], "dist"),
+    ] {
+        assert_eq!(make(args, "").code(0).stdout, format!("{profile}\n"), "{args:?}");
+    }
+    assert!(make(&["programs"], "").code(0).stdout.ends_with("/target/release\n"));
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn make_test_runs_every_part_and_names_those_that_failed() {
+    for (failing, part) in [("", None), ("--test", Some("programs")), ("--lib", Some("library"))] {
+        let done = make(&["test"], failing);
+        done.stdout_has("ran test --profile quick --test it --\n")
+            .stdout_has("ran test --profile unit --lib --\n")
+            .stdout_has("crypto\n");
+        match part {
+            None => done.code(0),
+            Some(part) => done.code(2).stderr_has(&format!("These tests failed: {part}\n")),
         };
     }
 }
