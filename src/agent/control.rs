@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::{Agent, lock};
+use super::{Agent, join, lock};
 use crate::base::error::{Error, Result};
 use crate::base::json::document;
 use crate::base::text;
@@ -14,11 +14,27 @@ use crate::sys::files;
 
 /// The request for full statistics as JSON.
 const JSON: &str = "status --json";
+/// The requests for the agent's [`Readiness`], without and with the need for an HTTP server.
+const READINESS: &str = "readiness";
+const HTTP_READINESS: &str = "readiness with http";
+
+/// How far a service has got towards what `up` wants of it. It is sent as its number.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Readiness {
+    /// The agent isn't running, or has started before it got its key or its HTTP server.
+    NeedsRestart = 0,
+    Disconnected = 1,
+    Connected = 2,
+}
 
 /// Starts serving the control socket in `dir` in the background.
 pub fn listen(agent: &Arc<Agent>, dir: &Path) -> Result<()> {
     let agent = Arc::clone(agent);
+    let own_dir = dir.to_path_buf();
     control_socket::serve(dir, 1, move |request| match request {
+        READINESS | HTTP_READINESS => {
+            Ok((readiness(&agent, &own_dir, request == HTTP_READINESS) as u8).to_string())
+        }
         JSON => Ok(json_line(&agent)),
         _ => Ok(status_text(&agent)),
     })
@@ -33,6 +49,28 @@ pub fn query_status(dir: &Path, as_json: bool) -> Result<String> {
     // Escape control characters in the response. It is untrusted, because anyone who can write to
     // `dir` could have replaced the socket.
     Ok(text::escape_lines(&String::from_utf8_lossy(&status)))
+}
+
+pub(super) fn query_readiness(dir: &Path, needs_http: bool) -> Readiness {
+    let request = if needs_http { HTTP_READINESS } else { READINESS };
+    match control_socket::CONTROL_REQUEST.run(dir, request.as_bytes()).ok().flatten().as_deref() {
+        Some(b"1") => Readiness::Disconnected,
+        Some(b"2") => Readiness::Connected,
+        _ => Readiness::NeedsRestart,
+    }
+}
+
+fn readiness(agent: &Agent, dir: &Path, needs_http: bool) -> Readiness {
+    let saved_key = join::saved_key(dir).filter(|_| join::has_address(dir));
+    let lacks_key = saved_key
+        .is_some_and(|saved| agent.keys.iter().flatten().all(|key| key.id() != saved.id()));
+    if lacks_key || (needs_http && agent.http_address.get().is_none()) {
+        Readiness::NeedsRestart
+    } else if lock(&agent.managers).links().any(|(_, is_connected)| is_connected) {
+        Readiness::Connected
+    } else {
+        Readiness::Disconnected
+    }
 }
 
 /// Returns the error for when no agent is running, with a hint on how to start or reach one.

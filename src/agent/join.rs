@@ -10,15 +10,15 @@ use std::process::ExitCode;
 use crate::base::error::{Error, ErrorKind, Result};
 use crate::base::text::encoding;
 use crate::base::units::{AddressScope, HostPort};
-use crate::model::Id;
 use crate::model::invitation::Invitation;
 use crate::model::key::Key;
+use crate::model::{Id, Name};
 use crate::net::link::channel::{self, LocalEndpoint};
 use crate::net::link::protocol::Role;
 use crate::net::resolve::Resolver;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
-use crate::sys::files::{self, StateFile};
+use crate::sys::files::{self, FileOperation, StateFile};
 use crate::sys::log;
 
 const KEY_FILE: &str = "manager.key";
@@ -28,7 +28,7 @@ const ADDRESS_FILE: &str = "manager.address";
 const ADDRESS_BYTES_MAX: usize = 1024;
 /// Maximum number of positional arguments. A pasted invitation may be split into several words, and
 /// may include the command itself.
-const WORDS_MAX: usize = 8;
+pub(super) const WORDS_MAX: usize = 8;
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-agent join",
@@ -70,12 +70,12 @@ fn reject_if_meant_for_service(dir: &Path) -> Result<()> {
         return Ok(());
     }
     Err(Error::new(format!(
-        "the agent here is a service, and the invitation is still unused: to join with the service, run sudo ./install.sh agent 'tcpmon:...', or stop it and repeat this with sudo and --no-run --data /var/lib/tcpmon-agent; to run a second agent, add --data {}",
+        "the agent here is a service, and the invitation is still unused: to join with the service, run sudo tcpmon-agent up 'tcpmon:...'; to run a second agent, add --data {}",
         files::display_path(dir)
     )))
 }
 
-fn invitation(args: &Args) -> Result<Invitation, EarlyExit> {
+pub(super) fn invitation(args: &Args) -> Result<Invitation, EarlyExit> {
     if args.positionals().is_empty() {
         return Err(EarlyExit::Usage("the invitation is missing".into()));
     }
@@ -91,10 +91,27 @@ fn join(dir: &Path, invitation: &Invitation) -> Result<()> {
     files::ensure_dir(dir)?;
     let _lock = files::try_lock(dir)?.ok_or_else(|| {
         Error::new(format!(
-            "an agent is already running on {}: stop it first, or use a different --data; for a service, run sudo systemctl stop tcpmon-agent first, or ./install.sh agent 'tcpmon:...' instead",
+            "an agent is already running on {}: stop it first, or use a different --data; for a service, run sudo tcpmon-agent up 'tcpmon:...' instead",
             files::display_path(dir)
         ))
     })?;
+    redeem(dir, invitation).map_err(|error| explain_rejection(error, dir, invitation))
+}
+
+/// Like [`join`], but an agent may be running, and keeps its old key until it is restarted. The input
+/// is the invitation. The output is `None` if it is spent, and this host has joined under its name.
+pub(super) const JOIN: FileOperation = FileOperation("@join", |dir, input| {
+    let invitation = String::from_utf8_lossy(input).parse()?;
+    let _lock = files::try_lock(dir)?;
+    let Err(error) = redeem(dir, &invitation) else { return Ok(Some(Vec::new())) };
+    if error.kind() == ErrorKind::AuthenticationFailed && has_joined_as(dir, &invitation.agent) {
+        return Ok(None);
+    }
+    Err(explain_rejection(error, dir, &invitation))
+});
+
+/// Exchanges the invitation for a permanent key, and saves that key and the manager's address.
+fn redeem(dir: &Path, invitation: &Invitation) -> Result<()> {
     let me = LocalEndpoint {
         identity: &files::load_or_create_identity(dir)?,
         role: Role::Agent,
@@ -102,8 +119,7 @@ fn join(dir: &Path, invitation: &Invitation) -> Result<()> {
         instance: Id(clock::random()),
     };
     let keys = Some(vec![invitation.key.clone()]);
-    let channel = channel::dial(&Resolver::default(), &invitation.manager, keys, &mut 0, &me);
-    let channel = channel.map_err(|error| explain_rejection(error, dir, invitation))?;
+    let channel = channel::dial(&Resolver::default(), &invitation.manager, keys, &mut 0, &me)?;
     let key = Key::new(invitation.agent.clone(), channel.session_secret);
     files::replace(&dir.join(KEY_FILE), key.line().as_bytes())?;
     address_file(dir).save_bytes(format!("{}\n", invitation.manager).as_bytes())
@@ -138,8 +154,7 @@ fn explain_rejection(error: Error, dir: &Path, invitation: &Invitation) -> Error
         _ => return error,
     }
     let Invitation { manager, agent, .. } = invitation;
-    let keys = files::read_keys(&dir.join(KEY_FILE)).unwrap_or_default();
-    if keys.iter().any(|key| key.agent.as_ref() == Some(agent)) {
+    if has_joined_as(dir, agent) {
         let is_default = files::data_dir("agent", None).is_ok_and(|default| default == *dir);
         let data_option = if is_default {
             String::new()
@@ -153,6 +168,20 @@ fn explain_rejection(error: Error, dir: &Path, invitation: &Invitation) -> Error
     Error::new(format!(
         "the manager at {manager} refuses this invitation: it was used, replaced or revoked, or is older than a day; each agent needs its own, so run tcpmon-manager invite NAME there"
     ))
+}
+
+/// Returns the key that the last `join` saved in `dir`, if there is one.
+pub(super) fn saved_key(dir: &Path) -> Option<Key> {
+    files::read_keys(&dir.join(KEY_FILE)).ok()?.pop()
+}
+
+fn has_joined_as(dir: &Path, agent: &Name) -> bool {
+    saved_key(dir).is_some_and(|key| key.agent.as_ref() == Some(agent))
+}
+
+/// Returns whether `dir` holds the address of a manager that the agent has joined.
+pub(super) fn has_address(dir: &Path) -> bool {
+    files::exists(&dir.join(ADDRESS_FILE))
 }
 
 /// The manager that an agent has joined, and the file that holds the agent's key.

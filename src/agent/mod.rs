@@ -20,6 +20,7 @@ mod rollbacks;
 mod routine;
 mod run_log;
 mod spool;
+mod up;
 
 use std::ffi::OsString;
 use std::fmt;
@@ -64,12 +65,15 @@ const JOIN_HINT: &str = "run tcpmon-manager invite NAME on the manager's host";
 const CONNECTIONS_MAX: usize = connection_limiter::THREADS_MAX + 2 * known_managers::MANAGERS_MAX;
 
 /// The program and its subcommands, for generating man pages and shell completions.
-pub const PROGRAMS: &[&Program] = &[&PROGRAM, &plugin::PROGRAM, &join::PROGRAM];
+pub const PROGRAMS: &[&Program] = &[&PROGRAM, &plugin::PROGRAM, &join::PROGRAM, &up::PROGRAM];
 
 /// Runs the program. `args` excludes the program name.
 pub fn main(mut args: Vec<OsString>) -> ExitCode {
     child_process::hand_process_one_to_shell();
-    files::handle_delegation(&mut args, &[control_socket::CONTROL_REQUEST]);
+    files::handle_delegation(
+        &mut args,
+        &[control_socket::CONTROL_REQUEST, join::JOIN, files::STORE_SECRET],
+    );
     if let Some(plugin) = plugin::plugin() {
         return plugin::main(&plugin, args);
     }
@@ -77,6 +81,7 @@ pub fn main(mut args: Vec<OsString>) -> ExitCode {
         Some(word @ ("help" | "status")) => args[0] = format!("--{word}").into(),
         Some("check") => return plugin::main("tcp", args.split_off(1)),
         Some("join") => return join::main(args.split_off(1), run_joined),
+        Some("up") => return up::main(args.split_off(1)),
         _ => {}
     }
     cli::run(&PROGRAM, args, |args| {

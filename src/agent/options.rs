@@ -35,6 +35,7 @@ pub const PROGRAM: Program = Program {
     name: "tcpmon-agent",
     about: "Probes TCP targets on a schedule and stores every result until its managers have it.",
     usage: &[
+        "tcpmon-agent up ['tcpmon:...'] [--share]",
         "tcpmon-agent join 'tcpmon:...' [--data DIR] [--no-run]",
         "tcpmon-agent [--listen ADDR] [--key-file FILE] [--data DIR] [options]",
         "tcpmon-agent --manager HOST:PORT [--key-file FILE] [--data DIR] [options]",
@@ -75,7 +76,7 @@ pub const PROGRAM: Program = Program {
         "--status  print the status of the running agent and exit",
         "--json  with --status: print all statistics as one line of JSON",
     ],
-    more: "Commands (each with --help):\n  join      join a manager; tcpmon-manager invite NAME on its host prints the command\n  check     run one probe, with the options and exit codes of check_tcp",
+    more: "Commands (each with --help):\n  up        start the installed service, and join a manager with it\n  join      join a manager, and run in this terminal\n  check     run one probe, with the options and exit codes of check_tcp",
     free_max: 0,
 };
 

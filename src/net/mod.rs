@@ -16,6 +16,7 @@ pub mod listen;
 pub(crate) mod ping;
 pub(crate) mod position;
 pub mod resolve;
+pub(crate) mod service_plan;
 pub mod stream;
 pub mod tls;
 pub(crate) mod trust_cache;

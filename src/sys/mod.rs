@@ -1,5 +1,5 @@
 //! The interface to the operating system, apart from the network: the clock, threads, the log,
-//! files, the journal, child processes, the terminal and the command line.
+//! files, the journal, child processes, services, the terminal and the command line.
 
 pub(crate) mod boot_time;
 pub(crate) mod budget;
@@ -12,5 +12,6 @@ pub mod journal;
 pub mod line_reader;
 pub mod log;
 pub mod notifier;
+pub(crate) mod service;
 pub mod terminal;
 pub mod threads;

@@ -120,12 +120,18 @@ fn add_invited_agent(
         let _ = writeln!(io::stderr(), "{warning}");
     }
 
-    let mut out = join_command(invitation) + "\n";
-    if io::stdout().is_terminal() {
-        out += &format!("\nRun this on {name}. It works once, within a day.\n");
-        out += &public_address_hint(invitation).unwrap_or_default();
+    let join = join_command(invitation);
+    if !io::stdout().is_terminal() {
+        return Ok(join + "\n");
     }
-    Ok(out)
+    let hint = public_address_hint(invitation).unwrap_or_default();
+    Ok(format!(
+        "Install tcpmon on {name}, and run this there:\n\n\
+         sudo tcpmon-agent up '{invitation}'\n\n\
+         Or, to run the agent in a terminal instead of as a service:\n\n\
+         {join}\n\n\
+         The invitation works once, within a day.\n{hint}"
+    ))
 }
 
 /// Returns a hint for the user if the manager's address in the invitation is unreachable from other

@@ -52,12 +52,13 @@ pub(crate) use limits::process_limits;
 pub use lock::{CONTROL_SOCKET, DirLock, is_locked, lock, still_locks, try_lock};
 pub use mount_watch::{check_dir_identity, watch_data_dir};
 pub use procfs::{boot_id, open_files_limit, uptime_ms, write_process_metrics};
+pub(crate) use run_as_owner::is_root;
 pub use run_as_owner::{FileOperation, Owner, command_line_with, handle_delegation, is_trusted};
 pub(crate) use secret::read_private;
 pub use secret::{KeyFile, KeyHolder, random_secret, read_keys, write_keys};
 pub(crate) use state_file::StateFile;
 pub use temp_dir::TempDir;
-pub(crate) use token::{read_password, token_instructions, write_password};
+pub(crate) use token::{STORE_SECRET, read_password, token_instructions, write_password};
 pub use token::{read_token, read_url};
 
 /// Reads a whole file. Fails if it is larger than `max` bytes, without reading the excess.

@@ -23,6 +23,7 @@ use crate::sys::threads::{self, STACK_BYTES, Thread};
 
 #[cfg(not(unix))]
 use non_unix as system;
+pub(crate) use system::is_root;
 pub use system::is_trusted;
 #[cfg(unix)]
 use unix as system;
@@ -279,6 +280,10 @@ mod unix {
         Ok(File::from(OwnedFd::from(socket)).metadata()?.uid())
     }
 
+    pub(crate) fn is_root() -> bool {
+        uid().is_ok_and(|uid| uid == 0)
+    }
+
     /// Returns whether it is safe to use a file that the user did not name explicitly.
     ///
     /// The file must belong to the current user, root or the user who invoked `sudo`; otherwise it
@@ -304,7 +309,7 @@ mod unix {
         /// Symbolic links are followed as the kernel would follow them, until one is reached that a
         /// non-root user can replace.
         pub fn controlling(path: &Path) -> Option<Owner> {
-            if uid().ok()? != 0 {
+            if !is_root() {
                 return None;
             }
             // Keep the unresolved path components on a stack, with the next one on top.
@@ -395,6 +400,10 @@ mod unix {
 #[cfg(not(unix))]
 mod non_unix {
     use super::*;
+
+    pub(crate) fn is_root() -> bool {
+        false
+    }
 
     pub fn is_trusted(_: &Path) -> bool {
         true

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use super::secret::{install_command, read_private};
-use super::{sync_parent, write_new};
+use super::{FileOperation, exists, read_prefix, replace, sync_parent, write_new};
 use crate::base::error::{Context, Error, Result};
 use crate::base::secret::Secret;
 use crate::base::text::encoding;
@@ -65,6 +65,16 @@ pub(crate) fn write_password(path: &Path, password: &[u8]) -> Result<()> {
         .and_then(|()| sync_parent(path))
         .context(|| format!("write password file {}", path.display()))
 }
+
+/// Atomically writes a secret to a new file that only its owner can access. An existing file is kept,
+/// and the output is `None` if it holds another secret.
+pub(crate) const STORE_SECRET: FileOperation = FileOperation("@store-secret", |path, secret| {
+    let line = [secret, b"\n"].concat();
+    if !exists(path) {
+        replace(path, &line)?;
+    }
+    Ok(read_prefix(path, line.len()).is_ok_and(|stored| stored == line).then(Vec::new))
+});
 
 /// Reads a webhook URL from a file.
 ///

@@ -1,0 +1,96 @@
+//! `tcpmon-agent up`, which joins a manager on behalf of the installed service, and starts that
+//! service.
+
+use std::ffi::OsString;
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use super::control::{self, Readiness};
+use super::{JOIN_HINT, join, options};
+use crate::base::error::{Error, Result};
+use crate::model::invitation::Invitation;
+use crate::net::listen;
+use crate::net::service_plan::ServicePlan;
+use crate::sys::cli::{self, Args, EarlyExit, Program};
+use crate::sys::files;
+use crate::sys::service::{self, Service};
+
+/// How long to wait for a connection without an invitation. The manager may well be unreachable then,
+/// as during an upgrade.
+const RECONNECT_WAIT: Duration = Duration::from_secs(5);
+
+pub(super) const PROGRAM: Program = Program {
+    name: "tcpmon-agent up",
+    about: "Starts the installed service, now and at boot, and joins the manager that created the \
+            invitation.",
+    usage: &["tcpmon-agent up ['tcpmon:...'] [--share]"],
+    opts: &["--share  let the jobs of this site check in, on port 65430"],
+    more: "This needs root, and systemd or OpenRC. It is safe to repeat.",
+    free_max: join::WORDS_MAX,
+};
+
+pub(super) fn main(args: Vec<OsString>) -> ExitCode {
+    cli::run(&PROGRAM, args, |args| up(&args).map(|()| ExitCode::SUCCESS))
+}
+
+fn up(args: &Args) -> Result<(), EarlyExit> {
+    let invitation = match args.positionals() {
+        [] => None,
+        _ => Some(join::invitation(args)?),
+    };
+    let foreground_command = match &invitation {
+        Some(invitation) => format!("tcpmon-agent join '{}'", invitation.line()),
+        None => "tcpmon-agent".to_string(),
+    };
+    let service = Service::find("tcpmon-agent", &foreground_command)?;
+    let is_shared = args.flag("--share");
+    let plan = ServicePlan::new(&service, &options::PROGRAM, "", is_shared)?;
+    if let Some(invitation) = &invitation {
+        if plan.has_option("--insecure") {
+            let file = service.options_file.display();
+            return Err(Error::new(format!("to join, remove --insecure from {file}")).into());
+        }
+        join_for_service(&plan.data, invitation)?;
+    }
+
+    let readiness = || control::query_readiness(&plan.data, is_shared);
+    plan.carry_out(&|| readiness() != Readiness::NeedsRestart)?;
+    if let Some(address) = plan.http_address().filter(|_| is_shared) {
+        let address = listen::advertised_address(address);
+        cli::print(&format!(
+            "jobs can check in at http://{address}/, without HTTPS; tcpmon-manager status NAME \
+             prints a job's URL\n"
+        ));
+    }
+
+    let is_connected = || readiness() == Readiness::Connected;
+    let log = service.log_command();
+    let limit = if invitation.is_some() { service::WAIT_MAX } else { RECONNECT_WAIT };
+    if !join::has_address(&plan.data) && !is_connected() {
+        cli::print(&format!("\nTo join a manager, {JOIN_HINT}.\n"));
+    } else if service::wait_until(limit, &is_connected) {
+        cli::print(
+            "connected to the manager\n\nNext, add this site's devices there: sudo tcpmon-manager add NAME=HOST --group GROUP\n",
+        );
+    } else if invitation.is_some() {
+        return Err(
+            Error::new(format!("it has not connected yet, and keeps trying: see {log}")).into()
+        );
+    } else {
+        cli::print(&format!("it has not connected yet, and keeps trying: see {log}\n"));
+    }
+    Ok(())
+}
+
+/// Joins with the service's data directory. The service may be running, and is left alone.
+fn join_for_service(data: &Path, invitation: &Invitation) -> Result<()> {
+    let Invitation { agent, manager, .. } = invitation;
+    // The service takes over a directory that it doesn't own yet when it starts.
+    files::ensure_dir(data)?;
+    cli::print(&match join::JOIN.run(data, invitation.line().as_bytes())? {
+        Some(_) => format!("joined the manager at {manager} as {agent}\n"),
+        None => format!("this host has already joined as {agent}\n"),
+    });
+    Ok(())
+}
