@@ -24,6 +24,10 @@ there() { ssh -o ControlMaster=auto -o ControlPersist=yes -o "ControlPath=$dir/%
 trap 'there -q -O exit "$host" 2>/dev/null || :; rm -rf "$dir"' EXIT
 
 machine=$(there "$host" "uname -sm")
+# Choose by the system, not by its kernel: the 32-bit Raspberry Pi OS has a 64-bit kernel on a Pi 4 or 5.
+case $machine/$(there "$host" "getconf LONG_BIT 2>/dev/null || :") in
+"Linux aarch64/32" | "Linux armv8l/"*) machine="Linux armv7l" ;;
+esac
 case $machine in
 "Linux x86_64") target=x86_64-unknown-linux-musl ;;
 "Linux aarch64") target=aarch64-unknown-linux-musl ;;
