@@ -4,6 +4,7 @@
 pub mod crc32;
 pub mod crypto;
 pub mod error;
+pub(crate) mod hint;
 pub(crate) mod html;
 pub mod json;
 pub mod keyword;

@@ -228,7 +228,8 @@ impl Shared {
         let dialled = channel::dial(&self.resolver, &address, None, &mut 0, &self.me());
         let mut channel = dialled.ok()?;
         let _ = channel.reader.wait(clock::mono().after(FIRST_KEEPALIVE_TIMEOUT), "agent");
-        channel.refuse("the menu only wanted to know whether this agent already has a manager");
+        // Give no reason, so that the agent has nothing to log.
+        channel.refuse("");
         let message = Message::parse(channel.reader.line()).ok()?;
         let Message::Beat { status: Some(status), .. } = message else { return None };
         let empty_config_hash = protocol::content_hash(&config::agent_config_json(&[]));

@@ -1,6 +1,78 @@
-//! The environment variables to which a configuration can refer.
+//! The environment in which this program was started: its variables, and the way to run it again.
+
+use std::env;
+use std::path::{self, Path};
+
+use crate::base::hint::{self, Invocation};
+use crate::sys::cli::{Args, Program};
+use crate::sys::files;
 
 /// Returns the value of a variable, or `None` if it is unset or not valid Unicode.
 pub(crate) fn variable(name: &str) -> Option<String> {
-    std::env::var(name).ok()
+    env::var(name).ok()
+}
+
+/// Registers how the user can run each of `programs`, for use in [hints](hint).
+///
+/// `role` is `manager` or `agent`. Every command keeps the data directory, and `keeps` says which
+/// other options of `args` it keeps. Paths become absolute, because the user's shell may be in
+/// another directory.
+pub(crate) fn register_commands(
+    role: &str,
+    args: &Args,
+    programs: impl Iterator<Item = &'static Program>,
+    keeps: impl Fn(&Program, &str) -> bool,
+) {
+    let name = format!("tcpmon-{role}");
+    let executable = executable(&name);
+    let data = special_data_dir(role, args);
+    let mut invocations = Vec::new();
+    for program in programs {
+        let mut options = Vec::new();
+        for option in program.options() {
+            let given = args.get(option.name).filter(|_| keeps(program, option.name));
+            let value = match (option.value, given) {
+                _ if option.name == "--data" && data.is_some() => data.clone(),
+                ("DIR", _) | (_, None) => continue,
+                ("", _) => None,
+                ("FILE", Some(file)) => Some(absolute(file.as_ref())),
+                (_, Some(value)) => Some(value.to_string()),
+            };
+            options.push((option.name, value));
+        }
+        let start = program.name.replacen(&name, &executable, 1);
+        invocations.push(Invocation { name: program.name, start, options });
+    }
+    hint::register(invocations);
+}
+
+/// Returns the words that run this program: `name` if the shell finds this very file by that name,
+/// and otherwise its path. They include `sudo` if that has started the program.
+fn executable(name: &str) -> String {
+    let file_name = format!("{name}{}", env::consts::EXE_SUFFIX);
+    let dirs = env::var_os("PATH").unwrap_or_default();
+    let mut candidates = env::split_paths(&dirs).map(|dir| dir.join(&file_name));
+    let installed = candidates.find(|path| files::is_executable(path));
+    let word = match env::current_exe() {
+        Ok(own) if !installed.is_some_and(|path| is_same(&path, &own)) => absolute(&own),
+        _ => name.to_string(),
+    };
+    let by_sudo = variable("SUDO_COMMAND").is_some_and(|command| command.contains(name));
+    format!("{}{}", if by_sudo { "sudo " } else { "" }, hint::quote(&word))
+}
+
+/// Returns the data directory, unless a command would find it without `--data`.
+fn special_data_dir(role: &str, args: &Args) -> Option<String> {
+    let is_chosen = args.flag("--data") || variable("STATE_DIRECTORY").is_some();
+    let dir = files::data_dir(role, args.get("--data")).ok().filter(|_| is_chosen)?;
+    let is_service = files::service_dir(role).is_some_and(|service| is_same(&service, &dir));
+    (!is_service).then(|| absolute(&dir))
+}
+
+fn is_same(first: &Path, second: &Path) -> bool {
+    first.canonicalize().is_ok_and(|first| second.canonicalize().is_ok_and(|it| it == first))
+}
+
+fn absolute(path: &Path) -> String {
+    path::absolute(path).as_deref().unwrap_or(path).display().to_string()
 }

@@ -157,7 +157,7 @@ fn commands_work_at_both_prompts_of_the_menu() {
         ("set group:shop", "agents = pi"),
     ] {
         menu.send(line);
-        menu.stdout.line_where(expected, |said| said.contains(expected) && !said.starts_with("> "));
+        menu.stdout.line_where(expected, |said| said.contains(expected) && !said.contains("> "));
     }
     menu.finish().code(0);
 }

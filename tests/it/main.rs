@@ -16,6 +16,8 @@ mod guest;
 mod guide;
 mod heartbeats;
 mod help;
+#[cfg(unix)]
+mod hints;
 mod history;
 mod http_checks;
 mod identity;

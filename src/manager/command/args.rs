@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::base::error::{Error, Result};
+use crate::base::hint;
 use crate::base::time_zone::Zone;
 use crate::manager::command::control_client::{self, FLEET_FILE, LOAD, SERVICE_FLEET_FILE};
 use crate::manager::fleet_file::{self, READ};
@@ -215,8 +216,8 @@ pub fn startup_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
     // with a hint to use `sudo`. Prefer that hint to the general message below.
     data_dir(args).map_err(EarlyExit::Failed)?;
     Err(EarlyExit::Usage(format!(
-        "no fleet file: create one with tcpmon-manager add NAME=HOST:PORT, or name one with \
-         --config{}",
+        "no fleet file: create one with {}, or name one with --config{}",
+        hint::manager("add NAME=HOST:PORT"),
         control_client::service_hint("")
     )))
 }

@@ -6,6 +6,7 @@
 use std::path::Path;
 
 use crate::base::error::{Error, Result};
+use crate::base::hint;
 use crate::base::json::Field;
 use crate::base::text;
 use crate::manager::fleet_file::{READ, absolute_path};
@@ -18,6 +19,8 @@ use crate::sys::files::{self, Account, Owner};
 pub const FLEET_FILE: &str = "fleet.json";
 /// The fleet file of a manager that is installed as a service.
 pub const SERVICE_FLEET_FILE: &str = "/etc/tcpmon/fleet.json";
+
+const SERVE: &str = "tcpmon-manager serve";
 
 /// The group ID with which systemd 257 and later show the files of a service with a dynamic user.
 const NOBODY_GID: u32 = 65_534;
@@ -81,7 +84,8 @@ pub fn send_request_or_fail(data: &Path, words: &[&str]) -> Result<String> {
 
 /// Returns a "no manager is running" error, with a hint on how to start or reach one.
 pub fn not_running(data: &Path) -> Error {
-    let controls_service = files::is_writable(SERVICE_FLEET_FILE.as_ref());
+    let controls_service =
+        files::is_writable(SERVICE_FLEET_FILE.as_ref()) && !hint::needs_data_option(SERVE);
     let path = if controls_service { SERVICE_FLEET_FILE } else { FLEET_FILE };
     let log_hint = "; if it stops again, see its log (with systemd: journalctl -u tcpmon-manager)";
     let service_hint = if controls_service { log_hint.into() } else { service_hint("") };
@@ -90,12 +94,14 @@ pub fn not_running(data: &Path) -> Error {
     Error::new(format!("no manager is running on {data}: start one with {command}{service_hint}"))
 }
 
-/// Returns the shell command that starts a manager with the given fleet file.
+/// Returns the shell command that starts a manager with the given fleet file and the options in use.
 pub fn start_command(path: &Path) -> String {
     match path.to_str() {
-        Some(SERVICE_FLEET_FILE) => files::service_start_command("manager"),
-        Some(FLEET_FILE) => "tcpmon-manager serve".into(),
-        _ => format!("tcpmon-manager serve --config {}", path.display()),
+        Some(SERVICE_FLEET_FILE) if !hint::needs_data_option(SERVE) => {
+            files::service_start_command("manager")
+        }
+        Some(FLEET_FILE) => hint::command(SERVE, &[]),
+        _ => hint::command(SERVE, &["--config", &absolute_path(path).to_string_lossy()]),
     }
 }
 
@@ -127,11 +133,8 @@ pub(super) fn recreate_command(copy: &Path, path: &Path) -> String {
     format!("sudo install {access} {} {}", shell_word(copy), shell_word(path))
 }
 
-/// Quotes `path` for a shell, if it needs that.
 fn shell_word(path: &Path) -> String {
-    let text = absolute_path(path).display().to_string();
-    let is_plain = text.chars().all(|char| char.is_alphanumeric() || "/._-".contains(char));
-    if is_plain { text } else { format!("'{}'", text.replace('\'', "'\\''")) }
+    hint::quote(&absolute_path(path).to_string_lossy())
 }
 
 /// Returns a hint that shows how to run the current command against the installed manager service,

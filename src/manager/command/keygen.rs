@@ -5,6 +5,7 @@
 use std::path::Path;
 
 use crate::base::error::{Error, Result};
+use crate::base::hint;
 use crate::base::text;
 use crate::model::Name;
 use crate::model::key::{self, Key, Rights};
@@ -77,7 +78,8 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         ),
         Some(agent) => format!(
             "{file}: the key of agent {agent}, {ids}\n\
-             move it to the agent's host, and run there: tcpmon-agent --key-file {file}\n"
+             move it to the agent's host, and run there: tcpmon-agent --key-file {}\n",
+            hint::quote(&file.to_string())
         ),
     })
 }
@@ -89,7 +91,10 @@ fn derive_agent_keys(agent: &Name, master: Option<&str>) -> Result<Vec<Key>> {
     let path = Path::new(master.unwrap_or(MASTER_FILE));
     let file = path.display();
     if !path.exists() {
-        let message = format!("key file {file}: no such file; run tcpmon-manager keygen");
+        let message = format!(
+            "key file {file}: no such file; run {}",
+            hint::command("tcpmon-manager keygen", &["--out", &file.to_string()])
+        );
         return Err(Error::new(message));
     }
     let masters = files::read_keys(path)?;

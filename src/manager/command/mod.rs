@@ -36,7 +36,7 @@ use std::process::ExitCode;
 use crate::base::text;
 use crate::sys::child_process;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
-use crate::sys::files;
+use crate::sys::{environment, files};
 use editor::FleetEditor;
 
 #[cfg(not(test))]
@@ -114,9 +114,22 @@ pub fn main(mut args: Vec<OsString>) -> ExitCode {
     }
 
     cli::run(program, args, |args| {
+        register_commands(&args);
         cli::print(&command(&args)?);
         Ok(ExitCode::SUCCESS)
     })
+}
+
+/// Makes the commands in hints keep the options of this command line that matter to them.
+fn register_commands(args: &Args) {
+    let programs = COMMANDS.iter().map(|(program, _)| *program);
+    environment::register_commands("manager", args, programs, |program, option| {
+        match args.program.command() {
+            // Other commands ask a running manager for its fleet file, which can change.
+            "" | "serve" => program.command() == "serve",
+            _ => option == "--config",
+        }
+    });
 }
 
 /// Forwards the command line to the running manager and returns its response.

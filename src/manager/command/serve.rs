@@ -1,13 +1,16 @@
 //! The two commands that start a manager: the interactive menu, and `serve`, which logs events to
 //! stderr.
 
+use std::cell::RefCell;
 use std::io::{self, IsTerminal};
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::agent::options::parse_flush_delay;
 use crate::base::error::Result;
+use crate::base::text::format_list;
 use crate::base::units::parse_size_at_least;
+use crate::manager::board::{AgentStatus, MAX_LISTED_NAMES, State};
 use crate::manager::command::args::{self, MONITORING, fleet_path, key_rule, startup_fleet_path};
 use crate::manager::command::control_client::FLEET_FILE;
 use crate::manager::command::menu::{Console, Menu};
@@ -36,6 +39,8 @@ const EVENT_POLL_MAX: Duration = Duration::from_secs(10);
 /// Minimum time between two checks for new events. Without it, every batch of results would trigger
 /// a check.
 const EVENT_POLL_MIN: Duration = Duration::from_millis(50);
+/// Maximum time for which the menu's summary waits for agents to connect and report.
+const AGENTS_WAIT_MAX: Duration = Duration::from_secs(3);
 
 pub const MENU: Program = Program {
     name: "tcpmon-manager",
@@ -123,18 +128,60 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
         ));
     }
 
+    let send = control_server::request_sender(core.as_ref(), &data);
+    let awaited = RefCell::new(Vec::new());
+    let ask = |words: &[&str]| match (&core, words) {
+        (Some(core), [control_client::SUMMARY]) => {
+            let agents = core.fleet().agents.clone();
+            if awaited.replace(agents.clone()) != agents {
+                wait_for_agents(core);
+            }
+            send(words)
+        }
+        _ => send(words),
+    };
     let menu = Menu {
         path,
         data: data.clone(),
         key_rule: key_rule(args),
         core: core.as_ref(),
-        ask: &control_server::request_sender(core.as_ref(), &data),
+        ask: &ask,
         confirms: io::stdin().is_terminal(),
         zone: machine_zone(),
     };
     // Ignore write errors, so that a closed stdout ends the menu just like the end of input.
     let _ = menu.run(&mut Console::new(&lines(io::stdin())?, &mut io::stdout()));
     Ok(String::new())
+}
+
+/// Gives the agents a moment to connect and to send what they have, so that the summary doesn't
+/// show healthy targets without data.
+fn wait_for_agents(core: &Core) {
+    let deadline = clock::mono().after(AGENTS_WAIT_MAX);
+    loop {
+        let snapshot = core.snapshot(core.now());
+        let is_pending = |agent: &&AgentStatus| match &agent.link {
+            Some(link) if link.connected => {
+                let mut rows = snapshot.rows.iter().filter(|row| row.agent == agent.name);
+                rows.any(|row| matches!(row.state, State::Stale | State::Unknown))
+                    || core.link_named(&agent.name).is_some_and(|link| link.awaits_backlog())
+            }
+            link => link.as_ref().is_none_or(|link| link.last_error.is_empty()),
+        };
+        let pending: Vec<_> = snapshot.agents.iter().filter(is_pending).collect();
+        if pending.is_empty() || clock::mono() >= deadline {
+            let late = pending.iter().filter(|agent| !agent.is_connected());
+            let late: Vec<&str> = late.map(|agent| agent.name.as_str()).collect();
+            if !late.is_empty() {
+                let names = format_list(&late, MAX_LISTED_NAMES);
+                core.notice(format!(
+                    "no contact with {names} yet; an agent can take 20s to reconnect"
+                ));
+            }
+            return;
+        }
+        clock::sleep(EVENT_POLL_MIN);
+    }
 }
 
 /// Runs the manager without the menu. Returns only if it fails to start.

@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use crate::base::error::{Error, Result};
+use crate::base::hint;
 use crate::base::json::{self, Object};
 use crate::base::text::{format_list, limit_lines};
 use crate::base::units::pluralize;
@@ -168,7 +169,8 @@ fn hints(before: &Fleet, after: &Fleet) -> Vec<String> {
         let name = &group.name;
         if !used.contains(name) {
             hints.push(format!(
-                "{name} has no targets yet; to move one there, run: set NAME group={name}"
+                "{name} has no targets yet; to move one there, run: {}",
+                hint::manager(&format!("set NAME group={name}"))
             ));
         }
     }

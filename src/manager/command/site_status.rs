@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use crate::base::error::{Error, Result};
+use crate::base::hint;
 use crate::base::text::table::following_table;
 use crate::base::text::{escape, format_list};
 use crate::base::time_zone::Zone;
@@ -53,8 +54,9 @@ pub(super) fn site_status(core: &Core, snapshot: &Snapshot, name: &str) -> Resul
         out += "\nThere was no incident in the last 24 hours.\n";
     } else if !omitted.is_empty() {
         out += &format!(
-            "\nThere were {} more in the last 24 hours; `tcpmon-manager report` lists them all.\n",
-            omitted.len()
+            "\nThere were {} more in the last 24 hours; `{}` lists them all.\n",
+            omitted.len(),
+            hint::manager("report")
         );
     }
     Ok(out)

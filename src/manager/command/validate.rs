@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use crate::base::hint;
 use crate::base::json;
 use crate::base::text::encoding;
 use crate::base::units::pluralize;
@@ -72,7 +73,8 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         out += &format!("warning: {warning}\n");
     }
     if !fleet.alerts.is_empty() {
-        out += &format!("tcpmon-manager rehearse {file} shows which alerts it would have sent\n");
+        let command = hint::command("tcpmon-manager rehearse", &[&path.to_string_lossy()]);
+        out += &format!("{command} shows which alerts it would have sent\n");
     }
     Ok(out)
 }

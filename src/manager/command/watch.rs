@@ -10,6 +10,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::base::error::Result;
+use crate::base::hint;
 use crate::base::text;
 use crate::manager::command::args::{self, DATA};
 use crate::manager::command::control_client::FLEET_FILE;
@@ -69,8 +70,8 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         return Ok(String::new());
     }
     let targets = args.positionals().iter().map(|text| text.replace(char::is_whitespace, "="));
-    let targets = targets.collect::<Vec<_>>().join(" ");
-    Ok(format!("To keep watching: tcpmon-manager add {targets} && tcpmon-manager serve\n"))
+    let add = hint::manager(&format!("add {}", targets.collect::<Vec<_>>().join(" ")));
+    Ok(format!("To keep watching: {add} && {}\n", hint::manager("serve")))
 }
 
 /// Starts a manager for the targets on the command line, and returns its temporary data directory.

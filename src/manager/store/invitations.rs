@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::base::error::{Error, Result};
+use crate::base::hint;
 use crate::manager::{fleet_file, pins};
 use crate::model::config::{Contact, Fleet, FleetAgent, KeyRule};
 use crate::model::key::{self, Key};
@@ -183,8 +184,9 @@ pub(crate) fn replace_damaged_key(data: &Path, agent: &FleetAgent) -> Result<Opt
     let name = &agent.name;
     lock_out(data, name)?;
     Ok(Some(format!(
-        "the key of agent {name} is damaged, and is kept as {}; to reconnect the agent, run tcpmon-manager invite {name}",
-        kept.display()
+        "the key of agent {name} is damaged, and is kept as {}; to reconnect the agent, run {invite}",
+        kept.display(),
+        invite = hint::manager(&format!("invite {name}"))
     )))
 }
 

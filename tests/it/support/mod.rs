@@ -97,7 +97,12 @@ pub fn program(name: &str) -> Command {
         "tcpmon-manager" => env!("CARGO_BIN_EXE_tcpmon-manager"),
         other => panic!("no program {other}"),
     };
-    let mut command = Command::new(given.unwrap_or_else(|| path.into()));
+    let path = given.unwrap_or_else(|| path.into());
+    let mut command = Command::new(&path);
+    // Hints name a program by its path unless it is installed.
+    let others = std::env::var_os("PATH").unwrap_or_default();
+    let dirs = path.parent().map(Path::to_owned).into_iter().chain(std::env::split_paths(&others));
+    command.env("PATH", std::env::join_paths(dirs).unwrap());
     for name in [
         "NO_COLOR",
         "TERM",

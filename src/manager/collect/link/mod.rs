@@ -9,6 +9,7 @@
 
 mod absences;
 mod admission;
+mod backlog;
 mod config_offer;
 mod intake;
 mod store;
@@ -100,6 +101,7 @@ struct Inner {
     /// For each run of the agent, the sequence number of the last record that was evaluated. The
     /// agent resends records that were not stored, and they must not be counted twice.
     board_cursors: HashMap<Epoch, u64>,
+    backlog: backlog::Backlog,
     /// Whether the session is being restarted deliberately, in which case its end is not reported
     /// as a disconnect.
     renews: bool,
@@ -234,6 +236,11 @@ impl Link {
         let is_new = seq > *last;
         *last = seq.max(*last);
         is_new
+    }
+
+    /// Returns whether results that the agent saved before it connected may still arrive.
+    pub(crate) fn awaits_backlog(&self) -> bool {
+        self.contact != Contact::BuiltIn && lock(&self.inner).backlog.end.is_some()
     }
 
     /// Runs `work` with the shared state locked. `work` must not block.

@@ -206,7 +206,13 @@ pub(super) fn split_words(line: &str) -> Result<Vec<String>> {
 /// Returns the line without a leading program name, so that examples can be pasted as they are.
 /// `help COMMAND` becomes `COMMAND --help`.
 pub(super) fn normalize(line: &str) -> String {
-    let line = line.strip_prefix("tcpmon-manager ").unwrap_or(line).trim_start();
+    let line = line.strip_prefix("sudo tcpmon-manager ").unwrap_or(line);
+    let line = match line.split_once(' ') {
+        Some((program, rest)) if program.ends_with("tcpmon-manager") && !program.contains('=') => {
+            rest.trim_start()
+        }
+        _ => line,
+    };
     match line.strip_prefix("help ").map(str::trim) {
         Some(name) if find_program(name).is_some() => format!("{name} --help"),
         _ => line.to_string(),

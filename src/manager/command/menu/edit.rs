@@ -41,6 +41,13 @@ impl Screen {
         View { fleet, listed: &self.listed, selected: self.selected.as_ref() }
     }
 
+    fn prompt(&self) -> String {
+        match &self.selected {
+            Some(entry) => format!("config/{}> ", screen::listed_name(entry)),
+            None => "config> ".to_string(),
+        }
+    }
+
     /// Keeps the selected entry selected if an edit has renamed it.
     fn follow_rename(&mut self, before: &Fleet, after: &Fleet) {
         let Some(entry) = &self.selected else { return };
@@ -78,7 +85,7 @@ impl Menu<'_> {
             }
             let line = match screen.typed_ahead.take() {
                 Some(line) => Some(line),
-                None => console.prompt("> ", HELP, |text| Ok(text.to_string()))?,
+                None => console.prompt(&screen.prompt(), HELP, |text| Ok(text.to_string()))?,
             };
             redraw = match line.filter(|line| !line.is_empty()) {
                 Some(line) => self.handle_line(console, &mut screen, &normalize(&line))?,
@@ -190,7 +197,7 @@ impl Menu<'_> {
     }
 
     /// Changes the settings of one entry, and returns the text that says what has changed.
-    fn set(&self, entry: &Selector, settings: &[Setting]) -> Result<String> {
+    pub(super) fn set(&self, entry: &Selector, settings: &[Setting]) -> Result<String> {
         let editor = self.editor();
         let edited = set::apply(&editor, |_| vec![entry.clone()], settings)?;
         Ok(set::describe(&editor, &edited))

@@ -8,6 +8,7 @@ mod commands;
 mod edit;
 mod input;
 mod mail;
+mod nearby;
 mod screen;
 
 use std::io::{self, IsTerminal, Write};
@@ -15,6 +16,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
+use crate::base::hint;
 use crate::base::secret::HIDDEN;
 use crate::base::text::{self, redact::redact_input};
 use crate::base::time_zone::Zone;
@@ -24,7 +26,7 @@ use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
 use crate::model::Name;
 use crate::model::config::edit::{Section, Selector, Setting};
-use crate::model::config::{Fleet, FleetTarget, KeyRule};
+use crate::model::config::{Fleet, FleetAgent, FleetTarget, KeyRule};
 use crate::sys::files;
 use crate::sys::terminal::Lines;
 
@@ -41,8 +43,8 @@ const FILE_HELP: &str =
     "Type a file name, or NAME=HOST:PORT to add a target to the file in brackets.";
 const TARGETS_HELP: &str =
     "Type one target per line, as NAME=HOST:PORT. Finish with an empty line.";
-/// An agent's default listening address.
-const AGENT_LISTENS_ON: &str = "127.0.0.1:65432";
+/// Maximum number of fleet files that item 1 names.
+const LISTED_FILES_MAX: usize = 10;
 const UNSAVED: &str = "No configuration was saved.";
 
 /// The menu, attached to a manager in this process or in another one.
@@ -69,12 +71,19 @@ impl Menu<'_> {
     ///
     /// Fails if the output can't be written, for example because the pipe was closed.
     pub fn run(&self, console: &mut Console<'_>) -> io::Result<()> {
+        hint::IS_IN_MENU.set(true);
+        let outcome = self.run_items(console);
+        hint::IS_IN_MENU.set(false);
+        outcome.and_then(|()| self.print_exit_hint(console))
+    }
+
+    fn run_items(&self, console: &mut Console<'_>) -> io::Result<()> {
         loop {
             self.print_overview(console)?;
             let choice = self.run_commands_until_choice(console)?;
             let is_loaded = self.core.is_none_or(|core| core.fleet_path().is_some());
             match choice.as_deref() {
-                None | Some("4") => return self.print_exit_hint(console),
+                None | Some("4") => return Ok(()),
                 Some("2") if is_loaded => self.edit(console)?,
                 Some("3") if is_loaded => live::run(self.ask, console.lines, None),
                 Some(_) => self.load_or_create(console)?,
@@ -86,7 +95,7 @@ impl Menu<'_> {
     /// user then chooses, or `None` if the user leaves.
     fn run_commands_until_choice(&self, console: &mut Console<'_>) -> io::Result<Option<String>> {
         loop {
-            let words = console.prompt("> ", &MAIN, |text| {
+            let words = console.prompt("menu> ", &MAIN, |text| {
                 let words = commands::split_words(&commands::normalize(text))?;
                 let is_command =
                     words.first().is_some_and(|word| commands::find_program(word).is_some());
@@ -107,22 +116,36 @@ impl Menu<'_> {
     /// Prints any new notices, the status summary and the main choices.
     fn print_overview(&self, console: &mut Console<'_>) -> io::Result<()> {
         console.print_line("")?;
+        let summary =
+            (self.ask)(&[control_client::SUMMARY]).unwrap_or_else(|error| error.to_string());
+        // Take the notices last, because the summary may have waited for agents to send their results.
         if let Some(core) = self.core {
             console.print_lines(core.take_notices())?;
         }
-        let summary =
-            (self.ask)(&[control_client::SUMMARY]).unwrap_or_else(|error| error.to_string());
         console.print_lines(summary.lines().chain(MAIN))
     }
 
-    /// Tells the user that monitoring has stopped, and how to resume it. Prints nothing if the
+    /// Tells the user what stops and what continues, and how to resume. Prints nothing if the
     /// manager runs in another process.
     fn print_exit_hint(&self, console: &mut Console<'_>) -> io::Result<()> {
-        let Some(path) = self.core.and_then(|core| core.fleet_path()) else { return Ok(()) };
-        console.print_line(&format!(
-            "Monitoring has stopped. To resume: {}",
-            control_client::start_command(&path)
-        ))
+        let Some(core) = self.core else { return Ok(()) };
+        let Some(path) = core.fleet_path() else { return Ok(()) };
+        let agents = &core.fleet().agents;
+        console.print_line(if agents.iter().any(FleetAgent::is_built_in) {
+            "The manager has stopped, so it no longer probes targets or sends alerts."
+        } else {
+            "The manager has stopped, so it no longer sends alerts."
+        })?;
+        if !agents.iter().all(FleetAgent::is_built_in) {
+            console.print_line(
+                "Running agents keep probing, and save their results until it is back.",
+            )?;
+        }
+        let command = control_client::start_command(&fleet_file::absolute_path(&path));
+        console.print_lines([
+            "Open this menu again to resume, or run the manager without it:",
+            &format!("  {command}"),
+        ])
     }
 
     /// Returns the fleet file in use, or the default one to create.
@@ -145,9 +168,15 @@ impl Menu<'_> {
     /// Prompts for a fleet file and loads it, creating it first if it doesn't exist.
     fn load_or_create(&self, console: &mut Console<'_>) -> io::Result<()> {
         let Some(core) = self.core else {
-            return console
-                .print_line("A manager is already running. Type 2 to change its configuration.");
+            console
+                .print_line("A manager is already running. Type 2 to change its configuration.")?;
+            return self.offer_waiting_agent(console);
         };
+        let names = nearby::fleet_files(Path::new("."));
+        if !names.is_empty() {
+            let names = text::format_list(&names, LISTED_FILES_MAX);
+            console.print_line(&format!("Fleet files in this directory: {names}"))?;
+        }
         let default = self.fleet_path();
         let prompt = format!("File to load or create [{}]: ", default.display());
         let answer =
@@ -161,7 +190,8 @@ impl Menu<'_> {
         match added.and_then(|hints| core.load(&path).map(|()| hints)) {
             Ok(hints) => {
                 console.print_lines(&hints)?;
-                console.print_line(&format!("Loaded {}.", path.display()))
+                console.print_line(&format!("Loaded {}.", path.display()))?;
+                self.offer_waiting_agent(console)
             }
             Err(error) => console.print_error(&error),
         }
@@ -196,7 +226,7 @@ impl Menu<'_> {
             return console.print_line(UNSAVED);
         }
 
-        self.adopt_local_agent(console, path)?;
+        self.adopt_waiting_agent(console, path)?;
         console.print_line(&format!("Saved {}.", path.display()))?;
         core.load(path).or_else(|error| console.print_error(&error))?;
         let targets = fleet_file::read(path).map(|fleet| fleet.targets).unwrap_or_default();
@@ -216,25 +246,6 @@ impl Menu<'_> {
             editor::set_zone_of_new_file(fleet, path, self.zone.as_ref());
             Ok(hints)
         })
-    }
-
-    /// If a standalone agent is running on this host and has no manager yet, makes the fleet use
-    /// that agent instead of the built-in one.
-    fn adopt_local_agent(&self, console: &mut Console<'_>, path: &Path) -> io::Result<()> {
-        let agent = (self.ask)(&[control_client::FREE_AGENT, AGENT_LISTENS_ON]).unwrap_or_default();
-        if agent.is_empty() {
-            return Ok(());
-        }
-        let adopted = fleet_file::change(path, self.key_rule, |fleet| {
-            fleet.agents.clear();
-            add_line(fleet, &agent)
-        });
-        if adopted.is_ok() {
-            console.print_line(&format!(
-                "Found {agent}, which has no manager yet. It will probe these targets."
-            ))?;
-        }
-        Ok(())
     }
 }
 

@@ -131,13 +131,74 @@ fn a_new_fleet_keeps_what_was_typed_when_the_input_ends() {
 fn a_new_fleet_uses_an_agent_that_has_no_manager() {
     let answers = "1\nDIR/new.json\nnas 10.0.0.7:445\n\n\n4\n";
     let (said, files) = transcript(answers, "agent lab 127.0.0.1:1");
-    assert!(said.contains("Found agent lab 127.0.0.1:1, which has no manager yet."), "{said}");
-    let agents = r#""agents":   [ { "name": "lab", "address": "127.0.0.1:1" } ],"#;
+    assert!(said.contains("Found the unused agent lab on this host."), "{said}");
+    let agents = r#""agents":   [ { "name": "lab", "address": "127.0.0.1:65432" } ],"#;
     assert!(files[0].1.contains(agents) && !files[0].1.contains("local"), "{}", files[0].1);
     let usual = crate::agent::options::AgentOptions::with_defaults(None)
         .ok()
         .and_then(|usual| usual.listen);
-    assert_eq!(usual, AGENT_LISTENS_ON.parse().ok());
+    assert_eq!(usual, nearby::AGENT_LISTENS_ON.parse().ok());
+}
+
+/// Loads `fleet` beside a waiting agent called `lab`, and returns the output and the resulting agents.
+fn load_beside_waiting_agent(fleet: &str, answer: &str, confirms: bool) -> (String, Vec<String>) {
+    let dir = TempDir::new().unwrap();
+    let path = dir.path().join("fleet.json");
+    fs::write(&path, fleet).unwrap();
+    let data = dir.path().join("data");
+    fs::create_dir(&data).unwrap();
+    let ask = |words: &[&str]| match words {
+        [control_client::FREE_AGENT, address] => Ok(format!("agent lab {address}")),
+        _ => Ok(String::new()),
+    };
+    // Without a manager in this process, nothing connects to the agents.
+    let key_rule = KeyRule::Required;
+    let menu =
+        Menu { path: path.clone(), data, key_rule, core: None, ask: &ask, confirms, zone: None };
+    let input = lines(io::Cursor::new(format!("1\n{answer}\n"))).unwrap();
+    let mut out = Vec::new();
+    menu.run(&mut Console::new(&input, &mut out)).unwrap();
+    (String::from_utf8(out).unwrap(), fleet_file::read(&path).unwrap().names(Section::Agent))
+}
+
+#[test]
+fn a_waiting_agent_is_added_to_a_loaded_fleet_only_on_request() {
+    let alone = r#"{"targets": ["nas 127.0.0.1:1"]}"#;
+    let with = |agent: &str| format!(r#"{{"agents": [{agent}], "targets": ["nas 127.0.0.1:1"]}}"#);
+    let namesake = with(r#"{"name": "lab", "address": "127.0.0.1:2"}"#);
+    let listed = with(r#"{"name": "pi", "address": "localhost:65432"}"#);
+    let command = "set agent:lab address=127.0.0.1:65432";
+    for (fleet, answer, is_terminal, is_asked, expected) in [
+        (alone, "y", true, true, &["lab", "local"][..]),
+        (alone, "", true, true, &["local"]),
+        (alone, "y", false, false, &["local"]),
+        (alone, command, false, false, &["lab", "local"]),
+        (&namesake, "y", true, true, &["lab", "lab-2"]),
+        (&listed, "y", true, false, &["pi"]),
+    ] {
+        let (out, mut agents) = load_beside_waiting_agent(fleet, answer, is_terminal);
+        agents.sort();
+        assert_eq!(agents, expected, "{out}");
+        assert_eq!(out.contains("[y/N]"), is_asked, "{out}");
+        assert_eq!(out.contains(&format!("type: {command}\n")), !is_terminal, "{out}");
+    }
+}
+
+#[test]
+fn only_fleet_files_are_listed() {
+    let dir = TempDir::new().unwrap();
+    fs::create_dir(dir.path().join("folder.json")).unwrap();
+    for (name, text) in [
+        ("office.json", r#"{"targets": ["nas 127.0.0.1:1"]}"#),
+        ("invalid.json", r#"{"targets": [7]}"#),
+        ("agents.json", r#"{"agents": [{"name": "pi", "dials_in": true}]}"#),
+        ("dashboard.json", r#"{"panels": [{"targets": []}]}"#),
+        ("empty.json", "{}"),
+        ("notes.txt", "targets"),
+    ] {
+        fs::write(dir.path().join(name), text).unwrap();
+    }
+    assert_eq!(nearby::fleet_files(dir.path()), ["agents.json", "invalid.json", "office.json"]);
 }
 
 #[test]
@@ -297,7 +358,7 @@ fn set_by_menu(path: &Path, entry: &str, settings: &[Setting]) {
     let out = String::from_utf8(out).unwrap();
     assert!(out.contains("Saved "), "{out}");
     for screen in out.split("Settings of ").skip(1) {
-        let rows: Vec<&str> = screen.lines().take_while(|row| !row.starts_with('>')).collect();
+        let rows: Vec<&str> = screen.lines().take_while(|row| !row.starts_with("config")).collect();
         assert!(rows.len() < 20 && rows.iter().all(|row| text::width(row) <= 80), "{screen}");
     }
 }

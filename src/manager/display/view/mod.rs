@@ -10,7 +10,7 @@ mod table;
 
 use crate::base::text;
 use crate::base::time_zone::Zone;
-use crate::base::units::format_count;
+use crate::base::units::{format_count, pluralize};
 use crate::manager::board::{Board, Event, Snapshot, TargetStatus};
 use crate::manager::display::locations::strip_connect_prefix;
 use crate::model::Wall;
@@ -142,11 +142,14 @@ fn draw_line(line: &StyledLine, columns: usize, colour: Colour, out: &mut String
 fn header(snapshot: &Snapshot) -> StyledLine {
     let connected = snapshot.connected().count();
     let agents = snapshot.agents.len();
-    let [down, slow, up, total] =
-        [snapshot.down, snapshot.slow, snapshot.up, snapshot.total].map(|n| format_count(n as u64));
+    let [down, slow, up] =
+        [snapshot.down, snapshot.slow, snapshot.up].map(|n| format_count(n as u64));
+    let share = if connected < agents { format!("{connected} of ") } else { String::new() };
     let text = format!(
-        "{}  {connected}/{agents} agents  {down} down  {slow} slow  {up} up  of {total} targets",
-        snapshot.zone.local(snapshot.now).second()
+        "{}  {}: {down} down, {slow} slow, {up} up  {share}{}",
+        snapshot.zone.local(snapshot.now).second(),
+        pluralize(snapshot.total, "target"),
+        pluralize(agents, "agent")
     );
     let style = match (snapshot.down, snapshot.slow) {
         (1.., _) => RED,

@@ -11,6 +11,7 @@ use super::settings::{TITLE_LEN_MAX, check_single_line};
 use super::zones::ZONE_EXPECTED;
 use super::{Catalogue, CatalogueTarget, FORGOTTEN, Fleet, FleetTarget};
 
+use crate::base::hint;
 use crate::base::json::Field;
 use crate::base::text::closest_match;
 use crate::base::time_zone::Zone;
@@ -388,7 +389,8 @@ impl Fleet {
         let find_agent = |name: &str| self.all_agents().find(|agent| agent.name.as_str() == name);
         if find_agent(pattern).is_some() {
             return format!(
-                "no target is named {pattern}, but an agent is: to remove it, run tcpmon-manager revoke {pattern}; to mute it, silence its group"
+                "no target is named {pattern}, but an agent is: to remove it, run {}; to mute it, silence its group",
+                hint::manager(&format!("revoke {pattern}"))
             );
         }
         if let Some(agent) = pattern.strip_prefix(AGENT).and_then(find_agent) {
@@ -397,8 +399,8 @@ impl Fleet {
                     format!("{pattern} is not a target: for its site, write {GROUP}{group}")
                 }
                 None => format!(
-                    "{pattern} is not a target and is in no group: name its targets, or run tcpmon-manager set {GROUP}NAME agents={}",
-                    agent.name
+                    "{pattern} is not a target and is in no group: name its targets, or run {}",
+                    hint::manager(&format!("set {GROUP}NAME agents={}", agent.name))
                 ),
             };
         }

@@ -13,6 +13,7 @@ use super::{
     AGENTS_MAX, ALERTS_MAX, EXPORTS_MAX, INTERVAL_DEFAULT, MAINTENANCE_MAX, RETRIES_DEFAULT,
     TARGETS_MAX, TIMEOUT_DEFAULT,
 };
+use crate::base::hint;
 use crate::base::secret::Environment;
 use crate::base::text::format_list;
 use crate::base::time_zone::Zone;
@@ -263,7 +264,7 @@ impl Fleet {
     }
 
     /// Returns why `agent` can't be removed and how to change that, or `None` if it can be.
-    pub(crate) fn need_for(&self, agent: &Name) -> Option<(String, &'static str)> {
+    pub(crate) fn need_for(&self, agent: &Name) -> Option<(String, String)> {
         let only_agent = std::slice::from_ref(agent);
         let mut names = Vec::new();
         for target in &self.targets {
@@ -277,12 +278,15 @@ impl Fleet {
             }
         }
         if !names.is_empty() {
-            let remedy = "first choose another agent, with: set NAME agents=AGENT";
+            let remedy = format!(
+                "first choose another agent, with: {}",
+                hint::manager("set NAME agents=AGENT")
+            );
             return Some((format!("only {agent} probes {}", names.join(", ")), remedy));
         }
         let is_only_agent =
             matches!(&self.agents[..], [only] if only.name == *agent && !only.is_implied);
-        let remedy = "let another one join first, with tcpmon-manager invite NAME";
+        let remedy = format!("let another one join first, with {}", hint::manager("invite NAME"));
         (is_only_agent && agent.as_str() == BUILT_IN)
             .then(|| (format!("{agent} is the only agent"), remedy))
     }

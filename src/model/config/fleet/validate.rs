@@ -6,6 +6,7 @@ use std::collections::{HashMap, HashSet};
 use super::credentials::check_credentials;
 use super::heartbeats::check_heartbeats;
 use super::{Contact, Fleet, FleetTarget, KeyRule, missing_key_message};
+use crate::base::hint;
 use crate::base::units::format_duration;
 use crate::model::config::INTERVAL_DEFAULT;
 use crate::model::config::parse_context::{Problems, unknown_name_message};
@@ -67,8 +68,8 @@ fn check_agents(fleet: &Fleet, rule: KeyRule, target_index: &TargetIndex, proble
             if needs_key && fleet.key_file_of(agent).is_none() {
                 problems.report(format_args!("agents[{index}].address"), || {
                     format!(
-                        "{}: remove this entry and run tcpmon-manager invite {name}, or add \"key_file\" here or in \"defaults\"",
-                        missing_key_message(address)
+                        "{}: remove this entry and run {}, or add \"key_file\" here or in \"defaults\"",
+                        missing_key_message(address), hint::manager(&format!("invite {name}"))
                     )
                 });
             }

@@ -225,21 +225,27 @@ impl Intake {
             Clocks::new(&inner.state, inner.state.id.unwrap_or(Id(0)))
         });
         let now = self.link.manager.now();
+        let zone = self
+            .link
+            .awaits_backlog()
+            .then(|| self.link.manager.fleet().zone.clone().unwrap_or_default());
         for record in &records {
             // Skip a resent record that was already evaluated, so that it doesn't count twice.
             if !self.link.advance_board_cursor(epoch, record.seq) {
                 continue;
             }
+            let manager_time = |at| clocks.manager_time(epoch, record.seq, at);
+            if let Some(zone) = &zone {
+                let sent =
+                    lock(&self.link.inner).backlog.count(epoch, record, manager_time, now, zone);
+                if let Some(sent) = sent {
+                    self.link.manager.notice(format!("agent {} {sent}", self.link.name));
+                }
+            }
             // Take the lock for one record at a time, so that other agents' connections are not
             // starved.
             let mut board = self.link.manager.board();
-            board.record(
-                &self.link.name,
-                epoch,
-                record,
-                |at| clocks.manager_time(epoch, record.seq, at),
-                now,
-            );
+            board.record(&self.link.name, epoch, record, manager_time, now);
         }
         lock(&self.link.inner).shown.last_seen = Some(now);
         self.store.run(move |store| store.write(epoch, &records, &lines, was_clock_set));
@@ -380,6 +386,7 @@ impl Inner {
             self.shown.since = now;
             self.shown.last_error.clear();
             self.shown.backlog_end = status.epochs.last().map(|run| (run.epoch, run.last));
+            self.backlog.end = self.shown.backlog_end;
             self.state.record_reconnect(now);
         }
         // If the agent's active configuration has changed, resend this manager's configuration in

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::placement::{Placement, Placements, Stage, written_scope};
 use super::{Candidate, Outcome, Roster, Rule, Sighting};
+use crate::base::hint;
 use crate::base::text::{format_list, limit_lines};
 use crate::base::units::AddressScope;
 use crate::model::Name;
@@ -107,8 +108,9 @@ fn unanswered_warning(
     (has_other_sites && outcomes.any(|outcome| outcome == Outcome::Unanswered)).then(|| {
         format!(
             "{name}: {} has never answered in the manager's network; if the device is at another \
-             site, add it with --group SITE, or run: set {name} group=SITE",
+             site, add it with --group SITE, or run: {}",
             target.address.host,
+            hint::manager(&format!("set {} group=SITE", target.name)),
             name = target.name
         )
     })

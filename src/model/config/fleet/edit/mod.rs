@@ -18,6 +18,7 @@ mod window;
 use std::collections::HashSet;
 
 use super::{Contact, Fleet, FleetGroup};
+use crate::base::hint;
 use crate::base::json::quote;
 use crate::base::text::closest_match;
 use crate::model::Name;
@@ -179,7 +180,10 @@ impl Fleet {
 
     fn set_agent(&mut self, index: usize, settings: &[Setting]) -> Result<(), String> {
         if self.agents[index].is_implied {
-            return Err("this agent isn't enabled; first run: set --fleet local=true".into());
+            return Err(format!(
+                "this agent isn't enabled; first run: {}",
+                hint::manager("set --fleet local=true")
+            ));
         }
         let old = replace(&mut self.agents[index], settings)?;
         let name = self.agents[index].name.clone();
@@ -216,9 +220,10 @@ impl Fleet {
         let Fleet { comment, zone, agents, .. } = with_settings(&self.top_level(), &top_level)?;
         let has_built_in = agents.iter().any(|agent| agent.is_built_in());
         if has_built_in && top_level.contains(&Setting::new("local", "false")) {
-            return Err(
-                "local has settings of its own; to disable it, run: remove agent:local".into()
-            );
+            return Err(format!(
+                "local has settings of its own; to disable it, run: {}",
+                hint::manager("remove agent:local")
+            ));
         }
         (self.comment, self.zone, self.agents) = (comment, zone, agents);
         Ok(())
@@ -288,7 +293,8 @@ impl Fleet {
                 self.targets[index] = edited;
             } else if to_json_line(&edited) != to_json_line(target) {
                 return Err(format!(
-                    "target {name} already exists, with other settings; to change them, run: set {name} KEY=VALUE"
+                    "target {name} already exists, with other settings; to change them, run: {}",
+                    hint::manager(&format!("set {name} KEY=VALUE"))
                 ));
             }
         }

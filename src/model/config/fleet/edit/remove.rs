@@ -4,6 +4,7 @@
 use std::collections::HashSet;
 
 use super::{Section, Selector, fail_on_problems};
+use crate::base::hint;
 use crate::model::Name;
 use crate::model::config::{Contact, Fleet, FleetTarget};
 
@@ -74,7 +75,8 @@ impl Fleet {
         for agent in entries.iter().filter(|entry| entry.section == Section::Agent) {
             if !self.remove_agent(&agent.name.parse()?)? {
                 return Err(format!(
-                    "{agent} is only there for targets that no other agent may probe: give each of them an agent instead, with: set NAME agents=AGENT"
+                    "{agent} is only there for targets that no other agent may probe: give each of them an agent instead, with: {}",
+                    hint::manager("set NAME agents=AGENT")
                 ));
             }
         }
@@ -92,7 +94,8 @@ impl Fleet {
         for FleetTarget { name, depends_on, .. } in &self.targets {
             for parent in depends_on.iter().filter(|parent| removed.contains(parent)) {
                 problems.push(format!(
-                    "{parent}: {name} depends on it; first change that with: set {name} depends_on={}", remaining(depends_on)
+                    "{parent}: {name} depends on it; first change that with: {}",
+                    hint::manager(&format!("set {name} depends_on={}", remaining(depends_on)))
                 ));
             }
         }
@@ -100,7 +103,11 @@ impl Fleet {
             let name = &agent.name;
             for anchor in agent.anchors.iter().filter(|anchor| removed.contains(anchor)) {
                 problems.push(format!(
-                    "{anchor}: it is an anchor of {name}; first change that with: set agent:{name} anchors={}", remaining(&agent.anchors)
+                    "{anchor}: it is an anchor of {name}; first change that with: {}",
+                    hint::manager(&format!(
+                        "set agent:{name} anchors={}",
+                        remaining(&agent.anchors)
+                    ))
                 ));
             }
         }
@@ -116,13 +123,14 @@ impl Fleet {
             let list = parts.next().unwrap_or_default();
             let index = parts.next().and_then(|index| index.parse().ok()).unwrap_or(0);
             let command = match list {
-                "maintenance" => format!("maintenance '{pattern}' none"),
+                "maintenance" => format!("maintenance {pattern} none"),
                 "alerts" => format!("set alert:{} targets=LIST", self.alerts[index].name),
                 "export" => format!("set export:{} targets=LIST", self.export[index].name),
                 _ => "set --fleet page.hide=LIST".to_string(),
             };
             problems.push(format!(
-                "{path}: {pattern} would no longer match any target; first change that with: {command}"
+                "{path}: {pattern} would no longer match any target; first change that with: {}",
+                hint::manager(&command)
             ));
         }
         fail_on_problems(problems)

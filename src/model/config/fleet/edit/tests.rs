@@ -248,12 +248,12 @@ fn entries_are_removed_unless_others_need_them() {
         ("xyz*", Err("no target is named xyz*")),
         ("alert:lag", Err("no alert is named lag: did you mean log?")),
         ("h:443", Err("h:443 is the address of a, b: use a name instead")),
-        ("a", Err("a: c depends on it; first change that with: set c depends_on=")),
+        ("a", Err("a: c depends on it; first change that with: tcpmon-manager set c depends_on=")),
         ("gw", Err("gw: it is an anchor of pi")),
         (
             "db*",
             Err(
-                "alerts[0].targets[0]: db* would no longer match any target; first change that with: set alert:log",
+                "alerts[0].targets[0]: db* would no longer match any target; first change that with: tcpmon-manager set alert:log",
             ),
         ),
     ] {
@@ -318,7 +318,7 @@ fn a_new_window_gets_the_zone_in_which_it_was_typed() {
     assert!(!without_zone.to_json().contains("zone"));
     assert_eq!(without_zone.window_zone_warnings(), [""; 0]);
     set(&mut without_zone, "--fleet~zone=<+01>-1", None).unwrap();
-    assert!(without_zone.window_zone_warnings()[0].contains("set window:1 zone=<+01>-1"));
+    assert!(without_zone.window_zone_warnings()[0].contains("set window:1 'zone=<+01>-1'"));
 }
 
 #[test]

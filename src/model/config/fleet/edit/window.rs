@@ -2,6 +2,7 @@
 
 use super::draft::Draft;
 use super::{Setting, has_key};
+use crate::base::hint;
 use crate::base::json::quote;
 use crate::base::time_zone::Zone;
 use crate::base::units::format_utc;
@@ -107,7 +108,10 @@ impl Fleet {
             let Some(zone) = zones.iter().find(|zone| **zone != Zone::default()) else { continue };
             let targets: Vec<&str> = window.targets.iter().map(Pattern::as_str).collect();
             let remedy = match window.weekly {
-                Some(_) => format!("run: set window:{number} zone={zone} (or zone=UTC)"),
+                Some(_) => format!(
+                    "run: {} (or zone=UTC)",
+                    hint::manager(&format!("set window:{number} zone={zone}"))
+                ),
                 None => format!("for local times, add \"zone\": \"{zone}\" and leave out each Z"),
             };
             warnings.push(format!(

@@ -1,0 +1,112 @@
+//! Runs the commands that hints print, as they are printed.
+//!
+//! The programs aren't on the `PATH`, their files are in a directory whose name needs quoting, and
+//! the user's shell is in another directory.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+
+use super::support::{Finished, Running, Site, get_with, program, run, run_with};
+
+const PATH: &str = "/usr/bin:/bin";
+
+fn dir(site: &Site) -> PathBuf {
+    let dir = site.path("Anna's $HOME");
+    fs::create_dir_all(&dir).unwrap();
+    dir
+}
+
+/// Runs the manager as the Makefile's tryout does.
+fn manager(site: &Site, words: &[&str]) -> Command {
+    let mut command = program("tcpmon-manager");
+    command.args(words).current_dir(dir(site)).env("PATH", PATH);
+    command.env("STATE_DIRECTORY", dir(site).join("data"));
+    command
+}
+
+fn shell(site: &Site, line: &str) -> Command {
+    let mut command = Command::new("sh");
+    command.arg("-c").arg(format!("exec {line}")).current_dir(site.path("")).env_clear();
+    command.env("PATH", PATH).env("HOME", site.path("home"));
+    command
+}
+
+/// Returns the command that follows `before`, up to the end of its clause.
+#[track_caller]
+fn hint(done: &Finished, before: &str) -> String {
+    let text = format!("{}{}", done.stdout, done.stderr);
+    let (_, rest) = text.split_once(before).unwrap_or_else(|| panic!("no {before:?}\n{done}"));
+    let ends = ["\n", "; ", ", or "].into_iter().filter_map(|end| rest.find(end));
+    rest[..ends.min().unwrap()].to_string()
+}
+
+#[test]
+fn the_command_after_the_menu_resumes_with_the_same_options() {
+    const TOKEN: &str = "a-token-that-is-long-enough-0123456789";
+    let site = Site::new(1);
+    let web = format!("web={}", site.ports[0]);
+    run(&mut manager(&site, &["add", &web])).code(0);
+    let token = dir(&site).join("my token");
+    fs::write(&token, TOKEN).unwrap();
+    fs::set_permissions(&token, std::os::unix::fs::PermissionsExt::from_mode(0o600)).unwrap();
+    let options =
+        ["--listen", "127.0.0.1:0", "--http", "127.0.0.1:0", "--http-token-file", "my token"];
+    let left = run_with(&mut manager(&site, &options), "4\n");
+    left.code(0).stdout_has("no longer probes targets");
+    assert!(!left.stdout.contains("keep probing"), "{left}");
+
+    let mut resumed = Running::start(&mut shell(&site, &hint(&left, "without it:\n  ")));
+    resumed.listening();
+    let http = resumed.stdout.line("http on ")["http on ".len()..].parse().unwrap();
+    let login = format!("Bearer {TOKEN}");
+    assert_eq!(get_with(http, "/", &[]).status, 401);
+    assert_eq!(get_with(http, "/", &[("Authorization", &login)]).status, 200);
+    run(&mut manager(&site, &["status", "web"])).code(0);
+}
+
+#[test]
+fn the_commands_that_start_a_manager_keep_its_files() {
+    let site = Site::new(1);
+    let first = hint(&run(&mut manager(&site, &["serve"])), "create one with ");
+    let web = format!("web={}", site.ports[0]);
+    let added = run(&mut shell(&site, &first.replace("NAME=HOST:PORT", &web)));
+    let after_add = hint(added.code(0), "start a manager with ");
+    let stopped = run(&mut manager(&site, &["status"]));
+    for line in [after_add, hint(stopped.code(1), "start one with ")] {
+        let mut started = Running::start(&mut shell(&site, &line));
+        started.stderr.line("monitoring 1 target");
+        run(&mut manager(&site, &["status", "web"])).code(0);
+    }
+}
+
+#[test]
+fn the_commands_that_make_way_for_an_edit_change_the_same_file() {
+    let site = Site::new(0);
+    let fleet = r#"{"targets": ["gw 127.0.0.1:1", "db-1 127.0.0.1:2",
+            {"name": "web", "address": "127.0.0.1:3", "depends_on": ["gw"]}],
+        "maintenance": [{"targets": ["db-*"], "weekly": "Sun 02:00-03:00"}],
+        "alerts": [{"name": "log", "run": ["true"]}]}"#;
+    fs::write(dir(&site).join("my fleet.json"), fleet).unwrap();
+    // An unquoted pattern would match this file.
+    fs::write(site.path("db-backup"), "").unwrap();
+    for name in ["gw", "db-1"] {
+        let remove = || run(&mut manager(&site, &["remove", name, "--config", "my fleet.json"]));
+        run(&mut shell(&site, &hint(remove().code(1), "first change that with: "))).code(0);
+        remove().code(0);
+    }
+
+    let valid = run(&mut manager(&site, &["validate", "my fleet.json"]));
+    let rehearse = valid.code(0).stdout.lines().last().unwrap().split(" shows ").next().unwrap();
+    let mut served = Running::start(&mut manager(&site, &["serve", "--config", "my fleet.json"]));
+    served.stderr.line("monitoring 1 target");
+    run(&mut shell(&site, rehearse)).code(0);
+}
+
+#[test]
+fn an_installed_program_with_default_files_has_plain_hints() {
+    let site = Site::new(0);
+    let mut add = program("tcpmon-manager");
+    add.args(["add", "web=127.0.0.1:1"]).current_dir(dir(&site)).env("HOME", site.path("home"));
+    assert_eq!(hint(run(&mut add).code(0), "start a manager with "), "tcpmon-manager serve");
+}
