@@ -118,7 +118,7 @@ impl Account {
             agents.join(","),
             self.targets(at, count).join(",")
         );
-        fs::write(site.path("fleet.json"), text).unwrap();
+        site.write_fleet(&text);
     }
 
     /// Returns the number of probes received from the agent so far.

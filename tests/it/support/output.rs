@@ -5,7 +5,7 @@ use std::io::Read;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use super::{SCRIPT_TIMEOUT, failed_program};
+use super::{SCRIPT_TIMEOUT, failed_program, until};
 
 /// How often a waiting test checks that its other programs are still running.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -70,7 +70,18 @@ impl Output {
         }
     }
 
-    /// All output so far.
+    /// Waits until `what` has appeared `count` times anywhere in the output, and asserts that it has
+    /// not appeared more often. Unlike the other waits, this neither skips nor consumes output.
+    #[track_caller]
+    pub fn has_times(&mut self, what: &str, count: usize) {
+        let found = until(&format!("{what:?} {count} times on {}", self.name), || {
+            Some(self.seen().matches(what).count()).filter(|found| *found >= count)
+        });
+        assert_eq!(found, count, "{what:?} on {}", self.name);
+    }
+
+    /// All output so far. It may lag behind what the program has done, so wait for any text that
+    /// must be there.
     pub fn seen(&mut self) -> String {
         self.seen.extend(self.chunks.try_iter().flatten());
         lossy(&self.seen)

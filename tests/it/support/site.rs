@@ -3,6 +3,7 @@
 
 use std::collections::HashMap;
 use std::fs;
+use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -49,6 +50,11 @@ impl Site {
         (agent, addr)
     }
 
+    /// Starts agent `name` on a port that no other test can take while the agent is stopped.
+    pub fn restartable_agent(&self, name: &str) -> (Running, SocketAddr) {
+        self.agent(name, &format!("{}:0", own_loopback()))
+    }
+
     /// Starts an agent whose spool is so small that it rotates segments every few seconds.
     pub fn agent_of_little_room(&self, name: &str, listen: &str) -> (Running, SocketAddr) {
         self.agent_of_room("1MiB", name, listen)
@@ -76,6 +82,15 @@ impl Site {
 
     pub fn reading(&self, words: &[&str]) -> String {
         run(&mut self.reading_command(words)).stdout
+    }
+
+    /// Repeats a command until its output contains `text`, and returns that output.
+    ///
+    /// The board, the history and the log are updated by different threads, so a change in one of
+    /// them does not mean that the others have it yet.
+    #[track_caller]
+    pub fn reading_until(&self, words: &[&str], text: &str) -> String {
+        until(text, || Some(self.reading(words)).filter(|output| output.contains(text)))
     }
 
     /// Builds a `tcpmon-manager` command other than `serve`, with the options that it needs.
@@ -115,7 +130,13 @@ impl Site {
             agents.join(","),
             targets.collect::<Vec<_>>().join(",")
         );
-        fs::write(self.path("fleet.json"), text).unwrap();
+        self.write_fleet(&text);
+    }
+
+    /// Replaces the fleet file atomically, so that a running manager never reads half of it.
+    pub fn write_fleet(&self, text: &str) {
+        fs::write(self.path("fleet.new"), text).unwrap();
+        fs::rename(self.path("fleet.new"), self.path("fleet.json")).unwrap();
     }
 
     /// Starts an agent in this directory, with its data in `data`. File names in `args` are
@@ -188,8 +209,9 @@ impl Site {
             let lines = stored.entry(name.trim().to_string()).or_default();
             for segment in segments(&history) {
                 let text = fs::read_to_string(segment).unwrap_or_default();
-                lines
-                    .extend(text.lines().filter(|l| l.starts_with("{\"seq\"")).map(str::to_string));
+                // The manager may be in the middle of writing the last line.
+                let whole = text.split_inclusive('\n').filter_map(|line| line.strip_suffix('\n'));
+                lines.extend(whole.filter(|l| l.starts_with("{\"seq\"")).map(str::to_string));
             }
         }
         stored
@@ -262,10 +284,13 @@ pub fn copy_dir(from: &Path, to: &Path) {
     for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
         let kind = entry.file_type().unwrap();
         let to = to.join(entry.file_name());
-        match kind.is_dir() {
-            true => copy_dir(&entry.path(), &to),
-            false if kind.is_file() => drop(fs::copy(entry.path(), to).unwrap()),
-            false => {}
+        if kind.is_dir() {
+            copy_dir(&entry.path(), &to);
+        } else if kind.is_file() {
+            if let Err(error) = fs::copy(entry.path(), to) {
+                // A running program renames its temporary files.
+                assert_eq!(error.kind(), ErrorKind::NotFound, "{}", entry.path().display());
+            }
         }
     }
 }
