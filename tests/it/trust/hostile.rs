@@ -12,17 +12,17 @@ use tcpmon::model::{ContentHash, Epoch, Id, Phases, Revision, Sample, Wall};
 use tcpmon::net::link::protocol::{EpochRange, Hello, Message, Offer, Role, Status, TargetNow};
 
 use super::{INTERVAL, LISTEN, dialled, dials_in, peak_kib};
-use crate::support::{Peer, Site, get, long, manager};
+use crate::support::{Peer, Running, Site, get, is_long, long, manager, own_loopback};
 
 /// How long each trick is repeated.
 const TRICK_FOR: Duration = Duration::from_millis(500);
-/// Most resident memory of a program under attack, in KiB. A debug build takes more than a release
-/// build.
+/// Most resident memory of a program under attack, in KiB. It depends on the build and the machine,
+/// so only the `torture` suite checks it.
 const RSS_KIB_MAX: u64 = 64 * 1024;
 
 /// How old the results of another agent may be, and how late the probes for another manager, on a
 /// busy machine. On an idle one a release build needs 0.8 s for the first, with or without a
-/// hostile peer, and 10 ms for the second.
+/// hostile peer, and 10 ms for the second. Only the `torture` suite checks this too.
 const DELAY_MAX: Duration = Duration::from_secs(30);
 
 /// Most that a program may log during all tricks together.
@@ -190,6 +190,16 @@ fn play(at: SocketAddr, key: Key, run: u64, trick: fn(u64, u64) -> String) -> u6
     unreachable!("a trick ends by the clock")
 }
 
+/// Asserts that a program has survived a trick.
+#[track_caller]
+fn assert_unharmed(program: &mut Running, trick: &str, steps: u64) {
+    assert!(program.alive(), "{trick}: {steps} steps");
+    if is_long() {
+        let peak = peak_kib(program.pid());
+        assert!(peak < RSS_KIB_MAX, "{trick}: {steps} steps, {peak} KiB");
+    }
+}
+
 /// The age of the agent's oldest result in the status.
 fn age_of_oldest(status: &str, agent: &str) -> Duration {
     let row = format!(r#"{{"name":"{agent}","state":"#);
@@ -210,13 +220,17 @@ fn a_hostile_agent_harms_neither_the_manager_nor_another_agent() {
     let defaults = format!(r#"{INTERVAL},"key_file":"master.key""#);
     let agents = [dials_in("attic", None), dials_in("mallory", None)];
     site.fleet_of(&agents, &defaults, 3);
-    let mut serving = site.serve(&[&LISTEN[..], &["--http", "127.0.0.1:0"]].concat());
+    let listen = format!("{}:0", own_loopback());
+    let mut serving = site.serve(&["--listen", &listen, "--http", "127.0.0.1:0"]);
     let at = serving.listening();
     let http = serving.stdout.line("http on ");
     let http = http.strip_prefix("http on ").unwrap().parse().unwrap();
     let to = at.to_string();
     let _attic = site.agent_with("attic", &["--key-file", "attic.key", "--manager", &to]);
-    site.grows("attic", 5);
+    // From here on, the status has a time for each of attic's rows.
+    for target in ["t0", "t1", "t2"] {
+        site.reading_until(&["status", target, "--json"], r#"{"name":"attic","state":"up""#);
+    }
     let key = key_of(&site, "mallory.key");
     // The sender is dropped after the last trick, or when the test fails. That ends the thread.
     let (playing, over) = mpsc::channel::<()>();
@@ -229,13 +243,12 @@ fn a_hostile_agent_harms_neither_the_manager_nor_another_agent() {
                 latest = latest.max(age_of_oldest(&status.status(200).body, "attic"));
             }
             println!("results of another agent were {latest:.1?} old at most");
-            assert!(latest < DELAY_MAX, "{latest:?}");
+            assert!(!is_long() || latest < DELAY_MAX, "{latest:?}");
         });
         for (run, (what, trick)) in (0..).step_by(1 << 32).zip(TRICKS).take(long(TRICKS.len(), 2)) {
             let steps = play(at, key.clone(), run, trick);
             serving.stderr.line("agent mallory away");
-            let (peak, alive) = (peak_kib(&serving), serving.alive());
-            assert!(alive && peak < RSS_KIB_MAX, "{what}: {steps} steps, {peak} KiB, {alive}");
+            assert_unharmed(&mut serving, what, steps);
             site.grows("attic", 3);
         }
     });
@@ -324,8 +337,7 @@ fn a_hostile_manager_harms_neither_the_agent_nor_another_manager() {
             steps += 1;
         }
         drop(peer);
-        let (peak, alive) = (peak_kib(&attic), attic.alive());
-        assert!(alive && peak < RSS_KIB_MAX, "{what}: {steps} steps, {peak} KiB, {alive}");
+        assert_unharmed(&mut attic, what, steps);
         site.grows("attic", 3);
     }
     let log = attic.stderr.seen();
@@ -339,5 +351,5 @@ fn a_hostile_manager_harms_neither_the_agent_nor_another_manager() {
         });
     let latest = Duration::from_micros(late_us.max().expect("results"));
     println!("probes were {latest:.1?} late at most");
-    assert!(latest < DELAY_MAX, "{latest:?}");
+    assert!(!is_long() || latest < DELAY_MAX, "{latest:?}");
 }

@@ -46,18 +46,13 @@ fn times(program: &mut Running, text: &str) -> usize {
     program.stderr.seen().matches(text).count()
 }
 
-/// The most memory that the program has used, or 0 where the system does not say.
-fn peak_kib(program: &Running) -> u64 {
-    memory_kib(program, "VmHWM:")
+/// The most memory that a process has used, or 0 where the system does not say.
+fn peak_kib(pid: u32) -> u64 {
+    memory_kib(pid, "VmHWM:")
 }
 
-/// The same without the program's own code, most of which is only in tests' builds.
-fn own_peak_kib(program: &Running) -> u64 {
-    peak_kib(program) - memory_kib(program, "RssFile:")
-}
-
-fn memory_kib(program: &Running, what: &str) -> u64 {
-    let status = std::fs::read_to_string(format!("/proc/{}/status", program.pid()));
+fn memory_kib(pid: u32, what: &str) -> u64 {
+    let status = std::fs::read_to_string(format!("/proc/{pid}/status"));
     let status = status.unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix(what));
     line.map_or(0, |line| line.trim().trim_end_matches(" kB").parse().unwrap())
