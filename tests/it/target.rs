@@ -5,7 +5,7 @@ use super::support::Site;
 #[test]
 fn the_report_counts_outages_from_every_machine_of_an_agent() {
     let mut site = Site::new(1);
-    let (mut first, at) = site.agent("attic", "127.0.0.1:0");
+    let (mut first, at) = site.restartable_agent("attic");
     let agents = [format!(r#"{{"name":"attic","address":"{at}"}}"#)];
     site.fleet_of(&agents, r#""interval":"200ms","down_after":2"#, 1);
     let mut manager = site.serve(&[]);
@@ -15,6 +15,8 @@ fn the_report_counts_outages_from_every_machine_of_an_agent() {
         manager.stderr.line("t0 down from attic");
         site.server_again();
         manager.stderr.line("t0 up from attic");
+        // The log is ahead of the history, and this machine's agent is about to be killed.
+        site.grows("attic", 2);
     };
     outage(&mut site);
     first.kill();
@@ -27,6 +29,5 @@ fn the_report_counts_outages_from_every_machine_of_an_agent() {
     let mut first = site.agent_with("attic", &args);
     first.listening();
     outage(&mut site);
-    let report = site.reading(&["report", "--json"]);
-    assert!(report.contains("\"outages\":3,"), "{report}");
+    site.reading_until(&["report", "--json"], "\"outages\":3,");
 }

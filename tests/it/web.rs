@@ -16,7 +16,7 @@ use tcpmon::base::json::{self, Kind, Value};
 
 use super::reference;
 use super::support::{
-    Running, Sink, Site, Stream, get, get_with, own_loopback, program, run, run_with, until,
+    Answer, Running, Sink, Site, Stream, get, get_with, own_loopback, program, run, run_with, until,
 };
 
 /// The address where a program answers HTTP, from its line on stdout.
@@ -25,11 +25,23 @@ pub fn http_of(program: &mut Running) -> SocketAddr {
     line.strip_prefix("http on ").unwrap().parse().unwrap()
 }
 
-/// Starts a manager that answers HTTP.
+/// Repeats a request until the response contains `text`, and returns that response.
+///
+/// States come from the board, but outages, uptime and counters from the stored history. Either may
+/// be ahead of the other, so a test must wait for each separately.
+#[track_caller]
+fn get_until(http: SocketAddr, path: &str, headers: &[(&str, &str)], text: &str) -> Answer {
+    until(&format!("{text:?} in {path}"), || {
+        Some(get_with(http, path, headers)).filter(|answer| answer.body.contains(text))
+    })
+}
+
+/// Starts a manager that answers HTTP, and waits until it has read its history.
 fn serve(site: &Site, args: &[&str]) -> (Running, SocketAddr) {
     let all = [&["--http", "127.0.0.1:0"], args].concat();
     let mut manager = site.serve(&all);
     let http = http_of(&mut manager);
+    until("the manager to be ready", || (get(http, "/readyz").status == 200).then_some(()));
     (manager, http)
 }
 
@@ -49,16 +61,12 @@ fn site(more: &str) -> (Site, Running) {
     (site, agent)
 }
 
-/// Waits until t0 is up and t1 is down.
+/// Waits until t0 is up and t1 is down, both on the board and in the history.
 fn decided(http: SocketAddr) {
-    for state in [r#""name":"t0","#, r#""state":"down""#] {
-        until(state, || get(http, "/api/v1/status").body.contains(state).then_some(()));
-    }
-    until("t0 up", || {
-        let body = get(http, "/api/v1/targets/t0").body;
-        let shown = body.contains(r#""state":"up""#) && body.contains(r#""hours":[{"#);
-        (shown && body.contains(r#""complete":true"#)).then_some(())
-    });
+    get_until(http, "/badge/t0.svg", &[], "t0: up");
+    get_until(http, "/badge/t1.svg", &[], "t1: down");
+    get_until(http, "/api/v1/targets/t0", &[], r#""hours":[{"#).has(r#""complete":true"#);
+    get_until(http, "/api/v1/outages", &[], r#""target":"t1""#);
 }
 
 /// How two JSON documents differ in their keys, the order of the keys, or the types of the values.
@@ -213,12 +221,7 @@ fn the_page_shows_current_states_and_live_changes() {
         .lacks("t-t0");
     // Wrong parameters are ignored.
     get(http, "/?state=odd&by=7d&page=0").status(200).has("t-t0").has("t-t1");
-    // The list of outages follows the history, so it may come later than the state.
-    let target = until("the outage is listed", || {
-        let page = get(http, "/target/t1?range=1h");
-        page.body.contains("<span>still down, refused</span>").then_some(page)
-    });
-    target
+    get_until(http, "/target/t1?range=1h", &[], "<span>still down, refused</span>")
         .status(200)
         .has("t1 is down")
         .has("Median latency by agent, last 1h")
@@ -297,7 +300,7 @@ fn metrics_cover_every_target_and_what_the_integrations_use() {
         .has("\ntcpmon_history_size_bytes{agent=\"attic\"} ")
         .has("\ntcpmon_probe_duration_seconds_bucket{target=\"t0\",agent=\"attic\",le=\"+Inf\"} ");
     let fleet = fs::read_to_string(site.path("fleet.json")).unwrap();
-    fs::write(site.path("fleet.json"), fleet.replace(r#""name":"t1""#, r#""name":"new""#)).unwrap();
+    site.write_fleet(&fleet.replace(r#""name":"t1""#, r#""name":"new""#));
     let renamed = "\ntcpmon_target_renamed{target=\"new\",was=\"t1\"} 1\n";
     until("the former name", || get(http, "/metrics/short").body.contains(renamed).then_some(()));
     // Each family once, and each series once.
@@ -502,13 +505,12 @@ fn a_database_that_takes_little_at_once_gets_everything() {
     site.grows("attic", 20);
     let (mut got, mut refused) = (BTreeSet::new(), 0);
     let wanted = stored_points(&site);
-    until("every stored result", || {
+    until("a refusal, and every stored result", || {
         for body in sink.deliveries.try_iter() {
             if body.len() > BYTES_MAX { refused += 1 } else { got.extend(points(&body)) }
         }
-        wanted.is_subset(&got).then_some(())
+        (refused > 0 && wanted.is_subset(&got)).then_some(())
     });
-    assert!(refused > 0);
     let status = get(http, "/api/v1/status").body;
     assert!(status.contains(r#""missed":0,"refused":0,"#), "{status}");
 }
@@ -533,8 +535,8 @@ fn results_that_a_database_refuses_are_counted() {
 fn an_agent_answers_probes_as_blackbox_exporter_does() {
     let site = Site::new(1);
     let port = site.ports[0];
-    let modules = r#"{"modules":[{"name":"echo","timeout":"2s","script":[{"send":"hi\n"},{"expect":"hi"}]},
-        {"name":"wrong","timeout":"300ms","script":[{"send":"hi\n"},{"expect":"SSH-"}]}]}"#;
+    let modules = r#"{"modules":[{"name":"echo","timeout":"1m","script":[{"send":"hi\n"},{"expect":"hi"}]},
+        {"name":"wrong","timeout":"1m","script":[{"send":"hi\n"},{"expect":"SSH-","reject":"hi"}]}]}"#;
     fs::write(site.path("modules.json"), modules).unwrap();
     let allow = [
         "--http",

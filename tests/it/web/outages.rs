@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::{decided, restrict, serve, site};
+use super::{decided, get_until, restrict, serve, site};
 use crate::support::{get, get_with, until};
 
 #[test]
@@ -10,12 +10,7 @@ fn the_api_lists_current_and_past_outages() {
     let (mut site, _agent) = site("");
     let (_manager, http) = serve(&site, &[]);
     decided(http);
-    // Outages come from the history, which follows the live state with a delay.
-    let listed = until("the outage of t1", || {
-        let response = get(http, "/api/v1/outages?target=t1");
-        (!response.body.contains(r#""outages":[]"#)).then_some(response)
-    });
-    listed
+    get(http, "/api/v1/outages?target=t1")
         .status(200)
         .has(r#""until":null,"duration_ms":"#)
         .has(r#""why":"refused","cause":"connect to 127."#)
@@ -72,11 +67,8 @@ fn badges_show_uptime_and_latency() {
     let (site, _agent) = site("");
     let (_manager, http) = serve(&site, &[]);
     decided(http);
-    get(http, "/badge/t0/uptime.svg").status(200).has("<title>t0 30d: 100.00 %</title>");
-    until("failures are counted", || {
-        let badge = get(http, "/badge/t1/uptime.svg").body;
-        badge.contains("<title>t1 30d: 0.00 %</title>").then_some(())
-    });
+    get_until(http, "/badge/t0/uptime.svg", &[], "<title>t0 30d: 100.00 %</title>").status(200);
+    get_until(http, "/badge/t1/uptime.svg", &[], "<title>t1 30d: 0.00 %</title>");
     get(http, "/badge/t0/latency.svg").status(200).has("<title>t0 latency: ").lacks("unknown");
     get(http, "/badge/t1/latency.svg").has("t1 latency: unknown");
     get(http, "/badge/t0/other.svg").status(404);

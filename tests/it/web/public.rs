@@ -4,7 +4,7 @@
 use std::fs;
 use std::net::SocketAddr;
 
-use super::{decided, http_of, restrict, serve, site};
+use super::{decided, get_until, http_of, restrict, serve, site};
 use crate::support::{Answer, Running, Site, get, get_with, own_loopback, program, run, until};
 
 const BEARER: (&str, &str) = ("Authorization", "Bearer 0123456789abcdef");
@@ -135,8 +135,7 @@ fn targets_named_after_their_address_have_another_name_for_everyone() {
     let (site, _agent, own) = unnamed_site();
     let (mut manager, http) = serve_with_token(&site, &["--http-public"]);
     let decided = "2 <i>of 3 targets</i> are down";
-    until("all decided", || get(http, "/").body.contains(decided).then_some(()));
-    let page = get(http, "/");
+    let page = get_until(http, "/", &[], decided);
     let shown = rows(&page.body);
     let numbers: Vec<&String> = shown.iter().filter(|name| name.starts_with("target-")).collect();
     assert_eq!((shown.len(), numbers.len()), (3, 2), "{shown:?}");
@@ -144,10 +143,10 @@ fn targets_named_after_their_address_have_another_name_for_everyone() {
     // The first of them is down. It is in the feed, and all that is public knows its name.
     let name = numbers[0];
     page.has(&format!("href=\"target/{name}\""));
-    let feed = get(http, "/feed.atom");
-    feed.status(200).has(&format!("<title>{name} is down</title>"));
-    let target = get(http, &format!("/target/{name}"));
-    target.status(200).has(&format!("{name} is down")).has("still down");
+    let feed = get_until(http, "/feed.atom", &[], &format!("<title>{name} is down</title>"));
+    feed.status(200);
+    let target = get_until(http, &format!("/target/{name}"), &[], "still down");
+    target.status(200).has(&format!("{name} is down"));
     let badge = get(http, &format!("/badge/{name}.svg"));
     badge.status(200).has(&format!("<title>{name}: down</title>"));
     for answer in [&page, &feed, &target, &badge] {
@@ -163,7 +162,7 @@ fn targets_named_after_their_address_have_another_name_for_everyone() {
     get_with(http, "/", &[BEARER]).has(&format!("t-{}", own[0])).has(&format!("t-{}", own[1]));
     for name in &own {
         get_with(http, &format!("/target/{name}"), &[BEARER]).status(200).has(name);
-        get_with(http, &format!("/badge/{name}.svg"), &[BEARER]).status(200).has(": up</title>");
+        get_until(http, &format!("/badge/{name}.svg"), &[BEARER], ": up</title>").status(200);
     }
     let api = get_with(http, &format!("/api/v1/targets/{name}"), &[BEARER]);
     api.status(200).has(r#"{"name":"127."#).has(r#""state":"down""#);
@@ -233,6 +232,7 @@ fn past_events_tell_everyone_no_addresses() {
     let (_manager, http) = serve_with_token(&site, &["--http-public"]);
     let page = |text: &str| until(text, || get(http, "/").body.contains(text).then_some(()));
     page("2 <i>of 3 targets</i> are down");
+    get_until(http, &format!("/badge/{}.svg", own[0]), &[BEARER], ": up</title>");
     site.server.kill();
     page("3 <i>of 3 targets</i> are down");
     site.server_again();
@@ -241,8 +241,8 @@ fn past_events_tell_everyone_no_addresses() {
     // Nor of a target that is gone.
     let text = fs::read_to_string(site.path("fleet.json")).unwrap();
     let first = format!(r#""{}","#, site.ports[0]);
-    fs::write(site.path("fleet.json"), text.replace(&first, "")).unwrap();
+    site.write_fleet(&text.replace(&first, ""));
     page("2 <i>of 2 targets</i> are down");
     get(http, "/").lacks("127.").lacks("was down");
-    get_with(http, "/", &[BEARER]).has(&format!(">{}</a>", own[0])).has("was down");
+    get_until(http, "/", &[BEARER], "was down").has(&format!(">{}</a>", own[0]));
 }
