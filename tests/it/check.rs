@@ -3,7 +3,7 @@
 
 use std::net::TcpListener;
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use crate::support::{Finished, Running, program, run};
 
@@ -33,7 +33,7 @@ fn check_returns_ok_warning_or_critical() {
     for (args, code, expected) in [
         (&["-e", "220 hi", "-q", "QUIT"][..], 0, "TCP OK - "),
         (&["-e", "220", "-w", "0"], 1, "TCP WARNING - "),
-        (&["-e", "250", "-t", "1"], 1, "TCP WARNING - 127.0.0.1:"),
+        (&["-e", "250"], 1, "TCP WARNING - 127.0.0.1:"),
         (&["-e", "250", "-M", "ok", "-j"], 0, "TCP OK - 127.0.0.1:"),
         (&["-e", "250", "-m", "3"], 0, "TCP OK - "),
         (&["-d", "2", "-t", "1"], 2, "TCP CRITICAL - 127.0.0.1:"),
@@ -55,15 +55,16 @@ fn check_returns_ok_warning_or_critical() {
 #[test]
 fn a_wrong_answer_is_not_waited_for_until_the_timeout() {
     let (_server, port) = server();
-    let began = Instant::now();
-    check(&port, &["-e", "250", "-t", "600"]).code(1).stdout_has("|time=");
-    assert!(began.elapsed() < Duration::from_secs(60));
+    // `run` kills the program long before this timeout.
+    check(&port, &["-e", "250", "-t", "3600"]).code(1).stdout_has("|time=");
 }
 
 #[test]
 fn check_prints_each_step_on_request() {
     let (_server, port) = server();
+    let began = Instant::now();
     let done = check(&port, &["-v", "-s", "a|b", "-e", "220", "-q", "QUIT"]);
+    let took = began.elapsed();
     let steps: Vec<&str> = done.code(0).stdout.lines().skip(1).collect();
     let said: Vec<&str> =
         steps.iter().filter_map(|step| step.split_once(" s: ")).map(|step| step.1).collect();
@@ -78,7 +79,10 @@ fn check_prints_each_step_on_request() {
         "closed",
     ];
     assert_eq!(said, expected, "{done}");
-    assert!(steps.iter().all(|step| step.starts_with("0.")), "{done}");
+    // Each step has the seconds since the start.
+    let seconds = |step: &&str| step.split_once(" s: ").unwrap().0.parse::<f64>().unwrap();
+    let times: Vec<f64> = steps.iter().map(seconds).collect();
+    assert!(times.is_sorted() && times[times.len() - 1] <= took.as_secs_f64(), "{done}");
 }
 
 #[test]

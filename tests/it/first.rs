@@ -4,16 +4,13 @@
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
 use tcpmon::manager::shared::{ManagerOptions, Shared};
 use tcpmon::model::config::KeyRule;
+use tcpmon::sys::clock;
 
 use super::support::{Finished, Running, Site, program, run, until};
-
-/// Longest time from the start to the first result: it does not wait for the end of an interval. On
-/// an idle machine it takes 0.2 s.
-const FIRST_RESULT_WITHIN: Duration = Duration::from_secs(10);
 
 const LISTEN: [&str; 2] = ["--listen", "127.0.0.1:0"];
 
@@ -37,22 +34,29 @@ fn watch_probes_its_arguments_and_deletes_data_of_killed_runs() {
     let watch = || {
         let mut command = program("tcpmon-manager");
         command.args(["watch", &format!("web={web}"), &mail.to_string()]).env("TMPDIR", &temp);
-        let began = Instant::now();
         let mut watch = Running::start(&mut command);
         let result = watch.stdout.line_where("a result", |line| line.contains("\"ok\":true"));
         assert!(result.starts_with("{\"agent\":\"local\","), "{result}");
-        (watch, began.elapsed())
+        watch
     };
     let kept = || fs::read_dir(&temp).unwrap().map(|entry| entry.unwrap().path());
-    let (mut first, took) = watch();
-    assert!(took < FIRST_RESULT_WITHIN, "{took:?}");
+    let mut first = watch();
     first.stdout.line(&format!("\"target\":\"{}\"", mail.to_string().replace(':', "-")));
     first.kill();
     let left: Vec<_> = kept().collect();
     assert_eq!(left.len(), 1);
     set_age(&left[0], Duration::from_secs(600));
-    let (_second, _) = watch();
+    let _second = watch();
     assert!(!left[0].exists() && kept().count() == 1);
+}
+
+#[test]
+fn the_first_result_does_not_wait_for_the_end_of_an_interval() {
+    let site = Site::new(1);
+    let target = site.ports[0];
+    site.write_fleet(&format!(r#"{{"defaults":{{"interval":"1d"}},"targets":["t0 {target}"]}}"#));
+    let _manager = site.serve(&[]);
+    site.grows("local", 1);
 }
 
 #[cfg(unix)]
@@ -155,15 +159,18 @@ fn reports_cover_a_new_target_only_since_it_was_added() {
     let mut manager = site.serve(&[]);
     site.grows("local", 5);
     manager.kill();
+    let before_adding = clock::wall();
     on_data(&site, &["add", &format!("new={}", site.ports[1])]).code(0);
     let _manager = site.serve(&[]);
-    let observed = until("results of the new target", || {
+    let covered_ms = until("results of the new target", || {
         let report = on_data(&site, &["report", "--json"]).code(0).stdout.clone();
         let (_, new) = report.split_once("\"name\":\"new\"")?;
-        let number = |key| new.split(key).nth(1)?.split(',').next()?.parse::<f64>().ok();
-        number("\"observed\":").filter(|_| number("\"probes\":") > Some(10.0))
+        let number = |key| new.split(key).nth(1)?.split(',').next()?.parse::<u64>().ok();
+        let up_ms = number("\"up_ms\":").filter(|ms| *ms > 0)?;
+        Some(up_ms + number("\"unobserved_ms\":")?)
     });
-    assert!(observed > 0.5, "{observed}");
+    let age_ms = clock::wall().0 - before_adding.0;
+    assert!(covered_ms <= age_ms, "{covered_ms} ms of a target that is {age_ms} ms old");
 }
 
 #[cfg(target_os = "linux")]
@@ -336,7 +343,9 @@ fn a_starting_manager_that_answers_can_invite() {
     let _manager = site.serve(&LISTEN);
     let invited = until("an answer", || {
         let done = on_data(&site, &["invite", "attic"]);
-        (!done.stderr.contains("no manager is running on ")).then_some(done)
+        // On a slow machine, the command may give up before the manager answers.
+        let no_answer = ["no manager is running on ", "connect to "];
+        (!no_answer.iter().any(|text| done.stderr.contains(text))).then_some(done)
     });
     invited.code(0);
 }

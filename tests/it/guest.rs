@@ -11,7 +11,7 @@ use tcpmon::model::script::Script;
 use tcpmon::model::script::preset::{Preset, mysql_login, mysql_packet};
 use tcpmon::model::{ProbeSettings, Target};
 
-use super::support::{Peer, Running, own_loopback, program, verdict};
+use super::support::{Peer, Running, SCRIPT_TIMEOUT, own_loopback, program, until, verdict};
 
 /// An agent that probes a listener of the test.
 struct Guest {
@@ -22,15 +22,17 @@ struct Guest {
 }
 
 impl Guest {
-    /// Without a preset, only connects.
+    /// Without a preset, only connects, five times a second. With one, probes once, and waits for as
+    /// long as the test takes to answer.
     fn start(preset: Option<Preset>) -> Guest {
         let host = TcpListener::bind((own_loopback(), 0)).unwrap();
         let address = host.local_addr().unwrap().to_string().parse().unwrap();
+        let interval = if preset.is_some() { SCRIPT_TIMEOUT } else { Duration::from_millis(200) };
         let steps = preset.map(|preset| preset.steps(&address)).unwrap_or_default();
         let terms = ProbeSettings {
             script: Script { steps },
-            interval: Duration::from_millis(200),
-            timeout: Duration::from_millis(200),
+            interval,
+            timeout: interval,
             ..ProbeSettings::default()
         };
         let target = Target::new("host".parse().unwrap(), address, terms);
@@ -99,14 +101,13 @@ const GREETING: &[u8] = b"\x0a9.7.4\0numb12345678\0\xff\xff\x21";
 fn a_plain_target_on_a_mysql_port_gets_a_whole_handshake() {
     let mut guest = Guest::start(None);
     let login = mysql_packet(1, &mysql_login("", false));
-    // The first visit may be over before the server has greeted.
-    for _ in 0..2 {
+    // Until the agent knows that the server greets, it may leave before the greeting.
+    let mut visit = until("a visit that waits for the greeting", || {
         let mut visit = guest.arrives();
         visit.write_all(&mysql_packet(0, GREETING)).unwrap();
         assert_eq!(guest.result(), "");
-    }
-    let mut visit = guest.arrives();
-    visit.write_all(&mysql_packet(0, GREETING)).unwrap();
+        matches!(visit.peek(&mut [0]), Ok(1)).then_some(visit)
+    });
     assert_eq!(packet(&mut visit), login);
     visit.write_all(&mysql_packet(2, b"\xfecaching_sha2_password\0")).unwrap();
     assert_eq!(packet(&mut visit), mysql_packet(3, b""));
@@ -117,11 +118,11 @@ fn a_plain_target_on_a_mysql_port_gets_a_whole_handshake() {
 #[test]
 fn the_mysql_preset_leaves_as_the_answer_to_its_login_asks() {
     let preset = Preset { user: Some("probe".to_string()), ..Preset::new("mysql") };
-    let mut guest = Guest::start(Some(preset));
     for (answer, words) in [
         (&b"\0\0\0\x02\0\0\0"[..], mysql_packet(0, b"\x01")),
         (b"\xff\x15\x04#28000Access denied", Vec::new()),
     ] {
+        let mut guest = Guest::start(Some(preset.clone()));
         let mut visit = guest.arrives();
         visit.write_all(&mysql_packet(0, GREETING)).unwrap();
         assert_eq!(packet(&mut visit), mysql_packet(1, &mysql_login("probe", false)));

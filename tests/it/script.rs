@@ -1,6 +1,7 @@
 //! Tests how a real agent evaluates and times scripts against real listeners.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tcpmon::model::config::agent_config_json;
@@ -9,7 +10,7 @@ use tcpmon::model::script::preset::Preset;
 use tcpmon::model::script::{Expect, Script, Step};
 use tcpmon::model::{FailureKind, ProbeSettings, Sample, Target, Want};
 
-use super::support::{Peer, Running, own_loopback, program, verdict};
+use super::support::{Peer, Running, SCRIPT_TIMEOUT, own_loopback, program, verdict};
 
 /// A test server in this mode, and where it listens.
 fn server(args: &[&str]) -> (Running, SocketAddr) {
@@ -20,6 +21,7 @@ fn server(args: &[&str]) -> (Running, SocketAddr) {
     (server, addr)
 }
 
+/// A target whose timeout is so long that only the server's answer decides the result.
 fn target(name: &str, addr: SocketAddr, want: Want, steps: Vec<Step>) -> Target {
     Target::new(
         name.parse().unwrap(),
@@ -27,8 +29,8 @@ fn target(name: &str, addr: SocketAddr, want: Want, steps: Vec<Step>) -> Target 
         ProbeSettings {
             want,
             script: Script { steps },
-            interval: Duration::from_secs(1),
-            timeout: Duration::from_millis(500),
+            interval: SCRIPT_TIMEOUT,
+            timeout: SCRIPT_TIMEOUT,
             ..ProbeSettings::default()
         },
     )
@@ -86,7 +88,7 @@ fn a_target_is_up_if_it_answers_as_expected() {
             "other",
             banner,
             Want::Open,
-            vec![expect("250 ")],
+            vec![Step::Expect(Expect { start: vec![b"250 ".to_vec()], ..Expect::default() })],
             "mismatch: ADDR: expected \"250 \", got \"220 mx1 ready",
         ),
         (
@@ -106,10 +108,12 @@ fn a_target_is_up_if_it_answers_as_expected() {
         ("open", echo, Want::Refused, vec![], "mismatch: connect to ADDR: open, expected refused"),
         ("gone", refused, Want::Open, vec![], "refused: connect to ADDR: refused"),
     ];
-    let targets: Vec<Target> = cases
+    let mut targets: Vec<Target> = cases
         .iter()
         .map(|(name, addr, want, steps, _)| target(name, *addr, *want, steps.clone()))
         .collect();
+    let mute = targets.iter_mut().find(|target| target.name.as_str() == "mute").unwrap();
+    Arc::make_mut(&mut mute.terms).timeout = Duration::from_millis(500);
     for ((name, addr, _, _, expected), sample) in cases.iter().zip(results(&targets)) {
         let found = match &sample.failure {
             None => "ok".to_string(),

@@ -4,7 +4,7 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
-use crate::support::{Running, SCRIPT_TIMEOUT, own_loopback, program, run};
+use crate::support::{Running, SCRIPT_TIMEOUT, own_loopback, program, run, until};
 
 /// How long a test waits to see that nothing comes.
 const MOMENT: Duration = Duration::from_millis(100);
@@ -84,17 +84,33 @@ fn delay_comes_before_each_answer() {
 
 #[test]
 fn flapping_refuses_and_serves_in_turn() {
-    let (mut server, addr) = server(&["--flap", "1s,1s"]);
-    let mut before = connect(addr);
-    assert!(echoes(&mut before));
+    let (mut server, addr) = server(&["--quiet", "--flap", "1s,1s"]);
+    // A slow test may miss a phase, so it waits for each one to come round.
+    let serves = || {
+        until("an open port", || {
+            let mut stream = TcpStream::connect(addr).ok()?;
+            echoes(&mut stream).then_some(stream)
+        })
+    };
+    let mut before = serves();
     for _ in 0..2 {
-        server.stderr.line(" closed for 1s");
-        let refused = TcpStream::connect(addr).unwrap_err();
-        assert_eq!(refused.kind(), ErrorKind::ConnectionRefused);
-        server.stderr.line(" open for 1s");
-        assert!(echoes(&mut connect(addr)));
+        until("a refusal", || {
+            TcpStream::connect(addr).err().filter(|e| e.kind() == ErrorKind::ConnectionRefused)
+        });
+        serves();
     }
     assert!(echoes(&mut before), "an open connection goes on");
+    assert!(server.alive());
+}
+
+#[test]
+fn flapping_logs_each_change_once_it_is_in_effect() {
+    let (mut closing, addr) = server(&["--flap", "1s,1h"]);
+    let (mut cycling, _) = server(&["--flap", "1s,1s"]);
+    closing.stderr.line(" closed for 1h");
+    assert_eq!(TcpStream::connect(addr).unwrap_err().kind(), ErrorKind::ConnectionRefused);
+    cycling.stderr.line(" closed for 1s");
+    cycling.stderr.line(" open for 1s");
 }
 
 #[test]
