@@ -58,7 +58,7 @@ pub fn fleet(site: &Site, agents: &[(&str, SocketAddr)], targets: &str, alerts: 
     let text = format!(
         r#"{{"agents":[{agents}],"defaults":{{"interval":"1s","retry_interval":"100ms","retries":0}},"targets":[{targets}],"alerts":[{alerts}]}}"#
     );
-    fs::write(site.path("fleet.json"), text).unwrap();
+    site.write_fleet(&text);
 }
 
 pub fn target(name: &str, addr: SocketAddr) -> String {
@@ -123,7 +123,7 @@ fn the_status_of_a_target_says_who_heard_what_last() {
     manager.stderr.line("monitoring");
     assert_eq!(heard("db"), ["ops up"]);
     assert_eq!(heard("web"), ["ops -", "shop -"]);
-    assert!(site.reading(&["status", "db"]).contains("OUTAGE (UTC)"));
+    site.reading_until(&["status", "db"], "OUTAGE (UTC)");
 }
 
 #[cfg(unix)]
@@ -285,8 +285,10 @@ fn an_outage_is_not_notified_while_a_dependency_is_down() {
     fleet(&site, &[("a", a)], &targets, &ops(""));
     let _manager = site.serve(&[]);
     site.grows("a", 8);
-    db.stop();
+    // However long each step takes, db is never down while the router is up. The agent may still
+    // notice db first.
     router.stop();
+    db.stop();
     assert_eq!(subjects(&site, 1), ["router down"]);
     let unreachable = r#""name":"db","address":"#;
     until("db to be unreachable", || {
@@ -294,8 +296,8 @@ fn an_outage_is_not_notified_while_a_dependency_is_down() {
         let db = status.split(unreachable).nth(1)?;
         db.split("},{").next()?.contains(r#""state":"unreachable""#).then_some(())
     });
-    router.back();
     db.back();
+    router.back();
     let lines = subjects(&site, 2);
     assert!(lines[1].starts_with("router up"), "{lines:?}");
     // While the router is up, an outage of db is notified.

@@ -150,7 +150,7 @@ fn an_agent_without_targets_can_be_removed_at_once() {
             r#"{{"agents":[{{"name":"here","address":"{here_at}"}}{more}],
                 "targets":[{{"name":"t0","address":"{port}","agents":["here"]}}]}}"#
         );
-        std::fs::write(site.path("fleet.json"), text).unwrap();
+        site.write_fleet(&text);
     };
     fleet(&format!(r#",{{"name":"idle","address":"{idle_at}"}}"#));
     let mut manager = site.serve(&[]);
@@ -164,7 +164,7 @@ fn an_agent_that_leaves_the_fleet_stops_probing() {
     let site = Site::new(1);
     let (mut here, here_at) = site.agent("here", "127.0.0.1:0");
     let (mut there, there_at) = site.agent("there", "127.0.0.1:0");
-    let (mut yonder, yonder_at) = site.agent("yonder", "127.0.0.1:0");
+    let (mut yonder, yonder_at) = site.restartable_agent("yonder");
     let all = [("here", here_at), ("there", there_at), ("yonder", yonder_at)];
     site.fleet(&all, 1, INTERVAL);
     let mut manager = site.serve(&[]);
@@ -186,7 +186,7 @@ fn an_agent_that_leaves_the_fleet_stops_probing() {
         site.grows(name, 2);
     }
     site.audited();
-    assert_eq!(times(&mut here, "applied"), 1);
+    here.stderr.has_times("applied", 1);
 }
 
 #[test]
@@ -211,7 +211,7 @@ fn an_agent_keeps_probing_while_the_managers_key_file_is_missing() {
         manager.stderr.line("agent attic connected");
     }
     site.audited();
-    assert_eq!(times(&mut attic, "applied"), 1);
+    attic.stderr.has_times("applied", 1);
 }
 
 /// A second manager, with its own data directory and fleet file.
@@ -322,7 +322,7 @@ fn a_renamed_agent_keeps_probing() {
 #[test]
 fn forgetting_a_manager_deletes_its_configuration() {
     let site = Site::new(1);
-    let (mut there, at) = site.agent("there", "127.0.0.1:0");
+    let (mut there, at) = site.restartable_agent("there");
     site.fleet(&[("there", at)], 2, INTERVAL);
     let mut manager = site.serve(&[]);
     let forget = |data: &Path| {
@@ -347,7 +347,7 @@ fn the_menu_changes_the_fleet_of_the_running_manager() {
     site.fleet(&[("there", at)], 2, INTERVAL);
     let _manager = site.serve(&[]);
     there.stderr.line("applied: 2 targets");
-    site.grows("there", 4);
+    site.reading_until(&["status", "t0", "--json"], r#""state":"up""#);
     // It finds the fleet file by itself.
     let mut command = program("tcpmon-manager");
     let mut menu = Running::start(command.arg("--data").arg(site.path("manager")));

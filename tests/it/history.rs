@@ -68,7 +68,7 @@ fn results(site: &Site) -> usize {
 #[test]
 fn the_audit_reports_results_that_are_missing_after_damage() {
     let site = Site::new(5);
-    let (mut agent, at) = site.agent("alpha", "127.0.0.1:0");
+    let (mut agent, at) = site.restartable_agent("alpha");
     site.fleet(&[("alpha", at)], 20, "200ms");
     let mut manager = site.serve(&[]);
     site.grows("alpha", 100);

@@ -10,7 +10,7 @@ fn no_record_is_missing_after_kills_and_lost_connections() {
     let mut site = Site::new(10);
     let (_alpha, alpha_at) = site.agent("alpha", "127.0.0.1:0");
     let (mut beta, beta_at) = site.agent("beta", "127.0.0.1:0");
-    let (mut gamma, gamma_at) = site.agent("gamma", "127.0.0.1:0");
+    let (mut gamma, gamma_at) = site.restartable_agent("gamma");
     let link = Proxy::start(beta_at);
     site.fleet(&[("alpha", alpha_at), ("beta", link.addr), ("gamma", gamma_at)], 60, "500ms");
     let mut manager = Running::start(&mut site.manager(&["serve"]));
@@ -66,7 +66,7 @@ fn no_record_is_missing_after_kills_and_lost_connections() {
 fn a_changed_fleet_reaches_all_agents_and_restarts_no_target() {
     let site = Site::new(2);
     let (_here, here_at) = site.agent("here", "127.0.0.1:0");
-    let (mut there, there_at) = site.agent("there", "127.0.0.1:0");
+    let (mut there, there_at) = site.restartable_agent("there");
     let agents = [("here", here_at), ("there", there_at)];
     site.fleet(&agents, 4, "400ms");
     let mut manager = Running::start(&mut site.manager(&["serve"]));
@@ -80,8 +80,7 @@ fn a_changed_fleet_reaches_all_agents_and_restarts_no_target() {
         lines.iter().any(|l| l.contains("\"target\":\"t5\"") && l.contains("\"ok\"")).then_some(())
     });
     site.grows("here", 30);
-    let status = site.reading(&["status", "--json"]);
-    assert!(status.contains("\"pending\":true"), "{status}");
+    site.reading_until(&["status", "--json"], "\"pending\":true");
     let (_there, _) = site.agent("there", &there_at.to_string());
     until("the new target there", || {
         let lines = site.stored().remove("there")?;
@@ -156,8 +155,7 @@ fn a_target_is_announced_down_once_after_enough_failures() {
     let mut manager = site.serve(&[]);
     manager.stderr.line("agent local connected");
     site.grows("local", 8);
-    let status = site.reading(&["status", "--json"]);
-    assert!(status.contains("\"state\":\"down\""), "{status}");
+    site.reading_until(&["status", "--json"], "\"state\":\"down\"");
     let port = site.ports[0].to_string();
     let _server =
         Running::start(program("tcpmon-server").args(["--quiet", "--listen", port.as_str()]));
@@ -202,7 +200,9 @@ fn the_menu_shows_live_results_after_five_answers() {
         menu.send(answer);
     }
     site.grows("local", 4);
-    let status = site.reading(&["status", "--json"]);
-    assert_eq!(status.matches("\"state\":\"up\"").count(), 4, "{status}");
+    until("both targets and their rows to be up", || {
+        let status = site.reading(&["status", "--json"]);
+        (status.matches("\"state\":\"up\"").count() == 4).then_some(())
+    });
     menu.finish().code(0);
 }

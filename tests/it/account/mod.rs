@@ -82,7 +82,7 @@ impl Work {
 fn the_account_matches_history_and_report_and_finds_losses() {
     let site = Site::new(1);
     let mut account = Account::start(&["alpha", "beta"]);
-    let (mut alpha, alpha_at) = site.agent("alpha", "127.0.0.1:0");
+    let (mut alpha, alpha_at) = site.restartable_agent("alpha");
     let (_beta, beta_at) = site.agent("beta", "127.0.0.1:0");
     account.fleet(&site, &[("alpha", alpha_at), ("beta", beta_at)], 10);
     let mut manager = site.serve(&[]);

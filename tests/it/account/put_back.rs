@@ -12,7 +12,7 @@ use tcpmon::model::record::{Body, Record, SkipReason};
 use tcpmon::model::{Epoch, Id, Wall};
 use tcpmon::net::link::protocol::{EpochRange, Hello, Message, Role, Status};
 
-use crate::support::{Account, Peer, Proxy, Running, Site, run, segments};
+use crate::support::{Account, Peer, Proxy, Running, Site, own_loopback, run, segments};
 
 /// Records that the agent has made after the snapshot, and does not know any more.
 const FORGOTTEN: u64 = 2_000;
@@ -78,7 +78,7 @@ fn an_agent_that_is_put_back_with_its_memory_loses_no_result() {
     let dials_in = r#""dials_in":true,"key_file":"master.key""#;
     let fleet = fleet.replace(&format!(r#""address":"{unused}""#), dials_in);
     fs::write(site.path("fleet.json"), fleet).unwrap();
-    let mut manager = site.serve(&["--listen", "127.0.0.1:0"]);
+    let mut manager = site.serve(&["--listen", &format!("{}:0", own_loopback())]);
     let at = manager.listening();
     let proxy = Proxy::start(at);
     let to = proxy.addr.to_string();

@@ -4,7 +4,7 @@
 use std::fs;
 
 use super::{INTERVAL, LISTEN, dialled, dials_in, times, welcome_a_guest};
-use crate::support::{Meddler, Running, Site, Step, Trick, Way, program, run};
+use crate::support::{Meddler, Running, Site, Step, Trick, Way, own_loopback, program, run, until};
 
 /// Starts an agent that dials in through this link.
 fn start_dialling(site: &Site, data: &str, key_file: &str, to: &Meddler) -> Running {
@@ -37,7 +37,7 @@ fn an_agent_that_dials_in_is_monitored_like_any_other() {
         site.agent_with("cellar", &[&LISTEN[..], &["--key-file", "cellar.key"]].concat());
     let agents = [dials_in("attic", None), dialled("cellar", cellar.listening(), None)];
     site.fleet_of(&agents, &keyed(INTERVAL), 2);
-    let mut manager = site.serve(&LISTEN);
+    let mut manager = site.serve(&["--listen", &format!("{}:0", own_loopback())]);
     let at = manager.listening();
     let link = Meddler::start(at, cuts());
     let mut attic = start_dialling(&site, "attic", "attic.key", &link);
@@ -47,7 +47,9 @@ fn an_agent_that_dials_in_is_monitored_like_any_other() {
     for name in ["attic", "cellar"] {
         site.grows(name, 5);
     }
-    assert!(times(&mut manager, "closed by the agent within a line") >= 2);
+    for _ in 0..2 {
+        manager.stderr.line("closed by the agent within a line");
+    }
     // The manager restarts, and both sides go on where they were.
     manager.kill();
     attic.stderr.line("closed by the manager");
@@ -61,11 +63,14 @@ fn an_agent_that_dials_in_is_monitored_like_any_other() {
     manager.stderr.line("agent attic connected after");
     site.grows("attic", 5);
     site.audited();
-    let status = site.reading(&["status", "--json"]);
-    assert!(!status.contains(r#""pending":true"#), "{status}");
-    // An agent without a public address can't measure its line.
-    let targets = status.replace(r#""line":{"state":"unknown""#, "");
-    assert!(!targets.contains(r#""state":"unknown""#), "{status}");
+    until("a status in which nothing is pending or unknown", || {
+        // An agent without a public address can't measure its line.
+        let status =
+            site.reading(&["status", "--json"]).replace(r#""line":{"state":"unknown""#, "");
+        let is_settled =
+            status.contains(r#""pending":false"#) && !status.contains(r#""pending":true"#);
+        (is_settled && !status.contains(r#""state":"unknown""#)).then_some(())
+    });
     site.keeps_secrets(&mut [&mut attic, &mut cellar, &mut manager]);
 }
 
@@ -148,6 +153,6 @@ fn a_second_process_of_a_connected_agent_is_refused() {
     assert!(line.contains("another process of that name is connected"), "{line}");
     manager.stderr.line("attic asks to join: another process");
     site.grows("attic", 2);
-    assert_eq!(times(&mut first, "main connected"), 1);
+    first.stderr.has_times("main connected", 1);
     assert_eq!(times(&mut second, "main connected"), 0);
 }

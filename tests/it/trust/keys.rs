@@ -8,7 +8,7 @@ use tcpmon::model::key;
 use tcpmon::net::link::protocol::handshake::{Opening, Side};
 
 use super::{INTERVAL, LISTEN, dialled, dials_in, times, welcome_a_guest};
-use crate::support::{Meddler, Peer, Proxy, Running, Site, Way};
+use crate::support::{Meddler, Peer, Proxy, Running, Site, Way, own_loopback};
 
 /// The only answer to a peer with a wrong key.
 const UNAUTHENTIC_BYE: &str = r#"{"msg":"bye","text":"authentication failed"}"#;
@@ -79,8 +79,9 @@ fn a_manager_with_a_wrong_key_gets_no_session() {
         assert_eq!(times(agent, "connected"), 0);
         assert_eq!(times(agent, "configuration"), 0);
     }
-    let log = manager.stderr.seen();
     for (name, ..) in MISMATCHES {
+        manager.stderr.has_times(&format!("agent {name} "), 1);
+        let log = manager.stderr.seen();
         let of_agent = |line: &&str| line.contains(&format!("agent {name} "));
         let lines: Vec<&str> = log.lines().filter(of_agent).collect();
         assert_eq!(lines.len(), 1, "{log}");
@@ -128,7 +129,8 @@ fn an_agent_with_a_wrong_key_gets_no_session() {
 /// Starts an agent with its own key file. Returns it and its address.
 fn keyed(site: &Site, name: &str) -> (Running, SocketAddr) {
     let key_file = format!("{name}.key");
-    let mut agent = agent(site, name, Some(&key_file), &LISTEN);
+    let listen = format!("{}:0", own_loopback());
+    let mut agent = agent(site, name, Some(&key_file), &["--listen", &listen]);
     let addr = agent.listening();
     (agent, addr)
 }
@@ -189,8 +191,8 @@ fn keys_rotate_without_gaps_and_the_old_key_stops_working() {
     site.rekey("master.key", &["old.key"]);
     let refused = attic.stderr.line("connection from");
     assert!(refused.contains("which is not known here"), "{refused}");
-    site.rekey("master.key", &["new.key", "old.key"]);
     manager.stderr.line("agent cellar connected");
+    site.rekey("master.key", &["new.key", "old.key"]);
     manager.stderr.line("agent attic connected");
     site.audited();
     for lines in site.stored().values() {

@@ -6,12 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::times;
 use crate::support::{Running, Site};
-
-fn mode(path: &Path) -> u32 {
-    fs::metadata(path).unwrap().permissions().mode() & 0o7777
-}
 
 fn set_mode(path: &Path, mode: u32) {
     fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
@@ -54,13 +49,15 @@ fn programs_make_private_files_and_warn_once_of_open_directories() {
         let found = below(&dir);
         assert!(found.len() > 3, "{found:?}");
         for path in found {
-            let expected = if path.is_dir() { 0o700 } else { 0o600 };
-            assert_eq!(mode(&path), expected, "{}", path.display());
+            // A temporary file may have been renamed by now.
+            let Ok(metadata) = fs::metadata(&path) else { continue };
+            let expected = if metadata.is_dir() { 0o700 } else { 0o600 };
+            assert_eq!(metadata.permissions().mode() & 0o7777, expected, "{}", path.display());
         }
         let shown = dir.display();
         let text = format!(
             "data directory {shown}: accessible to other users (mode 755): chmod 700 {shown}"
         );
-        assert_eq!(times(program, &text), 1, "{text}");
+        program.stderr.has_times(&text, 1);
     }
 }

@@ -8,14 +8,15 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use super::{INTERVAL, LISTEN, dialled, dials_in};
-use crate::support::{Site, Stream, get, until};
+use crate::support::{Site, Stream, get, is_long, until};
 
 /// More than there are places for connections of agents and managers.
 const STRANGERS: usize = 80;
 /// More than there are places for HTTP.
 const VISITORS: usize = 360;
 /// Longest wait for eight answers over HTTP while strangers hold all places. On an idle machine they
-/// take 8 s. If each waited until a stranger has to leave, it would be longer than this.
+/// take 8 s. If each waited until a stranger has to leave, it would be longer than this. The
+/// time depends on the machine, so only the `torture` suite checks it.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(60);
 
 /// Connections that each say the same and then wait. When one is closed, another takes its place.
@@ -102,7 +103,7 @@ fn idle_visitors_keep_no_browser_out_and_close_no_open_page() {
         for _ in 0..8 {
             get(addr, "/healthz").status(200);
         }
-        assert!(began.elapsed() < ANSWERS_WITHIN, "{:?}", began.elapsed());
+        assert!(!is_long() || began.elapsed() < ANSWERS_WITHIN, "{:?}", began.elapsed());
     }
     page.event("");
 }

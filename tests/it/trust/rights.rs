@@ -32,7 +32,7 @@ fn a_manager_configures_as_soon_as_its_key_allows_it() {
     manager.stderr.line("its key was removed");
     site.grows("attic", 2);
     // The new key led to exactly one configuration.
-    assert_eq!(times(&mut attic, "configuration"), 1);
+    attic.stderr.has_times("configuration", 1);
 }
 
 #[test]
@@ -83,8 +83,8 @@ fn a_read_only_manager_gets_all_results_and_configures_nothing() {
     });
     assert!(status.contains(r#""pending":false"#), "{status}");
     assert_eq!(times(&mut reader, "rejected"), 0);
-    assert_eq!(times(&mut attic, "of manager main applied"), 2);
-    assert_eq!(times(&mut attic, "configuration"), 2);
+    attic.stderr.has_times("of manager main applied", 2);
+    attic.stderr.has_times("configuration", 2);
     let mut programs = [&mut attic, &mut owner, &mut reader];
     main.keeps_secrets(&mut programs);
     standby.keeps_secrets(&mut programs);
