@@ -390,7 +390,7 @@ fn an_invitation_works_once_and_expires_after_a_day() {
     // The agent that joined still works, and its key is in no output and no other file.
     let mut attic = site.agent_with("attic", &[]);
     site.grows("attic", 1);
-    let advice = "systemctl stop tcpmon-agent first, or ./install.sh agent 'tcpmon:...'";
+    let advice = "for a service, run sudo tcpmon-agent up 'tcpmon:...'";
     join("attic", &invitation).code(1).stderr_has(advice);
     site.keeps_secrets(&mut [&mut manager, &mut attic]);
 }
