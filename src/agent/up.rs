@@ -87,8 +87,13 @@ fn up(args: &Args) -> Result<(), EarlyExit> {
 fn join_for_service(data: &Path, invitation: &Invitation) -> Result<()> {
     let Invitation { agent, manager, .. } = invitation;
     // The service takes over a directory that it doesn't own yet when it starts.
+    let is_new = !files::exists(data);
     files::ensure_dir(data)?;
-    cli::print(&match join::JOIN.run(data, invitation.line().as_bytes())? {
+    let joined = join::JOIN.run(data, invitation.line().as_bytes());
+    if is_new && join::saved_key(data).is_none() {
+        files::remove_dir(data)?;
+    }
+    cli::print(&match joined? {
         Some(_) => format!("joined the manager at {manager} as {agent}\n"),
         None => format!("this host has already joined as {agent}\n"),
     });

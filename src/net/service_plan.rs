@@ -104,7 +104,7 @@ impl<'a> ServicePlan<'a> {
     /// that is ready and has the planned options is left alone.
     pub(crate) fn carry_out(&self, is_ready: &dyn Fn() -> bool) -> Result<()> {
         let name = self.service.name;
-        if !self.was_active && files::is_locked(&self.data)? && !self.service.is_active() {
+        if !self.was_active && is_ready() && !self.service.is_active() {
             let data = self.data.display();
             return Err(format!("{name} is running in a terminal, on {data}: stop it first").into());
         }

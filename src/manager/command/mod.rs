@@ -20,12 +20,14 @@ pub mod rehearse;
 mod reload;
 pub(crate) mod remove;
 pub mod report;
+mod secret_file;
 pub mod serve;
 mod set;
 pub mod silence;
 mod site_status;
 pub mod status;
 mod tokens;
+mod up;
 pub mod validate;
 mod watch;
 mod zone;
@@ -52,6 +54,7 @@ pub type Command = fn(&Args) -> Result<String, EarlyExit>;
 /// directory directly are wrapped so that they run as the directory's owner.
 pub const COMMANDS: &[(&Program, Command)] = &[
     (&serve::MENU, serve::menu),
+    (&up::PROGRAM, up::command),
     (&serve::SERVE, |args| owner::run_as_owner(args, serve::serve)),
     (&watch::PROGRAM, watch::command),
     (&status::PROGRAM, status::command),

@@ -4,11 +4,11 @@
 //! belong to root, so commands that modify it keep running as root, and delegate only the
 //! operations in [`DELEGATED_OPERATIONS`] to the owner.
 
-use crate::manager::command::{args, invite, keygen, menu, rehearse};
+use crate::manager::command::{args, invite, keygen, rehearse, secret_file};
 use crate::manager::fleet_file;
 use crate::net::control_socket;
 use crate::sys::cli::{Args, EarlyExit};
-use crate::sys::files::{FileOperation, Owner};
+use crate::sys::files::{self, FileOperation, Owner};
 
 /// The file operations that root delegates to a child process that runs as another user.
 pub const DELEGATED_OPERATIONS: &[FileOperation] = &[
@@ -17,8 +17,9 @@ pub const DELEGATED_OPERATIONS: &[FileOperation] = &[
     invite::DELETE_KEYS,
     invite::LOCK_OUT,
     keygen::WRITE_KEYS,
-    menu::WRITE_PASSWORD,
     rehearse::REHEARSE,
+    secret_file::DELETE,
+    files::STORE_SECRET,
     fleet_file::KEEP_PREVIOUS,
     fleet_file::READ,
     fleet_file::REPLACE,

@@ -52,6 +52,7 @@ pub const MENU: Program = Program {
     opts: MONITORING,
     more: "\
 Commands (each with --help):
+  up          start the installed service, and set it up
   serve       monitor without the menu, logging events to stderr
   watch       show the live view, or stream records as JSON into a pipe
   status      show what is up and down now

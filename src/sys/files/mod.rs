@@ -58,7 +58,9 @@ pub(crate) use secret::read_private;
 pub use secret::{KeyFile, KeyHolder, random_secret, read_keys, write_keys};
 pub(crate) use state_file::StateFile;
 pub use temp_dir::TempDir;
-pub(crate) use token::{STORE_SECRET, read_password, token_instructions, write_password};
+#[cfg(test)]
+pub(crate) use token::write_password;
+pub(crate) use token::{STORE_SECRET, read_password, token_instructions};
 pub use token::{read_token, read_url};
 
 /// Reads a whole file. Fails if it is larger than `max` bytes, without reading the excess.

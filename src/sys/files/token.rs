@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use super::secret::{install_command, read_private};
-use super::{FileOperation, exists, read_prefix, replace, sync_parent, write_new};
+use super::{FileOperation, exists, read_prefix, replace};
 use crate::base::error::{Context, Error, Result};
 use crate::base::secret::Secret;
 use crate::base::text::encoding;
@@ -59,21 +59,19 @@ pub(crate) fn read_password(path: &Path) -> Result<Secret> {
     Ok(Secret::new(password))
 }
 
-/// Durably writes a password to a new file that only its owner can access.
+/// Atomically writes a password to a file that only its owner can access.
 pub(crate) fn write_password(path: &Path, password: &[u8]) -> Result<()> {
-    write_new(path, &[password, b"\n"].concat())
-        .and_then(|()| sync_parent(path))
-        .context(|| format!("write password file {}", path.display()))
+    replace(path, &[password, b"\n"].concat())
 }
 
-/// Atomically writes a secret to a new file that only its owner can access. An existing file is kept,
-/// and the output is `None` if it holds another secret.
+/// Writes a secret as [`write_password`] does, but keeps an existing file. The output is `None` if that
+/// file holds another secret.
 pub(crate) const STORE_SECRET: FileOperation = FileOperation("@store-secret", |path, secret| {
-    let line = [secret, b"\n"].concat();
     if !exists(path) {
-        replace(path, &line)?;
+        write_password(path, secret)?;
     }
-    Ok(read_prefix(path, line.len()).is_ok_and(|stored| stored == line).then(Vec::new))
+    let stored = read_prefix(path, secret.len() + 1).unwrap_or_default();
+    Ok((stored.strip_suffix(b"\n") == Some(secret)).then(Vec::new))
 });
 
 /// Reads a webhook URL from a file.

@@ -105,6 +105,14 @@ impl Service {
         })
     }
 
+    /// Returns the value of an option that is part of the service's definition, such as `--config`.
+    pub(crate) fn fixed_option(&self, name: &str) -> Option<&str> {
+        self.definition
+            .lines()
+            .rfind(|line| !line.starts_with('#') && line.contains(name))
+            .and_then(|line| option_value(line, name))
+    }
+
     pub(crate) fn is_active(&self) -> bool {
         self.control(if self.init == Init::Systemd { "is-active" } else { "status" }).is_ok()
     }
@@ -300,6 +308,7 @@ mod tests {
                 definition: format!("{unit}{drop_in}"),
             };
             assert_eq!(service.own_options(defaults).as_deref(), expected);
+            assert_eq!(service.fixed_option("--config"), Some("@SYSCONFDIR@/tcpmon/fleet.json"));
         }
     }
 }

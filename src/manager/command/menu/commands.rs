@@ -137,6 +137,7 @@ impl Menu<'_> {
         let refuse = |message: &str| Err(EarlyExit::Failed(Error::new(message)));
         match (name, args.positionals()) {
             ("serve", _) => return refuse("a manager is already running"),
+            ("up", _) => return refuse("set up the service from a shell"),
             ("add", [word]) if word == "-" => return refuse("import a list from a shell"),
             ("watch", [_, ..]) => return refuse("to watch new targets, add them first"),
             ("watch", []) => {

@@ -2,31 +2,16 @@
 //!
 //! Other users can often read the fleet file, so a typed password is saved in a private file.
 
-use std::path::PathBuf;
-
 use super::Menu;
 use crate::base::error::{Error, Result};
 use crate::base::secret::{Credentials, Secret, Template, split_login, split_user_info};
-use crate::manager::fleet_file;
+use crate::manager::command::secret_file;
 use crate::model::Name;
 use crate::model::alert::{Mailbox, SmtpUrl, UrlTemplate};
 use crate::model::config::edit::{Section, Selector, Setting};
-use crate::sys::files::{self, FileOperation, Owner};
 
 const USAGE: &str = "expected alert NAME URL ADDRESS, such as: \
                      alert ops smtps://alerts@example.org@mail.example.org ops@example.org";
-/// Maximum number of candidates to try when looking for an unused name for a password file.
-const FILE_NAMES_MAX: usize = 100;
-
-/// An operation that writes a password to a new file that only its owner can read. The operation
-/// returns `None` if the file already exists.
-pub(in crate::manager::command) const WRITE_PASSWORD: FileOperation =
-    FileOperation("@write-password", |path, password| {
-        if files::exists(path) {
-            return Ok(None);
-        }
-        files::write_password(path, password).map(|()| Some(Vec::new()))
-    });
 
 /// An e-mail alert receiver that the user has entered, but that is not in the fleet file yet.
 pub(super) struct NewMailReceiver {
@@ -108,29 +93,16 @@ impl Menu<'_> {
             Ok(variable) if variable.redacted() == password && variable.has_variables() => {
                 Setting::new("password", password)
             }
-            _ => Setting::new("password_file", &self.save_password(&receiver.name, password)?),
+            _ => {
+                let file = secret_file::save(
+                    &self.editor(),
+                    receiver.name.as_str(),
+                    "password",
+                    password,
+                )?;
+                Setting::new("password_file", &file)
+            }
         });
         Ok(settings)
-    }
-
-    /// Writes a password to a new file, and returns the path to put into the fleet file.
-    fn save_password(&self, receiver: &Name, password: &str) -> Result<String> {
-        // When running as root on behalf of a service, store the password in the service's data
-        // directory. In any other directory, only root could read the file.
-        let dir = match Owner::controlling(&self.data) {
-            Some(_) => fleet_file::absolute_path(&self.data),
-            None => PathBuf::new(),
-        };
-        let fleet_path = self.fleet_path();
-        let base = fleet_file::base_dir(&fleet_path);
-        for number in 1..=FILE_NAMES_MAX {
-            // Never reuse an existing file, because it may belong to another receiver.
-            let suffix = if number == 1 { String::new() } else { format!("-{number}") };
-            let path = dir.join(format!("{receiver}{suffix}.password"));
-            if WRITE_PASSWORD.run(&base.join(&path), password.as_bytes())?.is_some() {
-                return Ok(path.display().to_string());
-            }
-        }
-        Err(format!("{receiver}.password exists: remove the unused password files").into())
     }
 }

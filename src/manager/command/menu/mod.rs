@@ -30,8 +30,6 @@ use crate::model::config::{Fleet, FleetAgent, FleetTarget, KeyRule};
 use crate::sys::files;
 use crate::sys::terminal::Lines;
 
-pub(super) use mail::WRITE_PASSWORD;
-
 const MAIN: [&str; 5] = [
     "  1  create or load a configuration",
     "  2  view and modify it",

@@ -1,0 +1,172 @@
+//! `tcpmon-manager up`: starts the installed service, and sets up its targets, its page and an alert
+//! receiver.
+//!
+//! Everything that can be checked is checked first. After that, each step does nothing if its result
+//! is already there, so the command can be repeated, also after an interruption.
+
+mod fleet;
+mod receiver;
+mod request;
+
+use std::io::{self, IsTerminal};
+use std::net::SocketAddr;
+use std::path::Path;
+
+use crate::base::error::Result;
+use crate::base::hint;
+use crate::base::text::{self, encoding};
+use crate::manager::command::control_client::{self, SERVICE_FLEET_FILE, TOKEN_FILE};
+use crate::manager::command::editor::{Caller, FleetEditor};
+use crate::manager::command::live::AskManager;
+use crate::manager::command::serve::SERVE;
+use crate::manager::fleet_file::{self, READ};
+use crate::model::config::edit::{Selector, Setting};
+use crate::model::config::{Fleet, KeyRule, TARGETS_MAX};
+use crate::net::listen;
+use crate::net::service_plan::ServicePlan;
+use crate::sys::cli::{self, Args, EarlyExit, Program};
+use crate::sys::files::zoneinfo::machine_zone;
+use crate::sys::service::Service;
+use request::Request;
+
+/// The options of the installed service, until the user sets others.
+const DEFAULT_OPTIONS: &str = "--listen 0.0.0.0:65434 --http 127.0.0.1:65430";
+
+pub(super) const PROGRAM: Program = Program {
+    name: "tcpmon-manager up",
+    about: "Starts the installed service, now and at boot, and sets it up.",
+    usage: &["tcpmon-manager up [NAME=HOST:PORT...] [--share] [--alert URL|FILE]"],
+    opts: &[
+        "--share  open the status page to your network, behind a login",
+        "--alert URL|FILE  send alerts to this webhook, or to the one in this private file, and \
+         test it; the format is inferred from the URL",
+    ],
+    more: "This needs root, and systemd or OpenRC. It is safe to repeat, and keeps existing targets, \
+           options, tokens and receivers. Targets are written as for add, and replace the example \
+           of a new installation. Without arguments, a new installation asks for all three. Other \
+           users can see arguments, but not answers.",
+    free_max: TARGETS_MAX,
+};
+
+pub(super) fn command(args: &Args) -> Result<String, EarlyExit> {
+    let mut request = Request::from_args(args)?;
+    let service = Service::find("tcpmon-manager", &request.foreground_command())?;
+    let path = Path::new(service.fixed_option("--config").unwrap_or(SERVICE_FLEET_FILE));
+    let zone = machine_zone();
+
+    let present = fleet_file::read(path);
+    let is_new = present.as_ref().is_ok_and(|present| fleet::is_example(present, zone.as_ref()));
+    if is_new && request.is_empty() && io::stdin().is_terminal() && io::stdout().is_terminal() {
+        request = Request::ask()?;
+    }
+    let set_up = |fleet: &mut Fleet| fleet::set_up(fleet, &request.targets, zone.as_ref());
+    let plan = ServicePlan::new(&service, &SERVE, DEFAULT_OPTIONS, request.is_shared)?;
+    let is_ready = || match control_client::send_request(&plan.data, &[TOKEN_FILE]) {
+        // Without its token, the manager still has the options from before an interrupted run.
+        Ok(Some(token_file)) => !request.is_shared || !token_file.is_empty(),
+        _ => false,
+    };
+    match present {
+        Ok(_) => {}
+        // The manager carries on with the last valid version of the file.
+        Err(error) if request.is_empty() => {
+            plan.carry_out(&is_ready)?;
+            return Ok(text::escape_lines(&format!("warning: {error}\n")));
+        }
+        Err(error) => return Err(error.into()),
+    }
+
+    // Edit the file before the first start, so that the example leaves no trace in the history.
+    let mut editor = FleetEditor {
+        path: path.to_path_buf(),
+        data: Some(plan.data.clone()),
+        key_rule: KeyRule::Waived,
+        ask: None,
+        caller: Caller::CommandLine { service_hint: String::new() },
+    };
+    let ask = |words: &[&str]| control_client::send_request_or_fail(&plan.data, words);
+    editor.ask = ask(&[TOKEN_FILE]).is_ok().then(|| Box::new(ask) as Box<AskManager<'_>>);
+    let has_edit = is_new || !request.targets.is_empty();
+    let added = if has_edit { editor.edit(set_up)?.output } else { None };
+    plan.carry_out(&is_ready)?;
+    editor.ask = Some(Box::new(ask));
+
+    cli::print(&fleet::describe(&editor, added.as_ref())?);
+    if let Some(address) = plan.http_address() {
+        if request.is_shared {
+            cli::print(&share_page(&editor, address, plan.token_file())?);
+        } else {
+            cli::print(&format!("status page: {}\n", page_url(address)));
+        }
+    }
+    if let Some(webhook) = &request.webhook {
+        cli::print(&receiver::add_and_test(&editor, webhook, &|name| service.value_of(name))?);
+    }
+    Ok(next_steps(&editor, plan.http_address())?)
+}
+
+fn page_url(bound: SocketAddr) -> String {
+    format!("http://{}/", listen::advertised_address(bound))
+}
+
+/// Makes alerts link to the shared page, unless they link elsewhere, and returns the lines that say
+/// how to open it.
+fn share_page(
+    editor: &FleetEditor<'_>,
+    bound: SocketAddr,
+    token_file: Option<&Path>,
+) -> Result<String> {
+    let url = page_url(bound);
+    editor.edit(|fleet| {
+        if fleet.page.url.is_none() {
+            fleet.set(&Selector::fleet(), &[Setting::new("page.url", &url)], None)?;
+        }
+        Ok(())
+    })?;
+
+    let mut lines = format!("status page: {url}\n");
+    if let Some(file) = token_file {
+        // Output that doesn't go to a terminal often ends up in a log.
+        let token = if io::stdout().is_terminal() { READ.run(file, b"").ok() } else { None };
+        let password = match token.flatten() {
+            Some(token) => encoding::single_value(&token),
+            None => format!("in {}", file.display()),
+        };
+        lines += &format!("  log in with any user name, and the password {password}\n");
+    }
+    lines += "  the page has no HTTPS, so don't forward its port to the internet\n";
+    Ok(text::escape_lines(&lines))
+}
+
+/// Returns the commands that set up what is still missing.
+fn next_steps(editor: &FleetEditor<'_>, http: Option<SocketAddr>) -> Result<String> {
+    let fleet = fleet_file::read(&editor.path)?;
+    let mut text = fleet::public_hosts_hint(&fleet).unwrap_or_default();
+    text += "\nNext:\n";
+    let is_local = http.is_none_or(|address| address.ip().is_loopback());
+    for (is_missing, command, purpose) in [
+        (fleet::is_example(&fleet, fleet.zone.as_ref()), "up NAME=HOST", "monitor a device"),
+        (is_local && fleet.page.url.is_none(), "up --share", "open the page to your network"),
+        (fleet.alerts.is_empty(), "up --alert URL", "get alerts"),
+        (true, "status", "see what is up and down"),
+        (true, "invite NAME", "add an agent at another site"),
+    ] {
+        if is_missing {
+            text += &format!("  {:36} # {purpose}\n", hint::manager(command));
+        }
+    }
+    Ok(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_default_options_are_those_of_the_installed_services() {
+        let unit = include_str!("../../../../docs/packaging/tcpmon-manager.service");
+        assert!(unit.contains(&format!("\"TCPMON_MANAGER_ARGS={DEFAULT_OPTIONS}\"")));
+        let script = include_str!("../../../../docs/packaging/openrc");
+        assert!(script.contains(&format!("${{TCPMON_MANAGER_ARGS-{DEFAULT_OPTIONS}}}")));
+    }
+}

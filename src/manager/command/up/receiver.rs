@@ -1,0 +1,107 @@
+//! The alert receiver that `up --alert` adds.
+
+use crate::base::error::{Error, Result};
+use crate::base::hint;
+use crate::base::secret::Environment;
+use crate::base::text::encoding;
+use crate::base::units::{HttpUrl, URL_LEN_MAX};
+use crate::manager::command::editor::FleetEditor;
+use crate::manager::command::{secret_file, set};
+use crate::manager::fleet_file::{self, READ};
+use crate::model::alert::{AlertRule, DeliveryMethod, Endpoint, PayloadFormat};
+use crate::model::config::Fleet;
+use crate::model::config::edit::{Section, Selector, Setting};
+use crate::sys::files;
+
+/// A webhook whose URL is valid for its format.
+pub(super) struct Webhook {
+    /// The URL as the user wrote it.
+    url: String,
+    endpoint: Endpoint<HttpUrl>,
+    format: PayloadFormat,
+}
+
+impl Webhook {
+    /// Parses a URL, or reads it from the private file that `text` names. The error doesn't include
+    /// `text` unless that is the name of a file, because it may be a mistyped secret.
+    pub(super) fn read(text: &str) -> Result<Webhook> {
+        let url = if text.contains("://") {
+            text.to_string()
+        } else if files::exists(text.as_ref()) {
+            let bytes = files::read_private(text.as_ref(), "webhook file", 4 * URL_LEN_MAX)?;
+            encoding::single_value(&bytes)
+        } else {
+            return Err(Error::new(
+                "expected a URL that starts with https:// or http://, or a file that contains one",
+            ));
+        };
+        let endpoint: Endpoint<HttpUrl> = url.parse()?;
+        let format = PayloadFormat::detect(&endpoint.url);
+        format.check(&endpoint.url)?;
+        Ok(Webhook { url, endpoint, format })
+    }
+
+    /// Returns whether `rule` posts to this webhook. `environment` has the manager's variables.
+    fn is_used_by(&self, rule: &AlertRule, fleet: &Fleet, environment: Environment<'_>) -> bool {
+        let endpoint = match &rule.way {
+            DeliveryMethod::Webhook { url, .. } => url.resolve(environment).ok(),
+            DeliveryMethod::WebhookFile { file, .. } => {
+                let bytes = READ.run(&fleet.base.join(file), b"").ok().flatten();
+                bytes.and_then(|bytes| encoding::single_value(&bytes).parse().ok())
+            }
+            _ => None,
+        };
+        endpoint.as_ref() == Some(&self.endpoint)
+    }
+
+    /// Returns a name for a new receiver: that of its service, with a number if that is taken.
+    fn unused_name(&self, fleet: &Fleet) -> String {
+        let is_generic = self.format == PayloadFormat::Json;
+        let service = if is_generic { "webhook".to_string() } else { self.format.to_string() };
+        let taken = fleet.names(Section::Alert);
+        let mut name = service.clone();
+        for number in 2.. {
+            if !taken.contains(&name) {
+                break;
+            }
+            name = format!("{service}-{number}");
+        }
+        name
+    }
+}
+
+/// Adds a receiver for `webhook` unless there is one, has the running manager send it a test message,
+/// and returns the outcome.
+///
+/// # Errors
+///
+/// Fails if the message can't be delivered. A new receiver is then removed again, so that a mistyped
+/// URL doesn't stay beside the corrected one.
+pub(super) fn add_and_test(
+    editor: &FleetEditor<'_>,
+    webhook: &Webhook,
+    environment: Environment<'_>,
+) -> Result<String> {
+    let ask = editor.ask.as_ref().ok_or_else(|| Error::new("no manager is running"))?;
+    let fleet = fleet_file::read(&editor.path)?;
+    let existing = fleet.alerts.iter().find(|rule| webhook.is_used_by(rule, &fleet, environment));
+    if let Some(rule) = existing {
+        return ask(&["alert", "test", rule.name.as_str()]);
+    }
+
+    let name = webhook.unused_name(&fleet);
+    let entry = Selector::new(Section::Alert, &name);
+    let file = secret_file::save(editor, &name, "url", &webhook.url)?;
+    let settings =
+        [Setting::new("webhook_file", &file), Setting::new("body", &webhook.format.to_string())];
+    set::apply(editor, |_| vec![entry.clone()], &settings)?;
+    ask(&["alert", "test", &name]).or_else(|error| {
+        editor.edit(|fleet| Ok(fleet.remove(&[entry.to_string()])?))?;
+        secret_file::DELETE.run(&fleet.base.join(file), b"")?;
+        Err(Error::new(format!(
+            "{error}\nthe test message failed, so the receiver was not added: check the URL, and \
+             run {}",
+            hint::manager("up --alert URL")
+        )))
+    })
+}

@@ -1,0 +1,81 @@
+//! What the user wants `up` to set up, from its arguments or from questions on the terminal.
+
+use std::io;
+
+use super::receiver::Webhook;
+use crate::base::error::{Context, Error, Result};
+use crate::base::hint;
+use crate::manager::command::add::add_typed;
+use crate::manager::command::menu::Console;
+use crate::model::config::Fleet;
+use crate::sys::cli::{Args, EarlyExit};
+use crate::sys::terminal::lines;
+
+const INTRODUCTION: &str = "Three questions set up tcpmon. Press Enter to skip one.";
+const TARGETS_PROMPT: &str = "Targets, such as router=192.168.1.1 nas=192.168.1.7:445: ";
+const SHARE_PROMPT: &str = "Open the status page to your network, behind a login? [y/N] ";
+const ALERT_PROMPT: &str = "URL for alerts, such as https://ntfy.sh/my-topic: ";
+
+pub(super) struct Request {
+    /// The targets, as `add` takes them.
+    pub targets: Vec<String>,
+    pub is_shared: bool,
+    pub webhook: Option<Webhook>,
+}
+
+impl Request {
+    pub(super) fn from_args(args: &Args) -> Result<Request, EarlyExit> {
+        let webhook = args.get("--alert").map(Webhook::read).transpose();
+        Ok(Request {
+            targets: args.positionals().to_vec(),
+            is_shared: args.flag("--share"),
+            webhook: webhook.map_err(|error| format!("--alert: {error}"))?,
+        })
+    }
+
+    /// Asks for each part until the answer is valid. Fails if the user quits.
+    pub(super) fn ask() -> Result<Request> {
+        let input = lines(io::stdin())?;
+        let mut output = io::stdout();
+        let console = &mut Console::new(&input, &mut output);
+        console.print_line(INTRODUCTION).context(|| "write to the terminal".to_string())?;
+        let targets = ask(console, TARGETS_PROMPT, |answer| {
+            let targets = vec![answer.to_string()];
+            add_typed(&mut Fleet::default(), &targets, None).map(|_| targets)
+        })?;
+        let is_shared = ask(console, SHARE_PROMPT, |answer| match &*answer.to_lowercase() {
+            "y" | "yes" => Ok(true),
+            "n" | "no" => Ok(false),
+            _ => Err(Error::new("expected y or n")),
+        })?;
+        let webhook = ask(console, ALERT_PROMPT, |answer| Webhook::read(answer).map(Some))?;
+        Ok(Request { targets, is_shared, webhook })
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.targets.is_empty() && !self.is_shared && self.webhook.is_none()
+    }
+
+    /// Returns the shell command that monitors the targets without a service.
+    pub(super) fn foreground_command(&self) -> String {
+        if self.targets.is_empty() {
+            return hint::command("tcpmon-manager", &[]);
+        }
+        let targets: Vec<&str> = self.targets.iter().map(String::as_str).collect();
+        let add = hint::command("tcpmon-manager add", &targets);
+        format!("{add} && {}", hint::manager("serve --http 127.0.0.1:65430"))
+    }
+}
+
+/// Asks one question. An empty answer stands for the default.
+fn ask<T: Default>(
+    console: &mut Console<'_>,
+    prompt: &str,
+    parse: impl Fn(&str) -> Result<T>,
+) -> Result<T> {
+    let answer = console.prompt(prompt, &[INTRODUCTION], |answer| match answer {
+        "" => Ok(T::default()),
+        _ => parse(answer),
+    });
+    answer.ok().flatten().ok_or_else(|| Error::new("cancelled, and nothing was changed"))
+}
