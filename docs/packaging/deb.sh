@@ -21,6 +21,7 @@ chmod 755 "$dir"
 umask 022
 make -s install BINS="$bins" PREFIX=/usr SYSCONFDIR=/etc UNITDIR=/lib/systemd/system DESTDIR="$dir"
 find "$dir/usr/share/man" -type f -exec gzip -9n {} +
+mv "$dir/usr/share/zsh/site-functions" "$dir/usr/share/zsh/vendor-completions"
 doc=$dir/usr/share/doc/tcpmon
 gzip -9n "$doc/CHANGELOG.md" && mv "$doc/CHANGELOG.md.gz" "$doc/changelog.gz"
 printf 'tcpmon (%s) stable; urgency=medium\n\n  * See changelog.gz.\n\n -- tcpmon maintainers <tcpmon@example.net>  %s\n' \
@@ -40,7 +41,7 @@ Section: net
 Priority: optional
 Installed-Size: $(du -ks "$dir" | cut -f1)
 Depends: libc6 (>= 2.36), libgcc-s1
-Recommends: iputils-ping, tzdata
+Recommends: ca-certificates, iputils-ping, tzdata
 Description: distributed TCP monitor that never loses a result
  Agents check TCP, ping and DNS from several places, and write every result to
  their own disk. A manager configures the agents, collects their results,
@@ -55,12 +56,21 @@ if [ "$1" = configure ] && [ -d /run/systemd/system ]; then
     systemctl daemon-reload
     # Restart running services, but don't start stopped ones.
     systemctl try-restart tcpmon-agent.service tcpmon-manager.service || true
+    # These units were enabled when the package was removed.
+    if [ -e /var/lib/misc/tcpmon.enabled ]; then
+        xargs -r systemctl enable --now </var/lib/misc/tcpmon.enabled || true
+        rm /var/lib/misc/tcpmon.enabled
+    fi
 fi
 END
 cat >"$dir/DEBIAN/prerm" <<'END'
 #!/bin/sh
 set -e
 if [ "$1" = remove ] && [ -d /run/systemd/system ]; then
+    mkdir -p /var/lib/misc
+    for unit in tcpmon-agent.service tcpmon-manager.service; do
+        if systemctl -q is-enabled $unit; then echo $unit; fi
+    done >>/var/lib/misc/tcpmon.enabled
     systemctl disable --now tcpmon-agent.service tcpmon-manager.service || true
 fi
 END
@@ -68,8 +78,13 @@ cat >"$dir/DEBIAN/postrm" <<'END'
 #!/bin/sh
 set -e
 if [ "$1" = purge ]; then
-    rm -rf /var/lib/private/tcpmon-agent /var/lib/private/tcpmon-manager
-    rm -f /var/lib/tcpmon-agent /var/lib/tcpmon-manager
+    for name in tcpmon-agent tcpmon-manager; do
+        # The second is a link to the first once the service has run. A mount point is only emptied.
+        rm -rf /var/lib/private/$name /var/lib/$name || true
+        # The options may name a token among the data.
+        rm -f /etc/default/$name
+    done
+    rm -f /var/lib/misc/tcpmon.enabled
 fi
 if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
 END
