@@ -21,6 +21,8 @@ BINS       ?= $(BUILT)
 TARGET     ?= $(shell uname -m)-unknown-linux-musl
 ARCH       ?= $(shell dpkg --print-architecture 2>/dev/null)
 TO = $(DESTDIR)$(PREFIX)
+# The OpenRC scripts are installed only on a machine that runs OpenRC.
+OPENRC_SCRIPTS = $(if $(DESTDIR),,$(if $(wildcard /run/openrc),/etc/init.d/tcpmon-agent /etc/init.d/tcpmon-manager))
 
 .PHONY: help build programs run-server run-agent run-manager demo drill test crypto stale check suite suites bench install uninstall static deb agent manager dist clean
 
@@ -133,6 +135,8 @@ install: ## installs programs, manuals, completions and units: PREFIX= DESTDIR=
 	    install -m 644 docs/packaging/completion.fish $(TO)/share/fish/vendor_completions.d/tcpmon-$$p.fish || exit 1; done
 	umask 022 && for p in agent manager; do [ -z '$(UNITDIR)' ] || sed 's#@BINDIR@#$(PREFIX)/bin#; s#@SYSCONFDIR@#$(SYSCONFDIR)#' \
 	    docs/packaging/tcpmon-$$p.service >$(DESTDIR)$(UNITDIR)/tcpmon-$$p.service; done
+	for script in $(OPENRC_SCRIPTS); do install -d /etc/conf.d && \
+	    sed 's#/usr/local/bin#$(PREFIX)/bin#; s#/etc/tcpmon#$(SYSCONFDIR)/tcpmon#' docs/packaging/openrc >$$script && chmod 755 $$script || exit 1; done
 	install -m 644 docs/CHANGELOG.md $(TO)/share/doc/tcpmon
 	install -m 644 docs/packaging/fleet.json docs/packaging/openrc docs/packaging/launchd.plist docs/packaging/rc.d \
 	    docs/integrations/alerts.yml docs/integrations/prometheus.yml docs/integrations/grafana.json $(TO)/share/doc/tcpmon/examples
@@ -144,7 +148,7 @@ uninstall: ## removes the installed files, except the configuration
 	rm -f $(TO)/bin/tcpmon-server $(TO)/bin/tcpmon-agent $(TO)/bin/tcpmon-manager
 	rm -f $(TO)/share/man/man1/tcpmon-*.1 $(TO)/share/man/man5/tcpmon-fleet.5
 	rm -f $(TO)/share/bash-completion/completions/tcpmon-* $(TO)/share/zsh/site-functions/_tcpmon $(TO)/share/fish/vendor_completions.d/tcpmon-*
-	rm -f $(DESTDIR)$(UNITDIR)/tcpmon-agent.service $(DESTDIR)$(UNITDIR)/tcpmon-manager.service
+	rm -f $(DESTDIR)$(UNITDIR)/tcpmon-agent.service $(DESTDIR)$(UNITDIR)/tcpmon-manager.service $(OPENRC_SCRIPTS)
 	rm -rf $(TO)/share/doc/tcpmon
 
 static: ## builds small, static programs for TARGET=

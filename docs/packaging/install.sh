@@ -27,28 +27,24 @@ if [ -d /run/systemd/system ]; then
     add_service() {
         install -D -m 644 "lib/systemd/system/$name.service" "$units/$name.service"
         systemctl daemon-reload
-        systemctl -q enable "$name"
     }
     remove_service() {
         systemctl -q disable --now "$name" || :
         rm -f "$units/$name.service"
         systemctl daemon-reload
     }
-    log() { journalctl -q -o cat -n 5 -t "$name"; }
 elif [ -d /run/openrc ]; then
     options=/etc/conf.d
     service() { rc-service -q "$name" "$1"; }
     add_service() {
-        id "$name" >/dev/null 2>&1 || useradd -r "$name" 2>/dev/null || adduser -S -D -H "$name"
+        install -d "$options"
         install -m 755 share/doc/tcpmon/examples/openrc "/etc/init.d/$name"
-        rc-update -q add "$name" default
     }
     remove_service() {
         service stop || :
         rc-update -q del "$name" default || :
         rm -f "/etc/init.d/$name"
     }
-    log() { tail -n 5 "/var/log/$name.log"; }
 else
     fail "neither systemd nor OpenRC is running. For OpenWrt, see share/doc/tcpmon/examples." \
         "Elsewhere, have init run bin/tcpmon-agent or bin/tcpmon-manager"
@@ -72,52 +68,36 @@ fi
 
 name=tcpmon-$1
 [ ! -e "/usr/bin/$name" ] || fail "the Debian package is installed. Upgrade it, or remove it first: apt remove tcpmon"
-version=$("bin/$name" --version 2>/dev/null) ||
-    fail "these programs are for another architecture: take the archive for $(uname -m)"
-
-# Starts the service and waits until it responds.
-start() {
-    service restart || :
-    for _ in 1 2 3 4 5 6 7 8 9 10; do
-        case $1 in
-        agent) "$bin/$name" --status ;;
-        manager) "$bin/$name" status --check ;;
-        esac >/dev/null 2>&1 && return
-        sleep 1
-    done
-    log >&2
-    fail "$name failed to start: see above. Its options are in $options/$name"
+# Prints the name of the archive for this system, whose kernel may have more bits than its programs.
+right_archive() {
+    case $(uname -m)/$bits in
+    aarch64/32 | armv[78]l/*) echo "the archive for armv7" ;;
+    armv6l/*) echo "the archive for arm-unknown-linux-musleabihf" ;;
+    x86_64/32) echo "make install, because there is no archive for 32-bit x86" ;;
+    *) echo "the archive for $(uname -m)" ;;
+    esac
 }
+bits=$(getconf LONG_BIT 2>/dev/null) || bits=
+version=$("bin/$name" --version 2>/dev/null) || fail "these programs are for another architecture: take $(right_archive)"
+# The units allow only the system's own kind of system calls. An ELF file's fifth byte is 1 for 32 bits, and 2 for 64.
+case $options/$bits/$(od -An -j 4 -N 1 -t u1 "bin/$name" | tr -d ' ') in
+/etc/default/32/2 | /etc/default/64/1) fail "systemd can't run these programs on a $bits-bit system: take $(right_archive)" ;;
+esac
 
 install -D "bin/$name" "$bin/$name"
-if [ "$1" = manager ] && [ ! -e /etc/tcpmon/fleet.json ]; then
+if [ -e /etc/tcpmon/fleet.json ]; then
+    # In any other zone, `up` would write that zone into a file that still equals the example.
+    export TZ=UTC
+elif [ "$1" = manager ]; then
     install -D -m 644 share/doc/tcpmon/examples/fleet.json /etc/tcpmon/fleet.json
 fi
 add_service
-start "$1"
-if [ -n "${2-}" ]; then
-    # The first start created the data directory. `join` needs exclusive access to it, so stop the service.
-    service stop
-    "$bin/$name" join "$2" --data "/var/lib/$name" --no-run && joined=yes || joined=
-    start "$1"
-    [ -n "$joined" ] || fail "this invitation did not work: see above." \
-        "The agent runs as before."
-fi
-
-echo "$version is running and will start at boot"
+echo "installed $version"
 command -v ping >/dev/null || echo "To monitor hosts without a TCP port, install ping (iputils-ping on Debian)"
-if [ "$1" = manager ]; then
-    cat <<'END'
 
-Next, as root:
-  tcpmon-manager add nas=10.0.0.7:445       monitor something
-  tcpmon-manager watch                      see it live; or open http://127.0.0.1:65430/
-  tcpmon-manager invite NAME                probe from another machine too
-END
-elif [ ! -e "/var/lib/$name/manager.address" ]; then
-    cat <<'END'
-
-To join a manager, run this on its machine: tcpmon-manager invite NAME
-Then run this here, with the invitation that it printed: ./install.sh agent 'tcpmon:…'
-END
-fi
+# `up` would leave the old program running.
+service stop >/dev/null 2>&1 || :
+[ -n "${2-}" ] || exec "$bin/$name" up </dev/null
+# The service runs even if the invitation doesn't work. Its options may need the key, so a failure doesn't count yet.
+"$bin/$name" up </dev/null >/dev/null 2>&1 || :
+exec "$bin/$name" up "$2" </dev/null
