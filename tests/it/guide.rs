@@ -17,8 +17,13 @@ use tempfile::TempDir;
 use super::support::{Finished, Running, Sink, own_loopback, program, run};
 
 /// Commands that need a network, root or a long time. The scripts in `tests/suites` run such ones.
-const NOT_RUN: [&str; 4] =
-    ["make ", "curl ", "systemctl enable --now tcpmon-agent", "tcpmon-agent join --no-run"];
+const NOT_RUN: [&str; 5] = [
+    "make ",
+    "curl ",
+    "tcpmon-agent up",
+    "systemctl enable --now tcpmon-agent",
+    "tcpmon-agent join --no-run",
+];
 
 /// The pages of the guide, in the order in which they are read.
 const GUIDE: [&str; 4] = [
@@ -135,9 +140,9 @@ impl Session {
         if NOT_RUN.iter().any(|start| line.starts_with(start)) {
             return false;
         }
-        if line.starts_with("systemctl enable ") {
-            let example = self.harmless(&document("docs/packaging/fleet.json"));
-            fs::write(self.path("fleet.json"), example).unwrap();
+        if let Some(words) = line.strip_prefix("tcpmon-manager up") {
+            self.up(words);
+            return true;
         }
         if line.starts_with("systemctl ") {
             self.start("tcpmon-manager serve $TCPMON_MANAGER_ARGS", "monitoring ");
@@ -154,6 +159,22 @@ impl Session {
             None => self.printed(line, done.code(0)),
         }
         true
+    }
+
+    /// Stands in for `up`, which needs root and a service manager. The `install` suite runs the real one.
+    fn up(&mut self, words: &str) {
+        let (words, url) = words.split_once("--alert ").unwrap_or((words, ""));
+        let targets = words.replace("--share", "");
+        if !targets.trim().is_empty() {
+            self.command(&format!("tcpmon-manager add {targets}"));
+        }
+        if !url.is_empty() {
+            let name = if url.contains("ntfy") { "ntfy" } else { "webhook" };
+            self.command(&format!("tcpmon-manager set alert:{name} webhook={url}"));
+        }
+        if !self.running.contains_key("tcpmon-manager") {
+            self.command("tcpmon-manager serve --listen 0.0.0.0:65434 --http 0.0.0.0:65430");
+        }
     }
 
     fn printed(&mut self, line: &str, done: &Finished) {
@@ -337,7 +358,7 @@ fn an_agent_is_installed_on_another_machine() {
 
 #[test]
 fn every_command_of_the_readme_works() {
-    assert!(follow(&["README.md"]) >= 5);
+    assert!(follow(&["README.md"]) >= 2);
 }
 
 /// Appends the text of every file in `dir` and below to `text`.

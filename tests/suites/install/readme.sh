@@ -1,0 +1,55 @@
+#!/bin/sh
+# Follows the README on an empty machine, which is both the manager's and the agent's, and repeats each `up`.
+. /opt/test/common.sh
+set_up_home
+readme() { commands README.md "Monitor your own network"; }
+up=$(readme | grep 'tcpmon-manager up')
+
+check "without a service, up says how to install one" says "is not installed" /opt/test/archive/bin/tcpmon-manager up
+check "make install works" as_user "sudo make install"
+check "without root, up says what to type" says "sudo tcpmon-manager up --share" as_user "tcpmon-manager up --share"
+check "a mistyped target changes nothing" changes_nothing says "expected" tcpmon-manager up nas=192.168.1.7:4455555 --share
+check "nor does a mistyped URL" changes_nothing says "expected a URL" tcpmon-manager up nas=192.168.1.7:445 --alert ntfy.sh/x
+tcpmon-server --quiet --listen 127.0.0.1:65430 >&2 &
+other=$!
+within busybox nc 127.0.0.1 65430 -e true
+check "nor does a port in use" changes_nothing says "port 65430 is in use" tcpmon-manager up nas=192.168.1.7:445 --share
+kill "$other"
+
+check "the README takes at most seven commands" [ "$(($(readme | wc -l) + $(readme | grep -c 'make install')))" -le 7 ]
+follow_readme() { readme | follow; }
+check "the README's commands work" follow_readme
+check "the agent is connected when its up ends" is_connected
+check "the targets replace the example" not tcpmon-manager status ssh --check
+check "the fleet has the machine's time zone" grep Europe/Berlin /etc/tcpmon/fleet.json
+check "the test message has arrived" grep "nothing is wrong" /root/alerts
+check "the page needs a login" not opens http://192.168.1.5:65430/
+check "the token opens it" opens http://192.168.1.5:65430/ "$(token)"
+check "the data belongs to the service" is_services
+check "a second up changes nothing" changes_nothing prints "public hosts" as_user "$up"
+check "nor does the agent's" changes_nothing tcpmon-agent up "$(cat /root/invitation)"
+check "a terminal gets the login" prints "password $(token)" in_terminal "sudo tcpmon-manager up --share" </dev/null
+check "a pipe does not" not prints "$(token)" tcpmon-manager up --share
+check "a receiver whose test fails is not added" says "was not added" tcpmon-manager up --alert http://ntfy.sh/typo
+check "it leaves nothing behind" sh -c '! grep -r typo /etc/tcpmon /var/lib/tcpmon-manager/*.url && ! grep ntfy-2 /etc/tcpmon/fleet.json'
+
+offer=$(in_terminal "sudo tcpmon-manager invite mum-pi" </dev/null | grep tcpmon-agent | head -n 1 | tr -d '\r')
+check "in a terminal, invite offers up first" as_user "$offer"
+spent=$(tcpmon-manager invite other | cut -d "'" -f 2)
+tcpmon-manager revoke other >&2
+check "a spent invitation changes nothing" changes_nothing says "tcpmon-manager invite" tcpmon-agent up "$spent"
+
+# Both programs want port 65430 here.
+check "the agent's port is in use" changes_nothing says "port 65430 is in use" tcpmon-agent up --share
+printf '# Mine.\nTCPMON_AGENT_ARGS="--http 127.0.0.1:65431"\n' >$options/tcpmon-agent
+check "an address of the user's is not widened" changes_nothing says "won't widen" tcpmon-agent up --share
+printf '# Mine.\nTCPMON_AGENT_ARGS="--http 192.0.2.1:65431"\n' | tee /tmp/options >$options/tcpmon-agent
+check "if the service does not start, the cause is shown" says "listen on 192.0.2.1:65431" tcpmon-agent up --share
+check "the old options come back" cmp /tmp/options $options/tcpmon-agent
+sed -i s/192.0.2.1/0.0.0.0/ $options/tcpmon-agent
+check "the agent is shared" tcpmon-agent up --share
+check "its comment is kept" grep Mine $options/tcpmon-agent
+tcpmon-manager add job=heartbeat:1d --group mum >&2
+checks_in() { opens "$(tcpmon-manager status job | grep -o 'http://192.168.1.5:65431/beat/[^/]*')"; }
+check "a job checks in at the agent" within checks_in
+check "no other user can read a secret" keeps_secrets
