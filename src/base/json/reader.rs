@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use super::{DEPTH_MAX, SyntaxError};
+use super::{DEPTH_MAX, SyntaxError, TOO_DEEP};
 
 type Result<T> = std::result::Result<T, SyntaxError>;
 
@@ -73,8 +73,7 @@ impl<'a> Reader<'a> {
         mut each: impl FnMut(&mut Self) -> Result<()>,
     ) -> Result<()> {
         if self.depth == DEPTH_MAX {
-            let error = self.error(format!("nested deeper than {DEPTH_MAX}"));
-            return Err(SyntaxError { is_too_deep: true, ..error });
+            return Err(self.error(format!("{TOO_DEEP} {DEPTH_MAX}")));
         }
         if !self.consume(open) {
             return Err(self.expected("expected a value"));

@@ -28,7 +28,7 @@ pub(super) fn examine(
 
     let document = match (json::parse(text), charset) {
         (Ok(document), _) => document,
-        (Err(error), _) if error.is_too_deep => {
+        (Err(error), _) if error.is_too_deep() => {
             return Err(unknown(&format!("its JSON is {error}")));
         }
         (Err(_), Some(charset @ Charset::Other(_))) => return Err(unreadable(check, charset)),
