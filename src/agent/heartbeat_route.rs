@@ -48,10 +48,12 @@ const PREVIEW_FETCHERS: [&str; 28] = [
 ];
 /// The headers with which browsers mark a request that the user has not asked for yet.
 const PURPOSE_HEADERS: [&str; 4] = ["sec-purpose", "purpose", "x-purpose", "x-moz"];
-/// The values of `status`, `state` or `success` that report a success, and those that report a start.
-const SUCCESS_VALUES: [&str; 8] =
-    ["", "up", "ok", "true", "success", "complete", "completed", "done"];
+/// The words with which `status`, `state` or `success` report a success.
+const SUCCESS_WORDS: &str = "200 alive complete completed done fine finished good green healthy ok \
+    okay online pass passed passing succeed succeeded success successful successfully true up y yes";
 const START_VALUES: [&str; 3] = ["run", "start", "in_progress"];
+/// The values that plainly report a failure, so that the reason needs no advice.
+const FAILURE_VALUES: [&str; 7] = ["down", "error", "fail", "failed", "failure", "false", "no"];
 
 /// A handle that lets an HTTP server pass check-ins from monitored jobs to an agent.
 pub(crate) struct HeartbeatRoute(pub(super) Arc<Prober>);
@@ -122,18 +124,29 @@ fn parse_query(request: &Request) -> CheckIn {
     for (name, value) in &request.query {
         let name = name.to_ascii_lowercase();
         let word = value.trim().to_ascii_lowercase();
-        match (name.as_str(), word.as_bytes()) {
-            ("status", b"0" | [b'2', b'0'..=b'9', b'0'..=b'9']) | ("success", b"1") => {}
-            ("status" | "state" | "success", _) if START_VALUES.contains(&word.as_str()) => {
-                check_in = CheckIn::Start;
-            }
-            ("status" | "state" | "success", _) if !SUCCESS_VALUES.contains(&word.as_str()) => {
-                return CheckIn::Status(format!("{name}={}", quoted(value)));
-            }
-            _ => {}
+        if !matches!(name.as_str(), "status" | "state" | "success") || is_success(&name, &word) {
+            continue;
         }
+        if !START_VALUES.contains(&word.as_str()) {
+            let mut status = format!("{name}={}", quoted(value));
+            if !FAILURE_VALUES.contains(&word.as_str()) {
+                status += &format!("; if that means success, send {name}=ok instead");
+            }
+            return CheckIn::Status(status);
+        }
+        check_in = CheckIn::Start;
     }
     check_in
+}
+
+/// Returns whether the lowercase `value` of the parameter `name` reports a success. In a phrase such
+/// as `completed successfully`, every word must do so.
+fn is_success(name: &str, value: &str) -> bool {
+    let is_known = |word| SUCCESS_WORDS.split(' ').any(|known| known == word);
+    match (name, value.as_bytes()) {
+        (_, b"") | ("status", b"0" | [b'2', b'0'..=b'9', b'0'..=b'9']) | ("success", b"1") => true,
+        _ => value.split([' ', '_', '-']).all(is_known),
+    }
 }
 
 /// Parses the part of the path that follows the secret and its slash.
@@ -172,6 +185,10 @@ mod tests {
     #[test]
     fn a_query_can_turn_a_success_into_a_failure() {
         let failure = |name, value| CheckIn::Status(format!("{name}=\"{value}\""));
+        let unknown = |name, value| {
+            let remedy = format!("if that means success, send {name}=ok instead");
+            CheckIn::Status(format!("{name}=\"{value}\"; {remedy}"))
+        };
         for (suffix, query, expected) in [
             ("", "status=&state=Complete&success=1&result=error", CheckIn::Success),
             ("", "status=0&status=204&state=DONE", CheckIn::Success),
@@ -179,10 +196,18 @@ mod tests {
             ("", "status=In_Progress", CheckIn::Start),
             ("", "state=run&status=error", failure("status", "error")),
             ("", "state=fail", failure("state", "fail")),
-            ("", "status=1", failure("status", "1")),
-            ("", "status=2", failure("status", "2")),
-            ("", "status=2000", failure("status", "2000")),
-            ("", "success=0", failure("success", "0")),
+            ("", "status=Succeeded&state=successful&success=yes", CheckIn::Success),
+            ("", "status=finished&status=passed&state=healthy&state=alive", CheckIn::Success),
+            ("", "status=200+OK&state=COMPLETED_SUCCESSFULLY", CheckIn::Success),
+            ("", "status=finished&success=no", failure("success", "no")),
+            ("", "status=not+ok", unknown("status", "not ok")),
+            ("", "status=unhealthy", unknown("status", "unhealthy")),
+            ("", "state=done-with-errors", unknown("state", "done-with-errors")),
+            ("", "status=-", unknown("status", "-")),
+            ("", "status=1", unknown("status", "1")),
+            ("", "status=2", unknown("status", "2")),
+            ("", "status=2000", unknown("status", "2000")),
+            ("", "success=0", unknown("success", "0")),
             ("", "status=up&msg=OK&ping=", CheckIn::Success),
             ("", "success=true&error=status%3Ddown", CheckIn::Success),
             ("", "msg=disk+93%&status=down", failure("status", "down")),
