@@ -126,7 +126,7 @@ pub fn build_requests(
     content_type: Option<&str>,
 ) -> Vec<WebhookRequest> {
     let default_type = match payload_format {
-        PayloadFormat::Template(template) if !is_json(template) => TEXT,
+        PayloadFormat::Template(template) if !starts_like_json(template) => TEXT,
         _ => JSON,
     };
     let content_type = content_type.unwrap_or(default_type);
@@ -178,7 +178,7 @@ pub fn build_requests(
 /// moved into the body. Pushover's "Message API" expects its tokens in the body, but users put them
 /// in the URL because templates can't refer to environment variables.
 fn is_for_pushover(url: &HttpUrl, template: &str) -> bool {
-    let is_object = template.starts_with('{') && is_json(template);
+    let is_object = template.starts_with('{') && starts_like_json(template);
     is_pushover(url) && is_object && template.contains("\"message\"")
 }
 
@@ -421,16 +421,29 @@ fn ntfy(message: &Notification, topic: &str) -> String {
     })
 }
 
-/// Returns whether a template produces JSON, meaning that it starts with `[`, or with a `{` that
-/// does not open a placeholder.
-fn is_json(template: &str) -> bool {
+/// Returns whether a template starts with `[`, or with a `{` that does not open a placeholder.
+fn starts_like_json(template: &str) -> bool {
     let template = template.trim_start();
     template.starts_with('[') || template.starts_with('{') && !template.starts_with("{{")
 }
 
+/// Returns whether a template gives a JSON object or array for every message, or one on each line.
+fn is_json(template: &str) -> bool {
+    // The other placeholders are text, which is valid only inside a string.
+    let text = template.replace("{{json}}", "{}").replace("{{count}}", "0");
+    let is_document = |text: &str| {
+        // Many receivers accept a line break inside a string.
+        starts_like_json(text)
+            && json::parse(text.replace(['\n', '\r', '\t'], " ").as_bytes()).is_ok()
+    };
+    is_document(&text) || text.trim().lines().all(is_document)
+}
+
 /// Substitutes the placeholders in a template. Unknown placeholders are left unchanged. Values are
-/// escaped as `content_type` requires: in JSON, all but `{{json}}` for use inside a string.
+/// escaped as `content_type` requires, unless the template is JSON, which many receivers read under
+/// any type. In JSON, all values but `{{json}}` are escaped for use inside a string.
 fn fill(template: &str, message: &Notification, content_type: &str) -> String {
+    let content_type = if is_json(template) { JSON } else { content_type };
     let media_type = content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
     let mut out = String::new();
     let mut rest = template;
@@ -843,6 +856,41 @@ pub(super) mod tests {
         ] {
             let post = posted(&message, &template(text));
             assert_eq!(post.content_type, content_type, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_json_template_is_escaped_as_json_under_any_type() {
+        const FORM: &str = "application/x-www-form-urlencoded";
+        let message = message(&[HOSTILE]);
+        for text in [
+            r#" {"a": "{{text}}", "n": {{count}}, "all": {{json}}}"#,
+            r#"["{{text}}"]"#,
+            "{\"a\": \"Alert:\n{{text}}\"}",
+            "{\"index\": {}}\n{\"a\": \"{{text}}\"}\n",
+            "{{json}}",
+        ] {
+            for content_type in [TEXT, FORM, "text/html"] {
+                assert_eq!(
+                    fill(text, &message, content_type),
+                    fill(text, &message, JSON),
+                    "{text}"
+                );
+            }
+        }
+        let plain = message.text();
+        for text in [
+            "[{{text}}]",
+            "[1] {{text}}",
+            r#"["{{text}}"] failed"#,
+            r#""{{text}}""#,
+            "{a: {{text}}}",
+        ] {
+            assert_eq!(fill(text, &message, TEXT), text.replace("{{text}}", &plain));
+            assert_eq!(
+                fill(text, &message, FORM),
+                text.replace("{{text}}", &percent_encode(&plain))
+            );
         }
     }
 
