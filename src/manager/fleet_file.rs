@@ -157,7 +157,8 @@ pub fn read(path: &Path) -> Result<Fleet> {
 /// Applies `change` to a fleet file, creating the file if it does not exist.
 ///
 /// If another process modifies the file in the meantime, `change` is called again on the new
-/// content. If the result contains a secret, other users lose access to the file.
+/// content. If the result contains a secret, or a possible secret that is new, other users lose
+/// access to the file.
 ///
 /// # Errors
 ///
@@ -244,10 +245,12 @@ pub(crate) fn revise<T>(
             })?;
 
         let secrets = WrittenSecrets::of(&after);
+        let added = secrets.added_since(&WrittenSecrets::of(&before));
         if let Some(reader) = reader {
-            reader.check_addition(path, secrets.added_since(&WrittenSecrets::of(&before)))?;
+            reader.check_addition(path, added)?;
         }
-        let others = (!secrets.is_empty() && reader.is_none()).then_some(OthersAccess::NONE);
+        let needs_privacy = secrets.has_certain() || added > Secrecy::None;
+        let others = (needs_privacy && reader.is_none()).then_some(OthersAccess::NONE);
         if replace(path, bytes.as_deref().unwrap_or_default(), text.as_bytes(), others)? {
             let revision =
                 Revision { before: bytes, after: text, withdrawn: others.and(Some(access)) };
@@ -648,7 +651,16 @@ mod tests {
         let login = r#"{"targets": ["a https://me:pw@h/"]}"#;
         let login_and_more = r#"{"targets": ["a https://me:pw@h/", "b h:1"]}"#;
         let webhook = r#"{"alerts": [{"name": "a", "webhook": "https://h/topic"}]}"#;
+        let query = r#"{"targets": ["a http://h/?format=json"]}"#;
+        let program = r#"{"alerts": [{"name": "a", "run": ["logger", "-t", "tcpmon"]}]}"#;
+        let token = query.replace("format", "token");
         for (file, before, after, expected) in [
+            ("fleet.json", plain, query, Some(0o640)),
+            ("fleet.json", query, &query.replace("a http://h/", "b http://i/health"), Some(0o644)),
+            ("fleet.json", query, &query.replace("json", "k3y"), Some(0o640)),
+            ("fleet.json", program, &program.replace("\"a\"", "\"b\""), Some(0o644)),
+            ("fleet.json", program, &program.replace("tcpmon", "k3y"), Some(0o640)),
+            ("fleet.json", &token, &token.replace("a http", "b http"), Some(0o640)),
             ("fleet.json", "{}", webhook, Some(0o640)),
             ("fleet.json", login, login_and_more, Some(0o640)),
             ("fleet.json", login, plain, Some(0o644)),

@@ -31,11 +31,22 @@ impl<'f> WrittenSecrets<'f> {
 
     fn add(&mut self, section: Section, name: &Name, mut values: Vec<Written<'f>>) {
         values.retain(|value| value.secrecy_in_file() > Secrecy::None);
+        for value in &mut values {
+            // A query doesn't become a new secret when the path in front of it changes.
+            if let Written::Path(path) = value {
+                *path = &path[path.find('?').unwrap_or(0)..];
+            }
+        }
         self.0.extend(values.into_iter().map(|it| (Selector::new(section, name.as_str()), it)));
     }
 
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    /// Returns whether any of the secrets is more than a possible one.
+    pub(crate) fn has_certain(&self) -> bool {
+        self.0.iter().any(|(_, value)| value.secrecy_in_file() > Secrecy::Possible)
     }
 
     /// Returns the entries that have the secrets, as commands name them.
