@@ -183,8 +183,9 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     let mut next_numbers = HashMap::new();
     // The targets that earlier rows of a list stood for.
     let mut listed = HashSet::new();
+    let row_names: HashSet<&String> = rows.iter().filter_map(|row| row.names.first()).collect();
     for row in rows {
-        match new_target(row, fleet, &index, &mut next_numbers) {
+        match new_target(row, &row_names, fleet, &index, &mut next_numbers) {
             Ok(RowTarget::Present(target)) => {
                 let is_repeated = !row.is_named && !listed.insert(target.name.clone());
                 outcome.record_present(row, target, is_repeated);
@@ -310,12 +311,14 @@ enum RowTarget<'f> {
 ///
 /// Duplicates are normally detected by address and group. Heartbeat checks and targets typed on the
 /// command line are compared by name and address instead. For a URL, the HTTP request must match
-/// too. If the entry has a group, only that group's targets count.
+/// too. If the entry has a group, only that group's targets count. `row_names` are the names of all
+/// entries in the input.
 ///
 /// Fails if the entry is invalid or unsupported, or if it is compared by name and a different
 /// target already has that name.
 fn new_target<'f>(
     row: &Service,
+    row_names: &HashSet<&String>,
     fleet: &'f Fleet,
     index: &TargetIndex,
     next_numbers: &mut HashMap<String, usize>,
@@ -330,12 +333,27 @@ fn new_target<'f>(
     require_interface(&address.endpoint.host).map_err(SkipReason::Unparsable)?;
     let mut names = names::candidates(row, &address);
     let is_named = row.is_named || address.kind.is_heartbeat();
+    let counts = |target: &&FleetTarget| row.group.is_none() || target.group == row.group;
+    let find_same = |key: &str| {
+        look_up(fleet, index, key).into_iter().filter(counts).find(|target| {
+            // Earlier releases ignored a list's type column, and importing it again must add nothing.
+            let lacks_only_type =
+                target.exchange == Exchange::default() && !row.text.contains("://");
+            (lacks_only_type || has_same_url(&target.exchange, &exchange))
+                && (!is_named || address == target.full_address())
+        })
+    };
     if let Some(group) = &row.group {
         // Devices at different locations often have the same name. If the name is already taken
         // outside this group, prefix it with the group's name.
         let is_taken = look_up(fleet, index, &names[0]).iter().any(|it| it.group != row.group);
-        let prefixed = look_up(fleet, index, &format!("{group}-{}", names[0]));
-        if is_taken || prefixed.iter().any(|target| target.group == row.group) {
+        // The name may also have been taken only when this target was added.
+        let prefixed = format!("{group}-{}", names[0]);
+        let was_taken = is_named
+            && !row_names.contains(&prefixed)
+            && find_same(&prefixed).is_some()
+            && find_same(&names[0]).is_none();
+        if is_taken || was_taken {
             for name in &mut names {
                 *name = format!("{group}-{name}");
             }
@@ -343,13 +361,6 @@ fn new_target<'f>(
     }
 
     let key = if is_named { names[0].clone() } else { address_key(&address, row.group.as_ref()) };
-    let counts = |target: &&FleetTarget| row.group.is_none() || target.group == row.group;
-    let present = look_up(fleet, index, &key).into_iter().filter(counts).find(|target| {
-        // Earlier releases ignored a list's type column, and importing it again must add nothing.
-        let lacks_only_type = target.exchange == Exchange::default() && !row.text.contains("://");
-        (lacks_only_type || has_same_url(&target.exchange, &exchange))
-            && (!is_named || address == target.full_address())
-    });
     // Also look for an existing target that has no explicit name, and so is named after its
     // address.
     let unnamed = look_up(fleet, index, &default_name_for(&address));
@@ -357,7 +368,7 @@ fn new_target<'f>(
         let is_unnamed = row.names.is_empty() && target.name.as_str().starts_with('-');
         is_unnamed && target.full_address() == address
     });
-    if let Some(target) = present.or(unnamed) {
+    if let Some(target) = find_same(&key).or(unnamed) {
         return Ok(RowTarget::Present(target));
     }
     if let Some(target) = look_up(fleet, index, &key).first().filter(|_| is_named) {

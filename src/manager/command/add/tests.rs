@@ -288,6 +288,8 @@ fn a_listed_host_is_pinged_only_if_it_is_marked_and_has_no_tcp_port() {
         ("Name;Host;Port\nrouter;gw.lan;ICMP", "router ping://gw.lan"),
         ("Name,IP,Protocol,Port\nrouter,2001:db8::1,icmp,0", "router ping://[2001:db8::1]"),
         ("router 10.0.0.1 ping", "router ping://10.0.0.1"),
+        ("Name,IP,Type,Method\nrouter,10.0.0.1,network,ping", "router ping://10.0.0.1"),
+        ("Name,IP,Type,Method\nrouter,10.0.0.1,SSH,ping", "router 10.0.0.1:22"),
         ("- name: router\n  url: \"icmp://10.0.0.1\"", "router ping://10.0.0.1"),
         ("Name;IP;Port\nrouter;10.0.0.1;22, ping", "router 10.0.0.1:22"),
         ("router=10.0.0.1", "router has no port"),
@@ -407,6 +409,8 @@ fn a_recognised_heading_decides() {
         "Name,DNS server,Printer IP,SMB port\nnas,10.0.0.53,10.0.0.7,445",
         "User name,Room,Hostname,Management IP,Port\nann,B2,nas,10.0.0.7,445",
         "Name,Manual,Host,Port\nnas,https://example.org/,10.0.0.7,445",
+        "Name,Serveradresse,Portnummer\nnas,10.0.0.7,445",
+        "Name,IP,Wall port,Default port\nnas,10.0.0.7,101,445",
         "Name,IP,Port,Protocol,Note\nnas,10.0.0.7,445,,not UDP",
         "Name,MAC,IP,Port,Seen\nnas,0:1:2:3:4:5,10.0.0.7,445,2026-12-01 10:15",
         "Name,Firmware,Where,Port\nnas,6.5.28.14,10.0.0.7,445",
@@ -511,9 +515,12 @@ fn a_socket_on_a_switch_is_no_tcp_port() {
         ("Name,IP,Switch IP,VLAN,Port\npc,10.0.0.9,10.0.0.2,100,12", "pc has no port"),
         ("Name,IP,Port,Switch\npc,10.0.0.9,445,core", "pc 10.0.0.9:445"),
         (
-            "Name,IP,Connection,Port\na,10.0.0.8,core,22\nb,10.0.0.9,core,3",
+            "Name,IP,Switch,Port\na,10.0.0.8,core,22\nb,10.0.0.9,core,3",
             "a has no port, b has no port",
         ),
+        ("Name,IP,Port,TCP port\npc,10.0.0.9,12,445", "pc 10.0.0.9:445"),
+        ("Name,URL,Port\npc,http://10.0.0.9/,12", "pc 10.0.0.9:80"),
+        ("Name,IP,Port,Type\npc,10.0.0.9,Gi1/0/12,SSH", "pc 10.0.0.9:22"),
         ("Name,IP,TCP port,Switch\npc,10.0.0.9,12,core", "pc 10.0.0.9:12"),
         ("Name,IP,Port,Switch,Switch port\npc,10.0.0.9,22,core,12", "pc 10.0.0.9:22"),
         ("Switch,IP,Port\ncore,10.0.0.2,22", "core 10.0.0.2:22"),
@@ -528,6 +535,41 @@ fn a_socket_on_a_switch_is_no_tcp_port() {
         ),
     ] {
         assert_eq!(added(&mut Fleet::default(), list), expected, "{list}");
+    }
+}
+
+#[test]
+fn low_ports_are_imported_with_a_note() {
+    for (list, expected, has_note) in [
+        ("Name,IP,Port\na,h.lan,7\nb,h.lan,13", "a h.lan:7, b h.lan:13", true),
+        ("Name;IP;Port\na;h.lan;7, 13", "a h.lan:7, a-13 h.lan:13", true),
+        ("Name;Host;Type;Port\nmx;h.lan;SMTP;26", "mx h.lan:26 script=smtp", true),
+        ("Name,IP,Switch port,Port\na,h.lan,4,26", "a h.lan:26", true),
+        (r#"[{"name": "a", "host": "h.lan", "port": 13}]"#, "a h.lan:13", true),
+        ("Name,IP,Port,Type\na,h.lan,13,tcp\nb,i.lan,12,ping", "a h.lan:13, b ping://i.lan", true),
+        ("Name,IP,Port,Type\na,h.lan,12,ping", "a ping://h.lan", false),
+        ("Name,IP,Port\na,h.lan,13\nb,h.lan,80", "a h.lan:13, b h.lan:80", false),
+        ("Name,IP,Port\na,h.lan,22", "a h.lan:22", false),
+    ] {
+        let (targets, output) = imported(list, None).expect(list);
+        assert_eq!((&*targets, output.contains("all are low")), (expected, has_note), "{list}");
+    }
+}
+
+#[test]
+fn a_short_host_name_counts_where_an_ip_address_belongs_unless_the_row_has_a_better_one() {
+    for (list, expected, has_note) in [
+        ("Name,IP,Port\na,nas,445\nb,DHCP,22\nc,Static,22\nd,n/a,22", "a nas:445", true),
+        ("Name,Printer IP,Type\na,print01,ping", "a ping://print01", true),
+        ("Hostname,IP,Port\nnas,,445", "nas-445 nas:445", true),
+        ("Server,IP,Port\nnas.lan,,445", "nas.lan-445 nas.lan:445", false),
+        ("Name,IPv4,IPv6,Port\na,,fd00::7,445", "a [fd00::7]:445", false),
+        ("Name,IP,FQDN,Port\na,leased,nas.lan,445", "a nas.lan:445", false),
+        ("Name,IP,Hostname,URL,Port\na,,nas,http://nas.lan/,80", "a nas.lan:80 script=http", false),
+        ("Name,Where,Port\na,10.0.0.7,445\nb,cellar,22", "a 10.0.0.7:445", false),
+    ] {
+        let (targets, output) = imported(list, None).expect(list);
+        assert_eq!((&*targets, output.contains("single words")), (expected, has_note), "{list}");
     }
 }
 
@@ -691,6 +733,38 @@ fn only_the_targets_of_the_named_group_are_already_present() {
 }
 
 #[test]
+fn a_name_that_begins_with_the_group_is_a_target_of_its_own() {
+    let group = "shop".parse().ok();
+    for commands in [
+        &["db=h:1 shop-db=h:2"][..],
+        &["shop-db=h:2 db=h:1"],
+        &["shop-db=h:2", "db=h:1"],
+        &["db=h:1", "shop-db=h:1"],
+        &["shop-db=heartbeat:1d db=heartbeat:1d"],
+    ] {
+        let mut fleet = Fleet::default();
+        for typed in commands.iter().chain(commands) {
+            super::add_typed(&mut fleet, &[typed.to_string()], group.as_ref()).expect(typed);
+        }
+        let mut names: Vec<&str> = fleet.targets.iter().map(|it| it.name.as_str()).collect();
+        names.sort_unstable();
+        assert_eq!(names, ["db", "shop-db"], "{commands:?}");
+    }
+}
+
+#[test]
+fn a_prefixed_target_stays_present_when_its_plain_name_becomes_free() {
+    let mut fleet = Fleet::default();
+    let add = |fleet: &mut Fleet, group: &str| {
+        super::add_typed(fleet, &["db=h:1".to_string()], group.parse().ok().as_ref()).unwrap()
+    };
+    add(&mut fleet, "");
+    assert_eq!(add(&mut fleet, "shop").added, ["shop-db"]);
+    fleet.targets.remove(0);
+    assert_eq!(add(&mut fleet, "shop").present, ["shop-db".parse().unwrap()]);
+}
+
+#[test]
 fn a_name_that_had_to_be_changed_becomes_the_title() {
     let mut fleet = Fleet::default();
     added(
@@ -720,8 +794,26 @@ fn a_scheme_is_refused_if_it_needs_udp_and_explained_if_it_only_connects() {
     for list in ["a snmp://h:1161", "a snmp://h", "Name,Host,Port,Type\na,h,1161,SNMP"] {
         assert!(added(&mut Fleet::default(), list).contains("UDP"), "{list}");
     }
-    let list = "Name,Host,Port,Service,Protocol\nlog,h,514,syslog,TCP";
-    assert_eq!(added(&mut Fleet::default(), list), "log h:514");
+    for address in ["syslog://h:6514", "SYSLOG://[::1]:601/", "syslog://h:10514", "ntp://h:4460"] {
+        assert!(add(address).unwrap().contains("becomes a TCP check"), "{address}");
+    }
+    for address in ["syslog://h", "syslog://[::1]", "udp://h:6514", "quic://h:443"] {
+        assert!(add(address).unwrap_err().contains("UDP"), "{address}");
+    }
+    for (list, expected) in [
+        ("Name,Host,Port,Service,Protocol\nlog,h,514,syslog,TCP", "log h:514"),
+        ("Name,URL,Protocol\nlog,syslog://h:514,TCP", "log h:514"),
+        ("Name,Host,Port,Type\nlog,h,514/tcp,syslog", "log h:514"),
+        ("Name,Host,Type\nlog,h:601,syslog", "log h:601"),
+        ("Name,Host,Port,Type\nns,h,22,DHCP", "ns h:22"),
+        ("log syslog://h:6514", "log h:6514"),
+        (
+            "Name,Host,Port,Type\nlog,h,514 6514,Syslog",
+            "log h:6514, log uses UDP, which can't be checked",
+        ),
+    ] {
+        assert_eq!(added(&mut Fleet::default(), list), expected, "{list}");
+    }
 }
 
 #[test]

@@ -89,13 +89,25 @@ const UDP_SCHEMES: [&str; 26] = [
     "wireguard",
 ];
 
+/// The ports at which those services are reached over TCP after all: those for administration, and
+/// for DHCP failover, RadSec, NTS, IPFIX, StatsD's console and SNMP over TLS.
+const TCP_PORTS: [u16; 15] =
+    [22, 23, 80, 443, 445, 3389, 8080, 8443, 647, 2083, 4460, 4740, 8126, 10161, 10162];
+
 /// Tells the user what to write in place of a UDP service.
 pub(crate) const SCHEMES_HINT: &str = "instead of a UDP service, check its host with ping://HOST, \
     or a TCP port with HOST:PORT; the other schemes are dns, tls, http, https, ssh, smtp, imap, \
     pop3, ftp, redis, mysql and postgres";
 
-pub(super) fn is_udp_scheme(scheme: &str) -> bool {
-    UDP_SCHEMES.iter().any(|known| known.eq_ignore_ascii_case(scheme))
+/// Returns whether the service that `scheme` names uses UDP at `port`, or by default.
+pub(super) fn needs_udp(scheme: &str, port: Option<u16>) -> bool {
+    match (scheme.to_ascii_lowercase().as_str(), port) {
+        ("udp" | "udp4" | "udp6" | "dtls" | "quic" | "wg" | "wireguard", _) => true,
+        // Besides 601 and 6514, log servers accept TCP at many ports of their own choice.
+        ("syslog", Some(port)) => port == 514,
+        (_, Some(port)) if TCP_PORTS.contains(&port) => false,
+        (scheme, _) => UDP_SCHEMES.contains(&scheme),
+    }
 }
 
 /// Returns the scheme of the first URL in `text`, in lowercase.
@@ -106,7 +118,12 @@ fn scheme_in(text: &str) -> Option<String> {
 
 /// Returns whether `text` contains the URL of a UDP service.
 pub(crate) fn has_udp_scheme(text: &str) -> bool {
-    scheme_in(text).is_some_and(|scheme| is_udp_scheme(&scheme))
+    let (_, rest) = text.split_once("://").unwrap_or_default();
+    let authority = rest.split(['/', '?', '#', ' ', '\t']).next().unwrap_or_default();
+    let after_brackets = authority.rsplit(']').next().unwrap_or_default();
+    let (_, port) = after_brackets.rsplit_once(':').unwrap_or_default();
+    let port = port.split(|c: char| !c.is_ascii_digit()).next().unwrap_or_default();
+    scheme_in(text).is_some_and(|scheme| needs_udp(&scheme, port.parse().ok()))
 }
 
 /// Returns the scheme of the URL in `text` if it names a protocol that no check speaks.
@@ -121,10 +138,11 @@ pub(crate) fn unspoken_scheme(text: &str) -> Option<String> {
 /// plain TCP check.
 pub(crate) fn scheme_problem(text: &str) -> Option<String> {
     let scheme = unspoken_scheme(text)?;
-    if is_udp_scheme(&scheme) {
+    if has_udp_scheme(text) {
         return Some(format!("{scheme}:// needs UDP, which can't be checked; {SCHEMES_HINT}"));
     }
-    if scheme_defaults(&scheme).port.is_some() || SIMILAR_SCHEMES.contains(&scheme.as_str()) {
+    let is_real = SIMILAR_SCHEMES.contains(&&*scheme) || UDP_SCHEMES.contains(&&*scheme);
+    if is_real || scheme_defaults(&scheme).port.is_some() {
         return None;
     }
     let supported = SCHEMES.iter().map(|scheme| scheme.name).chain(CHECK_SCHEMES);

@@ -42,11 +42,17 @@ pub(super) enum Role {
 /// The words of each role, in lowercase and without digits.
 const WORDS: [(Role, &str); 16] = [
     (Role::Ip, "ip ips ipv ipaddr ipaddress ipvaddress ipadresse ipadres ip地址 ipアドレス"),
-    (Role::Address, "address addresses addr adresse adres dirección direccion indirizzo адрес"),
+    (
+        Role::Address,
+        "address addresses addr hostaddress serveraddress serveradresse adresse adres dirección direccion indirizzo адрес",
+    ),
     (Role::HostName, "hostname fqdn dnsname dnshostname computername servername rechnername"),
-    (Role::Host, "host hosts server computer rechner domain хост"),
+    (Role::Host, "host hosts zielhost server computer rechner domain хост"),
     (Role::Url, "url uri endpoint"),
-    (Role::Port, "port ports remoteport tcp tcpudp tcpudpport puerto porta poort порт 端口 ポート"),
+    (
+        Role::Port,
+        "port ports portnumber portnummer portnr remoteport tcp tcpudp tcpudpport puerto porta poort порт 端口 ポート",
+    ),
     (Role::Name, "name nom nombre nome naam devicename gerätename имя название 名称"),
     (
         Role::Label,
@@ -65,7 +71,8 @@ const WORDS: [(Role, &str); 16] = [
     (Role::Status, "status state action aktion"),
     (
         Role::PortKind,
-        "external published container remote open listen listening management number nr no web http https ssh rdp smb db database app application admin ui api monitored",
+        "external published container remote open listen listening management number nr no web http https ssh rdp smb db database app application admin ui api monitored \
+         default exposed used allowed required dest to mgmt gui webui agent mail smtp imap ftp telnet ldap sql mysql postgres redis mqtt rtsp vnc",
     ),
     (
         Role::Neighbor,

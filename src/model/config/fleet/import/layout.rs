@@ -4,9 +4,13 @@
 
 use std::collections::BTreeMap;
 
-use super::columns::{Columns, INFERRED};
+use super::super::target_address::{parse_address, parse_host_and_port};
+use super::columns::{Columns, INFERRED, LOW_NUMBERS};
 use super::heading::Role;
-use super::{Cell, has_digit, is_address, is_host_name, is_host_placeholder};
+use super::{
+    Cell, Protocol, has_digit, is_address, is_host_name, is_host_placeholder, is_one_of,
+    parse_ports, row_protocol,
+};
 
 /// The number of sockets of a large switch: 48, and four uplinks.
 const SOCKETS_MAX: u16 = 52;
@@ -24,11 +28,18 @@ impl Column<'_> {
         self.texts.iter().any(|text| is_match(text))
     }
 
-    /// Returns whether a column that is only headed `Port` numbers the sockets of a switch.
-    fn has_sockets(&self) -> bool {
+    /// Returns whether the heading names a switch or a patch panel, but not the socket on it.
+    fn names_switch(&self) -> bool {
+        let heading = self.heading.to_lowercase().replace([' ', '_', '-'], "");
+        let is_switch = ["switch", "patchpanel", "patchfeld"].iter().any(|it| heading.contains(it));
+        is_switch && !heading.contains("port")
+    }
+
+    /// Returns whether a column that is only headed `Port` could number the sockets of a switch.
+    fn may_have_sockets(&self) -> bool {
         let words = self.texts.iter().flat_map(|text| text.split(|c: char| !c.is_alphanumeric()));
         let mut numbers = words.filter_map(|word| word.parse::<u16>().ok());
-        self.heading.eq_ignore_ascii_case("port")
+        is_one_of("port portnumber portnummer portnr", self.heading)
             && numbers.clone().all(|number| number <= SOCKETS_MAX)
             && numbers.any(|number| !LOW_PORTS.contains(&number))
     }
@@ -61,6 +72,9 @@ pub(super) fn settle_roles(rows: &mut [&mut Vec<Cell<'_>>], notes: &mut Columns)
     let best_port = columns.iter().filter_map(|column| rank_port(column, address)).min();
     let is_best_port = |column| best_port.is_some() && rank_port(column, address) == best_port;
 
+    let has_switch = columns.iter().any(Column::names_switch);
+    let low_ports = columns.iter().find(|it| it.may_have_sockets()).map(|it| it.heading);
+
     let mut roles = BTreeMap::new();
     for column in &columns {
         let role = match column.role {
@@ -68,6 +82,7 @@ pub(super) fn settle_roles(rows: &mut [&mut Vec<Cell<'_>>], notes: &mut Columns)
             Role::Address if headed > 1 && !column.has(resembles_host) => Role::Foreign,
             // Beside a host name, an address under `Host` is that host's, as in a scanner's output.
             Role::Host if has_role(Role::HostName) && column.has(is_address) => Role::Qualified,
+            Role::Port if has_switch && column.may_have_sockets() => Role::Foreign,
             Role::Port if column.has(has_digit) && !is_best_port(column) => Role::Foreign,
             role => role,
         };
@@ -76,22 +91,44 @@ pub(super) fn settle_roles(rows: &mut [&mut Vec<Cell<'_>>], notes: &mut Columns)
     for cell in rows.iter_mut().flat_map(|cells| cells.iter_mut()) {
         cell.role = roles[cell.heading];
     }
+    if let Some(heading) = low_ports {
+        rows.iter_mut().for_each(|cells| settle_low_port(cells, heading, notes));
+    }
+}
+
+/// Notes the low port that a row has under `heading`. It is taken for a socket instead if the row is
+/// marked as ping, if its address has a port already, or if it is a name such as `Gi1/0/12`.
+fn settle_low_port(cells: &mut [Cell<'_>], heading: &str, notes: &mut Columns) {
+    let is_ping = row_protocol(&cells.iter().collect::<Vec<_>>()) == Some(Protocol::Icmp);
+    let address = cells.iter().filter(|it| !it.text.is_empty()).min_by_key(|it| it.role);
+    let has_port = address.is_some_and(|cell| parse_address(cell.text).is_ok());
+    let is_low =
+        |it: &&mut Cell| it.heading == heading && it.role == Role::Port && has_digit(it.text);
+    for cell in cells.iter_mut().filter(is_low) {
+        let ports = parse_ports(cell.text, None);
+        let is_valid = ports.iter().all(|port| parse_host_and_port("host", port.number).is_ok());
+        if is_valid && !is_ping && !has_port {
+            notes.note(LOW_NUMBERS, cell.text);
+        } else {
+            cell.role = Role::Foreign;
+        }
+    }
 }
 
 /// Ranks a column of ports for the addresses under the heading `address`, best first. Returns `None`
 /// if it has no ports, or if they are on the other side of a port forwarding.
 ///
 /// A heading that starts like the address's is best, so that `Internal port` goes with `Internal IP`.
-/// Next is the plainest one that is not the inner side of a mapping.
-fn rank_port(column: &Column<'_>, address: &str) -> Option<[bool; 3]> {
+/// Next is the plainest one that is not the inner side of a mapping. Possible sockets come last.
+fn rank_port(column: &Column<'_>, address: &str) -> Option<[bool; 4]> {
     let [port, address] = [column.heading, address].map(str::to_lowercase);
     let is_outer =
         |heading: &str| ["ext", "public", "wan"].iter().any(|it| heading.starts_with(it));
     let is_inner = port.starts_with("int") || port.starts_with("container");
     let is_other_side = if is_outer(&address) { is_inner } else { is_outer(&port) };
     let [port_word, address_word] = [&port, &address].map(|it| it.split([' ', '_', '-']).next());
-    let rank = [port_word != address_word, is_inner, port.contains(' ')];
-    let has_ports = column.role == Role::Port && column.has(has_digit) && !column.has_sockets();
+    let rank = [column.may_have_sockets(), port_word != address_word, is_inner, port.contains(' ')];
+    let has_ports = column.role == Role::Port && column.has(has_digit);
     (has_ports && !is_other_side).then_some(rank)
 }
 

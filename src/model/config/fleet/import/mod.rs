@@ -23,8 +23,8 @@ use self::heading::Role;
 use self::table::Table;
 use super::FleetTarget;
 use super::target_address::{
-    EXPECTED, PresetScheme, default_name_for, is_udp_scheme, parse_address, parse_host_and_port,
-    protect_passwords,
+    EXPECTED, PresetScheme, default_name_for, has_udp_scheme, needs_udp, parse_address,
+    parse_host_and_port, preset_scheme, protect_passwords,
 };
 use crate::base::text::QUOTES;
 use crate::base::units::{HostPort, host_to_ascii, is_host};
@@ -36,6 +36,11 @@ use crate::model::{CheckKind, Name, TargetAddress};
 const BLOCKED_STATUSES: [&str; 6] = ["block", "blocked", "deny", "reject", "drop", "closed"];
 /// Words that appear in host columns but are not host names.
 const PLACEHOLDERS: &str = "all any none tbd dhcp auto dynamic unknown total sum summe port ip";
+/// Further words that are remarks where an IP address belongs, although a host may have such a name.
+const IP_REMARKS: &str = "automatic automatisch dinamica dinamico dinámica dinámico dyn dynamique \
+    dynamisch empty fest fixed free frei keine missing na nil no null offline pending reserved \
+    retired spare static statisch tba tbc todo unassigned unbekannt unused usb variable varies \
+    various wifi wlan x xxx";
 /// Well-known ports of UDP-only services, such as NTP, SNMP and WireGuard.
 const UDP_PORTS: [&str; 9] = ["67", "69", "123", "137", "161", "162", "500", "4500", "51820"];
 /// The values allowed in the port column for a ping target: an empty string, or the ICMP type of an
@@ -241,7 +246,11 @@ fn parse_section(mut lines: Vec<Line>, has_header: bool, columns: &mut Columns) 
 }
 
 fn is_host_placeholder(text: &str) -> bool {
-    PLACEHOLDERS.split(' ').any(|word| word.eq_ignore_ascii_case(trim_markup(text)))
+    is_one_of(PLACEHOLDERS, trim_markup(text))
+}
+
+fn is_one_of(words: &str, text: &str) -> bool {
+    words.split(' ').any(|word| word.eq_ignore_ascii_case(text))
 }
 
 /// Splits `list` into lines and strips comments. A quoted cell may span several lines, as in CSV.
@@ -566,11 +575,22 @@ fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> V
             let preset = preset.filter(|it| ports.len() == 1 || it.is_usual_port(port.number));
             let endpoint = if is_blocked {
                 Err(SkipReason::Unsupported("is listed as blocked"))
+            } else if !has_url && has_udp_type(&other_cells, host, *port) {
+                Err(SkipReason::Unsupported(USES_UDP))
             } else {
                 to_endpoint(host, *port, preset)
             };
-            let is_invalid = matches!(endpoint, Err(SkipReason::Unparsable(_)));
-            services.push(service(if is_invalid { line } else { host }, endpoint));
+            let text = match (&endpoint, host.split_once("://")) {
+                (Err(SkipReason::Unparsable(_)), _) => line,
+                // The row's protocol overrules the scheme, for which `add` would refuse it.
+                (_, Some((_, rest)))
+                    if port.protocol == Some(Protocol::Tcp) && has_udp_scheme(host) =>
+                {
+                    rest.rsplit('@').next().unwrap_or(rest)
+                }
+                _ => host,
+            };
+            services.push(service(text, endpoint));
         }
     }
     services
@@ -586,8 +606,17 @@ fn row_protocol(cells: &[&Cell]) -> Option<Protocol> {
     // Skip URLs, because a word in a URL's path could be mistaken for a protocol name.
     let is_web_address = |word: &str| word.contains("http://") || word.contains("https://");
     let words = short.flat_map(|cell| cell.text.split(' ')).filter(|word| !is_web_address(word));
-    let needs_udp = cells.iter().any(|cell| cell.role == Role::Type && is_udp_scheme(cell.text));
-    words.filter_map(find_protocol).min().or(needs_udp.then_some(Protocol::Udp))
+    // A type such as `printer` leaves it to another column to mark the row as ping.
+    let has_preset = cells.iter().any(|it| is_type(it) && preset_scheme(it.text).is_some());
+    let is_ping = !has_preset && cells.iter().any(|it| is_one_of("ping icmp", it.text));
+    words.filter_map(find_protocol).min().or(is_ping.then_some(Protocol::Icmp))
+}
+
+/// Returns whether the row names no protocol, but a type such as `SNMP` that uses UDP at its port.
+fn has_udp_type(cells: &[&Cell], host: &str, port: ListedPort) -> bool {
+    let number = port.number.parse().ok().or(host.parse().ok().map(|it: HostPort| it.port));
+    let is_udp = |cell: &&Cell| cell.role == Role::Type && needs_udp(cell.text, number);
+    port.protocol.is_none() && cells.iter().any(is_udp)
 }
 
 /// Converts a host and a port into a target address and the settings for probing it. The `preset`
@@ -643,24 +672,39 @@ fn parse_error(line: &str) -> SkipReason {
 /// an address with a port is preferred. Callers set it if the table has a port column or the row
 /// describes a ping target.
 fn choose_host_cell<'c, 'a>(cells: &[&'c Cell<'a>], needs_bare_host: bool) -> Option<&'c Cell<'a>> {
-    let cells = cells.iter().copied().filter(|cell| cell.role.is_address());
+    let has_name =
+        cells.iter().any(|it| matches!(it.role, Role::Name | Role::Label | Role::HostName));
+    let mut cells = cells.iter().copied().filter(|cell| cell.role.is_address());
     let best = cells.clone().min_by_key(|cell| cell.role)?;
     let is_usable = |cell: &&Cell| {
         let is_best = std::ptr::eq(best, *cell);
         let may_stand_in = matches!(cell.role, Role::Address | Role::HostName | Role::Url);
         // Inventories write the unspecified address for a device that has none.
         let is_unset = (!cell.heading.is_empty() && cell.text == "0.0.0.0") || is_remark(cell.text);
-        // A single word where an IP address belongs is a remark, such as `dynamic`.
+        // A single word where an IP address belongs may be a remark, so it is a last resort.
         let may_be_word = is_best && !matches!(cell.role, Role::Ip | Role::Qualified);
         let may_be_name = may_be_word || cell.text.contains('.') || cell.text == "localhost";
         let has_host = is_address(cell.text) || (may_be_name && is_host_name(cell.text));
         has_host && (is_best || may_stand_in) && !is_unset
     };
-    cells.filter(is_usable).min_by_key(|cell| {
+    let is_last_resort = |cell: &&Cell| match cell.role {
+        // If the column was only inferred from its addresses, its words could be anything.
+        _ if !Role::of(cell.heading).is_address() => false,
+        _ if std::ptr::eq(best, *cell) => {
+            is_host_name(cell.text) && !is_one_of(IP_REMARKS, cell.text)
+        }
+        _ if !best.text.is_empty() => false,
+        Role::Ip => cell.heading.contains("v6") && is_address(cell.text),
+        role => {
+            is_host_name(cell.text) && (role == Role::HostName || role == Role::Host && !has_name)
+        }
+    };
+    let usable = cells.clone().filter(is_usable).min_by_key(|cell| {
         let address = find_address(cell.text);
         let is_bare = address.is_none_or(|address| address.parse::<IpAddr>().is_ok());
         (is_bare != needs_bare_host, address.is_none())
-    })
+    });
+    usable.or_else(|| cells.find(is_last_resort))
 }
 
 /// Returns whether any address in `text` may be another device's, as in `DHCP (10.0.0.1)`.
@@ -737,9 +781,11 @@ fn parse_ports(cell: &str, mut protocol: Option<Protocol>) -> Vec<ListedPort<'_>
             _ => protocol = find_protocol(word).or(protocol),
         }
     }
-    // The other numbers in a cell such as `Gi1/0/12` or `9,100` are no ports either.
+    // The other numbers in a cell such as `Gi1/0/12` or `9,100` are no ports either, unlike `7, 13`.
+    let has_thousands = !cell.contains(", ") && ports.iter().any(|port| port.number.len() == 3);
+    let is_list = cell.split(',').count() == ports.len() && !has_thousands;
     let is_fragment = |text: &str| {
-        text.parse().is_ok_and(|number: u16| number < 20)
+        text.parse().is_ok_and(|number: u16| number < 20 && !is_list)
             || text.starts_with(|c: char| c == '0' || c.is_alphabetic())
     };
     if ports.len() > 1 && ports.iter().any(|port| is_fragment(port.number)) {
