@@ -297,4 +297,5 @@ def main() -> None:
             fleet.stop(*fleet.processes)
 
 
-main()
+if __name__ == "__main__":
+    main()
