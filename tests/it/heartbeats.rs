@@ -100,6 +100,24 @@ fn a_job_reports_its_exit_code_to_the_url_that_add_prints() {
 }
 
 #[test]
+fn the_url_below_the_pages_address_is_printed_besides_the_direct_one() {
+    let site = Site::new(1);
+    write_fleet(&site, r#"{"page":{"url":"https://home.example.org/status/"}}"#);
+    let _manager = serve_http(&site);
+    let added = site.reading(&["add", "backup=heartbeat:1d"]);
+    let Url { server, path } = Url::find(&added).unwrap();
+    for text in [added, site.reading(&["status", "backup"])] {
+        assert!(text.contains(&format!(" https://home.example.org/status{path}/$?")), "{text}");
+        assert!(!text.contains("0.0.0.0"), "{text}");
+    }
+    let json = site.reading(&["add", "backup=heartbeat:1d", "--json"]);
+    assert!(json.contains(&format!("\"http://{server}{path}\"")), "{json}");
+
+    site.reading(&["set", "--fleet", &format!("page.url=http://{server}")]);
+    assert_eq!(site.reading(&["status", "backup"]).matches(&path).count(), 1);
+}
+
+#[test]
 fn a_paused_heartbeat_keeps_its_url_and_resumes_waiting() {
     let fleet = |paused: bool| {
         format!(r#"{{"targets":[{{"name":"backup","heartbeat":"1d","paused":{paused}}}]}}"#)

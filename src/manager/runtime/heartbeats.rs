@@ -119,7 +119,8 @@ impl Core {
             Some(agent) if !agent.is_built_in() => self.agent_receiver(&agent.name, name),
             _ => Receiver::Manager(self.http_address()),
         };
-        Some(describe_url(name, &secret, &receiver))
+        let path = format!("{PATH_PREFIX}{secret}");
+        Some(describe_url(name, &path, &receiver, fleet.page.link_to(&path[1..])))
     }
 
     fn agent_receiver(&self, agent: &Name, target: &Name) -> Receiver {
@@ -151,17 +152,27 @@ enum Receiver {
 }
 
 /// Returns a message that shows how a job calls the URL of the heartbeat check `name`, or that
-/// explains what to do if `receiver` can't accept check-ins yet.
-fn describe_url(name: &Name, secret: &str, receiver: &Receiver) -> String {
+/// explains what to do if `receiver` can't accept check-ins yet. `page_url` is the URL of `path`
+/// below the fleet's `page.url`.
+fn describe_url(name: &Name, path: &str, receiver: &Receiver, page_url: Option<String>) -> String {
     match receiver {
-        Receiver::Manager(Some(address)) if address.ip().is_loopback() => format!(
-            "{name}: end the job with curl -fsS http://{address}{PATH_PREFIX}{secret}/$?\n\
-             for a job on another host, restart the manager with --http 0.0.0.0:{} --http-token-file FILE",
-            address.port()
-        ),
-        Receiver::Manager(Some(address)) | Receiver::Agent(_, Some(address)) => {
+        Receiver::Manager(Some(address)) => {
+            let url = format!("http://{}{path}", listen::advertised_address(*address));
+            let alternative = match page_url.filter(|page_url| *page_url != url) {
+                Some(page_url) => {
+                    format!("\nor, through the page's address, with curl -fsS {page_url}/$?")
+                }
+                None if address.ip().is_loopback() => format!(
+                    "\nfor a job on another host, restart the manager with --http 0.0.0.0:{} --http-token-file FILE",
+                    address.port()
+                ),
+                None => String::new(),
+            };
+            format!("{name}: end the job with curl -fsS {url}/$?{alternative}")
+        }
+        Receiver::Agent(_, Some(address)) => {
             let address = listen::advertised_address(*address);
-            format!("{name}: end the job with curl -fsS http://{address}{PATH_PREFIX}{secret}/$?")
+            format!("{name}: end the job with curl -fsS http://{address}{path}/$?")
         }
         Receiver::Manager(None) => {
             format!("{name} has no URL yet: restart the manager with {SHARED_HTTP}")
@@ -173,7 +184,7 @@ fn describe_url(name: &Name, secret: &str, receiver: &Receiver) -> String {
             format!("{name} has no URL yet: upgrade agent {agent}, and give it {SHARED_HTTP}")
         }
         Receiver::DisconnectedAgent(agent) => format!(
-            "{name}: end the job with curl -fsS http://ADDRESS{PATH_PREFIX}{secret}/$? \
+            "{name}: end the job with curl -fsS http://ADDRESS{path}/$? \
              (ADDRESS is the --http of agent {agent}, which is not connected)"
         ),
     }
