@@ -30,6 +30,8 @@ const ONLINE_FOR: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// Minimum delay before retrying a failed delivery.
 const RETRY_DELAY_MIN: Duration = Duration::from_secs(60);
+/// How often the webhook's name is looked up, in case the name server fails along with the manager.
+const PREFETCH_INTERVAL: Duration = Duration::from_secs(3600);
 /// Timeout for the connectivity check.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -121,6 +123,9 @@ pub fn start(
     let mut watchdog = Watchdog { notified, ..Watchdog::default() };
     threads::start("alert", STACK_BYTES, move || {
         loop {
+            if let AlertReceiver::Webhook(webhook) = &receiver {
+                resolver.prefetch(&webhook.endpoint.url.address, PREFETCH_INTERVAL);
+            }
             clock::sleep(POLL_INTERVAL);
             poll(&agent, &resolver, &receiver, &mut watchdog, &file);
         }

@@ -378,6 +378,11 @@ impl Recorder {
         lock(&self.table).stale.iter().take(STALE_TARGETS_MAX).cloned().collect()
     }
 
+    /// Records that a name server has responded for `target` since its latest probe.
+    pub(super) fn clear_unresolved(&self, target: &Name) {
+        lock(&self.table).unresolved.remove(target);
+    }
+
     /// Returns the number of targets whose host names don't resolve. Targets that are still probed
     /// at cached addresses always count. Targets without a cached address count only if resolution
     /// has been failing for `UNRESOLVED_AFTER` for at least one of them.

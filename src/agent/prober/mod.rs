@@ -15,6 +15,7 @@ mod line;
 mod reference_pings;
 mod unresponsive;
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -104,6 +105,8 @@ struct PoolState {
     /// The targets whose latest DNS lookup failed, and which are therefore probed using cached
     /// addresses.
     unconfirmed: ByName<HostPort>,
+    /// The targets whose latest probe ended before their name was resolved.
+    unresolved: BTreeSet<Name>,
 
     workers: usize,
     /// The wakeup time of each idle worker.
@@ -445,6 +448,11 @@ impl Prober {
         pool.late.add(sample.late_us);
         if pool.schedule.is_current(job) {
             let now = clock::mono();
+            if sample.is_unresolved() {
+                pool.unresolved.insert(job.target.name.clone());
+            } else {
+                pool.unresolved.remove(&job.target.name);
+            }
             record_connect_outcome(&mut pool, job, &mut sample, now);
             pool.schedule.finish(job, sample.ok(), now);
             self.record_or_defer(&mut pool, job, sample, now);
@@ -464,6 +472,31 @@ impl Prober {
         for (target, address) in std::mem::take(&mut pool.unconfirmed) {
             self.resolver.retry_failed_lookup(&address);
             self.update_staleness(&mut pool, &target, &address);
+        }
+        self.use_late_answers(&mut pool);
+    }
+
+    /// Brings forward the probes of targets whose names were answered too late for their last one.
+    fn use_late_answers(&self, pool: &mut PoolState) {
+        if pool.unresolved.is_empty() {
+            return;
+        }
+        let unresolved = std::mem::take(&mut pool.unresolved);
+        let mut answered = Vec::new();
+        for (slot, target) in pool.schedule.targets().enumerate() {
+            let Some(target) = target.filter(|target| unresolved.contains(&target.name)) else {
+                continue;
+            };
+            if self.resolver.is_answered(&target.address) {
+                self.recorder.clear_unresolved(&target.name);
+                answered.push(slot);
+            } else {
+                pool.unresolved.insert(target.name.clone());
+            }
+        }
+        for slot in answered {
+            pool.schedule.bring_forward(slot, clock::mono());
+            self.wake.notify_one();
         }
     }
 

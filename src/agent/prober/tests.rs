@@ -161,6 +161,31 @@ fn stale_addresses_are_noticed_between_probes() {
 }
 
 #[test]
+fn a_late_answer_brings_the_next_probe_forward() {
+    for (answer, is_answered) in [("Name does not resolve", true), ("Try again", false)] {
+        let (_time, _disk) = (simulated::start(1), crate::sys::files::simulated::start());
+        let recorder = recorder(Path::new("/a"));
+        let resolver = Resolver::with(|_| Err(io::Error::other("Try again")));
+        let reach = AddressFilter::default();
+        let prober = Prober::start(resolver.clone(), reach, Arc::clone(&recorder)).unwrap();
+        let mut target = every("printer", Duration::from_secs(3600));
+        target.address = "printer.local:631".parse().unwrap();
+        prober.replace_targets(vec![target.clone()], false);
+        simulated::set_mono(prober.next_at().unwrap());
+        let job = prober.take().unwrap();
+        let unresolved = Some(FailureKind::Local);
+        prober
+            .handle_result(&job, sample(&target.name, target.timeout, unresolved, Duration::ZERO));
+
+        resolver.answer("printer.local", Err(io::Error::other(answer)));
+        prober.recheck_names();
+        assert_eq!(prober.take().is_some(), is_answered);
+        let later = clock::mono().after(Duration::from_secs(30));
+        assert_eq!(recorder.unresolved(later), u64::from(!is_answered));
+    }
+}
+
+#[test]
 fn only_the_first_packet_of_a_probe_measures_the_line() {
     use crate::probe::path::FirstPacket::{Answered, Late, Lost};
     let target = every("web", Duration::from_secs(10));

@@ -16,7 +16,7 @@ use crate::manager::shared::Shared;
 use crate::model::alert::{AlertRule, Subject, TimedCondition};
 use crate::model::config::{Fleet, Selection};
 use crate::model::{Mono, Name, Wall};
-use crate::net::delivery::{Attempt, Receipt, deliver_with};
+use crate::net::delivery::{Attempt, Receipt, deliver_with, prefetch_server};
 use crate::net::http::{DeliveryError, Dialer};
 use crate::sys::clock;
 use crate::sys::environment;
@@ -179,6 +179,8 @@ impl Running {
         while !*lock(&self.stopped) {
             let generation = self.notifier.generation();
             if let Some(until) = self.turn(manager, send) {
+                let rule = lock(&self.receiver).rule.clone();
+                prefetch_server(&manager.resolver, &rule, &manager.fleet().base);
                 self.notifier.wait(generation, until);
             }
         }

@@ -14,13 +14,14 @@ mod webhook_formats;
 
 use std::fmt;
 use std::path::Path;
+use std::time::Duration;
 
 use crate::base::error::{Context, Error, Result};
 use crate::base::json::object_fields;
 use crate::base::secret::Environment;
-use crate::base::units::HttpUrl;
+use crate::base::units::{HostPort, HttpUrl};
 use crate::model::alert::{
-    AlertRule, DeliveryMethod, Endpoint, MailSettings, Notification, PayloadFormat,
+    AlertRule, DeliveryMethod, Endpoint, MailSettings, Notification, PayloadFormat, ServerUrl,
 };
 use crate::net::http::{DeliveryError, Dialer};
 use crate::net::resolve::Resolver;
@@ -112,6 +113,16 @@ pub(crate) fn deliver_with<'a>(
     Delivery { dialer, rule, dir, environment: &environment::variable }.run(attempt)
 }
 
+/// Looks up the server of `rule` in the background, so that an alert about a dead name server can
+/// be delivered.
+pub(crate) fn prefetch_server(resolver: &Resolver, rule: &AlertRule, dir: &Path) {
+    let dialer = &Dialer::new(resolver);
+    let delivery = Delivery { dialer, rule, dir, environment: &environment::variable };
+    if let Some(server) = delivery.first_hop() {
+        resolver.prefetch(&server, Duration::ZERO);
+    }
+}
+
 /// The settings and context of one delivery.
 struct Delivery<'a> {
     dialer: &'a Dialer<'a>,
@@ -124,6 +135,9 @@ impl Delivery<'_> {
     /// Delivers the message by the method that the rule specifies. Only e-mail produces a non-empty
     /// receipt.
     fn run(&self, attempt: &Attempt) -> Result<Receipt, DeliveryError> {
+        if let Some(server) = self.first_hop() {
+            self.dialer.resolver.refresh(&server);
+        }
         let message = &attempt.message;
         match &self.rule.way {
             DeliveryMethod::Run(argv) => command::run(argv, message, self.rule.timeout, self.dir)?,
@@ -147,6 +161,22 @@ impl Delivery<'_> {
             }
         }
         Ok(Receipt::default())
+    }
+
+    /// Returns the server or proxy to connect to. Returns `None` for a program, and for settings
+    /// with errors, which the delivery itself reports.
+    fn first_hop(&self) -> Option<HostPort> {
+        if let Some(proxy) = &self.rule.proxy {
+            return Some(proxy.resolve(self.environment).ok()?.url.address().clone());
+        }
+        Some(match &self.rule.way {
+            DeliveryMethod::Run(_) => return None,
+            DeliveryMethod::Webhook { url, .. } => url.resolve(self.environment).ok()?.url.address,
+            DeliveryMethod::WebhookFile { file, body } => {
+                self.read_webhook_file(file, body).ok()?.url.address
+            }
+            DeliveryMethod::Mail(mail) => mail.resolve(self.environment).ok()?.0.address,
+        })
     }
 
     fn route(&self) -> Result<Route<'_>> {

@@ -368,3 +368,47 @@ fn a_retry_goes_to_another_address() {
         assert_eq!(addrs[0].ip(), ips[1], "{keys}");
     }
 }
+
+#[test]
+fn the_first_server_on_the_way_is_looked_up_ahead_of_need() {
+    let dir = tempfile::tempdir().unwrap();
+    files::write_password(&dir.path().join("url"), b"https://file.example/t0ken").unwrap();
+    for (keys, expected) in [
+        (r#""webhook":"https://push.example/""#, "push.example"),
+        (r#""webhook_file":"url""#, "file.example"),
+        (r#""webhook":"https://push.example/","proxy":"http://proxy.example:1""#, "proxy.example"),
+        (r#""smtp":"smtp://mail.example","from":"a@h","to":["b@h"]"#, "mail.example"),
+    ] {
+        let (sender, lookups) = std::sync::mpsc::channel();
+        let resolver = Resolver::with(move |host| {
+            sender.send(host.to_string()).unwrap();
+            Ok(Vec::new())
+        });
+        prefetch_server(&resolver, &rule(&receiver(keys)), dir.path());
+        assert_eq!(lookups.recv_timeout(Duration::from_secs(60)).unwrap(), expected);
+    }
+}
+
+#[test]
+fn a_cached_receiver_is_reached_after_a_move_and_without_a_name_server() {
+    // Nothing listens at the old address, which is in the other family.
+    for (cached, answer) in [("::1", Some("127.0.0.1")), ("127.0.0.1", None)] {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let server = thread::spawn(move || {
+            let mut stream = listener.accept().unwrap().0;
+            Request::read(&stream).unwrap();
+            stream.write_all(b"HTTP/1.1 204 X\r\n\r\n").unwrap();
+        });
+        let resolver = Resolver::with(move |_| match answer {
+            Some(ip) => Ok(vec![ip.parse().unwrap()]),
+            None => Err(std::io::Error::other("Try again")),
+        });
+        resolver.answer("push.example", Ok(vec![cached.parse().unwrap()]));
+        let answered = crate::sys::clock::mono();
+        while crate::sys::clock::mono() == answered {}
+        let rule = rule(&receiver(&format!(r#""webhook":"http://push.example:{port}/""#)));
+        deliver(&resolver, &rule, &example().into(), Path::new("/")).unwrap();
+        server.join().unwrap();
+    }
+}

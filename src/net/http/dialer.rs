@@ -19,7 +19,7 @@ const OFFLINE_CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Connects to the server of an alert receiver or an export, or to its proxy.
 pub(crate) struct Dialer<'a> {
-    resolver: &'a Resolver,
+    pub(crate) resolver: &'a Resolver,
     /// Whether this host's line is thought to be down.
     pub(crate) is_offline: bool,
     latest: Cell<Option<Dialled>>,

@@ -2,8 +2,8 @@
 //!
 //! Addresses stay valid until a name server returns a different answer, so that probing continues
 //! while lookups fail. A negative answer (no such name, or no address) applies only to the caller
-//! that was waiting for it. It is reused for later callers only once a second lookup has confirmed
-//! it.
+//! that was waiting for it. It is reused for later callers only if a second lookup has confirmed
+//! it, or if it took so long that they can't expect a newer one in time.
 //!
 //! This module does no I/O: the caller performs lookups and passes in the time.
 
@@ -27,6 +27,11 @@ const RECENT_FOR: Duration = Duration::from_secs(300);
 const STALE_AFTER: Duration = Duration::from_secs(20);
 /// How long a lookup may be pending before it counts as failing.
 const HANGING_AFTER: Duration = Duration::from_secs(3);
+/// A lookup that takes this long may outlast the probe that waits for it. Avahi takes five seconds
+/// to report that a device is gone.
+const SLOW_AFTER: Duration = Duration::from_secs(1);
+/// How long the name servers must keep rejecting a short name before its addresses are dropped.
+const REJECTED_FOR: Duration = Duration::from_secs(5);
 /// The maximum number of addresses cached for a name. It also limits the list of preferred
 /// addresses, which are tried first because they have accepted connections before.
 const ADDRS_MAX: usize = 32;
@@ -53,6 +58,10 @@ const NO_NAME: &str = "there is no such name";
 const NO_ADDRESS: &str = "the name has no address";
 const ONLY_UNSPECIFIED: &str = "the name has no address, only 0.0.0.0 or ::, as if it were blocked";
 const NO_ANSWER: &str = "no name server gave an answer";
+/// The errors for a name without a dot, and for one in `.local`, that the name servers reject while
+/// they answer other queries.
+pub(super) const SHORT_NAME_REJECTED: &str = "the name server works, but does not know this name";
+pub(super) const LOCAL_NAME_REJECTED: &str = "the name server does not serve .local names";
 
 /// A name server's answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -110,6 +119,10 @@ pub struct CachedName {
     failure: Option<String>,
     /// When the latest lookup finished.
     finished_at: Option<Mono>,
+    /// Whether the latest lookup took [`SLOW_AFTER`] or longer.
+    was_slow: bool,
+    /// Whether any lookup has returned addresses.
+    has_ever_resolved: bool,
     /// When the pending lookup was requested, or `None` if no lookup is queued or running.
     pending_since: Option<Mono>,
     /// When the current series of unanswered lookups began. Any answer from a name server resets
@@ -125,6 +138,11 @@ impl CachedName {
         self.finished_at.is_some_and(|at| at >= since)
     }
 
+    /// Returns how long ago the latest lookup finished.
+    pub(super) fn age(&self, now: Mono) -> Option<Duration> {
+        self.finished_at.map(|at| now.since(at))
+    }
+
     /// Returns whether a lookup is queued or running.
     pub(crate) fn is_pending(&self) -> bool {
         self.pending_since.is_some()
@@ -134,10 +152,19 @@ impl CachedName {
         self.failure.is_some()
     }
 
+    /// Returns whether the latest lookup has ended with an answer, which may be negative.
+    pub(super) fn is_answered(&self) -> bool {
+        self.answer.is_some() && !self.is_pending() && !self.last_lookup_failed()
+    }
+
+    pub(super) fn has_ever_resolved(&self) -> bool {
+        self.has_ever_resolved
+    }
+
     /// Returns whether a background lookup should start now.
     pub fn needs_refresh(&self, now: Mono) -> bool {
         let pause = if self.last_lookup_failed() { RETRY_AFTER } else { FRESH_FOR };
-        !self.is_pending() && self.finished_at.is_none_or(|at| now.since(at) >= pause)
+        !self.is_pending() && self.age(now).is_none_or(|age| age >= pause)
     }
 
     /// Returns whether the latest DNS answer contained any addresses.
@@ -155,7 +182,7 @@ impl CachedName {
     /// Returns whether the cached addresses are recent enough to be used without waiting for a
     /// lookup.
     pub fn has_recent_addrs(&self, now: Mono) -> bool {
-        self.has_addrs() && self.finished_at.is_some_and(|at| now.since(at) < RECENT_FOR)
+        self.has_addrs() && self.age(now).is_some_and(|age| age < RECENT_FOR)
     }
 
     /// Returns whether addresses are cached, but the latest lookup is pending or has failed.
@@ -192,9 +219,13 @@ impl CachedName {
 
     /// Records the result of a lookup. If no name server answered, the previous answer is kept.
     pub fn finish_lookup(&mut self, result: io::Result<Vec<IpAddr>>, now: Mono) {
-        self.pending_since = None;
+        self.was_slow = self.pending_since.take().is_some_and(|at| now.since(at) >= SLOW_AFTER);
         self.finished_at = Some(now);
         let answer = match DnsAnswer::from_lookup(result) {
+            Ok(answer) if self.outweighs(&answer, now) => {
+                self.failure = Some(NO_ANSWER.to_string());
+                return;
+            }
             Ok(answer) => answer,
             Err(failure) => {
                 self.failure = Some(failure);
@@ -209,13 +240,26 @@ impl CachedName {
         self.answer = Some((answer, first_given));
         self.failure = None;
         self.unanswered_since = None;
+        self.has_ever_resolved |= self.has_addrs();
+    }
+
+    /// Returns whether the cached addresses are better evidence than `answer`. That is the case if
+    /// a short name has only just been rejected, or if a `.local` name has worked before.
+    fn outweighs(&self, answer: &DnsAnswer, now: Mono) -> bool {
+        let is_weak = match answer {
+            DnsAnswer::Negative(SHORT_NAME_REJECTED) => {
+                self.unanswered_since.is_none_or(|since| now.since(since) < REJECTED_FOR)
+            }
+            DnsAnswer::Negative(LOCAL_NAME_REJECTED) => true,
+            _ => false,
+        };
+        is_weak && self.has_addrs()
     }
 
     /// Returns the cached addresses, preferred ones first.
     ///
     /// `since` is when the caller began to wait for the lookup. A "no such name" answer that
-    /// arrived before `since` is ignored, unless it is recent and the name server has given it
-    /// twice.
+    /// arrived before `since` is ignored, unless it was slow, or is recent and was given twice.
     ///
     /// # Errors
     ///
@@ -248,13 +292,16 @@ impl CachedName {
     /// Returns whether a cached "no such name" answer is recent enough for a caller that began
     /// waiting at `since`.
     ///
-    /// Normally, the answer must have arrived at or after `since`. A slightly older answer is also
-    /// accepted if the name server has given it twice. Without this exception, a name server that
-    /// is slower than the probe's timeout could never report that a name no longer exists.
+    /// Normally, the answer must have arrived at or after `since`. A resolver that is slower than
+    /// the probe's timeout could then never report that a name no longer exists. A slow answer
+    /// therefore stands until the next lookup ends or hangs, however rarely the name is needed. A
+    /// quick one stands for a short while if it was given twice.
     fn is_negative_answer_current(&self, first_given: Mono, since: Mono) -> bool {
         let Some(finished_at) = self.finished_at else { return false };
         let is_repeated = finished_at > first_given && since.since(finished_at) < FRESH_FOR;
-        !self.last_lookup_failed() && (finished_at >= since || is_repeated)
+        let hangs = self.pending_since.is_some_and(|at| since.since(at) >= STALE_AFTER);
+        let is_late = self.was_slow && !hangs;
+        !self.last_lookup_failed() && (finished_at >= since || is_repeated || is_late)
     }
 
     /// Moves `addr` to the front of the preferred addresses.
@@ -297,7 +344,8 @@ fn interpret_error(error: &io::Error) -> Result<&'static str, String> {
             return Ok(answer);
         }
     }
-    Err(format!("{NO_ANSWER}: {}", tidy_os_message(text)))
+    let rejection = [SHORT_NAME_REJECTED, LOCAL_NAME_REJECTED].into_iter().find(|own| *own == text);
+    rejection.ok_or_else(|| format!("{NO_ANSWER}: {}", tidy_os_message(text)))
 }
 
 #[cfg(test)]
@@ -487,15 +535,65 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_name_server_can_report_a_name_as_gone_by_repeating_it() {
+    fn a_quick_negative_answer_is_reused_only_if_it_was_repeated() {
         let mut entry = resolved_entry();
-        let kind = |entry: &CachedName, second| entry.addrs(80, at(second)).unwrap_err().0;
-        look_up(&mut entry, 20, 25, "Name does not resolve");
+        look_up(&mut entry, 25, 25, "Name does not resolve");
         assert_eq!(kind(&entry, 30), FailureKind::Local);
-        look_up(&mut entry, 30, 35, "Name does not resolve");
+        look_up(&mut entry, 35, 35, "Name does not resolve");
         assert_eq!(kind(&entry, 40), FailureKind::Dns);
         assert_eq!(kind(&entry, 60), FailureKind::Local);
         look_up(&mut entry, 40, 45, "Try again");
         assert_eq!(kind(&entry, 50), FailureKind::Local);
+    }
+
+    fn kind(entry: &CachedName, second: u64) -> FailureKind {
+        entry.addrs(80, at(second)).unwrap_err().0
+    }
+
+    #[test]
+    fn a_slow_negative_answer_stands_until_a_lookup_fails_or_hangs() {
+        for interval in [10, 30, 3_600] {
+            let mut entry = resolved_entry();
+            look_up(&mut entry, 20, 25, "Name does not resolve");
+            let next = 20 + interval;
+            entry.begin_lookup(at(next));
+            assert_eq!(kind(&entry, next), FailureKind::Dns, "{interval}");
+            assert_eq!(kind(&entry, next + 20), FailureKind::Local, "{interval}");
+            look_up(&mut entry, next, next + 10, "Try again");
+            assert_eq!(kind(&entry, next + 10), FailureKind::Local, "{interval}");
+        }
+    }
+
+    #[test]
+    fn a_short_name_is_gone_once_it_keeps_being_rejected() {
+        let mut entry = resolved_entry();
+        for (second, answer, has_addrs) in [
+            (20, SHORT_NAME_REJECTED, true),
+            (22, "10.0.0.1", true),
+            (42, SHORT_NAME_REJECTED, true),
+            (46, SHORT_NAME_REJECTED, true),
+            (47, SHORT_NAME_REJECTED, false),
+        ] {
+            look_up(&mut entry, second, second, answer);
+            assert_eq!(entry.has_addrs(), has_addrs, "{second}");
+        }
+        assert_eq!(kind(&entry, 47), FailureKind::Dns);
+    }
+
+    #[test]
+    fn a_rejected_name_without_addresses_is_gone_at_once() {
+        for rejection in [SHORT_NAME_REJECTED, LOCAL_NAME_REJECTED] {
+            let mut entry = CachedName::default();
+            look_up(&mut entry, 0, 0, rejection);
+            assert_eq!(kind(&entry, 0), FailureKind::Dns);
+        }
+    }
+
+    #[test]
+    fn a_rejected_local_name_keeps_its_addresses() {
+        let mut entry = resolved_entry();
+        look_up(&mut entry, 20, 20, LOCAL_NAME_REJECTED);
+        look_up(&mut entry, 60, 60, LOCAL_NAME_REJECTED);
+        assert!(entry.is_stale(at(60)));
     }
 }

@@ -5,13 +5,17 @@
 //! macOS reports the same error whenever it has no network. Trusting this error would turn an
 //! unresponsive name server into an outage of every target, so the servers in `resolv.conf` are
 //! queried directly.
+//!
+//! The opposite happens too. systemd-resolved rejects an unknown name without a dot with SERVFAIL,
+//! which is also what a resolver replies when the server behind it is dead. A query that only
+//! that server can answer tells the two apart.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
 use std::path::Path;
 use std::time::Duration;
 
-use super::cache::is_negative_answer;
+use super::cache::{LOCAL_NAME_REJECTED, SHORT_NAME_REJECTED, is_negative_answer};
 use crate::base::error::tidy_os_message;
 use crate::model::RecordType;
 use crate::net::dns::transport::UdpClient;
@@ -19,6 +23,7 @@ use crate::net::dns::{Query, Reply, ResponseCode};
 use crate::sys::clock;
 use crate::sys::files;
 
+const NSSWITCH: &str = "/etc/nsswitch.conf";
 const DNS_PORT: u16 = 53;
 /// How long to wait for each name server on the first and the second attempt.
 const TIMEOUTS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
@@ -32,27 +37,42 @@ const CONFIG_BYTES_MAX: usize = 64 * 1024;
 ///
 /// # Errors
 ///
-/// Returns the system's error. A "no such name" error is first confirmed by querying the name
-/// servers directly. If that check fails, its error is returned instead.
+/// Returns the system's error, unless the name servers contradict it or show that the name is gone.
+/// If they don't confirm a "no such name" error, the cause of that is returned instead.
 pub(super) fn lookup(host: &str) -> io::Result<Vec<IpAddr>> {
-    match system_lookup(host) {
-        // The system's resolver may report "no such name" when no name server responded, so confirm
-        // the error by querying the servers in `resolv.conf`. Skip this on Windows, which has no
-        // such file and reports an unresponsive name server with a different error code.
-        Err(error) if is_negative_answer(&error) && !cfg!(windows) => {
-            if !uses_dns(&read_config("/etc/nsswitch.conf")?) {
-                return Err(error);
-            }
-            let config = ResolverConfig::parse(&read_config("/etc/resolv.conf")?);
-            if config.has_records(host, &TIMEOUTS)? {
-                // The name server has records for `host`, so the "no such name" error was wrong.
-                // Retry the system lookup, because the server may have only just recovered.
-                return system_lookup(host);
-            }
-            Err(error)
-        }
-        result => result,
+    let error = match system_lookup(host) {
+        // Windows has no `resolv.conf`, and has its own error code for an unresponsive name server.
+        Err(error) if !cfg!(windows) => error,
+        result => return result,
+    };
+    let is_negative = is_negative_answer(&error);
+    let may_be_rejected = !host.contains('.') || needs_missing_mdns(host);
+    if !(is_negative || may_be_rejected) || !uses_dns(&read_config(NSSWITCH)?) {
+        return Err(error);
     }
+
+    let config = ResolverConfig::parse(&read_config("/etc/resolv.conf")?);
+    match config.verdict(host, is_negative, &TIMEOUTS) {
+        // The server may have only just recovered.
+        Ok(Verdict::Exists) => system_lookup(host),
+        Ok(Verdict::Rejected) if host.contains('.') => Err(io::Error::other(LOCAL_NAME_REJECTED)),
+        Ok(Verdict::Rejected) => Err(io::Error::other(SHORT_NAME_REJECTED)),
+        Err(cause) if is_negative => Err(cause),
+        Ok(Verdict::Absent) | Err(_) => Err(error),
+    }
+}
+
+/// Returns whether `host` is a multicast DNS name, such as `printer.local`, although this program
+/// has no way to use multicast DNS.
+pub(super) fn needs_missing_mdns(host: &str) -> bool {
+    let domain = host.trim_end_matches('.').split_once('.').map(|(_, domain)| domain);
+    if !cfg!(target_os = "linux") || !domain.is_some_and(|name| name.eq_ignore_ascii_case("local"))
+    {
+        return false;
+    }
+    // Only a dynamically linked glibc loads the modules in `nsswitch.conf`.
+    let has_modules = cfg!(all(target_env = "gnu", not(target_feature = "crt-static")));
+    !has_modules || read_config(NSSWITCH).is_ok_and(|nsswitch| !uses_mdns(&nsswitch))
 }
 
 fn system_lookup(host: &str) -> io::Result<Vec<IpAddr>> {
@@ -69,16 +89,28 @@ fn read_config(path: &str) -> io::Result<String> {
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-/// Returns whether this `nsswitch.conf` enables DNS lookups.
+/// Returns the modules with which this `nsswitch.conf` looks up hosts.
+fn host_modules(nsswitch: &str) -> impl Iterator<Item = &str> {
+    let mut lines = nsswitch.lines().map(|line| line.split('#').next().unwrap_or_default());
+    let modules = lines.find_map(|line| line.trim_start().strip_prefix("hosts:"));
+    modules.unwrap_or("dns").split([' ', '\t', '[', ']'])
+}
+
 fn uses_dns(nsswitch: &str) -> bool {
-    for line in nsswitch.lines() {
-        let line = line.split('#').next().unwrap_or_default();
-        if let Some(modules) = line.trim_start().strip_prefix("hosts:") {
-            let mut words = modules.split([' ', '\t', '[', ']']);
-            return words.any(|word| word == "dns" || word == "resolve");
-        }
-    }
-    true
+    host_modules(nsswitch).any(|module| module == "dns" || module == "resolve")
+}
+
+fn uses_mdns(nsswitch: &str) -> bool {
+    host_modules(nsswitch).any(|module| module.starts_with("mdns") || module == "resolve")
+}
+
+/// What the name servers report about a name.
+#[derive(Debug, PartialEq, Eq)]
+enum Verdict {
+    Exists,
+    Absent,
+    /// They reply to this name with an error, although they work.
+    Rejected,
 }
 
 /// The settings in `resolv.conf` that determine which name servers are queried and which search
@@ -131,48 +163,80 @@ impl ResolverConfig {
         names
     }
 
-    /// Asks the name servers whether `host` has records.
+    /// Asks the name servers about `host`. `is_reported_absent` is set if the system's resolver has
+    /// reported that there is no such name.
     ///
     /// # Errors
     ///
     /// Fails if no server gives a definite answer.
-    fn has_records(&self, host: &str, timeouts: &[Duration]) -> io::Result<bool> {
+    fn verdict(
+        &self,
+        host: &str,
+        is_reported_absent: bool,
+        timeouts: &[Duration],
+    ) -> io::Result<Verdict> {
         for name in self.candidates(host) {
             // Skip a name that can't be encoded, because it can't exist.
-            let Some(query) = Query::new(clock::random() as u16, &name, RecordType::A) else {
-                continue;
-            };
-            if self.ask_servers(&query, is_link_local_name(&name), timeouts)?.answer_count > 0 {
-                return Ok(true);
+            let Some(query) = address_query(&name) else { continue };
+            // An error for a `.local` name doesn't contradict what multicast DNS has found.
+            let accept_errors = is_in_local(&name) && (is_reported_absent || name != host);
+            match ask(&self.servers, &query, accept_errors, timeouts) {
+                Ok(reply) if reply.answer_count > 0 => return Ok(Verdict::Exists),
+                Ok(_) => {}
+                Err(_) if name == host && self.all_reject(host, timeouts) => {
+                    return Ok(Verdict::Rejected);
+                }
+                Err(error) => return Err(error),
             }
         }
-        Ok(false)
+        Ok(Verdict::Absent)
     }
 
-    /// Sends `query` to the name servers in turn, and returns the first NOERROR or NXDOMAIN reply.
-    /// If `accept_errors` is set, returns the first reply of any kind.
-    ///
-    /// Makes one pass over the servers for each entry in `timeouts`, and then fails with the last
-    /// server's error.
-    fn ask_servers(
-        &self,
-        query: &Query,
-        accept_errors: bool,
-        timeouts: &[Duration],
-    ) -> io::Result<Reply> {
-        let mut last_error = String::new();
-        for timeout in timeouts {
-            for server in &self.servers {
-                let cause = match exchange(*server, query, *timeout) {
-                    Ok(reply) if accept_errors || is_definite(reply) => return Ok(reply),
-                    Ok(reply) => reply.code.to_string(),
-                    Err(error) => tidy_os_message(&error.to_string()),
-                };
-                last_error = format!("name server {}: {cause}", server.ip());
-            }
+    /// Returns whether `host` is a short or `.local` name to which every server replies with an
+    /// error, right after it has shown that it works.
+    fn all_reject(&self, host: &str, timeouts: &[Duration]) -> bool {
+        if host.contains('.') && !is_in_local(host) {
+            return false;
         }
-        Err(io::Error::other(last_error))
+        // No cache holds a random name, and a container's resolver has to forward it.
+        let unique = format!("tcpmon-{:016x}.example.com", clock::random());
+        let (Some(control), Some(query)) = (address_query(&unique), address_query(host)) else {
+            return false;
+        };
+        self.servers.chunks(1).all(|server| {
+            ask(server, &control, false, timeouts).is_ok()
+                && ask(server, &query, true, timeouts).is_ok_and(|reply| !is_definite(reply))
+        })
     }
+}
+
+fn address_query(name: &str) -> Option<Query> {
+    Query::new(clock::random() as u16, name, RecordType::A)
+}
+
+/// Sends `query` to the `servers` in turn, and returns the first NOERROR or NXDOMAIN reply. If
+/// `accept_errors` is set, returns the first reply of any kind.
+///
+/// Makes one pass over the servers for each entry in `timeouts`, and then fails with the last
+/// server's error.
+fn ask(
+    servers: &[SocketAddr],
+    query: &Query,
+    accept_errors: bool,
+    timeouts: &[Duration],
+) -> io::Result<Reply> {
+    let mut last_error = String::new();
+    for timeout in timeouts {
+        for server in servers {
+            let cause = match exchange(*server, query, *timeout) {
+                Ok(reply) if accept_errors || is_definite(reply) => return Ok(reply),
+                Ok(reply) => reply.code.to_string(),
+                Err(error) => tidy_os_message(&error.to_string()),
+            };
+            last_error = format!("name server {}: {cause}", server.ip());
+        }
+    }
+    Err(io::Error::other(last_error))
 }
 
 fn parse_server(text: &str) -> Option<SocketAddr> {
@@ -188,13 +252,10 @@ fn is_definite(reply: Reply) -> bool {
     reply.code == ResponseCode::NOERROR || reply.code == ResponseCode::NXDOMAIN
 }
 
-/// Returns whether `name` belongs to LLMNR or multicast DNS. A working name server, such as
-/// systemd-resolved, may answer queries for these with an error.
-fn is_link_local_name(name: &str) -> bool {
-    match name.trim_end_matches('.').rsplit_once('.') {
-        Some((_, top_level)) => top_level.eq_ignore_ascii_case("local"),
-        None => true,
-    }
+/// Returns whether `name` is in `.local`, for which even a working name server may report errors.
+fn is_in_local(name: &str) -> bool {
+    let top_level = name.trim_end_matches('.').rsplit_once('.');
+    top_level.is_some_and(|(_, top_level)| top_level.eq_ignore_ascii_case("local"))
 }
 
 /// Sends `query` over UDP and waits for its reply, ignoring any other datagrams.
@@ -249,21 +310,45 @@ mod tests {
 
     #[test]
     fn only_a_definite_answer_confirms_that_a_name_is_gone() {
+        let failed = || Err("name server 127.0.0.1: SERVFAIL");
         for (host, replies, expected) in [
-            ("shop.example.org", &[(NXDOMAIN, 0)][..], Ok(false)),
-            ("shop.example.org", &[(NOERROR, 0)], Ok(false)),
-            ("shop.example.org", &[(NOERROR, 1)], Ok(true)),
-            ("shop.example.org", &[(SERVFAIL, 0)], Err("name server 127.0.0.1: SERVFAIL")),
+            ("shop.example.org", &[(NXDOMAIN, 0)][..], Ok(Verdict::Absent)),
+            ("shop.example.org", &[(NOERROR, 0)], Ok(Verdict::Absent)),
+            ("shop.example.org", &[(NOERROR, 1)], Ok(Verdict::Exists)),
+            ("shop.example.org", &[(SERVFAIL, 0), (NXDOMAIN, 0), (SERVFAIL, 0)], failed()),
             ("shop.example.org", &[(REFUSED, 0)], Err("name server 127.0.0.1: REFUSED")),
-            ("printer.local", &[(REFUSED, 0)], Ok(false)),
+            ("printer.local", &[(REFUSED, 0)], Ok(Verdict::Absent)),
             // The first query is for `nas.lan`.
-            ("nas", &[(NXDOMAIN, 0), (SERVFAIL, 0)], Ok(false)),
-            ("nas", &[(NOERROR, 1)], Ok(true)),
-            ("nas", &[(SERVFAIL, 0)], Err("name server 127.0.0.1: SERVFAIL")),
+            ("nas", &[(NXDOMAIN, 0), (NXDOMAIN, 0)], Ok(Verdict::Absent)),
+            ("nas", &[(NOERROR, 1)], Ok(Verdict::Exists)),
+            ("nas", &[(SERVFAIL, 0), (NXDOMAIN, 0), (SERVFAIL, 0)], failed()),
         ] {
-            let result = config(&[server(replies)]).has_records(host, &LONG);
+            let result = config(&[server(replies)]).verdict(host, true, &LONG);
             let result = result.map_err(|error| error.to_string());
             assert_eq!(result, expected.map_err(String::from), "{host} {replies:?}");
+        }
+    }
+
+    #[test]
+    fn a_name_is_rejected_only_by_servers_that_work() {
+        // The replies are for the name, for a random name, and for the name again.
+        let rejects = &[(SERVFAIL, 0), (NXDOMAIN, 0), (SERVFAIL, 0)][..];
+        let refuses = &[(REFUSED, 0), (NOERROR, 0), (REFUSED, 0)][..];
+        let has_no_upstream = &[(SERVFAIL, 0), (SERVFAIL, 0)][..];
+        let recovers = &[(SERVFAIL, 0), (NXDOMAIN, 0), (NOERROR, 1)][..];
+        for (host, replies, is_rejected) in [
+            ("media", &[rejects][..], true),
+            ("media", &[rejects, refuses], true),
+            ("printer.local", &[refuses], true),
+            ("media", &[has_no_upstream], false),
+            ("media", &[rejects, has_no_upstream], false),
+            ("media", &[recovers], false),
+            ("printer.local", &[has_no_upstream], false),
+        ] {
+            let servers = replies.iter().map(|replies| server(replies)).collect();
+            let config = ResolverConfig { servers, ..ResolverConfig::parse("") };
+            let verdict = config.verdict(host, false, &LONG).ok();
+            assert_eq!(verdict, is_rejected.then_some(Verdict::Rejected), "{host} {replies:?}");
         }
     }
 
@@ -272,7 +357,7 @@ mod tests {
         let silent = UdpSocket::bind("127.0.0.1:0").unwrap();
         let config = config(&[silent.local_addr().unwrap()]);
         let error =
-            config.has_records("shop.example.org", &[Duration::from_millis(20)]).unwrap_err();
+            config.verdict("shop.example.org", true, &[Duration::from_millis(20)]).unwrap_err();
         assert_eq!(error.to_string(), "name server 127.0.0.1: timed out");
         assert!(!is_negative_answer(&error));
     }
@@ -280,7 +365,7 @@ mod tests {
     #[test]
     fn one_working_server_is_enough() {
         let config = config(&[server(&[(SERVFAIL, 0)]), server(&[(NXDOMAIN, 0)])]);
-        assert!(!config.has_records("shop.example.org", &LONG).unwrap());
+        assert_eq!(config.verdict("shop.example.org", true, &LONG).unwrap(), Verdict::Absent);
     }
 
     #[test]
@@ -308,6 +393,16 @@ mod tests {
             ("#hosts: dns\nhosts: files mdns4", false),
         ] {
             assert_eq!(uses_dns(nsswitch), expected, "{nsswitch}");
+        }
+    }
+
+    #[test]
+    fn multicast_dns_needs_a_module() {
+        assert!(uses_mdns("hosts: files mdns4_minimal [NOTFOUND=return] dns"));
+        assert!(uses_mdns("hosts: resolve [!UNAVAIL=return] dns"));
+        assert!(!uses_mdns("hosts: files dns # mdns4") && !uses_mdns(""));
+        for host in ["printer", "local", "printer.lan", "files.corp.local"] {
+            assert!(!needs_missing_mdns(host), "{host}");
         }
     }
 }

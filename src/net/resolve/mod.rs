@@ -12,6 +12,7 @@ use std::collections::HashMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
+use std::time::Duration;
 
 use crate::base::units::{Host, HostPort};
 use crate::model::budget::Resource;
@@ -30,6 +31,10 @@ const DESCRIPTORS_PER_LOOKUP: usize = 6;
 /// The maximum number of cached names. When the cache is full, all names without a pending lookup
 /// are evicted.
 const NAMES_MAX: usize = 100_000;
+/// How long [`Resolver::refresh`] waits for a name server that may be dead.
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(2);
+
+const NO_MDNS: &str = "; .local names can't be resolved here (no mDNS), so use the IP address";
 
 type Lookup = dyn Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync;
 
@@ -115,8 +120,47 @@ impl Resolver {
             self.request_lookup(&mut state, host);
         }
 
-        let addrs = state.entry(host).addrs(address.port, now);
-        addrs.map_err(|(why, text)| Failure { why, text: format!("resolve {host}: {text}") })
+        let entry = state.entry(host);
+        let addrs = entry.addrs(address.port, now);
+        let has_ever_resolved = entry.has_ever_resolved();
+        drop(state);
+        addrs.map_err(|(why, text)| {
+            // An ordinary name server can serve `.local` names too.
+            let lacks_mdns = !has_ever_resolved && confirm::needs_missing_mdns(host);
+            let hint = if lacks_mdns { NO_MDNS } else { "" };
+            Failure { why, text: format!("resolve {host}: {text}{hint}") }
+        })
+    }
+
+    /// Looks `address` up in the background, so that it can be reached even if no name server
+    /// responds when it is needed. Addresses that are younger than `age_max` are left alone.
+    pub(crate) fn prefetch(&self, address: &HostPort, age_max: Duration) {
+        let Some(host) = dns_name(address) else { return };
+        let mut state = lock(&self.0.state);
+        let entry = state.entry(host);
+        let now = clock::mono();
+        let is_young = entry.has_addrs() && entry.age(now).is_some_and(|age| age < age_max);
+        if !is_young && entry.needs_refresh(now) {
+            self.request_lookup(&mut state, host);
+        }
+    }
+
+    /// Waits briefly for a new lookup of `address`, in case it has moved since it was cached. Does
+    /// nothing while its lookups fail.
+    pub(crate) fn refresh(&self, address: &HostPort) {
+        let Some(host) = dns_name(address) else { return };
+        let mut state = lock(&self.0.state);
+        let entry = state.entry(host);
+        if entry.has_addrs() && !entry.last_lookup_failed() {
+            let now = clock::mono();
+            drop(self.wait_for_lookup(state, host, now, now.after(REFRESH_TIMEOUT)));
+        }
+    }
+
+    /// Returns whether the latest lookup of `address` has ended with an answer of any kind.
+    pub(crate) fn is_answered(&self, address: &HostPort) -> bool {
+        let Some(host) = dns_name(address) else { return false };
+        lock(&self.0.state).names.get(host).is_some_and(CachedName::is_answered)
     }
 
     /// Waits until a fresh DNS lookup finishes or the deadline `until` passes. Returns `true` if

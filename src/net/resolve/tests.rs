@@ -3,7 +3,6 @@
 use super::*;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
-use std::time::Duration;
 
 use crate::model::FailureKind;
 
@@ -113,4 +112,18 @@ fn the_zone_of_a_link_local_address_selects_an_interface_without_a_lookup() {
     assert_eq!(resolve("[fe80::7%lo]:22").unwrap(), ["[fe80::7%1]:22".parse().unwrap()]);
     let failure = resolve("[fe80::7%absent0]:22").unwrap_err();
     assert_eq!(failure.why, FailureKind::Local, "{}", failure.text);
+}
+
+#[test]
+fn a_local_name_that_has_never_resolved_gets_a_hint_if_mdns_is_missing() {
+    let resolver = Resolver::with(|_| Err(io::Error::other("Name does not resolve")));
+    let host = "printer.local";
+    let has_hint = || {
+        let failure = resolver.resolve(&"printer.local:631".parse().unwrap(), within(0));
+        failure.unwrap_err().text.ends_with(NO_MDNS)
+    };
+    assert_eq!(has_hint(), confirm::needs_missing_mdns(host));
+    resolver.answer(host, Ok(vec!["10.0.0.1".parse().unwrap()]));
+    resolver.answer(host, Err(io::Error::other("Name does not resolve")));
+    assert!(!has_hint());
 }
