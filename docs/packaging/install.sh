@@ -100,4 +100,4 @@ service stop >/dev/null 2>&1 || :
 [ -n "${2-}" ] || exec "$bin/$name" up </dev/null
 # The service runs even if the invitation doesn't work. Its options may need the key, so a failure doesn't count yet.
 "$bin/$name" up </dev/null >/dev/null 2>&1 || :
-exec "$bin/$name" up "$2" </dev/null
+"$bin/$name" up "$2" </dev/null || exit 1

@@ -122,6 +122,7 @@ impl Session {
         let home = self.home.path().display();
         let harmless = harmless.replace("tcpmon:…", &self.invitation).replace("sudo ", "");
         let harmless = harmless.replace("-C /", &format!("-C {home}/"));
+        let harmless = harmless.replace("cd / ", &format!("cd {home} "));
         let harmless = harmless.replace("/etc/", &format!("{home}/etc/"));
         harmless.replace("/var/lib/", &format!("{home}/var/lib/"))
     }
