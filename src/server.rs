@@ -175,7 +175,9 @@ fn serve(stream: TcpStream, peer: SocketAddr, behaviour: &Behaviour) {
     };
     if !behaviour.is_quiet {
         let duration = format_latency(micros(clock::mono().since(start)));
-        log::line(format_args!("{peer} on port {port}: {outcome} after {duration}"));
+        log::line(format_args!(
+            "connection from {peer} on port {port}: {outcome} after {duration}"
+        ));
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::{Agent, join, lock};
 use crate::base::error::{Error, Result};
+use crate::base::hint;
 use crate::base::json::document;
 use crate::base::text;
 use crate::base::units::{format_latency, format_size, pluralize};
@@ -76,8 +77,11 @@ fn readiness(agent: &Agent, dir: &Path, needs_http: bool) -> Readiness {
 /// Returns the error for when no agent is running, with a hint on how to start or reach one.
 pub fn not_running(dir: &Path) -> Error {
     let is_service = files::service_dir("agent").is_some_and(|service| service == dir);
-    let start =
-        if is_service { files::service_start_command("agent") } else { "tcpmon-agent".into() };
+    let start = if is_service {
+        files::service_start_command("agent")
+    } else {
+        hint::command("tcpmon-agent", &[])
+    };
     let sudo_hint = if files::is_service_dir_inaccessible("agent") {
         format!("; for the service: {}", files::command_line_with("sudo"))
     } else {

@@ -78,6 +78,6 @@ fn serve(agent: &Arc<Agent>, stream: TcpStream) {
         |hello: &_, key: Option<&_>, _: &_| session::admit(agent, hello, key, None),
     );
     if let Ok((channel, session)) = handshake {
-        accept::run_session(session, channel.in_process(), "in-process");
+        accept::run_session(session, channel.in_process(), "in-process", false);
     }
 }

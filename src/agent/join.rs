@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use crate::base::error::{Error, ErrorKind, Result};
+use crate::base::hint;
 use crate::base::text::encoding;
 use crate::base::units::{AddressScope, HostPort};
 use crate::model::invitation::Invitation;
@@ -46,6 +47,7 @@ pub const PROGRAM: Program = Program {
 /// `--no-run` is given, it then starts the agent by calling `run` with the data directory.
 pub fn main(args: Vec<OsString>, run: impl FnOnce(&Path) -> Result<(), EarlyExit>) -> ExitCode {
     cli::run(&PROGRAM, args, |args| {
+        super::register_commands(&args);
         let dir = super::own_dir(&args)?;
         let invitation = invitation(&args)?;
         if !args.flag("--data") {
@@ -55,7 +57,10 @@ pub fn main(args: Vec<OsString>, run: impl FnOnce(&Path) -> Result<(), EarlyExit
         let Invitation { agent, manager, .. } = &invitation;
         cli::print(&format!("joined the manager at {manager} as {agent}\n"));
         if !args.flag("--no-run") {
-            log::line("the agent runs until you stop it; to start it again, run it without join");
+            let command = hint::command("tcpmon-agent", &[]);
+            log::line(format_args!(
+                "the agent runs until you stop it; to start it again, run {command}"
+            ));
             run(&dir)?;
         }
         Ok(ExitCode::SUCCESS)
@@ -71,7 +76,7 @@ fn reject_if_meant_for_service(dir: &Path) -> Result<()> {
     }
     Err(Error::new(format!(
         "the agent here is a service, and the invitation is still unused: to join with the service, run sudo tcpmon-agent up 'tcpmon:...'; to run a second agent, add --data {}",
-        files::display_path(dir)
+        hint::quote(&files::display_path(dir))
     )))
 }
 
@@ -155,15 +160,8 @@ fn explain_rejection(error: Error, dir: &Path, invitation: &Invitation) -> Error
     }
     let Invitation { manager, agent, .. } = invitation;
     if has_joined_as(dir, agent) {
-        let is_default = files::data_dir("agent", None).is_ok_and(|default| default == *dir);
-        let data_option = if is_default {
-            String::new()
-        } else {
-            format!(" --data {}", files::display_path(dir))
-        };
-        return Error::new(format!(
-            "this host has already joined as {agent}: run tcpmon-agent{data_option}"
-        ));
+        let command = hint::command("tcpmon-agent", &[]);
+        return Error::new(format!("this host has already joined as {agent}: run {command}"));
     }
     Error::new(format!(
         "the manager at {manager} refuses this invitation: it was used, replaced or revoked, or is older than a day; each agent needs its own, so run tcpmon-manager invite NAME there"

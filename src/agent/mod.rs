@@ -42,6 +42,7 @@ use crate::net::resolve::Resolver;
 use crate::sys::child_process;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
+use crate::sys::environment;
 use crate::sys::files::{self, Owner};
 use crate::sys::log;
 use crate::sys::notifier::Notifier;
@@ -85,6 +86,7 @@ pub fn main(mut args: Vec<OsString>) -> ExitCode {
         _ => {}
     }
     cli::run(&PROGRAM, args, |args| {
+        register_commands(&args);
         if args.flag("--status") {
             if args.get("--forget").is_some() {
                 return Err(EarlyExit::Usage("--status and --forget: cannot be combined".into()));
@@ -104,6 +106,11 @@ pub fn main(mut args: Vec<OsString>) -> ExitCode {
         }
         Ok(ExitCode::SUCCESS)
     })
+}
+
+/// Makes the commands in hints use the data directory of this command line.
+fn register_commands(args: &Args) {
+    environment::register_commands("agent", args, PROGRAMS.iter().copied(), |_, _| false);
 }
 
 /// Runs the agent with the default options, after it has joined a manager.
@@ -207,9 +214,7 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
             let address = listen::local_addr(listener)?;
             cli::print(&format!("listening on {address}\n"));
             if agent.keys.is_none() && lock(&agent.config).revision.is_none() {
-                log::line(format_args!(
-                    "no manager joined yet: {JOIN_HINT}; if the manager runs on this host, type 1 in its menu"
-                ));
+                log_first_steps(&agent.name, address);
             }
         }
         None => cli::print("not listening: this agent connects to its managers\n"),
@@ -223,6 +228,7 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
     if let Some(receiver) = alert {
         manager_watchdog::start(&agent, resolver.clone(), receiver, dir)?;
     }
+    link::accept::start_contact_reports(&agent, !managers.is_empty())?;
     for address in managers {
         link::reconnect::start(&agent, resolver.clone(), address)?;
     }
@@ -238,6 +244,19 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
         link::accept::serve(&agent, &limiter, stream, peer);
     });
     Ok(())
+}
+
+/// Tells the user how to give a new agent, which listens on `address`, to a manager.
+fn log_first_steps(name: &Name, address: SocketAddr) {
+    let is_default = AgentOptions::with_defaults(None).is_ok_and(|it| it.listen == Some(address));
+    log::line(format_args!("no manager joined yet: {JOIN_HINT}"));
+    if is_default {
+        log::line("for a manager on this host, type 1 in its menu instead");
+    } else if address.ip().is_loopback() {
+        log::line(format_args!(
+            "for a manager on this host, type this in its menu instead: set agent:{name} address={address}"
+        ));
+    }
 }
 
 /// Opens the data directory and starts probing with the saved configuration.

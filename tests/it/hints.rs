@@ -110,3 +110,37 @@ fn an_installed_program_with_default_files_has_plain_hints() {
     add.args(["add", "web=127.0.0.1:1"]).current_dir(dir(&site)).env("HOME", site.path("home"));
     assert_eq!(hint(run(&mut add).code(0), "start a manager with "), "tcpmon-manager serve");
 }
+
+#[test]
+fn the_agent_saves_results_while_the_menu_is_closed_and_both_say_so() {
+    let site = Site::new(1);
+    let (mut agent, address) = site.agent("attic", "127.0.0.1:0");
+    site.fleet(&[("attic", address)], 1, "100ms");
+    let menu = Running::start(&mut site.manager(&[]));
+    agent.stderr.line("applied: 1 target");
+    site.grows("attic", 1);
+    menu.finish().code(0).stdout_has("Running agents keep probing");
+    agent.stderr.line("still probing 1 target and saving the results; waiting for it to connect");
+    agent.stderr.line(" saved so far; waiting for it to connect");
+
+    let mut resumed = site.serve(&[]);
+    agent.stderr.line("; sending ");
+    let line = resumed.stderr.line("agent attic sent ");
+    assert!(line.contains(" saved result") && line.ends_with(" UTC"), "{line}");
+}
+
+#[test]
+fn the_commands_that_start_and_add_an_agent_keep_its_directory_and_address() {
+    let site = Site::new(1);
+    let mut status = program("tcpmon-agent");
+    status.args(["status", "--data", "my agent"]).current_dir(dir(&site)).env("PATH", PATH);
+    let start = hint(run(&mut status).code(1), "start one with ");
+    let mut agent = Running::start(&mut shell(&site, &format!("{start} --listen 127.0.0.1:0")));
+    let advice = agent.stderr.line("in its menu");
+    run(&mut status).code(0);
+
+    run(&mut manager(&site, &["add", &format!("web={}", site.ports[0])])).code(0);
+    let mut menu = Running::start(&mut manager(&site, &[]));
+    menu.send(advice.rsplit_once(": ").unwrap().1);
+    agent.stderr.line("applied: 1 target");
+}

@@ -12,13 +12,15 @@ use crate::model::key::Key;
 use crate::net::connection_limiter::ConnectionLimiter;
 use crate::net::link::channel::{self, AcceptError, Channel, ChannelReader, ChannelWriter};
 use crate::net::link::protocol::handshake;
-use crate::net::link::protocol::{Hello, Open};
+use crate::net::link::protocol::{Hello, Message, Open};
 use crate::sys::clock;
 use crate::sys::log;
 use crate::sys::threads::{self, STACK_BYTES, lock};
 
 /// Records that are still unacknowledged after this long have probably not reached the manager.
 const UNDELIVERED_AFTER: Duration = Duration::from_secs(20);
+/// How often to check whether a log line about a manager without contact is due.
+const CONTACT_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Authenticates an incoming connection and runs its session to the end.
 pub fn serve(
@@ -41,7 +43,7 @@ pub fn serve(
         Ok((channel, session)) => {
             permit.record_authenticated(channel.key.is_some());
             drop(permit);
-            run_session(session, channel, &format!("from {peer}"));
+            run_session(session, channel, &format!("from {peer}"), false);
         }
         Err(AcceptError::ClosedEarly) => {}
         Err(AcceptError::Failed(error)) => permit.log_failure(&error),
@@ -52,19 +54,49 @@ pub fn serve(
 }
 
 /// Runs a session until it ends, and logs its start and end. `origin` describes the manager's
-/// address.
+/// address, and `dials` says whether the agent made the connection.
 ///
 /// Returns `true` if the manager asked for records, which shows that it accepted the agent.
-pub fn run_session(session: Arc<Session>, channel: Channel, origin: &str) -> bool {
-    let name = &channel.peer.name;
+pub fn run_session(session: Arc<Session>, channel: Channel, origin: &str, dials: bool) -> bool {
+    let Channel { peer, mut reader, writer, .. } = channel;
+    let name = &peer.name;
     let agent = Arc::clone(&session.agent);
-    agent.log_info(format_args!("manager {name} connected {origin}"));
+    let mut last_contact = None;
+    let observe = |line: &[u8]| {
+        // A manager that begins with `bye` refuses the agent, or only looks at it.
+        if last_contact.is_none() && matches!(Message::parse(line), Ok(Message::Bye { .. })) {
+            return;
+        }
+        let activity = agent.activity(dials);
+        if last_contact.replace(activity).is_none() {
+            let line = format!("manager {name} connected {origin}");
+            let line = lock(&agent.managers)
+                .contact_log(peer.id)
+                .and_then(|log| log.record_start(line, activity));
+            line.inspect(|line| agent.log_info(format_args!("{line}")));
+        }
+    };
     let reason =
-        run(&session, channel.reader, channel.writer).unwrap_or_else(|error| error.to_string());
+        run(&session, &mut reader, writer, observe).unwrap_or_else(|error| error.to_string());
+    if reader.is_closed {
+        // A manager that closed the connection itself was reachable until now.
+        last_contact = last_contact.map(|_| agent.activity(dials));
+    }
+
+    let mut managers = lock(&agent.managers);
+    let lost = last_contact.filter(|_| managers.is_current(session.serial));
+    let lines = match managers.contact_log(peer.id) {
+        _ if reason.is_empty() && lost.is_none() => Vec::new(),
+        Some(log) => log.record_end(name, origin, &reason, lost),
+        None => vec![format!("manager {name} {origin}: {reason}")],
+    };
+    drop(managers);
     let has_resumed = lock(&session.shared).resumed;
     let waited = lock(&session.shared).flow.undelivered_for(clock::mono());
     drop(session);
-    agent.log_info(format_args!("manager {name} {origin}: {reason}"));
+    for line in lines {
+        agent.log_info(format_args!("{line}"));
+    }
     if waited >= UNDELIVERED_AFTER {
         log::line(format_args!(
             "manager {name} acknowledged none of the results sent to it; if this repeats, check \
@@ -74,13 +106,33 @@ pub fn run_session(session: Arc<Session>, channel: Channel, origin: &str) -> boo
     has_resumed
 }
 
+/// Starts the thread that logs how many results are waiting for managers without contact.
+/// `dials` says whether the agent connects to its managers.
+pub fn start_contact_reports(agent: &Arc<Agent>, dials: bool) -> Result<()> {
+    let agent = Arc::clone(agent);
+    let report = move || {
+        loop {
+            clock::sleep(CONTACT_POLL_INTERVAL);
+            let activity = agent.activity(dials);
+            let lines = lock(&agent.managers).poll_contact_logs(activity);
+            lines.into_iter().for_each(log::line);
+        }
+    };
+    threads::start("contact", STACK_BYTES, report).map(drop)
+}
+
 /// Spawns the sending thread, and reads messages on the current thread. Returns the reason why the
 /// session ended.
-fn run(session: &Arc<Session>, mut reader: ChannelReader, writer: ChannelWriter) -> Result<String> {
+fn run(
+    session: &Arc<Session>,
+    reader: &mut ChannelReader,
+    writer: ChannelWriter,
+    observe: impl FnMut(&[u8]),
+) -> Result<String> {
     let closer = writer.stream.try_clone().context(|| "set up the connection".to_string())?;
     let sending = Arc::clone(session);
     let sender = threads::start("send", STACK_BYTES, move || send(&sending, writer))?;
-    let ended = session.read(&mut reader);
+    let ended = session.read(reader, observe);
     lock(&session.shared).ended = true;
     session.agent.notifier.notify();
     channel::shut_down(&closer);
@@ -100,7 +152,8 @@ fn send(session: &Arc<Session>, mut writer: ChannelWriter) {
         } else if let Err(error) = writer.write(&out) {
             // Don't log the error if we ended the session ourselves, because the reason is logged
             // elsewhere.
-            if !session.has_ended() {
+            let has_resumed = lock(&session.shared).resumed;
+            if has_resumed && !session.has_ended() && !session.is_flapping() {
                 log::line(format_args!("send to manager {}: {error}", session.manager.name));
             }
             break;

@@ -46,8 +46,10 @@ fn reconnect_loop(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
             outcome.as_ref().is_err_and(|error| error.kind() == ErrorKind::ConnectFailed);
         match outcome {
             Ok((channel, session)) => {
-                last_logged.clear();
-                if accept::run_session(session, channel, &format!("at {address}")) {
+                if !session.is_flapping() {
+                    last_logged.clear();
+                }
+                if accept::run_session(session, channel, &format!("at {address}"), true) {
                     failures = 0;
                 }
             }

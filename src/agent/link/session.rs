@@ -5,7 +5,7 @@ use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
-use crate::agent::known_managers::{FORKS_MAX, KnownManagers};
+use crate::agent::known_managers::{Activity, FORKS_MAX, KnownManagers};
 use crate::agent::recorder;
 use crate::agent::rollbacks::{self, ForkSearch};
 use crate::agent::spool::RunPart;
@@ -116,10 +116,16 @@ pub fn admit(
 
 impl Session {
     /// Reads and handles messages until the session ends, and returns the reason that it ended.
-    pub(crate) fn read(&self, reader: &mut ChannelReader) -> String {
+    /// The reason is empty if the manager only looked at the agent. `observe` sees each line first.
+    pub(crate) fn read(
+        &self,
+        reader: &mut ChannelReader,
+        mut observe: impl FnMut(&[u8]),
+    ) -> String {
         loop {
             match reader.receive(Mono(u64::MAX), "manager") {
                 Ok(true) => {
+                    observe(reader.line());
                     if let Err(reason) = self.handle_line(reader.line()) {
                         return reason;
                     }
@@ -170,6 +176,9 @@ impl Session {
             Message::SlowLimits { us, .. } => self.agent.recorder.set_slow_limits(us),
             Message::Bye { text } => {
                 lock(&self.agent.managers).handle_bye(self.serial);
+                if text.is_empty() {
+                    return Err(text);
+                }
                 return Err(format!("closed the session: {}", truncate(&text, TEXT_LEN_MAX)));
             }
             _ => return Err("sent a message that only agents send".to_string()),
@@ -404,6 +413,11 @@ impl Session {
         self.peer.is_some_and(|ip| !listen::is_local_address(ip))
     }
 
+    /// Returns whether the link to this manager keeps failing, so that the log only summarises it.
+    pub(super) fn is_flapping(&self) -> bool {
+        lock(&self.agent.managers).contact_log(self.manager.id).is_some_and(|log| log.is_flapping())
+    }
+
     /// Returns whether the session has ended or been replaced.
     pub(crate) fn has_ended(&self) -> bool {
         lock(&self.shared).ended || !lock(&self.agent.managers).is_current(self.serial)
@@ -419,6 +433,12 @@ impl Agent {
             name: &self.name,
             instance: self.instance,
         }
+    }
+
+    /// Returns the current state for the log about a manager, to which the agent connects if `dials`.
+    pub(super) fn activity(&self, dials: bool) -> Activity {
+        let load = self.prober.load();
+        Activity { now: clock::mono(), targets: load.rows, results: load.late.count(), dials }
     }
 
     /// Returns all of the agent's runs, oldest first, as they are presented to the manager in

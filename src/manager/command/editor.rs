@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
+use crate::base::hint;
 use crate::base::json::{self, Object};
 use crate::base::text;
 use crate::base::time_zone::Zone;
@@ -155,9 +156,11 @@ impl FleetEditor<'_> {
         match &self.ask {
             Some(ask) => heartbeat_urls(heartbeats, ask),
             None if heartbeats.is_empty() => Ok(String::new()),
-            None => Ok("a heartbeat needs --http IP:PORT on the manager or its agent; \
-                        tcpmon-manager status NAME then prints the URL\n"
-                .to_string()),
+            None => Ok(format!(
+                "a heartbeat needs --http IP:PORT on the manager or its agent; \
+                        {} then prints the URL\n",
+                hint::manager("status NAME")
+            )),
         }
     }
 

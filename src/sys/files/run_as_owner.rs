@@ -18,6 +18,7 @@ use std::path::{Path, PathBuf, absolute};
 use std::process::{Child, Command, Stdio, exit};
 
 use crate::base::error::{Context, Error, ErrorKind, Result, tidy_os_message};
+use crate::base::hint;
 use crate::base::text;
 use crate::sys::threads::{self, STACK_BYTES, Thread};
 
@@ -188,18 +189,9 @@ fn has_terminal() -> bool {
 
 /// Returns this process's command line with `prefix` (such as `sudo`) prepended, for use in a hint.
 pub fn command_line_with(prefix: &str) -> String {
-    let words: Vec<String> =
-        std::env::args_os().filter(|word| word != CHILD_MARKER).map(quote_if_needed).collect();
+    let words = std::env::args_os().filter(|word| word != CHILD_MARKER);
+    let words: Vec<String> = words.map(|word| hint::quote(&word.to_string_lossy())).collect();
     format!("{prefix} {}", words.join(" "))
-}
-
-fn quote_if_needed(word: OsString) -> String {
-    let word = word.to_string_lossy();
-    if word.contains(|c: char| " *?&;$'\"".contains(c)) {
-        format!("{word:?}")
-    } else {
-        word.into_owned()
-    }
 }
 
 /// Handles the hidden arguments that a root process passes when it re-executes itself as a file's

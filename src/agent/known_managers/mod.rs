@@ -9,12 +9,15 @@
 //! read-only keys can't use the ID of a manager with full rights, and are limited to a share of the
 //! list's capacity.
 
+mod contact_log;
+
 use std::collections::HashMap;
 use std::path::Path;
 
 use super::rollbacks;
 use super::spool::RunPart;
 use crate::base::error::{Error, Result};
+use crate::base::hint;
 use crate::base::json::object_fields;
 use crate::model::key::{Key, Rights};
 use crate::model::record::SEQ_MAX;
@@ -23,6 +26,9 @@ use crate::net::link::protocol::{EpochRange, Fork, Hello, IDLE_TIMEOUT_S};
 use crate::sys::files::StateFile;
 use crate::sys::journal::InFlight;
 use crate::sys::log;
+
+pub(super) use contact_log::Activity;
+use contact_log::ContactLog;
 
 /// Maximum number of managers that an agent remembers and keeps records for.
 pub const MANAGERS_MAX: usize = 8;
@@ -55,10 +61,11 @@ struct KnownManager {
     session: Option<Id>,
     /// When the last message arrived, or `None` if none has arrived since the agent started.
     last_contact: Option<Mono>,
+    contact_log: ContactLog,
 }
 
 object_fields!(KnownManager: id, name, rights, since_run, has_left or false, forks or Vec::new();
-    cursors, last_serial, session, last_contact);
+    cursors, last_serial, session, last_contact, contact_log);
 
 /// How far one epoch's records have been sent to a manager, and how far it has acknowledged them.
 struct Progress {
@@ -127,8 +134,9 @@ impl KnownManagers {
         if rights < manager.rights {
             let name = &manager.name;
             return Err(format!(
-                "manager {name} ({}) previously used a key with full rights, but this key is read-only; to accept it, run tcpmon-agent --forget {name}",
-                hello.id
+                "manager {name} ({}) previously used a key with full rights, but this key is read-only; to accept it, stop the agent and run {}",
+                hello.id,
+                forget_command(name.as_str())
             ));
         }
         let absence = now.since(manager.last_contact.unwrap_or_default());
@@ -166,12 +174,14 @@ impl KnownManagers {
         let readers = self.known.iter().filter(|manager| manager.rights == Rights::Read);
         if rights == Rights::Read && readers.count() >= READERS_MAX {
             return Err(format!(
-                "the limit of {READERS_MAX} read-only managers is reached; to remove one, run tcpmon-agent --forget NAME"
+                "the limit of {READERS_MAX} read-only managers is reached; to remove one, stop the agent and run {}",
+                forget_command("NAME")
             ));
         }
         if self.known.len() >= MANAGERS_MAX {
             return Err(format!(
-                "the limit of {MANAGERS_MAX} managers is reached; to remove one, run tcpmon-agent --forget NAME"
+                "the limit of {MANAGERS_MAX} managers is reached; to remove one, stop the agent and run {}",
+                forget_command("NAME")
             ));
         }
         self.known.push(KnownManager {
@@ -185,6 +195,7 @@ impl KnownManagers {
             last_serial: 0,
             session: None,
             last_contact: None,
+            contact_log: ContactLog::default(),
         });
         if let Err(error) = self.save() {
             self.known.pop();
@@ -389,6 +400,17 @@ impl KnownManagers {
         cursor.unwrap_or(0) < run.range.last && (is_spooled || run.order >= known.since_run)
     }
 
+    /// Returns the state of the log about a manager, if that is known.
+    pub(super) fn contact_log(&mut self, id: Id) -> Option<&mut ContactLog> {
+        self.known.iter_mut().find(|known| known.id == id).map(|known| &mut known.contact_log)
+    }
+
+    /// Returns the log lines that are due about the managers that have this agent in their fleet.
+    pub(super) fn poll_contact_logs(&mut self, agent: Activity) -> Vec<String> {
+        let current = self.known.iter_mut().filter(|known| !known.has_left);
+        current.filter_map(|known| known.contact_log.poll(&known.name, agent)).collect()
+    }
+
     /// Returns each manager's name and whether it is connected.
     pub fn links(&self) -> impl Iterator<Item = (&Name, bool)> {
         self.known.iter().map(|known| (&known.name, known.session.is_some()))
@@ -449,6 +471,10 @@ impl KnownManagers {
     fn save(&self) -> Result<()> {
         self.file.save(&self.known)
     }
+}
+
+fn forget_command(manager: &str) -> String {
+    hint::command("tcpmon-agent", &["--forget", manager])
 }
 
 /// Returns a range that covers every possible sequence number of a run.
