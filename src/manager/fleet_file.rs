@@ -9,6 +9,7 @@ use std::slice::from_mut;
 use std::sync::Arc;
 
 use crate::base::error::{Context, Error, Result};
+use crate::base::hint;
 use crate::base::memory;
 use crate::base::secret::Secrecy;
 use crate::base::text;
@@ -327,6 +328,7 @@ impl OutsideReader {
                                        mode 600), and restart it; a path or body takes ${env:NAME}, and \
                                        an alert program reads the variable itself".to_string(),
             OutsideReader::User(Account { uid, gid }) => {
+                let path = hint::quote(&path.to_string());
                 let group = if gid == 0 { "GROUP".to_string() } else { gid.to_string() };
                 format!(
                     "the manager runs as user {uid}; to make the file private without locking it \

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::sender::Sender;
 use super::session::{Session, admit};
 use crate::agent::Agent;
+use crate::agent::known_managers::Activity;
 use crate::base::error::{Context, Result};
 use crate::model::key::Key;
 use crate::net::connection_limiter::ConnectionLimiter;
@@ -78,10 +79,11 @@ pub fn run_session(session: Arc<Session>, channel: Channel, origin: &str, dials:
     };
     let reason =
         run(&session, &mut reader, writer, observe).unwrap_or_else(|error| error.to_string());
-    if reader.is_closed {
-        // A manager that closed the connection itself was reachable until now.
-        last_contact = last_contact.map(|_| agent.activity(dials));
-    }
+    // A manager that closed the connection itself was reachable until now.
+    let current = agent.activity(dials);
+    let last_contact = last_contact.map(|last| {
+        if reader.is_closed { current } else { Activity { targets: current.targets, ..last } }
+    });
 
     let mut managers = lock(&agent.managers);
     let lost = last_contact.filter(|_| managers.is_current(session.serial));

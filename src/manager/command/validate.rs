@@ -73,7 +73,10 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         out += &format!("warning: {warning}\n");
     }
     if !fleet.alerts.is_empty() {
-        let command = hint::command("tcpmon-manager rehearse", &[&path.to_string_lossy()]);
+        let command = hint::command(
+            "tcpmon-manager rehearse",
+            &[&crate::manager::fleet_file::absolute_path(&path).to_string_lossy()],
+        );
         out += &format!("{command} shows which alerts it would have sent\n");
     }
     Ok(out)

@@ -6,6 +6,7 @@ use std::fmt;
 
 use super::{LISTED_NAMES_MAX, names};
 use crate::base::error::Result;
+use crate::base::hint;
 use crate::base::secret::Credentials;
 use crate::base::text::format_list;
 use crate::model::config::edit::{fail_on_problems, require_interface};
@@ -79,7 +80,7 @@ impl AddOutcome {
         }
         if !self.renamed.is_empty() {
             let renamed = format_list(&self.renamed, LISTED_NAMES_MAX);
-            hints.push(format!("a name can have only Latin letters, so {renamed}, with the original as the title; to change a name, run: set NAME name=NEW"));
+            hints.push(format!("a name can have only Latin letters, so {renamed}, with the original as the title; to change a name, run: {}", hint::manager("set NAME name=NEW")));
         }
         if !self.pinged.is_empty() {
             let names = format_list(&self.pinged, LISTED_NAMES_MAX);
@@ -87,7 +88,7 @@ impl AddOutcome {
         }
         for (zone, names) in &self.scheduled {
             let names = format_list(names, LISTED_NAMES_MAX);
-            hints.push(format!("the schedule of {names} is in {zone}; if the job's host uses another time zone, run: set NAME zone=ZONE"));
+            hints.push(format!("the schedule of {names} is in {zone}; if the job's host uses another time zone, run: {}", hint::manager("set NAME zone=ZONE")));
         }
         hints.extend(self.probers.iter().cloned());
         if self.stores_secret {
@@ -149,7 +150,8 @@ impl fmt::Display for AddOutcome {
         if let Some(site) = self.sites.first() {
             write!(
                 f,
-                "\nto probe from one site only, use --group {site}, or run: set NAME group={site}"
+                "\nto probe from one site only, use --group {site}, or run: {}",
+                hint::manager(&format!("set NAME group={site}"))
             )?;
             if self.sites.len() > 1 {
                 write!(f, " (other sites: {})", format_list(&self.sites[1..], LISTED_NAMES_MAX))?;
@@ -158,7 +160,8 @@ impl fmt::Display for AddOutcome {
         if let Some(group) = &self.group_without_agent {
             write!(
                 f,
-                "\nif {group} is a site of its own, give it an agent now: tcpmon-manager invite NAME --group {group}"
+                "\nif {group} is a site of its own, give it an agent now: {}",
+                hint::manager(&format!("invite NAME --group {group}"))
             )?;
         }
         Ok(())
@@ -376,7 +379,7 @@ fn new_target<'f>(
         let address = target.full_address();
         let place = target.group.as_ref().map(|group| format!(" in the group {group}"));
         let remedy = if target.group == row.group {
-            format!("to change it, run: set {name} address=ADDRESS")
+            format!("to change it, run: {}", hint::manager(&format!("set {name} address=ADDRESS")))
         } else {
             "choose another name".to_string()
         };

@@ -151,7 +151,7 @@ fn sites_may_have_devices_with_one_name_and_address() {
     let mut fleet = crate::model::config::parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
     let by_group = "probed by pi, because its group";
     let everywhere = "\nc8-nas: probed by pi, because it is not limited to certain agents\n\
-         to probe from one site only, use --group c3, or run: set NAME group=c3 (other sites: c7)\n\
+         to probe from one site only, use --group c3, or run: tcpmon-manager set NAME group=c3 (other sites: c7)\n\
          if c8 is a site of its own, give it an agent now: tcpmon-manager invite NAME --group c8";
     for (group, is_named, expected) in [
         ("c3", false, format!("1 added, 0 already present\nnew: nas\nnas: {by_group} c3 says so")),
@@ -180,7 +180,7 @@ fn typed_names_are_kept_or_refused() {
         (
             "nas h 2",
             Err(
-                "\"nas h 2\": target nas already exists, with the address h:1; to change it, run: set nas address=ADDRESS",
+                "\"nas h 2\": target nas already exists, with the address h:1; to change it, run: tcpmon-manager set nas address=ADDRESS",
             ),
         ),
         ("nas | h | 2", Ok("nas-2")),
@@ -188,7 +188,7 @@ fn typed_names_are_kept_or_refused() {
         (
             "web=ssh://h",
             Err(
-                "\"web=ssh://h\": target web already exists, with the address h:443; to change it, run: set web address=ADDRESS",
+                "\"web=ssh://h\": target web already exists, with the address h:443; to change it, run: tcpmon-manager set web address=ADDRESS",
             ),
         ),
     ] {
