@@ -26,7 +26,11 @@ impl Url {
     }
 
     fn of(site: &Site, target: &str) -> Url {
-        until("the URL", || Url::find(&site.reading(&["status", target])))
+        let url = until("the URL", || Url::find(&site.reading(&["status", target])));
+        // The manager knows the URL before the agent does. An invalid suffix does not count as a call.
+        let invalid = format!("{}/failed", url.path);
+        until("the agent to know it", || (get(url.server, &invalid).status == 400).then_some(()));
+        url
     }
 
     #[track_caller]
