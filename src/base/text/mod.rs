@@ -1,4 +1,4 @@
-//! Text utilities: escaping, truncation, padding and spelling suggestions.
+//! Text utilities: escaping, truncation, padding, wrapping and spelling suggestions.
 //!
 //! Untrusted text must be escaped before it reaches a terminal, a log or HTML, so that it cannot
 //! move the cursor, change colours, start a new line or reverse the text direction. The JSON writer
@@ -99,6 +99,45 @@ pub fn fit(text: &str, columns: usize) -> String {
     }
     let start: String = text.chars().take(columns.saturating_sub(1)).collect();
     if columns == 0 { start } else { start + "…" }
+}
+
+/// Breaks a line at spaces so that it fits `columns`, indenting continuation lines by `indent`
+/// spaces. A longer word stays whole. Each resulting line ends with a newline.
+pub(crate) fn wrap(line: &str, columns: usize, indent: usize) -> String {
+    wrap_words(line.split_inclusive(' '), columns, indent)
+}
+
+/// Wraps each line of `text` that is wider than `columns`, but keeps commands whole so that they can
+/// be pasted. A command follows a colon or starts its line, and extends to the end of the line.
+pub(crate) fn wrap_sentences(text: &str, columns: usize) -> String {
+    let mut out = String::new();
+    for line in text.lines() {
+        let program = ["tcpmon-", "curl "].into_iter().filter_map(|name| line.find(name)).min();
+        let command_start = match program {
+            Some(at) => line[..at].rfind(": ").map_or(0, |colon| colon + 2),
+            None => line.len(),
+        };
+        let (sentence, command) = line.split_at(command_start);
+        out += &wrap_words(sentence.split_inclusive(' ').chain([command]), columns, 2);
+    }
+    out
+}
+
+fn wrap_words<'a>(words: impl Iterator<Item = &'a str>, columns: usize, indent: usize) -> String {
+    let mut out = String::new();
+    let mut line = String::new();
+    let mut line_width = 0;
+    for word in words {
+        let visible = display_width(word.trim_end());
+        if visible > 0 && line_width + visible > columns && !line.trim().is_empty() {
+            out += &(line.trim_end().to_string() + "\n");
+            line = " ".repeat(indent);
+            line_width = indent;
+        }
+        line += word;
+        line_width += display_width(word);
+    }
+    out + line.trim_end() + "\n"
 }
 
 /// Returns the candidate that is closest to the misspelled `word`, if any is close enough.

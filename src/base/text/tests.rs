@@ -85,3 +85,20 @@ fn a_misspelling_finds_the_nearest_name() {
         assert_eq!(closest_match(word, names.into_iter()), want, "{word}");
     }
 }
+
+#[test]
+fn sentences_are_wrapped_but_commands_are_not() {
+    for (text, expected) in [
+        ("short\n\nTARGET  STATE", "short\n\nTARGET  STATE\n"),
+        ("one two three four five six", "one two three four\n  five six\n"),
+        (
+            "to add it, run: tcpmon-manager add a=h:1",
+            "to add it, run:\n  tcpmon-manager add a=h:1\n",
+        ),
+        ("run: '/my dir/tcpmon-agent' status", "run:\n  '/my dir/tcpmon-agent' status\n"),
+        ("  sudo tcpmon-manager set a slow=1s", "  sudo tcpmon-manager set a slow=1s\n"),
+        ("the job runs: curl -fsS http://h/beat/x", "the job runs:\n  curl -fsS http://h/beat/x\n"),
+    ] {
+        assert_eq!(wrap_sentences(text, 20), expected);
+    }
+}

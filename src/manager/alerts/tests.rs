@@ -559,7 +559,7 @@ fn the_status_of_a_site_says_when_the_manager_has_lost_its_own_line() {
         world.run(120);
         let now = at(world.second);
         let notes = world.board.snapshot(now).agents[1].notes(now);
-        assert_eq!(notes[0], format!("away 2m: {expected}"));
+        assert_eq!(notes[0], format!("no contact for 2m: {expected}"));
     }
 }
 

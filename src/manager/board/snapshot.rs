@@ -479,23 +479,23 @@ impl AgentStatus {
 
     /// Describes everything unusual about the agent, most severe first. For example:
     ///
-    /// - `away 3m: connect to 10.0.0.9:65432: refused`
+    /// - `no contact for 3m: connect to 10.0.0.9:65432: refused`
     /// - `clock 5.0s behind`
     /// - `1,234 to fetch`
     pub fn notes(&self, now: Wall) -> Vec<String> {
         let Some(link) = &self.link else {
-            return vec!["not connected yet".to_string()];
+            return vec!["no contact yet".to_string()];
         };
         if link.is_revoked {
             return vec!["revoked: invite it again, or remove it from the fleet file".to_string()];
         }
         let mut notes = Vec::new();
         if !link.connected {
-            let away = format!("away {}", format_age(now.since(link.last_contact())));
+            let absence = format!("no contact for {}", format_age(now.since(link.last_contact())));
             let is_own_fault = self.line.is_manager_offline;
             let cause =
                 if is_own_fault { "the manager's own network is down" } else { &link.last_error };
-            notes.push(with_cause(&away, cause));
+            notes.push(with_cause(&absence, cause));
         }
         if self.uplink_down.is_some() {
             notes.push("uplink down".to_string());

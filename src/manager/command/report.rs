@@ -1,6 +1,6 @@
 //! `tcpmon-manager report`: the availability and latency of each target over a period.
 
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::model::config::{Fleet, PATTERNS_MAX};
 use crate::model::line::LineQuality;
 use crate::model::maintenance::{Pattern, Span};
 use crate::sys::cli::{Args, EarlyExit, Program};
-use crate::sys::clock;
+use crate::sys::{clock, terminal};
 
 /// The control request for the quality of each line since its last record.
 pub(super) const UNFINISHED_MINUTES: &str = "unfinished minutes";
@@ -83,6 +83,9 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     if format == Format::Csv && (!report.is_final() || report.has_lost_results) {
         // CSV has no field for the warning that the report is not final, so print it to stderr.
         let _ = writeln!(io::stderr(), "{}", report.describe_finality());
+    }
+    if format == Format::Text && io::stdout().is_terminal() {
+        return Ok(report.text_within(terminal::size().columns));
     }
     Ok(if args.flag("--outages") { report.outages_csv() } else { report.render(format) })
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use crate::base::error::{Error, Result};
 use crate::base::hint;
-use crate::base::text::table::following_table;
-use crate::base::text::{escape, format_list};
+use crate::base::text::table::fitted_table;
+use crate::base::text::{escape, format_list, wrap};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_incident_length};
 use crate::manager::board::{AgentStatus, Snapshot};
@@ -22,12 +22,17 @@ const RECENT: Duration = Duration::from_secs(24 * 3600);
 /// Maximum number of incidents, and of addresses, that are listed.
 const LISTED_MAX: usize = 10;
 
-/// Formats the status of the agent called `name`.
+/// Formats the status of the agent called `name`, with tables at most `columns` wide.
 ///
 /// # Errors
 ///
 /// Fails if there is no such agent, or if its history can't be read.
-pub(super) fn site_status(core: &Core, snapshot: &Snapshot, name: &str) -> Result<String> {
+pub(super) fn site_status(
+    core: &Core,
+    snapshot: &Snapshot,
+    name: &str,
+    columns: usize,
+) -> Result<String> {
     let Some(agent) = snapshot.agents.iter().find(|agent| agent.name.as_str() == name) else {
         if snapshot.invited.iter().any(|(invited, _)| invited.as_str() == name) {
             return Ok(format!("agent {name} is invited, but has not joined yet\n"));
@@ -46,10 +51,10 @@ pub(super) fn site_status(core: &Core, snapshot: &Snapshot, name: &str) -> Resul
     incidents.reverse();
     let (listed, omitted) = incidents.split_at(incidents.len().min(LISTED_MAX));
 
-    let mut out = current_state(agent, now);
-    out += &incident_table(listed, &snapshot.zone, "ongoing");
-    out += &address_table(&site, LISTED_MAX, &snapshot.zone);
-    out += &disconnection_table(&disconnections, &snapshot.zone);
+    let mut out = current_state(agent, now, columns);
+    out += &incident_table(listed, &snapshot.zone, "ongoing", columns);
+    out += &address_table(&site, LISTED_MAX, &snapshot.zone, columns);
+    out += &disconnection_table(&disconnections, &snapshot.zone, columns);
     if incidents.is_empty() && disconnections.is_empty() {
         out += "\nThere was no incident in the last 24 hours.\n";
     } else if !omitted.is_empty() {
@@ -70,7 +75,7 @@ pub(super) fn unknown_agent(snapshot: &Snapshot, name: &str) -> Error {
 }
 
 /// Lists the latest disconnections that were no outages, newest first.
-fn disconnection_table(spans: &[Span], zone: &Zone) -> String {
+fn disconnection_table(spans: &[Span], zone: &Zone, columns: usize) -> String {
     let mut rows = Vec::new();
     for span in spans.iter().rev().take(LISTED_MAX) {
         rows.push([
@@ -79,10 +84,10 @@ fn disconnection_table(spans: &[Span], zone: &Zone) -> String {
             "the agent found no fault at its site".to_string(),
         ]);
     }
-    following_table(["DISCONNECTED", "LASTED", "NOTE"], rows)
+    fitted_table(["NO CONTACT", "LASTED", "NOTE"], rows, &[], columns)
 }
 
-fn current_state(agent: &AgentStatus, now: Wall) -> String {
+fn current_state(agent: &AgentStatus, now: Wall, columns: usize) -> String {
     let mut connection = Vec::from_iter(agent.is_connected().then(|| "connected".to_string()));
     connection.extend(agent.notes(now));
     let mut line = agent.line.state.to_string();
@@ -101,7 +106,7 @@ fn current_state(agent: &AgentStatus, now: Wall) -> String {
     let width = facts.iter().map(|(label, _)| label.len()).max().unwrap_or_default();
     let mut out = String::new();
     for (label, value) in facts {
-        out += &format!("{label:width$}  {}\n", escape(&value));
+        out += &wrap(&format!("{label:width$}  {}", escape(&value)), columns, width + 2);
     }
     for hint in line_hints(agent) {
         out += &format!("\n{hint}\n");

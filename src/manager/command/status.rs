@@ -6,8 +6,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::base::error::{Error, Result};
-use crate::base::text::table::following_table;
-use crate::base::text::{display_width, escape, format_list};
+use crate::base::text::table::fitted_table;
+use crate::base::text::{display_width, escape, format_list, wrap_sentences};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_incident_length, pluralize};
 use crate::manager::alerts::receiver::Receiver;
@@ -170,7 +170,7 @@ pub fn handle_status(core: &Core, args: &Args) -> Result<String> {
         args.parsed("--columns", |text| text.parse().map_err(|_| "expected a number".into()))?;
     let columns = columns.unwrap_or(usize::MAX);
     if let [selector] = args.positionals() {
-        return selected_status(core, snapshot, selector, columns);
+        return Ok(wrap_sentences(&selected_status(core, snapshot, selector, columns)?, columns));
     }
 
     let mut out = load_failure_notice(core).unwrap_or_default();
@@ -184,6 +184,7 @@ pub fn handle_status(core: &Core, args: &Args) -> Result<String> {
     if let Some(hint) = local_probing_hint(core, &snapshot.agents) {
         out += &format!("{hint}\n\n");
     }
+    let out = wrap_sentences(&out, columns);
     if args.flag("--short") {
         return Ok(out + &short_tables(&snapshot, &core.fleet(), &receivers, &exports, columns));
     }
@@ -237,7 +238,7 @@ fn selected_status(
     }
 
     if let Some(name) = selector.strip_prefix(AGENT) {
-        return site_status(core, &snapshot, name);
+        return site_status(core, &snapshot, name, columns);
     }
 
     narrow(&mut snapshot, selector, &core.fleet())?;
@@ -311,10 +312,10 @@ fn target_details(
         + &describe_resolution(core, target.name)
         + &describe_check(&fleet, target, &snapshot.zone)
         + &url.unwrap_or_default()
-        + &following_table(["FAILS FROM", "FOR", "WHY"], failures)
-        + &following_table(["UP FROM", "NOTE"], notes)
-        + &following_table([&outage_title, "UNTIL", "LASTED", "WHY"], outages)
-        + &following_table(["ALERT", "NOTIFIED", "HELD BACK"], receivers)
+        + &fitted_table(["FAILS FROM", "FOR", "WHY"], failures, &[], columns)
+        + &fitted_table(["UP FROM", "NOTE"], notes, &[], columns)
+        + &fitted_table([&outage_title, "UNTIL", "LASTED", "WHY"], outages, &[], columns)
+        + &fitted_table(["ALERT", "NOTIFIED", "HELD BACK"], receivers, &[], columns)
         + &settings_table(&fleet, target.name, columns)
 }
 
@@ -339,7 +340,7 @@ fn settings_table(fleet: &Fleet, target: &Name, columns: usize) -> String {
     };
     let mut effective = settings(&fleet.in_force(&fleet.targets[index]));
     effective.retain(|[_, value, _]| value != "-");
-    let full = following_table(["SETTING", "VALUE", "MEANING"], effective);
+    let full = fitted_table(["SETTING", "VALUE", "MEANING"], effective, &[], usize::MAX);
     if full.lines().all(|line| display_width(line) <= columns) {
         return full;
     }
@@ -350,7 +351,7 @@ fn settings_table(fleet: &Fleet, target: &Name, columns: usize) -> String {
             rows.push([setting.key, setting.value]);
         }
     }
-    following_table(["SETTING", "VALUE"], rows)
+    fitted_table(["SETTING", "VALUE"], rows, &[], columns)
 }
 
 /// Returns the start, end, length and cause of a target's latest outages, the newest first.

@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::sites::SiteReport;
-use crate::base::text::table::following_table;
+use crate::base::text::table::fitted_table;
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_count, format_length, millis};
 use crate::manager::evaluate::site::{ONGOING, SiteCause, SiteOutage, describe_trace};
@@ -208,7 +208,12 @@ pub(super) fn format_times(count: u64) -> String {
 
 /// Formats a plain-text table of `incidents`, or nothing if there are none. `no_end` stands for the
 /// end of an incident that outlasted the period.
-pub(crate) fn incident_table(incidents: &[SiteIncident<'_>], zone: &Zone, no_end: &str) -> String {
+pub(crate) fn incident_table(
+    incidents: &[SiteIncident<'_>],
+    zone: &Zone,
+    no_end: &str,
+    width: usize,
+) -> String {
     let mut rows = Vec::new();
     for incident in incidents {
         let began = zone.local(incident.from);
@@ -226,12 +231,17 @@ pub(crate) fn incident_table(incidents: &[SiteIncident<'_>], zone: &Zone, no_end
                 .map(|path| [String::new(), String::new(), String::new(), path]),
         );
     }
-    following_table(["BEGAN", "ENDED", "LASTED", "WHAT"], rows)
+    fitted_table(["BEGAN", "ENDED", "LASTED", "WHAT"], rows, &[], width)
 }
 
 /// Formats a plain-text table of a site's latest `count_max` addresses, newest first, or nothing if
 /// they never changed.
-pub(crate) fn address_table(site: &SiteReport, count_max: usize, zone: &Zone) -> String {
+pub(crate) fn address_table(
+    site: &SiteReport,
+    count_max: usize,
+    zone: &Zone,
+    width: usize,
+) -> String {
     let changes = site.address_changes();
     if changes.len() < 2 {
         return String::new();
@@ -244,7 +254,7 @@ pub(crate) fn address_table(site: &SiteReport, count_max: usize, zone: &Zone) ->
             address_text(change.provider),
         ]);
     }
-    following_table(["SINCE", "PUBLIC ADDRESS", "PROVIDER'S ROUTER"], rows)
+    fitted_table(["SINCE", "PUBLIC ADDRESS", "PROVIDER'S ROUTER"], rows, &[], width)
 }
 
 /// Returns the address, or a dash if it is unknown.

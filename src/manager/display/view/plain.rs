@@ -2,9 +2,9 @@
 
 use super::sites::sites_table;
 use super::{Colour, draw_line, table};
-use crate::base::text;
-use crate::base::text::table::following_table;
+use crate::base::text::table::fitted_table;
 use crate::base::units::{format_age, format_count};
+use crate::base::{hint, text};
 use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{AgentStatus, Snapshot, TargetStatus};
 use crate::manager::exporter::ExportRow;
@@ -18,25 +18,25 @@ const GUESSING_NAMES_MAX: usize = 3;
 /// Formats the complete output of `status`. The snapshot must contain the per-agent status of every
 /// target.
 ///
-/// Unhealthy targets come last, so that they stay visible when the output scrolls.
+/// The targets come last, and the unhealthy ones last among them, so that those stay visible when
+/// the output scrolls.
 pub fn tables(
     snapshot: &Snapshot,
     receivers: &[Receiver],
     exports: &[ExportRow],
     width: usize,
 ) -> String {
-    let (unhealthy, healthy): (Vec<_>, Vec<_>) =
-        snapshot.targets_by_severity().into_iter().partition(|target| target.needs_attention());
+    let mut targets = snapshot.targets_by_severity();
+    targets.sort_by_key(|target| target.needs_attention());
     let empty_note =
         if snapshot.total + snapshot.unassigned == 0 { "The fleet has no targets.\n" } else { "" };
     let tables = [
-        targets_table(snapshot, &healthy, width),
-        agents_table(snapshot, |_| true),
+        agents_table(snapshot, |_| true, width),
         unmonitored_note(snapshot),
         guessing_note(snapshot),
-        receivers_table(receivers, snapshot.now),
-        exports_table(exports, snapshot.now),
-        targets_table(snapshot, &unhealthy, width) + empty_note,
+        receivers_table(receivers, snapshot.now, width),
+        exports_table(exports, snapshot.now, width),
+        targets_table(snapshot, &targets, width) + empty_note,
     ];
     join_tables(&tables, width)
 }
@@ -61,28 +61,22 @@ pub(crate) fn short_tables(
 
     let tables = [
         sites_table(snapshot, fleet),
-        agents_table(snapshot, |agent| !agent.is_connected() || agent.needs_attention()),
+        agents_table(snapshot, |agent| !agent.is_connected() || agent.needs_attention(), width),
         unmonitored_note(snapshot),
         guessing_note(snapshot),
-        receivers_table(&receivers, snapshot.now),
-        exports_table(&exports, snapshot.now),
+        receivers_table(&receivers, snapshot.now, width),
+        exports_table(&exports, snapshot.now, width),
         targets_table(snapshot, &targets, width),
         "To see everything, add --all. For one site, add group:NAME.\n".to_string(),
     ];
     join_tables(&tables, width)
 }
 
-/// Joins the non-empty tables, separated by blank lines, and truncates each line to `width`.
+/// Joins the non-empty tables, separated by blank lines, and wraps the notes among them.
 fn join_tables(tables: &[String], width: usize) -> String {
     let tables: Vec<&str> =
         tables.iter().map(|table| table.trim_start()).filter(|table| !table.is_empty()).collect();
-
-    let mut out = String::new();
-    for line in tables.join("\n").lines() {
-        out += &text::fit(line, width.min(text::width(line)));
-        out += "\n";
-    }
-    out
+    text::wrap_sentences(&tables.join("\n"), width)
 }
 
 /// Formats a table of `targets` at most `columns` wide, or an empty string if there are none.
@@ -100,7 +94,11 @@ pub fn targets_table(snapshot: &Snapshot, targets: &[TargetStatus<'_>], columns:
 }
 
 /// Lists the agents for which `is_listed` is true, and those that have yet to join.
-fn agents_table(snapshot: &Snapshot, is_listed: impl Fn(&AgentStatus) -> bool) -> String {
+fn agents_table(
+    snapshot: &Snapshot,
+    is_listed: impl Fn(&AgentStatus) -> bool,
+    width: usize,
+) -> String {
     let listed = snapshot.agents.iter().filter(|agent| is_listed(agent));
     let mut rows: Vec<_> = listed.map(|agent| agent_row(agent, snapshot.now)).collect();
     for (name, can_join) in &snapshot.invited {
@@ -111,7 +109,7 @@ fn agents_table(snapshot: &Snapshot, is_listed: impl Fn(&AgentStatus) -> bool) -
         };
         rows.push([name.as_str(), "-", "-", state].map(str::to_string));
     }
-    following_table(["AGENT", "SEEN", "REVISION", "STATE"], rows)
+    fitted_table(["AGENT", "SEEN", "REVISION", "STATE"], rows, &[], width)
 }
 
 /// Returns a note about the sites whose line isn't monitored, with the remedy.
@@ -138,10 +136,11 @@ fn guessing_note(snapshot: &Snapshot) -> String {
     let Some(first) = names.first() else { return String::new() };
     format!(
         "These agents are guessing whether their own network works: {}\n\
-         They have found no routers to ping. If the package iputils-ping is missing there, install it.\n\
+         They found no routers to ping. If iputils-ping is missing there, install it.\n\
          Otherwise, give each two public anchors in different networks:\n\
-         tcpmon-manager set agent:{first} anchors=TARGET,TARGET\n",
-        text::format_list(&names, GUESSING_NAMES_MAX)
+         {}\n",
+        text::format_list(&names, GUESSING_NAMES_MAX),
+        hint::manager(&format!("set agent:{first} anchors=TARGET,TARGET"))
     )
 }
 
@@ -168,7 +167,7 @@ fn ago(at: Option<Wall>, now: Wall) -> String {
     at.map_or("-".to_string(), |at| format!("{} ago", format_age(now.since(at))))
 }
 
-fn receivers_table(receivers: &[Receiver], now: Wall) -> String {
+fn receivers_table(receivers: &[Receiver], now: Wall, width: usize) -> String {
     let mut rows = Vec::new();
     for receiver in receivers {
         rows.push([
@@ -178,7 +177,7 @@ fn receivers_table(receivers: &[Receiver], now: Wall) -> String {
             receiver_note(receiver, now),
         ]);
     }
-    following_table(["ALERT", "DELIVERED", "LAST", "NOTE"], rows)
+    fitted_table(["ALERT", "DELIVERED", "LAST", "NOTE"], rows, &[], width)
 }
 
 fn receiver_note(receiver: &Receiver, now: Wall) -> String {
@@ -192,7 +191,7 @@ fn receiver_note(receiver: &Receiver, now: Wall) -> String {
 
 /// Formats a table of each export's destination, delivery counts and current failure. Empty if
 /// there are no exports.
-fn exports_table(exports: &[ExportRow], now: Wall) -> String {
+fn exports_table(exports: &[ExportRow], now: Wall, width: usize) -> String {
     let mut rows = Vec::new();
     for (rule, progress) in exports {
         rows.push([
@@ -206,7 +205,7 @@ fn exports_table(exports: &[ExportRow], now: Wall) -> String {
         ]);
     }
     let titles = ["EXPORT", "TO", "DELIVERED", "MISSED", "REFUSED", "LAST", "NOTE"];
-    following_table(titles, rows)
+    fitted_table(titles, rows, &[], width)
 }
 
 fn failure_note(failing: Option<&(Wall, String)>, now: Wall) -> String {

@@ -427,6 +427,18 @@ fn the_short_status_has_a_line_per_site_and_details_only_for_problems() {
 }
 
 #[test]
+fn status_fits_the_terminal_and_ends_with_one_table_of_targets() {
+    for board in [troubled(), doubts(), suppressed(), outvoted(), long_names()] {
+        let snapshot = board.snapshot(NOW);
+        let status = tables(&snapshot, &[], &[], 80);
+        assert!(status.lines().all(|line| text::width(line) <= 80), "{status}");
+        let last_table = status.rsplit("\n\n").next().unwrap();
+        assert!(last_table.starts_with("TARGET") && status.matches("TARGET ").count() == 1);
+    }
+    golden("status-80.txt", &tables(&troubled().snapshot(NOW), &[], &[], 80));
+}
+
+#[test]
 fn status_and_the_live_view_show_a_degraded_line_and_a_backup_line() {
     let mut snapshot = home().snapshot(NOW);
     snapshot.agents[0].line.state = LineState::Degraded;
@@ -444,7 +456,7 @@ fn no_configuration_is_pending_for_an_agent_that_has_been_away_since_the_start()
     let away = LinkState { since: ago(20), pending: true, ..LinkState::default() };
     board.set_link(&name("attic"), away, ago(20));
     let status = tables(&board.snapshot(NOW), &[], &[], usize::MAX);
-    assert!(status.contains("away 20s") && !status.contains("pending"), "{status}");
+    assert!(status.contains("no contact for 20s") && !status.contains("pending"), "{status}");
 }
 
 #[test]
@@ -551,7 +563,7 @@ fn a_place_that_sees_nothing_says_so() {
     let lines: Vec<&str> = frame.lines().collect();
     assert!(lines[2].contains("  boat       local "), "{frame}");
     assert!(lines[3].contains("  no data    1.2ms "), "{frame}");
-    let [local, boat] = ["\nlocal 9 to fetch", "\nboat away"].map(|note| frame.find(note));
+    let [local, boat] = ["\nlocal 9 to fetch", "\nboat no contact"].map(|note| frame.find(note));
     assert!(local.is_some() && local < boat, "{frame}");
 }
 

@@ -9,8 +9,8 @@ use super::lists::Entry;
 use super::part::Row;
 use super::wording::span_ms;
 use super::{Audience, Report, ReportStats, UnobservedRule};
-use crate::base::text::escape;
-use crate::base::text::table::following_table;
+use crate::base::text::table::fitted_table;
+use crate::base::text::{escape, wrap_sentences};
 use crate::base::units::{format_count, format_latency, format_length, pluralize};
 use crate::manager::evaluate::certificate::short_status;
 use crate::manager::history::site_incidents::{address_table, incident_table, summarise};
@@ -26,6 +26,15 @@ const EXPIRY_LISTED_MS: u64 = 30 * 86_400_000;
 impl Report {
     /// Formats the report as a series of tables. Empty tables are omitted.
     pub fn text(&self) -> String {
+        self.text_within(usize::MAX)
+    }
+
+    /// Like [`Report::text`], for a terminal that is `width` columns wide.
+    pub(crate) fn text_within(&self, width: usize) -> String {
+        wrap_sentences(&self.sections(width), width)
+    }
+
+    fn sections(&self, width: usize) -> String {
         let mut out = format!("{}\n{}\n", self.heading(), self.describe_finality());
         for line in &self.sender {
             out += &format!("{}\n", escape(line));
@@ -39,17 +48,17 @@ impl Report {
         if self.outages.is_empty() && !self.is_for_provider() {
             out += "\nNo outage of a target was observed.\n";
         }
-        out += &self.list_table("OUTAGE", listed.outage_entries());
-        out += &self.list_table("PARTIAL OUTAGE", listed.partial_outage_entries());
-        out += &listed.site_sections();
-        out += &listed.stats_tables();
-        out += &self.goal_table(listed.rows());
-        out += &listed.time_table();
-        out += &listed.site_table();
-        out += &listed.failed_probes_table();
-        out += &self.list_table("MAINTENANCE", listed.maintenance_entries(format_length));
-        out += &self.list_table("UNOBSERVED", listed.gap_entries());
-        out += &listed.certificate_table();
+        out += &self.list_table("OUTAGE", listed.outage_entries(), width);
+        out += &self.list_table("PARTIAL OUTAGE", listed.partial_outage_entries(), width);
+        out += &listed.site_sections(width);
+        out += &listed.stats_tables(width);
+        out += &self.goal_table(listed.rows(), width);
+        out += &listed.time_table(width);
+        out += &listed.site_table(width);
+        out += &listed.failed_probes_table(width);
+        out += &self.list_table("MAINTENANCE", listed.maintenance_entries(format_length), width);
+        out += &self.list_table("UNOBSERVED", listed.gap_entries(), width);
+        out += &listed.certificate_table(width);
 
         let mut caveats = listed.caveats();
         caveats.extend(folded.map(|(_, sentence)| sentence));
@@ -109,16 +118,16 @@ impl Report {
     }
 
     /// Formats the tables of targets, groups and tags.
-    fn stats_tables(&self) -> String {
+    fn stats_tables(&self, width: usize) -> String {
         let targets =
             self.rows().map(|row| self.stats_row(&self.label(row), &row.part.stats, row.part.goal));
         let groups = self.groups.iter().map(|(name, stats)| {
             self.stats_row(name.as_str(), stats, self.group_goals.get(name).copied())
         });
         let tags = self.tags.iter().map(|(name, stats)| self.stats_row(name.as_str(), stats, None));
-        stats_table("TARGET", targets.collect())
-            + &stats_table("GROUP", groups.collect())
-            + &stats_table("TAG", tags.collect())
+        stats_table("TARGET", targets.collect(), width)
+            + &stats_table("GROUP", groups.collect(), width)
+            + &stats_table("TAG", tags.collect(), width)
     }
 
     /// Formats one row for `stats_table`. A missing value is shown as a dash.
@@ -143,7 +152,7 @@ impl Report {
 
     /// Formats a table with the verdict on each group, and on those of `targets` that have a goal or
     /// are exempt from their group's. Until the report is final, it has only targets with downtime.
-    fn goal_table<'r>(&self, targets: impl Iterator<Item = Row<'r>>) -> String {
+    fn goal_table<'r>(&self, targets: impl Iterator<Item = Row<'r>>, width: usize) -> String {
         let mut rows = Vec::new();
         for group in self.group_goals.keys() {
             let Some((goal, verdict)) = self.assess_group(group) else { continue };
@@ -175,11 +184,12 @@ impl Report {
             UnobservedRule::Ignore => "DOWN",
             UnobservedRule::Down => "DOWN+UNOBSERVED",
         };
-        following_table(["GOAL", "WANTED", "VERDICT", "UPTIME", down, "ALLOWED", "OBSERVED"], rows)
+        let titles = ["GOAL", "WANTED", "VERDICT", "UPTIME", down, "ALLOWED", "OBSERVED"];
+        fitted_table(titles, rows, &["OBSERVED"], width)
     }
 
     /// Formats a table of the time spent in each state, for the targets that were not always up.
-    fn time_table(&self) -> String {
+    fn time_table(&self, width: usize) -> String {
         let mut rows = Vec::new();
         for row in self.rows() {
             let stats = &row.part.stats;
@@ -202,11 +212,11 @@ impl Report {
                 [time.up_ms, time.down_ms, time.excluded_ms, unobserved_ms].map(length_or_dash);
             rows.push([self.label(row), up, down, excluded, unobserved, notes.join(", ")]);
         }
-        following_table(["TIME", "UP", "DOWN", "EXCLUDED", "UNOBSERVED", "WHY"], rows)
+        fitted_table(["TIME", "UP", "DOWN", "EXCLUDED", "UNOBSERVED", "WHY"], rows, &[], width)
     }
 
     /// Lists the targets that lost many packets, or had failed probes but no outage.
-    fn failed_probes_table(&self) -> String {
+    fn failed_probes_table(&self, width: usize) -> String {
         let mut rows = Vec::new();
         for row in self.rows() {
             let ReportStats { counted, uptime, heartbeat_polls, .. } = &row.part.stats;
@@ -222,11 +232,11 @@ impl Report {
                 ]);
             }
         }
-        following_table(["FAILED PROBES", "COUNT", "PART", "PACKET LOSS"], rows)
+        fitted_table(["FAILED PROBES", "COUNT", "PART", "PACKET LOSS"], rows, &[], width)
     }
 
     /// Formats a table of the `entries` that are not minor, newest first.
-    fn list_table(&self, title: &str, mut entries: Vec<Entry<'_>>) -> String {
+    fn list_table(&self, title: &str, mut entries: Vec<Entry<'_>>, width: usize) -> String {
         entries.sort_by_key(|entry| Reverse(entry.from));
         let mut rows = Vec::new();
         for entry in entries.into_iter().filter(|entry| !entry.is_minor) {
@@ -239,11 +249,11 @@ impl Report {
             let why = entry.kind + &entry.details;
             rows.push([entry.targets, began.to_string(), ended, format_length(entry.ms), why]);
         }
-        following_table([title, "BEGAN", "ENDED", "LASTED", "WHY"], rows)
+        fitted_table([title, "BEGAN", "ENDED", "LASTED", "WHY"], rows, &[], width)
     }
 
     /// Formats a table of the uptime and outages of each site, and the quality of its line.
-    fn site_table(&self) -> String {
+    fn site_table(&self, width: usize) -> String {
         let mut rows = Vec::new();
         for site in &self.sites {
             let longest_ms = site.outages.iter().map(|outage| span_ms(outage.span())).max();
@@ -258,14 +268,12 @@ impl Report {
                 or_dash(self.describe_site_loss(site)),
             ]);
         }
-        following_table(
-            ["SITE", "UPTIME", "OUTAGES", "LONGEST", "LATENCY", "JITTER", "PACKET LOSS"],
-            rows,
-        )
+        let titles = ["SITE", "UPTIME", "OUTAGES", "LONGEST", "LATENCY", "JITTER", "PACKET LOSS"];
+        fitted_table(titles, rows, &["JITTER"], width)
     }
 
     /// Formats a section for each site at which something happened, and for the provider's site.
-    fn site_sections(&self) -> String {
+    fn site_sections(&self, width: usize) -> String {
         let zone = &self.request.zone;
         let mut out = String::new();
         for site in &self.sites {
@@ -280,14 +288,14 @@ impl Report {
             let summary = if incidents.is_empty() { "none".into() } else { summarise(&incidents) };
             out += &format!("Incidents: {summary}\n");
             incidents.reverse();
-            out += &incident_table(&incidents, zone, self.describe_no_end());
-            out += &address_table(site, usize::MAX, zone);
+            out += &incident_table(&incidents, zone, self.describe_no_end(), width);
+            out += &address_table(site, usize::MAX, zone, width);
         }
         out
     }
 
     /// Formats a table of the certificates that are invalid or expire soon.
-    fn certificate_table(&self) -> String {
+    fn certificate_table(&self, width: usize) -> String {
         let mut rows = Vec::new();
         for target in &self.targets {
             let Some(certificate) = &target.all.certificate else { continue };
@@ -296,16 +304,16 @@ impl Report {
                 rows.push([title, short_status(certificate, self.until)]);
             }
         }
-        following_table(["CERTIFICATE", "LEFT"], rows)
+        fitted_table(["CERTIFICATE", "LEFT"], rows, &[], width)
     }
 }
 
-fn stats_table(title: &str, rows: Vec<[String; 11]>) -> String {
+fn stats_table(title: &str, rows: Vec<[String; 11]>, width: usize) -> String {
     let titles = [
         title, "PROBES", "UPTIME", "OBSERVED", "OUTAGES", "LONGEST", "MTTR", "P50", "P95", "P99",
         "MAX",
     ];
-    following_table(titles, rows)
+    fitted_table(titles, rows, &["P99", "MTTR", "MAX", "PROBES"], width)
 }
 
 fn length_or_dash(ms: u64) -> String {
@@ -329,7 +337,7 @@ mod tests {
     use crate::model::Wall;
 
     #[test]
-    fn a_table_of_ordinary_names_fits_a_hundred_columns() {
+    fn a_table_of_ordinary_names_fits_the_terminal_with_a_line_for_each() {
         let outage = DownSpan { from: Wall(0), until: Some(Wall(1)), ms: 86_399_000 };
         let outages = vec![outage; 1_000];
         let uptime = Uptime { known_ms: 1, outages, ..Uptime::default() };
@@ -339,9 +347,11 @@ mod tests {
         numbers.counted.latencies.add(123_456);
         let data = tempfile::tempdir().unwrap();
         let report = run(data.path(), &Default::default(), Wall(0), Wall(1)).unwrap();
-        let text =
-            stats_table("TARGET", vec![report.stats_row("printer-basement", &numbers, None)]);
-        let widest = text.lines().map(str::len).max();
-        assert!(widest <= Some(100), "{widest:?}\n{text}");
+        let rows = vec![report.stats_row("printer-basement", &numbers, None)];
+        for (width, last_column) in [(100, "MAX\n"), (80, "P95\n")] {
+            let text = stats_table("TARGET", rows.clone(), width);
+            assert!(text.lines().all(|line| line.len() <= width), "{text}");
+            assert!(text.contains(last_column) && text.trim().lines().count() == 2, "{text}");
+        }
     }
 }

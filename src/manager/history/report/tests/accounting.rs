@@ -444,5 +444,8 @@ fn an_eventful_period_matches_the_golden_files_in_every_format() {
             let text = text.split_once("<body>").map_or(&*text, |(_, body)| body);
             made::golden(&format!("eventful-{audience}.{extension}"), text);
         }
+        let narrow = report.text_within(80);
+        assert!(narrow.lines().all(|line| line.chars().count() <= 80), "{narrow}");
+        made::golden(&format!("eventful-{audience}-80.txt"), &narrow);
     }
 }
