@@ -61,6 +61,14 @@ pub(crate) fn manager(line: &str) -> String {
     command(&format!("tcpmon-manager {}", words[0]), &words[1..])
 }
 
+/// Returns the command with which the manager's user runs the agent that is installed beside it,
+/// followed by `word`.
+pub(crate) fn agent(word: &str) -> String {
+    let start = find("tcpmon-manager").and_then(|found| found.start.rsplit_once("tcpmon-manager"));
+    let (before, after) = start.unwrap_or_default();
+    format!("{before}tcpmon-agent{after} {word}")
+}
+
 /// Quotes `word` for a shell, if it needs that.
 pub(crate) fn quote(word: &str) -> String {
     let is_plain = |char: char| {

@@ -442,3 +442,35 @@ fn errors_about_options_say_what_was_expected() {
         run(program("tcpmon-agent").args(args)).code(2).stderr_has(text);
     }
 }
+
+#[cfg(unix)]
+#[test]
+fn the_managers_status_points_to_the_agent_on_its_machine() {
+    // An installed service takes the place of the default directories.
+    if ["agent", "manager"].iter().any(|it| Path::new(&format!("/var/lib/tcpmon-{it}")).exists()) {
+        return;
+    }
+    let home = tempfile::tempdir().unwrap();
+    let state = home.path().join(".local/state/tcpmon");
+    let status = || {
+        let mut manager = program("tcpmon-manager");
+        run(manager.arg("status").env("HOME", home.path()).env("PATH", "/usr/bin:/bin"))
+    };
+    assert!(!status().code(1).stderr.contains("tcpmon-agent"));
+
+    let mut command = program("tcpmon-agent");
+    command.args(["--name", "attic", "--listen", "127.0.0.1:0", "--data"]).arg(state.join("agent"));
+    let mut agent = Running::start(&mut command);
+    agent.listening();
+    let done = status();
+    let (_, hint) = done.code(1).stderr.split_once("To see its state: ").unwrap();
+    let mut sh = Command::new("sh");
+    sh.args(["-c", hint.lines().next().unwrap()]).env("HOME", home.path());
+    sh.env_remove("XDG_STATE_HOME").env_remove("STATE_DIRECTORY");
+    until("the agent's status", || {
+        run(&mut sh).stdout.contains("agent attic probes").then_some(())
+    });
+
+    std::fs::create_dir(state.join("manager")).unwrap();
+    assert!(!status().code(1).stderr.contains("tcpmon-agent"));
+}

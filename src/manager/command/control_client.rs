@@ -91,7 +91,26 @@ pub fn not_running(data: &Path) -> Error {
     let service_hint = if controls_service { log_hint.into() } else { service_hint("") };
     let data = files::display_path(data);
     let command = start_command(path.as_ref());
-    Error::new(format!("no manager is running on {data}: start one with {command}{service_hint}"))
+    let remedy = match agent_status_command() {
+        Some(status) => format!(
+            ", but this host has an agent. To see its state: {status}\n\
+             Use this command on the manager's host, or start a manager here: {command}"
+        ),
+        None => format!(": start one with {command}{service_hint}"),
+    };
+    Error::new(format!("no manager is running on {data}{remedy}"))
+}
+
+/// Returns the command that shows the state of this host's agent, if the default data directories
+/// hold an agent's data and no manager's.
+fn agent_status_command() -> Option<String> {
+    let is_readable = |role| files::data_dir(role, None).is_ok_and(|dir| files::is_dir(&dir));
+    let has_data = |role| is_readable(role) || files::is_service_dir_inaccessible(role);
+    if hint::needs_data_option(SERVE) || has_data("manager") || !has_data("agent") {
+        return None;
+    }
+    let sudo = if files::is_service_dir_inaccessible("agent") { "sudo " } else { "" };
+    Some(format!("{sudo}{}", hint::agent("status")))
 }
 
 /// Returns the shell command that starts a manager with the given fleet file and the options in use.
