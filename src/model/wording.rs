@@ -14,6 +14,9 @@ use crate::base::text::format_list;
 /// Maximum number of locations that a [`Diagnosis`] lists by name.
 const LOCATIONS_LISTED_MAX: usize = 2;
 
+/// What a target has while its results are missing.
+pub(crate) const NO_DATA: &str = "no data";
+
 words! {
     /// A target's state as people are told it, with the single word for tables in the terminal.
     pub(crate) enum Status {
@@ -49,14 +52,26 @@ impl Status {
         }
     }
 
-    /// Returns the words that complete "the target is" and "3 targets are".
+    /// Returns the words that follow a number of targets, or the verb of [`predicate`].
     pub fn complement(self) -> &'static str {
         match self {
-            Status::Stale | Status::Unknown => "without results",
+            Status::Stale | Status::Unknown => NO_DATA,
             Status::Waiting => "waiting for a first heartbeat",
             _ => self.as_str(),
         }
     }
+}
+
+/// Returns what follows the subject in a sentence about `count` targets, such as `are down` or `has
+/// no data`.
+pub(crate) fn predicate(complement: &str, count: usize) -> String {
+    let verb = match (complement, count) {
+        (NO_DATA, 1) => "has",
+        (NO_DATA, _) => "have",
+        (_, 1) => "is",
+        _ => "are",
+    };
+    format!("{verb} {complement}")
 }
 
 /// Why a check failed. It holds no text from a server, so its words are safe for any audience.
@@ -235,7 +250,7 @@ impl SiteProblem {
     /// Returns the sentence, without a full stop, that says that `site` has this problem.
     pub fn sentence(self, site: &str) -> String {
         match self {
-            SiteProblem::Away => format!("{site} is away"),
+            SiteProblem::Away => format!("No contact with {site}"),
             SiteProblem::NoNetwork => format!("{site} has lost its network"),
             SiteProblem::Degraded(place) => format!("The {} is degraded", place.describe(site)),
             SiteProblem::OnBackup => format!("{site} is on its backup line"),

@@ -219,11 +219,11 @@ def test_layout(browser, base, source):
     check("the title says how many targets are down", fine, title)
     bars = browser.js("return document.querySelector('#t-db .g svg').getAttribute('aria-label')")
     check("bars show the past hours", "hours with failures" in bars, bars)
-    check("the gap in the history is grey", "without results" in bars, bars)
+    check("the gap in the history is grey", "with no data" in bars, bars)
     headings = browser.js("return [...document.querySelectorAll('h3')].map(e=>e.textContent)")
     check("targets without a group have no heading", headings == ["shop"], headings)
-    said = browser.js("return document.body.innerText.split('gone is away').length-1")
-    check("an agent that is away is named once", said == 1, said)
+    said = browser.js("return document.body.innerText.split('No contact with gone').length-1")
+    check("a site without contact is named once", said == 1, said)
     painted = "return performance.getEntriesByName('first-contentful-paint').map(e=>e.startTime)"
     paints = []
     for _ in range(5):

@@ -13,7 +13,7 @@ use crate::base::time_zone::Zone;
 use crate::base::units::format_duration;
 use crate::manager::board::{AgentStatus, OverallStatus, RowStatus, State, TargetStatus};
 use crate::manager::evaluate::certificate::describe;
-use crate::model::wording::{Diagnosis, Problem, Reason, SiteProblem, Status};
+use crate::model::wording::{Diagnosis, NO_DATA, Problem, Reason, SiteProblem, Status};
 use crate::model::{Name, Trust, Wall};
 
 #[cfg(not(test))]
@@ -22,7 +22,6 @@ pub use crate::compat::in_manager_display_locations::*;
 
 /// Maximum number of locations that a message lists by name.
 const NAMED_MAX: usize = 2;
-const NO_DATA: &str = "no data";
 
 words! {
     /// The display category of a target's state, ordered from worst to best. Each variant's string
@@ -374,19 +373,20 @@ fn caveat(target: &TargetStatus<'_>, agents: &[impl Borrow<AgentStatus>]) -> Opt
 pub fn describe_unavailable_agents<'a>(
     agents: impl Iterator<Item = &'a AgentStatus>,
 ) -> Option<String> {
-    let (offline, away): (Vec<_>, Vec<_>) =
-        agents.filter(|agent| agent.is_lost).partition(|agent| agent.is_connected());
+    let mut offline = Vec::new();
+    let mut disconnected = Vec::new();
+    for agent in agents.filter(|agent| agent.is_lost) {
+        let names = if agent.is_connected() { &mut offline } else { &mut disconnected };
+        names.push(agent.name.as_str());
+    }
     let mut parts = Vec::new();
-    for (agents, problem, plural) in [
-        (offline, SiteProblem::NoNetwork, "have lost their network"),
-        (away, SiteProblem::Away, "are away"),
-    ] {
-        let names: Vec<&str> = agents.iter().map(|agent| agent.name.as_str()).collect();
-        match names[..] {
-            [] => {}
-            [only] => parts.push(problem.sentence(only)),
-            _ => parts.push(format!("{} {plural}", format_list(&names, NAMED_MAX))),
-        }
+    match offline[..] {
+        [] => {}
+        [only] => parts.push(SiteProblem::NoNetwork.sentence(only)),
+        _ => parts.push(format!("{} have lost their network", format_list(&offline, NAMED_MAX))),
+    }
+    if !disconnected.is_empty() {
+        parts.push(format!("no contact with {}", format_list(&disconnected, NAMED_MAX)));
     }
     (!parts.is_empty()).then(|| parts.join("; "))
 }

@@ -54,7 +54,7 @@ impl Blindness {
     /// TARGETS: ".
     pub(crate) fn description(self) -> &'static str {
         match self {
-            Blindness::Away => "it is away",
+            Blindness::Away => "there is no contact with it",
             Blindness::NoResults => "no results arrive from it",
             Blindness::Exhausted => {
                 "its host is out of file descriptors, processes, ports or memory"

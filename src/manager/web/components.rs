@@ -177,7 +177,7 @@ pub fn format_ms(us: Option<u64>) -> String {
 
 /// Summarises the line of a chart for those who can't see it, as in `2.6 to 34 ms, latest 12 ms`.
 pub fn describe_latencies(line: impl Iterator<Item = u64> + Clone) -> String {
-    let Some(latest) = line.clone().last() else { return "no results".to_string() };
+    let Some(latest) = line.clone().last() else { return "no data".to_string() };
     let [lowest, highest, latest] = [line.clone().min(), line.max(), Some(latest)].map(format_ms);
     format!("{lowest} to {highest} ms, latest {latest} ms")
 }
@@ -285,7 +285,8 @@ impl<'v> Table<'v> {
         let window = format_window(30, self.age);
         if self.has_short_history() {
             let window = if self.age.is_zero() { "" } else { &window };
-            return [Html::default(), html!("uptime {}", window)];
+            // A narrow heading wraps before the number, and not inside the length.
+            return [Html::default(), html!("uptime {}", window.replace(' ', "\u{a0}"))];
         }
         [html!("uptime 24 h"), html!("<em>uptime </em>{}", window)]
     }

@@ -22,7 +22,7 @@ use crate::manager::display::locations::{
 };
 use crate::manager::history::sites::SiteReport;
 use crate::model::stats::charts::Series;
-use crate::model::wording::{SiteProblem, Status};
+use crate::model::wording::{NO_DATA, SiteProblem, Status, predicate};
 use crate::model::{Name, Wall};
 
 /// The default number of targets per page. The page size is increased if more targets than this
@@ -52,7 +52,7 @@ const OTHER_NAMES_MAX: usize = 12;
 const AGENTS_MAX: usize = 40;
 pub const HOUR: Duration = Duration::from_secs(3600);
 /// A hint on how to set up alerts, shown if the fleet has none.
-const ALERTS_HINT: &str = "<dt>Alerts</dt><dd>\"alerts\" in the fleet file, then <code>tcpmon-manager alert test NAME</code></dd>";
+const ALERTS_HINT: &str = "<dt>Alerts</dt><dd><code>tcpmon-manager set alert:phone webhook=https://ntfy.sh/TOPIC body=ntfy</code></dd>";
 
 /// A target on the current page.
 struct TargetRow<'v> {
@@ -133,7 +133,7 @@ fn sort_by_group<'v>(targets: impl Iterator<Item = &'v ListedTarget>) -> Vec<&'v
 /// Returns the label to display for `targets`, which are all in the state class `class`.
 ///
 /// The `Unreachable` class also covers targets that have no results. If none of `targets` is
-/// actually unreachable, a more specific label is returned, such as "without results". Likewise,
+/// actually unreachable, a more specific label is returned, such as "no data". Likewise,
 /// muted targets are called paused if all of them are.
 fn class_label<'t>(
     class: StateClass,
@@ -221,14 +221,14 @@ fn headline(view: &View, worst: StateClass, count: usize) -> (StateClass, Html) 
         _ => (worst, worst.as_str()),
     };
 
-    let verb = if count == 1 { "is" } else { "are" };
+    let state = predicate(state, count);
     let text = match view.targets.len() {
-        1 => html!("The target {} {}", verb, state),
+        1 => html!("The target {}", state),
         total if count == total && worst >= StateClass::Muted => {
-            html!("All {} targets {} {}", total, verb, state)
+            html!("All {} targets {}", total, state)
         }
-        _ if worst == StateClass::Up => html!("{} {} {}", pluralize(count, "target"), verb, state),
-        total => html!("{} <i>of {} targets</i> {} {}", count, total, verb, state),
+        _ if worst == StateClass::Up => html!("{} {}", pluralize(count, "target"), state),
+        total => html!("{} <i>of {} targets</i> {}", count, total, state),
     };
     (colour, text)
 }
@@ -259,10 +259,11 @@ fn site_headline(view: &View) -> Option<SiteHeadline<'_>> {
                 view.agents.iter().filter(|agent| agent.is_lost).collect();
             lost.retain(|agent| affected.iter().any(|target| target.probed_by(&agent.name)));
             let site = if let [only] = lost[..] { Some(&only.name) } else { None };
-            Some(SiteHeadline {
-                text: locations::describe_unavailable_agents(lost.into_iter())?,
-                site,
-            })
+            let text = locations::describe_unavailable_agents(lost.into_iter())?;
+            // Any other first word is the name of a site, which keeps its case.
+            let capitalised =
+                text.strip_prefix("no contact").map(|rest| format!("No contact{rest}"));
+            Some(SiteHeadline { text: capitalised.unwrap_or(text), site })
         }
         StateClass::Muted | StateClass::Up => {
             let connected = view.agents.iter().filter(|agent| !agent.is_lost && !agent.is_muted);
@@ -293,8 +294,6 @@ fn site_problems(view: &View, headline: Option<&SiteHeadline<'_>>) -> Html {
             let class = if agent.is_lost { StateClass::Unreachable } else { StateClass::Slow };
             let link = site_link(&agent.name, "", problem.sentence(agent.name.as_str()));
             out += html!("<p class=\"i {}\">{} {}</p>", class, link, facts);
-        } else if problem == SiteProblem::Away {
-            out += html!("<p>No contact with its agent {}</p>", facts);
         } else if !facts.is_empty() {
             out += html!("<p class=\"b\">{}</p>", facts);
         }
@@ -356,7 +355,7 @@ fn target_problems(view: &View) -> Html {
     matrix_table(view, &LocationMatrix::within(&statuses, &view.agents, LOCATIONS_MAX))
 }
 
-/// Returns whether a target has no results because all of its agents are away or without a network.
+/// Returns whether a target has no results because all of its agents have no contact or no network.
 fn has_lost_agents(view: &View, target: &ListedTarget) -> bool {
     let Some(operator) = &view.operator else { return false };
     let mut agents =
@@ -618,7 +617,8 @@ fn add_group_heading(page: &mut Page, table: &Table<'_>, query: &Query, group: &
 /// `All 5 down · 3 min`.
 fn describe_failed_group(view: &View, members: &[&ListedTarget], class: StateClass) -> Html {
     let label = class_label(class, members.iter().copied());
-    let mut text = format!("All {} {label}", members.len());
+    let verb = if label == NO_DATA { "have " } else { "" };
+    let mut text = format!("All {} {verb}{label}", members.len());
     if let Some(since) = members.iter().filter_map(|target| target.overall.since).min() {
         text += &format!(" · {}", format_elapsed(view.now.since(since)));
     }

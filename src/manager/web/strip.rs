@@ -123,7 +123,7 @@ pub fn time_strip(
         failed => format!("{} with failures", pluralize(failed, unit)),
     };
     if let missing @ 1.. = count_of(&[BarStyle::NoData]) {
-        label += &format!(", {missing} without results");
+        label += &format!(", {missing} with no data");
     }
     // The style sheet has the dash pattern of hourly and daily bars.
     let dashes = if matches!(scale, Scale::Recent(_)) { " stroke-dasharray=\"11 1\"" } else { "" };

@@ -22,7 +22,7 @@ use crate::manager::history::window::Outage;
 
 use crate::model::stats::charts::{Probes, Series};
 use crate::model::stats::percent;
-use crate::model::wording::RunResult;
+use crate::model::wording::{RunResult, predicate};
 use crate::model::{Name, Trust};
 
 const OUTAGES_MAX: usize = 20;
@@ -94,7 +94,8 @@ fn recent_outages(view: &View, status: &TargetStatus<'_>) -> Vec<Outage> {
 /// Adds the banner with the target's state, how long it has lasted, and the target's group and
 /// tags.
 fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: &ListedTarget) {
-    let heading = html!("{} is {}", view.title_of(status.name), status.status().complement());
+    let state = predicate(status.status().complement(), 1);
+    let heading = html!("{} {}", view.title_of(status.name), state);
 
     let mut labels = Vec::from_iter(view.address(target));
     labels.extend(view.group(target).into_iter().chain(view.tags(target)).map(Name::to_string));

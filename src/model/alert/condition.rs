@@ -105,7 +105,7 @@ impl Change {
             (Subject::Target(_) | Subject::Agent(_), Condition::Down) => "was down",
             (Subject::Target(_) | Subject::Agent(_), Condition::Flapping) => "was flapping",
             (Subject::Target(_), Condition::Slow) => "was slow",
-            (Subject::Agent(_), Condition::Away) => "was away",
+            (Subject::Agent(_), Condition::Away) => "had no contact",
             (Subject::Agent(_), Condition::UplinkDown) => "had no network",
             (Subject::Agent(_), Condition::Trouble) => "did not work properly",
             _ => return None,

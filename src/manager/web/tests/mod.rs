@@ -121,7 +121,7 @@ fn a_connected_agent_without_a_network_is_told_apart_from_those_that_are_away() 
         let away =
             |name: &str| AgentStatus { name: name.parse().unwrap(), link: None, ..offline.clone() };
         let text = describe_unavailable_agents([away("a"), offline.clone(), away("b")].iter());
-        assert_eq!(text.unwrap(), "attic has lost its network; a, b are away");
+        assert_eq!(text.unwrap(), "attic has lost its network; no contact with a, b");
     });
 }
 
@@ -243,12 +243,12 @@ fn without_results_the_heading_has_the_cause() {
     let (all, one) = ([Some(60); 4], [None, None, None, Some(60)]);
     for (failing, connected, heading) in [
         (all, true, "attic has lost its network"),
-        (all, false, "attic is away"),
+        (all, false, "No contact with attic"),
         (one, true, "1 of 4 targets is down"),
     ] {
         let page = page_of("", "/", 10, &failing, link(connected));
         assert!(page.contains(&format!("<title>{heading} · ")), "{heading}: {page}");
-        let counts = page.contains(">4 without results</a>");
+        let counts = page.contains(">4 no data</a>");
         assert_eq!(counts, failing == all, "{heading}: {page}");
     }
 }
@@ -263,7 +263,7 @@ fn events_say_what_is_back() {
     };
     for (failing, before, text) in [
         (Some(60), link(true, "", 300), "had no network for 53 s"),
-        (None, link(false, "", 300), "was away for 4 min"),
+        (None, link(false, "", 300), "had no contact for 4 min"),
         (None, link(true, "disk full", 300), "did not work properly for 50 s"),
     ] {
         let page = page_of("", "/", 10, &[failing; 4], |board| {

@@ -310,7 +310,7 @@ fn a_site_that_is_away_is_named_once_and_its_bars_turn_grey() {
     let _time = time::start(1);
     let scene = Scene::new(home, 20, Situation::Away);
     let page = scene.page("/");
-    assert_eq!(page.matches("is away").count(), 1, "{page}");
+    assert_eq!(page.matches("No contact with").count(), 1, "{page}");
     assert_has(part(&page, "id=\"hb\"", "</p>"), &["48 min per bar"]);
     let row = part(&page, "id=\"t-nas\"", "</tr>");
     let (x, width) =
@@ -318,7 +318,7 @@ fn a_site_that_is_away_is_named_once_and_its_bars_turn_grey() {
     let [x, width] = [x, width].map(|number| number.parse::<u64>().unwrap());
     // Each bar of 12 pixels covers 48 minutes.
     assert_eq!((x + width, (11..=13).contains(&(width / 12))), (360, true), "{row}");
-    assert_has(&scene.page("/target/nas"), &["nas is without results", "pi is away"]);
+    assert_has(&scene.page("/target/nas"), &["nas has no data", "no contact with pi"]);
 }
 
 #[test]
@@ -372,7 +372,7 @@ fn a_company_opens_only_the_groups_with_a_problem() {
     for (situation, headline, open_count) in [
         (Situation::Well, "All 122 targets are up", 0),
         (Situation::Outage, "1 <i>of 122 targets</i> is down", 0),
-        (Situation::Away, "pi-01 is away", 1),
+        (Situation::Away, "No contact with pi-01", 1),
         (Situation::Degraded, "The line of pi-01 is degraded", 0),
         (Situation::MissedBackup, "1 <i>of 122 targets</i> is down", 0),
         (Situation::Muted, "121 targets are up", 0),
@@ -391,5 +391,5 @@ fn a_screen_reader_gets_the_charts_and_the_uptime_column_in_words() {
     let chart = |path| part(&scene.page(path), "<svg class=\"c", ">").to_string();
     assert_has(&chart("/target/wiki"), &["pi 1.2 to 1.8 ms", "1 outage"]);
     assert_has(&chart("/site/pi"), &["14 ms", "packet loss 0%"]);
-    assert_has(part(&scene.page("/"), "<thead>", "</thead>"), &[">uptime 6 h<th>Latest"]);
+    assert_has(part(&scene.page("/"), "<thead>", "</thead>"), &[">uptime 6\u{a0}h<th>Latest"]);
 }
