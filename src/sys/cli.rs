@@ -22,6 +22,9 @@ const HELP_INDENT: usize = 26;
 /// Maximum number of bytes of an invalid value to quote in an error.
 const FOUND_LEN_MAX: usize = 60;
 
+/// The start of a list of commands. The shell completions look for it too.
+const COMMANDS_HEADING: &str = "Commands";
+
 const HELP: &str = "--help  print this text (also -h)";
 const VERSION: &str = "--version  print the version (also -V)";
 
@@ -68,7 +71,7 @@ pub struct Program {
     pub usage: &'static [&'static str],
     /// One help line per option, in the format that [`Opt`] describes.
     pub opts: &'static [&'static str],
-    /// Text to print after the options. May be empty.
+    /// Text to print after the options, or before them if it starts with `Commands`. May be empty.
     pub more: &'static str,
     /// Maximum number of positional arguments.
     pub free_max: usize,
@@ -288,10 +291,15 @@ fn version(program: &Program) -> String {
 
 /// Renders the help text, wrapped at 80 columns.
 pub fn help(program: &Program) -> String {
-    let mut out = wrap(&format!("{}: {}", program.name, program.about), 0) + "\n";
+    let mut out =
+        text::wrap(&format!("{}: {}", program.name, program.about), HELP_COLUMNS, 0) + "\n";
     for (index, usage) in program.usage.iter().enumerate() {
         let label = if index == 0 { "usage: " } else { "       " };
-        out += &wrap(&format!("{label}{usage}"), 11);
+        out += &text::wrap(&format!("{label}{usage}"), HELP_COLUMNS, 11);
+    }
+    let lists_commands = program.more.starts_with(COMMANDS_HEADING);
+    if lists_commands {
+        out += &wrap_paragraph(program.more);
     }
     out += "\noptions:\n";
     for Opt { name, value, help } in program.options() {
@@ -300,28 +308,21 @@ pub fn help(program: &Program) -> String {
         if head.len() + 2 > HELP_INDENT {
             out += &(std::mem::take(&mut head) + "\n");
         }
-        out += &wrap(&format!("{head:HELP_INDENT$}{help}"), HELP_INDENT);
+        out += &text::wrap(&format!("{head:HELP_INDENT$}{help}"), HELP_COLUMNS, HELP_INDENT);
     }
-    out += if program.more.is_empty() { "" } else { "\n" };
-    for line in program.more.lines() {
-        out += &wrap(line, line.len() - line.trim_start().len());
+    if !lists_commands && !program.more.is_empty() {
+        out += &wrap_paragraph(program.more);
     }
     out
 }
 
-/// Wraps a line at [`HELP_COLUMNS`], indenting continuation lines by `indent` spaces.
-fn wrap(whole: &str, indent: usize) -> String {
-    let mut out = String::new();
-    let mut line = String::new();
-    for word in whole.split_inclusive(' ') {
-        let width = text::width(&line) + text::width(word.trim_end());
-        if width > HELP_COLUMNS && !line.trim().is_empty() {
-            out += &(line.trim_end().to_string() + "\n");
-            line = " ".repeat(indent);
-        }
-        line += word;
+/// Wraps the free text of a help, whose indented lines keep their indentation.
+fn wrap_paragraph(paragraph: &str) -> String {
+    let mut out = String::from("\n");
+    for line in paragraph.lines() {
+        out += &text::wrap(line, HELP_COLUMNS, line.len() - line.trim_start().len());
     }
-    out + line.trim_end() + "\n"
+    out
 }
 
 /// Writes to stdout and flushes it, ignoring errors such as a closed pipe.

@@ -39,7 +39,7 @@ pub const PROGRAM: Program = Program {
          text)",
         "--json  the same as --format json",
         "--outages  with --format csv, print a row for each outage instead of each target",
-        "--unobserved RULE  down counts the time without results as downtime, and ignore leaves it \
+        "--unobserved RULE  down counts the time with no data as downtime, and ignore leaves it \
          out of the uptime (default: ignore)",
         CONFIG_IN_USE,
         DATA,
@@ -56,6 +56,7 @@ GOAL says whether each target and group met its goal.
 TIME divides each target's time into up, down, excluded and unobserved.
 FAILED PROBES lists targets that had failures but no outage.
 SITE shows how long each agent's line, LAN, host or process was down.
+A narrow terminal leaves out P99, MTTR, MAX and PROBES; a pipe gets them all.
 --json adds the results of each agent.
 The HTML report of a group is for the customer, and has no private details.
 agent:NAME reports on the line of one site alone, for its provider.",
