@@ -1,7 +1,7 @@
 //! Runs the manager's commands at the menu's prompts.
 
 use std::ffi::OsString;
-use std::io;
+use std::io::{self, IsTerminal};
 use std::process::{Command, Stdio};
 
 use super::{Console, Menu};
@@ -161,12 +161,16 @@ impl Menu<'_> {
     }
 }
 
-/// Runs a command in a new process, and returns its output. Some commands become the owner of the
+/// Runs a command in a new process, and returns any output that it hasn't printed. Some commands become the owner of the
 /// data directory by replacing their process, which would end the menu.
 fn run_in_child(args: &Args) -> Result<String> {
     let program = std::env::current_exe().context(|| "locate this program".to_string())?;
     let mut command = Command::new(program);
     command.arg(args.program.command()).args(&args.words).stdin(Stdio::null());
+    if io::stdout().is_terminal() {
+        // The command fits its tables to the terminal.
+        command.stdout(Stdio::inherit());
+    }
     let output = command.output().context(|| format!("run {}", args.program.name))?;
     Ok(String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
 }
