@@ -98,7 +98,7 @@ fn status_text(agent: &Agent) -> String {
     let spool = &agent.recorder.spool;
     let mut out = format!("agent {} probes {}\n", agent.name, pluralize(load.rows, "target"));
     for (manager, is_connected) in lock(&agent.managers).links() {
-        let state = if is_connected { "connected" } else { "not connected" };
+        let state = if is_connected { "connected" } else { "no contact" };
         out += &format!("manager {manager}: {state}\n");
     }
     let probes = usize::try_from(load.late.count()).unwrap_or(usize::MAX);

@@ -212,7 +212,7 @@ fn message(
     let text;
     if condition == Condition::Away {
         change = Change::new(subject, Condition::Fine.since(since), condition.since(since));
-        text = format!("manager {manager} is away for {absence}, says {agent}");
+        text = format!("no contact with manager {manager} for {absence}, says {agent}");
     } else {
         change = Change::new(subject, Condition::Away.since(since), condition.since(now));
         text = format!("manager {manager} is back after {absence}, says {agent}");
@@ -296,7 +296,7 @@ mod tests {
         for (is, expected) in [
             (
                 Condition::Away,
-                r#"{"id":"0000000000000007","at":1764038105000,"alert":"attic","manager":"hq","subject":"hq away","text":"manager hq is away for 5m5s, says attic","count":1,"events":[{"kind":"alive","manager":"hq","state":"away","was":"connected","since":1764037800000,"text":"manager hq is away for 5m5s, says attic","agents":[]}]}"#,
+                r#"{"id":"0000000000000007","at":1764038105000,"alert":"attic","manager":"hq","subject":"hq: no contact","text":"no contact with manager hq for 5m5s, says attic","count":1,"events":[{"kind":"alive","manager":"hq","state":"away","was":"connected","since":1764037800000,"text":"no contact with manager hq for 5m5s, says attic","agents":[]}]}"#,
             ),
             (
                 Condition::Fine,

@@ -300,10 +300,11 @@ fn two_agents_on_one_directory_never_both_run() {
             }
             std::thread::yield_now();
         };
-        racers[1 - loser].listening();
         let [a, b] = racers;
         let (lost, mut won) = if loser == 0 { (a, b) } else { (b, a) };
+        // Collect the loser first, because a wait ends early if a program of the test has failed.
         lost.finish().code(1).stderr_has("is in use by another process");
+        won.listening();
         won.kill();
     }
 }

@@ -115,7 +115,7 @@ fn a_fleet_that_cannot_be_loaded_changes_nothing() {
     site.grows("here", 10);
     site.grows("there", 10);
     assert_eq!(times(&mut here, "applied: 2 targets"), 0);
-    assert_eq!(times(&mut manager, "away"), 0);
+    assert_eq!(times(&mut manager, "no contact"), 0);
     assert_eq!(times(&mut manager, "stays active"), 1);
     fs::remove_dir(&state).unwrap();
     manager.stderr.line("changed on disk: loaded");
@@ -172,12 +172,13 @@ fn an_agent_that_leaves_the_fleet_stops_probing() {
         site.grows(name, 2);
     }
     yonder.kill();
-    manager.stderr.line("agent yonder away");
+    manager.stderr.line("no contact with agent yonder");
     site.fleet(&all[..1], 1, INTERVAL);
     there.stderr.line("applied: 0 targets");
     manager.stderr.line("agent there was removed from the fleet: it has stopped probing");
     // The other agent has a thread of its own, so its line may come before or after this one.
-    let away = "agent yonder was removed from the fleet: it is not connected, so it keeps probing";
+    let away =
+        "agent yonder was removed from the fleet: there is no contact with it, so it keeps probing";
     until("yonder to be removed, too", || manager.stderr.seen().contains(away).then_some(()));
     let (_yonder, _) = site.agent("yonder", &yonder_at.to_string());
     // Back in the fleet, they probe again, and the manager fetches the records that they kept.
@@ -206,7 +207,7 @@ fn an_agent_keeps_probing_while_the_managers_key_file_is_missing() {
     {
         remove_key(&site.path("own.key"));
         manager.stderr.line("its keys are no longer valid");
-        manager.stderr.line("agent attic away");
+        manager.stderr.line("no contact with agent attic");
         fs::copy(site.path("master.key"), site.path("own.key")).unwrap();
         manager.stderr.line("agent attic connected");
     }

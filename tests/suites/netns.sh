@@ -161,7 +161,7 @@ cut_cable() {
     wait_for 10 "all targets to be up again" all_up
     sleep 2
     pi_gone=$(logged pi "$cut_at" 'manager .* at .*: ')
-    manager_gone=$(logged manager "$cut_at" 'agent pi away')
+    manager_gone=$(logged manager "$cut_at" 'no contact with agent pi')
     pi_back=$(logged pi "$cut_at" 'manager .* connected at')
     manager_back=$(logged manager "$cut_at" 'agent pi (connected|is back)')
     if [ "$1" -gt 35 ]; then

@@ -184,7 +184,7 @@ before = {name: len(told(name)) for name in ("c4-phone", "office")}
 manager("silence", "group:c4", "--for", "10m", "--note", "a technician")
 agents["c4"].kill()
 devices["c4", "nas"].kill()
-within(60, lambda: states().get("c4-nas") != "up" and "c4 away" in open(f"{DIR}/office.log").read())
+within(60, lambda: states().get("c4-nas") != "up" and "no contact with agent c4" in open(f"{DIR}/office.log").read())
 time.sleep(5)
 after = {name: len(told(name)) for name in before}
 check("a technician unplugs everything, and no phone rings", before == after, [told(name)[count:] for name, count in before.items()])

@@ -116,8 +116,8 @@ sleep 35
 gone=$(in_state unknown attic)
 check "cut: attic's targets whose state is unknown" "$gone" "$((targets + 1))" [ "$gone" -eq $((targets + 1)) ]
 check "cut: targets up from cellar" "$(in_state up cellar)" "$((targets + 1))" [ "$(in_state up cellar)" -eq $((targets + 1)) ]
-check "cut: attic is connected to its manager" "$(grep -c 'attic away' "$dir/manager.log" || :) times away" "0 times away" \
-    [ "$(grep -c 'attic away' "$dir/manager.log" || :)" = 0 ]
+check "cut: attic is connected to its manager" "$(grep -c 'no contact with agent attic' "$dir/manager.log" || :) times away" "0 times away" \
+    [ "$(grep -c 'no contact with agent attic' "$dir/manager.log" || :)" = 0 ]
 while [ "$(now_ms)" -lt $((cut_at + 40000)) ]; do rest; done
 ip -n "$net" link set to1 up
 up_at=$(now_ms)

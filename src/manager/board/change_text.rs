@@ -208,10 +208,7 @@ fn describe_agent(
             let error = link.map_or("", |link| &link.last_error);
             let is_withheld = Name::mentioned_in(error).any(|name| audience.excludes_agent(&name));
             let error = if is_withheld { "" } else { error };
-            if names.titles.is_some() {
-                return with_cause(&format!("{prefix}no contact with agent {name}"), error);
-            }
-            with_cause("away", error)
+            return with_cause(&format!("{prefix}no contact with agent {name}"), error);
         }
         (Condition::UplinkDown, _) => describe_uplink_down(board, agent, names),
         (Condition::Flapping, _) => {

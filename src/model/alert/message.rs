@@ -96,7 +96,7 @@ impl Notification {
                 Subject::Backup(_) if event.is.is_fine() => "on main line",
                 Subject::Backup(_) if !event.is_recovery() => "on backup line",
                 _ if event.is_past() => "down earlier",
-                Subject::Agent(_) if event.is.condition == Condition::Away => NO_CONTACT,
+                _ if event.is.condition == Condition::Away => NO_CONTACT,
                 _ => event.is.condition.display_name(&event.subject),
             };
             let name = event.title.as_deref().unwrap_or(event.subject.name().as_str());

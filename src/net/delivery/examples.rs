@@ -9,7 +9,7 @@ pub const UP: &str = r#"{"kind":"up","target":"mail","address":"mx.example.org:2
 pub const AWAY: &str = r#"{"kind":"agent","agent":"shed","state":"away","was":"connected","since":1764037700000,"text":"agent shed away: closed by the agent","agents":[]}"#;
 pub const ALIVE: &str = r#"{"kind":"alive","manager":"hq","state":"alive","was":"alive","since":1764037810000,"text":"manager hq is alive","agents":[]}"#;
 /// An example event in which an agent reports that its manager is disconnected.
-pub const MISSED: &str = r#"{"kind":"alive","manager":"hq","state":"away","was":"connected","since":1764037510000,"text":"manager hq is away for 5m, says attic","agents":[]}"#;
+pub const MISSED: &str = r#"{"kind":"alive","manager":"hq","state":"away","was":"connected","since":1764037510000,"text":"no contact with manager hq for 5m, says attic","agents":[]}"#;
 /// An event whose untrusted text contains control characters, markup and shell code.
 pub const HOSTILE: &str = r#"{"kind":"slow","target":"web","state":"slow","was":"up","since":1764037800000,"text":"banner \u001b[2J<b>\"$(id)\"&\r\n\u0000\u202eok\\","agents":[]}"#;
 

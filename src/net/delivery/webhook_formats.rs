@@ -725,7 +725,7 @@ pub(super) mod tests {
             ),
             (
                 MISSED,
-                r#"[{"labels":{"alertname":"tcpmon","manager":"hq"},"annotations":{"summary":"manager hq is away for 5m, says attic"},"startsAt":"2025-11-25T02:25:10.000Z","endsAt":"2025-12-25T02:30:10.000Z"}]"#,
+                r#"[{"labels":{"alertname":"tcpmon","manager":"hq"},"annotations":{"summary":"no contact with manager hq for 5m, says attic"},"startsAt":"2025-11-25T02:25:10.000Z","endsAt":"2025-12-25T02:30:10.000Z"}]"#,
             ),
         ] {
             assert_eq!(posted(&message(&[event]), &PayloadFormat::Alertmanager).body, expected);

@@ -98,7 +98,7 @@ fn an_agent_says_when_no_manager_is_there_and_when_one_is_back() {
             site.server.stderr.line(" on port ");
             sink.deliveries.try_recv().ok()
         });
-        assert!(away.contains(r#""text":"manager main is away for "#), "{away}");
+        assert!(away.contains(r#""text":"no contact with manager main for "#), "{away}");
         assert!(away.contains(r#", says attic","count":1,"#), "{away}");
         set_clock(&site, 0);
         if is_killed {

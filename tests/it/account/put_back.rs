@@ -86,9 +86,9 @@ fn an_agent_that_is_put_back_with_its_memory_loses_no_result() {
     account.comes("alpha", 100);
     signal(&agent, "STOP");
     proxy.cut();
-    manager.stderr.line("agent alpha away");
+    manager.stderr.line("no contact with agent alpha");
     stand_in(&site, at);
-    manager.stderr.line("agent alpha away");
+    manager.stderr.line("no contact with agent alpha");
     signal(&agent, "CONT");
     account.comes("alpha", 100);
     account.holds(&site);

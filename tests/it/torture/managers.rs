@@ -66,7 +66,7 @@ fn a_manager_on_copied_data_is_refused_and_disturbs_nobody() {
     let mut copied = Running::start(&mut copied);
     copied.stderr.line("is already connected from another process with the same id");
     site.grows("alpha", 20);
-    assert!(!manager.stderr.seen().contains("away"));
+    assert!(!manager.stderr.seen().contains("no contact"));
     // An empty fleet file changes nothing. The next valid one is loaded.
     fs::write(site.path("fleet.json"), "").unwrap();
     manager.stderr.line("not loaded; the previous configuration stays active");

@@ -247,7 +247,7 @@ fn a_hostile_agent_harms_neither_the_manager_nor_another_agent() {
         });
         for (run, (what, trick)) in (0..).step_by(1 << 32).zip(TRICKS).take(long(TRICKS.len(), 2)) {
             let steps = play(at, key.clone(), run, trick);
-            serving.stderr.line("agent mallory away");
+            serving.stderr.line("no contact with agent mallory");
             assert_unharmed(&mut serving, what, steps);
             site.grows("attic", 3);
         }

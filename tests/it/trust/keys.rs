@@ -183,7 +183,7 @@ fn keys_rotate_without_gaps_and_the_old_key_stops_working() {
     attic.stderr.line("manager main connected");
     site.grows("attic", 5);
     site.rekey("master.key", &["new.key"]);
-    manager.stderr.line("agent cellar away: its key was removed");
+    manager.stderr.line("no contact with agent cellar: its key was removed");
     let refused = cellar.stderr.line("connection from");
     assert!(refused.contains("which is not known here"), "{refused}");
     manager.stderr.line("agent cellar: handshake with 127.0.0.1:");
@@ -231,9 +231,9 @@ fn an_agent_cannot_pose_as_another_with_its_own_key() {
     assert!(line.contains("its key is unknown"), "{line}");
     site.grows("cellar", 2);
     assert_eq!(times(&mut manager, "agent cellar connected"), 1);
-    assert_eq!(times(&mut manager, "agent cellar away"), 0);
+    assert_eq!(times(&mut manager, "no contact with agent cellar"), 0);
     cellar.kill();
-    manager.stderr.line("agent cellar away");
+    manager.stderr.line("no contact with agent cellar");
     let before = site.results("cellar");
     // An agent runs on cellar's data directory, and so with its id, but with attic's key.
     let mut attic = dial("house", "attic.key");
@@ -282,7 +282,7 @@ fn a_replayed_session_is_rejected() {
     assert!(line.contains("its hello can't be decrypted"), "{line}");
     // A manager rejects it too, even when the recorded session is over.
     cellar.kill();
-    manager.stderr.line("agent cellar away");
+    manager.stderr.line("no contact with agent cellar");
     let answer = replayed(&inward, at);
     assert!(answer.trim_end().ends_with(UNAUTHENTIC_BYE), "{answer}");
     assert_eq!(answer.lines().count(), 2, "{answer}");

@@ -65,5 +65,5 @@ fn welcome_a_guest(site: &Site, manager: &mut Running, at: SocketAddr) {
     let mut guest = site.agent_with("guest", &["--key-file", "guest.key", "--manager", &at]);
     manager.stderr.line("agent guest connected");
     guest.kill();
-    manager.stderr.line("agent guest away");
+    manager.stderr.line("no contact with agent guest");
 }

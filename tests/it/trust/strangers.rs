@@ -128,7 +128,7 @@ fn a_manager_escapes_text_from_strangers() {
     let mut manager = site.serve(&LISTEN);
     let at = manager.listening();
     stranger.answer(&bye());
-    manager.stderr.line("agent attic away: handshake with 127.0.0.1:");
+    manager.stderr.line("no contact with agent attic: handshake with 127.0.0.1:");
     stranger.answer(&format!("{HOSTILE}\n"));
     manager.stderr.line("expected an opening: not JSON");
     stranger.greet(HOSTILE);

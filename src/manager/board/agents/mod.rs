@@ -202,7 +202,10 @@ impl Agents {
         if agent.connected_link().is_some() && !link.connected {
             self.sites.begin_absence(index, link.last_contact());
             if agent.announced.is(Condition::Away) {
-                notice = Some(format!("agent {} away again: {}", agent.name, link.last_error));
+                notice = Some(format!(
+                    "no contact with agent {} again: {}",
+                    agent.name, link.last_error
+                ));
             }
         }
         let old_id = agent.link.as_ref().and_then(|old| old.id);

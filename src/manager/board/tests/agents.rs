@@ -43,9 +43,9 @@ fn only_changes_of_a_link_make_events() {
     assert_eq!(
         events,
         [
-            "agent attic away: refused",
+            "no contact with agent attic: refused",
             "agent attic connected after 20s",
-            "agent attic away: closed by the agent",
+            "no contact with agent attic: closed by the agent",
             "agent attic connected after 2m49s",
             "agent attic cannot store results: disk full",
             "agent attic works again after 2.0s",

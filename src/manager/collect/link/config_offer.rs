@@ -135,7 +135,7 @@ impl Link {
 
         if !can_configure {
             self.close_absence();
-            self.end_after_leaving("it is not connected, so it keeps probing");
+            self.end_after_leaving("there is no contact with it, so it keeps probing");
             return;
         }
         self.set_targets(Vec::new());
