@@ -13,6 +13,8 @@ use crate::sys::{child_process, clock, files};
 
 /// How long to wait for a service to respond, or for an agent to connect.
 pub(crate) const WAIT_MAX: Duration = Duration::from_secs(30);
+/// How long the error of a service that has failed may take to reach its log.
+const LOG_DELAY_MAX: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Maximum size of a service's file of options, and of its init script.
 const FILE_BYTES_MAX: usize = 1 << 20;
@@ -131,18 +133,26 @@ impl Service {
     ///
     /// The error quotes the service's log.
     pub(crate) fn restart(&self, is_ready: &dyn Fn() -> bool) -> Result<()> {
+        let before = self.log_position();
         let restarted = self.control("restart");
-        // A service that fails is started again every second, so its error appears after this
-        // point too, while the errors of its former options do not.
-        let start = self.log_position();
+        // The command may return before the service fails. The service is then started again every
+        // second, so its error also appears after this point, unlike those of its former options.
+        let (start, limit) = if restarted.is_ok() {
+            (self.log_position(), WAIT_MAX)
+        } else {
+            (before, LOG_DELAY_MAX)
+        };
         let prefix = self.name;
         let has_failed = || self.log_since(start).lines().any(|line| line.starts_with(prefix));
-        if restarted.is_ok() && wait_until(WAIT_MAX, &|| is_ready() || has_failed()) && is_ready() {
+        if wait_until(limit, &|| is_ready() || has_failed()) && is_ready() {
             return Ok(());
         }
 
         let mut message = format!("{prefix} did not start:");
-        let log = self.log_since(start) + &restarted.err().map_or(String::new(), |e| e.to_string());
+        let log = match restarted {
+            Err(error) if !has_failed() => format!("{}{error}", self.log_since(start)),
+            _ => self.log_since(start),
+        };
         for line in log.lines() {
             if !message.contains(line) {
                 message = format!("{message}\n  {line}");

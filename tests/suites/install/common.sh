@@ -101,9 +101,10 @@ follow() {
 # Whether an unrelated user finds neither the page's token nor a receiver's URL in any file or command line.
 keeps_secrets() {
     token >/tmp/secrets && echo s3cret- >>/tmp/secrets || return 1
-    found=$(stranger grep -rlsF -D skip -f /tmp/secrets /etc /var /run /home /usr/local /opt/test/source/manager.tar.gz /proc/[0-9]*/cmdline)
+    found=$(stranger grep -rlsF -D skip -f /tmp/secrets /tmp/secrets /etc /var /run /home /usr/local /proc/[0-9]*/cmdline)
     rm /tmp/secrets
-    [ -z "$found" ]
+    # Finding the list itself shows that the search works.
+    [ "$found" = /tmp/secrets ]
 }
 # Makes this machine 192.168.1.5 in a home network, with a router and a service for alerts, which logs to /root/alerts.
 set_up_home() {

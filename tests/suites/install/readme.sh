@@ -39,6 +39,14 @@ spent=$(tcpmon-manager invite other | cut -d "'" -f 2)
 tcpmon-manager revoke other >&2
 check "a spent invitation changes nothing" changes_nothing says "tcpmon-manager invite" tcpmon-agent up "$spent"
 
+mv $options/tcpmon-manager /tmp/shared
+echo "TCPMON_MANAGER_ARGS='--http 192.0.2.1:65430'" | tee /tmp/options >$options/tcpmon-manager
+check "if the manager does not start, the cause is shown" says "listen on 192.0.2.1:65430" tcpmon-manager up --share
+check "its old options come back" cmp /tmp/options $options/tcpmon-manager
+mv /tmp/shared $options/tcpmon-manager
+check "it starts once they are corrected" tcpmon-manager up
+within is_connected >&2
+
 # Both programs want port 65430 here.
 check "the agent's port is in use" changes_nothing says "port 65430 is in use" tcpmon-agent up --share
 printf '# Mine.\nTCPMON_AGENT_ARGS="--http 127.0.0.1:65431"\n' >$options/tcpmon-agent
