@@ -12,6 +12,7 @@ use std::time::SystemTime;
 
 use crate::base::crypto::base64_encode;
 use crate::base::error::{Context, Error, Result, tidy_os_message};
+use crate::base::hint;
 use crate::base::units::format_size;
 use crate::model::key::Identity;
 use crate::model::{Name, Wall};
@@ -362,13 +363,9 @@ pub fn service_dir(program: &str) -> Option<PathBuf> {
     fs::read_dir(&dir).is_ok().then_some(dir)
 }
 
-/// Returns the shell command that starts the service under this host's init system.
+/// Returns the shell command that starts the service, now and at boot.
 pub fn service_start_command(program: &str) -> String {
-    if is_dir("/run/openrc".as_ref()) {
-        format!("rc-service tcpmon-{program} start")
-    } else {
-        format!("systemctl start tcpmon-{program}")
-    }
+    hint::command(&format!("tcpmon-{program} up"), &[])
 }
 
 /// Returns whether the service's data directory exists but is inaccessible to this user.
