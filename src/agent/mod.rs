@@ -96,6 +96,9 @@ pub fn main(mut args: Vec<OsString>) -> ExitCode {
             return Ok(ExitCode::SUCCESS);
         }
         let dir = own_dir(&args)?;
+        if !args.flag("--forget") {
+            up::join_from_environment(&dir)?;
+        }
         let options = AgentOptions::read(&args, join::load_joined(&dir)?)?;
         if args.flag("--json") {
             return Err(EarlyExit::Usage("--json: requires --status".into()));

@@ -8,17 +8,23 @@ use std::time::Duration;
 
 use super::control::{self, Readiness};
 use super::{JOIN_HINT, join, options};
+use crate::base::crypto::sha256;
 use crate::base::error::{Error, Result};
+use crate::base::text::hex;
 use crate::model::invitation::Invitation;
 use crate::net::listen;
 use crate::net::service_plan::ServicePlan;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
-use crate::sys::files;
+use crate::sys::container::{self, INVITATION_VARIABLE};
+use crate::sys::files::{self, StateFile};
 use crate::sys::service::{self, Service};
+use crate::sys::{clock, environment, log};
 
 /// How long to wait for a connection without an invitation. The manager may well be unreachable then,
 /// as during an upgrade.
 const RECONNECT_WAIT: Duration = Duration::from_secs(5);
+/// The pause between attempts to join with the invitation in the environment.
+const JOIN_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 pub(super) const PROGRAM: Program = Program {
     name: "tcpmon-agent up",
@@ -39,6 +45,14 @@ fn up(args: &Args) -> Result<(), EarlyExit> {
         [] => None,
         _ => Some(join::invitation(args)?),
     };
+    if container::is_inside() {
+        let line = invitation.as_ref().map_or("tcpmon:...".to_string(), Invitation::line);
+        let command = container::agent_command(line.trim_end());
+        return Err(format!(
+            "in a container, the agent joins when it starts: on the host, run {command}"
+        )
+        .into());
+    }
     let foreground_command = match &invitation {
         Some(invitation) => format!("tcpmon-agent join '{}'", invitation.line()),
         None => "tcpmon-agent".to_string(),
@@ -70,9 +84,12 @@ fn up(args: &Args) -> Result<(), EarlyExit> {
     if !join::has_address(&plan.data) && !is_connected() {
         cli::print(&format!("\nTo join a manager, {JOIN_HINT}.\n"));
     } else if service::wait_until(limit, &is_connected) {
-        cli::print(
-            "connected to the manager\n\nNext, add this site's devices there: sudo tcpmon-manager add NAME=HOST --group GROUP\n",
-        );
+        cli::print("connected to the manager\n");
+        if invitation.is_some() {
+            cli::print(
+                "\nNext, add this site's devices there: sudo tcpmon-manager add NAME=HOST --group GROUP\n",
+            );
+        }
     } else if invitation.is_some() {
         return Err(
             Error::new(format!("it has not connected yet, and keeps trying: see {log}")).into()
@@ -81,6 +98,34 @@ fn up(args: &Args) -> Result<(), EarlyExit> {
         cli::print(&format!("it has not connected yet, and keeps trying: see {log}\n"));
     }
     Ok(())
+}
+
+/// Joins with the invitation in the environment, unless it was used at an earlier start.
+///
+/// An agent that has never joined keeps trying, because its container would only be started again.
+/// Any other carries on with its present key if the invitation fails.
+pub(super) fn join_from_environment(data: &Path) -> Result<()> {
+    let Some(text) = environment::variable(INVITATION_VARIABLE).filter(|text| !text.is_empty())
+    else {
+        return Ok(());
+    };
+    files::ensure_dir(data)?;
+    let used = StateFile::new(data.join("invitation.used"), "a hash");
+    let hash = hex::encode(&sha256(text.as_bytes()));
+    if join::has_address(data) && used.load::<String>()?.as_ref() == Some(&hash) {
+        return Ok(());
+    }
+    loop {
+        let invitation = text.parse::<Invitation>().map_err(Error::new);
+        match invitation.and_then(|invitation| join_for_service(data, &invitation)) {
+            Ok(()) => return used.save(&hash),
+            Err(error) => log::line(format_args!("{INVITATION_VARIABLE}: {error}")),
+        }
+        if join::has_address(data) {
+            return Ok(());
+        }
+        clock::sleep(JOIN_RETRY_DELAY);
+    }
 }
 
 /// Joins with the service's data directory. The service may be running, and is left alone.

@@ -24,6 +24,7 @@ use crate::model::key::Identity;
 use crate::sys::budget;
 
 use crate::model::{Id, Mono, Name, Wall};
+use crate::net::http::access::Access;
 use crate::net::link::channel::{self, Channel, LocalEndpoint};
 use crate::net::link::protocol::{self, Message, Role};
 use crate::net::resolve::Resolver;
@@ -78,6 +79,9 @@ pub struct ManagerOptions {
 /// Holds one agent's history, or `None` while it is not open.
 pub type HistorySlot = Arc<Mutex<Option<History>>>;
 
+/// Starts a listener for the page, and returns the bound address.
+type PageServer = dyn Fn(Arc<Access>) -> Result<SocketAddr> + Send + Sync;
+
 pub struct Shared {
     pub options: ManagerOptions,
     pub identity: Identity,
@@ -115,6 +119,8 @@ pub struct Shared {
     pub listens_on: OnceLock<SocketAddr>,
     /// The value of `--http-token-file`.
     pub(crate) token_file: OnceLock<PathBuf>,
+    /// Serves the page on a further address. It is set once the first listener is bound.
+    pub(crate) serve_page: OnceLock<Box<PageServer>>,
     /// The address of the HTTP listener. This is initially the value of `--http`, and is replaced
     /// by the actual address once the listener is bound.
     http_address: Mutex<Option<SocketAddr>>,
@@ -150,6 +156,7 @@ impl Shared {
             history_limit: files::disk_quota(data, options.history_limit),
             listens_on: OnceLock::new(),
             token_file: OnceLock::new(),
+            serve_page: OnceLock::new(),
             http_address: Mutex::default(),
             retroactive_corrections: AtomicUsize::default(),
             built_in: Mutex::default(),

@@ -12,7 +12,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use crate::base::error::{Context, Result, tidy_os_message};
+use crate::base::units::{Host, HostPort};
 use crate::sys::clock;
+use crate::sys::container;
 use crate::sys::log;
 use crate::sys::threads::{self, Pool, STACK_BYTES};
 
@@ -82,11 +84,21 @@ pub(crate) fn own_addresses() -> Vec<IpAddr> {
     families.into_iter().filter_map(|any| outgoing_address(any).ok()).collect()
 }
 
+/// Like [`advertised_address`], but the host of a container may also be known by a name.
+pub(crate) fn advertised_host(bound: SocketAddr) -> HostPort {
+    let host = container::host().filter(|_| bound.ip().is_unspecified());
+    let host = host.unwrap_or_else(|| Host::Ip(advertised_address(bound).ip()));
+    HostPort { host, port: bound.port() }
+}
+
 /// Returns the address at which other hosts can probably reach a listener. A wildcard is replaced
-/// with this host's own address, or with loopback if the host has no route.
+/// with the address of this host or of the container's, or with loopback if there is no route.
 pub(crate) fn advertised_address(bound: SocketAddr) -> SocketAddr {
     if !bound.ip().is_unspecified() {
         return bound;
+    }
+    if let Some(Host::Ip(ip)) = container::host() {
+        return SocketAddr::new(ip, bound.port());
     }
     match outgoing_address(bound.ip()) {
         Ok(ip) => SocketAddr::new(ip, bound.port()),

@@ -14,7 +14,7 @@ use crate::sys::service::{Service, option_value};
 /// The `--http` address of a shared service, unless the user has chosen another.
 const SHARED_ADDRESS: &str = "0.0.0.0:65430";
 /// The name of the token file that `--share` creates in the data directory.
-const TOKEN_FILE: &str = "page.token";
+pub(crate) const TOKEN_FILE: &str = "page.token";
 /// The number of random bytes in a new token, which people type on their phones.
 const TOKEN_BYTES: usize = 12;
 
@@ -108,12 +108,8 @@ impl<'a> ServicePlan<'a> {
             let data = self.data.display();
             return Err(format!("{name} is running in a terminal, on {data}: stop it first").into());
         }
-        let token_file = self.data.join(TOKEN_FILE);
-        if self.is_shared && self.token_file() == Some(&token_file) {
-            // The service takes over a directory that it doesn't own yet when it starts.
-            files::ensure_dir(&self.data)?;
-            let token = hex::encode(&files::random_secret()?[..TOKEN_BYTES]);
-            STORE_SECRET.run(&token_file, token.as_bytes())?;
+        if self.is_shared && self.token_file() == Some(&self.data.join(TOKEN_FILE)) {
+            create_token(&self.data)?;
         }
 
         self.service.enable()?;
@@ -135,6 +131,14 @@ impl<'a> ServicePlan<'a> {
         cli::print(&format!("{name} is running, and starts at boot\n"));
         Ok(())
     }
+}
+
+/// Creates the page's token in the directory `data`, unless there is one.
+pub(crate) fn create_token(data: &Path) -> Result<()> {
+    // The service takes over a directory that it doesn't own yet when it starts.
+    files::ensure_dir(data)?;
+    let token = hex::encode(&files::random_secret()?[..TOKEN_BYTES]);
+    STORE_SECRET.run(&data.join(TOKEN_FILE), token.as_bytes()).map(drop)
 }
 
 fn address_option(options: &str, name: &str) -> Option<SocketAddr> {

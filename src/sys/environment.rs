@@ -5,7 +5,7 @@ use std::path::{self, Path};
 
 use crate::base::hint::{self, Invocation};
 use crate::sys::cli::{Args, Program};
-use crate::sys::files;
+use crate::sys::{container, files};
 
 /// Returns the value of a variable, or `None` if it is unset or not valid Unicode.
 pub(crate) fn variable(name: &str) -> Option<String> {
@@ -63,7 +63,9 @@ fn executable(name: &str) -> String {
 
 /// Returns the data directory, unless a command would find it without `--data`.
 fn special_data_dir(role: &str, args: &Args) -> Option<String> {
-    let is_chosen = args.flag("--data") || variable("STATE_DIRECTORY").is_some();
+    // In a container, every command has the same variables.
+    let has_variable = variable("STATE_DIRECTORY").is_some() && !container::is_inside();
+    let is_chosen = args.flag("--data") || has_variable;
     let dir = files::data_dir(role, args.get("--data")).ok().filter(|_| is_chosen)?;
     let is_service = files::service_dir(role).is_some_and(|service| is_same(&service, &dir));
     (!is_service).then(|| absolute(&dir))

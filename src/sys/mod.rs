@@ -6,6 +6,7 @@ pub(crate) mod budget;
 pub(crate) mod child_process;
 pub mod cli;
 pub mod clock;
+pub(crate) mod container;
 pub(crate) mod environment;
 pub mod files;
 pub mod journal;

@@ -9,6 +9,8 @@ mod bugs;
 mod check;
 #[cfg(unix)]
 mod ci;
+#[cfg(unix)]
+mod containers;
 mod edit;
 mod first;
 mod fleet;

@@ -16,7 +16,7 @@ use crate::manager::command::control_client::{
     send_request_or_fail,
 };
 use crate::manager::command::remove::forget;
-use crate::manager::command::{alert, invite, reload, report, silence, status};
+use crate::manager::command::{alert, invite, reload, report, shared_page, silence, status};
 use crate::manager::display::view;
 use crate::manager::runtime::Core;
 
@@ -72,6 +72,7 @@ fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String> {
         [TOKEN_FILE] => {
             Ok(core.token_file.get().map_or(String::new(), |file| file.display().to_string()))
         }
+        [shared_page::REQUEST] => shared_page::handle_request(core),
         [HAS_DATA, selectors @ ..] => Ok(forget::handle_has_data(core, selectors)),
         [FORGET, words @ ..] => forget::handle_forget(core, words),
         ["alert", "test", name] => alert::handle_test(core, name),

@@ -24,6 +24,7 @@ use crate::model::maintenance::AGENT;
 use crate::net::listen;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
+use crate::sys::container;
 use crate::sys::files::{self, FileOperation};
 
 pub const INVITE: Program = Program {
@@ -74,10 +75,14 @@ pub fn invite(args: &Args) -> Result<String, EarlyExit> {
         }
     }
 
+    container::remember_host()?;
     let mut request = vec![control_client::INVITE, name.as_str()];
     request.extend(address.as_deref());
     let invitation = control_client::send_request_or_fail(&data, &request)?;
     let text = add_invited_agent(&data, &fleet_path(args)?, &name, group.as_ref(), &invitation)?;
+    if let Some(warning) = container::unknown_host_warning().filter(|_| address.is_none()) {
+        let _ = writeln!(io::stderr(), "{warning}\nthen invite {name} again");
+    }
     if !args.flag("--json") {
         return Ok(text);
     }
@@ -125,9 +130,15 @@ fn add_invited_agent(
         return Ok(join + "\n");
     }
     let hint = public_address_hint(invitation).unwrap_or_default();
+    let mut in_container = String::new();
+    if container::is_inside() {
+        in_container =
+            format!("Or, in a container:\n\n{}\n\n", container::agent_command(invitation));
+    }
     Ok(format!(
         "Install tcpmon on {name}, and run this there:\n\n\
          sudo tcpmon-agent up '{invitation}'\n\n\
+         {in_container}\
          Or, to run the agent in a terminal instead of as a service:\n\n\
          {join}\n\n\
          The invitation works once, within a day.\n{hint}"
@@ -344,6 +355,9 @@ fn public_address(
     };
     if let Some(address) = explicit {
         return Ok(address.parse()?);
+    }
+    if bound.ip().is_unspecified() && container::host().is_some() {
+        return Ok(listen::advertised_host(bound));
     }
     let ip = if bound.ip().is_unspecified() {
         find_host_ip(bound.ip())

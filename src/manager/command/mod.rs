@@ -23,6 +23,7 @@ pub mod report;
 mod secret_file;
 pub mod serve;
 mod set;
+mod shared_page;
 pub mod silence;
 mod site_status;
 pub mod status;

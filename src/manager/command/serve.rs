@@ -14,7 +14,7 @@ use crate::manager::board::{AgentStatus, MAX_LISTED_NAMES, State};
 use crate::manager::command::args::{self, MONITORING, fleet_path, key_rule, startup_fleet_path};
 use crate::manager::command::control_client::FLEET_FILE;
 use crate::manager::command::menu::{Console, Menu};
-use crate::manager::command::{control_client, control_server, status};
+use crate::manager::command::{control_client, control_server, shared_page, status};
 use crate::manager::history::pruning::prune_catalogue;
 use crate::manager::history::trends;
 use crate::manager::runtime::Core;
@@ -27,6 +27,7 @@ use crate::net::http::access::Access;
 use crate::net::listen;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
+use crate::sys::container;
 use crate::sys::files::zoneinfo::machine_zone;
 use crate::sys::files::{self, Owner};
 use crate::sys::log;
@@ -270,7 +271,12 @@ fn start_listeners(core: &Arc<Core>, access: Option<Arc<Access>>) -> Result<()> 
         core.token_file.get_or_init(|| crate::manager::fleet_file::absolute_path(file));
     }
     let http_on = access.map(|access| web::start(core, access)).transpose()?;
-    core.set_http_address(http_on);
+    let has_token = core.token_file.get().is_some();
+    core.set_http_address(http_on.map(|bound| shared_page::published_address(bound, has_token)));
+    // Monitoring must not stop because of either of these.
+    for outcome in [container::remember_host(), shared_page::open(core)] {
+        outcome.unwrap_or_else(log::line);
+    }
     if http_on.is_none() {
         trends::start(core, None)?;
     }

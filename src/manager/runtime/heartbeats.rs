@@ -16,6 +16,7 @@ use crate::net::http::reply::Reply;
 use crate::net::http::request::Request;
 use crate::net::listen;
 use crate::sys::clock;
+use crate::sys::container;
 use crate::sys::environment;
 
 /// How long a check-in request waits for the built-in agent to start or to apply a new
@@ -157,16 +158,20 @@ enum Receiver {
 fn describe_url(name: &Name, path: &str, receiver: &Receiver, page_url: Option<String>) -> String {
     match receiver {
         Receiver::Manager(Some(address)) => {
-            let url = format!("http://{}{path}", listen::advertised_address(*address));
+            let url = format!("http://{}{path}", listen::advertised_host(*address));
             let alternative = match page_url.filter(|page_url| *page_url != url) {
                 Some(page_url) => {
                     format!("\nor, through the page's address, with curl -fsS {page_url}/$?")
                 }
+                None if address.ip().is_loopback() && container::is_inside() => {
+                    "\nfor a job on another host, run tcpmon-manager up --share".to_string()
+                }
                 None if address.ip().is_loopback() => format!(
-                    "\nfor a job on another host, restart the manager with --http 0.0.0.0:{} --http-token-file FILE",
+                    "\nfor a job on another host, run sudo tcpmon-manager up --share, or restart the manager with --http 0.0.0.0:{} --http-token-file FILE",
                     address.port()
                 ),
-                None => String::new(),
+                None => container::unknown_host_warning()
+                    .map_or(String::new(), |warning| format!("\n{warning}")),
             };
             format!("{name}: end the job with curl -fsS {url}/$?{alternative}")
         }
@@ -178,7 +183,9 @@ fn describe_url(name: &Name, path: &str, receiver: &Receiver, page_url: Option<S
             format!("{name} has no URL yet: restart the manager with {SHARED_HTTP}")
         }
         Receiver::Agent(agent, None) => {
-            format!("{name} has no URL yet: restart agent {agent} with {SHARED_HTTP}")
+            format!(
+                "{name} has no URL yet: restart agent {agent} with {SHARED_HTTP}, or run sudo tcpmon-agent up --share there"
+            )
         }
         Receiver::OlderAgent(agent) => {
             format!("{name} has no URL yet: upgrade agent {agent}, and give it {SHARED_HTTP}")

@@ -122,7 +122,14 @@ pub(in crate::manager) fn start(
     core: &Arc<Core>,
     access: Arc<Access>,
 ) -> error::Result<SocketAddr> {
-    let web = Arc::new(Web::new(core, Trends::start(core)?, Arc::clone(&access)));
+    let trends = Trends::start(core)?;
+    let served = Arc::clone(core);
+    let server = Box::new(move |access| serve(&served, Arc::clone(&trends), access));
+    core.serve_page.get_or_init(|| server)(access)
+}
+
+fn serve(core: &Arc<Core>, trends: Arc<Trends>, access: Arc<Access>) -> error::Result<SocketAddr> {
+    let web = Arc::new(Web::new(core, trends, Arc::clone(&access)));
     server::start(&access, 0, move |request| {
         answer(&web, request).unwrap_or_else(|reply| page::error_page(&web, request, reply).into())
     })

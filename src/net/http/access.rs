@@ -69,6 +69,11 @@ impl Access {
         Ok(Some(Arc::new(Access { listen, token_file, is_public })))
     }
 
+    /// Returns the policy of a server that shows nothing without the token in `token_file`.
+    pub(crate) fn with_token(listen: SocketAddr, token_file: PathBuf) -> Access {
+        Access { listen, token_file: Some(token_file), is_public: false }
+    }
+
     /// Returns what `request` may see, or the error response if access is denied.
     pub fn grant(&self, request: &Request) -> Result<Grant, Reply> {
         if request.is_cross_site_embed() {

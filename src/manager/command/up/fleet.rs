@@ -79,8 +79,8 @@ pub(super) fn public_hosts_hint(fleet: &Fleet) -> Option<String> {
     let probes_here = fleet.agents.iter().any(FleetAgent::is_built_in);
     (probes_here && count < PUBLIC_HOSTS_MIN).then(|| {
         format!(
-            "\nTo tell failures of your internet line from those of a site, tcpmon needs {PUBLIC_HOSTS_MIN}\n\
-             public hosts at different providers, and has {count}. Add sites that you use:\n  {}\n",
+            "\nTo tell failures of your internet line from those of a website, tcpmon needs {PUBLIC_HOSTS_MIN}\n\
+             public hosts at different providers, and has {count}. Add websites that you use:\n  {}\n",
             hint::manager("add NAME=https://HOST")
         )
     })

@@ -5,6 +5,7 @@
 //! is already there, so the command can be repeated, also after an interruption.
 
 mod fleet;
+mod in_container;
 mod receiver;
 mod request;
 
@@ -25,6 +26,7 @@ use crate::model::config::{Fleet, KeyRule, TARGETS_MAX};
 use crate::net::listen;
 use crate::net::service_plan::ServicePlan;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
+use crate::sys::container;
 use crate::sys::files::zoneinfo::machine_zone;
 use crate::sys::service::Service;
 use request::Request;
@@ -50,6 +52,9 @@ pub(super) const PROGRAM: Program = Program {
 
 pub(super) fn command(args: &Args) -> Result<String, EarlyExit> {
     let mut request = Request::from_args(args)?;
+    if container::is_inside() {
+        return in_container::command(args, request);
+    }
     let service = Service::find("tcpmon-manager", &request.foreground_command())?;
     let path = Path::new(service.fixed_option("--config").unwrap_or(SERVICE_FLEET_FILE));
     let zone = machine_zone();
@@ -106,7 +111,7 @@ pub(super) fn command(args: &Args) -> Result<String, EarlyExit> {
 }
 
 fn page_url(bound: SocketAddr) -> String {
-    format!("http://{}/", listen::advertised_address(bound))
+    format!("http://{}/", listen::advertised_host(bound))
 }
 
 /// Makes alerts link to the shared page, unless they link elsewhere, and returns the lines that say
@@ -144,8 +149,11 @@ fn next_steps(editor: &FleetEditor<'_>, http: Option<SocketAddr>) -> Result<Stri
     let mut text = fleet::public_hosts_hint(&fleet).unwrap_or_default();
     text += "\nNext:\n";
     let is_local = http.is_none_or(|address| address.ip().is_loopback());
+    let is_new = fleet.targets.is_empty() || fleet::is_example(&fleet, fleet.zone.as_ref());
+    let lacks_zone = container::is_inside() && fleet.zone.is_none();
     for (is_missing, command, purpose) in [
-        (fleet::is_example(&fleet, fleet.zone.as_ref()), "up NAME=HOST", "monitor a device"),
+        (is_new, "up NAME=HOST", "monitor a device"),
+        (lacks_zone, "set --fleet zone=ZONE", "choose a time zone, such as Europe/Berlin"),
         (is_local && fleet.page.url.is_none(), "up --share", "open the page to your network"),
         (fleet.alerts.is_empty(), "up --alert URL", "get alerts"),
         (true, "status", "see what is up and down"),

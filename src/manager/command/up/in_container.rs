@@ -1,0 +1,63 @@
+//! `up` in a container, where it sets up the running manager. The container engine does the job of
+//! the service manager.
+
+use std::io::{self, IsTerminal};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use super::request::Request;
+use super::{fleet, next_steps, page_url, receiver, share_page};
+use crate::base::error::Error;
+use crate::manager::command::control_client::{self, TOKEN_FILE};
+use crate::manager::command::editor::FleetEditor;
+use crate::manager::command::{args, shared_page};
+use crate::manager::fleet_file;
+use crate::net::service_plan::create_token;
+use crate::sys::cli::{self, Args, EarlyExit};
+use crate::sys::service::wait_until;
+use crate::sys::{container, environment};
+
+/// How long to wait for the manager of a container that has only just started.
+const START_WAIT: Duration = Duration::from_secs(15);
+
+pub(super) fn command(args: &Args, mut request: Request) -> Result<String, EarlyExit> {
+    let data = args::data_dir(args)?;
+    let ask = |words: &[&str]| control_client::send_request_or_fail(&data, words);
+    wait_until(START_WAIT, &|| ask(&[TOKEN_FILE]).is_ok());
+    let has_token = !ask(&[TOKEN_FILE])?.is_empty();
+    container::remember_host()?;
+
+    let editor = FleetEditor::open(args)?;
+    let is_new = fleet_file::read(&editor.path)?.targets.is_empty();
+    if is_new && request.is_empty() && io::stdin().is_terminal() && io::stdout().is_terminal() {
+        request = Request::ask()?;
+    }
+    // Otherwise, the links in all alerts would lead nowhere.
+    if request.is_shared && container::host().is_none() {
+        let message = "--share needs the host's address in your network: repeat this command with \
+                       -e TCPMON_HOST=ADDRESS after exec";
+        return Err(Error::new(message).into());
+    }
+
+    let mut added = None;
+    if !request.targets.is_empty() {
+        added = editor.edit(|it| fleet::set_up(it, &request.targets, None))?.output;
+    }
+    if request.is_shared && !has_token {
+        create_token(&data)?;
+    }
+    let http: Option<SocketAddr> = ask(&[shared_page::REQUEST])?.parse().ok();
+
+    cli::print(&fleet::describe(&editor, added.as_ref())?);
+    match http {
+        Some(address) if request.is_shared => {
+            cli::print(&share_page(&editor, address, Some(ask(&[TOKEN_FILE])?.as_ref()))?);
+        }
+        Some(address) => cli::print(&format!("status page: {}\n", page_url(address))),
+        None => {}
+    }
+    if let Some(webhook) = &request.webhook {
+        cli::print(&receiver::add_and_test(&editor, webhook, &environment::variable)?);
+    }
+    Ok(next_steps(&editor, http)?)
+}
