@@ -17,7 +17,9 @@ use tempfile::TempDir;
 use super::support::{Finished, Running, Sink, own_loopback, program, run};
 
 /// Commands that need a network, root or a long time. The scripts in `tests/suites` run such ones.
-const NOT_RUN: [&str; 5] = [
+const NOT_RUN: [&str; 7] = [
+    "docker ",
+    "TCPMON_INVITATION=",
     "make ",
     "curl ",
     "tcpmon-agent up",
