@@ -192,7 +192,7 @@ fn describe_url(name: &Name, path: &str, receiver: &Receiver, page_url: Option<S
         }
         Receiver::DisconnectedAgent(agent) => format!(
             "{name}: end the job with curl -fsS http://ADDRESS{path}/$? \
-             (ADDRESS is the --http of agent {agent}, which is not connected)"
+             (ADDRESS is the --http of agent {agent}, with which there is no contact)"
         ),
     }
 }
