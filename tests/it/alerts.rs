@@ -115,7 +115,9 @@ fn the_status_of_a_target_says_who_heard_what_last() {
     noted(&site, 1);
     assert_eq!(heard("db"), ["ops down"]);
     let narrow = site.reading(&["status", "db", "--columns", "50"]);
-    assert!(narrow.contains(&format!("connect to {}: refused\n", db.addr)), "{narrow}");
+    assert!(narrow.lines().all(|line| line.len() <= 50), "{narrow}");
+    let words = narrow.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(words.contains(&format!("connect to {}: refused", db.addr)), "{narrow}");
     db.back();
     noted(&site, 2);
     manager.kill();
