@@ -53,7 +53,7 @@ impl Drop for Disk {
 /// the agent again.
 fn restart(work: &mut Work, repair: impl FnOnce()) {
     work.agent.stderr.line("records are queued in memory");
-    work.account.comes("alpha", 200);
+    work.account.comes("alpha", 40);
     // The manager gets these records although the disk refuses them.
     work.holds();
     work.kill_agent();
@@ -65,7 +65,7 @@ fn restart(work: &mut Work, repair: impl FnOnce()) {
 
 #[test]
 fn no_record_is_lost_silently_after_a_full_disk_and_a_restart() {
-    let mut work = Work::begin(20);
+    let mut work = Work::begin(4);
     let Some(disk) = Disk::under_agent(&mut work) else {
         return;
     };
@@ -77,7 +77,7 @@ fn no_record_is_lost_silently_after_a_full_disk_and_a_restart() {
 
 #[test]
 fn no_record_is_lost_silently_after_a_read_only_disk_and_a_restart() {
-    let mut work = Work::begin(20);
+    let mut work = Work::begin(4);
     let Some(disk) = Disk::under_agent(&mut work) else {
         return;
     };

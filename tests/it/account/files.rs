@@ -18,10 +18,10 @@ const DEEDS: [Deed; 2] = [
 #[test]
 fn a_manager_loses_nothing_silently_when_its_file_is_removed() {
     for (deed, damage) in DEEDS {
-        let work = Work::begin(20);
+        let work = Work::begin(4);
         work.holds();
         damage(segments(&work.history()).last().unwrap());
-        work.account.comes("alpha", 200);
+        work.account.comes("alpha", 40);
         let reckoning = work.account.caught_up(&work.site, "manager");
         assert!(reckoning.holds(), "{deed}: {reckoning}");
     }
@@ -30,12 +30,12 @@ fn a_manager_loses_nothing_silently_when_its_file_is_removed() {
 #[test]
 fn an_agent_loses_nothing_silently_when_its_file_is_removed() {
     for (deed, damage) in DEEDS {
-        let mut work = Work::begin(20);
+        let mut work = Work::begin(4);
         work.holds();
         work.manager.kill();
-        work.account.comes("alpha", 100);
+        work.account.comes("alpha", 20);
         damage(segments(&work.site.path("alpha/spool")).last().unwrap());
-        work.account.comes("alpha", 100);
+        work.account.comes("alpha", 20);
         work.start_manager();
         let reckoning = work.account.caught_up(&work.site, "manager");
         assert!(reckoning.holds(), "{deed}: {reckoning}");

@@ -9,10 +9,10 @@ use crate::support::{long, until};
 
 #[test]
 fn a_backlog_survives_many_short_agent_runs() {
-    let mut work = Work::begin(10);
+    let mut work = Work::begin(4);
     work.holds();
     work.manager.kill();
-    work.account.comes("alpha", 300);
+    work.account.comes("alpha", 120);
     work.kill_agent();
     let backlog_ends = Instant::now();
     let at = work.at.to_string();

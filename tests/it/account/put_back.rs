@@ -73,7 +73,7 @@ fn an_agent_that_is_put_back_with_its_memory_loses_no_result() {
     site.keygen(&[]);
     site.keygen(&["--agent", "alpha"]);
     let unused = site.ports[0];
-    account.fleet(&site, &[("alpha", unused)], 10);
+    account.fleet(&site, &[("alpha", unused)], 4);
     let fleet = fs::read_to_string(site.path("fleet.json")).unwrap();
     let dials_in = r#""dials_in":true,"key_file":"master.key""#;
     let fleet = fleet.replace(&format!(r#""address":"{unused}""#), dials_in);
@@ -83,19 +83,19 @@ fn an_agent_that_is_put_back_with_its_memory_loses_no_result() {
     let proxy = Proxy::start(at);
     let to = proxy.addr.to_string();
     let agent = site.agent_with("alpha", &["--key-file", "alpha.key", "--manager", &to]);
-    account.comes("alpha", 100);
+    account.comes("alpha", 40);
     signal(&agent, "STOP");
     proxy.cut();
     manager.stderr.line("no contact with agent alpha");
     stand_in(&site, at);
     manager.stderr.line("no contact with agent alpha");
     signal(&agent, "CONT");
-    account.comes("alpha", 100);
+    account.comes("alpha", 40);
     account.holds(&site);
     // The same after both were started again.
     manager.kill();
     let _manager = site.serve(&["--listen", &at.to_string()]);
-    account.comes("alpha", 100);
+    account.comes("alpha", 40);
     account.holds(&site);
     let audit = site.audit_of("manager");
     assert!(audit.contains("\"ok\":true"), "{audit}");

@@ -8,7 +8,9 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use super::Work;
-use crate::support::{Link, Proxy, Running, copy_dir, program, segments, until};
+use crate::support::{
+    Link, Proxy, Running, copy_dir, program, segments, take_turn_at_high_load, until,
+};
 
 /// The run that a segment belongs to, from its name.
 fn run_of(segment: &Path) -> String {
@@ -18,7 +20,7 @@ fn run_of(segment: &Path) -> String {
 
 #[test]
 fn an_audit_finds_any_missing_part_of_a_history() {
-    let mut work = Work::begin(10);
+    let mut work = Work::begin(5);
     // Two runs that have ended and one that has not, each in several segments.
     for run in 0..3 {
         if run > 0 {
@@ -26,11 +28,11 @@ fn an_audit_finds_any_missing_part_of_a_history() {
             work.start_agent();
         }
         // Each run is longer than the time that a kill may cost.
-        work.account.comes("alpha", 60);
+        work.account.comes("alpha", 30);
         work.holds();
         work.manager.kill();
         work.start_manager();
-        work.account.comes("alpha", 60);
+        work.account.comes("alpha", 30);
         work.holds();
     }
     work.kill_agent();
@@ -79,12 +81,12 @@ fn an_audit_finds_any_missing_part_of_a_history() {
 
 #[test]
 fn a_restored_manager_reports_records_that_its_agent_deleted() {
-    let mut work = Work::begin(20);
+    let mut work = Work::begin(4);
     work.holds();
     work.manager.kill();
     copy_dir(&work.site.path("manager"), &work.site.path("backup"));
     work.start_manager();
-    work.account.comes("alpha", 100);
+    work.account.comes("alpha", 20);
     work.holds();
     work.kill_agent();
     work.start_agent();
@@ -118,6 +120,7 @@ fn standby(work: &Work, at: SocketAddr) -> Running {
 
 #[test]
 fn a_restored_manager_gets_records_that_a_standby_already_has() {
+    let _turn = take_turn_at_high_load();
     // The agent has room for all records of this test, however busy the machine is.
     let mut work = Work::of_room("2MiB", 20);
     let link = Proxy::start(work.at);

@@ -29,7 +29,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::atomic::{AtomicU8, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 pub use account::Account;
@@ -82,6 +82,16 @@ pub fn is_long() -> bool {
 /// `long` in the suite `torture`, else `short`.
 pub fn long<T>(long: T, short: T) -> T {
     if is_long() { long } else { short }
+}
+
+/// Waits until no other test needs hundreds of probes a second, and keeps it so until the guard is
+/// dropped.
+///
+/// Agents probe at their own pace, on many threads. Several busy ones on a slow machine would leave
+/// their managers too little time ever to catch up.
+pub fn take_turn_at_high_load() -> MutexGuard<'static, ()> {
+    static TURN: Mutex<()> = Mutex::new(());
+    TURN.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Builds a command for one of the three programs, isolated from the user's environment.

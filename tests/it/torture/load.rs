@@ -10,7 +10,9 @@ use tcpmon::model::record::{Body, Record};
 use tcpmon::net::link::protocol::Message;
 
 use super::{setting, wait_until};
-use crate::support::{Peer, Running, Site, is_long, long, own_loopback, program, until};
+use crate::support::{
+    Peer, Running, Site, is_long, long, own_loopback, program, take_turn_at_high_load, until,
+};
 
 /// What is stored of a target: results, and skipped ticks.
 #[derive(Debug, Default, Clone, Copy)]
@@ -86,20 +88,22 @@ fn silent_targets_cause_almost_no_skipped_ticks() {
 
 #[test]
 fn a_manager_that_does_not_read_does_not_delay_others() {
+    let _turn = take_turn_at_high_load();
     let site = Site::new(20);
     let (mut agent, at) = site.agent("alpha", "127.0.0.1:0");
     // This manager resumes and sends beats, but neither reads nor acknowledges.
     let mut idle = Peer::greet(at, 7, 7);
-    site.fleet(&[("alpha", at)], 200, "100ms");
+    let targets = long(200, 30);
+    site.fleet(&[("alpha", at)], targets, "100ms");
     let _manager = site.serve(&[]);
-    for _ in 0..4 {
-        site.grows("alpha", 600);
+    while site.results("alpha") < 2400 {
+        site.grows("alpha", 1);
         idle.say(&Message::Beat { at: Wall(0), status: None });
     }
     assert!(agent.alive());
     assert!(!agent.stderr.seen().contains("manager m7 from"));
     // With fewer new records, the other manager soon has all of them.
-    site.fleet(&[("alpha", at)], 200, "10s");
+    site.fleet(&[("alpha", at)], targets, "10s");
     site.audited();
     // Of 2,400 records the agent has sent `idle` only as many as may be unacknowledged. So when
     // `idle` reads at last, a beat comes after those few, and not after the whole backlog.

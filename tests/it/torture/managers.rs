@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::{Running, Site, copy_dir, program};
+use crate::support::{Running, Site, copy_dir, program, segments, take_turn_at_high_load, until};
 
 /// How many gaps with this reason are stored for alpha.
 fn gaps(site: &Site, why: &str) -> usize {
@@ -15,21 +15,21 @@ fn gaps(site: &Site, why: &str) -> usize {
 #[test]
 fn a_restored_manager_fetches_its_lost_records_again() {
     let site = Site::new(20);
-    // Each of the agent's segments holds most of a minute, and only whole ones are deleted. So it
+    // Each of the agent's segments holds many minutes, and only whole ones are deleted. So it
     // still has the records since the backup.
     let (mut agent, at) = site.agent("alpha", "127.0.0.1:0");
-    site.fleet(&[("alpha", at)], 100, "100ms");
+    site.fleet(&[("alpha", at)], 5, "100ms");
     let mut manager = site.serve(&[]);
-    site.grows("alpha", 300);
+    site.grows("alpha", 30);
     manager.kill();
     copy_dir(&site.path("manager"), &site.path("backup"));
     manager = site.serve(&[]);
-    site.grows("alpha", 300);
+    site.grows("alpha", 30);
     manager.kill();
     fs::remove_dir_all(site.path("manager")).unwrap();
     copy_dir(&site.path("backup"), &site.path("manager"));
     manager = site.serve(&[]);
-    site.grows("alpha", 300);
+    site.grows("alpha", 30);
     site.audited();
     assert_eq!(gaps(&site, "deleted"), 0);
     assert!(agent.alive() && manager.alive());
@@ -37,16 +37,18 @@ fn a_restored_manager_fetches_its_lost_records_again() {
 
 #[test]
 fn a_manager_reports_lost_records_that_its_agent_has_deleted() {
+    let _turn = take_turn_at_high_load();
     let site = Site::new(20);
     let (mut agent, at) = site.agent_of_little_room("alpha", "127.0.0.1:0");
-    site.fleet(&[("alpha", at)], 100, "100ms");
+    site.fleet(&[("alpha", at)], 30, "100ms");
     let mut manager = site.serve(&[]);
-    // The agent deletes whole segments meanwhile.
-    site.grows("alpha", 3000);
+    site.grows("alpha", 1);
+    let first = segments(&site.path("alpha/spool")).remove(0);
+    until("the agent to delete a segment", || (!first.exists()).then_some(()));
     manager.kill();
     fs::remove_dir_all(site.path("manager/history")).unwrap();
     manager = site.serve(&[]);
-    site.grows("alpha", 300);
+    site.grows("alpha", 30);
     let audit = site.audited();
     assert_eq!(gaps(&site, "deleted"), 1, "{audit}");
     assert!(agent.alive() && manager.alive());

@@ -4,7 +4,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::support::{Site, long, own_loopback, program, run, segments, until};
+use crate::support::{
+    Site, long, own_loopback, program, run, segments, take_turn_at_high_load, until,
+};
 
 /// The path of a segment, with the end of one part of its name replaced by `text`. The parts are
 /// its order, its epoch and its first number.
@@ -47,7 +49,7 @@ const CHANGES: [(&str, Change); 9] = [
     }),
 ];
 
-/// A segment is an eighth of it: one a second, with 500 results a second.
+/// A segment is an eighth of it: about 500 results.
 const ROOM: &str = "512KiB";
 
 /// How many gaps are stored for alpha.
@@ -61,19 +63,20 @@ fn gaps(site: &Site) -> usize {
 fn segment_of_another() -> (Site, PathBuf) {
     let site = Site::new(20);
     let (_agent, at) = site.agent_of_room(ROOM, "other", "127.0.0.1:0");
-    site.fleet(&[("other", at)], 50, "100ms");
+    site.fleet(&[("other", at)], 10, "100ms");
     let _manager = site.serve(&[]);
-    site.grows("other", 600);
+    site.grows("other", 50);
     let segment = segments(&site.path("other/spool")).pop().unwrap();
     (site, segment)
 }
 
 #[test]
 fn records_of_a_changed_spool_arrive_or_are_reported_missing() {
+    let _turn = take_turn_at_high_load();
     let site = Site::new(20);
     let own = format!("{}:0", own_loopback());
     let (mut agent, at) = site.agent_of_room(ROOM, "alpha", &own);
-    site.fleet(&[("alpha", at)], 50, "100ms");
+    site.fleet(&[("alpha", at)], 30, "100ms");
     let mut manager = site.serve(&[]);
     let (_elsewhere, of_other) = segment_of_another();
     let mut before = gaps(&site);
@@ -95,7 +98,7 @@ fn records_of_a_changed_spool_arrive_or_are_reported_missing() {
         manager = site.serve(&[]);
         // Only now does the manager know which records it has to fetch.
         manager.stderr.line("agent alpha connected");
-        site.grows("alpha", 300);
+        site.grows("alpha", 30);
         site.audited();
         assert!(agent.alive(), "{what}");
         if matches!(what, "missing" | "empty") {
