@@ -234,7 +234,8 @@ mod tests {
             let began = clock::mono();
             assert_eq!(outcome_text(shell(&large, script, &[], timeout)), expected, "{script}");
             let took = clock::mono().since(began);
-            assert!(took < LONG / 2, "{script} took {took:?}");
+            // Waiting for the long timeout, or for `sleep 60`, would take at least this long.
+            assert!(took < LONG, "{script} took {took:?}");
         }
     }
 
@@ -275,9 +276,10 @@ mod tests {
             ),
             ("#!/bin/sh\r\nexit 0\r\n", needed),
         ] {
-            std::fs::write(&path, text).unwrap();
-            let mode = std::os::unix::fs::PermissionsExt::from_mode(0o755);
-            std::fs::set_permissions(&path, mode).unwrap();
+            // If this process wrote the file, a child of another test could inherit the descriptor
+            // for a moment, and a file that is open for writing can't be executed.
+            let write = r#"printf %s "$1" >"$2" && chmod 755 "$2""#;
+            shell(&example(), write, &[text, path.to_str().unwrap()], LONG).unwrap();
             let outcome = run(&["./notify.sh".to_string()], &example(), LONG, dir.path());
             assert_eq!(outcome_text(outcome), format!("run ./notify.sh: {expected}"));
         }

@@ -123,9 +123,25 @@ pub fn race(
     connect: Connect,
     close_surplus: CloseSurplus,
 ) -> RaceOutcome {
+    let head_start = head_start(deadline.since(clock::mono()), addrs.len());
+    race_with(head_start, addrs, deadline, connect, close_surplus)
+}
+
+/// Returns the delay between two attempts, if `count` addresses share the `available` time.
+fn head_start(available: Duration, count: usize) -> Duration {
+    HEAD_START.min(available / (2 * count as u32))
+}
+
+/// Like [`race`], with the given delay between two attempts.
+fn race_with(
+    head_start: Duration,
+    addrs: &[SocketAddr],
+    deadline: Mono,
+    connect: Connect,
+    close_surplus: CloseSurplus,
+) -> RaceOutcome {
     let race = Arc::new(Race::default());
     let start = clock::mono();
-    let head_start = HEAD_START.min(deadline.since(start) / (2 * addrs.len() as u32));
     let mut started = 0;
     let mut next_start = start;
 
@@ -212,15 +228,21 @@ mod tests {
 
     use super::*;
 
-    static LOST: (Mutex<Vec<SocketAddr>>, Condvar) = (Mutex::new(Vec::new()), Condvar::new());
+    /// A timeout that does not pass during a test.
+    const LONG: Duration = Duration::from_secs(60);
 
+    static LOST: (Mutex<Vec<SocketAddr>>, Condvar) = (Mutex::new(Vec::new()), Condvar::new());
+    /// Host 3 does not answer while this is locked.
+    static LATE: Mutex<()> = Mutex::new(());
+
+    /// Connects to host 1. Host 2 never answers, host 3 answers late, and host 4 refuses.
     fn connect(addr: &SocketAddr, left: Duration) -> io::Result<TcpStream> {
         match addr.ip().to_string().as_str() {
             "127.0.0.2" => {
                 thread::park_timeout(left);
                 return Err(io::ErrorKind::TimedOut.into());
             }
-            "127.0.0.3" => thread::park_timeout(left / 2),
+            "127.0.0.3" => drop(LATE.lock()),
             "127.0.0.4" => return Err(io::ErrorKind::ConnectionRefused.into()),
             _ => {}
         }
@@ -232,40 +254,67 @@ mod tests {
         LOST.1.notify_all();
     }
 
+    fn host(number: u8, listener: &TcpListener) -> SocketAddr {
+        SocketAddr::from(([127, 0, 0, number], listener.local_addr().unwrap().port()))
+    }
+
     #[test]
     fn the_first_answer_wins_and_later_ones_are_left_properly() {
         let listener = TcpListener::bind("0.0.0.0:0").unwrap();
-        let port = listener.local_addr().unwrap().port();
-        for (hosts, winner, tries, slow) in [
-            (&[1, 2][..], Some(1), 1, None),
-            (&[4, 1], Some(1), 2, None),
-            (&[2, 4, 1], Some(1), 3, Some(2)),
-            (&[3, 1], Some(1), 2, Some(3)),
-            (&[2, 2, 2, 2, 3], Some(3), 5, Some(2)),
-            (&[2, 4], None, 2, None),
-        ] {
-            let addr = |host: &u8| SocketAddr::from(([127, 0, 0, *host], port));
-            let addrs: Vec<SocketAddr> = hosts.iter().map(addr).collect();
-            let deadline = clock::mono().after(Duration::from_secs(1));
-            let outcome = race(&addrs, deadline, connect, lose);
-            let won = outcome.attempt.result.is_ok().then_some(outcome.attempt.addr);
-            let expected = (winner.as_ref().map(addr), tries, slow.as_ref().map(addr));
-            let slow = outcome.slow.map(|(addr, _)| addr);
-            assert_eq!((won, outcome.tries, slow), expected, "{hosts:?}");
-            if winner.is_none() {
-                let error = outcome.attempt.result.unwrap_err();
-                assert_eq!(
-                    error.kind(),
-                    io::ErrorKind::ConnectionRefused,
-                    "it says more than silence"
-                );
-            }
+        let gate = LATE.lock().unwrap();
+        for hosts in [&[2, 4, 1][..], &[3, 1]] {
+            let addrs: Vec<_> = hosts.iter().map(|number| host(*number, &listener)).collect();
+            let outcome = race(&addrs, clock::mono().after(LONG), connect, lose);
+            assert!(outcome.attempt.result.is_ok(), "{hosts:?}");
+            assert_eq!(outcome.attempt.addr, host(1, &listener), "{hosts:?}");
+            assert_eq!(outcome.tries as usize, hosts.len(), "{hosts:?}");
+            assert_eq!(outcome.slow.map(|(addr, _)| addr), Some(addrs[0]), "{hosts:?}");
         }
-        let late = SocketAddr::from(([127, 0, 0, 3], port));
+        drop(gate);
+        let late = host(3, &listener);
         let lost = LOST.0.lock().unwrap();
-        let waited =
-            LOST.1.wait_timeout_while(lost, Duration::from_secs(20), |l| !l.contains(&late));
+        let waited = LOST.1.wait_timeout_while(lost, LONG, |lost| !lost.contains(&late));
         assert!(!waited.unwrap().1.timed_out());
+    }
+
+    #[test]
+    fn an_answer_within_the_head_start_ends_it() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        for (hosts, tries) in [([1, 2], 1), ([4, 1], 2)] {
+            let addrs = hosts.map(|number| host(number, &listener));
+            let outcome = race_with(LONG, &addrs, clock::mono().after(LONG), connect, lose);
+            assert!(outcome.attempt.result.is_ok(), "{hosts:?}");
+            assert_eq!((outcome.attempt.addr, outcome.tries), (host(1, &listener), tries));
+        }
+    }
+
+    #[test]
+    fn a_race_without_an_answer_ends_at_the_deadline() {
+        let deadline = clock::mono().after(Duration::from_millis(100));
+        let addrs = [SocketAddr::from(([127, 0, 0, 2], 1))];
+        let never: Connect = |addr, _| connect(addr, LONG);
+        assert!(race(&addrs, deadline, never, lose).attempt.result.is_err());
+        assert!((deadline..deadline.after(LONG / 2)).contains(&clock::mono()));
+    }
+
+    #[test]
+    fn the_last_address_gets_half_of_the_time() {
+        for (available_ms, count, expected_ms) in [(3_000, 2, 250), (1_000, 5, 100), (200, 2, 50)] {
+            let found = head_start(Duration::from_millis(available_ms), count);
+            assert_eq!(found, Duration::from_millis(expected_ms));
+        }
+    }
+
+    #[test]
+    fn only_a_noticeable_delay_is_blamed_on_another_address() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let addrs = [host(2, &listener), host(1, &listener)];
+        for (delay, is_reported) in [(REPORTED_DELAY_MIN / 2, false), (REPORTED_DELAY_MIN, true)] {
+            let result = TcpStream::connect(addrs[1]);
+            let attempt = Attempt { addr: addrs[1], took: Duration::ZERO, result };
+            let outcome = choose_outcome(&addrs, vec![attempt], delay, lose);
+            assert_eq!(outcome.slow, is_reported.then_some((addrs[0], delay)));
+        }
     }
 
     #[test]

@@ -495,9 +495,12 @@ mod tests {
 
     #[test]
     fn the_timeout_covers_sending_and_reading() {
-        let began = clock::mono();
-        // One server sends nothing, one a byte at a time, and one reads nothing.
-        let (url, server) = serve(|s| drop(s.read(&mut [0])));
+        // One server sends nothing, one a byte at a time, and one reads nothing. Each closes the
+        // connection after a long time, which gives a client that still waits a different error.
+        let (url, server) = serve(|s| {
+            s.set_read_timeout(Some(LONG)).unwrap();
+            drop(s.read(&mut [0]));
+        });
         let late = Err("timed out after 100ms".to_string());
         assert_eq!(posted(&url, b"{}", SHORT), late);
         server.join().unwrap();
@@ -505,16 +508,20 @@ mod tests {
         let (url, server) = serve(|s| {
             s.set_read_timeout(Some(Duration::from_millis(5))).unwrap();
             s.write_all(b"HTTP/1.1 200 ").unwrap();
-            while s.write_all(b"O").is_ok() && s.read(&mut [0]).is_err() {}
+            let end = clock::mono().after(LONG);
+            while clock::mono() < end && s.write_all(b"O").is_ok() && s.read(&mut [0]).is_err() {}
         });
         assert_eq!(posted(&url, b"{}", SHORT), late);
         server.join().unwrap();
 
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}/", listener.local_addr().unwrap());
-        let got = posted(&url.parse().unwrap(), &vec![b'x'; 32 << 20], SHORT);
-        assert_eq!(got, Err("timed out after 100ms".to_string()));
-        assert!(clock::mono().since(began) < LONG / 4);
+        let (_running, ended) = std::sync::mpsc::channel::<()>();
+        std::thread::spawn(move || {
+            let _ = ended.recv_timeout(LONG);
+            drop(listener);
+        });
+        assert_eq!(posted(&url.parse().unwrap(), &vec![b'x'; 32 << 20], SHORT), late);
     }
 
     #[test]

@@ -425,7 +425,7 @@ mod tests {
         Target::new(
             "t".parse().unwrap(),
             format!("127.0.0.1:{port}").parse().unwrap(),
-            ProbeSettings::every(Duration::from_secs(10), Duration::from_secs(3)),
+            ProbeSettings::every(Duration::from_secs(60), Duration::from_secs(60)),
         )
     }
 
@@ -569,6 +569,7 @@ mod tests {
         let mut target = target(listener.local_addr().unwrap().port());
         target.retries = 1;
         drop(listener);
+        let began = clock::mono();
         let (sample, visit) = probe_tcp(
             &Resolver::default(),
             &AddressFilter::default(),
@@ -581,6 +582,7 @@ mod tests {
         assert!(visit.is_none());
         // The time does not include the pause between the two tries.
         assert_eq!(sample.tries, 2);
-        assert!(sample.us < micros(RETRY_PAUSE), "{}", sample.us);
+        let took_us = micros(clock::mono().since(began));
+        assert!(sample.us + micros(RETRY_PAUSE) <= took_us, "{} of {took_us} µs", sample.us);
     }
 }
