@@ -80,9 +80,9 @@ fn a_manager_with_a_wrong_key_gets_no_session() {
         assert_eq!(times(agent, "configuration"), 0);
     }
     for (name, ..) in MISMATCHES {
-        manager.stderr.has_times(&format!("agent {name} "), 1);
+        manager.stderr.has_times(&format!("agent {name}:"), 1);
         let log = manager.stderr.seen();
-        let of_agent = |line: &&str| line.contains(&format!("agent {name} "));
+        let of_agent = |line: &&str| line.contains(&format!("agent {name}:"));
         let lines: Vec<&str> = log.lines().filter(of_agent).collect();
         assert_eq!(lines.len(), 1, "{log}");
         assert!(lines[0].ends_with("refused: authentication failed"), "{log}");
