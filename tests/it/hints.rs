@@ -7,7 +7,9 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use super::support::{Finished, Running, Site, get_with, program, run, run_with};
+use super::support::{
+    Finished, Running, Site, get_with, own_loopback, program, run, run_with, until,
+};
 
 const PATH: &str = "/usr/bin:/bin";
 
@@ -143,4 +145,37 @@ fn the_commands_that_start_and_add_an_agent_keep_its_directory_and_address() {
     let mut menu = Running::start(&mut manager(&site, &[]));
     menu.send(advice.rsplit_once(": ").unwrap().1);
     agent.stderr.line("applied: 1 target");
+}
+
+#[test]
+fn the_commands_on_the_page_and_in_status_reach_the_running_manager() {
+    let site = Site::new(1);
+    // This agent never runs.
+    let agent = format!(r#"{{"name":"attic","address":"{}:9"}}"#, own_loopback());
+    let fleet = format!(r#"{{"agents":[{agent}],"targets":["web {}"]}}"#, site.ports[0]);
+    fs::write(dir(&site).join("fleet.json"), fleet).unwrap();
+    let mut served = Running::start(&mut manager(&site, &["serve", "--http", "127.0.0.1:0"]));
+    let http = served.stdout.line("http on ")["http on ".len()..].parse().unwrap();
+
+    let page = get_with(http, "/", &[]).body.replace("&#39;", "'");
+    let command = |word: &str| {
+        let mut commands = page.split("<code>").filter_map(|rest| rest.split_once("</code>"));
+        commands.find(|(command, _)| command.contains(word)).expect(&page).0.to_string()
+    };
+    let add = command(" add ").replace("NAME=HOST:PORT", &format!("tv={}", site.ports[0]));
+    run(&mut shell(&site, &add)).code(0);
+    run(&mut manager(&site, &["status", "tv"])).code(0);
+    let webhook = format!("http://{}:9/topic", own_loopback());
+    run(&mut shell(&site, &command(" set ").replace("URL", &webhook))).code(0);
+    run(&mut manager(&site, &["status"])).code(0).stdout_has(
+        "
+phone ",
+    );
+
+    run(&mut manager(&site, &["status", "attic"])).code(0).stdout_has("attic: no contact");
+    let status = until("the hint", || {
+        Some(run(&mut manager(&site, &["status"]))).filter(|it| it.stdout.contains("too, run: "))
+    });
+    run(&mut shell(&site, &hint(&status, "too, run: "))).code(0);
+    served.stderr.line("agent local connected");
 }

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::base::error::{Error, Result};
+use crate::base::hint;
 use crate::base::text::table::fitted_table;
 use crate::base::text::{display_width, escape, format_list, wrap_sentences};
 use crate::base::time_zone::Zone;
@@ -201,8 +202,9 @@ pub(crate) fn local_probing_hint(core: &Core, agents: &[AgentStatus]) -> Option<
         return None;
     }
     Some(format!(
-        "no agent is connected; to probe from this host too, set \"local\": true in {}",
-        core.fleet_path()?.display()
+        "there is no contact with any agent, so check that they run; to probe from this host too, \
+         run: {}",
+        hint::manager("set --fleet local=true")
     ))
 }
 
@@ -224,7 +226,7 @@ fn load_failure_notice(core: &Core) -> Option<String> {
 }
 
 /// Returns the details of the target whose name or address is `selector`, or of the site
-/// `agent:NAME`. Any other `selector` is taken as a pattern that filters the status tables.
+/// `agent:NAME` or `NAME`. Any other `selector` is taken as a pattern that filters the status tables.
 fn selected_status(
     core: &Core,
     mut snapshot: Snapshot,
@@ -237,7 +239,8 @@ fn selected_status(
         }
     }
 
-    if let Some(name) = selector.strip_prefix(AGENT) {
+    let is_agent = snapshot.agents.iter().any(|agent| agent.name.as_str() == selector);
+    if let Some(name) = selector.strip_prefix(AGENT).or(is_agent.then_some(selector)) {
         return site_status(core, &snapshot, name, columns);
     }
 

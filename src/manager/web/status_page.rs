@@ -12,6 +12,7 @@ use super::components::{
 use super::page::Page;
 use super::query::Query;
 use super::{ListedTarget, View, events, sites};
+use crate::base::hint;
 use crate::base::html::{Html, ToHtml, element, html};
 use crate::base::text::{format_list, truncate};
 use crate::base::units::pluralize;
@@ -51,8 +52,7 @@ const DOWN_NAMES_MAX: usize = 3;
 const OTHER_NAMES_MAX: usize = 12;
 const AGENTS_MAX: usize = 40;
 pub const HOUR: Duration = Duration::from_secs(3600);
-/// A hint on how to set up alerts, shown if the fleet has none.
-const ALERTS_HINT: &str = "<dt>Alerts</dt><dd><code>tcpmon-manager set alert:phone webhook=https://ntfy.sh/TOPIC body=ntfy</code></dd>";
+const ADD_COMMAND: &str = "add NAME=HOST:PORT";
 
 /// A target on the current page.
 struct TargetRow<'v> {
@@ -85,8 +85,7 @@ pub fn render(view: &View, query: &Query) -> Page {
     if let Some(operator) = &view.operator {
         // Suggest the next setup steps while the installation is new.
         if table.age < HOUR && view.agents.len() < 2 {
-            let notify = if operator.fleet.alerts.is_empty() { ALERTS_HINT } else { "" };
-            page.html += html!(include_str!("next.html"), notify = Html::literal(notify));
+            page.html += next_steps(operator.fleet.alerts.is_empty());
         }
         let content = agent_list(view, &sites) + failing_receivers(&operator.receivers());
         page.add_live_element("a", "q", "section", &[("div", content)]);
@@ -103,6 +102,21 @@ pub fn render(view: &View, query: &Query) -> Page {
     let children = [("h2", html!("Recent events")), ("section", events)];
     page.add_live_element("e", "q", "section", &children);
     page
+}
+
+/// Formats the commands that continue the setup of a new installation.
+fn next_steps(needs_receiver: bool) -> Html {
+    let mut notify = Html::default();
+    if needs_receiver {
+        let command = hint::manager("set alert:phone webhook=URL body=ntfy");
+        notify = html!("<dt>Alerts through ntfy</dt><dd><code>{}</code></dd>", command);
+    }
+    html!(
+        include_str!("next.html"),
+        add = hint::manager(ADD_COMMAND),
+        invite = hint::manager("invite attic"),
+        notify = notify
+    )
 }
 
 /// Returns whether a target needs attention: its state is not up, its certificate is due for
@@ -327,7 +341,12 @@ fn from_locations(view: &View) -> String {
 fn summary(table: &Table<'_>, total: &UptimeSummary) -> Html {
     let view = table.view;
     let text = if view.targets.is_empty() {
-        html!("Add a target: <code>tcpmon-manager add NAME=HOST:PORT</code>")
+        // The complete command names the manager's files, which only the operator may see.
+        let command = match view.operator {
+            Some(_) => hint::manager(ADD_COMMAND),
+            None => format!("tcpmon-manager {ADD_COMMAND}"),
+        };
+        html!("Add a target: <code>{}</code>", command)
     } else if table.has_short_history() {
         html!("Watching for {}{}.", format_elapsed_coarse(table.age), from_locations(view))
     } else {
