@@ -233,7 +233,7 @@ mod tests {
         ];
         assert_eq!(
             draw(&mixed),
-            "<svg role=\"img\" aria-label=\"2 days with failures, 1 without results\">\
+            "<svg role=\"img\" aria-label=\"2 days with failures, 1 with no data\">\
              <path class=\"d\" d=\"M356 10h4\"/><path class=\"m\" d=\"M352 10h4\"/>\
              <path class=\"p\" d=\"M344 10h4\"/><path class=\"u\" d=\"M348 10h4\"/>\
              <path class=\"x\" d=\"M340 10h4\"/></svg>"

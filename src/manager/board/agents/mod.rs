@@ -449,7 +449,10 @@ mod tests {
         assert_eq!(announce(&rows, true, 0), (Some(Condition::Fine), None));
         assert_eq!(announce(&rows, false, 5), (Some(Condition::Away), None));
         assert_eq!(announce(&rows, true, 100), (None, None));
-        assert_eq!(announce(&rows, false, 105), (None, Some("agent a away again: closed".into())));
+        assert_eq!(
+            announce(&rows, false, 105),
+            (None, Some("no contact with agent a again: closed".into()))
+        );
         rows.mark_reported(RowNo(0), Some(at(110)));
         assert_eq!(announce(&rows, true, 110), (Some(Condition::Fine), None));
     }
