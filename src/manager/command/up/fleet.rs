@@ -139,10 +139,10 @@ mod tests {
         let edited = INSTALLED.replace("10s", "20s");
         let commented = INSTALLED.replacen('{', r#"{"comment": "mine","#, 1);
         for (file, runs, expected) in [
-            (INSTALLED, &["nas=10.0.0.7:445"][..], "CET-1 nas"),
-            (INSTALLED, &[""], "CET-1 ssh"),
-            (INSTALLED, &["", "nas=10.0.0.7:445", "nas=10.0.0.7:445 tv=tv"], "CET-1 nas tv"),
-            (INSTALLED, &["ssh=10.0.0.7:22"], "CET-1 ssh"),
+            (INSTALLED, &["nas=10.0.0.7:445"][..], "<+01>-1 nas"),
+            (INSTALLED, &[""], "<+01>-1 ssh"),
+            (INSTALLED, &["", "nas=10.0.0.7:445", "nas=10.0.0.7:445 tv=tv"], "<+01>-1 nas tv"),
+            (INSTALLED, &["ssh=10.0.0.7:22"], "<+01>-1 ssh"),
             (&edited, &["nas=10.0.0.7:445"], "- ssh nas"),
             (&commented, &["nas=10.0.0.7:445"], "- ssh nas"),
         ] {
