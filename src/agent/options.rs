@@ -33,7 +33,8 @@ const FLUSH_MAX: Duration = Duration::from_secs(10);
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-agent",
-    about: "Probes targets from this machine, and keeps each result on disk until its manager has it.",
+    about: "Probes targets from this machine, and keeps each result on disk until its manager has \
+            it.",
     usage: &[
         "tcpmon-agent up ['tcpmon:...'] [--share]",
         "tcpmon-agent join 'tcpmon:...' [--data DIR] [--no-run]",

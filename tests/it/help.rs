@@ -81,7 +81,7 @@ fn bash_completes_commands_and_options() {
         _tcpmon \"$1\"
         echo \"${COMPREPLY[*]}\"";
     for (name, typed, expected) in [
-        ("tcpmon-manager", &["s"][..], "serve status silence set"),
+        ("tcpmon-manager", &["s"][..], "serve status set silence"),
         ("tcpmon-manager", &["serve", "--hi"], "--history-limit"),
         ("tcpmon-manager", &["validate", "fl"], ""),
         ("tcpmon-agent", &["c"], "check"),
@@ -92,6 +92,17 @@ fn bash_completes_commands_and_options() {
         let completion = root().join("docs/packaging/completion.bash");
         bash.args(["-c", script]).arg(completion).arg(program).args(typed);
         assert_eq!(run(&mut bash).code(0).stdout.trim_end(), expected, "{name} {typed:?}");
+    }
+}
+
+#[test]
+fn every_command_is_listed_before_the_options() {
+    for programs in all() {
+        let help = help(programs[0].name);
+        let (commands, _) = help.split_once("\noptions:\n").unwrap();
+        for program in &programs[1..] {
+            assert!(commands.contains(&format!("\n  {} ", program.command())), "{}", program.name);
+        }
     }
 }
 

@@ -45,7 +45,9 @@ const AGENTS_WAIT_MAX: Duration = Duration::from_secs(3);
 
 pub const MENU: Program = Program {
     name: "tcpmon-manager",
-    about: "Monitors TCP services through its agents. Without a command, it opens a menu.",
+    about: "Probes targets, collects the results of agents, and sends alerts. It checks TCP ports, \
+            ping, DNS, web pages, certificates, mail servers, databases, SSH and scheduled jobs. \
+            Without a command, it opens a menu.",
     usage: &[
         "tcpmon-manager [--config FILE] [--data DIR] [options]",
         "tcpmon-manager COMMAND [options]",
@@ -53,27 +55,37 @@ pub const MENU: Program = Program {
     opts: MONITORING,
     more: "\
 Commands (each with --help):
+
+Run a manager:
   up          start the installed service, and set it up
   serve       monitor without the menu, logging events to stderr
-  watch       show the live view, or stream records as JSON into a pipe
+
+See the results:
   status      show what is up and down now
+  watch       show the live view, or stream records as JSON into a pipe
   report      report availability and latency over a period
-  rehearse    show which alerts other rules would have sent
-  audit       check the history for missing records
-  silence     mute alerts for some targets temporarily
-  unsilence   lift a silence
-  alert       send a test message to an alert receiver
   export      print a period of the history
+  audit       check the history for missing records
+
+Choose what is monitored:
   add         add targets to the fleet file
   set         change the settings of a target, a receiver or the fleet
   remove      remove targets or receivers from the fleet file
   pause       stop probing some targets
   resume      probe paused targets again
-  maintenance plan times in which alerts are muted
-  invite      let an agent join
-  revoke      remove an agent and revoke its key
   validate    check a fleet file
   reload      make the running manager apply its fleet file now
+
+Control alerts:
+  alert       send a test message to an alert receiver
+  silence     mute alerts for some targets temporarily
+  unsilence   lift a silence
+  maintenance plan times in which alerts are muted
+  rehearse    show which alerts other rules would have sent
+
+Manage agents:
+  invite      let an agent join
+  revoke      remove an agent and revoke its key
   keygen      generate keys for the links to agents",
     free_max: 0,
 };
