@@ -207,6 +207,36 @@ pub(crate) fn redact_input(text: &str) -> String {
     }
 }
 
+/// Returns whether free text, such as a command line, has a literal value that is marked as a secret
+/// by its name, by an option such as `-u`, or as the login of a URL.
+pub(crate) fn has_marked_secret(text: &str) -> bool {
+    let words: Vec<&str> = text.split_whitespace().collect();
+    let text = words.join(" ").replace(" :", ":");
+    let is_literal = |value: &str| {
+        let value = value.trim_start_matches([' ', '"', '\'']);
+        let is_scheme = SECRET_PREFIXES.iter().any(|prefix| value.starts_with(prefix));
+        !(value.is_empty() || value.starts_with(['$', '{', '/']) || is_scheme)
+    };
+    let has_password = |login: &str| login.split_once(':').is_some_and(|(_, it)| is_literal(it));
+    let is_option = |pair: &[&str]| match pair[0] {
+        "-u" | "--user" => has_password(pair[1]),
+        name => {
+            name.starts_with("--")
+                && is_secret_name(name)
+                && !name.contains('=')
+                && is_literal(pair[1])
+        }
+    };
+    let mut logins = words
+        .iter()
+        .filter_map(|word| word.split_once("://")?.1.split('/').next()?.split_once('@'));
+    let values =
+        std::iter::successors(Some(&*text), |rest| Some(&rest[secret_value_offset(rest)?..]));
+    values.skip(1).any(is_literal)
+        || words.windows(2).any(is_option)
+        || logins.any(|(login, _)| has_password(login))
+}
+
 /// Returns the offset of the value in text such as `password=VALUE`, `X-Api-Key: VALUE` or
 /// `{"token":VALUE}`.
 fn secret_value_offset(text: &str) -> Option<usize> {

@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use super::Fleet;
 use super::edit::{Section, Selector};
 use crate::base::secret::{Secrecy, Written};
+use crate::base::text::redact::has_marked_secret;
 use crate::model::Name;
 use crate::model::alert::{AlertRule, DeliveryMethod, PayloadFormat};
 
@@ -44,9 +45,19 @@ impl<'f> WrittenSecrets<'f> {
         self.0.is_empty()
     }
 
-    /// Returns whether any of the secrets is more than a possible one.
+    /// Returns whether any of the secrets is more than a possible one, or is marked as a secret.
     pub(crate) fn has_certain(&self) -> bool {
-        self.0.iter().any(|(_, value)| value.secrecy_in_file() > Secrecy::Possible)
+        let mut texts = Vec::new();
+        for (_, value) in &self.0 {
+            match *value {
+                _ if value.secrecy_in_file() > Secrecy::Possible => return true,
+                Written::Send(bytes) => texts.push(String::from_utf8_lossy(bytes)),
+                Written::Program(text) | Written::Opaque(text) => texts.push(text.into()),
+                _ => {}
+            }
+        }
+        // An option and its value are separate arguments.
+        has_marked_secret(&texts.join(" "))
     }
 
     /// Returns the entries that have the secrets, as commands name them.
@@ -83,4 +94,39 @@ fn receiver_values(rule: &AlertRule) -> Vec<Written<'_>> {
         }
     }
     values
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::config::{KeyRule, parse_fleet};
+
+    #[test]
+    fn a_literal_value_that_is_marked_as_a_secret_is_certain() {
+        let run = |words| format!(r#"{{"alerts": [{{"name": "a", "run": ["x", {words}]}}]}}"#);
+        let body = |text: &str| {
+            format!(r#"{{"alerts": [{{"name": "a", "webhook": "${{URL}}", "body": {text:?}}}]}}"#)
+        };
+        let send = |text: &str| {
+            let script = format!(r#""script": [{{"send": {text:?}}}]"#);
+            format!(r#"{{"targets": [{{"name": "a", "address": "h:1", {script}}}]}}"#)
+        };
+        for (text, is_certain) in [
+            (run(r#""-u", "me:pw""#), true),
+            (run(r#""--token", "k3y""#), true),
+            (run(r#""--password=k3y""#), true),
+            (run(r#""-H", "Authorization: Bearer k3y""#), true),
+            (run(r#""https://me:pw@h/""#), true),
+            (run(r#""https://h/?a=b&token=k3y""#), true),
+            (body(r#"{"key": "{{id}}", "token" : "k3y"}"#), true),
+            (send("PING\r\nAUTH k3y7\r\n"), true),
+            (run(r#""-u", "critical", "--key", "/etc/a.pem", "https://h:1/@me""#), false),
+            (run(r#""-c", "curl -u me:$PW -H \"Authorization: Bearer $TOKEN\"""#), false),
+            (body(r#"{"dedup_key": "{{id}}", "text": "{{text}}"}"#), false),
+            (send("GET status\r\n"), false),
+        ] {
+            let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).expect(&text);
+            assert_eq!(WrittenSecrets::of(&fleet).has_certain(), is_certain, "{text}");
+        }
+    }
 }
