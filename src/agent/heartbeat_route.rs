@@ -49,9 +49,13 @@ const PREVIEW_FETCHERS: [&str; 28] = [
 /// The headers with which browsers mark a request that the user has not asked for yet.
 const PURPOSE_HEADERS: [&str; 4] = ["sec-purpose", "purpose", "x-purpose", "x-moz"];
 /// The words with which `status`, `state` or `success` report a success.
-const SUCCESS_WORDS: &str = "200 alive complete completed done fine finished good green healthy ok \
-    okay online pass passed passing succeed succeeded success successful successfully true up y yes";
-const START_VALUES: [&str; 3] = ["run", "start", "in_progress"];
+const SUCCESS_WORDS: &str = "200 active alive complete completed done end ended fine finish finished good \
+    green healthy ok okay online pass passed passing succeed succeeded success successful \
+    successfully true up y yes";
+/// The words that may accompany them. Any other word could negate the success.
+const NEUTRAL_WORDS: &str = "all backup check is job script sync task was";
+const START_VALUES: &str =
+    "begin in-progress in_progress inprogress run running start started starting";
 /// The values that plainly report a failure, so that the reason needs no advice.
 const FAILURE_VALUES: [&str; 7] = ["down", "error", "fail", "failed", "failure", "false", "no"];
 
@@ -127,7 +131,7 @@ fn parse_query(request: &Request) -> CheckIn {
         if !matches!(name.as_str(), "status" | "state" | "success") || is_success(&name, &word) {
             continue;
         }
-        if !START_VALUES.contains(&word.as_str()) {
+        if !is_one_of(START_VALUES, &word) {
             let mut status = format!("{name}={}", quoted(value));
             if !FAILURE_VALUES.contains(&word.as_str()) {
                 status += &format!("; if that means success, send {name}=ok instead");
@@ -139,14 +143,18 @@ fn parse_query(request: &Request) -> CheckIn {
     check_in
 }
 
-/// Returns whether the lowercase `value` of the parameter `name` reports a success. In a phrase such
-/// as `completed successfully`, every word must do so.
+/// Returns whether the lowercase `value` of the parameter `name` reports a success. It may be a
+/// phrase such as `backup completed successfully`.
 fn is_success(name: &str, value: &str) -> bool {
-    let is_known = |word| SUCCESS_WORDS.split(' ').any(|known| known == word);
+    let words = value.split([' ', '_', '-']).filter(|word| !is_one_of(NEUTRAL_WORDS, word));
     match (name, value.as_bytes()) {
         (_, b"") | ("status", b"0" | [b'2', b'0'..=b'9', b'0'..=b'9']) | ("success", b"1") => true,
-        _ => value.split([' ', '_', '-']).all(is_known),
+        _ => words.clone().count() > 0 && words.clone().all(|word| is_one_of(SUCCESS_WORDS, word)),
     }
+}
+
+fn is_one_of(words: &str, word: &str) -> bool {
+    words.split(' ').any(|known| known == word)
 }
 
 /// Parses the part of the path that follows the secret and its slash.
@@ -200,6 +208,10 @@ mod tests {
             ("", "status=finished&status=passed&state=healthy&state=alive", CheckIn::Success),
             ("", "status=200+OK&state=COMPLETED_SUCCESSFULLY", CheckIn::Success),
             ("", "status=finished&success=no", failure("success", "no")),
+            ("", "status=Backup+completed+successfully&state=job_ok", CheckIn::Success),
+            ("", "status=started&state=running&status=in-progress", CheckIn::Start),
+            ("", "status=backup", unknown("status", "backup")),
+            ("", "status=backup+not+done", unknown("status", "backup not done")),
             ("", "status=not+ok", unknown("status", "not ok")),
             ("", "status=unhealthy", unknown("status", "unhealthy")),
             ("", "state=done-with-errors", unknown("state", "done-with-errors")),
