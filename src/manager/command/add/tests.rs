@@ -426,9 +426,12 @@ fn a_row_without_a_usable_address_is_left_out_and_named() {
         "Name,IP address,Gateway,Port\npc,DHCP,10.0.0.1,80",
         "Name,IP address,Port\npc,dynamisch,80",
         "Name,IP address,Port\npc,0.0.0.0,80",
-        "Name,Internal IP,External IP,Port\npc,,203.0.113.1,80",
-        "Name,Host,IP,Port\npc,hypervisor.example.org,,80",
-        "Hostname,IP,Domain,Port\npc,DHCP,example.org,80",
+        "Name,Internal IP,External IP,Port\nold,10.9.9.9,203.0.113.1,443\npc,,203.0.113.1,80",
+        "Name,Internal IP,External IP,Port\npc,DHCP,203.0.113.1,80",
+        "Name,Host,IP,Port\nold,esx.lan,10.9.9.9,443\npc,esx.lan,,80",
+        "Name,IP,Manual URL,Port\npc,,http://example.org/,80",
+        "Name,IP,Port\npc,DHCP-Reserved,80",
+        "Name,IP,Port\npc,DHCPv4,80",
         "Name,IP,Switch,Port\npc,10.0.0.9,core,12",
         "Name,IP,Patch panel,Port\npc,10.0.0.9,A,12",
         "Name,IP,Gateway,Port\nMain IP,tbd,,\npc,DHCP,10.0.0.1,80",
@@ -562,6 +565,8 @@ fn a_short_host_name_counts_where_an_ip_address_belongs_unless_the_row_has_a_bet
         ("Name,IP,Port\na,nas,445\nb,DHCP,22\nc,Static,22\nd,n/a,22", "a nas:445", true),
         ("Name,Printer IP,Type\na,print01,ping", "a ping://print01", true),
         ("Hostname,IP,Port\nnas,,445", "nas-445 nas:445", true),
+        ("Name,Domain,Hostname,IP,Port\na,example.org,pc,DHCP,80", "a pc:80", true),
+        ("Name,IP,Port\na,dhcp01,22", "a dhcp01:22", true),
         ("Server,IP,Port\nnas.lan,,445", "nas.lan-445 nas.lan:445", false),
         ("Name,IPv4,IPv6,Port\na,,fd00::7,445", "a [fd00::7]:445", false),
         ("Name,IP,FQDN,Port\na,leased,nas.lan,445", "a nas.lan:445", false),
@@ -570,6 +575,18 @@ fn a_short_host_name_counts_where_an_ip_address_belongs_unless_the_row_has_a_bet
     ] {
         let (targets, output) = imported(list, None).expect(list);
         assert_eq!((&*targets, output.contains("single words")), (expected, has_note), "{list}");
+    }
+}
+
+#[test]
+fn a_row_falls_back_on_a_second_address_column_with_a_note() {
+    for (heading, rows, expected) in [
+        ("Management IP", "a,10.0.0.1,,22\nb,-,10.9.0.2,22", "a 10.0.0.1:22, b 10.9.0.2:22"),
+        ("Host", "a,10.0.0.1,a.lan,22\nb,DHCP,b.lan,22", "a 10.0.0.1:22, b b.lan:22"),
+    ] {
+        let (targets, output) = imported(&format!("Name,IP,{heading},Port\n{rows}"), None).unwrap();
+        assert_eq!(targets, expected);
+        assert!(output.contains("second address column"), "{output}");
     }
 }
 

@@ -18,6 +18,7 @@ pub(super) const INFERRED: &str =
     "no heading says IP, Host or URL, so the addresses were taken from";
 pub(super) const SINGLE_WORDS: &str = "taken for host names, although they are single words";
 pub(super) const LOW_NUMBERS: &str = "taken for TCP ports, although all are low (for a switch's sockets, use the heading Switch port)";
+pub(super) const STAND_INS: &str = "taken from a second address column, because the first has none";
 pub(super) const UNGROUPED: &str = "listed without a group (set NAME group=GROUP moves a target)";
 pub(super) const FURTHER_ADDRESSES: &str = "ignored, because their rows have another address";
 pub(super) const PROSE: &str = "ignored lines";

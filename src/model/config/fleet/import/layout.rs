@@ -2,7 +2,7 @@
 //!
 //! Deciding row by row would let any other address stand in wherever a device has none.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use super::super::target_address::{parse_address, parse_host_and_port};
 use super::columns::{Columns, INFERRED, LOW_NUMBERS};
@@ -91,8 +91,24 @@ pub(super) fn settle_roles(rows: &mut [&mut Vec<Cell<'_>>], notes: &mut Columns)
     for cell in rows.iter_mut().flat_map(|cells| cells.iter_mut()) {
         cell.role = roles[cell.heading];
     }
+    rule_out_shared_hosts(rows, address);
     if let Some(heading) = low_ports {
         rows.iter_mut().for_each(|cells| settle_low_port(cells, heading, notes));
+    }
+}
+
+/// Keeps a row with nothing usable under the heading `address` from falling back on a host that
+/// other devices have too, such as their hypervisor or their router's public address.
+fn rule_out_shared_hosts(rows: &mut [&mut Vec<Cell<'_>>], address: &str) {
+    let has_own = |row: &[Cell]| row.iter().any(|it| it.heading == address && is_address(it.text));
+    let others = rows.iter().filter(|row| has_own(row)).flat_map(|row| row.iter());
+    let shared: HashSet<&str> = others.map(|it| it.text).filter(|it| !it.is_empty()).collect();
+    for cell in rows.iter_mut().filter(|row| !has_own(row)).flat_map(|row| row.iter_mut()) {
+        let may_stand_in =
+            matches!(cell.role, Role::Qualified | Role::Host) && cell.heading != address;
+        if may_stand_in && shared.contains(cell.text) {
+            cell.role = Role::Foreign;
+        }
     }
 }
 

@@ -18,7 +18,7 @@ use std::net::IpAddr;
 use std::str::FromStr;
 
 pub(crate) use self::columns::Columns;
-use self::columns::{FURTHER_ADDRESSES, PROSE, SINGLE_WORDS, UNGROUPED};
+use self::columns::{FURTHER_ADDRESSES, PROSE, SINGLE_WORDS, STAND_INS, UNGROUPED};
 use self::heading::Role;
 use self::table::Table;
 use super::FleetTarget;
@@ -37,10 +37,10 @@ const BLOCKED_STATUSES: [&str; 6] = ["block", "blocked", "deny", "reject", "drop
 /// Words that appear in host columns but are not host names.
 const PLACEHOLDERS: &str = "all any none tbd dhcp auto dynamic unknown total sum summe port ip";
 /// Further words that are remarks where an IP address belongs, although a host may have such a name.
-const IP_REMARKS: &str = "automatic automatisch dinamica dinamico dinámica dinámico dyn dynamique \
-    dynamisch empty fest fixed free frei keine missing na nil no null offline pending reserved \
-    retired spare static statisch tba tbc todo unassigned unbekannt unused usb variable varies \
-    various wifi wlan x xxx";
+const IP_REMARKS: &str = "assigned automatic automatisch dhcpv4 dhcpv6 dinamica dinamico dinámica \
+    dinámico dyn dynamique dynamisch empty fest fixed free frei keine missing na nil no not null \
+    offline pending reserved retired spare static statisch tba tbc todo unassigned unbekannt \
+    unused usb variable varies various wifi wlan x xxx";
 /// Well-known ports of UDP-only services, such as NTP, SNMP and WireGuard.
 const UDP_PORTS: [&str; 9] = ["67", "69", "123", "137", "161", "162", "500", "4500", "51820"];
 /// The values allowed in the port column for a ping target: an empty string, or the ICMP type of an
@@ -567,6 +567,10 @@ fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> V
     if !host_cell.text.contains(['.', ':']) && host_cell.text != "localhost" {
         columns.note(SINGLE_WORDS, host_cell.text);
     }
+    let may_be_other_device = matches!(host_cell.role, Role::Qualified | Role::Host);
+    if may_be_other_device && cells.iter().any(|cell| cell.role < host_cell.role) {
+        columns.note(STAND_INS, host_cell.text);
+    }
 
     let mut services = Vec::new();
     for host in hosts {
@@ -672,9 +676,7 @@ fn parse_error(line: &str) -> SkipReason {
 /// an address with a port is preferred. Callers set it if the table has a port column or the row
 /// describes a ping target.
 fn choose_host_cell<'c, 'a>(cells: &[&'c Cell<'a>], needs_bare_host: bool) -> Option<&'c Cell<'a>> {
-    let has_name =
-        cells.iter().any(|it| matches!(it.role, Role::Name | Role::Label | Role::HostName));
-    let mut cells = cells.iter().copied().filter(|cell| cell.role.is_address());
+    let cells = cells.iter().copied().filter(|cell| cell.role.is_address());
     let best = cells.clone().min_by_key(|cell| cell.role)?;
     let is_usable = |cell: &&Cell| {
         let is_best = std::ptr::eq(best, *cell);
@@ -687,24 +689,29 @@ fn choose_host_cell<'c, 'a>(cells: &[&'c Cell<'a>], needs_bare_host: bool) -> Op
         let has_host = is_address(cell.text) || (may_be_name && is_host_name(cell.text));
         has_host && (is_best || may_stand_in) && !is_unset
     };
-    let is_last_resort = |cell: &&Cell| match cell.role {
-        // If the column was only inferred from its addresses, its words could be anything.
-        _ if !Role::of(cell.heading).is_address() => false,
-        _ if std::ptr::eq(best, *cell) => {
-            is_host_name(cell.text) && !is_one_of(IP_REMARKS, cell.text)
-        }
-        _ if !best.text.is_empty() => false,
-        Role::Ip => cell.heading.contains("v6") && is_address(cell.text),
-        role => {
-            is_host_name(cell.text) && (role == Role::HostName || role == Role::Host && !has_name)
-        }
-    };
     let usable = cells.clone().filter(is_usable).min_by_key(|cell| {
         let address = find_address(cell.text);
         let is_bare = address.is_none_or(|address| address.parse::<IpAddr>().is_ok());
         (is_bare != needs_bare_host, address.is_none())
     });
-    usable.or_else(|| cells.find(is_last_resort))
+    usable.or_else(|| cells.filter(|cell| is_last_resort(cell, best)).min_by_key(|cell| cell.role))
+}
+
+/// Returns whether `cell` can supply the host of a row whose `best` address column has none.
+fn is_last_resort(cell: &Cell, best: &Cell) -> bool {
+    let is_remark = |word| is_host_placeholder(word) || is_one_of(IP_REMARKS, word);
+    let is_name = is_host_name(cell.text) && !cell.text.split(['-', '_']).all(is_remark);
+    // Beside `DHCP`, another IP address is likely to be the router's.
+    let is_blank = !best.text.contains(char::is_alphanumeric) || is_one_of("n/a none", best.text);
+    let is_ip = is_blank && cell.text.parse().is_ok_and(|ip: IpAddr| !ip.is_unspecified());
+    match cell.role {
+        // If the column was only inferred from its addresses, its words could be anything.
+        _ if std::ptr::eq(best, cell) => is_name && Role::of(cell.heading).is_address(),
+        // Any other such column belongs to a table beside this one.
+        Role::Ip => is_ip && cell.heading.contains("v6"),
+        Role::Qualified => is_ip,
+        _ => is_name,
+    }
 }
 
 /// Returns whether any address in `text` may be another device's, as in `DHCP (10.0.0.1)`.
