@@ -9,8 +9,9 @@ cd "$(dirname "$0")/../.."
 commit=$(sh tests/release.sh "$@")
 PATH=$PATH:$PWD/target/tools/bin
 if ! command -v cargo-semver-checks >/dev/null; then
-    # The tool runs only briefly, so optimising it would only take time.
-    CARGO_PROFILE_DEV_DEBUG=0 cargo install --quiet --locked --debug --root target/tools cargo-semver-checks
+    # The tool runs only briefly, so optimising it would only take time. Even its dev profile optimises the dependencies.
+    CARGO_PROFILE_DEV_DEBUG=0 cargo install --quiet --locked --debug --config 'profile.dev.package."*".opt-level=0' \
+        --root target/tools cargo-semver-checks
 fi
 
 copies=$(mktemp -d)
