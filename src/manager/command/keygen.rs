@@ -79,7 +79,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         Some(agent) => format!(
             "{file}: the key of agent {agent}, {ids}\n\
              move it to the agent's host, and run there: tcpmon-agent --key-file {}\n",
-            hint::quote(&file.to_string())
+            hint::quote(&file)
         ),
     })
 }
