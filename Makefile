@@ -124,6 +124,7 @@ bench: ## measures speed and memory, and shows the goals; ARGS= selects parts
 
 install: ## installs programs, manuals, completions and units: PREFIX= DESTDIR=
 	test -x "$(BINS)/tcpmon-manager" || { echo "install: no programs in $(BINS): run make build first"; exit 1; }
+	(umask 022 && mkdir -p $(TO)/bin) 2>/dev/null && test -w $(TO)/bin || { echo "install: can't write to $(TO)/bin: run sudo make install"; exit 1; }
 	install -d $(TO)/bin $(TO)/share/man/man1 $(TO)/share/man/man5 $(TO)/share/doc/tcpmon/examples \
 	    $(TO)/share/bash-completion/completions $(TO)/share/zsh/site-functions $(TO)/share/fish/vendor_completions.d \
 	    $(DESTDIR)$(UNITDIR) $(DESTDIR)$(SYSCONFDIR)/tcpmon
@@ -143,6 +144,9 @@ install: ## installs programs, manuals, completions and units: PREFIX= DESTDIR=
 	install -m 755 docs/packaging/procd $(TO)/share/doc/tcpmon/examples
 	test -e $(DESTDIR)$(SYSCONFDIR)/tcpmon/fleet.json || install -m 644 docs/packaging/fleet.json $(DESTDIR)$(SYSCONFDIR)/tcpmon/fleet.json
 	$(if $(DESTDIR),,echo "installed tcpmon-manager, tcpmon-agent and tcpmon-server in $(TO)/bin")
+	$(if $(DESTDIR),,for p in tcpmon-agent tcpmon-manager; do \
+	    if $(if $(OPENRC_SCRIPTS),rc-service $$p status,systemctl is-active $$p) >/dev/null 2>&1; then \
+	    echo "$$p still runs the old program: run sudo $(if $(OPENRC_SCRIPTS),rc-service $$p restart,systemctl restart $$p)"; fi; done)
 
 uninstall: ## removes the installed files, except the configuration
 	rm -f $(TO)/bin/tcpmon-server $(TO)/bin/tcpmon-agent $(TO)/bin/tcpmon-manager
