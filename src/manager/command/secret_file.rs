@@ -5,7 +5,8 @@ use std::path::PathBuf;
 
 use crate::base::error::Result;
 use crate::base::units::HttpUrl;
-use crate::manager::command::editor::FleetEditor;
+use crate::manager::command::control_client::SERVICE_FLEET_FILE;
+use crate::manager::command::editor::{Caller, FleetEditor};
 use crate::manager::fleet_file;
 use crate::model::Name;
 use crate::model::alert::UrlTemplate;
@@ -57,23 +58,32 @@ pub(super) fn move_webhook(
     select: impl Fn(&Fleet) -> Vec<Selector>,
     settings: &[Setting],
 ) -> Result<Vec<Setting>> {
-    let webhook = settings.iter().find(|setting| setting.key == "webhook");
-    let url = webhook.map_or("", |setting| &setting.value);
+    let mut settings = settings.to_vec();
+    let webhook = settings.iter().position(|it| it.key == "webhook" && !it.value.is_empty());
+    let Some(index) = webhook else { return Ok(settings) };
+    if settings.iter().all(|setting| setting.key != "webhook_file") {
+        // The URL replaces one that is in a file.
+        settings.push(Setting::new("webhook_file", ""));
+    }
+    let url = settings[index].value.clone();
     let is_literal = url.parse::<UrlTemplate<HttpUrl>>().is_ok_and(|url| url.literal().is_some());
-    if !is_literal || service_dir(editor).is_none() {
-        return Ok(settings.to_vec());
+    // A command line may name any file, while the menu always edits its manager's.
+    let is_services = matches!(editor.caller, Caller::Menu { .. })
+        || editor.path.as_os_str() == SERVICE_FLEET_FILE;
+    if !is_literal || !is_services || service_dir(editor).is_none() {
+        return Ok(settings);
     }
 
     // Try the edit first, so that a mistake leaves no file behind.
     let mut fleet = fleet_file::read(&editor.path)?;
     let mut receiver = None;
     for selector in select(&fleet) {
-        fleet.set(&selector, settings, None)?;
+        fleet.set(&selector, &settings, None)?;
         receiver = selector.name.parse::<Name>().ok();
     }
-    let file = save(editor, receiver.as_ref().map_or("webhook", Name::as_str), "url", url)?;
-    let mut moved = settings.to_vec();
-    moved.retain(|setting| !matches!(&*setting.key, "webhook" | "webhook_file"));
-    moved.extend([Setting::new("webhook", ""), Setting::new("webhook_file", &file)]);
-    Ok(moved)
+    let file = save(editor, receiver.as_ref().map_or("webhook", Name::as_str), "url", &url)?;
+    settings[index].value.clear();
+    settings.retain(|setting| setting.key != "webhook_file");
+    settings.push(Setting::new("webhook_file", &file));
+    Ok(settings)
 }

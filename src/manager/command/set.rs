@@ -8,7 +8,7 @@ use crate::base::json::{self, Object};
 use crate::base::text::{format_list, limit_lines};
 use crate::base::units::pluralize;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
-use crate::manager::command::editor::{Caller, Edited, FleetEditor, JSON, escaped_lines};
+use crate::manager::command::editor::{Edited, FleetEditor, JSON, escaped_lines};
 use crate::manager::command::secret_file;
 use crate::manager::fleet_file;
 use crate::model::Name;
@@ -122,10 +122,7 @@ pub(super) fn apply(
     select: impl Fn(&Fleet) -> Vec<Selector>,
     settings: &[Setting],
 ) -> Result<Edited<SetOutcome>> {
-    let settings = &match editor.caller {
-        Caller::Menu { .. } => secret_file::move_webhook(editor, &select, settings)?,
-        Caller::CommandLine { .. } => settings.to_vec(),
-    };
+    let settings = &secret_file::move_webhook(editor, &select, settings)?;
     let is_rename = settings.iter().any(|setting| setting.key == "name");
     editor.edit(|fleet| {
         let loaded = if is_rename { editor.loaded_fleet() } else { None };
