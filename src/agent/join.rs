@@ -110,6 +110,10 @@ pub(super) const JOIN: FileOperation = FileOperation("@join", |dir, input| {
     let _lock = files::try_lock(dir)?;
     let Err(error) = redeem(dir, &invitation) else { return Ok(Some(Vec::new())) };
     if error.kind() == ErrorKind::AuthenticationFailed && has_joined_as(dir, &invitation.agent) {
+        if !has_address(dir) {
+            // An earlier run was interrupted after it had saved the key.
+            save_address(dir, &invitation)?;
+        }
         return Ok(None);
     }
     Err(explain_rejection(error, dir, &invitation))
@@ -127,6 +131,10 @@ fn redeem(dir: &Path, invitation: &Invitation) -> Result<()> {
     let channel = channel::dial(&Resolver::default(), &invitation.manager, keys, &mut 0, &me)?;
     let key = Key::new(invitation.agent.clone(), channel.session_secret);
     files::replace(&dir.join(KEY_FILE), key.line().as_bytes())?;
+    save_address(dir, invitation)
+}
+
+fn save_address(dir: &Path, invitation: &Invitation) -> Result<()> {
     address_file(dir).save_bytes(format!("{}\n", invitation.manager).as_bytes())
 }
 

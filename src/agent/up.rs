@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use super::control::{self, Readiness};
-use super::{JOIN_HINT, join, options};
+use super::{join, options};
 use crate::base::crypto::sha256;
 use crate::base::error::{Error, Result};
 use crate::base::text::hex;
@@ -82,12 +82,12 @@ fn up(args: &Args) -> Result<(), EarlyExit> {
     let log = service.log_command();
     let limit = if invitation.is_some() { service::WAIT_MAX } else { RECONNECT_WAIT };
     if !join::has_address(&plan.data) && !is_connected() {
-        cli::print(&format!("\nTo join a manager, {JOIN_HINT}.\n"));
+        cli::print("\nTo join a manager, run this on its host: sudo tcpmon-manager invite NAME\n");
     } else if service::wait_until(limit, &is_connected) {
         cli::print("connected to the manager\n");
         if invitation.is_some() {
             cli::print(
-                "\nNext, add this site's devices there: sudo tcpmon-manager add NAME=HOST --group GROUP\n",
+                "\nNext, add this site's devices there, with the --group that you gave to invite:\n  sudo tcpmon-manager add NAME=HOST --group SITE\n",
             );
         }
     } else if invitation.is_some() {

@@ -24,8 +24,11 @@ pub(crate) fn register_commands(
     keeps: impl Fn(&Program, &str) -> bool,
 ) {
     let name = format!("tcpmon-{role}");
-    let executable = executable(&name);
     let data = special_data_dir(role, args);
+    // Only the installed service is told to use that service's directory, and its users need sudo.
+    let is_service =
+        data.is_none() && (args.flag("--data") || variable("STATE_DIRECTORY").is_some());
+    let executable = executable(&name, is_service);
     let mut invocations = Vec::new();
     for program in programs {
         let mut options = Vec::new();
@@ -47,8 +50,8 @@ pub(crate) fn register_commands(
 }
 
 /// Returns the words that run this program: `name` if the shell finds this very file by that name,
-/// and otherwise its path. They include `sudo` if that has started the program.
-fn executable(name: &str) -> String {
+/// and otherwise its path. They include `sudo` if that has started the program, or for a service.
+fn executable(name: &str, is_service: bool) -> String {
     let file_name = format!("{name}{}", env::consts::EXE_SUFFIX);
     let dirs = env::var_os("PATH").unwrap_or_default();
     let mut candidates = env::split_paths(&dirs).map(|dir| dir.join(&file_name));
@@ -57,7 +60,8 @@ fn executable(name: &str) -> String {
         Ok(own) if !installed.is_some_and(|path| is_same(&path, &own)) => absolute(&own),
         _ => name.to_string(),
     };
-    let by_sudo = variable("SUDO_COMMAND").is_some_and(|command| command.contains(name));
+    let by_sudo =
+        is_service || variable("SUDO_COMMAND").is_some_and(|command| command.contains(name));
     format!("{}{}", if by_sudo { "sudo " } else { "" }, hint::quote(&word))
 }
 

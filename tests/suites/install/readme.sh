@@ -6,6 +6,7 @@ readme() { commands README.md "Monitor your own network"; }
 up=$(readme | grep 'tcpmon-manager up')
 
 check "without a service, up says how to install one" says "is not installed" /opt/test/archive/bin/tcpmon-manager up
+check "make install asks for sudo" says "sudo make install" as_user "make install"
 check "make install works" as_user "sudo make install"
 check "without root, up says what to type" says "sudo tcpmon-manager up --share" as_user "tcpmon-manager up --share"
 check "a mistyped target changes nothing" changes_nothing says "expected" tcpmon-manager up nas=192.168.1.7:4455555 --share
@@ -28,10 +29,23 @@ check "the token opens it" opens http://192.168.1.5:65430/ "$(token)"
 check "the data belongs to the service" is_services
 check "a second up changes nothing" changes_nothing prints "public hosts" as_user "$up"
 check "nor does the agent's" changes_nothing tcpmon-agent up "$(cat /root/invitation)"
-check "a terminal gets the login" prints "password $(token)" in_terminal "sudo tcpmon-manager up --share" </dev/null
+check "a terminal gets the login" prints "token $(token)" in_terminal "sudo tcpmon-manager up --share" </dev/null
 check "a pipe does not" not prints "$(token)" tcpmon-manager up --share
 check "a receiver whose test fails is not added" says "was not added" tcpmon-manager up --alert http://ntfy.sh/typo
 check "it leaves nothing behind" sh -c '! grep -r typo /etc/tcpmon /var/lib/tcpmon-manager/*.url && ! grep ntfy-2 /etc/tcpmon/fleet.json'
+check "a URL without a topic is refused" says "topic is missing" tcpmon-manager up --alert http://ntfy.sh/
+check "a second receiver says how to remove the first" prints "remove alert:ntfy" tcpmon-manager up --alert http://ntfy.sh/s3cret-second
+check "set replaces its URL" tcpmon-manager set alert:ntfy-2 webhook=http://ntfy.sh/s3cret-third
+check "the new URL is used" sh -c 'tcpmon-manager alert test ntfy-2 && grep s3cret-third /root/alerts'
+check "set keeps the URL private" keeps_secrets
+tcpmon-manager remove alert:ntfy-2 >&2
+tcpmon-manager set --fleet page.url=http://192.168.1.4:65430 >&2
+correction=$(as_user "sudo tcpmon-manager up --share" | sed -n 's/.*out of date: //p')
+check "up says how to correct an old link" prints "page.url = http://192.168.1.5:65430" as_user "$correction"
+check "make install says how to restart a running service" prints "tcpmon-manager still runs the old program" as_user "sudo make install"
+rm /var/lib/tcpmon-agent/manager.address
+check "the agent's up finishes an interrupted join" tcpmon-agent up "$(cat /root/invitation)"
+check "the address is saved then" test -s /var/lib/tcpmon-agent/manager.address
 
 offer=$(in_terminal "sudo tcpmon-manager invite mum-pi" </dev/null | grep tcpmon-agent | head -n 1 | tr -d '\r')
 check "in a terminal, invite offers up first" as_user "$offer"

@@ -43,7 +43,8 @@ pub(super) const PROGRAM: Program = Program {
         "--alert URL|FILE  send alerts to this webhook, or to the one in this private file, and \
          test it; the format is inferred from the URL",
     ],
-    more: "This needs root, and systemd or OpenRC. It is safe to repeat, and keeps existing targets, \
+    more: "This needs root, and systemd or OpenRC; in a container, it sets up the running manager. \
+           It is safe to repeat, and keeps existing targets, \
            options, tokens and receivers. Targets are written as for add, and replace the example \
            of a new installation. Without arguments, a new installation asks for all three. Other \
            users can see arguments, but not answers.",
@@ -122,11 +123,11 @@ fn share_page(
     token_file: Option<&Path>,
 ) -> Result<String> {
     let url = page_url(bound);
-    editor.edit(|fleet| {
+    let edited = editor.edit(|fleet| {
         if fleet.page.url.is_none() {
             fleet.set(&Selector::fleet(), &[Setting::new("page.url", &url)], None)?;
         }
-        Ok(())
+        Ok(fleet.page.link_to(""))
     })?;
 
     let mut lines = format!("status page: {url}\n");
@@ -137,9 +138,14 @@ fn share_page(
             Some(token) => encoding::single_value(&token),
             None => format!("in {}", file.display()),
         };
-        lines += &format!("  log in with any user name, and the password {password}\n");
+        lines +=
+            &format!("  log in with any user name, and as the password the token {password}\n");
     }
     lines += "  the page has no HTTPS, so don't forward its port to the internet\n";
+    if let Some(link) = edited.output.filter(|link| *link != url) {
+        let set = hint::manager(&format!("set --fleet page.url={url}"));
+        lines += &format!("  alerts link to {link}; if that is out of date: {set}\n");
+    }
     Ok(text::escape_lines(&lines))
 }
 
@@ -157,7 +163,7 @@ fn next_steps(editor: &FleetEditor<'_>, http: Option<SocketAddr>) -> Result<Stri
         (is_local && fleet.page.url.is_none(), "up --share", "open the page to your network"),
         (fleet.alerts.is_empty(), "up --alert URL", "get alerts"),
         (true, "status", "see what is up and down"),
-        (true, "invite NAME", "add an agent at another site"),
+        (true, "invite NAME --group SITE --public-address HOST:65434", "add a site"),
     ] {
         if is_missing {
             text += &format!("  {:36} # {purpose}\n", hint::manager(command));

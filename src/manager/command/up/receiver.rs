@@ -38,6 +38,9 @@ impl Webhook {
         let endpoint: Endpoint<HttpUrl> = url.parse()?;
         let format = PayloadFormat::detect(&endpoint.url);
         format.check(&endpoint.url)?;
+        if format == PayloadFormat::Ntfy && &*endpoint.url.target == "/" {
+            return Err(Error::new("the topic is missing, as in https://ntfy.sh/my-topic"));
+        }
         Ok(Webhook { url, endpoint, format })
     }
 
@@ -95,7 +98,7 @@ pub(super) fn add_and_test(
     let settings =
         [Setting::new("webhook_file", &file), Setting::new("body", &webhook.format.to_string())];
     set::apply(editor, |_| vec![entry.clone()], &settings)?;
-    ask(&["alert", "test", &name]).or_else(|error| {
+    let mut outcome = ask(&["alert", "test", &name]).or_else(|error| {
         editor.edit(|fleet| Ok(fleet.remove(&[entry.to_string()])?))?;
         secret_file::DELETE.run(&fleet.base.join(file), b"")?;
         Err(Error::new(format!(
@@ -103,5 +106,10 @@ pub(super) fn add_and_test(
              run {}",
             hint::manager("up --alert URL")
         )))
-    })
+    })?;
+    for other in &fleet.alerts {
+        let remove = hint::manager(&format!("remove alert:{}", other.name));
+        outcome += &format!("  {} is still a receiver; to stop that: {remove}\n", other.name);
+    }
+    Ok(outcome)
 }
