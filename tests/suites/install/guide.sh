@@ -17,7 +17,9 @@ printf '2\nalert chat http://ntfy.sh/s3cret-chat ntfy\n\n\n4\n' | tcpmon-manager
 check "the menu's receiver gets its test" grep s3cret-chat /root/alerts
 echo "export PHONE='http://ntfy.sh/s3cret-variable'" | if [ $options = /etc/default ]; then sed 's/^export //'; else cat; fi >>$options/tcpmon-manager
 tcpmon-manager set alert:phone webhook='${PHONE}' body=ntfy >&2
-check "the backup is made" follow_guide docs/guide/operation.md "Back up a manager"
+# As the guide says, tar exits with 1 if the manager writes meanwhile. restore.sh shows whether the backup is complete.
+back_up() { commands docs/guide/operation.md "Back up a manager" | sed '/ tar /s/$/ || [ $? = 1 ]/' | follow; }
+check "the backup is made" back_up
 check "no other user can read it" not stranger cat /opt/test/source/manager.tar.gz
 check "no other user can read a secret" keeps_secrets
 token >/opt/test/token
