@@ -26,8 +26,7 @@ pub(crate) fn register_commands(
     let name = format!("tcpmon-{role}");
     let data = special_data_dir(role, args);
     // Only the installed service is told to use that service's directory, and its users need sudo.
-    let is_service =
-        data.is_none() && (args.flag("--data") || variable("STATE_DIRECTORY").is_some());
+    let is_service = data.is_none() && is_data_dir_chosen(args);
     let executable = executable(&name, is_service);
     let mut invocations = Vec::new();
     for program in programs {
@@ -65,12 +64,16 @@ fn executable(name: &str, is_service: bool) -> String {
     format!("{}{}", if by_sudo { "sudo " } else { "" }, hint::quote(&word))
 }
 
+/// Returns whether this process was told which data directory to use. The variable doesn't count in
+/// a container, where every command has it.
+fn is_data_dir_chosen(args: &Args) -> bool {
+    args.flag("--data") || (variable("STATE_DIRECTORY").is_some() && !container::is_inside())
+}
+
 /// Returns the data directory, unless a command would find it without `--data`.
 fn special_data_dir(role: &str, args: &Args) -> Option<String> {
-    // In a container, every command has the same variables.
-    let has_variable = variable("STATE_DIRECTORY").is_some() && !container::is_inside();
-    let is_chosen = args.flag("--data") || has_variable;
-    let dir = files::data_dir(role, args.get("--data")).ok().filter(|_| is_chosen)?;
+    let dir =
+        files::data_dir(role, args.get("--data")).ok().filter(|_| is_data_dir_chosen(args))?;
     let is_service = files::service_dir(role).is_some_and(|service| is_same(&service, &dir));
     (!is_service).then(|| absolute(&dir))
 }
