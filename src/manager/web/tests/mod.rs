@@ -228,7 +228,7 @@ fn the_page_suggests_only_what_the_fleet_lacks() {
     for (keys, suggests) in [("", true), (r#","alerts":[{"name":"ops","run":["true"]}]"#, false)] {
         let page = page_of(keys, "/", 10, &[None], |_| ());
         assert!(page.contains("<dt>More targets</dt>"), "{page}");
-        assert_eq!(page.contains("<dt>Alerts</dt>"), suggests, "{page}");
+        assert_eq!(page.contains("<code>tcpmon-manager set alert:"), suggests, "{page}");
     }
 }
 
