@@ -122,7 +122,9 @@ check "also before the manager's first start" not "$release/tcpmon-manager" set 
 check "a possible secret draws a warning" says "readable by all users" sh -c "'$release/tcpmon-manager' add 'list=http://127.0.0.1:9/?page=2' --data '$dir/data' 2>&1"
 check "the fleet file stays readable" [ "$(stat -c %a "$dir/etc/fleet.json")" = 644 ]
 chgrp $service "$dir/etc/fleet.json"
-check "the manager's group lets it become private" manager remove more
+check "an unrelated edit works" manager remove more
+check "and leaves the file readable" [ "$(stat -c %a "$dir/etc/fleet.json")" = 644 ]
+check "the manager's group lets a new secret make it private" manager add 'feed=http://127.0.0.1:9/?page=3'
 check "the fleet file is private" [ "$(stat -c %a "$dir/etc/fleet.json")" = 640 ]
 check "without the manager, root reads reports" manager report
 echo '{"alerts":[{"name":"ops","run":["true"]}]}' >"$dir/trial.json"
