@@ -131,7 +131,7 @@ for n in 1 2 3; do
 done
 mkdir "$dir/crowded"
 chown 65533:65533 "$dir/crowded"
-run crowded $user prlimit --nproc=12 "$dir/tcpmon-agent" --listen 127.0.0.1:0 --name a --data "$dir/crowded/a"
+run crowded $user prlimit --nproc=13 "$dir/tcpmon-agent" --listen 127.0.0.1:0 --name a --data "$dir/crowded/a"
 wait_for 10 "the agent" is_listening crowded
 rm -rf "$dir/manager"
 # Slow responses keep several threads busy. A single thread could keep up with a fast server, and the pool wouldn't grow.
