@@ -141,10 +141,7 @@ fn wrap(operation: &str, source: Box<Source>) -> Error {
 /// Removes the ` (os error N)` suffix that std adds, and lower-cases the first letter unless the
 /// message starts with an acronym.
 pub fn tidy_os_message(text: &str) -> String {
-    let text = match text.find(" (os error ") {
-        Some(end) => &text[..end],
-        None => text,
-    };
+    let text = text.split_once(" (os error ").map_or(text, |(message, _)| message);
     let mut chars = text.chars();
     match chars.next() {
         Some(first) if !chars.as_str().starts_with(|c: char| c.is_ascii_uppercase()) => {

@@ -133,6 +133,11 @@ impl FromIterator<Html> for Html {
     }
 }
 
+/// Returns the content of a `dl` element: a term and a description for each of `facts`.
+pub(crate) fn definitions(facts: Vec<(&str, String)>) -> Html {
+    facts.into_iter().map(|(label, value)| element("dt", label) + element("dd", value)).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -399,11 +399,9 @@ impl Export {
     fn save(&self, manager: &Shared) {
         let progress = lock(&self.progress).clone();
         let stopped = lock(&self.stopped);
-        if *stopped {
-            return;
-        }
-        if let Err(error) = progress_file(manager.data(), &self.rule.name).save(&progress) {
-            manager.report_failure(error.to_string());
+        if !*stopped {
+            let file = progress_file(manager.data(), &self.rule.name);
+            manager.report_if_failed(file.save(&progress));
         }
     }
 }

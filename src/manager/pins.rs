@@ -8,7 +8,6 @@ use crate::base::units::Cidr;
 use crate::model::config::{FLEET_BYTES_MAX, Fleet, Placements};
 use crate::net::position::HostNetwork;
 use crate::sys::files::StateFile;
-use crate::sys::log;
 
 pub(crate) fn file(data: &Path) -> StateFile {
     StateFile::new(data.join("pinned.json"), "a list of pinned targets").with_limit(FLEET_BYTES_MAX)
@@ -22,8 +21,7 @@ pub(crate) fn load(data: &Path) -> Result<Placements> {
 
 /// Assigns the targets of `fleet` as the manager that uses `data` does, without writing anything.
 pub(crate) fn assign(data: &Path, fleet: &mut Fleet) {
-    let saved = file(data).read().inspect_err(|error| log::line(error));
-    let mut placements: Placements = saved.unwrap_or_default().unwrap_or_default();
+    let mut placements: Placements = file(data).read_or_default();
     placements.adopt(fleet);
     placements.locate(fleet, None, &|_| None);
     fleet.assign(Some(&placements));

@@ -34,7 +34,7 @@ use crate::sys::clock;
 use crate::sys::clock::steady::{Reading, SteadyClock};
 use crate::sys::files::{self, StateFile};
 use crate::sys::notifier::Notifier;
-use crate::sys::threads::{Pool, STACK_BYTES};
+use crate::sys::threads::{Pool, STACK_BYTES, lock};
 
 #[cfg(not(test))]
 #[doc(hidden)]
@@ -211,11 +211,7 @@ impl Shared {
     /// Returns the embedded agent's HTTP handler for heartbeat check-ins, or `None` if that agent
     /// is not running.
     pub(crate) fn heartbeat_route(&self) -> Option<HeartbeatRoute> {
-        self.built_in
-            .lock()
-            .expect("the built-in agent")
-            .as_ref()
-            .map(EmbeddedAgent::heartbeat_route)
+        lock(&self.built_in).as_ref().map(EmbeddedAgent::heartbeat_route)
     }
 
     pub(crate) fn http_address(&self) -> Option<SocketAddr> {
@@ -319,10 +315,7 @@ impl Shared {
         let _one_at_a_time = self.muting.lock().expect("muting");
         let mut silences = Silences::clone(&self.silences());
         if silences.apply_renames(catalogue) {
-            let saved = silences.save(self.data());
-            if let Err(error) = saved {
-                self.report_failure(error.to_string());
-            }
+            self.report_if_failed(silences.save(self.data()));
         }
         *self.silences.lock().expect("silences") = Arc::new(silences);
     }
@@ -339,9 +332,7 @@ impl Shared {
             let _one_at_a_time = self.muting.lock().expect("muting");
             let mut silences = Silences::clone(&self.silences());
             let confirmation = silences.lift_until_up(&pattern, now);
-            if let Err(error) = self.replace_silences(silences, confirmation + ": up again") {
-                self.report_failure(error.to_string());
-            }
+            self.report_if_failed(self.replace_silences(silences, confirmation + ": up again"));
         }
     }
 
@@ -372,6 +363,13 @@ impl Shared {
         drop(failing);
         if is_new {
             self.notice(text);
+        }
+    }
+
+    /// Passes the error of `outcome`, if any, to [`Shared::report_failure`].
+    pub(crate) fn report_if_failed(&self, outcome: Result<()>) {
+        if let Err(error) = outcome {
+            self.report_failure(error.to_string());
         }
     }
 

@@ -19,7 +19,6 @@ use crate::model::config::{Catalogue, FORGOTTEN, Fleet, Selection};
 use crate::model::maintenance::{GROUP, Pattern, Span, TargetAndGroup, any_matches, selects_group};
 use crate::model::{Name, TargetAddress, Wall};
 use crate::sys::files::StateFile;
-use crate::sys::log;
 
 #[cfg(not(test))]
 #[doc(hidden)]
@@ -145,11 +144,7 @@ impl Silences {
 
     /// Reads the silences without changing anything. An unusable file is logged and ignored.
     pub(crate) fn read(data: &Path) -> Silences {
-        file(data)
-            .read()
-            .inspect_err(|error| log::line(error))
-            .unwrap_or_default()
-            .unwrap_or_default()
+        file(data).read_or_default()
     }
 
     pub fn save(&self, data: &Path) -> Result<()> {

@@ -293,11 +293,7 @@ fn write_pair(out: &mut String, (a, b): (&impl Field, &impl Field)) {
 impl<K: Field + Ord, V: Field> Field for BTreeMap<K, V> {
     fn read(value: &Value<'_>) -> Result<BTreeMap<K, V>, String> {
         // Avoid `collect`, which compiles a sort and a bulk loader for each type of map.
-        let mut map = BTreeMap::new();
-        for (key, item) in Vec::<(K, V)>::read(value)? {
-            map.insert(key, item);
-        }
-        Ok(map)
+        Vec::<(K, V)>::read(value).map(BTreeMap::from_iter)
     }
 
     fn write(&self, out: &mut String) {

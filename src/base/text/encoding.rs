@@ -84,6 +84,14 @@ pub fn single_value(bytes: &[u8]) -> String {
     String::from_utf8_lossy(&normalize(bytes)).trim().trim_matches(QUOTES).to_string()
 }
 
+/// Decodes `bytes` as UTF-8 if they are valid, and as Latin-1 otherwise.
+pub(crate) fn utf8_or_latin1(bytes: &[u8]) -> String {
+    match std::str::from_utf8(bytes) {
+        Ok(text) => text.to_string(),
+        Err(_) => bytes.iter().copied().map(char::from).collect(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

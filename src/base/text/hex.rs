@@ -2,11 +2,7 @@
 
 /// Encodes each byte as two lowercase digits.
 pub(crate) fn encode(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(2 * bytes.len());
-    for byte in bytes {
-        text += &format!("{byte:02x}");
-    }
-    text
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Returns the value of an uppercase or lowercase digit, or `None` for any other character.

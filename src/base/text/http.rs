@@ -10,11 +10,3 @@ pub(crate) fn is_token(text: &[u8]) -> bool {
 pub(crate) fn is_header_value(text: &[u8]) -> bool {
     text.iter().all(|byte| *byte == b'\t' || !byte.is_ascii_control())
 }
-
-/// Decodes a header value as UTF-8 if it is valid, and otherwise as Latin-1.
-pub(crate) fn decode_header_value(value: &[u8]) -> String {
-    match std::str::from_utf8(value) {
-        Ok(text) => text.to_string(),
-        Err(_) => value.iter().copied().map(char::from).collect(),
-    }
-}

@@ -86,10 +86,9 @@ impl Redactor {
         if text.len() < SECRET_CHARS_MIN {
             return is_secret;
         }
-        let mut runs = HashSet::new();
-        for secret in &self.secrets {
-            runs.extend(secret.windows(secret.len().min(RUN_CHARS)));
-        }
+        let runs =
+            self.secrets.iter().flat_map(|secret| secret.windows(secret.len().min(RUN_CHARS)));
+        let runs: HashSet<&[char]> = runs.collect();
         for read in READERS {
             let reading = Reading::of(text, read);
             for len in SECRET_CHARS_MIN..=RUN_CHARS {

@@ -71,10 +71,7 @@ impl FromStr for Cidr {
         };
         let ip = ip.parse::<IpAddr>().map_err(|_| expected)?.to_canonical();
         let len_max = if ip.is_ipv4() { 32 } else { 128 };
-        let len = match len {
-            Some(len) => len.parse().map_err(|_| expected)?,
-            None => len_max,
-        };
+        let len = len.map_or(Ok(len_max), str::parse).map_err(|_| expected)?;
         if len > len_max {
             return Err(expected.to_string());
         }

@@ -230,11 +230,8 @@ pub fn period(args: &Args, now: Wall, zone: &Zone) -> Result<(Wall, Wall), Early
     let since = args.parsed("--since", |text| zone.parse_time(text, now))?;
     let since = since.unwrap_or_else(|| until.before(SINCE_DEFAULT));
     if since >= until {
-        return Err(EarlyExit::Usage(format!(
-            "--since {} is not before --until {}",
-            zone.local(since),
-            zone.local(until)
-        )));
+        let [since, until] = [since, until].map(|at| zone.local(at));
+        return Err(EarlyExit::Usage(format!("--since {since} is not before --until {until}")));
     }
     Ok((since, until))
 }

@@ -163,10 +163,8 @@ fn audit_agent(
 /// during the scan.
 fn scan_history(dir: &Path) -> Result<Vec<EpochScan>> {
     loop {
-        let mut scans = Vec::new();
-        for segments in replay::epochs(dir)? {
-            scans.push(EpochScan::read(dir, &segments)?);
-        }
+        let read = |segments: &Vec<SegmentName>| EpochScan::read(dir, segments);
+        let scans = replay::epochs(dir)?.iter().map(read).collect::<Result<Vec<_>>>()?;
         if scans.iter().all(|scan| !scan.walked.vanished) {
             return Ok(scans);
         }

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use crate::base::error::{Context, Error, Result};
 use crate::base::json::{self, Field};
+use crate::model::Name;
 
 use crate::manager::command::control_client::{
     FORGET, FRAME, FREE_AGENT, HAS_DATA, HEARTBEAT_URLS, INVITE, LOAD, REVOKE, SUMMARY, TOKEN_FILE,
@@ -57,13 +58,10 @@ fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String> {
         [FRAME, parameters @ ..] => render_frame(core, parameters),
         [FREE_AGENT, address] => Ok(core.free_agent(address.parse()?).unwrap_or_default()),
         [HEARTBEAT_URLS, names @ ..] => {
-            let mut lines = String::new();
-            for name in names {
-                if let Some(line) = core.describe_heartbeat_url(&name.parse()?) {
-                    lines += &format!("{line}\n");
-                }
-            }
-            Ok(lines)
+            let names: Vec<Name> =
+                names.iter().map(|name| name.parse()).collect::<Result<_, _>>()?;
+            let lines = names.iter().filter_map(|name| core.describe_heartbeat_url(name));
+            Ok(lines.map(|line| line + "\n").collect())
         }
         [INVITE, agent, address @ ..] => {
             invite::handle_invite(core, agent, address.first().copied())

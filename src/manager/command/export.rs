@@ -12,7 +12,6 @@ use crate::manager::command::args::{
 };
 use crate::manager::command::watch::push_line;
 use crate::manager::command::zone::{ZONE, command_zone};
-use crate::manager::store::agent_state::AgentState;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::matching::HistoryMatcher;
 use crate::manager::store::replay;
@@ -68,7 +67,7 @@ pub(in crate::manager) fn write_records(
             continue;
         }
         let mut matcher = HistoryMatcher::new(&dir, &agent, &catalogue);
-        let clocks = Clocks::new(&AgentState::load(data, &agent)?, id);
+        let clocks = Clocks::load(data, &agent, id)?;
         let mut names = NameInterner::default();
         replay::lines(&dir, &clocks, window.from, |epoch, line| {
             let Ok(mut record) = Record::parse_checked(line, &mut names) else {

@@ -91,11 +91,8 @@ fn derive_agent_keys(agent: &Name, master: Option<&str>) -> Result<Vec<Key>> {
     let path = Path::new(master.unwrap_or(MASTER_FILE));
     let file = path.display();
     if !path.exists() {
-        let message = format!(
-            "key file {file}: no such file; run {}",
-            hint::command("tcpmon-manager keygen", &["--out", &file.to_string()])
-        );
-        return Err(Error::new(message));
+        let keygen = hint::command("tcpmon-manager keygen", &["--out", &file.to_string()]);
+        return Err(Error::new(format!("key file {file}: no such file; run {keygen}")));
     }
     let masters = files::read_keys(path)?;
     if masters.iter().any(|key| key.agent.is_some()) {

@@ -1,6 +1,6 @@
 //! `tcpmon-manager maintenance`: adds, removes and lists maintenance windows.
 
-use crate::base::error::{Error, Result};
+use crate::base::error::Result;
 use crate::base::json;
 use crate::base::units::pluralize;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
@@ -69,11 +69,12 @@ pub(super) fn command(args: &Args, editor: &FleetEditor<'_>) -> Result<String, E
     let edited = editor.edit(|fleet| {
         if is_removal {
             let removed = fleet.remove_windows(&pattern)?;
-            let windows = show(fleet, fleet.windows_of(&pattern)?);
+            let windows = fleet.listed_settings(Section::Window, fleet.windows_of(&pattern)?);
             return Ok(Outcome { windows, removed, added: None });
         }
         let index = fleet.add_window(&pattern, &when, &settings)?;
-        Ok(Outcome { windows: show(fleet, vec![index]), removed: 0, added: Some(index) })
+        let windows = fleet.listed_settings(Section::Window, vec![index]);
+        Ok(Outcome { windows, removed: 0, added: Some(index) })
     })?;
 
     let Outcome { windows, removed, added } = &edited.output;
@@ -103,7 +104,7 @@ fn has_ended(editor: &FleetEditor<'_>, index: usize) -> bool {
 }
 
 fn list(fleet: &Fleet, pattern: &Pattern, is_json: bool) -> Result<String> {
-    let windows = show(fleet, fleet.windows_of(pattern).map_err(Error::new)?);
+    let windows = fleet.listed_settings(Section::Window, fleet.windows_of(pattern)?);
     Ok(if is_json {
         json::document(|o| _ = o.field("changed", &false).objects("windows", &windows, write_entry))
     } else if windows.is_empty() {
@@ -111,15 +112,6 @@ fn list(fleet: &Fleet, pattern: &Pattern, is_json: bool) -> Result<String> {
     } else {
         describe(&windows)
     })
-}
-
-fn show(fleet: &Fleet, indices: Vec<usize>) -> Vec<(Selector, Vec<Setting>)> {
-    let mut windows = Vec::new();
-    for index in indices {
-        let entry = Selector::new(Section::Window, &(index + 1).to_string());
-        windows.push((entry, fleet.written_settings(Section::Window, index)));
-    }
-    windows
 }
 
 fn describe(windows: &[(Selector, Vec<Setting>)]) -> String {

@@ -28,6 +28,7 @@ use crate::model::alert::{Condition, Subject};
 use crate::model::config::FleetAgent;
 use crate::model::config::edit::Section;
 use crate::model::config::{Fleet, FleetTarget, settings};
+use crate::model::heartbeat::JobRun;
 use crate::model::maintenance::{AGENT, Span};
 use crate::model::wording::RunResult;
 use crate::model::{Name, Wall};
@@ -295,12 +296,8 @@ fn target_details(
 
     let fleet = core.fleet();
     let subject = Subject::Target(target.name.clone());
-    let mut receivers = Vec::new();
-    for receiver in core.receivers.all() {
-        if receiver.concerns(&subject) {
-            receivers.push(receiver_row(&receiver, target, &fleet, snapshot.now));
-        }
-    }
+    let receivers = core.receivers.all().into_iter().filter(|it| it.concerns(&subject));
+    let receivers = receivers.map(|it| receiver_row(&it, target, &fleet, snapshot.now)).collect();
 
     let url = core.describe_heartbeat_url(target.name).map(|line| format!("\n{line}\n"));
 
@@ -348,12 +345,8 @@ fn settings_table(fleet: &Fleet, target: &Name, columns: usize) -> String {
         return full;
     }
 
-    let mut rows = Vec::new();
-    for setting in fleet.written_settings(Section::Target, index) {
-        if setting.key != "name" {
-            rows.push([setting.key, setting.value]);
-        }
-    }
+    let written = fleet.written_settings(Section::Target, index).into_iter();
+    let rows = written.filter(|it| it.key != "name").map(|it| [it.key, it.value]).collect();
     fitted_table(["SETTING", "VALUE"], rows, &[], columns)
 }
 
@@ -384,19 +377,14 @@ fn outage_rows(core: &Core, target: &Name, snapshot: &Snapshot) -> Vec<[String; 
 fn describe_check(fleet: &Fleet, target: &TargetStatus<'_>, zone: &Zone) -> String {
     let mut facts = fleet.target(target.name).map(FleetTarget::describe_check).unwrap_or_default();
     for row in &target.rows {
-        if let Some(run) = row.last_run {
-            facts.push((
-                "Last run",
-                format!("{}, {}", zone.local(run.at), RunResult::of(run).as_str()),
-            ));
-        }
+        let describe =
+            |run: JobRun| format!("{}, {}", zone.local(run.at), RunResult::of(run).as_str());
+        facts.extend(row.last_run.map(|run| ("Last run", describe(run))));
         facts.extend(row.next_due.map(|due| ("Next run due", zone.local(due).to_string())));
     }
-    let mut out = String::new();
-    for (label, value) in facts {
-        out += &format!("{}: {}\n", label.to_lowercase(), escape(&value));
-    }
-    out
+    let lines =
+        facts.iter().map(|(label, value)| format!("{}: {}\n", label.to_lowercase(), escape(value)));
+    lines.collect()
 }
 
 /// Returns a receiver's name, its last notification about `target`, and the reason why the next

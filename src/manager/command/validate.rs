@@ -11,7 +11,7 @@ use crate::manager::command::args::{DATA, INSECURE, data_dir, key_rule, startup_
 use crate::manager::command::control_client::{TOKEN_FILE, send_request};
 use crate::manager::command::tokens;
 use crate::manager::fleet_file::{
-    KeyFiles, effective_key_rule, find_problems, list_problems, read_bytes,
+    KeyFiles, absolute_path, effective_key_rule, find_problems, list_problems, read_bytes,
 };
 use crate::model::config::edit::require_interface;
 use crate::model::config::{Fleet, Problem, scheme_problem};
@@ -73,10 +73,8 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         out += &format!("warning: {warning}\n");
     }
     if !fleet.alerts.is_empty() {
-        let command = hint::command(
-            "tcpmon-manager rehearse",
-            &[&crate::manager::fleet_file::absolute_path(&path).to_string_lossy()],
-        );
+        let path = absolute_path(&path);
+        let command = hint::command("tcpmon-manager rehearse", &[&path.to_string_lossy()]);
         out += &format!("{command} shows which alerts it would have sent\n");
     }
     Ok(out)

@@ -423,10 +423,8 @@ fn diagnose<'s>(
     }
 
     let is_weaker = |name: &&str| {
-        let agent = agents
-            .iter()
-            .map(Borrow::<AgentStatus>::borrow)
-            .find(|agent| agent.name.as_str() == *name);
+        let mut agents = agents.iter().map(Borrow::<AgentStatus>::borrow);
+        let agent = agents.find(|agent| agent.name.as_str() == *name);
         let limitations = agent.and_then(|agent| agent.link.as_ref()?.limitations.as_ref());
         limitations.is_some_and(|limitations| limitations.weakens(target.name))
     };

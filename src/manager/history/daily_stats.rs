@@ -300,11 +300,7 @@ fn encode_days(days: &Days) -> String {
         if day != next_day {
             words.push(format!("+{day:x}"));
         }
-        if lost > 0 {
-            words.push(format!("{probes:x}.{lost:x}"));
-        } else {
-            words.push(format!("{probes:x}"));
-        }
+        words.push(if lost > 0 { format!("{probes:x}.{lost:x}") } else { format!("{probes:x}") });
         next_day = day + 1;
     }
     words.join(" ")

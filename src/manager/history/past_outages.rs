@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use super::report::ProbeCounts;
 use super::scope::Scope;
-use super::window::HistoryWindow;
+use super::window::{HistoryWindow, closest_cause};
 use crate::base::error::Result;
 use crate::model::config::Fleet;
-use crate::model::maintenance::Span;
+use crate::model::maintenance::{Pattern, Span};
 use crate::model::{Failure, Name, Wall};
 
 /// Returns the failure that began each of the `outages` of `target`, or `None` if its records are
@@ -22,8 +22,7 @@ pub(crate) fn causes(
     outages: &[Span],
     now: Wall,
 ) -> Result<Vec<Option<Failure>>> {
-    let selection =
-        fleet.select(&[target.as_str().parse().expect("every name is a valid pattern")]);
+    let selection = fleet.select(&[Pattern::of_target(target)]);
     let lookback = fleet.lookback();
     let mut found = Vec::new();
     for nearby in outages.chunk_by(|a, b| b.from.since(a.from) <= lookback * 2) {
@@ -36,9 +35,7 @@ pub(crate) fn causes(
 
         for outage in nearby {
             let rows = history.agents_of(target).flat_map(|agent| history.rows_of(target, agent));
-            let causes = rows.flat_map(|row| &row.causes).filter(|(at, _)| *at < outage.until);
-            let closest = causes.min_by_key(|(at, _)| at.0.abs_diff(outage.from.0));
-            found.push(closest.map(|(_, failure)| failure.clone()));
+            found.push(closest_cause(rows.flat_map(|row| &row.causes), *outage));
         }
     }
     Ok(found)

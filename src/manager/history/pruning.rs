@@ -7,7 +7,6 @@ use std::time::Duration;
 use super::daily_stats::DailyStats;
 use crate::base::error::Result;
 use crate::manager::runtime::Core;
-use crate::manager::store::agent_state::AgentState;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
 use crate::model::Wall;
@@ -27,16 +26,14 @@ pub(crate) fn prune_catalogue(core: &Arc<Core>) {
         let oldest = oldest_record(core.data())?.min(days.oldest());
         core.prune_catalogue(horizon.min(oldest))
     });
-    if let Err(error) = outcome {
-        core.report_failure(error.to_string());
-    }
+    core.report_if_failed(outcome);
 }
 
 /// Returns the time of the oldest stored record, or [`Wall::LAST`] if there is none.
 fn oldest_record(data: &Path) -> Result<Wall> {
     let mut oldest = Wall::LAST;
     for (agent, id, dir) in replay::histories(data)? {
-        let clocks = Clocks::new(&AgentState::load(data, &agent)?, id);
+        let clocks = Clocks::load(data, &agent, id)?;
         for segment in replay::epochs(&dir)?.concat() {
             oldest = oldest.min(replay::segment_start(&dir, &segment, &clocks).unwrap_or(oldest));
         }

@@ -225,11 +225,7 @@ pub(crate) fn incident_table(
             format_length(millis(incident.length)),
             incident.describe(),
         ]);
-        rows.extend(
-            incident
-                .describe_path()
-                .map(|path| [String::new(), String::new(), String::new(), path]),
-        );
+        rows.extend(incident.describe_path().map(|path| ["", "", "", &path].map(String::from)));
     }
     fitted_table(["BEGAN", "ENDED", "LASTED", "WHAT"], rows, &[], width)
 }

@@ -162,10 +162,8 @@ pub(super) fn write_trace(o: &mut Object<'_>, hops: &[Hop]) {
 
 /// Returns the outages of all `sites`, newest first.
 pub(crate) fn newest_outages(sites: &[SiteReport]) -> Vec<(&SiteReport, &SiteOutage)> {
-    let mut all = Vec::new();
-    for site in sites {
-        all.extend(site.outages.iter().map(|outage| (site, outage)));
-    }
+    let outages = sites.iter().flat_map(|site| site.outages.iter().map(move |it| (site, it)));
+    let mut all: Vec<_> = outages.collect();
     all.sort_by_key(|(_, outage)| Reverse(outage.from));
     all
 }

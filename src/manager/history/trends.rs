@@ -17,7 +17,7 @@ use super::daily_stats::{Days, day_span};
 use super::scope::Scope;
 use super::uptime::Uptime;
 use super::window::HistoryWindow;
-use crate::base::error::{Error, Result};
+use crate::base::error::Result;
 use crate::base::json::object_fields;
 use crate::manager::runtime::Core;
 use crate::manager::store::clock_correction::ClocksCache;
@@ -153,9 +153,7 @@ impl Trends {
         // Use `try_lock` and skip the read if the background thread is already reading, so that the
         // caller doesn't block.
         if let Ok(mut reader) = self.reader.try_lock() {
-            if let Err(error) = reader.read_new(core, self, now) {
-                core.report_failure(error.to_string());
-            }
+            core.report_if_failed(reader.read_new(core, self, now).map(drop));
         }
         let TrendData { past, settling, .. } = &mut *self.lock_data();
         settling.get(|| {
@@ -199,11 +197,9 @@ impl Trends {
         drop(trend_data);
 
         let archived = archive.and_then(|archive| archive.save(core.data()));
-        for result in [archived, Counters::file(core.data()).save(&counters)] {
-            if let Err(error) = result {
-                core.report_failure(error.to_string());
-            }
-        }
+        let counted = Counters::file(core.data()).save(&counters);
+        core.report_if_failed(archived);
+        core.report_if_failed(counted);
     }
 }
 
@@ -215,8 +211,7 @@ pub(crate) fn start(core: &Arc<Core>, trends: Option<Arc<Trends>>) -> Result<()>
 }
 
 fn run(core: &Core, trends: Option<&Trends>) {
-    let report = |error: Error| core.report_failure(error.to_string());
-    archive::set_aside_damaged(core.data()).unwrap_or_else(report);
+    core.report_if_failed(archive::set_aside_damaged(core.data()));
     let mut pause = if trends.is_some() { Duration::ZERO } else { FIRST_DELAY };
     loop {
         let due = clock::mono().after(pause);
@@ -227,7 +222,7 @@ fn run(core: &Core, trends: Option<&Trends>) {
         let started = clock::mono();
         match trends {
             Some(trends) => trends.save(core),
-            None => archive::save_if_needed(core).unwrap_or_else(report),
+            None => core.report_if_failed(archive::save_if_needed(core)),
         }
         pause = PAUSE_MIN.max(clock::mono().since(started) * PAUSE_FACTOR);
     }

@@ -164,9 +164,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             data: data.to_path_buf(),
             ..HistoryWindow::default()
         };
-        if let Err(error) = history.read_saved() {
-            log::line(error);
-        }
+        history.read_saved().unwrap_or_else(log::line);
         for (agent, id, dir) in replay::histories(data)? {
             if !history.scope.has_agent(&agent) {
                 continue;
@@ -249,12 +247,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// stale.
     pub fn update_timelines(&mut self, now: Wall) {
         let mut changed = self.take_changed_rows(now);
-        let row_count = self
-            .replays
-            .values()
-            .flat_map(BTreeMap::values)
-            .map(|agent_replay| agent_replay.rows.len())
-            .sum();
+        let replays = self.replays.values().flat_map(BTreeMap::values);
+        let row_count = replays.map(|agent_replay| agent_replay.rows.len()).sum();
         let has_new_rows = self.listed_row_count != Some(row_count);
         if has_new_rows {
             self.listed_row_count = Some(row_count);
@@ -268,11 +262,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let measured_at = now.min(self.scope.window.until);
         for RowName { target, agent } in changed {
             if let Some(row) = self.row_no(&target, &agent) {
-                self.timelines.set_row(
-                    &self.layout,
-                    row,
-                    self.measured(&target, &agent, measured_at),
-                );
+                let measured = self.measured(&target, &agent, measured_at);
+                self.timelines.set_row(&self.layout, row, measured);
                 let resolved = self.rows_of(&target, &agent).find_map(|row| row.resolved);
                 self.timelines.set_resolved(row, resolved);
             }
@@ -539,13 +530,11 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Returns the current agents whose records have been deleted for part of this time window,
     /// each with the time of its oldest remaining record.
     pub fn deleted(&self) -> Vec<(Name, Wall)> {
-        let mut deleted = Vec::new();
-        for (agent, &from) in &self.certain_from {
-            let is_in_window = self.scope.window.from < from && from < Wall::LAST;
-            if is_in_window && self.fleet.agent(agent).is_some() {
-                deleted.push((agent.clone(), from));
-            }
-        }
+        let mut deleted = Vec::from_iter(self.certain_from.clone());
+        deleted.retain(|(agent, from)| {
+            let is_in_window = self.scope.window.from < *from && *from < Wall::LAST;
+            is_in_window && self.fleet.agent(agent).is_some()
+        });
         deleted
     }
 
@@ -685,9 +674,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         // Ignore failures recorded after this outage ended. Otherwise, an outage that began before
         // the window could be given the next outage's cause, which may be closer in time than its
         // own.
-        let causes = causes.filter(|(at, _)| *at < span.until);
-        let closest = causes.min_by_key(|(at, _)| at.0.abs_diff(from.0));
-        let cause = closest.map(|(_, failure)| failure.clone());
+        let cause = closest_cause(causes, span);
 
         let mut traces = Vec::new();
         for agent in &agents {
@@ -885,4 +872,13 @@ fn merge_timelines(a: Timeline, b: Timeline) -> Timeline {
     let both = combine_rows(&Versioned::default(), &[&a, &b]);
     let scheduled = Spans::new([a.scheduled, b.scheduled].concat()).into();
     Timeline { scheduled, ..both }
+}
+
+/// Returns the cause that is closest to the start of `outage`, of those recorded before its end.
+pub(super) fn closest_cause<'c>(
+    causes: impl Iterator<Item = &'c (Wall, Failure)>,
+    outage: Span,
+) -> Option<Failure> {
+    let earlier = causes.filter(|(at, _)| *at < outage.until);
+    earlier.min_by_key(|(at, _)| at.0.abs_diff(outage.from.0)).map(|(_, failure)| failure.clone())
 }

@@ -159,10 +159,8 @@ impl Core {
         let histories = replay::histories(self.data());
         let lookback = fleet.lookback();
         for link in links.values().filter(|link| !previous.contains_key(&link.name)) {
-            let replayed = match &histories {
-                Ok(histories) => self.replay_history(link, lookback, histories),
-                Err(error) => Err(error.clone()),
-            };
+            let histories = histories.as_ref().map_err(Error::clone);
+            let replayed = histories.and_then(|all| self.replay_history(link, lookback, all));
             if let Err(error) = replayed {
                 self.notice(format!("agent {}: its last hour was skipped: {error}", link.name));
             }
@@ -186,21 +184,12 @@ impl Core {
             let clocks = Clocks::in_run_order(&state, *id);
             // Lock the shared state separately for each record, so that replaying up to an hour of
             // history doesn't block other threads.
-            replay::replay_period(
-                dir,
-                &clocks,
-                Span { from: since, ..Span::ALL },
-                |epoch, record| {
-                    self.board().replay_record(
-                        agent,
-                        epoch,
-                        record,
-                        |at| clocks.manager_time(epoch, record.seq, at),
-                        now,
-                    );
-                    link.advance_board_cursor(epoch, record.seq);
-                },
-            )?;
+            let period = Span { from: since, ..Span::ALL };
+            replay::replay_period(dir, &clocks, period, |epoch, record| {
+                let manager_time = |at| clocks.manager_time(epoch, record.seq, at);
+                self.board().replay_record(agent, epoch, record, manager_time, now);
+                link.advance_board_cursor(epoch, record.seq);
+            })?;
         }
         let mut board = self.board();
         board.restore_verdicts(agent, &state.verdicts);
@@ -214,12 +203,8 @@ impl Core {
     pub(crate) fn prune_catalogue(self: &Arc<Core>, horizon: Wall) -> Result<()> {
         let _file = lock(&self.file);
         let fleet = self.fleet();
-        match fleet.catalogue.pruned(horizon, self.now()) {
-            Some(pruned) => {
-                self.apply(Fleet { catalogue: Arc::new(pruned), ..Fleet::clone(&fleet) })
-            }
-            None => Ok(()),
-        }
+        let Some(pruned) = fleet.catalogue.pruned(horizon, self.now()) else { return Ok(()) };
+        self.apply(Fleet { catalogue: Arc::new(pruned), ..Fleet::clone(&fleet) })
     }
 
     /// Reloads the fleet file immediately if it has changed, and returns any load error.

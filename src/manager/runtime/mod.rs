@@ -200,9 +200,7 @@ impl Core {
     /// Saves the history of fleet changes and a copy of the loaded fleet file, for use at the next
     /// start. If saving fails, for example on a full disk, the next housekeeping round retries it.
     fn save_fleet_copy(&self) {
-        if let Err(error) = self.save_unsaved(&mut lock(&self.file)) {
-            self.report_failure(error.to_string());
-        }
+        self.report_if_failed(self.save_unsaved(&mut lock(&self.file)));
     }
 
     /// Writes the catalogue and the copy of the fleet file to the data directory, unless they are
@@ -251,9 +249,7 @@ impl Core {
         for link in self.all_links() {
             link.check_key();
             if link.update_absences() || is_saving {
-                if let Err(error) = link.save_if_changed() {
-                    self.report_failure(error.to_string());
-                }
+                self.report_if_failed(link.save_if_changed());
             }
         }
         if is_retaining {
@@ -320,12 +316,10 @@ impl Core {
     /// haven't joined yet.
     pub fn snapshot(&self, now: Wall) -> Snapshot {
         let mut snapshot = self.board().snapshot(now);
-        snapshot.invited = self
-            .fleet()
-            .invited
-            .iter()
-            .map(|agent| (agent.name.clone(), invitations::is_valid(self.data(), &agent.name, now)))
-            .collect();
+        let can_join = |name| invitations::is_valid(self.data(), name, now);
+        let fleet = self.fleet();
+        snapshot.invited =
+            fleet.invited.iter().map(|it| (it.name.clone(), can_join(&it.name))).collect();
         snapshot.rejection = self.rejection();
         snapshot
     }

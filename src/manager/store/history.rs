@@ -76,11 +76,8 @@ pub(crate) fn read_former_names(dir: &Path) -> Vec<(Wall, Name)> {
 fn write_agent_name(dir: &Path, name: &Name) -> Result<()> {
     let former = former_names_file(dir).load::<Vec<(Wall, Name)>>();
     // An unreadable name doesn't justify refusing the agent's records.
-    match name_file(dir)
-        .load_with(parse_name)
-        .inspect_err(|error| log::line(error))
-        .unwrap_or_default()
-    {
+    let saved = name_file(dir).load_with(parse_name).inspect_err(|error| log::line(error));
+    match saved.unwrap_or_default() {
         Some(saved_name) if saved_name == *name => return Ok(()),
         Some(saved_name) => {
             let mut former = former?.unwrap_or_default();

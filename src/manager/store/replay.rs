@@ -318,7 +318,7 @@ pub fn uncompacted_since(data: &Path) -> Result<Wall> {
             read_header(&dir.join(&segment.name)).is_ok_and(|base| base.thinned)
         };
         if let Some(last) = segments.iter().rfind(is_compacted) {
-            let clocks = Clocks::new(&AgentState::load(data, &agent)?, id);
+            let clocks = Clocks::load(data, &agent, id)?;
             since = since.max(segment_end(&dir, last, &clocks).unwrap_or_default());
         }
     }

@@ -12,7 +12,6 @@ use std::path::{Path, PathBuf};
 
 use crate::base::error::Result;
 use crate::base::json::object_fields;
-use crate::manager::store::agent_state::AgentState;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay::{epochs, first_since, histories, last_number};
 use crate::manager::store::run_log::{self, Runs};
@@ -58,12 +57,7 @@ pub fn positions(data: &Path, since: Wall) -> Result<Positions> {
         let epochs = epochs(&dir)?;
         let first_indices = match since {
             Wall::LAST => epochs.iter().map(Vec::len).collect(),
-            _ => first_since(
-                &dir,
-                &epochs,
-                &Clocks::new(&AgentState::load(data, &agent)?, id),
-                since,
-            ),
+            _ => first_since(&dir, &epochs, &Clocks::load(data, &agent, id)?, since),
         };
         for (segments, first) in epochs.iter().zip(first_indices) {
             let last = match segments.get(first) {

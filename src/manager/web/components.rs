@@ -112,10 +112,7 @@ fn describe_runs(view: &View, status: &TargetStatus<'_>) -> Html {
 /// Describes which agents saw an outage, or returns `None` if none did. `total` is the number of
 /// agents that probe the target.
 pub fn seen_by(agents: &[Name], total: usize) -> Option<String> {
-    if agents.is_empty() {
-        return None;
-    }
-    Some(format!("seen {}", describe_observers(agents, total)))
+    (!agents.is_empty()).then(|| format!("seen {}", describe_observers(agents, total)))
 }
 
 /// Formats an age or a window, unlike the measured length of an outage, in whole seconds, minutes, hours or days. Hours are used up to two days, and

@@ -169,11 +169,8 @@ fn entry_xml(manager: Id, outage: &Outage, public_name: &Name, title: &str) -> H
     };
 
     // Build a summary such as `seen from office: connect to …`. It is empty in public views.
-    let mut summary = Vec::new();
-    summary.extend(seen_by(agents, agents.len()));
-    if let Some(cause) = &outage.cause {
-        summary.push(cause.text.clone());
-    }
+    let mut summary = Vec::from_iter(seen_by(agents, agents.len()));
+    summary.extend(outage.cause.as_ref().map(|cause| cause.text.clone()));
 
     html!(
         include_str!("entry.xml"),

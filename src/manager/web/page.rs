@@ -234,12 +234,8 @@ pub fn stream_updates(web: &Arc<Web>, grant: Grant, request: &Request) -> Answer
 /// Returns the page fragments in `cells` that differ from those already `sent` to the browser. If
 /// fragments were added or removed, the result also includes a link that asks the user to reload.
 fn changed_cells(sent: &Cells, cells: &Cells) -> Cells {
-    let mut changes = Cells::new();
-    for (key, content) in cells {
-        if sent.get(key) != Some(content) {
-            changes.insert(key.clone(), content.clone());
-        }
-    }
+    let changed = cells.iter().filter(|(key, content)| sent.get(*key) != Some(*content));
+    let mut changes: Cells = changed.map(|(key, content)| (key.clone(), content.clone())).collect();
     if !sent.is_empty() && !sent.keys().eq(cells.keys()) {
         let prompt = "<a href=\"\">The targets have changed: reload</a>";
         changes.insert(("new".to_string(), 1), prompt.to_string());

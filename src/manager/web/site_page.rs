@@ -11,7 +11,7 @@ use super::page::Page;
 use super::query::Query;
 use super::status_page::HOUR;
 use super::{Result, View, line_chart, not_found};
-use crate::base::html::{Html, element, html};
+use crate::base::html::{Html, definitions, element, html};
 use crate::base::units::{format_spaced_length, millis};
 use crate::manager::board::AgentStatus;
 use crate::manager::display::line::{line_class, line_facts, line_hints};
@@ -59,10 +59,7 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let list = incident_list(view, agent, &incidents, age);
     page.add_live_element("o", "q", "section", &[("h2", html!("Incidents")), ("section", list)]);
 
-    let mut facts = Html::default();
-    for (label, value) in line_facts(agent) {
-        facts += element("dt", label) + element("dd", value);
-    }
+    let facts = definitions(line_facts(agent));
     page.add_live_element("d", "q", "section", &[("dl", facts + address_history(view, &site))]);
     Ok(page)
 }
@@ -166,11 +163,8 @@ fn address_history(view: &View, site: &SiteReport) -> Html {
                 changes.push(format!("{label} {} → {}", address_text(old), address_text(new)));
             }
         }
-        lines.push(html!(
-            "{} <i>{}</i>",
-            time_element(after.at, view.now, &view.zone),
-            changes.join(", ")
-        ));
+        let time = time_element(after.at, view.now, &view.zone);
+        lines.push(html!("{} <i>{}</i>", time, changes.join(", ")));
     }
     if lines.is_empty() {
         return Html::default();

@@ -298,10 +298,8 @@ fn site_problems(view: &View, headline: Option<&SiteHeadline<'_>>) -> Html {
 
     let mut out = Html::default();
     for &((problem, since), agent) in sites.iter().take(SITE_PROBLEMS_MAX) {
-        let mut facts = Vec::new();
-        facts.extend(
-            since.map(|since| format!("for {}", format_elapsed_coarse(view.now.since(since)))),
-        );
+        let elapsed = since.map(|since| format_elapsed_coarse(view.now.since(since)));
+        let mut facts = Vec::from_iter(elapsed.map(|elapsed| format!("for {elapsed}")));
         facts.extend(agent.describe_loss().filter(|_| matches!(problem, SiteProblem::Degraded(_))));
         let facts = facts.join(", with ");
         if !is_headline(agent) {
@@ -324,11 +322,8 @@ fn from_locations(view: &View) -> String {
     if view.agents.is_empty() {
         return String::new();
     }
-    let working = view
-        .agents
-        .iter()
-        .filter(|agent| agent.is_connected() && agent.uplink_down.is_none())
-        .count();
+    let is_working = |agent: &&AgentStatus| agent.is_connected() && agent.uplink_down.is_none();
+    let working = view.agents.iter().filter(is_working).count();
     let locations = pluralize(view.agents.len(), "location");
     if working < view.agents.len() {
         format!(" from {working} of {locations}")
@@ -497,9 +492,7 @@ fn describe_filter(query: &Query, match_count: usize, total: usize) -> Html {
     if !query.search.is_empty() {
         criteria.push(format!("“{}”", query.search));
     }
-    if let Some(state) = query.state {
-        criteria.push(state.to_string());
-    }
+    criteria.extend(query.state.map(|state| state.to_string()));
     let criteria = criteria.join(", ");
     let count_text = if match_count == 0 { "none".to_string() } else { match_count.to_string() };
     html!("Only {}: {} of {} targets · <a href=\"./\">Show all</a>", criteria, count_text, total)

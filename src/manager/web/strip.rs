@@ -165,10 +165,9 @@ pub fn run_strip(runs: &[RunResult], is_unobserved: bool) -> Html {
     if runs.is_empty() {
         return Html::default();
     }
-    let mut styles = Vec::new();
-    for run in runs {
-        styles.push(if *run == RunResult::Succeeded { BarStyle::Up } else { BarStyle::Down });
-    }
+    let style =
+        |run: &RunResult| if *run == RunResult::Succeeded { BarStyle::Up } else { BarStyle::Down };
+    let mut styles: Vec<BarStyle> = runs.iter().map(style).collect();
     styles.extend(is_unobserved.then_some(BarStyle::NoData));
     // A deadline that passed without a check-in has a bar, but is not a run.
     let count_of = |result| runs.iter().filter(|run| **run == result).count();

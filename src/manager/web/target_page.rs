@@ -12,7 +12,7 @@ use super::page::Page;
 use super::query::Query;
 use super::status_page::{HOUR, needs_attention};
 use super::{ListedTarget, Result, View, latency_chart, not_found, outages};
-use crate::base::html::{Html, element, html};
+use crate::base::html::{Html, definitions, element, html};
 use crate::base::text::truncate;
 use crate::base::units::format_spaced_length;
 use crate::manager::board::{OverallStatus, RowStatus, State, TargetStatus};
@@ -259,9 +259,7 @@ fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Html 
 fn details(view: &View, status: &TargetStatus<'_>, target: &ListedTarget) -> Html {
     let mut out = Html::default();
     if let Some(operator) = &view.operator {
-        for (label, value) in operator.config(target).describe_check() {
-            out += element("dt", label) + element("dd", value);
-        }
+        out += definitions(operator.config(target).describe_check());
     }
     if let Some(certificate) = status.certificate {
         let validity = describe(certificate, view.now, &view.zone);
@@ -276,10 +274,9 @@ fn details(view: &View, status: &TargetStatus<'_>, target: &ListedTarget) -> Htm
     if view.title_of(status.name) != status.name.as_str() {
         out += html!("<dt>Name</dt><dd>{}</dd>", status.name);
     }
-    if let Some(public_name) = view.public_name(status.name.as_str()) {
-        if public_name != status.name {
-            out += html!("<dt>Public name</dt><dd>{}</dd>", public_name);
-        }
+    let public_name = view.public_name(status.name.as_str());
+    if let Some(public_name) = public_name.filter(|name| *name != status.name) {
+        out += html!("<dt>Public name</dt><dd>{}</dd>", public_name);
     }
     out
 }

@@ -271,11 +271,8 @@ impl View {
     }
 
     fn find_by_display_name(&self, name: &str) -> Option<&ListedTarget> {
-        let index = self
-            .targets
-            .binary_search_by(|target| self.display_name(target).as_str().cmp(name))
-            .ok()?;
-        Some(&self.targets[index])
+        let index = self.targets.binary_search_by_key(&name, |it| self.display_name(it).as_str());
+        Some(&self.targets[index.ok()?])
     }
 
     /// Like [`View::find`], but also returns the target's rows, and fails with status 404.

@@ -220,10 +220,7 @@ impl Limitations {
         if !withheld.is_empty() {
             problems.insert(0, &unchecked);
         }
-        if problems.is_empty() {
-            return None;
-        }
-        Some(with_remedy(&problems.join(" and ")))
+        (!problems.is_empty()).then(|| with_remedy(&problems.join(" and ")))
     }
 
     /// Describes why an agent can't check one target as configured, and how to fix that. The text

@@ -29,28 +29,13 @@ mod script;
 pub(crate) use agent::{HttpSecrets, restore_secrets, split_secrets};
 pub use agent::{agent_config_json, parse_agent_config};
 pub use capability::{Capabilities, Limitations};
-pub(crate) use fleet::{
-    AgentNames, CatalogueFiles, CatalogueTarget, FORGOTTEN, MaintenancePeriod, Match, Matcher,
-    Occurrences, Probing, RevisionKind, TargetId, former_name,
-};
-pub use fleet::{
-    BUILT_IN, Catalogue, Contact, Defaults, Fleet, FleetAgent, FleetGroup, FleetTarget, KeyRule,
-    PageSettings, Selection, Service, Settings, SkipReason, default_target_name,
-    missing_key_message, parse_fleet, parse_service_list,
-};
-pub(crate) use fleet::{
-    Columns, NO_PORT, SCHEMES_HINT, USES_UDP, default_name_for, has_udp_scheme, parse_list,
-    scheme_problem, to_title, unspoken_scheme,
-};
-pub(crate) use fleet::{Location, Outcome, Placements, Sighting, WrittenSecrets};
+pub use fleet::*;
 pub use parse_context::{Problem, Problems, locate_problems, quoted, unknown_name_message};
 pub use probe_modules::{
     MODULE_DEFAULT, MODULE_TIMEOUT_MAX, MODULES_BYTES_MAX, ProbeModule, parse_modules,
 };
 pub use schema::{Entry, settings};
 pub use script::{Exchange, RawStep, script_json};
-
-pub(crate) use fleet::edit;
 
 #[cfg(not(test))]
 #[doc(hidden)]
@@ -112,11 +97,8 @@ fn duration_in_range(value: Duration, range: RangeInclusive<Duration>) -> Result
     if range.contains(&value) {
         return Ok(value);
     }
-    Err(format!(
-        "expected {} to {}",
-        format_duration(*range.start()),
-        format_duration(*range.end())
-    ))
+    let [min, max] = [*range.start(), *range.end()].map(format_duration);
+    Err(format!("expected {min} to {max}"))
 }
 
 #[cfg(test)]

@@ -207,13 +207,7 @@ impl<'v> ParseContext<'_, 'v> {
 
     /// Converts `result` to an `Option`. If it is an error, reports it with [`Self::unexpected`].
     pub fn or_report<T>(&mut self, result: Result<T, impl AsRef<str>>) -> Option<T> {
-        match result {
-            Ok(value) => Some(value),
-            Err(expected) => {
-                self.unexpected(expected.as_ref());
-                None
-            }
-        }
+        result.map_err(|expected| self.unexpected(expected.as_ref())).ok()
     }
 }
 

@@ -134,13 +134,8 @@ impl<'v> Keys<'_, 'v> {
     pub fn require(&mut self, names: &'static [&'static str]) {
         self.always(names);
         for name in names {
-            if self.given(name).is_some() {
-                continue;
-            }
-            if let Some(object) = &mut self.object {
-                object
-                    .problems
-                    .add(object.value.at, object.path, || format!("\"{name}\" is missing"));
+            if let (None, Some(object)) = (self.given(name), &mut self.object) {
+                object.problem(format!("\"{name}\" is missing"));
             }
         }
     }
@@ -173,6 +168,12 @@ impl<'v> Keys<'_, 'v> {
     fn add_written(&mut self, name: &'static str, json: String, is_optional: bool) {
         let always = is_optional || self.always.contains(&name);
         self.written.push(WrittenKey { name, json, always });
+    }
+
+    /// Returns the written members, without those that equal `defaults` and can be omitted.
+    fn members_other_than(mut self, defaults: &[WrittenKey]) -> Vec<(&'static str, String)> {
+        self.written.retain(|member| member.always || !defaults.contains(member));
+        self.written.into_iter().map(|member| (member.name, member.json)).collect()
     }
 
     /// Parses or serializes a string key, using [`FromStr`] to parse it. If the value is not a
@@ -239,6 +240,11 @@ impl<'v> Keys<'_, 'v> {
     pub fn flag(&mut self, name: &'static str, slot: &mut impl KeyField<bool>) {
         let expected = "expected true or false";
         self.key(name, slot, |cx| cx.or_report(cx.value.bool().ok_or(expected)), bool::to_string);
+    }
+
+    /// Declares a key whose value has the JSON form of its type.
+    pub(super) fn field<T: Field>(&mut self, name: &'static str, slot: &mut Option<T>) {
+        self.key::<T, _>(name, slot, |cx| cx.or_report(T::read(&cx.value)), T::json);
     }
 
     pub fn number<T: TryFrom<u64> + PartialOrd + Display>(
@@ -453,12 +459,7 @@ pub fn non_default_members<T: Entry>(
     let mut defaults = None;
     items.map(move |item| {
         let defaults = defaults.get_or_insert_with(|| serialize(T::default()).written);
-        serialize(item)
-            .written
-            .into_iter()
-            .filter(|member| member.always || !defaults.contains(member))
-            .map(|member| (member.name, member.json))
-            .collect()
+        serialize(item).members_other_than(defaults)
     })
 }
 
@@ -480,10 +481,7 @@ pub fn to_json_line<T: Entry>(item: &T) -> String {
 
 /// Like [`non_default_members`] for one item, but for display: secrets are redacted.
 pub(super) fn redacted_members<T: Entry>(item: &T) -> Vec<(&'static str, String)> {
-    let defaults = serialize(T::default()).written;
-    let mut members = serialize_redacted(item.clone()).written;
-    members.retain(|member| member.always || !defaults.contains(member));
-    members.into_iter().map(|member| (member.name, member.json)).collect()
+    serialize_redacted(item.clone()).members_other_than(&serialize(T::default()).written)
 }
 
 /// Returns `[key, value, description]` for every key of `item` except `comment`, for display to
@@ -525,12 +523,15 @@ fn display_value(json: &str) -> String {
 /// Serializes `items` as a JSON array without whitespace.
 pub fn to_compact_json<T: Entry>(items: impl Iterator<Item = T>) -> String {
     let mut out = String::new();
-    json::array(&mut out, non_default_members(items), |out, members| {
-        json::object(out, |object| {
-            for (name, json) in &members {
-                object.raw(name, json);
-            }
-        });
-    });
+    json::array(&mut out, non_default_members(items), |out, members| compact_object(out, &members));
     out
+}
+
+/// Appends an object without spaces, from its keys and the JSON of their values.
+pub(super) fn compact_object(out: &mut String, members: &[(impl AsRef<str>, String)]) {
+    json::object(out, |object| {
+        for (key, json) in members {
+            object.raw(key.as_ref(), json);
+        }
+    });
 }

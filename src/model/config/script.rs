@@ -436,9 +436,7 @@ fn read_steps(cx: &mut ParseContext<'_, '_>) -> Option<Vec<RawStep>> {
     // Add one to the limit to make room for the step that starts TLS.
     let steps = cx.list(STEPS_MAX + 1, |cx| {
         let step: RawStep = cx.entry();
-        if step.tls.is_some() {
-            tls_steps += 1;
-        }
+        tls_steps += usize::from(step.tls.is_some());
         Some(step)
     })?;
     if tls_steps > 1 {
@@ -471,10 +469,8 @@ pub fn check_port(
     }
     if want != Want::Open {
         for key in ["tls", "script"] {
-            object.problem_at_key(
-                key,
-                &format!("this key requires an open port, not \"want\": \"{want}\""),
-            );
+            let message = format!("this key requires an open port, not \"want\": \"{want}\"");
+            object.problem_at_key(key, &message);
         }
     }
 }

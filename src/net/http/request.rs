@@ -6,8 +6,8 @@ use std::net::IpAddr;
 use super::message::{Body, Framing, Headers, MessageError, read_line};
 use super::reply::Reply;
 use crate::base::keyword::words;
+use crate::base::text::encoding::utf8_or_latin1;
 use crate::base::text::escape;
-use crate::base::text::http::decode_header_value;
 use crate::base::units::percent_decode;
 pub use crate::base::units::percent_encode;
 use crate::model::heartbeat;
@@ -225,7 +225,7 @@ fn parse_head(request_line: &[u8], raw_headers: &Headers) -> Result<Request, Rep
             return Err(bad_request("expected headers of the form Name: value"));
         };
         let name = String::from_utf8_lossy(header.name).to_ascii_lowercase();
-        let value = decode_header_value(header.value).replace('\t', " ");
+        let value = utf8_or_latin1(header.value).replace('\t', " ");
         headers.push((name, escape(&value).into_owned()));
     }
     Ok(Request { method, path, query: pairs, headers, body: Vec::new(), from: None })

@@ -47,10 +47,7 @@ pub(crate) fn system_roots() -> &'static [Vec<u8>] {
 /// Returns the CA files and directories with their modification times. The list is empty if the
 /// host has no trust store.
 pub fn trust_store_paths() -> Vec<(PathBuf, Option<SystemTime>)> {
-    let mut paths = Vec::new();
-    if let Some(file) = non_empty_var("SSL_CERT_FILE") {
-        paths.push(PathBuf::from(file));
-    }
+    let mut paths = Vec::from_iter(non_empty_var("SSL_CERT_FILE").map(PathBuf::from));
     if let Some(directories) = non_empty_var("SSL_CERT_DIR") {
         paths.extend(env::split_paths(&directories));
     }

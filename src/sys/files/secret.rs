@@ -101,10 +101,9 @@ pub fn read_private(path: &Path, kind: &str, max: usize) -> Result<Vec<u8>> {
     let limit = max as u64;
     file.take(limit + 1).read_to_end(&mut bytes).context(describe_read)?;
     if bytes.len() > max {
-        Err(Error::new(format!("{kind} {shown_path}: larger than {}", format_size(limit))))
-    } else {
-        Ok(bytes)
+        return Err(Error::new(format!("{kind} {shown_path}: larger than {}", format_size(limit))));
     }
+    Ok(bytes)
 }
 
 /// Returns all the steps that make `path` both private and readable by this process.

@@ -60,6 +60,11 @@ impl StateFile {
         self.read_with(parse_json)
     }
 
+    /// Like [`StateFile::read`], but logs an error, and returns the default if there is no value.
+    pub fn read_or_default<T: Field + Default>(&self) -> T {
+        self.read().inspect_err(|error| log::line(error)).ok().flatten().unwrap_or_default()
+    }
+
     /// Like [`StateFile::read`], for a format other than JSON.
     pub fn read_with<T>(
         &self,

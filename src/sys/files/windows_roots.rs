@@ -29,14 +29,9 @@ const SERVER_AUTH: [u8; 10] = [0x06, 0x08, 0x2b, 0x06, 0x01, 0x05, 0x05, 0x07, 0
 pub(super) fn load() -> Vec<Vec<u8>> {
     let Some(system_root) = std::env::var_os("SystemRoot") else { return Vec::new() };
     let reg = PathBuf::from(system_root).join(r"System32\reg.exe");
-    let mut certificates = Vec::new();
-    for store in STORES {
-        // Skip stores that can't be queried, because most machines don't have all of them.
-        if let Some(listing) = child_process::output(&reg, &["query", store, "/s"]) {
-            certificates.extend(parse_listing(&listing));
-        }
-    }
-    certificates
+    // Skip stores that can't be queried, because most machines don't have all of them.
+    let query = |store| child_process::output(&reg, &["query", store, "/s"]);
+    STORES.into_iter().filter_map(query).flat_map(|listing| parse_listing(&listing)).collect()
 }
 
 /// Parses the output of `reg query`, in which each certificate is a line `Blob REG_BINARY HEX`.

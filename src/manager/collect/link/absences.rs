@@ -61,8 +61,6 @@ impl Link {
         away.unexplained = now.since(away.heard) >= SIGNIFICANT;
         inner.unsaved = true;
         drop(inner);
-        if let Err(error) = self.save_if_changed() {
-            self.manager.report_failure(error.to_string());
-        }
+        self.manager.report_if_failed(self.save_if_changed());
     }
 }

@@ -58,9 +58,7 @@ impl Link {
         let Some(session) = &inner.session else { return Ok(()) };
         let idle = clock::mono().since(session.last_keepalive);
         if session.instance != theirs.instance && idle.as_secs() < IDLE_TIMEOUT_S {
-            return Err(Refusal::with_reply(
-                "another process of that name is connected".to_string(),
-            ));
+            return Err(Refusal::with_reply("another process of that name is connected".into()));
         }
         Ok(())
     }

@@ -23,11 +23,8 @@ pub(super) fn read_list(input: impl Read) -> Result<String> {
     if bytes.len() > FLEET_BYTES_MAX {
         return Err(Error::new(format!("the list is longer than {}", format_size(limit))));
     }
-    match String::from_utf8(encoding::normalize(&bytes).into()) {
-        Ok(text) => Ok(text),
-        // Fall back to Latin-1, which some spreadsheets export.
-        Err(error) => Ok(error.as_bytes().iter().copied().map(char::from).collect()),
-    }
+    // Some spreadsheets export Latin-1.
+    Ok(encoding::utf8_or_latin1(&encoding::normalize(&bytes)))
 }
 
 /// Adds the targets in `list` to `fleet`. `group` is the value of `--group`.

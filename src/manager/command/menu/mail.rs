@@ -35,10 +35,8 @@ impl NewMailReceiver {
     /// Creates a receiver from the URL of a mail server and a comma-separated list of recipients.
     /// Fails if there is no recipient, or if any argument is invalid.
     fn new(name: &str, url: &str, addresses: &str) -> Result<NewMailReceiver> {
-        let mut to: Vec<Mailbox> = Vec::new();
-        for address in addresses.split(',').filter(|address| !address.is_empty()) {
-            to.push(address.parse()?);
-        }
+        let to = addresses.split(',').filter(|address| !address.is_empty());
+        let to: Vec<Mailbox> = to.map(str::parse).collect::<Result<_, _>>()?;
         let first_recipient = to.first().ok_or_else(|| Error::new(USAGE))?;
 
         let (_, login) = Credentials::take_from(url);
@@ -94,12 +92,8 @@ impl Menu<'_> {
                 Setting::new("password", password)
             }
             _ => {
-                let file = secret_file::save(
-                    &self.editor(),
-                    receiver.name.as_str(),
-                    "password",
-                    password,
-                )?;
+                let name = receiver.name.as_str();
+                let file = secret_file::save(&self.editor(), name, "password", password)?;
                 Setting::new("password_file", &file)
             }
         });

@@ -322,13 +322,7 @@ impl<'a> Console<'a> {
 
     /// Asks a question whose default answer is no.
     fn confirm(&mut self, question: &str) -> io::Result<bool> {
-        let answer =
-            self.prompt(&format!("{question} [y/N] "), &[], |text| match &*text.to_lowercase() {
-                "y" | "yes" => Ok(true),
-                "" | "n" | "no" => Ok(false),
-                _ => Err(Error::new("expected y or n")),
-            })?;
-        Ok(answer == Some(true))
+        Ok(self.prompt(&format!("{question} [y/N] "), &[], parse_yes_or_no)? == Some(true))
     }
 
     /// Prints a line of input that no terminal has echoed. The output of a script often ends up in
@@ -371,6 +365,15 @@ impl<'a> Console<'a> {
                 },
             }
         }
+    }
+}
+
+/// Parses the answer to a question whose default is no.
+pub(super) fn parse_yes_or_no(answer: &str) -> Result<bool> {
+    match &*answer.to_lowercase() {
+        "y" | "yes" => Ok(true),
+        "" | "n" | "no" => Ok(false),
+        _ => Err(Error::new("expected y or n")),
     }
 }
 

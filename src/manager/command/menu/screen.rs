@@ -27,11 +27,9 @@ fn common_keys(section: Section) -> &'static [&'static str] {
 
 /// Returns every entry of the fleet, in the order of the list.
 pub(super) fn all_entries(fleet: &Fleet) -> Vec<Selector> {
-    let mut entries = Vec::new();
-    for section in Section::ALL {
-        entries.extend(fleet.names(section).iter().map(|name| Selector::new(section, name)));
-    }
-    entries
+    let entries =
+        |section| fleet.names(section).into_iter().map(move |name| Selector::new(section, &name));
+    Section::ALL.into_iter().flat_map(entries).collect()
 }
 
 /// Returns the name under which an entry is listed.

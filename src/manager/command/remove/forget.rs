@@ -85,16 +85,12 @@ pub(super) fn remove_with_data(args: &Args, editor: &FleetEditor<'_>) -> Result<
         text += &describe_removal(path, &removal.removed);
     }
     if !removal.others.is_empty() {
-        text += &format!(
-            "agents, groups, receivers and exports removed with them: {}\n",
-            format_list(&removal.others, LISTED_NAMES_MAX)
-        );
+        let others = format_list(&removal.others, LISTED_NAMES_MAX);
+        text += &format!("agents, groups, receivers and exports removed with them: {others}\n");
     }
     if !removal.earlier.is_empty() {
-        text += &format!(
-            "the data of {} is forgotten\n",
-            format_list(&removal.earlier, LISTED_NAMES_MAX)
-        );
+        let earlier = format_list(&removal.earlier, LISTED_NAMES_MAX);
+        text += &format!("the data of {earlier} is forgotten\n");
     }
     Ok(text + &outcome)
 }

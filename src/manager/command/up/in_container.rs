@@ -1,7 +1,6 @@
 //! `up` in a container, where it sets up the running manager. The container engine does the job of
 //! the service manager.
 
-use std::io::{self, IsTerminal};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -20,7 +19,7 @@ use crate::sys::{container, environment};
 /// How long to wait for the manager of a container that has only just started.
 const START_WAIT: Duration = Duration::from_secs(15);
 
-pub(super) fn command(args: &Args, mut request: Request) -> Result<String, EarlyExit> {
+pub(super) fn command(args: &Args, request: Request) -> Result<String, EarlyExit> {
     let data = args::data_dir(args)?;
     let ask = |words: &[&str]| control_client::send_request_or_fail(&data, words);
     wait_until(START_WAIT, &|| ask(&[TOKEN_FILE]).is_ok());
@@ -29,9 +28,7 @@ pub(super) fn command(args: &Args, mut request: Request) -> Result<String, Early
 
     let editor = FleetEditor::open(args)?;
     let is_new = fleet_file::read(&editor.path)?.targets.is_empty();
-    if is_new && request.is_empty() && io::stdin().is_terminal() && io::stdout().is_terminal() {
-        request = Request::ask()?;
-    }
+    let request = request.or_ask(is_new)?;
     // Otherwise, the links in all alerts would lead nowhere.
     if request.is_shared && container::host().is_none() {
         let message = "--share needs the host's address in your network: repeat this command with \

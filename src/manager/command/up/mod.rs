@@ -52,7 +52,7 @@ pub(super) const PROGRAM: Program = Program {
 };
 
 pub(super) fn command(args: &Args) -> Result<String, EarlyExit> {
-    let mut request = Request::from_args(args)?;
+    let request = Request::from_args(args)?;
     if container::is_inside() {
         return in_container::command(args, request);
     }
@@ -62,9 +62,7 @@ pub(super) fn command(args: &Args) -> Result<String, EarlyExit> {
 
     let present = fleet_file::read(path);
     let is_new = present.as_ref().is_ok_and(|present| fleet::is_example(present, zone.as_ref()));
-    if is_new && request.is_empty() && io::stdin().is_terminal() && io::stdout().is_terminal() {
-        request = Request::ask()?;
-    }
+    let request = request.or_ask(is_new)?;
     let set_up = |fleet: &mut Fleet| fleet::set_up(fleet, &request.targets, zone.as_ref());
     let plan = ServicePlan::new(&service, &SERVE, DEFAULT_OPTIONS, request.is_shared)?;
     let is_ready = || match control_client::send_request(&plan.data, &[TOKEN_FILE]) {

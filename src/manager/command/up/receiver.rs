@@ -62,14 +62,9 @@ impl Webhook {
         let is_generic = self.format == PayloadFormat::Json;
         let service = if is_generic { "webhook".to_string() } else { self.format.to_string() };
         let taken = fleet.names(Section::Alert);
-        let mut name = service.clone();
-        for number in 2.. {
-            if !taken.contains(&name) {
-                break;
-            }
-            name = format!("{service}-{number}");
-        }
-        name
+        let numbered = (2..).map(|number| format!("{service}-{number}"));
+        let mut names = [service.clone()].into_iter().chain(numbered);
+        names.find(|name| !taken.contains(name)).expect("the numbers don't run out")
     }
 }
 

@@ -1,12 +1,12 @@
 //! What the user wants `up` to set up, from its arguments or from questions on the terminal.
 
-use std::io;
+use std::io::{self, IsTerminal};
 
 use super::receiver::Webhook;
 use crate::base::error::{Context, Error, Result};
 use crate::base::hint;
 use crate::manager::command::add::add_typed;
-use crate::manager::command::menu::Console;
+use crate::manager::command::menu::{Console, parse_yes_or_no};
 use crate::model::config::Fleet;
 use crate::sys::cli::{Args, EarlyExit};
 use crate::sys::terminal::lines;
@@ -34,7 +34,7 @@ impl Request {
     }
 
     /// Asks for each part until the answer is valid. Fails if the user quits.
-    pub(super) fn ask() -> Result<Request> {
+    fn ask() -> Result<Request> {
         let input = lines(io::stdin())?;
         let mut output = io::stdout();
         let console = &mut Console::new(&input, &mut output);
@@ -43,13 +43,15 @@ impl Request {
             let targets = vec![answer.to_string()];
             add_typed(&mut Fleet::default(), &targets, None).map(|_| targets)
         })?;
-        let is_shared = ask(console, SHARE_PROMPT, |answer| match &*answer.to_lowercase() {
-            "y" | "yes" => Ok(true),
-            "n" | "no" => Ok(false),
-            _ => Err(Error::new("expected y or n")),
-        })?;
+        let is_shared = ask(console, SHARE_PROMPT, parse_yes_or_no)?;
         let webhook = ask(console, ALERT_PROMPT, |answer| Webhook::read(answer).map(Some))?;
         Ok(Request { targets, is_shared, webhook })
+    }
+
+    /// Asks for the request if it is empty, the installation `is_new`, and there is a terminal.
+    pub(super) fn or_ask(self, is_new: bool) -> Result<Request> {
+        let has_terminal = io::stdin().is_terminal() && io::stdout().is_terminal();
+        if is_new && self.is_empty() && has_terminal { Request::ask() } else { Ok(self) }
     }
 
     pub(super) fn is_empty(&self) -> bool {

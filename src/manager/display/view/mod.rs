@@ -81,9 +81,7 @@ fn draw(
     let pages = board.target_count().div_ceil(rows).max(1);
     let page = page.rem_euclid(pages as i32) as usize;
     let mut snapshot = board.snapshot_page(now, page * rows, rows + OTHERS_MAX);
-    if let Some(zone) = zone {
-        snapshot.zone = zone;
-    }
+    snapshot.zone = zone.unwrap_or(snapshot.zone);
     let targets = snapshot.targets_by_severity();
     let (shown, overflow) = targets.split_at(targets.len().min(rows));
 

@@ -153,10 +153,7 @@ fn agent_row(agent: &AgentStatus, now: Wall) -> [String; 4] {
         _ => "-",
     };
 
-    let mut state = Vec::new();
-    if agent.is_connected() {
-        state.push("connected".to_string());
-    }
+    let mut state = Vec::from_iter(agent.is_connected().then(|| "connected".to_string()));
     state.extend(agent.notes(now));
     state.extend(agent.line_notes());
     state.extend(agent.describe_loss());

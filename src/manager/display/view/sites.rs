@@ -85,11 +85,9 @@ pub(super) fn sites_table(snapshot: &Snapshot, fleet: &Fleet) -> String {
 
     let mut sites: Vec<(String, Site)> = sites.into_iter().collect();
     sites.sort_by_key(|(name, site)| (!site.is_healthy(), name.clone()));
-    let mut rows = Vec::new();
-    for (name, site) in sites {
-        rows.push([name, site.describe_targets(), site.describe_agents()]);
-    }
-    following_table(["SITE", "TARGETS", "AGENTS"], rows)
+    let rows =
+        sites.into_iter().map(|(name, it)| [name, it.describe_targets(), it.describe_agents()]);
+    following_table(["SITE", "TARGETS", "AGENTS"], rows.collect())
 }
 
 /// Returns the names of the sites that the agent belongs to. Each of the agent's groups counts as a

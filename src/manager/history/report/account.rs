@@ -92,12 +92,8 @@ impl<'w> Accountant<'w> {
     /// and unobserved time.
     pub fn ledger(&self, target: &Name, existed: &Spans) -> Ledger {
         let excluded = &self.past.scope.targets[target].excluded;
-        Ledger::new(
-            existed,
-            excluded,
-            &self.changes(target, None),
-            &self.explanations(target, existed),
-        )
+        let changes = self.changes(target, None);
+        Ledger::new(existed, excluded, &changes, &self.explanations(target, existed))
     }
 
     /// Adds a target's up, down, excluded and unobserved time within `periods` to `stats`.

@@ -248,19 +248,14 @@ pub(crate) fn build(
     let catalogue = &history.scope.catalogue;
     let listed = fleet.targets.iter().filter_map(|target| catalogue.listed(&target.name));
     let removed = catalogue.targets().filter(|target| !target.is_listed());
-    let mut targets = Vec::new();
-    for catalogue_target in listed.chain(removed) {
-        targets.extend(target_report(&history, &accountant, catalogue_target, selection));
-    }
+    let report = |target| target_report(&history, &accountant, target, selection);
+    let mut targets: Vec<TargetReport> = listed.chain(removed).filter_map(report).collect();
     make_names_unique(&mut targets);
     let parts = || targets.iter().flat_map(|target| &target.parts);
     let groups = totals(parts().filter_map(|part| Some((part.group.as_ref()?, &part.stats))));
-    let mut group_goals = BTreeMap::new();
-    for (group, _) in groups.iter().filter(|(group, _)| selection.has_group(group)) {
-        if let Some(goal) = catalogue.group_goal(group, window.from) {
-            group_goals.insert(group.clone(), goal);
-        }
-    }
+    let selected = groups.iter().map(|(group, _)| group).filter(|group| selection.has_group(group));
+    let goal = |group: &Name| Some((group.clone(), catalogue.group_goal(group, window.from)?));
+    let group_goals = selected.filter_map(goal).collect();
 
     let agents = targets.iter().flat_map(|target| &target.agents);
     let agents: HashSet<&Name> = agents.map(|(agent, _)| agent).collect();

@@ -63,9 +63,8 @@ impl Report {
             facts.extend(only.public.map(|address| ("Public address", address.to_string())));
             facts.extend(only.provider.map(|address| ("Provider's router", address.to_string())));
         }
-        facts.extend(
-            site.quality.as_ref().and_then(describe_quality).map(|text| ("Line quality", text)),
-        );
+        let quality = site.quality.as_ref().and_then(describe_quality);
+        facts.extend(quality.map(|text| ("Line quality", text)));
         facts
     }
 

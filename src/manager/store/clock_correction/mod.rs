@@ -30,6 +30,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 
+use crate::base::error::Result;
 use crate::manager::board::MAX_CLOCK_SKEW_MS;
 use crate::manager::store::agent_state::{self, AgentState, ClockSetting};
 use crate::model::record::{Body, Record};
@@ -91,6 +92,11 @@ impl Clocks {
         let latest_ms = if state.id == Some(id) { state.clock_offset_ms.unwrap_or(0) } else { 0 };
         let default_ahead_ms = state.otherwise_ms.unwrap_or(ignore_small(latest_ms));
         Clocks { runs, default_ahead_ms, ranks: BTreeMap::new() }
+    }
+
+    /// Returns the clocks of the history `id`, from the saved state of `agent`.
+    pub(crate) fn load(data: &Path, agent: &Name, id: Id) -> Result<Clocks> {
+        Ok(Clocks::new(&AgentState::load(data, agent)?, id))
     }
 
     /// Like [`Clocks::new`], but runs are read in the order in which they ran, whatever their times.

@@ -1,11 +1,12 @@
 //! Describes the differences between two versions of a fleet, for the log.
 
 use std::collections::{BTreeMap, HashMap};
+use std::fmt::Display;
 
 use super::Fleet;
 
 use crate::base::text::limit_lines;
-use crate::model::config::schema::settings_with_secrets;
+use crate::model::config::schema::{Entry, settings_with_secrets};
 use crate::model::maintenance::Pattern;
 
 /// Maximum number of changes listed. Any others are only counted.
@@ -64,24 +65,13 @@ impl Fleet {
                     .insert(target.name.to_string(), settings_with_secrets(&self.in_force(target)));
             }
         }
-        for agent in self.all_agents() {
-            entries.insert(format!("agent {}", agent.name), settings_with_secrets(agent));
-        }
-        for group in &self.groups {
-            entries.insert(format!("group {}", group.name), settings_with_secrets(group));
-        }
-        for alert in &self.alerts {
-            entries.insert(format!("alert {}", alert.name), settings_with_secrets(alert));
-        }
-        for export in &self.export {
-            entries.insert(format!("export {}", export.name), settings_with_secrets(export));
-        }
+        entries.extend(self.all_agents().map(|agent| labelled("agent", &agent.name, agent)));
+        entries.extend(self.groups.iter().map(|group| labelled("group", &group.name, group)));
+        entries.extend(self.alerts.iter().map(|alert| labelled("alert", &alert.name, alert)));
+        entries.extend(self.export.iter().map(|export| labelled("export", &export.name, export)));
         for window in self.maintenance.iter().filter(|window| !other.maintenance.contains(window)) {
             let targets: Vec<&str> = window.targets.iter().map(Pattern::as_str).collect();
-            entries.insert(
-                format!("maintenance of {}", targets.join(", ")),
-                settings_with_secrets(window),
-            );
+            entries.extend([labelled("maintenance of", targets.join(", "), window)]);
         }
         entries.insert("defaults".to_string(), settings_with_secrets(&self.defaults));
         entries.insert("page".to_string(), settings_with_secrets(&self.page));
@@ -105,6 +95,11 @@ fn describe_differences(old: &[[String; 3]], new: &[[String; 3]]) -> String {
         }
     }
     differences.join(", ")
+}
+
+/// Returns an item of [`Entries`].
+fn labelled(kind: &str, name: impl Display, entry: &impl Entry) -> (String, Vec<[String; 3]>) {
+    (format!("{kind} {name}"), settings_with_secrets(entry))
 }
 
 #[cfg(test)]

@@ -12,7 +12,6 @@ use super::zones::ZONE_EXPECTED;
 use super::{Catalogue, CatalogueTarget, FORGOTTEN, Fleet, FleetTarget};
 
 use crate::base::hint;
-use crate::base::json::Field;
 use crate::base::text::closest_match;
 use crate::base::time_zone::Zone;
 use crate::model::config::AGENTS_MAX;
@@ -55,7 +54,7 @@ impl Entry for FleetGroup {
         );
         keys.text::<Zone>("zone", &mut self.zone, ZONE_EXPECTED);
         keys.describe("the uptime that each of its targets should reach in a report");
-        keys.key("goal", &mut self.goal, |cx| cx.or_report(Goal::read(&cx.value)), Goal::json);
+        keys.field("goal", &mut self.goal);
         keys.comment(&mut self.comment);
     }
 }
@@ -283,11 +282,8 @@ impl Fleet {
                     let is_unassigned = groups.is_empty() && target.group_agents.is_none();
                     (selects_by_name || is_unassigned) && target.probed_by(&agent.name)
                 });
-            if is_selected {
-                selected_agents.insert(agent.name.clone());
-            } else {
-                excluded_agents.insert(agent.name.clone());
-            }
+            let agents = if is_selected { &mut selected_agents } else { &mut excluded_agents };
+            agents.insert(agent.name.clone());
         }
 
         let groups_have_own_agents =

@@ -266,22 +266,13 @@ impl Fleet {
     /// Returns why `agent` can't be removed and how to change that, or `None` if it can be.
     pub(crate) fn need_for(&self, agent: &Name) -> Option<(String, String)> {
         let only_agent = std::slice::from_ref(agent);
-        let mut names = Vec::new();
-        for target in &self.targets {
-            if target.agents.as_deref() == Some(only_agent) {
-                names.push(target.name.to_string());
-            }
-        }
-        for group in &self.groups {
-            if group.agents == only_agent {
-                names.push(format!("{GROUP}{}", group.name));
-            }
-        }
+        let targets = self.targets.iter().filter(|it| it.agents.as_deref() == Some(only_agent));
+        let mut names: Vec<String> = targets.map(|target| target.name.to_string()).collect();
+        let groups = self.groups.iter().filter(|group| group.agents == only_agent);
+        names.extend(groups.map(|group| format!("{GROUP}{}", group.name)));
         if !names.is_empty() {
-            let remedy = format!(
-                "first choose another agent, with: {}",
-                hint::manager("set NAME agents=AGENT")
-            );
+            let command = hint::manager("set NAME agents=AGENT");
+            let remedy = format!("first choose another agent, with: {command}");
             return Some((format!("only {agent} probes {}", names.join(", ")), remedy));
         }
         let is_only_agent =
@@ -378,10 +369,8 @@ impl Fleet {
 
     /// Returns a warning if the fleet has targets but no agent to probe them.
     pub fn no_agent_warning(&self) -> Option<String> {
-        if self.agents.is_empty() && !self.targets.is_empty() {
-            return Some("there is no agent to probe the targets".to_string());
-        }
-        None
+        let is_unprobed = self.agents.is_empty() && !self.targets.is_empty();
+        is_unprobed.then(|| "there is no agent to probe the targets".to_string())
     }
 
     /// Like [`Fleet::no_agent_warning`], but also warns about individual targets that no agent
@@ -392,16 +381,12 @@ impl Fleet {
         if self.agents.is_empty() {
             return self.no_agent_warning();
         }
-        let mut names = Vec::new();
-        for target in self.targets.iter().filter(|target| !target.paused) {
-            if !self.agents.iter().any(|agent| target.probed_by(&agent.name)) {
-                names.push(target.name.as_str());
-            }
-        }
-        if names.is_empty() {
-            return None;
-        }
-        Some(format!("there is no agent to probe {}", format_list(&names, NAMED_MAX)))
+        let is_probed =
+            |it: &FleetTarget| self.agents.iter().any(|agent| it.probed_by(&agent.name));
+        let unprobed = self.targets.iter().filter(|target| !target.paused && !is_probed(target));
+        let names: Vec<&str> = unprobed.map(|target| target.name.as_str()).collect();
+        let list = format_list(&names, NAMED_MAX);
+        (!names.is_empty()).then(|| format!("there is no agent to probe {list}"))
     }
 }
 

@@ -99,15 +99,11 @@ impl MethodKeys {
         keys.password("password", &mut self.password);
         keys.describe("a private file with the password, instead of `password`");
         keys.path("password_file", &mut self.password_file);
+        let mailbox_expected = "an e-mail address in quotes";
         keys.describe("the sender of e-mails");
-        keys.text::<Mailbox>("from", &mut self.from, "an e-mail address in quotes");
+        keys.text::<Mailbox>("from", &mut self.from, mailbox_expected);
         keys.describe("the recipients of e-mails");
-        keys.string_list::<Mailbox>(
-            "to",
-            &mut self.to,
-            RECIPIENTS_MAX,
-            "an e-mail address in quotes",
-        );
+        keys.string_list::<Mailbox>("to", &mut self.to, RECIPIENTS_MAX, mailbox_expected);
         keys.describe("how to check the mail server's certificate: `warn` accepts any");
         keys.text::<CertRule>("cert", &mut self.cert, "\"warn\", \"required\" or \"trusted\"");
     }
@@ -137,13 +133,11 @@ impl MethodKeys {
 
 impl Default for AlertRule {
     fn default() -> AlertRule {
+        let opt_in = [EventKind::Partly, EventKind::Alive];
         AlertRule {
             comment: None,
             name: Name::default(),
-            on: EventKind::ALL
-                .into_iter()
-                .filter(|on| !matches!(on, EventKind::Partly | EventKind::Alive))
-                .collect(),
+            on: EventKind::ALL.into_iter().filter(|on| !opt_in.contains(on)).collect(),
             targets: vec![Pattern::any()],
             way: DeliveryMethod::Run(Vec::new()),
             headers: Vec::new(),
@@ -285,10 +279,9 @@ fn has_unescaped_backslash(command: &[String]) -> bool {
         return true;
     }
     command.iter().any(|argument| {
-        let after_drive = argument
-            .strip_prefix(|c: char| c.is_ascii_alphabetic())
-            .and_then(|rest| rest.strip_prefix(':'));
-        after_drive.is_some_and(|path| path.starts_with(char::is_control))
+        let after_letter = argument.strip_prefix(|c: char| c.is_ascii_alphabetic());
+        let path = after_letter.and_then(|rest| rest.strip_prefix(':'));
+        path.is_some_and(|path| path.starts_with(char::is_control))
     })
 }
 

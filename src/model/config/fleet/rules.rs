@@ -125,10 +125,6 @@ impl Catalogue {
 }
 
 fn lookback(all_rules: impl Iterator<Item = Rules>) -> Duration {
-    let mut lookback = LOOKBACK_MIN;
-    for rules in all_rules {
-        let results_needed = rules.down_after.max(rules.up_after) + 1;
-        lookback = lookback.max(rules.interval * results_needed);
-    }
-    lookback
+    let results_needed = |rules: Rules| rules.down_after.max(rules.up_after) + 1;
+    all_rules.map(|rules| rules.interval * results_needed(rules)).fold(LOOKBACK_MIN, Duration::max)
 }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use super::assignment::Assignment;
 use super::settings::{Settings, title_key};
 use super::target_address::default_name_for;
-use crate::base::json::Field;
 use crate::base::units::{Family, HostPort};
 use crate::model::config::kind_keys::{address_key, answer_key, check_kind};
 use crate::model::config::parse_context::ParseContext;
@@ -123,12 +122,7 @@ impl Entry for FleetTarget {
         keys.describe(
             "its uptime goal, instead of its group's; `false` lists it without a verdict",
         );
-        keys.key(
-            "goal",
-            &mut self.goal,
-            |cx| cx.or_report(TargetGoal::read(&cx.value)),
-            TargetGoal::json,
-        );
+        keys.field("goal", &mut self.goal);
         keys.describe("the previous name; keeps the history when both name and address change");
         keys.text::<Name>("was", &mut self.was, name_expected);
         keys.comment(&mut self.comment);

@@ -105,11 +105,8 @@ fn check_targets(fleet: &Fleet, target_index: &TargetIndex, problems: &mut Probl
         for (position, agent) in target.probers().unwrap_or_default().iter().enumerate() {
             if !agents.contains(agent) {
                 problems.report(format_args!("targets[{index}].agents[{position}]"), || {
-                    unknown_name_message(
-                        "agent",
-                        agent.as_str(),
-                        agents.iter().map(|name| name.as_str()),
-                    )
+                    let known = agents.iter().map(|name| name.as_str());
+                    unknown_name_message("agent", agent.as_str(), known)
                 });
             }
         }
@@ -151,10 +148,8 @@ fn find_bounded_dependencies(targets: &[FleetTarget], target_index: &TargetIndex
     for _ in 0..=DEPENDS_MAX {
         let previous = is_bounded.clone();
         for (index, target) in targets.iter().enumerate() {
-            is_bounded[index] = target
-                .depends_on
-                .iter()
-                .all(|name| target_index.get(name).is_none_or(|parent| previous[*parent]));
+            let mut parents = target.depends_on.iter().filter_map(|name| target_index.get(name));
+            is_bounded[index] = parents.all(|parent| previous[*parent]);
         }
     }
     is_bounded

@@ -27,11 +27,8 @@ impl Fleet {
         }
         let mut groups: Vec<_> =
             self.targets_matching(patterns).map(|target| target.group.as_ref()).collect();
-        for group in &self.groups {
-            if selects_group(patterns, &group.name) {
-                groups.push(Some(&group.name));
-            }
-        }
+        let declared = self.groups.iter().map(|group| &group.name);
+        groups.extend(declared.filter(|name| selects_group(patterns, name)).map(Some));
         groups.dedup();
         if groups.len() == 1 { groups[0] } else { None }
     }

@@ -242,10 +242,8 @@ impl Preset {
     /// Returns the custom headers with their environment variables expanded, followed by an
     /// `Authorization` header for Basic authentication if the preset has a user.
     fn expand_headers(&self, environment: Environment<'_>) -> Result<Vec<SecretHeader>, String> {
-        let mut headers = Vec::new();
-        for header in &self.http.headers {
-            headers.push(header.expand(environment)?);
-        }
+        let headers = self.http.headers.iter().map(|header| header.expand(environment));
+        let mut headers = headers.collect::<Result<Vec<_>, _>>()?;
         if let Some(user) = &self.user {
             let password = self.http.password.clone().unwrap_or_default();
             let credentials = Credentials {
@@ -461,13 +459,11 @@ fn read_status(cx: &mut ParseContext<'_, '_>) -> Option<StatusPattern> {
 }
 
 fn write_statuses(statuses: &[StatusPattern]) -> String {
-    let mut items = Vec::new();
-    for status in statuses {
-        items.push(match status {
-            StatusPattern::Code(_) => status.to_string(),
-            StatusPattern::Class(_) => quote(&status.to_string()),
-        });
-    }
+    let write = |status: &StatusPattern| match status {
+        StatusPattern::Code(_) => status.to_string(),
+        StatusPattern::Class(_) => quote(&status.to_string()),
+    };
+    let items: Vec<String> = statuses.iter().map(write).collect();
     match statuses {
         [StatusPattern::Code(_)] => items.concat(),
         _ => format!("[{}]", items.join(", ")),

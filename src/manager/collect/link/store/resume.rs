@@ -93,11 +93,8 @@ impl Store {
         let was_distrusted = std::mem::replace(&mut lock(&self.link.inner).distrusts_disk, true);
         let trust = if was_distrusted { SyncTrust::Lost } else { SyncTrust::Whole };
         let cursors = self.with_history(|history| {
-            let mut cursors = Vec::new();
-            for range in new_runs {
-                cursors.push(resume_cursor(history, range, status, &announced, trust)?);
-            }
-            Ok(cursors)
+            let cursor = |range| resume_cursor(history, range, status, &announced, trust);
+            new_runs.iter().map(cursor).collect()
         });
         let cursors = match cursors {
             Ok(cursors) => {

@@ -3,7 +3,7 @@
 
 use super::list::{ENTRIES_MAX, tally};
 use super::{dash, intro, length_or, percent_html, section, table};
-use crate::base::html::{Html, element, html};
+use crate::base::html::{Html, definitions, element, html};
 use crate::base::units::{format_count, format_latency, millis};
 use crate::manager::evaluate::site::SiteCause;
 use crate::manager::history::report::lists::Entry;
@@ -53,10 +53,7 @@ impl Report {
     fn site_html(&self, site: &SiteReport, incidents: &[SiteIncident<'_>]) -> Html {
         let entries: Vec<Entry<'_>> =
             incidents.iter().map(|one| self.incident_entry(one)).collect();
-        let mut facts = Html::default();
-        for (label, value) in self.site_facts(site) {
-            facts += element("dt", label) + element("dd", value);
-        }
+        let mut facts = definitions(self.site_facts(site));
         let (summary, list) = if entries.is_empty() {
             (html!("none"), Html::default())
         } else {

@@ -73,6 +73,12 @@ pub(crate) struct Sighting {
     pub is_revoked: bool,
 }
 
+impl Sighting {
+    fn has_failed(self) -> bool {
+        matches!(self.outcome, Outcome::Unresolved | Outcome::Unanswered)
+    }
+}
+
 /// An agent that could be given an address, and what it has seen there.
 struct Witness<'f> {
     name: &'f Name,
@@ -89,10 +95,6 @@ impl Witness<'_> {
     /// Returns the order in which agents may claim an address, lowest first.
     fn rank(&self) -> u8 {
         if self.seen.location == Some(Location::Home) { 0 } else { 1 + u8::from(self.is_grouped) }
-    }
-
-    fn has_failed(&self) -> bool {
-        matches!(self.seen.outcome, Outcome::Unresolved | Outcome::Unanswered)
     }
 }
 
@@ -362,7 +364,7 @@ impl Placement {
     /// Widens or ends the search, once the agents that were trying have had no answer.
     fn advance_search(&mut self, witnesses: &[&Witness<'_>]) {
         let mut ungrouped = witnesses.iter().filter(|witness| !witness.is_grouped);
-        if witnesses.iter().all(|witness| witness.has_failed()) {
+        if witnesses.iter().all(|witness| witness.seen.has_failed()) {
             self.stage = Stage::Unanswered;
         } else if self.stage == Stage::Ungrouped
             && witnesses.iter().any(|witness| witness.is_grouped)
@@ -424,9 +426,7 @@ impl Placement {
                     let mut rules = roster.rules(target, None);
                     rules.all(|(it, rule)| it.agent.name != **name || rule != Rule::OtherCustomer)
                 });
-            let is_useless = is_answering
-                && !seen.has_succeeded
-                && matches!(seen.outcome, Outcome::Unresolved | Outcome::Unanswered);
+            let is_useless = is_answering && !seen.has_succeeded && seen.has_failed();
             if is_assigned || is_useless {
                 self.kept.retain(|kept| kept != *name);
             }

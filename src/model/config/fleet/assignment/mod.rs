@@ -144,12 +144,8 @@ impl<'f> Roster<'f> {
         target: &FleetTarget,
         placement: Option<&Placement>,
     ) -> Option<Assignment> {
-        let mut agents = Vec::new();
-        for (candidate, rule) in self.rules(target, placement) {
-            if rule.assigns() {
-                agents.push(candidate.agent.name.clone());
-            }
-        }
+        let assigned = self.rules(target, placement).filter(|(_, rule)| rule.assigns());
+        let mut agents: Vec<Name> = assigned.map(|(it, _)| it.agent.name.clone()).collect();
         let is_trial = placement.is_some_and(|placement| placement.is_trial(target, &agents))
             && self.rules(target, None).filter(|(_, rule)| rule.assigns()).count() > 1;
         if agents.len() == self.candidates.len() && !is_trial {

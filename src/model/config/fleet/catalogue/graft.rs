@@ -30,11 +30,9 @@ impl<'c> Graft<'c> {
             let is_placeholder = state.address == Default::default();
             match catalogue.get(&state.name).filter(|target| target.is_listed() || is_placeholder) {
                 Some(target) => {
-                    graft.known.insert(id, (target.id, target.latest().state.clone()));
+                    _ = graft.known.insert(id, (target.id, target.latest().state.clone()))
                 }
-                None => {
-                    graft.unknown.insert(id, state);
-                }
+                None => _ = graft.unknown.insert(id, state),
             }
         }
         graft
@@ -95,11 +93,8 @@ impl<'c> Graft<'c> {
             self.known.insert(id, (new_id, state.clone()));
             let parents = &mut Arc::make_mut(&mut state.traits).depends_on;
             *parents = parents.iter().filter_map(|id| self.id_of(*id, at, introductions)).collect();
-            introductions.push(Entry {
-                stamp: at,
-                clock: at,
-                change: Change::Target(new_id, state),
-            });
+            let change = Change::Target(new_id, state);
+            introductions.push(Entry { stamp: at, clock: at, change });
         }
         self.known.get(&id).map(|(id, _)| *id)
     }

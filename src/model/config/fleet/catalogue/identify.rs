@@ -262,14 +262,10 @@ impl Catalogue {
     /// if the target is new or has another address now.
     pub(crate) fn last_agents(&self, target: &FleetTarget) -> Option<Vec<Name>> {
         let listed = self.final_agents(self.predecessor(target)?.latest());
-        let mut agents = Vec::new();
-        for (name, history) in &self.agents {
-            let Some((_, Some(membership))) = history.last() else { continue };
-            if listed.map_or(!membership.is_implied, |listed| listed.contains(name)) {
-                agents.push(name.clone());
-            }
-        }
-        Some(agents)
+        let agents = self.current_agents().filter(|(name, membership)| {
+            listed.map_or(!membership.is_implied, |listed| listed.contains(name))
+        });
+        Some(agents.map(|(name, _)| name.clone()).collect())
     }
 
     /// Like [`Catalogue::last_agents`], but only if they had this very check without being named.

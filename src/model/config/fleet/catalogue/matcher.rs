@@ -52,12 +52,8 @@ impl AgentNames {
         for (reconnected, name) in former {
             // The old name is valid until the agent reconnected under its next name, or until the
             // old name was removed from the fleet, whichever came first.
-            let presence = catalogue
-                .presence(&name)
-                .map(|(span, _)| span)
-                .filter(|span| span.from < reconnected);
-            let valid_until =
-                presence.last().map_or(reconnected, |span| span.until.min(reconnected));
+            let last = catalogue.presence(&name).filter(|(span, _)| span.from < reconnected).last();
+            let valid_until = last.map_or(reconnected, |(span, _)| span.until.min(reconnected));
             names.push((Span { from, until: valid_until }, name));
             from = valid_until;
         }

@@ -251,10 +251,8 @@ impl Catalogue {
             // also cover results from before it was added.
             let from = if index == 0 { Wall(0) } else { version.span.from };
             for parent in self.labels(&version.state.traits.depends_on) {
-                match periods
-                    .iter_mut()
-                    .find(|(label, span)| *label == parent && span.until == from)
-                {
+                let mut of_parent = periods.iter_mut().filter(|(label, _)| *label == parent);
+                match of_parent.find(|(_, span)| span.until == from) {
                     Some((_, span)) => span.until = version.span.until,
                     None => periods.push((parent, Span { from, ..version.span })),
                 }
@@ -266,13 +264,8 @@ impl Catalogue {
     /// Returns the targets that were used to test an agent's uplink over time, oldest first. Each
     /// item holds a period and the unique names of the targets used in that period.
     pub(crate) fn anchors(&self, agent: &Name) -> Vec<(Span, Vec<&Name>)> {
-        let mut all = Vec::new();
-        for (span, member) in self.presence(agent) {
-            if !member.anchors.is_empty() {
-                all.push((span, self.labels(&member.anchors).collect()));
-            }
-        }
-        all
+        let anchored = self.presence(agent).filter(|(_, member)| !member.anchors.is_empty());
+        anchored.map(|(span, member)| (span, self.labels(&member.anchors).collect())).collect()
     }
 
     /// Returns the networks of an agent's main line over time.
@@ -325,10 +318,8 @@ impl Catalogue {
         agent: &AgentNames,
         since: Wall,
     ) -> Spans {
-        let mut spans = Vec::new();
-        for version in target.versions.iter().filter(|version| version.span.until >= since) {
-            spans.extend(self.assigned_in(version, agent));
-        }
+        let versions = target.versions.iter().filter(|version| version.span.until >= since);
+        let mut spans: Vec<Span> = versions.flat_map(|it| self.assigned_in(it, agent)).collect();
         // Older releases didn't record which agents probe each target. If the target dates from
         // such a release, assume that its first recorded agents had always probed it.
         if self.predates(target.added()) {
@@ -494,11 +485,9 @@ impl Catalogue {
 
     /// Returns whether `agent` was in several groups at once at any time during `period`.
     pub(crate) fn is_shared(&self, agent: &Name, period: Span) -> bool {
-        let mut spans = Vec::new();
-        for members in self.groups.values() {
-            let with_agent = eras(Some(members)).filter(|(_, agents)| agents.contains(agent));
-            spans.extend(with_agent.filter_map(|(era, _)| era.overlap(period)));
-        }
+        let all = self.groups.values().flat_map(|members| eras(Some(members)));
+        let with_agent = all.filter(|(_, agents)| agents.contains(agent));
+        let mut spans: Vec<Span> = with_agent.filter_map(|(era, _)| era.overlap(period)).collect();
         spans.sort_unstable();
         spans.windows(2).any(|pair| pair[1].from < pair[0].until)
     }

@@ -179,10 +179,8 @@ impl Catalogue {
                     && *state.traits == traits
             });
             if !is_unchanged {
-                changes.push(Change::Target(
-                    ids[&target.name],
-                    state_of(target, interner.intern(traits)),
-                ));
+                let state = state_of(target, interner.intern(traits));
+                changes.push(Change::Target(ids[&target.name], state));
             }
         }
     }
@@ -190,18 +188,9 @@ impl Catalogue {
     /// Appends a change for each agent that joined the fleet, left it, or has different settings
     /// than the catalogue records.
     fn diff_agents(&self, fleet: &Fleet, ids: &Ids<'_>, changes: &mut Vec<Change>) {
-        let mut unmatched = HashMap::new();
-        for (name, history) in &self.agents {
-            if let Some((_, Some(membership))) = history.last() {
-                unmatched.insert(name, membership);
-            }
-        }
-        let paused: HashSet<&Name> = fleet
-            .targets
-            .iter()
-            .filter(|target| target.paused)
-            .map(|target| &target.name)
-            .collect();
+        let mut unmatched: HashMap<&Name, &Membership> = self.current_agents().collect();
+        let paused = fleet.targets.iter().filter(|target| target.paused);
+        let paused: HashSet<&Name> = paused.map(|target| &target.name).collect();
         for agent in &fleet.agents {
             let anchors = agent.anchors.iter().filter(|anchor| !paused.contains(anchor));
             let anchors = anchors.filter_map(|anchor| ids.get(anchor));
@@ -217,6 +206,11 @@ impl Catalogue {
         for name in self.agents.keys().filter(|name| unmatched.contains_key(name)) {
             changes.push(Change::AgentLeft(name.clone()));
         }
+    }
+
+    /// Returns the agents that are in the fleet now.
+    pub(super) fn current_agents(&self) -> impl Iterator<Item = (&Name, &Membership)> {
+        self.agents.iter().filter_map(|(name, history)| Some((name, history.last()?.1.as_ref()?)))
     }
 
     /// Returns the windows that are in the fleet, with their IDs, and the ID for the next new one.

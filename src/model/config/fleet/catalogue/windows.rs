@@ -165,10 +165,8 @@ impl<'c> Occurrences<'c> {
         let mut periods = Vec::new();
         self.visit(target, |known, span| {
             let window = Arc::clone(&known.window);
-            push_period(
-                &mut periods,
-                MaintenancePeriod { span, entered: known.listed.from, window },
-            );
+            let entered = known.listed.from;
+            push_period(&mut periods, MaintenancePeriod { span, entered, window });
         });
         periods
     }

@@ -7,7 +7,7 @@
 use super::Setting;
 use crate::base::json::{self, quote};
 use crate::model::config::parse_context::{Problem, parse};
-use crate::model::config::schema::{Entry, members_of, unknown_key_message};
+use crate::model::config::schema::{Entry, compact_object, members_of, unknown_key_message};
 use crate::model::http::compact_json;
 
 /// The keys whose value is an object with free-form keys. `KEY.NAME` stands for one member.
@@ -50,11 +50,7 @@ impl Draft {
 
     pub(super) fn to_json(&self) -> String {
         let mut out = String::new();
-        json::object(&mut out, |object| {
-            for (key, json) in &self.0 {
-                object.raw(key, json);
-            }
-        });
+        compact_object(&mut out, &self.0);
         out
     }
 
@@ -92,9 +88,8 @@ impl Draft {
             let is_removal = value.is_empty() && old_keys.iter().any(|old| old == key);
             if !known.contains(&key) && !is_removal {
                 let candidates = [&known, other_keys].concat();
-                let key = key
-                    .split_once('.')
-                    .map_or(key, |(head, _)| if candidates.contains(&head) { key } else { head });
+                let (head, _) = key.split_once('.').unwrap_or((key, ""));
+                let key = if candidates.contains(&head) { key } else { head };
                 return Err(unknown_key_message(key, &candidates));
             }
         }

@@ -180,10 +180,8 @@ impl Fleet {
 
     fn set_agent(&mut self, index: usize, settings: &[Setting]) -> Result<(), String> {
         if self.agents[index].is_implied {
-            return Err(format!(
-                "this agent isn't enabled; first run: {}",
-                hint::manager("set --fleet local=true")
-            ));
+            let command = hint::manager("set --fleet local=true");
+            return Err(format!("this agent isn't enabled; first run: {command}"));
         }
         let old = replace(&mut self.agents[index], settings)?;
         let name = self.agents[index].name.clone();
@@ -220,10 +218,8 @@ impl Fleet {
         let Fleet { comment, zone, agents, .. } = with_settings(&self.top_level(), &top_level)?;
         let has_built_in = agents.iter().any(|agent| agent.is_built_in());
         if has_built_in && top_level.contains(&Setting::new("local", "false")) {
-            return Err(format!(
-                "local has settings of its own; to disable it, run: {}",
-                hint::manager("remove agent:local")
-            ));
+            let command = hint::manager("remove agent:local");
+            return Err(format!("local has settings of its own; to disable it, run: {command}"));
         }
         (self.comment, self.zone, self.agents) = (comment, zone, agents);
         Ok(())

@@ -86,29 +86,24 @@ impl Fleet {
     /// Returns a message for each dependency and anchor that names one of the `removed` targets.
     fn dangling_references(&self, removed: &[FleetTarget]) -> Vec<String> {
         let removed: HashSet<&Name> = removed.iter().map(|target| &target.name).collect();
-        let remaining = |names: &[Name]| {
+        let change = |entry: String, key: &str, names: &[Name]| {
             let kept = names.iter().filter(|name| !removed.contains(name));
-            kept.map(Name::as_str).collect::<Vec<_>>().join(",")
+            let kept = kept.map(Name::as_str).collect::<Vec<_>>().join(",");
+            let command = hint::manager(&format!("set {entry} {key}={kept}"));
+            format!("first change that with: {command}")
         };
         let mut problems = Vec::new();
         for FleetTarget { name, depends_on, .. } in &self.targets {
             for parent in depends_on.iter().filter(|parent| removed.contains(parent)) {
-                problems.push(format!(
-                    "{parent}: {name} depends on it; first change that with: {}",
-                    hint::manager(&format!("set {name} depends_on={}", remaining(depends_on)))
-                ));
+                let change = change(name.to_string(), "depends_on", depends_on);
+                problems.push(format!("{parent}: {name} depends on it; {change}"));
             }
         }
         for agent in &self.agents {
             let name = &agent.name;
             for anchor in agent.anchors.iter().filter(|anchor| removed.contains(anchor)) {
-                problems.push(format!(
-                    "{anchor}: it is an anchor of {name}; first change that with: {}",
-                    hint::manager(&format!(
-                        "set agent:{name} anchors={}",
-                        remaining(&agent.anchors)
-                    ))
-                ));
+                let change = change(format!("agent:{name}"), "anchors", &agent.anchors);
+                problems.push(format!("{anchor}: it is an anchor of {name}; {change}"));
             }
         }
         problems

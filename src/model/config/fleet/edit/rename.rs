@@ -57,10 +57,8 @@ impl Fleet {
         matched_before: impl Fn(&Pattern) -> bool,
         matches_now: impl Fn(&Pattern) -> bool,
     ) {
-        let mut orphans: Vec<Pattern> = Vec::new();
-        for list in self.pattern_lists() {
-            orphans.extend(list.iter().filter(|pattern| matched_before(pattern)).cloned());
-        }
+        let patterns = self.pattern_lists().flat_map(|list| list.iter());
+        let mut orphans: Vec<Pattern> = patterns.filter(|it| matched_before(it)).cloned().collect();
         orphans.sort();
         orphans.dedup();
         orphans.retain(|pattern| !self.matches_any(pattern));

@@ -21,6 +21,9 @@ const LISTS: [(&str, Section); 6] = [
     ("export", Section::Export),
 ];
 
+/// Entries of the fleet file, each with the settings that are written in it.
+type Listing = Vec<(Selector, Vec<Setting>)>;
+
 /// One key of an entry.
 #[derive(Debug, Clone)]
 pub(crate) struct SettingRow {
@@ -71,21 +74,21 @@ impl Fleet {
         keys.map(|written| Setting { key: written.key, value: written.shown }).collect()
     }
 
+    /// Returns the selector and the written settings of each entry of `section` in `indices`.
+    pub(crate) fn listed_settings(&self, section: Section, indices: Vec<usize>) -> Listing {
+        let names = self.names(section);
+        let entry = |index: usize| Selector::new(section, &names[index]);
+        indices
+            .into_iter()
+            .map(|index| (entry(index), self.written_settings(section, index)))
+            .collect()
+    }
+
     /// Returns each entry that `selector` matches, with its [settings](Fleet::written_settings).
-    pub(crate) fn list_settings(
-        &self,
-        selector: &Selector,
-    ) -> Result<Vec<(Selector, Vec<Setting>)>, String> {
+    pub(crate) fn list_settings(&self, selector: &Selector) -> Result<Listing, String> {
         let mut fleet = self.clone();
         fleet.declare_groups(selector);
-        let section = selector.section;
-        let names = fleet.names(section);
-        let mut entries = Vec::new();
-        for index in fleet.find(selector)? {
-            let entry = Selector::new(section, &names[index]);
-            entries.push((entry, fleet.written_settings(section, index)));
-        }
-        Ok(entries)
+        Ok(fleet.listed_settings(selector.section, fleet.find(selector)?))
     }
 
     /// Returns every key that the entry at `index` has or can have, in the order of its table.
