@@ -193,7 +193,7 @@ impl Prober {
                     }
                     self.recorder.record_result(&job.target, sample, job.started);
                 }
-                Action::ProbeWitness(index) => pool.schedule.probe_witness(index, now),
+                Action::CrossCheck(index) => pool.schedule.probe_witness(index, now),
                 Action::Recheck(index) => pool.schedule.bring_forward(index, now),
                 Action::Report(findings) => self.recorder.record_path(path_state(findings)),
                 Action::Quality(quality) => {

@@ -1,50 +1,31 @@
-//! Decides whether unanswered probes are due to their targets, the LAN or the line.
+//! Decides whether the LAN and the line work. All rules are here, and nothing else changes the
+//! [`State`].
+//!
+//! [`next_state`] is the entry point. Failures begin in a periodic review, which applies the tables
+//! [`decide_lan`] and [`decide_line`]. They end as soon as an [`Answer`] arrives that reaches far
+//! enough. To add a rule, add a row to one of the tables, and any input that it needs to
+//! [`super::facts`].
 
-use crate::model::PathEvidence;
+use super::evidence::{Answer, Evidence, Reach};
+use super::facts::{Context, LanFacts, LineFacts, Reference, WIDESPREAD_MIN};
+use super::far_ends::TOGETHER;
+use super::inquiry::Inquiry;
+use super::state::{Awaited, Fault, Interruption, LINE, Part, PartState, Phase, State};
+use crate::base::units::{AddressScope, Family};
+use crate::model::{Doubt, Mono, PathEvidence};
 
-/// The number of addresses or networks that must stop responding together to indicate a network
-/// outage rather than a coincidence.
-pub(super) const WIDESPREAD_MIN: usize = 3;
 /// The number of networks from which their failure puts the line in doubt.
 const DOUBTFUL_MIN: usize = 2;
 
-/// The state of a router (the default gateway or the ISP's first router) that is pinged to locate a
-/// network fault. Only pings since the start of the unanswered probe are considered.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(super) enum Reference {
-    /// The agent has not discovered this router's address, so it can't ping the router.
-    #[default]
-    Missing,
-    /// A reply may still arrive: the router has not replied yet, but fewer than three pings have
-    /// gone unanswered.
-    Awaited,
-    Answers,
-    /// The router has missed three pings in a row.
-    Silent,
-}
-
-/// Counts the distinct addresses or networks that have stopped responding together.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(super) struct Tally {
-    pub lost: usize,
-    /// The number of further ones that may yet turn out to have stopped.
-    pub awaited: usize,
-}
-
-impl Tally {
-    fn may_reach(self, count: usize) -> bool {
-        self.lost + self.awaited >= count
-    }
-}
-
-/// What the agent has observed in its LAN since an unanswered probe started.
+/// The occasion for a decision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct LanEvidence {
-    /// Whether any other machine has responded, including the routers.
-    pub has_answer: bool,
-    pub gateway: Reference,
-    /// The unresponsive addresses. None count as lost unless a private target is among them.
-    pub addresses: Tally,
+pub(super) enum Cue {
+    /// Another host has just responded.
+    Answer(Answer),
+    /// The evidence has changed, or time has passed while a verdict is open.
+    Review,
+    /// A manager has reported that other agents can't reach the lost hosts either.
+    Overruled,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,114 +35,283 @@ pub(super) enum LanVerdict {
     Down(PathEvidence),
 }
 
-/// Decides whether the LAN is down. It is if nothing responds, and either the gateway is
-/// unresponsive or, without a gateway to ping, three addresses have stopped together.
-pub(super) fn decide_lan(evidence: &LanEvidence) -> LanVerdict {
-    let is_awaiting = evidence.addresses.awaited > 0;
-    let basis = match evidence.gateway {
-        _ if evidence.has_answer => return LanVerdict::Works,
-        Reference::Answers => return LanVerdict::Works,
-        Reference::Awaited => return LanVerdict::Wait,
-        Reference::Silent => PathEvidence::Gateway,
-        Reference::Missing if evidence.addresses.may_reach(WIDESPREAD_MIN) => PathEvidence::Guess,
-        Reference::Missing => return LanVerdict::Works,
-    };
-    if is_awaiting { LanVerdict::Wait } else { LanVerdict::Down(basis) }
-}
-
-/// What the [far ends](super::far_ends) of one IP family, or of both, and the ISP's router show.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(super) struct LineEvidence {
-    /// Whether a public address has failed to respond, and none has responded in any way since.
-    pub is_silent: bool,
-    /// Whether some far end has not been tried since then.
-    pub may_respond: bool,
-    pub router: Reference,
-
-    /// The networks of the far ends that have stopped working together.
-    pub networks: Tally,
-    pub addresses: Tally,
-    /// Whether a far end may yet show that the line works.
-    pub is_awaiting: bool,
-    pub is_manager_lost: bool,
-    /// Whether a manager has been reached since the targets stopped.
-    pub is_manager_reached: bool,
-    /// Whether there has been a response since, which a portal or a firewall may have sent.
-    pub has_response: bool,
-    /// Whether one of those responses was a success on a web port.
-    pub has_web_success: bool,
-    /// Whether a far end has answered a ping since. Some blocked lines let pings pass.
-    pub has_echo: bool,
-    pub is_only_web_lost: bool,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum LineVerdict {
-    #[default]
     Works,
-    /// The far ends raise no doubt, but the router has yet to rule out a cut.
-    AwaitsRouter,
-    Wait,
+    Wait(Awaited),
     /// The line is in doubt. With evidence, it is down unless another place shows otherwise.
     Doubt(Option<PathEvidence>),
     /// The far ends and the ISP's router have all stopped responding.
     Down,
 }
 
-/// Decides whether the line works. The first row that matches applies.
+/// Returns the state that follows from `state` and the `evidence`.
+pub(super) fn next_state(state: &State, cue: Cue, evidence: &Evidence, now: Mono) -> State {
+    let mut next = *state;
+    for part in Part::ALL {
+        let current = next[part];
+        next[part] = match (cue, part) {
+            (Cue::Answer(answer), _) if ends(answer, part, current.phase) => {
+                recover(part, current, now)
+            }
+            (Cue::Overruled, LINE) if is_guess(current.phase) => {
+                PartState { phase: Phase::Works, ..current }
+            }
+            (Cue::Answer(_) | Cue::Overruled, _) => continue,
+            (Cue::Review, _) if is_untestable(part, current.phase, evidence, now) => {
+                PartState { awaited: None, ..recover(part, current, now) }
+            }
+            (Cue::Review, Part::Lan) => {
+                PartState { phase: review_lan(&next, evidence, now), ..current }
+            }
+            (Cue::Review, Part::Line(family)) => review_line(family, &next, evidence, now),
+        };
+    }
+    next
+}
+
+/// Decides whether the LAN is down. It is if nothing responds, and either the gateway is
+/// unresponsive or, without a gateway to ping, three addresses have stopped together.
+pub(super) fn decide_lan(facts: &LanFacts) -> LanVerdict {
+    let basis = match facts.gateway {
+        _ if facts.has_answer => return LanVerdict::Works,
+        Reference::Answers => return LanVerdict::Works,
+        Reference::Awaited => return LanVerdict::Wait,
+        Reference::Silent => PathEvidence::Gateway,
+        Reference::Missing if facts.addresses.may_reach(WIDESPREAD_MIN) => PathEvidence::Guess,
+        Reference::Missing => return LanVerdict::Works,
+    };
+    if facts.addresses.awaited > 0 { LanVerdict::Wait } else { LanVerdict::Down(basis) }
+}
+
+/// Decides whether the line works, or one IP family of it. The first row that matches applies.
 ///
-/// | evidence | verdict |
-/// |---|---|
-/// | nothing public responds, and neither does the ISP's router | down |
-/// | a manager is reached, and all targets are lost, in two networks | in doubt |
-/// | a manager is reached | works |
-/// | nothing responds at three addresses, and there is no router to ping | presumably down |
-/// | three networks are lost, unless they are websites that respond and pings pass | presumably down |
-/// | a website works and pings pass | works |
-/// | two networks are lost, or a manager is and nothing responds | in doubt |
-/// | otherwise | works |
-///
-/// A router that answers never clears the line. A far end that answers where no portal can does so
-/// before this table is consulted, because the failures before its answer are then not counted.
-pub(super) fn decide_line(evidence: &LineEvidence) -> LineVerdict {
-    let by_far_ends = weigh_far_ends(evidence);
-    match evidence.router {
-        _ if !evidence.is_silent => by_far_ends,
-        Reference::Silent if evidence.may_respond => LineVerdict::Wait,
-        Reference::Silent => LineVerdict::Down,
-        Reference::Awaited if by_far_ends == LineVerdict::Works => LineVerdict::AwaitsRouter,
-        Reference::Awaited => LineVerdict::Wait,
-        Reference::Answers | Reference::Missing => by_far_ends,
+/// A router that answers never clears the line. It only shows that the line isn't cut before it.
+pub(super) fn decide_line(facts: &LineFacts) -> LineVerdict {
+    use LineVerdict::{Doubt, Down, Wait, Works};
+    let Context { lan, is_one_family, may_be_over, may_be_one_family, is_overruled } =
+        facts.context;
+    let is_cut = facts.is_silent && facts.router == Reference::Silent;
+    let may_be_cut = facts.is_silent && facts.router == Reference::Awaited;
+    match weigh_far_ends(facts) {
+        _ if is_overruled && facts.router == Reference::Missing => Works,
+        Works if !is_cut && !may_be_cut => Works,
+        // The whole line may be returning from a cut, one family after the other.
+        _ if is_one_family && may_be_over => Wait(Awaited::Retest),
+        Works if may_be_cut => Wait(Awaited::Router),
+        _ if may_be_cut || (is_cut && facts.may_respond) => Wait(Awaited::FarEnds),
+        Wait(awaited) if !is_cut => Wait(awaited),
+        _ if may_be_over => Wait(Awaited::Retest),
+        // A dead LAN would explain it all.
+        _ if facts.is_silent && decide_lan(&lan) != LanVerdict::Works => Wait(Awaited::FarEnds),
+        _ if is_cut => Down,
+        Doubt(None) if may_be_one_family => Wait(Awaited::FarEnds),
+        // A single far end that has stopped doesn't show that its whole family has.
+        Doubt(None) if is_one_family && facts.networks.lost < DOUBTFUL_MIN => Works,
+        by_far_ends => by_far_ends,
     }
 }
 
-fn weigh_far_ends(evidence: &LineEvidence) -> LineVerdict {
-    let LineEvidence { networks, addresses, has_response, has_web_success, has_echo, .. } =
-        *evidence;
-    if evidence.is_manager_reached && has_web_success {
-        return LineVerdict::Works;
-    }
-    let may_guess = evidence.router == Reference::Missing
-        && !(has_response || has_echo || evidence.is_manager_reached);
-    let is_open =
+/// Returns what the far ends alone show. The first row that matches applies.
+///
+/// A far end that answers where no portal can needs no row, because the failures before its answer
+/// aren't counted as lost.
+fn weigh_far_ends(facts: &LineFacts) -> LineVerdict {
+    use LineVerdict::{Doubt, Wait, Works};
+    let LineFacts { networks, addresses, has_response, has_web_success, has_echo, .. } = *facts;
+    let may_guess = facts.router == Reference::Missing
+        && !(has_response || has_echo || facts.is_manager_reached);
+    let may_be_doubted =
         networks.may_reach(DOUBTFUL_MIN) || (may_guess && addresses.may_reach(WIDESPREAD_MIN));
-    if is_open && evidence.is_awaiting {
-        return LineVerdict::Wait;
+    let may_be_websites = facts.is_only_web_lost && has_response && has_echo;
+    let may_presume = !(facts.is_manager_reached || may_be_websites);
+    match networks.lost {
+        _ if facts.is_manager_reached && has_web_success => Works,
+        _ if may_be_doubted && facts.is_awaiting => Wait(Awaited::FarEnds),
+        _ if may_guess && addresses.lost >= WIDESPREAD_MIN => Doubt(Some(PathEvidence::Guess)),
+        WIDESPREAD_MIN.. if may_presume => Doubt(Some(PathEvidence::Networks)),
+        _ if has_web_success && has_echo => Works,
+        DOUBTFUL_MIN.. => Doubt(None),
+        _ if facts.is_manager_lost && !has_response && !facts.is_awaiting => Doubt(None),
+        _ => Works,
+    }
+}
+
+/// Returns whether `answer` ends the `phase` of `part`. Its request must have been sent after the
+/// failure began, and must have got past whatever was failing.
+fn ends(answer: Answer, part: Part, phase: Phase) -> bool {
+    let (since, evidence) = match phase {
+        Phase::Works => return false,
+        Phase::Doubted(doubt) => (doubt.since, doubt.evidence),
+        Phase::Suspected(fault) | Phase::Blocked(fault) | Phase::Down(fault) => {
+            (fault.since, Some(fault.evidence))
+        }
+    };
+    let needed = match (part, evidence) {
+        (Part::Lan, _) => Reach::Lan,
+        (Part::Line(family), _) if !family.includes(answer.ip) => return false,
+        // The far ends then decide from scratch.
+        (_, Some(PathEvidence::Gateway | PathEvidence::Provider)) => Reach::Provider,
+        // The line may let only the manager through.
+        _ if phase.doubt().is_some_and(|it| it.evidence.is_none() && !it.manager) => Reach::FarEnd,
+        _ => Reach::Manager,
+    };
+    answer.sent >= since && answer.reach >= needed
+}
+
+/// Returns whether no answer could ever end the `phase` of `part`, because the targets that had
+/// stopped have been removed.
+fn is_untestable(part: Part, phase: Phase, evidence: &Evidence, now: Mono) -> bool {
+    match (phase, part) {
+        (Phase::Doubted(_) | Phase::Blocked(_), Part::Line(family)) => {
+            !evidence.far_ends.has_failure(family)
+        }
+        (Phase::Down(_), _) => {
+            let scope = if part == LINE { AddressScope::Public } else { AddressScope::Private };
+            !evidence.references().is_in_use() && !evidence.peers.has_unresponsive(scope, now)
+        }
+        _ => false,
+    }
+}
+
+fn is_guess(phase: Phase) -> bool {
+    phase.fault().is_some_and(|fault| fault.evidence == PathEvidence::Guess)
+}
+
+/// Returns the state of a `part` that has turned out to work at `now`.
+fn recover(part: Part, current: PartState, now: Mono) -> PartState {
+    let works = PartState { phase: Phase::Works, ..current };
+    match current.phase {
+        Phase::Works | Phase::Doubted(_) => works,
+        Phase::Suspected(fault) => {
+            PartState { interruption: Some(Interruption { part, fault, until: now }), ..works }
+        }
+        Phase::Blocked(_) => {
+            PartState { recovered_at: Some(now), unblocked_at: Some(now), ..works }
+        }
+        Phase::Down(_) => PartState { recovered_at: Some(now), ..works },
+    }
+}
+
+fn review_lan(state: &State, evidence: &Evidence, now: Mono) -> Phase {
+    if let Phase::Down(fault) = state[Part::Lan].phase {
+        return Phase::Down(fault);
+    }
+    let Some(started) = evidence.census.first_failure else { return Phase::Works };
+    let facts = evidence.lan_facts(started, now);
+    let mut worst_case = facts;
+    worst_case.addresses.awaited = 0;
+    worst_case.gateway = facts.gateway.at_worst(evidence.references().gateway.misses);
+    let phase = match (decide_lan(&facts), decide_lan(&worst_case)) {
+        (LanVerdict::Down(basis), _) => evidence.lan_fault(basis, state).map(Phase::Down),
+        (_, LanVerdict::Down(basis)) => evidence.lan_fault(basis, state).map(Phase::Suspected),
+        _ => None,
+    };
+    phase.unwrap_or_default()
+}
+
+fn review_line(family: Family, state: &State, evidence: &Evidence, now: Mono) -> PartState {
+    let part = Part::Line(family);
+    let mut next = PartState { awaited: None, ..state[part] };
+    if state.is_suspected(part) {
+        next.phase = Phase::Works;
+    }
+    let Some(inquiry) = Inquiry::open(family, state, evidence, now) else { return next };
+    let doubt = match decide_line(&inquiry.facts) {
+        LineVerdict::Works => return next,
+        LineVerdict::Wait(awaited) => {
+            next.awaited = Some(awaited);
+            if part == LINE && next.phase == Phase::Works {
+                next.phase = suspect(&inquiry).map_or(Phase::Works, Phase::Suspected);
+            }
+            None
+        }
+        LineVerdict::Down if part == LINE => {
+            next.phase = Phase::Down(inquiry.cut());
+            None
+        }
+        LineVerdict::Down => inquiry.doubt(Some(PathEvidence::Provider)),
+        LineVerdict::Doubt(basis) => inquiry.doubt(basis),
+    };
+    if let Some(doubt) = doubt {
+        next.phase = raise(next.phase, doubt, evidence.settings.settles_doubts);
+    }
+    PartState { other_responded_at: inquiry.other_responded_at, ..next }
+}
+
+/// Returns the fault that would be confirmed if no pending probe or ping got a response.
+fn suspect(inquiry: &Inquiry<'_>) -> Option<Fault> {
+    let worst_case = inquiry.worst_case();
+    match decide_line(&worst_case) {
+        LineVerdict::Down => Some(inquiry.cut()),
+        LineVerdict::Doubt(Some(basis)) if !worst_case.has_response => inquiry.presumed(basis),
+        _ => None,
+    }
+}
+
+/// Returns the phase after a `new` finding of doubt. A doubt only grows until a far end is back,
+/// because the failures that raised it age out of the evidence.
+fn raise(phase: Phase, new: Doubt<Mono>, is_settled_by_manager: bool) -> Phase {
+    let doubt = match phase.doubt() {
+        Some(old) if new.since.since(old.since) <= TOGETHER => Doubt {
+            networks: old.networks.max(new.networks),
+            manager: old.manager || new.manager,
+            evidence: old.evidence.or(new.evidence),
+            ..old
+        },
+        Some(old) if old.evidence.is_some() || new.networks <= 1 => old,
+        _ => new,
+    };
+    // A manager may already know of a doubt that had evidence before, and then settles it.
+    let is_left_to_manager = is_settled_by_manager
+        || doubt.family != Family::Any
+        || phase.doubt().is_some_and(|old| old.evidence.is_some());
+    match doubt.evidence {
+        Some(evidence) if !is_left_to_manager => {
+            Phase::Blocked(Fault { since: doubt.since, evidence })
+        }
+        _ => Phase::Doubted(doubt),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    fn doubt(second: u64, networks: u64, evidence: Option<PathEvidence>) -> Doubt<Mono> {
+        let since = Mono(1).after(Duration::from_secs(second));
+        Doubt { since, family: Family::Any, networks, manager: false, evidence }
     }
 
-    let may_be_websites = evidence.is_only_web_lost && has_response && has_echo;
-    let may_presume = !(evidence.is_manager_reached || may_be_websites);
-    if may_guess && addresses.lost >= WIDESPREAD_MIN {
-        LineVerdict::Doubt(Some(PathEvidence::Guess))
-    } else if may_presume && networks.lost >= WIDESPREAD_MIN {
-        LineVerdict::Doubt(Some(PathEvidence::Networks))
-    } else if has_web_success && has_echo {
-        LineVerdict::Works
-    } else if networks.lost >= DOUBTFUL_MIN
-        || (evidence.is_manager_lost && !has_response && !evidence.is_awaiting)
-    {
-        LineVerdict::Doubt(None)
-    } else {
-        LineVerdict::Works
+    #[test]
+    fn a_doubt_grows_and_only_an_unproven_one_yields_to_a_later_loss_of_several_networks() {
+        let evidence = Some(PathEvidence::Provider);
+        let weak = doubt(0, 1, None);
+        let strong = Doubt { manager: true, ..doubt(0, 3, evidence) };
+        for (first, second, expected) in [
+            (weak, Doubt { manager: true, ..doubt(60, 3, evidence) }, strong),
+            (strong, doubt(60, 1, None), strong),
+            (weak, doubt(61, 1, None), weak),
+            (weak, doubt(61, 2, None), doubt(61, 2, None)),
+            (strong, doubt(61, 4, None), strong),
+        ] {
+            let phase = raise(Phase::Doubted(first), second, true);
+            assert_eq!(phase, Phase::Doubted(expected), "{first:?}, then {second:?}");
+        }
+    }
+
+    #[test]
+    fn reaching_the_manager_ends_a_doubt_unless_the_line_may_let_only_the_manager_through() {
+        let answer = Answer { ip: [198, 19, 0, 1].into(), sent: Mono(9), reach: Reach::Manager };
+        for (manager, evidence, is_ended) in
+            [(false, None, false), (true, None, true), (false, Some(PathEvidence::Networks), true)]
+        {
+            let phase = Phase::Doubted(Doubt { manager, ..doubt(0, 2, evidence) });
+            let ended = [Family::Any, Family::V4, Family::V6]
+                .map(|family| ends(answer, Part::Line(family), phase));
+            assert_eq!(ended, [is_ended, is_ended, false], "{phase:?}");
+        }
     }
 }

@@ -8,8 +8,8 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::decision::{LineEvidence, Tally, WIDESPREAD_MIN};
-use super::peers::{CONTACT_TIMEOUT, WITNESSES_MAX};
+use super::facts::{LineFacts, Tally, WIDESPREAD_MIN};
+use super::peers::{CONTACT_TIMEOUT, CROSS_CHECKS_MAX};
 use super::{Observation, Response};
 use crate::base::units::{AddressScope, Family};
 use crate::model::{DOUBT_NETWORKS_MAX, Mono, network_of};
@@ -37,6 +37,10 @@ pub(crate) fn is_web_port(port: u16) -> bool {
 /// Returns the index of the family of `ip` in arrays that have an entry for IPv4 and for IPv6.
 pub(super) fn side_of(ip: IpAddr) -> usize {
     usize::from(ip.is_ipv6())
+}
+
+pub(super) fn family_of(ip: IpAddr) -> Family {
+    if ip.is_ipv6() { Family::V6 } else { Family::V4 }
 }
 
 /// One address of a target or a manager.
@@ -139,8 +143,8 @@ struct Answers {
 /// What the far ends of one family, or of both, show about the line.
 #[derive(Debug, Default)]
 pub(super) struct Survey {
-    /// The evidence, apart from that of the router.
-    pub evidence: LineEvidence,
+    /// The facts, apart from the router and the context.
+    pub facts: LineFacts,
     /// Since when no public address has responded, if one has failed to.
     pub silent_since: Option<Mono>,
     /// When the first of the lost far ends stopped.
@@ -152,7 +156,7 @@ pub(super) struct Survey {
     /// Whether a target has fallen back from a lost far end to the other family.
     pub has_fallback: bool,
     /// The indexes of targets whose next probe would help to decide.
-    pub witnesses: Vec<usize>,
+    pub cross_checks: Vec<usize>,
     /// Whether new contact with a manager would help to decide.
     pub wants_manager: bool,
 }
@@ -181,6 +185,8 @@ pub(super) struct FarEnds {
     answers: [Answers; 2],
     /// For each family, failures of attempts that started before this time belong to a past outage.
     forgiven_at: [Mono; 2],
+    /// The start of a suspected cut after which only the ISP's router has responded.
+    interrupted_since: Option<Mono>,
 }
 
 impl FarEnds {
@@ -364,8 +370,11 @@ impl FarEnds {
         self.ends_mut().filter(|end| end.is_idle).for_each(FarEnd::reset);
     }
 
-    /// Discards the failures in `family` that belong to an outage from `since` until `now`.
-    pub fn forgive(&mut self, family: Family, since: Mono, now: Mono) {
+    /// Discards the failures in `family` that belong to an outage from `since` until `now`. Returns the
+    /// indexes of the targets that no longer count as stopped.
+    pub fn forgive(&mut self, family: Family, since: Mono, now: Mono) -> Vec<usize> {
+        let mut targets: Vec<usize> =
+            (0..self.targets.len()).filter(|target| self.stopped_at(*target).is_some()).collect();
         for (side, spared) in [Family::V6, Family::V4].into_iter().enumerate() {
             if family != spared {
                 self.forgiven_at[side] = now;
@@ -375,6 +384,21 @@ impl FarEnds {
             if end.stopped_at.is_some_and(|at| since.since(at) < TOGETHER) {
                 end.reset();
             }
+        }
+        targets.retain(|target| self.stopped_at(*target).is_none());
+        targets
+    }
+
+    /// Records the start of a suspected cut that has ended, or `None` if the failures have outlasted it.
+    pub fn record_interruption(&mut self, since: Option<Mono>) {
+        self.interrupted_since = since.map(|since| self.interrupted_since.unwrap_or(since));
+    }
+
+    /// Discards the failures of that cut, because a host in `family` has responded. A router's reply is
+    /// not enough: one that limits its replies would hide a lasting failure behind it.
+    pub fn forgive_interruption(&mut self, family: Family, sent: Mono, now: Mono) {
+        if let Some(since) = self.interrupted_since.take_if(|since| *since <= sent) {
+            self.forgive(family, since, now);
         }
     }
 
@@ -508,12 +532,12 @@ impl Candidates<'_> {
         let Some(first) = unanswered.min() else { return };
         let since = first.max(responded.map_or(first, |at| at.after(TICK)));
         survey.silent_since = Some(since);
-        survey.evidence.is_silent = true;
+        survey.facts.is_silent = true;
 
         let Some(router_since) = self.circumstances.router_silent_since else { return };
         let may_respond = self.awaits_agent()
             || self.ends().any(|end| end.has_worked && end.stopped_at.is_none());
-        survey.evidence.may_respond = (may_respond || self.circumstances.has_unprobed)
+        survey.facts.may_respond = (may_respond || self.circumstances.has_unprobed)
             && self.now.since(since.max(router_since)) < self.circumstances.patience;
     }
 
@@ -545,7 +569,7 @@ impl Candidates<'_> {
 
         let mut lost = Count::default();
         let mut awaited = Vec::new();
-        let evidence = &mut survey.evidence;
+        let facts = &mut survey.facts;
         let is_open = WEB_PORTS.map(|port| {
             let mut ends = self.targets.iter().filter(|(_, end)| end.port == port);
             ends.any(|(_, end)| end.stopped_at.is_none() && Some(end.tried_at) >= asked_at)
@@ -569,7 +593,7 @@ impl Candidates<'_> {
                 survey.wants_manager = true;
                 count.add(&manager.end);
             } else if has_stopped(&manager.end) {
-                evidence.is_manager_lost = true;
+                facts.is_manager_lost = true;
                 lost.add(&manager.end);
             }
         }
@@ -583,14 +607,14 @@ impl Candidates<'_> {
             }
         }
 
-        evidence.is_manager_reached = is_manager_reached;
-        evidence.has_response = any >= asked_at;
-        evidence.has_web_success = is_open.contains(&true);
-        evidence.has_echo = echo >= asked_at;
-        evidence.is_only_web_lost =
-            stopped.iter().all(|end| is_web_port(end.port)) && !evidence.is_manager_lost;
-        evidence.networks.lost = lost.networks.len();
-        evidence.addresses.lost = lost.addresses.len();
+        facts.is_manager_reached = is_manager_reached;
+        facts.has_response = any >= asked_at;
+        facts.has_web_success = is_open.contains(&true);
+        facts.has_echo = echo >= asked_at;
+        facts.is_only_web_lost =
+            stopped.iter().all(|end| is_web_port(end.port)) && !facts.is_manager_lost;
+        facts.networks.lost = lost.networks.len();
+        facts.addresses.lost = lost.addresses.len();
         let waited = self.now.since(survey.asked_at);
         if waited >= self.circumstances.patience {
             survey.wants_manager = false;
@@ -602,22 +626,22 @@ impl Candidates<'_> {
             for (index, end) in awaited.iter().filter(|(_, e)| is_web_port(e.port) != is_preferred)
             {
                 let is_new =
-                    count.add(end) || end.stopped_at.is_some() || awaited.len() <= WITNESSES_MAX;
-                if is_new && survey.witnesses.len() < WITNESSES_MAX {
-                    survey.witnesses.push(*index);
+                    count.add(end) || end.stopped_at.is_some() || awaited.len() <= CROSS_CHECKS_MAX;
+                if is_new && survey.cross_checks.len() < CROSS_CHECKS_MAX {
+                    survey.cross_checks.push(*index);
                 }
             }
         }
         let unprobed = if self.circumstances.has_unprobed { WIDESPREAD_MIN } else { 0 };
         let tally =
             |lost: usize, all: usize| Tally { lost, awaited: all.saturating_sub(lost) + unprobed };
-        evidence.networks = tally(lost.networks.len(), count.networks.len());
-        evidence.addresses = tally(lost.addresses.len(), count.addresses.len());
-        let awaits_echo = evidence.has_response
-            && (evidence.has_web_success || evidence.is_only_web_lost)
-            && !(evidence.has_echo || is_manager_reached)
+        facts.networks = tally(lost.networks.len(), count.networks.len());
+        facts.addresses = tally(lost.addresses.len(), count.addresses.len());
+        let awaits_echo = facts.has_response
+            && (facts.has_web_success || facts.is_only_web_lost)
+            && !(facts.has_echo || is_manager_reached)
             && waited < ECHO_PATIENCE;
-        evidence.is_awaiting = !awaited.is_empty()
+        facts.is_awaiting = !awaited.is_empty()
             || survey.wants_manager
             || unprobed > 0
             || awaits_echo

@@ -9,10 +9,10 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::decision::{LanVerdict, decide_lan};
-use super::peers::{Address, Census};
-use super::{
-    Action, Fault, Findings, Interruption, LOSSY_MISSES_MIN, Observation, PathMonitor, Response,
-};
+use super::peers::Address;
+use super::reference::LOSSY_MISSES_MIN;
+use super::state::{Awaited, FAMILIES, Interruption, LINE, Part};
+use super::{Action, Fault, Findings, Observation, PathMonitor, Response};
 use crate::base::units::AddressScope;
 use crate::model::Mono;
 use crate::model::line::LossPlace;
@@ -61,10 +61,12 @@ pub(super) struct HeldQueues<T> {
     pub count: usize,
     /// A counter that is incremented whenever the set of results changes.
     changes: u64,
-    /// The targets for which a result has been held back since the last evaluation.
+    /// The targets for which a result has been held back since the last review.
     new_targets: Vec<usize>,
     /// The target that most recently failed to answer a probe.
     pub last_failed: usize,
+    /// The end of the latest interruption that has been reported, of the LAN and of the line.
+    reported_until: [Mono; 2],
 }
 
 impl<T> HeldQueues<T> {
@@ -75,6 +77,7 @@ impl<T> HeldQueues<T> {
             changes: 0,
             new_targets: Vec::new(),
             last_failed: 0,
+            reported_until: Default::default(),
         }
     }
 
@@ -84,10 +87,6 @@ impl<T> HeldQueues<T> {
 
     fn get(&self, target: usize) -> Option<&VecDeque<Held<T>>> {
         Some(&self.queues[self.search(target).ok()?].1)
-    }
-
-    fn remove(&mut self, target: usize) -> Option<VecDeque<Held<T>>> {
-        Some(self.queues.remove(self.search(target).ok()?).1)
     }
 
     /// Returns the queue of `target`, which is added if necessary.
@@ -101,6 +100,26 @@ impl<T> HeldQueues<T> {
 
     fn iter(&self) -> impl Iterator<Item = &Held<T>> {
         self.queues.iter().flat_map(|(_, queue)| queue)
+    }
+
+    /// Returns whether so many results are held back that their cause has to be decided now.
+    pub fn is_full(&self) -> bool {
+        self.count >= HELD_MAX
+    }
+
+    /// Removes and returns the results of `target`.
+    pub fn take(&mut self, target: usize) -> Vec<T> {
+        let Ok(index) = self.search(target) else { return Vec::new() };
+        let (_, queue) = self.queues.remove(index);
+        self.count -= queue.len();
+        self.changes += 1;
+        queue.into_iter().map(|held| held.result).collect()
+    }
+
+    /// Returns the scope and start of each unanswered probe.
+    pub fn unanswered(&self) -> Vec<(AddressScope, Mono)> {
+        let failures = self.iter().filter(|held| held.response == Response::Unanswered);
+        failures.map(|held| (held.scope, held.started)).collect()
     }
 }
 
@@ -126,38 +145,6 @@ impl<T> PathMonitor<T> {
                         || self.is_behind_lossy_line(*target, held)
                 })
             })
-    }
-
-    /// Returns whether so many results are held back that their cause has to be decided now.
-    pub(super) fn is_full(&self) -> bool {
-        self.held.count >= HELD_MAX
-    }
-
-    pub(super) fn take_held(&mut self, target: usize) -> Vec<T> {
-        let Some(queue) = self.held.remove(target) else {
-            return Vec::new();
-        };
-        self.held.count -= queue.len();
-        self.held.changes += 1;
-        queue.into_iter().map(|held| held.result).collect()
-    }
-
-    /// Returns the earliest start time, later than `after`, of an unanswered probe whose result is
-    /// being held back until its cause is known.
-    ///
-    /// Only probes of addresses in `scope` or a wider scope are considered. For example, `Private`
-    /// includes private and public addresses, but not this host's own.
-    pub(super) fn first_held_after(
-        &self,
-        scope: AddressScope,
-        after: Option<Mono>,
-    ) -> Option<Mono> {
-        let failures = self.held.iter().filter(|held| {
-            held.response == Response::Unanswered
-                && held.scope >= scope
-                && Some(held.started) > after
-        });
-        failures.map(|held| held.started).min()
     }
 
     /// Records a probe result immediately if it is already clear whether the agent's own network
@@ -186,7 +173,7 @@ impl<T> PathMonitor<T> {
         self.held.queue(target).push_back(held);
         self.held.count += 1;
         self.held.changes += 1;
-        self.evaluation.request();
+        self.review.request();
         self.held.new_targets.push(target);
     }
 
@@ -195,18 +182,18 @@ impl<T> PathMonitor<T> {
     /// evidence is needed.
     fn obvious_verdict(&self, target: usize, held: &Held<T>) -> Option<bool> {
         if held.is_rejected {
-            if self.is_blocked() || self.unblocked_at.is_some_and(|at| held.started < at) {
+            if self.state.is_blocked() || Some(held.started) < self.state[LINE].unblocked_at {
                 return Some(true);
             }
             // Only a target that has just stopped working can be the first sign of a blocked line.
-            let stopped_at = self.far_ends.stopped_at(target);
+            let stopped_at = self.evidence.far_ends.stopped_at(target);
             let is_recent = stopped_at.is_some_and(|at| held.started.since(at) < HOLD_MAX);
             return if is_recent { None } else { Some(false) };
         }
         if held.response != Response::Unanswered || held.scope == AddressScope::Own {
             return Some(false);
         }
-        if self.is_cut_off(held.scope) || held.started < self.recovered(held.scope) {
+        if self.state.is_cut_off(held.scope) || held.started < self.state.recovered_at(held.scope) {
             return Some(true);
         }
         let counted = self.counted(target);
@@ -218,21 +205,24 @@ impl<T> PathMonitor<T> {
     /// Returns whether packet loss may explain the failure in `held`. When the loss has only just
     /// begun, a stray loss at another point is all that shows it.
     fn is_behind_lossy_line(&self, target: usize, held: &Held<T>) -> bool {
-        let address = self.peers.targets[target].as_ref().and_then(|peer| peer.address);
-        let is_lan_lossy = self.meter.place() == Some(LossPlace::Lan);
-        address.filter(|address| is_lan_lossy || self.is_outside_lan(*address)).is_some_and(
-            |address| self.meter.is_lossy() || self.meter.has_stray_loss(address.ip, held.started),
-        )
+        let address = self.evidence.peers.targets[target].as_ref().and_then(|peer| peer.address);
+        let is_lan_lossy = self.evidence.meter.place() == Some(LossPlace::Lan);
+        address
+            .filter(|address| is_lan_lossy || self.evidence.is_outside_lan(*address))
+            .is_some_and(|address| {
+                self.evidence.meter.is_lossy()
+                    || self.evidence.meter.has_stray_loss(address.ip, held.started)
+            })
     }
 
     /// Returns how many consecutive unanswered probes were attributed to `target` rather than to
     /// the agent's network.
     fn counted(&self, target: usize) -> u32 {
-        self.peers.targets[target].as_ref().map_or(0, |peer| peer.counted)
+        self.evidence.peers.targets[target].as_ref().map_or(0, |peer| peer.counted)
     }
 
     fn release(&mut self, target: usize, held: Held<T>, is_excused: bool) {
-        if let Some(peer) = self.peers.target(target) {
+        if let Some(peer) = self.evidence.peers.target(target) {
             let is_counted = held.response == Response::Unanswered && !is_excused;
             peer.counted = if is_counted { peer.counted.saturating_add(1) } else { 0 };
             if peer.counted == CONFIRMED_AFTER && peer.latest == Some(Response::Unanswered) {
@@ -245,8 +235,7 @@ impl<T> PathMonitor<T> {
     /// Releases the buffered probe results for which it is now known whether the agent's own
     /// network caused the failure. For newly buffered failures, requests probes of other hosts to
     /// test the network.
-    pub(super) fn release_held(&mut self, census: &Census, now: Mono) {
-        let is_full = self.is_full();
+    pub(super) fn release_held(&mut self, now: Mono) {
         for (target, mut queue) in std::mem::take(&mut self.held.queues) {
             // Another interruption may follow before the results in front have been released.
             for held in &mut queue {
@@ -254,11 +243,12 @@ impl<T> PathMonitor<T> {
                 held.interruption = candidates.max_by_key(|candidate| candidate.until);
             }
             while let Some(mut held) = queue.pop_front() {
-                let is_overdue = is_full || now.since(held.started) >= HOLD_MAX;
+                let is_overdue =
+                    self.evidence.is_out_of_time || now.since(held.started) >= HOLD_MAX;
                 let verdict = match self.obvious_verdict(target, &held) {
                     None if is_overdue => Some(false),
-                    None if held.is_rejected => (!self.awaits_far_ends()).then_some(false),
-                    None => self.judge(target, &mut held, &queue, census, now),
+                    None if held.is_rejected => (!self.state.awaits_far_ends()).then_some(false),
+                    None => self.judge(target, &mut held, &queue, now),
                     obvious => obvious,
                 };
                 let Some(is_excused) = verdict else {
@@ -275,9 +265,9 @@ impl<T> PathMonitor<T> {
         for target in std::mem::take(&mut self.held.new_targets) {
             let Some(held) = self.held.get(target).and_then(VecDeque::back) else { continue };
             if held.response == Response::Unanswered {
-                self.lan.wants_witnesses |= self.lan.answered < Some(held.started);
-                self.line.wants_witnesses |=
-                    held.scope == AddressScope::Public && self.line.answered < Some(held.started);
+                self.tests.wants_lan_check |= self.evidence.lan_answered < Some(held.started);
+                self.tests.wants_line_check |= held.scope == AddressScope::Public
+                    && self.evidence.line_answered < Some(held.started);
             }
         }
     }
@@ -292,13 +282,12 @@ impl<T> PathMonitor<T> {
         target: usize,
         held: &mut Held<T>,
         later: &VecDeque<Held<T>>,
-        census: &Census,
         now: Mono,
     ) -> Option<bool> {
         // A brief network outage can explain the failure only if the target was not already
         // failing.
         let Some(interruption) = held.interruption.filter(|_| self.counted(target) == 0) else {
-            if !self.is_counted(held, census, now) {
+            if !self.is_counted(held, now) {
                 return None;
             }
             return self.judge_against_loss(target, held, later);
@@ -316,7 +305,7 @@ impl<T> PathMonitor<T> {
                 }
                 Some(true)
             }
-            Some(next) if self.is_counted(next, census, now) => {
+            Some(next) if self.is_counted(next, now) => {
                 self.judge_against_loss(target, held, later)
             }
             Some(_) => None,
@@ -362,9 +351,20 @@ impl<T> PathMonitor<T> {
 
     /// Returns whether the evidence shows that the failed probe in `held` was caused by the target
     /// rather than by the agent's network.
-    fn is_counted(&self, held: &Held<T>, census: &Census, now: Mono) -> bool {
-        decide_lan(&self.lan_evidence(held.started, census, now)) == LanVerdict::Works
+    fn is_counted(&self, held: &Held<T>, now: Mono) -> bool {
+        decide_lan(&self.evidence.lan_facts(held.started, now)) == LanVerdict::Works
             && (held.scope != AddressScope::Public || !self.may_be_line(held.started))
+    }
+
+    /// Returns whether the line may yet turn out to explain a probe that started at `started`.
+    fn may_be_line(&self, started: Mono) -> bool {
+        // Even an old connection rules out a cut, while the router raises no suspicion.
+        let is_uncut =
+            self.evidence.line_answered >= Some(started) && !self.state.is_suspected(LINE);
+        let awaits_router = |part| self.state[part].awaited == Some(Awaited::Router);
+        self.state.awaits_far_ends()
+            || (awaits_router(LINE) && !is_uncut)
+            || FAMILIES.map(Part::Line).into_iter().any(awaits_router)
     }
 
     /// Returns the brief network outages that may have caused the failure in `held`, because they
@@ -373,30 +373,33 @@ impl<T> PathMonitor<T> {
     fn interruptions_at(&self, held: &Held<T>) -> impl Iterator<Item = Interruption> + use<T> {
         let started = held.started;
         let candidates =
-            self.lan.interruption.into_iter().chain(self.part(held.scope).interruption);
+            [Part::Lan, Part::leading_to(held.scope)].map(|part| self.state[part].interruption);
         candidates
+            .into_iter()
+            .flatten()
             .filter(move |candidate| (candidate.fault.since..candidate.until).contains(&started))
     }
 
     /// Reports a brief network outage that has already ended, unless it has been reported before.
     fn report_interruption(&mut self, interruption: Interruption) {
+        let is_lan = interruption.part == Part::Lan;
         let length = interruption.until.since(interruption.fault.since);
         let length_min =
-            if self.meter.is_lossy() { LOSSY_INTERRUPTION_MIN } else { INTERRUPTION_MIN };
-        if !interruption.is_lan && length < length_min {
+            if self.evidence.meter.is_lossy() { LOSSY_INTERRUPTION_MIN } else { INTERRUPTION_MIN };
+        if !is_lan && length < length_min {
             return;
         }
-        let part = if interruption.is_lan { &mut self.lan } else { &mut self.line };
-        if interruption.until <= part.reported_until {
+        let reported_until = &mut self.held.reported_until[usize::from(!is_lan)];
+        if interruption.until <= *reported_until {
             return;
         }
-        let since = interruption.fault.since.max(part.reported_until);
-        part.reported_until = interruption.until;
-        self.meter.discard_outage(since, interruption.until);
+        let since = interruption.fault.since.max(*reported_until);
+        *reported_until = interruption.until;
+        self.evidence.meter.discard_outage(since, interruption.until);
 
         let fault = Some(Fault { since, ..interruption.fault });
         let current = self.summary.findings;
-        let during_outage = if interruption.is_lan {
+        let during_outage = if is_lan {
             Findings { lan: fault, ..current }
         } else {
             Findings { line: fault, ..current }

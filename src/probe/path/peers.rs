@@ -7,7 +7,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::decision::{Tally, WIDESPREAD_MIN};
+use super::facts::{Tally, WIDESPREAD_MIN};
 use crate::base::units::AddressScope;
 use crate::model::{Mono, network_of};
 
@@ -22,7 +22,7 @@ const CONTACT_LIFETIME: Duration = Duration::from_secs(600);
 const CONTACTS_MAX: usize = 32;
 /// When a target does not respond, up to this many other targets are probed ahead of schedule to
 /// test whether the agent's network works.
-pub(super) const WITNESSES_MAX: usize = 3;
+pub(super) const CROSS_CHECKS_MAX: usize = 3;
 
 /// What a probe or a connection reveals about the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -249,7 +249,7 @@ impl Peers {
     ///
     /// The search starts at index `start`. It avoids, if possible, networks in which a target has
     /// failed to respond since `recovered`, the time at which the last network outage ended.
-    pub fn witnesses(&self, scope: AddressScope, start: usize, recovered: Mono) -> Vec<usize> {
+    pub fn cross_checks(&self, scope: AddressScope, start: usize, recovered: Mono) -> Vec<usize> {
         let mut candidates = Vec::new();
         let mut failed = Vec::new();
         for offset in 0..self.targets.len() {
@@ -274,7 +274,7 @@ impl Peers {
             let mut covered: Vec<IpAddr> = failed.iter().map(|ip| group_of(*ip)).collect();
             covered.sort_unstable();
             for (index, ip) in &candidates {
-                if chosen.len() == WITNESSES_MAX {
+                if chosen.len() == CROSS_CHECKS_MAX {
                     return chosen;
                 }
                 if let Err(position) = covered.binary_search(&group_of(*ip)) {

@@ -14,8 +14,7 @@ use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::LOSSY_MISSES_MIN;
-use super::decision::Reference;
+use super::facts::Reference;
 use crate::base::json::object_fields;
 use crate::base::units::{AddressFilter, AddressScope};
 use crate::model::Mono;
@@ -32,6 +31,8 @@ const TIMEOUT_MAX: Duration = Duration::from_secs(2);
 pub(super) const PATIENT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The number of consecutive missed pings after which a router is considered unresponsive.
 const MISSES_MIN: u32 = 3;
+/// On a lossy line, it takes this many unanswered probes or pings in a row to show a failure.
+pub(super) const LOSSY_MISSES_MIN: u32 = 6;
 /// If a router misses this many consecutive pings while still forwarding traffic, it is no longer
 /// used to test the network. Without this limit, the missed pings would cause a target's next real
 /// outage to be blamed on the network.

@@ -48,7 +48,7 @@ fn survey(ends: &FarEnds, second: u64) -> Survey {
 
 /// Names the evidence in `survey` other than the numbers.
 fn observed(survey: &Survey) -> String {
-    let evidence = survey.evidence;
+    let evidence = survey.facts;
     let words = [
         (evidence.is_silent, "silent"),
         (evidence.has_response, "response"),
@@ -66,7 +66,7 @@ fn observed(survey: &Survey) -> String {
 }
 
 #[test]
-fn witnesses_are_the_far_ends_that_can_add_most() {
+fn cross_checks_go_to_the_far_ends_that_can_add_most() {
     for (what, targets, expected) in [
         ("proof first", "x1:22 .2:443 .3:22", &[2, 1][..]),
         ("at most three", "x1:22 .2:22 .3:22 .4:22 .5:22", &[1, 2, 3]),
@@ -74,14 +74,14 @@ fn witnesses_are_the_far_ends_that_can_add_most() {
         ("of a few, all", "x1:22 .1:22 .1:22", &[1, 2]),
         ("a web port that has answered will again", "x1:22 +2:443 .3:443 .4:80", &[3]),
     ] {
-        assert_eq!(survey(&far_ends(targets), 102).witnesses, expected, "{what}");
-        assert_eq!(survey(&far_ends(targets), 116).witnesses, [0; 0], "{what}");
+        assert_eq!(survey(&far_ends(targets), 102).cross_checks, expected, "{what}");
+        assert_eq!(survey(&far_ends(targets), 116).cross_checks, [0; 0], "{what}");
     }
 
     // On a lossy line, a single failure is asked again.
     let lossy = Circumstances { failures_min: 2, ..USUAL };
     let survey = far_ends("x1:22 x1:22 .1:22 .1:22").survey(Family::Any, lossy, at(102));
-    assert_eq!((survey.witnesses, survey.evidence.networks.lost), (vec![0, 1], 0));
+    assert_eq!((survey.cross_checks, survey.facts.networks.lost), (vec![0, 1], 0));
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn a_survey_waits_only_for_evidence_that_may_still_come() {
         ("x1:22 +2:443", 105, (1, 0), "response website awaiting"),
     ] {
         let survey = survey(&far_ends(targets), second);
-        let Tally { lost, awaited } = survey.evidence.networks;
+        let Tally { lost, awaited } = survey.facts.networks;
         assert_eq!(((lost, awaited), &*observed(&survey)), (networks, expected), "{targets}");
     }
 
@@ -108,7 +108,7 @@ fn a_survey_waits_only_for_evidence_that_may_still_come() {
     assert_eq!(observed(&survey(&ends, 102)), "response echo only-web");
 
     let unprobed = Circumstances { has_unprobed: true, ..USUAL };
-    let evidence = far_ends("x1:22").survey(Family::Any, unprobed, at(102)).evidence;
+    let evidence = far_ends("x1:22").survey(Family::Any, unprobed, at(102)).facts;
     assert!(evidence.is_awaiting && evidence.networks.awaited == 3);
 }
 
@@ -125,7 +125,7 @@ fn a_silent_router_leaves_time_for_the_far_ends_that_have_not_been_tried() {
         let mut ends = far_ends(targets);
         agent_heard.inspect(|second| ends.record_agent_message(ip(WEB), at(*second)));
         let silent = Circumstances { has_unprobed, router_silent_since: Some(at(105)), ..USUAL };
-        let evidence = ends.survey(Family::Any, silent, at(second)).evidence;
+        let evidence = ends.survey(Family::Any, silent, at(second)).facts;
         assert_eq!(evidence.may_respond, expected, "{targets} {agent_heard:?} at {second}");
     }
 }
@@ -252,7 +252,7 @@ fn an_address_is_abandoned_by_a_fallback_and_returns_with_a_ping() {
     assert_eq!((ends.stopped_at(0), ends.first_victim(Family::V4, at(0))), (None, None));
     let surveys = [Family::V4, Family::Any].map(|family| ends.survey(family, USUAL, at(101)));
     assert_eq!(
-        surveys.map(|it| (it.has_fallback, it.evidence.networks.lost)),
+        surveys.map(|it| (it.has_fallback, it.facts.networks.lost)),
         [(true, 1), (false, 0)]
     );
     assert!(!ends.record_echo(v4, at(102), false) && !ends.record_echo(v6, at(102), true));
@@ -297,5 +297,5 @@ fn only_a_recent_miss_of_a_manager_that_answers_pings_is_a_failure() {
 fn a_remote_agent_is_lost_once_its_next_message_is_overdue() {
     let mut ends = far_ends("x1:22");
     ends.record_agent_message(ip(WEB), at(95));
-    assert_eq!([109, 110].map(|second| survey(&ends, second).evidence.networks.lost), [1, 2]);
+    assert_eq!([109, 110].map(|second| survey(&ends, second).facts.networks.lost), [1, 2]);
 }

@@ -1,6 +1,7 @@
 //! Tests which packets the meter counts, which hosts it measures, and what it sends to do so.
 
 use super::super::loss::{Kind, PacketLog, ROUTER};
+use super::super::meter::LineMeter;
 use super::*;
 use crate::model::line::{LineQuality, LossPlace};
 

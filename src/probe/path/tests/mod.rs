@@ -10,8 +10,14 @@ mod trace;
 
 use std::ops::Range;
 
-use super::decision::{LineEvidence, LineVerdict, Tally, decide_line};
+use super::decision::{LanVerdict, LineVerdict, decide_lan, decide_line};
+use super::evidence::CONFIRMATION_TIMEOUT;
+use super::facts::{Context, LanFacts, LineFacts, Reference, Tally};
+use super::far_ends::FarEnds;
+use super::state::Phase;
 use super::*;
+use crate::model::PathEvidence;
+use crate::model::line::HostPosition;
 use crate::probe::schedule::host_no;
 use PathEvidence::{Gateway, Guess, Networks, Provider};
 
@@ -43,31 +49,34 @@ fn the_lan_is_down_only_if_nothing_answers() {
         (false, Missing, (2, 1), Wait),
         (false, Missing, (1, 1), Works),
     ] {
-        let evidence = LanEvidence { has_answer, gateway, addresses: Tally { lost, awaited } };
+        let evidence = LanFacts { has_answer, gateway, addresses: Tally { lost, awaited } };
         assert_eq!(decide_lan(&evidence), expected, "{evidence:?}");
     }
 }
 
 #[test]
 fn far_ends_decide_about_the_line_and_the_router_only_locates_its_failure() {
-    use LineVerdict::{AwaitsRouter, Doubt, Down, Wait, Works};
+    use LineVerdict::{Doubt, Down, Works};
     use Reference::{Answers, Awaited, Missing, Silent};
+    let [awaits_router, wait, retest] =
+        [state::Awaited::Router, state::Awaited::FarEnds, state::Awaited::Retest]
+            .map(LineVerdict::Wait);
     // The columns: the router, the lost networks and addresses, and what else was observed.
     for (router, networks, addresses, observed, expected) in [
         (Silent, 1, 1, "", Down),
-        (Silent, 1, 1, "untried", Wait),
+        (Silent, 1, 1, "untried", wait),
         (Silent, 1, 1, "refusal", Works),
-        (Awaited, 1, 1, "", AwaitsRouter),
-        (Awaited, 3, 3, "", Wait),
+        (Awaited, 1, 1, "", awaits_router),
+        (Awaited, 3, 3, "", wait),
         (Answers, 1, 3, "", Works),
-        (Answers, 1, 1, "untried", Wait),
+        (Answers, 1, 1, "untried", wait),
         (Answers, 1, 1, "manager-lost", Doubt(None)),
         (Answers, 1, 1, "manager-lost refusal", Works),
         (Answers, 2, 2, "", Doubt(None)),
         (Answers, 2, 2, "website", Doubt(None)),
         (Answers, 2, 2, "website echo", Works),
         (Answers, 3, 3, "", Doubt(Some(Networks))),
-        (Answers, 3, 3, "untried", Wait),
+        (Answers, 3, 3, "untried", wait),
         (Answers, 3, 3, "website echo", Doubt(Some(Networks))),
         (Answers, 3, 3, "only-web echo", Doubt(Some(Networks))),
         (Answers, 3, 3, "only-web refusal echo", Doubt(None)),
@@ -78,7 +87,7 @@ fn far_ends_decide_about_the_line_and_the_router_only_locates_its_failure() {
         (Missing, 1, 3, "manager", Works),
         (Missing, 1, 3, "echo", Works),
         (Missing, 1, 3, "refusal", Works),
-        (Missing, 0, 2, "untried", Wait),
+        (Missing, 0, 2, "untried", wait),
         (Answers, 0, 2, "untried", Works),
         (Answers, 0, 0, "manager-lost untried", Works),
         (Answers, 1, 1, "manager website untried", Works),
@@ -86,11 +95,20 @@ fn far_ends_decide_about_the_line_and_the_router_only_locates_its_failure() {
         (Answers, 3, 3, "only-web refusal", Doubt(Some(Networks))),
         (Missing, 1, 2, "", Works),
         (Missing, 3, 3, "refusal", Doubt(Some(Networks))),
+        (Missing, 3, 3, "overruled", Works),
+        (Answers, 3, 3, "overruled", Doubt(Some(Networks))),
+        (Answers, 3, 3, "over", retest),
+        (Answers, 1, 1, "over", Works),
+        (Silent, 1, 1, "family over", retest),
+        (Answers, 1, 1, "family manager-lost", Works),
+        (Answers, 2, 2, "family", Doubt(None)),
+        (Answers, 2, 2, "may-be-family", wait),
+        (Silent, 1, 1, "gateway-silent", wait),
     ] {
         let has = |word| observed.split(' ').any(|found| found == word);
         let has_response = has("refusal") || has("website") || has("manager");
         let awaited = has("untried").into();
-        let evidence = LineEvidence {
+        let evidence = LineFacts {
             is_silent: !has_response,
             may_respond: has("untried"),
             router,
@@ -103,6 +121,16 @@ fn far_ends_decide_about_the_line_and_the_router_only_locates_its_failure() {
             has_web_success: has("website"),
             has_echo: has("echo"),
             is_only_web_lost: has("only-web"),
+            context: Context {
+                lan: LanFacts {
+                    gateway: if has("gateway-silent") { Silent } else { Answers },
+                    ..LanFacts::default()
+                },
+                is_one_family: has("family"),
+                may_be_over: has("over"),
+                may_be_one_family: has("may-be-family"),
+                is_overruled: has("overruled"),
+            },
         };
         assert_eq!(decide_line(&evidence), expected, "{router:?} {networks} {observed}");
     }
@@ -268,7 +296,7 @@ impl Scenario {
                         outcome.excused[result.target] += 1;
                     }
                     Action::Record { result, .. } => outcome.counted[result.target] += 1,
-                    Action::ProbeWitness(target) | Action::Recheck(target) => due[target] = now.0,
+                    Action::CrossCheck(target) | Action::Recheck(target) => due[target] = now.0,
                     Action::Report(findings) => outcome.reports.push((second, findings)),
                     Action::Quality(_) | Action::Addresses(_) | Action::Trace(_) => {}
                 }
@@ -692,7 +720,7 @@ fn a_cut_line_only_explains_the_absence_of_a_manager_beyond_it() {
         let mut monitor = PathMonitor::<()>::default();
         monitor.record_contact(ip(manager), Contact::ManagerMessage, Mono(S));
         assert!(!monitor.is_cut_off_from_managers());
-        monitor.line.health = Health::Down(Fault { since: Mono(2 * S), evidence: Provider });
+        monitor.state[LINE].phase = Phase::Down(Fault { since: Mono(2 * S), evidence: Provider });
         assert_eq!(monitor.is_cut_off_from_managers(), expected, "{manager}");
     }
 }

@@ -1,5 +1,6 @@
 //! Tests the census of an agent's peers, and the choice of witnesses.
 
+use super::super::peers::Peers;
 use super::*;
 
 const MANAGER: &str = "192.168.1.2";
@@ -125,7 +126,7 @@ fn witnesses_are_spread_over_networks_and_avoid_those_that_have_failed() {
         ("x10.1.0.1 +10.1.0.1 +10.1.0.2 +10.2.0.1", 0, &[3, 2]),
         ("e10.1.0.1 ?10.2.0.1 +127.0.0.1 .", 0, &[0]),
     ] {
-        let witnesses = peers(targets).witnesses(AddressScope::Private, start, at(50));
+        let witnesses = peers(targets).cross_checks(AddressScope::Private, start, at(50));
         assert_eq!(witnesses, expected, "{targets}");
     }
 }

@@ -152,7 +152,7 @@ fn a_removed_target_hands_back_its_held_results_in_order() {
     assert_eq!(monitor.reset_target(0, false), [0, 7]);
     assert_ne!(monitor.held_version(), changes);
     monitor.advance(at(12));
-    assert_eq!(monitor.evaluation.due, None, "nothing is left to decide");
+    assert_eq!(monitor.review.due, None, "nothing is left to decide");
 }
 
 #[test]
@@ -186,7 +186,7 @@ fn after_a_restart_in_doubt_a_manager_does_not_show_that_the_line_works() {
 fn a_response_from_before_an_outage_does_not_end_it() {
     for hosts in [DEVICES, THREE_NETWORKS] {
         let mut monitor = monitor(3, None);
-        monitor.position.is_router = hosts == THREE_NETWORKS;
+        monitor.evidence.position.is_router = hosts == THREE_NETWORKS;
         probe_all(&mut monitor, &hosts, true, 1);
         probe_all(&mut monitor, &hosts, false, 10);
         for (started, down_since) in [(9, Some(at(10))), (11, None)] {
@@ -209,7 +209,7 @@ fn a_doubt_explains_the_absence_of_a_manager_only_with_evidence() {
         monitor.configure_line(settings, at(0));
         manager.inspect(|host| monitor.record_contact(ip(host), Contact::ManagerMessage, at(1)));
         probe_all(&mut monitor, hosts, true, 1);
-        monitor.position.is_router = true;
+        monitor.evidence.position.is_router = true;
         probe_all(&mut monitor, hosts, false, 10);
         assert!(monitor.summary().findings.doubt.is_some() && monitor.summary().line.is_blocked);
         assert_eq!(monitor.is_cut_off_from_managers(), expected, "{hosts:?} {manager:?}");
@@ -220,8 +220,8 @@ fn a_doubt_explains_the_absence_of_a_manager_only_with_evidence() {
 fn only_addresses_beyond_the_attached_networks_are_outside_the_lan() {
     let mut monitor = monitor(0, None);
     let is_outside = |monitor: &PathMonitor<usize>, host| {
-        let address = monitor.classify(ip(host));
-        (address.scope == AddressScope::Public, monitor.is_outside_lan(address))
+        let address = monitor.evidence.classify(ip(host));
+        (address.scope == AddressScope::Public, monitor.evidence.is_outside_lan(address))
     };
     assert_eq!(is_outside(&monitor, "10.8.0.1"), (false, false), "the LANs are not known yet");
 
@@ -273,7 +273,7 @@ fn a_doubt_grows_with_the_failures_that_belong_to_it() {
     let settings =
         LineSettings { threshold: Default::default(), public: None, settles_doubts: true };
     monitor.configure_line(settings, at(0));
-    monitor.position.is_router = true;
+    monitor.evidence.position.is_router = true;
     probe_all(&mut monitor, &hosts, true, 1);
     for (count, second, expected) in [(2, 10, (2, false)), (4, 40, (4, true))] {
         probe_all(&mut monitor, &hosts[..count], false, second);
@@ -303,24 +303,8 @@ fn a_refusal_that_began_on_a_blocked_line_is_excused_even_if_it_ends_later() {
 fn a_manager_cannot_overrule_an_outage_that_was_not_guessed() {
     let mut monitor = monitor(0, None);
     let fault = Fault { since: at(2), evidence: Networks };
-    monitor.line.health = Health::Down(fault);
+    monitor.state[LINE].phase = Phase::Blocked(fault);
     monitor.summary.findings.line = Some(fault);
     monitor.overrule_guess(at(3));
     assert_eq!(monitor.summary().findings.line, Some(fault));
-}
-
-#[test]
-fn reaching_the_manager_ends_a_doubt_unless_the_line_may_let_only_the_manager_through() {
-    for (manager, evidence, remains) in
-        [(false, None, true), (true, None, false), (false, Some(Networks), false)]
-    {
-        for family in [Family::Any, Family::V4] {
-            let mut monitor = monitor(0, None);
-            let doubt = Doubt { since: at(10), family, networks: 2, manager, evidence };
-            monitor.outlooks[family as usize].doubt = Some(doubt);
-            let address = monitor.classify(ip("198.19.0.1"));
-            monitor.update_contact(address, Contact::ManagerSession, at(20), at(20));
-            assert_eq!(monitor.outlook(family).doubt.is_some(), remains, "{doubt:?}");
-        }
-    }
 }

@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 
 use super::*;
 use crate::model::line::{LineQuality, LineSettings, LossPlace, LossThreshold};
-use crate::model::micros;
 use crate::sim::setting;
 use crate::sys::clock::simulated::SeededRng;
 
@@ -322,7 +321,7 @@ impl Run<'_> {
 
     fn carry_out(&mut self, action: Action<(Observation, Mono)>, now: Mono) {
         let log = &mut self.log;
-        log.witnesses += usize::from(matches!(action, Action::ProbeWitness(_)));
+        log.witnesses += usize::from(matches!(action, Action::CrossCheck(_)));
         log.rechecks += usize::from(matches!(action, Action::Recheck(_)));
         match action {
             Action::Record { result: (result, finished), is_excused } => {
@@ -337,7 +336,7 @@ impl Run<'_> {
                     log.outcome.counted[result.target] += 1;
                 }
             }
-            Action::ProbeWitness(target) | Action::Recheck(target) => {
+            Action::CrossCheck(target) | Action::Recheck(target) => {
                 for (at, event) in &mut self.events {
                     if matches!(event, Event::Probe(index) if *index == target) {
                         *at = now;
