@@ -68,10 +68,11 @@ impl HostNetwork {
     }
 
     /// Returns the networks of the place where the host is: the LANs of a router, or else the
-    /// networks that lead to the host's gateway. Returns `None` if that is unknown.
+    /// networks that lead to the host's gateway. Returns `None` if that is unknown, as it is for a
+    /// host without a default route, whose networks may each lead to another place.
     pub fn home_networks(&self) -> Option<Vec<Cidr>> {
         let position = self.position();
-        if position.is_router {
+        if position.is_router && self.has_uplink() {
             return Some(position.lans);
         }
         let mut uplinks = self.uplinks().filter(|uplink| uplink.medium == Medium::Ethernet);

@@ -159,6 +159,7 @@ fn the_home_of_a_host_is_where_its_gateway_is() {
     let home = |host| read_from(&Host::new(host)).unwrap().home_networks();
     let lan = Some(vec!["10.0.0.0/24".parse().unwrap()]);
     assert_eq!(home("eth0=10.0.0.5/24 wg0=10.8.0.1/24"), None);
+    assert_eq!(home("forwards wan=198.51.100.1/24 lan=10.0.0.1/24"), None);
     assert_eq!(home("eth0=10.0.0.5/24 eth0>0.0.0.0/0 docker0=172.17.0.1/16"), lan);
     assert_eq!(home("forwards wan=198.51.100.2/30 wan>0.0.0.0/0 lan=10.0.0.1/24"), lan);
 }
