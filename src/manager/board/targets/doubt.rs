@@ -46,8 +46,12 @@ impl Evidence<'_> {
     }
 
     /// Returns whether a power cut explains an outage during `span`, because it hit every site that
-    /// probes the target. The site's alert then covers the devices that are slower to start.
+    /// probes the target. The site's alert then covers the devices that are slower to start, but
+    /// no heartbeat, which is only down if its job has failed or missed its turn.
     pub(super) fn is_power_cut(&self, target: TargetNo, span: Span) -> bool {
+        if self.rows.target_config(target).kind.is_heartbeat() {
+            return false;
+        }
         let layout = self.rows.layout();
         layout.rows_of(target).all(|row| self.agents[layout.agents[row]].site.is_power_cut(span))
     }
