@@ -126,8 +126,8 @@ pub struct Board {
     /// The manager's name while it is storing incoming results, and `None` otherwise. It is used to
     /// report that the manager is healthy.
     pub storing_manager: Option<Name>,
-    /// Whether the clock was stepped, or the parts of outages that don't count as downtime have
-    /// changed, since [`Board::saved_announcements`] was last written to disk.
+    /// Whether [`Board::saved_announcements`] is due to be saved although there is no new event, as
+    /// after a clock step, or a change in the parts of outages that don't count as downtime.
     pub(crate) has_unsaved_times: bool,
 }
 
@@ -162,6 +162,7 @@ impl Board {
         saved.uplink_down.extend(self.agents.uplink_outages());
         if self.saved_state.is_none() {
             saved.sites = Some(self.agents.saved_sites()).filter(|sites| !sites.is_empty());
+            saved.stops = saved.sites.as_ref().map(|_| self.agents.stops().clone());
         }
         saved
     }
@@ -181,6 +182,8 @@ impl Board {
     pub fn set_fleet(&mut self, fleet: &Fleet, now: Wall) {
         if self.started_at == Wall(0) {
             self.started_at = now;
+            let stops = self.saved_state.as_mut().and_then(|saved| saved.stops.take());
+            self.agents.start(stops.unwrap_or_default(), now);
         }
         let catalogue = fleet.catalogue();
         let named_at = std::mem::replace(&mut self.catalogue, Arc::clone(&catalogue)).stamp();
@@ -430,11 +433,20 @@ impl Board {
         }
     }
 
+    /// Restores the last contact with an agent before the manager started, once its history has been
+    /// replayed. `was_away` is whether the manager had noticed that the agent was disconnected.
+    pub(crate) fn restore_contact(&mut self, agent: &Name, saved: Option<Wall>, was_away: bool) {
+        if let Some(agent) = self.agents.find(agent) {
+            self.agents.restore_contact(agent, saved, was_away);
+        }
+    }
+
     fn run_round(&mut self, now: Wall, muted: &Muted<'_>) {
+        self.has_unsaved_times |= self.agents.record_running(now);
         let mut targets = self.targets.take_due(now);
         self.agents.update_faults(&mut self.rows, now);
         targets.append(&mut self.rows.update_timelines(now));
-        if self.agents.settle_doubts(&self.rows, self.started_at, now) {
+        if self.agents.settle_doubts(&self.rows, now) {
             self.agents.update_faults(&mut self.rows, now);
             targets.append(&mut self.rows.update_timelines(now));
         }

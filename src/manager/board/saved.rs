@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::agents::Stops;
 use super::event::Event;
 use crate::base::json::object_fields;
 use crate::model::alert::Condition;
@@ -29,6 +30,7 @@ pub struct SavedAnnouncements {
     /// from uptime.
     pub gaps: Option<Vec<(Name, (Wall, Wall))>>,
     pub(crate) sites: Option<Vec<SavedSite>>,
+    pub(crate) stops: Option<Stops>,
 }
 
 /// What has been announced about a site.
@@ -68,7 +70,8 @@ pub struct FinishedOutage {
 
 times!(FinishedOutage: from, until; no);
 
-object_fields!(SavedAnnouncements: events, targets, outages, ended, uplink_down, named_at, gaps, sites);
+object_fields!(SavedAnnouncements: events, targets, outages, ended, uplink_down, named_at, gaps, sites,
+    stops);
 object_fields!(SavedSite: agent, evaluated, reviewed_until, flapping_since, degraded_since, backup_since,
     outages or Vec::new(), degraded or Vec::new(), backup or Vec::new());
 object_fields!(TargetState: target, condition, since);

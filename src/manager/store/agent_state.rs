@@ -165,6 +165,12 @@ impl AgentState {
         self.away.last().is_some_and(|away| away.until.is_none())
     }
 
+    /// Returns the time of the last contact with the agent, as of the last save.
+    pub(crate) fn last_contact(&self) -> Option<Wall> {
+        let lost = self.away.iter().rfind(|away| !away.since_start);
+        self.evaluated_until.max(lost.map(|away| away.heard))
+    }
+
     /// Returns the periods in which the agent was disconnected, and whether it is connected at
     /// `now`. This is used to work out when the agent's site was down.
     pub(crate) fn site_context(&self, now: Wall) -> SiteContext {
@@ -288,7 +294,7 @@ mod tests {
                 is_estimate: Some(true),
                 is_settled: Some(true),
             }],
-            verdicts: vec![Verdict { since: Wall(8), line: true }],
+            verdicts: vec![Verdict { since: Wall(8), line: true, is_shared: true, is_loss: true }],
             evaluated_until: Some(Wall(1)),
             has_backlog: true,
             stored_steps: vec![(Epoch(1), 3)],

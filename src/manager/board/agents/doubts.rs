@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
-use crate::manager::evaluate::site::{Comparison, DoubtedPeriod, ONGOING, SiteContext, Verdict};
+use crate::manager::evaluate::site::{
+    Comparison, DoubtedPeriod, ONGOING, PeriodLoss, SiteCause, SiteContext, Verdict,
+};
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::Wall;
+use crate::model::maintenance::Span;
 
 /// How long to wait for the testimony of other places.
 const WITNESSES_WITHIN: Duration = Duration::from_secs(60);
@@ -72,16 +75,35 @@ impl Doubts {
     pub fn settle(&mut self, period: &DoubtedPeriod, comparison: &Comparison, now: Wall) -> bool {
         let previous = period.verdict(&self.verdicts);
         let may_wait = now.since(self.pending_since) < WITNESSES_WITHIN;
-        let line = comparison.blames_line();
-        if previous == Some(line) || (previous.is_none() && may_wait && comparison.is_open()) {
+        let cause = comparison.cause();
+        let is_kept = match previous {
+            Some(was_line) => was_line || cause.is_none(),
+            None => may_wait && comparison.is_open(),
+        };
+        if is_kept {
             return false;
         }
-        self.verdicts.retain(|verdict| !period.started_at(verdict.since));
-        self.verdicts.push(Verdict { since: period.doubt.since, line });
-        keep_latest(&mut self.verdicts, VERDICTS_MAX);
-        self.is_unsaved = true;
+        let is_shared = cause == Some(SiteCause::Unknown);
+        self.record(Verdict { is_shared, ..Verdict::new(period.doubt.since, cause.is_some()) });
         self.pending = self.pending.saturating_sub(previous.is_none().into());
         true
+    }
+
+    /// Gives the verdicts on those `losses` that may be due to the manager's own line, which was
+    /// `degraded` in these periods. Returns whether any is new.
+    pub fn settle_losses(&mut self, losses: &[PeriodLoss], degraded: &[Span]) -> bool {
+        let mut verdicts: Vec<Verdict> =
+            losses.iter().filter_map(|loss| Verdict::on_loss(loss, degraded)).collect();
+        verdicts.retain(|verdict| !self.verdicts.contains(verdict));
+        verdicts.iter().for_each(|verdict| self.record(*verdict));
+        !verdicts.is_empty()
+    }
+
+    fn record(&mut self, verdict: Verdict) {
+        self.verdicts.retain(|known| !known.concerns(verdict.since, verdict.is_loss));
+        self.verdicts.push(verdict);
+        keep_latest(&mut self.verdicts, VERDICTS_MAX);
+        self.is_unsaved = true;
     }
 
     /// Returns the verdicts if they have changed since the last call.
@@ -96,7 +118,6 @@ mod tests {
     use crate::base::units::Family;
     use crate::manager::board::tests::at;
     use crate::model::Doubt;
-    use crate::model::maintenance::Span;
 
     #[test]
     fn a_pending_doubt_is_reviewed_sooner_than_a_disproved_one_and_a_final_one_never() {
@@ -114,7 +135,7 @@ mod tests {
             let period =
                 DoubtedPeriod { doubt, span: Span { from: since, until }, recorded_at: since };
             let mut doubts = Doubts::default();
-            doubts.verdicts.extend(is_line.map(|line| Verdict { since, line }));
+            doubts.verdicts.extend(is_line.map(|line| Verdict::new(since, line)));
             let mut reviews = 0;
             for now in (at(10).0..at(30).0).step_by(500) {
                 reviews += doubts.take_due([period].into_iter(), Wall(now)).len();

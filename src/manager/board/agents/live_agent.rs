@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::link_state::{AWAY_AFTER, LinkState};
+use super::link_state::LinkState;
 use super::origin::Origin;
 use super::site_alerts::SiteAlerts;
+use super::stops::Stops;
 use crate::base::units::{Cidr, HostPort};
 use crate::manager::board::announced::Announced;
 use crate::manager::board::rows::{LiveRow, RowResult, Rows};
@@ -30,6 +31,8 @@ pub(in crate::manager::board) struct LiveAgent {
     /// The reason why one of the agent's groups is muted, or `None` if none of them is.
     pub muted: Option<Cause>,
     pub link: Option<LinkState>,
+    /// The last contact before the manager started, until the agent has connected again.
+    pub(super) earlier_contact: Option<Wall>,
     pub announced: Announced,
     /// Determines which target each of the agent's records belongs to.
     matcher: Matcher,
@@ -66,8 +69,8 @@ pub(in crate::manager::board) struct LiveAgent {
     pub held_until: Option<Wall>,
 }
 
-times!(LiveAgent: link, announced, uplink_down, guess, result_at, resumed_at, site, held_until; no,
-    name, groups, muted, matcher, router, newest, awaited_record, evaluated, unevaluated, has_anchors, has_delivered,
+times!(LiveAgent: link, earlier_contact, announced, uplink_down, guess, result_at, resumed_at, site,
+    held_until; no, name, groups, muted, matcher, router, newest, awaited_record, evaluated, unevaluated, has_anchors, has_delivered,
     outage_after, main_line, note);
 
 impl LiveAgent {
@@ -212,9 +215,9 @@ impl LiveAgent {
     }
 
     /// Returns the change to announce, if the agent's condition differs from the announced one.
-    pub(super) fn announce(&mut self, now: Wall) -> Option<Change> {
+    pub(super) fn announce(&mut self, stops: &Stops, now: Wall) -> Option<Change> {
         let change =
-            self.announced.update(Subject::Agent(self.name.clone()), self.condition(now))?;
+            self.announced.update(Subject::Agent(self.name.clone()), self.condition(stops, now))?;
         let was = change.was.condition;
         if was.is_site_outage() && !self.announced.is(was) {
             self.resumed_at = now;
@@ -223,11 +226,10 @@ impl LiveAgent {
     }
 
     /// Returns the agent's condition, or `None` until the first connection attempt has finished.
-    fn condition(&self, now: Wall) -> Option<TimedCondition> {
+    fn condition(&self, stops: &Stops, now: Wall) -> Option<TimedCondition> {
         let link = self.link.as_ref()?;
         if !link.connected {
-            let is_known = !link.last_error.is_empty() || now.since(link.since) >= AWAY_AFTER;
-            return is_known.then_some(Condition::Away.since(link.last_contact()));
+            return Some(Condition::Away.since(stops.away_since(link, now)?));
         }
         let previous = self.announced.0.map(|timed| timed.condition);
         Some(match self.uplink_down {

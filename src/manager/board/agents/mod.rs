@@ -7,6 +7,7 @@ mod live_agent;
 mod origin;
 mod site;
 mod site_alerts;
+mod stops;
 mod witnesses;
 
 use std::collections::{BTreeSet, HashMap};
@@ -33,6 +34,7 @@ pub(super) use live_agent::LiveAgent;
 pub(crate) use origin::Origin;
 use site::Sites;
 pub(super) use site::{describe_path_fault, has_caught_up};
+pub(super) use stops::Stops;
 
 /// The agents of the fleet.
 #[derive(Debug, Default)]
@@ -80,6 +82,34 @@ impl Agents {
         self.sites.set_agents(&old_names, &self.agents);
         self.activate_all();
         self.last_period_nos = vec![u64::MAX; self.agents.len()];
+    }
+
+    /// Records that the manager has started. `stops` are those that it had saved.
+    pub fn start(&mut self, stops: Stops, now: Wall) {
+        self.sites.stops = stops;
+        self.sites.stops.resume(now);
+        self.sites.stops.started_at = now;
+    }
+
+    pub fn stops(&self) -> &Stops {
+        &self.sites.stops
+    }
+
+    /// Records that the manager is running, and returns whether its [`Stops`] should be saved.
+    pub fn record_running(&mut self, now: Wall) -> bool {
+        let links = self.active.iter().filter_map(|agent| self.agents[*agent].link.as_ref());
+        self.sites.stops.advance(links.filter_map(|link| link.last_seen), now)
+    }
+
+    /// See [`Board::restore_contact`](super::Board::restore_contact).
+    pub fn restore_contact(&mut self, agent: AgentNo, saved: Option<Wall>, was_away: bool) {
+        let last_contact = saved.max(self.sites.recorded_until(agent));
+        let Some(at) = last_contact.filter(|_| self.stops().is_starting()) else { return };
+        self.agents[agent].earlier_contact = Some(at.min(self.stops().started_at));
+        self.sites.stops.shorten_last(at);
+        if was_away {
+            self.sites.begin_absence(agent, at);
+        }
     }
 
     pub fn find(&self, name: &Name) -> Option<AgentNo> {
@@ -195,8 +225,10 @@ impl Agents {
     /// Returns a line for the event log if the agent has disconnected again before its reconnection
     /// was announced. Its condition doesn't change then, but the reason is often the only clue to
     /// what is wrong with the link.
-    pub fn set_link(&mut self, rows: &Rows, index: AgentNo, link: LinkState) -> Option<String> {
+    pub fn set_link(&mut self, rows: &Rows, index: AgentNo, mut link: LinkState) -> Option<String> {
         let agent = &mut self.agents[index];
+        agent.earlier_contact.take_if(|_| link.connected);
+        link.last_seen = link.last_seen.or(agent.earlier_contact);
         self.active.insert(index);
         let mut notice = None;
         if agent.connected_link().is_some() && !link.connected {
@@ -244,12 +276,13 @@ impl Agents {
     }
 
     /// Settles the doubts of the active agents, and returns whether there is a new verdict.
-    pub fn settle_doubts(&mut self, rows: &Rows, started_at: Wall, now: Wall) -> bool {
-        self.sites.started_at = started_at;
+    pub fn settle_doubts(&mut self, rows: &Rows, now: Wall) -> bool {
+        let built_in = self.indexes.get(BUILT_IN).copied();
         let mut has_changed = false;
         for &agent in &self.active {
             has_changed |=
                 self.sites.settle_doubts(&self.agents, rows, agent, witnesses::compare, now);
+            has_changed |= built_in.is_some_and(|own| self.sites.settle_losses(agent, own));
         }
         has_changed
     }
@@ -336,7 +369,7 @@ impl Agents {
         let is_undecided = agent.awaits_results(rows, now)
             || self.sites.view(&self.agents, rows).awaits_cause(index, now)
             || (!self.is_rehearsal && self.awaits_witness(agent, now));
-        if is_undecided { None } else { self.agents[index].announce(now) }
+        if is_undecided { None } else { self.agents[index].announce(&self.sites.stops, now) }
     }
 
     /// Returns whether the agent has only guessed that it has lost its network, and another agent's

@@ -14,6 +14,7 @@ use super::link_state::LinkState;
 use super::live_agent::LiveAgent;
 use super::origin::Origin;
 use super::site_alerts::SiteNow;
+use super::stops::Stops;
 use crate::base::units::{AddressScope, Family};
 use crate::manager::board::rows::Rows;
 use crate::manager::evaluate::behind_line::Lans;
@@ -80,13 +81,12 @@ pub(super) struct Sites {
     sites: Vec<LiveSite>,
     /// When the manager's host last woke from sleep. Zero means never.
     woke_at: Wall,
-    /// When the manager started.
-    pub started_at: Wall,
+    pub stops: Stops,
     /// The manager's own site, as of the last evaluation.
     pub own: OwnSite,
 }
 
-times!(Sites: sites, woke_at, started_at; own);
+times!(Sites: sites, woke_at, stops; own);
 
 impl Sites {
     /// Reorders the sites after the list of agents has changed from `old` to `new`.
@@ -156,6 +156,16 @@ impl Sites {
         if has_changed {
             self.mark_dirty(index);
         }
+        has_changed
+    }
+
+    /// Decides which losses on a site's path to the manager are those of the manager's own line, which
+    /// the built-in agent `own` measures. Returns whether there is a new verdict.
+    pub fn settle_losses(&mut self, index: AgentNo, own: AgentNo) -> bool {
+        let degraded = self.sites[own].timeline.degraded.clone();
+        let site = &mut self.sites[index];
+        let has_changed = site.doubts.settle_losses(&site.records.line.losses, &degraded);
+        site.built_at.take_if(|_| has_changed);
         has_changed
     }
 
@@ -252,6 +262,11 @@ impl Sites {
         self.sites[index].records.line.last_addresses(ONGOING).lan
     }
 
+    /// Returns the time of an agent's latest record, if it has any.
+    pub fn recorded_until(&self, index: AgentNo) -> Option<Wall> {
+        Some(self.sites[index].records.recorded_until()).filter(|at| *at > Wall(0))
+    }
+
     pub fn woke_at(&self) -> Wall {
         self.woke_at
     }
@@ -283,6 +298,7 @@ impl Sites {
 
     pub fn wake(&mut self, now: Wall) {
         self.woke_at = now;
+        self.stops.resume(now);
     }
 
     /// Returns the agent's latest disconnection, if it is assumed to be an outage of its site that
@@ -348,9 +364,12 @@ impl SitesView<'_> {
         &self.sites.sites[index]
     }
 
-    /// Returns since when the manager has been running without a pause.
-    pub fn running_since(&self) -> Wall {
-        self.sites.started_at.max(self.sites.woke_at)
+    /// Returns whether the manager's own stops explain why an agent lost it during a doubt. Even a
+    /// brief one does if the agent had delivered that doubt before.
+    pub fn was_stopped(&self, index: AgentNo, period: &DoubtedPeriod) -> bool {
+        let stops = &self.sites.stops;
+        let was_settled = period.verdict(&self.site(index).doubts.verdicts).is_some();
+        stops.cover_most(period.span) || (was_settled && !stops.within(period.span).is_zero())
     }
 
     /// Returns whether `ip` belongs to the manager's host, or to a LAN of its `built_in` agent.
@@ -412,6 +431,7 @@ impl SitesView<'_> {
             timeline: &self.rows.timelines().measured[row],
             interval: self.rows[row].target.interval,
             is_public: self.rows[row].scope() == Some(AddressScope::Public),
+            uses_tcp: self.rows[row].target.kind.uses_tcp(),
         });
 
         let mut own_site = None;
@@ -439,7 +459,7 @@ impl SitesView<'_> {
             }),
             has_routers: path.is_some_and(|path| !path.guessing),
             is_outside: agent.origin().is_some_and(Origin::is_outside),
-            woke_at: self.sites.woke_at,
+            was_stopped: self.sites.woke_at > span.from || self.sites.stops.cover_most(span),
             own_site,
             others,
         }

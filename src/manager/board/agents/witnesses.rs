@@ -91,7 +91,10 @@ impl Inquiry<'_> {
         let span = self.period.span;
         let timeline = &self.view.rows.timelines().measured[row];
         let has_stopped = if span.until == ONGOING {
-            self.view.rows[row].last_success_at < Some(self.period.recorded_at)
+            // The agent doubts its line even while its ping and DNS targets answer.
+            let live = &self.view.rows[row];
+            live.last_success_at < Some(self.period.recorded_at)
+                && (live.target.kind.uses_tcp() || !live.last_probe_succeeded())
         } else {
             timeline.outages().iter().any(|outage| outage.overlap(span).is_some())
         };
@@ -167,6 +170,9 @@ impl Inquiry<'_> {
 
     fn presence(&self) -> Presence {
         let SitesView { agents, rows, .. } = *self.view;
+        if self.view.was_stopped(self.agent, &self.period) {
+            return Presence::Stopped;
+        }
         let is_apart = |agent: &AgentNo| {
             let origin = agents[agent.0].origin();
             origin.is_some_and(|origin| origin.is_apart_from_manager())
@@ -176,7 +182,7 @@ impl Inquiry<'_> {
         }
         if let Some(built_in) = self.built_in {
             if !self.had_line(built_in) {
-                return Presence::Away;
+                return Presence::CutOff;
             }
             let has_crossed_line = rows.of_agent(built_in).any(|row| {
                 public_address(&rows[row]).is_some_and(|ip| !self.is_at_home(ip))
@@ -186,11 +192,7 @@ impl Inquiry<'_> {
                 return Presence::Present;
             }
         }
-        if self.view.running_since() > self.period.span.from {
-            Presence::Away
-        } else {
-            Presence::Unknown
-        }
+        Presence::Unknown
     }
 
     fn is_at_home(&self, ip: IpAddr) -> bool {

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::base::units::Family;
-use crate::manager::evaluate::site::Verdict;
-use crate::model::line::{LineAddresses, LineEvidence};
+use crate::manager::evaluate::site::{SiteCause, Verdict};
+use crate::model::line::{LineAddresses, LineEvidence, LineQuality, LossPlace};
 use crate::model::maintenance::Span;
 use crate::model::{Doubt, Id, PathEvidence, PathFault, PathState};
 
@@ -386,7 +386,7 @@ fn a_doubt_is_the_sites_outage_only_if_another_place_reaches_the_targets() {
     ] {
         let mut play = doubting_agent(address, rows, manager, Family::Any);
         let verdicts = play.board.take_changed_verdicts(&name("a"));
-        assert_eq!(verdicts, Some(vec![Verdict { since: at(40), line: is_line }]), "{what}");
+        assert_eq!(verdicts, Some(vec![Verdict::new(at(40), is_line)]), "{what}");
         let snapshot = play.board.snapshot(at(110));
         assert_eq!(snapshot.agents[0].uplink_down, is_line.then_some(at(40)), "{what}");
         let seen = snapshot.rows.iter().filter(|row| row.agent == name("a")).map(|row| row.state);
@@ -434,7 +434,7 @@ fn a_doubt_is_not_settled_until_the_backlog_of_a_witness_has_arrived() {
             play.board.record(&name("b"), E, record, |at| at, at(82));
         }
         play.settle(82);
-        let expected = vec![Verdict { since: at(40), line: is_line }];
+        let expected = vec![Verdict::new(at(40), is_line)];
         assert_eq!(play.board.take_changed_verdicts(&name("a")), Some(expected), "{failure:?}");
     }
 }
@@ -447,7 +447,7 @@ fn a_dead_family_is_named_and_excuses_only_its_own_addresses() {
     assert!(events.last().unwrap().contains("its IPv4 is down"), "{events:?}");
 
     let mut play = doubting_agent("10.2.0.2", rows, false, Family::V6);
-    play.board.restore_verdicts(&name("a"), &[Verdict { since: at(40), line: true }]);
+    play.board.restore_verdicts(&name("a"), &[Verdict::new(at(40), true)]);
     play.settle(111);
     let snapshot = play.board.snapshot(at(111));
     assert_eq!(snapshot.rows.iter().filter(|row| row.state == State::Down).count(), 2);
@@ -475,4 +475,182 @@ fn only_the_agents_of_a_parent_are_awaited_and_only_while_an_outage_waits() {
     play.one(23, "b", "router", true);
     assert_eq!(play.announced(), ["db down from a: connect: timed out"]);
     assert!(play.board.awaited_agents().is_empty());
+}
+
+impl Play {
+    /// The manager is killed at second `from`, and starts again at `until` with its saved state.
+    fn stop_between(&mut self, from: u64, until: u64) {
+        self.settle(from);
+        self.board = Board::from_saved(self.board.saved_announcements());
+        self.show(until);
+    }
+
+    /// Agent `a` connects at second 205, and delivers a doubt from second 100 to 200. It has lost the
+    /// manager and its two targets.
+    fn deliver_cut(&mut self) {
+        self.link("a", 205, true);
+        self.change_link("a", 205, |link| link.origin = Some(origin("198.51.100.2")));
+        let evidence = Some(PathEvidence::Networks);
+        let doubt =
+            Doubt { since: at(100), family: Family::Any, networks: 3, manager: true, evidence };
+        let mut bodies =
+            vec![(115, path_record(PathState { doubt: Some(doubt), ..PathState::default() }))];
+        bodies.push((200, path_record(PathState::default())));
+        for second in (80..=200).step_by(10) {
+            let failure = (100..200).contains(&second).then_some("connect: timed out");
+            for target in ["crm", "www"] {
+                bodies.push((second, record(0, second, target, 1_000, failure).body));
+            }
+        }
+        bodies.sort_by_key(|(second, _)| *second);
+        for (second, body) in bodies {
+            self.seq += 1;
+            let record = Record { seq: self.seq, at: at(second), body };
+            self.board.record(&name("a"), E, &record, |at| at, at(205));
+        }
+        self.settle(205);
+    }
+
+    fn causes(&self, agent: &str) -> Vec<SiteCause> {
+        let timeline = self.board.site_timeline(&name(agent)).unwrap();
+        timeline.outages.iter().map(|outage| outage.cause).collect()
+    }
+
+    fn record_from(&mut self, agent: &str, second: u64, body: Body) {
+        self.seq += 1;
+        let record = Record { seq: self.seq, at: at(second), body };
+        self.board.record(&name(agent), E, &record, |at| at, at(second));
+        self.settle(second);
+    }
+}
+
+fn two_websites(agents: &[&str]) -> Play {
+    let play = Play::new(agents, &["crm", "www"], MAJORITY).only("crm", "a").only("www", "a");
+    play.at_addresses(&["192.0.2.1", "198.18.0.1"])
+}
+
+#[test]
+fn the_manager_is_a_far_end_if_it_was_running_for_most_of_a_doubt() {
+    for (stops, expected) in [
+        (&[][..], &[SiteCause::Line][..]),
+        (&[(135, 137)], &[SiteCause::Line]),
+        (&[(90, 145)], &[SiteCause::Line]),
+        (&[(110, 112), (150, 152), (190, 192)], &[SiteCause::Line]),
+        (&[(90, 155)], &[]),
+        (&[(145, 204)], &[]),
+        (&[(100, 130), (140, 170)], &[]),
+    ] {
+        let mut play = two_websites(&["a"]);
+        stops.iter().for_each(|(from, until)| play.stop_between(*from, *until));
+        play.deliver_cut();
+        assert_eq!(play.causes("a"), expected, "{stops:?}");
+    }
+}
+
+#[test]
+fn a_quick_restart_does_not_turn_a_disproved_doubt_into_an_outage_of_the_line() {
+    let mut play = two_websites(&["a"]);
+    play.stop_between(135, 137);
+    play.board.restore_verdicts(&name("a"), &[Verdict::new(at(100), false)]);
+    play.link("a", 140, true);
+    // The agent has added the manager to its doubt, because that refused a connection.
+    let evidence = Some(PathEvidence::Networks);
+    let doubt = Doubt { since: at(100), family: Family::Any, networks: 3, manager: true, evidence };
+    play.deliver(
+        E,
+        136,
+        path_record(PathState { doubt: Some(doubt), ..PathState::default() }),
+        140,
+    );
+    assert_eq!(play.causes("a"), []);
+}
+
+#[test]
+fn a_site_that_was_cut_off_together_with_the_manager_has_an_outage_of_unknown_cause() {
+    let mut play = two_websites(&["a", "local"]);
+    play.record_from("local", 115, path_record(line_down(100, PathEvidence::Provider)));
+    play.record_from("local", 200, path_record(PathState::default()));
+    play.deliver_cut();
+    assert_eq!(play.causes("a"), [SiteCause::Unknown]);
+    assert_eq!(play.board.ended(&name("www")), []);
+}
+
+#[test]
+fn a_ping_target_that_answers_is_not_among_the_lost_far_ends() {
+    let mut play = two_websites(&["a", "b"]);
+    play.fleet.targets[0] = "crm ping://192.0.2.1".parse().unwrap();
+    play.show(0);
+    play.locate("a", "10.1.0.2");
+    play.locate("b", "10.2.0.2");
+    play.rows(30, "a", "++ +x");
+    let doubt =
+        Doubt { since: at(40), family: Family::Any, networks: 2, manager: true, evidence: None };
+    play.deliver(E, 45, path_record(PathState { doubt: Some(doubt), ..PathState::default() }), 45);
+    play.rows(40, "b", "+. +. +.");
+    assert_eq!(
+        play.board.take_changed_verdicts(&name("a")),
+        Some(vec![Verdict::new(at(40), false)])
+    );
+}
+
+#[test]
+fn the_time_away_counts_from_the_last_contact_before_a_restart() {
+    let mut play = lost_branch(&["a"], "10.0.0.7");
+    play.stop_between(1000, 1002);
+    play.board.restore_contact(&name("a"), Some(at(100)), true);
+    play.board.set_link(
+        &name("a"),
+        LinkState { since: at(1002), ..LinkState::default() },
+        at(1002),
+    );
+    play.settle(1025);
+    assert_eq!(play.board.snapshot(at(1025)).agents[0].notes(at(1025)), ["no contact for 15m"]);
+    assert_eq!(play.board.agents[AgentNo(0)].announced.since(Condition::Away), Some(at(100)));
+}
+
+#[test]
+fn loss_on_the_path_to_the_manager_is_no_incident_of_the_site_while_the_managers_line_shares_it() {
+    let quality = |degraded: bool, place| {
+        let degraded = degraded.then_some(at(60));
+        let lost = if degraded.is_some() { 10 } else { 0 };
+        let quality =
+            LineQuality { ms: 60_000, sent: 30, lost, degraded, place, ..LineQuality::default() };
+        let evidence = LineEvidence::Quality(quality);
+        Body::Line { boot: "one".into(), up_ms: 0, path: PathState::default(), evidence }
+    };
+    for (what, own_until, place, expected) in [
+        ("the manager's line is lossy", 2000, LossPlace::ManagerPath, 0),
+        ("it is fine", 0, LossPlace::ManagerPath, 1),
+        ("it has long recovered", 300, LossPlace::ManagerPath, 1),
+        ("the site's own router shares the loss", 2000, LossPlace::Line, 1),
+    ] {
+        let mut play = two_websites(&["a", "local"]);
+        for second in (120..1500).step_by(60) {
+            play.record_from("local", second, quality(second < own_until, LossPlace::Line));
+            play.record_from("a", second, quality(true, place));
+        }
+        let events = play.announced().join("; ");
+        let degraded = &play.board.site_timeline(&name("a")).unwrap().degraded;
+        assert_eq!(degraded.len(), expected, "{what}: {events}");
+    }
+}
+
+#[test]
+fn a_job_that_misses_its_turn_just_after_a_power_cut_is_announced_at_once() {
+    let mut play = lost_branch(&["a"], "10.0.0.7");
+    play.fleet.targets.push("backup heartbeat:10s".parse().unwrap());
+    play.fleet.targets[1].agents = Some(vec![name("a")]);
+    play.show(130);
+    play.regain("a", Epoch(2), 3, None);
+    play.deliver(Epoch(2), 288, Body::Start { version: String::new() }, 290);
+    play.deliver(Epoch(2), 288, Body::Clock { boot: "two".into(), up_ms: 9_000 }, 290);
+    for second in (290..=330).step_by(10) {
+        for target in ["backup", "web"] {
+            let body = record(0, second, target, 0, Some("timed out")).body;
+            play.deliver(Epoch(2), second, body, second);
+        }
+    }
+    let mut events = play.announced();
+    events.retain(|event| event.contains(" down from "));
+    assert_eq!(events, ["backup down from a: timed out"]);
 }

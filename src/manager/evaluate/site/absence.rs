@@ -27,8 +27,8 @@ pub(crate) struct Disconnection<'a> {
     pub has_routers: bool,
     /// Whether the agent connects from outside the manager's network.
     pub is_outside: bool,
-    /// When the manager's host last woke from sleep.
-    pub woke_at: Wall,
+    /// Whether the manager's host was asleep, or the manager was stopped for most of the time.
+    pub was_stopped: bool,
     /// The timeline of the built-in agent's site, which is the manager's.
     pub own_site: Option<SiteTimeline>,
     pub others: Vec<OtherAgent>,
@@ -39,6 +39,7 @@ pub(crate) struct RowHistory<'a> {
     pub timeline: &'a Timeline,
     pub interval: Duration,
     pub is_public: bool,
+    pub uses_tcp: bool,
 }
 
 /// The connection of another remote agent.
@@ -91,9 +92,13 @@ impl Disconnection<'_> {
         };
         // The loss of a manager behind a VPN raises no doubt, even if all targets go with it.
         let Span { from, until } = self.span;
-        let has_lost_all = is_any_responding(from.before(SIGNIFICANT))
-            && !is_any_responding(from.after(until.since(from) / 2));
-        if self.has_doubt || has_lost_all {
+        let middle = from.after(until.since(from) / 2);
+        let has_lost_all =
+            is_any_responding(from.before(SIGNIFICANT)) && !is_any_responding(middle);
+        let has_echo = public_rows.clone().any(|row| {
+            !row.uses_tcp && row.timeline.at(middle).and_then(State::is_responding) == Some(true)
+        });
+        if (self.has_doubt && !has_echo) || has_lost_all {
             return false;
         }
         // With a router to ping and a public peer, the agent would have detected an outage.
@@ -118,7 +123,7 @@ impl Disconnection<'_> {
             self.others.iter().any(|other| other.connected_since.is_some_and(|at| at <= from));
         let mut losses = self.others.iter().flat_map(|other| &other.lost_at);
         let has_lost_another = losses.any(|at| at.since(from).max(from.since(*at)) < SIGNIFICANT);
-        self.woke_at > from || had_outage || (has_lost_another && !has_kept_another)
+        self.was_stopped || had_outage || (has_lost_another && !has_kept_another)
     }
 }
 
@@ -216,11 +221,12 @@ mod tests {
                     timeline,
                     interval: Duration::from_secs(10),
                     is_public: false,
+                    uses_tcp: true,
                 }],
                 has_doubt: false,
                 has_routers: true,
                 is_outside: true,
-                woke_at: Wall(0),
+                was_stopped: false,
                 own_site: None,
                 others: Vec::new(),
             };
@@ -237,7 +243,7 @@ mod tests {
             has_doubt: false,
             has_routers: false,
             is_outside: true,
-            woke_at: Wall(0),
+            was_stopped: false,
             own_site: None,
             others: Vec::new(),
         }
@@ -254,7 +260,8 @@ mod tests {
             let changes =
                 vec![(Wall(1), State::Up), (down.from, State::Down), (down.until, State::Up)];
             let timeline = &Timeline { changes: changes.into(), scheduled: vec![scheduled] };
-            let row = RowHistory { timeline, interval: Duration::from_secs(10), is_public: true };
+            let interval = Duration::from_secs(10);
+            let row = RowHistory { timeline, interval, is_public: true, uses_tcp: true };
             let disconnection = Disconnection { rows: vec![row], ..without_evidence() };
             assert_eq!(disconnection.is_unexplained(), expected, "{what}");
         }
@@ -275,6 +282,21 @@ mod tests {
         ] {
             let disconnection = Disconnection { others, ..without_evidence() };
             assert_eq!(disconnection.was_manager_away(), expected, "{what}");
+        }
+    }
+
+    #[test]
+    fn a_ping_target_clears_the_line_despite_a_doubt_but_a_website_does_not() {
+        for (is_ping, state, expected) in
+            [(true, State::Up, false), (true, State::Down, true), (false, State::Up, true)]
+        {
+            let changes = vec![(Wall(1), State::Up), (Wall(100_000), state)];
+            let timeline = &Timeline { changes: changes.into(), scheduled: vec![span(1, 400)] };
+            let interval = Duration::from_secs(10);
+            let rows = vec![RowHistory { timeline, interval, is_public: true, uses_tcp: !is_ping }];
+            let disconnection =
+                Disconnection { rows, has_doubt: true, has_routers: true, ..without_evidence() };
+            assert_eq!(disconnection.is_unexplained(), expected, "{is_ping} {state:?}");
         }
     }
 }

@@ -8,7 +8,9 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use super::{PeriodLoss, SiteCause};
 use crate::base::json::object_fields;
+use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
 use crate::model::{Doubt, PathEvidence, Wall, network_of};
 
@@ -20,6 +22,8 @@ const UNWITNESSED_MIN: usize = 3;
 const SHARED_MIN: usize = 2;
 /// How far the starts may differ in two records of one doubt, because each is converted separately.
 const SAME_WITHIN: Duration = Duration::from_secs(2);
+/// How much earlier or later than the manager a site may notice that packet loss begins or ends.
+const LOSS_TOLERANCE: Duration = Duration::from_secs(600);
 
 /// A period in which an agent doubted its line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,26 +38,55 @@ pub(crate) struct DoubtedPeriod {
 
 times!(DoubtedPeriod: span, recorded_at; doubt);
 
-/// What the manager has decided about a doubt.
+/// What the manager has decided about a doubt, or about packet loss on the path to itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Verdict {
-    /// The start of the doubt on the agent's clock, which identifies it.
+    /// The start of the doubt on the agent's clock, or of the loss on the manager's.
     pub since: Wall,
     /// Whether the line was down. Otherwise the outages of the targets count.
     pub line: bool,
+    /// Whether the manager's own line had the same fault.
+    pub is_shared: bool,
+    pub is_loss: bool,
 }
 
-object_fields!(Verdict: since, line);
+object_fields!(Verdict: since, line, is_shared or false, is_loss or false);
+
+impl Verdict {
+    /// Creates a verdict on a doubt.
+    pub fn new(since: Wall, line: bool) -> Verdict {
+        Verdict { since, line, is_shared: false, is_loss: false }
+    }
+
+    /// Returns the verdict on a site's `loss`, if that is on its path to the manager, and overlaps one
+    /// of the periods in which the manager's own line was `degraded`.
+    pub fn on_loss(loss: &PeriodLoss, degraded: &[Span]) -> Option<Verdict> {
+        let own = degraded.iter().rfind(|own| own.from <= loss.until && loss.from < own.until)?;
+        let is_shared = own.from.since(loss.from) <= LOSS_TOLERANCE
+            && loss.until.since(own.until) <= LOSS_TOLERANCE;
+        let verdict = Verdict { since: loss.from, line: false, is_shared, is_loss: true };
+        (loss.place == LossPlace::ManagerPath).then_some(verdict)
+    }
+
+    /// Returns whether this is about the doubt or the loss that started at `since`.
+    pub fn concerns(&self, since: Wall, is_loss: bool) -> bool {
+        self.is_loss == is_loss && is_same_start(self.since, since)
+    }
+}
+
+fn is_same_start(first: Wall, second: Wall) -> bool {
+    first.since(second).max(second.since(first)) < SAME_WITHIN
+}
 
 impl DoubtedPeriod {
     /// Returns whether this is the doubt that started at `since` on the agent's clock.
     pub fn started_at(&self, since: Wall) -> bool {
-        self.doubt.since.0.abs_diff(since.0) < SAME_WITHIN.as_millis() as u64
+        is_same_start(self.doubt.since, since)
     }
 
     /// Returns whether the line was down, or `None` if `verdicts` has no decision about that.
     pub fn verdict(&self, verdicts: &[Verdict]) -> Option<bool> {
-        verdicts.iter().rfind(|verdict| self.started_at(verdict.since)).map(|verdict| verdict.line)
+        Some(verdicts.iter().rfind(|verdict| verdict.concerns(self.doubt.since, false))?.line)
     }
 }
 
@@ -81,8 +114,10 @@ pub(crate) struct LostTarget {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Presence {
     Present,
-    /// It was stopped or cut off.
-    Away,
+    /// It was not running for most of the time.
+    Stopped,
+    /// It was running, but had lost its own far ends.
+    CutOff,
     Unknown,
 }
 
@@ -97,29 +132,35 @@ pub(crate) struct Comparison {
 }
 
 impl Comparison {
-    /// Returns whether the line was down.
+    pub fn blames_line(&self) -> bool {
+        self.cause().is_some()
+    }
+
+    /// Returns the cause of the site's outage, or `None` if it had none.
     ///
-    /// It was if the ISP's router was unresponsive too, if a witness reached far ends in two of the
+    /// The line was down if the ISP's router was unresponsive too, if a witness reached far ends in two of the
     /// lost networks, or if the agent presumes it and three networks remain unexplained. A failure is
     /// explained if witnesses share it, or if it is at the place of a manager that may have been away.
-    pub fn blames_line(&self) -> bool {
+    /// If the manager was cut off too, two such networks are an outage of unknown cause.
+    pub fn cause(&self) -> Option<SiteCause> {
         let Doubt { networks, manager: is_manager_lost, evidence, .. } = self.doubt;
-        let counts_manager = is_manager_lost && self.manager != Presence::Away;
+        let counts_manager =
+            is_manager_lost && matches!(self.manager, Presence::Present | Presence::Unknown);
         let is_with_manager = |t: &&LostTarget| t.is_at_home && self.manager != Presence::Present;
         let with = |testimony| self.lost.iter().filter(move |t| t.testimony == testimony);
         if evidence == Some(PathEvidence::Provider) {
-            return true;
+            return Some(SiteCause::Line);
         }
         if evidence == Some(PathEvidence::Guess) {
             let failed = with(Testimony::Failed).count();
             if failed >= SHARED_MIN && failed > with(Testimony::Reached).count() {
-                return false;
+                return None;
             }
             let rest = distinct(self.lost.iter().filter(|t| !is_with_manager(t)).map(|t| t.ip));
             let has_left_out =
                 self.lost.iter().any(|t| is_with_manager(&t)) || is_manager_lost != counts_manager;
             if !has_left_out || rest.len() + usize::from(counts_manager) >= UNWITNESSED_MIN {
-                return true;
+                return Some(SiteCause::Line);
             }
         }
 
@@ -135,8 +176,13 @@ impl Comparison {
             reached.push(home);
         }
         let rest = (networks as usize).saturating_sub(explained.len());
-        reached.len().min(networks as usize) >= REACHED_MIN
-            || (evidence.is_some() && rest >= UNWITNESSED_MIN)
+        let is_line = reached.len().min(networks as usize) >= REACHED_MIN
+            || (evidence.is_some() && rest >= UNWITNESSED_MIN);
+        if is_line {
+            return Some(SiteCause::Line);
+        }
+        let are_both_cut = is_manager_lost && self.manager == Presence::CutOff;
+        (are_both_cut && evidence.is_some() && rest >= REACHED_MIN).then_some(SiteCause::Unknown)
     }
 
     /// Returns whether the testimony that is still awaited could change the verdict.
@@ -164,7 +210,7 @@ mod tests {
     use super::*;
     use crate::base::units::Family;
     use PathEvidence::{Guess, Networks, Provider};
-    use Presence::{Away, Present, Unknown};
+    use Presence::{CutOff, Present, Stopped, Unknown};
 
     /// Builds a comparison with one lost target per letter, each in a network of its own: `+` was
     /// reached by a witness, `x` failed for one too, `?` is awaited, `.` has no witness, and `h` is at
@@ -206,18 +252,18 @@ mod tests {
             ("a target and the manager", "+", Some(Present), None, true),
             ("nobody else probes that target", ".", Some(Present), None, false),
             ("the target is down everywhere", "x", Some(Present), None, false),
-            ("the manager was stopped", "+", Some(Away), None, false),
+            ("the manager was stopped", "+", Some(Stopped), None, false),
             ("only the manager", "", Some(Present), None, false),
             ("the manager's port stays open", "++", None, None, true),
             ("one target from one place", "+", None, None, false),
             ("one of two is really down", "+x", None, None, false),
             ("a hoster without a witness", "...", None, None, false),
             ("three networks alone", "..", Some(Unknown), Some(Networks), true),
-            ("two of them, and a stopped manager", "..", Some(Away), Some(Networks), false),
-            ("three, and a stopped manager", "...", Some(Away), Some(Networks), true),
+            ("two of them, and a stopped manager", "..", Some(Stopped), Some(Networks), false),
+            ("three, and a stopped manager", "...", Some(Stopped), Some(Networks), true),
             ("three that are down everywhere", "xxx", None, Some(Networks), false),
             ("a dead one among four", "x...", None, Some(Networks), true),
-            ("headquarters is cut off", "hhh", Some(Away), Some(Networks), false),
+            ("headquarters is cut off", "hhh", Some(CutOff), Some(Networks), false),
             ("headquarters may be cut off", "hhh", Some(Unknown), Some(Networks), false),
             ("headquarters and two hosters", "h..", Some(Unknown), Some(Networks), true),
             ("others reach headquarters", "hh", Some(Present), Some(Networks), true),
@@ -225,10 +271,10 @@ mod tests {
             ("a guess", "...", None, Some(Guess), true),
             ("a guess with one shared failure", "x..", None, Some(Guess), true),
             ("a guess with mostly shared failures", "xx+", None, Some(Guess), false),
-            ("a guess about headquarters", "hh", Some(Away), Some(Guess), false),
+            ("a guess about headquarters", "hh", Some(CutOff), Some(Guess), false),
             ("a guess while it may be cut off", "hh", Some(Unknown), Some(Guess), false),
-            ("a guess that needs a stopped manager", "..", Some(Away), Some(Guess), false),
-            ("a guess that holds without it", "...", Some(Away), Some(Guess), true),
+            ("a guess that needs a stopped manager", "..", Some(Stopped), Some(Guess), false),
+            ("a guess that holds without it", "...", Some(Stopped), Some(Guess), true),
         ] {
             let comparison = compare(targets, manager, evidence);
             assert_eq!(comparison.blames_line(), is_line, "{what}");
@@ -248,12 +294,26 @@ mod tests {
     fn only_testimony_that_can_change_the_verdict_is_awaited() {
         for (targets, manager, evidence, is_open) in [
             ("?", Some(Present), None, true),
-            ("?", Some(Away), None, false),
+            ("?", Some(Stopped), None, false),
             ("+?", Some(Present), None, false),
             ("???", None, Some(Networks), true),
             ("?...", None, Some(Networks), false),
         ] {
             assert_eq!(compare(targets, manager, evidence).is_open(), is_open, "{targets}");
+        }
+    }
+
+    #[test]
+    fn two_places_that_lose_each_other_and_two_other_networks_were_both_cut() {
+        for (what, targets, evidence, expected) in [
+            ("two networks", "..", Some(Networks), Some(SiteCause::Unknown)),
+            ("three networks", "...", Some(Networks), Some(SiteCause::Line)),
+            ("the routers show more", "..", Some(Provider), Some(SiteCause::Line)),
+            ("one is at the manager's place", "h.", Some(Networks), None),
+            ("one is down for a third place too", "x.", Some(Networks), None),
+            ("a ping target answers", "..", None, None),
+        ] {
+            assert_eq!(compare(targets, Some(CutOff), evidence).cause(), expected, "{what}");
         }
     }
 }

@@ -335,7 +335,7 @@ pub(crate) struct LineRecords {
     /// The degraded periods, oldest first. The last may end at [`ONGOING`].
     degraded: Vec<Span>,
     /// The loss in each of the degraded periods.
-    pub(super) losses: Vec<PeriodLoss>,
+    pub losses: Vec<PeriodLoss>,
     /// The site's addresses after each change, oldest first.
     pub addresses: Vec<(Wall, LineAddresses)>,
     /// The agent's LANs after each change, oldest first.

@@ -8,6 +8,7 @@
 //! | a gap between two runs, and the same boot ID | `agent` |
 //! | the agent recorded that its LAN or line was down | `lan`, `line` |
 //! | the agent recorded a doubt, and the comparison with other places confirmed it | `line` |
+//! | the same, but only because the manager's place was cut off too | `unknown` |
 //! | all targets that test the agent's uplink were down | `line` |
 //! | a gap on a system without boot IDs, or a pause within a run | `unknown` |
 //! | the agent blamed its network for failures, but recorded no evidence | `unknown` |
@@ -183,7 +184,7 @@ times!(Absence: span; follows_contact, is_unexplained);
 pub(crate) struct SiteContext {
     /// The agent's disconnections, oldest first.
     pub absences: Vec<Absence>,
-    /// What the manager has decided about the agent's doubts.
+    /// What the manager has decided about the agent's doubts, and about losses on the path to it.
     pub verdicts: Vec<Verdict>,
     /// Whether the line was down during a doubt that has no verdict. By default, the agent's own
     /// evidence decides.
@@ -278,7 +279,9 @@ impl SiteTimeline {
         }
 
         let lines = histories.iter().map(|records| &records.line);
-        let degraded = lines.clone().flat_map(|line| line.degraded(now));
+        let degraded = lines.clone().flat_map(|line| line.degraded(now)).filter(|span| {
+            !context.verdicts.iter().any(|of| of.is_shared && of.concerns(span.from, true))
+        });
         SiteTimeline {
             running,
             outages: absorb_short(resolve_overlaps(outages)),

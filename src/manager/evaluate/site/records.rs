@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::line::LineRecords;
 use super::{
     DoubtedPeriod, ONGOING, RESTART_MAX, SIGNIFICANT, SiteCause, SiteContext, SiteOutage,
-    SiteTimeline, subtract,
+    SiteTimeline, Verdict, subtract,
 };
 use crate::manager::evaluate::behind_line::{Cut, NetworkFaults};
 use crate::manager::evaluate::suppression::Suppression;
@@ -484,10 +484,13 @@ pub(super) fn run_timeline(
 fn confirmed_outage(period: &DoubtedPeriod, context: &SiteContext) -> Option<SiteOutage> {
     let Doubt { family, evidence, .. } = period.doubt;
     let is_line = period.verdict(&context.verdicts).or(context.unsettled);
+    let mut verdicts = context.verdicts.iter();
+    let is_shared = verdicts.any(|of| of.is_shared && of.concerns(period.doubt.since, false));
+    let cause = if is_shared { SiteCause::Unknown } else { SiteCause::Line };
     is_line.unwrap_or(evidence.is_some()).then(|| SiteOutage {
         evidence: evidence.or(Some(PathEvidence::Networks)),
         family,
-        ..SiteOutage::new(period.span, SiteCause::Line)
+        ..SiteOutage::new(period.span, cause)
     })
 }
 
@@ -498,9 +501,9 @@ pub(crate) fn network_faults(
     context: &SiteContext,
     now: Wall,
 ) -> NetworkFaults {
-    let SiteContext { verdicts, unsettled, .. } = context;
-    let context =
-        SiteContext { verdicts: verdicts.clone(), unsettled: *unsettled, ..SiteContext::default() };
+    // A cut of two places excuses the same targets as one of this line alone.
+    let verdicts = context.verdicts.iter().map(|of| Verdict { is_shared: false, ..*of }).collect();
+    let context = SiteContext { verdicts, unsettled: context.unsettled, ..SiteContext::default() };
     let outages = run_timeline(histories, &context, now).outages;
     let periods = |cause: SiteCause| {
         let matching = outages.iter().filter(|outage| outage.cause == cause);
