@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::{PoolState, Prober, lock, wall_at};
+use super::{PoolState, Prober, lock};
 use crate::base::units::Cidr;
 use crate::model::line::{
     HostPosition, LineEvidence, LineQuality, LineSettings, LineStatus, Trace,
@@ -12,7 +12,6 @@ use crate::model::{Measurement, Mono, Sample, Target};
 use crate::net::listen;
 use crate::net::position::HostNetwork;
 use crate::probe::path::{FirstPacket, Quality, Subject, TracedPath};
-use crate::sys::clock;
 
 /// How often to look up this host's own addresses, which DHCP may change.
 const OWN_ADDRESSES_INTERVAL: Duration = Duration::from_secs(60);
@@ -56,7 +55,7 @@ impl Prober {
     /// Stops relying on a manager to settle doubts, until the one that has just connected says that it
     /// does. It may have been rolled back to a release that doesn't.
     pub(crate) fn await_line_settings(&self) {
-        let settings = self.line_status().settings();
+        let settings = self.path_summary().settings;
         self.configure_line(LineSettings { settles_doubts: false, ..settings });
     }
 
@@ -64,11 +63,11 @@ impl Prober {
         let pool = lock(&self.pool);
         let summary = pool.path.summary();
         LineStatus {
-            quality: pool.path.quality(clock::mono()).map(line_quality),
-            addresses: summary.line.addresses,
-            threshold: summary.line.threshold,
+            quality: pool.path.quality(self.path_clock.now()).map(|it| self.line_quality(it)),
+            addresses: summary.addresses,
+            threshold: summary.settings.threshold,
             cannot_trace: summary.cannot_trace,
-            settles_doubts: Some(summary.line.settles_doubts),
+            settles_doubts: Some(summary.settings.settles_doubts),
             dead_family: summary.dead_family,
         }
     }
@@ -76,7 +75,7 @@ impl Prober {
     /// Records this host's LANs if that is due. An agent that only talks to its own host has no
     /// addresses, and no line to describe.
     pub(super) fn record_lans(&self, pool: &mut PoolState, now: Mono) {
-        let has_line = pool.path.summary().line.addresses.lan.is_some();
+        let has_line = pool.path.summary().addresses.lan.is_some();
         if has_line && pool.lans_due.is_some_and(|due| due <= now) {
             pool.lans_due = Some(now.after(LANS_REPEAT_INTERVAL));
             self.recorder.record_line(LineEvidence::Lans(pool.position.lans.clone()));
@@ -98,10 +97,11 @@ impl Prober {
             self.recorder.record_line(LineEvidence::Trace(trace));
         }
     }
-}
 
-pub(super) fn line_quality(quality: Quality) -> LineQuality {
-    LineQuality { degraded: quality.degraded.map(wall_at), ..quality.figures }
+    pub(super) fn line_quality(&self, quality: Quality) -> LineQuality {
+        let degraded = quality.degraded.map(|since| self.path_clock.wall(since));
+        LineQuality { degraded, ..quality.figures }
+    }
 }
 
 /// Returns what happened to the first packet that a probe sent to the address in its result, if the

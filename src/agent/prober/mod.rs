@@ -9,8 +9,8 @@
 //! Waking a thread costs about as much CPU time as a TCP probe. A worker that has just finished a
 //! probe therefore starts the next one slightly ahead of schedule instead of sleeping until then.
 
+mod checkpoint;
 mod heartbeats;
-mod learned;
 mod line;
 mod reference_pings;
 mod unresponsive;
@@ -26,12 +26,12 @@ use crate::model::budget::{Resource, TASKS_MAX};
 use crate::model::line::HostPosition;
 use crate::model::record::{Body, SkipReason};
 use crate::model::stats::Histogram;
-use crate::model::{ByName, Mono, Name, Sample, Target, Wall};
+use crate::model::{ByName, Mono, Name, Sample, Target};
 use crate::net::listen;
 use crate::net::resolve::Resolver;
 use crate::probe::allowance::{self, Allowance};
 use crate::probe::heartbeat::Inbox;
-use crate::probe::path::{LineState, PathMonitor, PathSummary, Route};
+use crate::probe::path::{Checkpoint, PathMonitor, PathSummary};
 use crate::probe::schedule::{Demand, Job, Schedule};
 use crate::probe::{self, ProbeOutcome, ProbeRequest};
 use crate::sys::budget::{self, Permit};
@@ -39,7 +39,8 @@ use crate::sys::clock;
 use crate::sys::log::{self, LogLimit};
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{self, lock};
-use learned::LearnedFile;
+use checkpoint::{PathClock, SavedLine};
+use reference_pings::RouteFile;
 use unresponsive::{PendingFile, record_connect_outcome};
 
 /// How long a worker may remain unneeded before it exits.
@@ -74,8 +75,8 @@ pub struct Prober {
     pending_file: Mutex<PendingFile>,
     /// Wakes an idle worker.
     wake: Condvar,
-    route_file: Mutex<LearnedFile<Route>>,
-    line_file: Mutex<LearnedFile<LineState>>,
+    route_file: Mutex<RouteFile>,
+    path_clock: PathClock,
     /// Wakes the thread that monitors the agent's LAN and internet connection.
     path_wake: Notifier,
     #[cfg(test)]
@@ -89,13 +90,17 @@ struct PoolState {
     /// Monitors the agent's own network, and holds back the results of unanswered probes until
     /// their cause is known.
     path: PathMonitor<(Job, Sample)>,
+    /// The checkpoint of the previous run, until `path` has it.
+    restored: Option<Checkpoint>,
+    /// The checkpoint that the `path` thread has to save.
+    unsaved: Option<SavedLine>,
     /// The value of `path.held_version` when the held-back probe results were last saved to disk.
     saved_version: (u64, bool),
     /// The state of the LAN and the internet connection, as last announced to the threads that send
     /// records to managers.
     notified_path: PathSummary,
     /// When the `path` thread, which monitors the agent's own network, will wake up unless it is
-    /// notified earlier.
+    /// notified earlier. This is a time on the [`PathClock`].
     path_wakes_at: Mono,
     /// When to look up this host's own addresses again.
     own_addresses_due: Mono,
@@ -211,11 +216,10 @@ impl Prober {
         recorder: Arc<Recorder>,
     ) -> Result<Arc<Prober>> {
         let pending_file = Mutex::new(PendingFile::restore(&recorder));
-        let route_file = LearnedFile::load(&recorder.spool.data, "route.json", "a route");
-        let line_file = LearnedFile::load(&recorder.spool.data, "line.json", "the state of a line");
-        let mut path = PathMonitor::new(reach.clone(), listen::is_local_address, route_file.saved);
-        path.restore_line(line_file.saved.unwrap_or_default(), clock::mono());
-        let mut pool = PoolState { path, ..PoolState::default() };
+        let route_file = RouteFile::load(&recorder.spool.data);
+        let (restored, path_clock) = checkpoint::load(&recorder.spool.data);
+        let path = PathMonitor::new(reach.clone(), listen::is_local_address, route_file.saved);
+        let mut pool = PoolState { path, restored: Some(restored), ..PoolState::default() };
         pool.refresh_own_addresses(clock::mono());
         let prober = Arc::new(Prober {
             resolver,
@@ -226,7 +230,7 @@ impl Prober {
             pending_file,
             wake: Condvar::new(),
             route_file: Mutex::new(route_file),
-            line_file: Mutex::new(line_file),
+            path_clock,
             path_wake: Notifier::default(),
             #[cfg(test)]
             confinement: tests::Confinement::default(),
@@ -253,6 +257,7 @@ impl Prober {
         schedule.replace(targets, resumed, clock::mono());
         schedule.report_waiting(&mut budget::ledger());
         self.reset_changed_targets(&mut pool);
+        self.restore_checkpoint(&mut pool);
         self.record_events(&mut pool);
         self.wake.notify_all();
     }
@@ -531,11 +536,6 @@ impl Prober {
             self.recorder.record_event(clock::wall(), &event);
         }
     }
-}
-
-/// Converts a past monotonic time to wall-clock time, using the clock's current setting.
-fn wall_at(at: Mono) -> Wall {
-    clock::wall().before(clock::mono().since(at))
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! The `path` thread, which sends the agent's own pings and runs the timers of
 //! [`crate::probe::path`].
 
+use std::path::Path;
 use std::sync::{Arc, Once};
 
 use super::{Prober, SLEEP_MAX, lock};
@@ -9,9 +10,34 @@ use crate::model::FailureKind;
 use crate::model::line::HOPS_MAX;
 use crate::net::ping::{self, EchoOutcome, EchoRequest, PingError};
 use crate::net::{dial, listen};
-use crate::probe::path::{HopPing, HopReply, LineState};
+use crate::probe::path::{HopPing, HopReply, Route};
+use crate::sys::files::StateFile;
 use crate::sys::threads::{self, STACK_BYTES};
 use crate::sys::{clock, log};
+
+/// The file with the route to the internet, which the agent needs if it starts during an outage.
+pub(super) struct RouteFile {
+    file: StateFile,
+    /// The file's content, or `None` if there is no file.
+    pub saved: Option<Route>,
+}
+
+impl RouteFile {
+    /// Loads the file in `dir`. An unusable file is logged and ignored.
+    pub fn load(dir: &Path) -> RouteFile {
+        let file = StateFile::new(dir.join("route.json"), "a route");
+        let saved = file.load().inspect_err(|error| log::line(error)).unwrap_or_default();
+        RouteFile { file, saved }
+    }
+
+    /// Saves `route` if it has changed. If saving fails, the next call tries again.
+    fn update(&mut self, route: Option<Route>) {
+        let save = || route.map_or_else(|| self.file.remove(), |route| self.file.save(&route));
+        if route != self.saved && save().is_ok() {
+            self.saved = route;
+        }
+    }
+}
 
 impl Prober {
     /// The `path` thread's main loop. Runs the network monitor's timers, and sends each router ping
@@ -32,10 +58,10 @@ impl Prober {
             }
 
             let mut pool = lock(&self.pool);
-            let wakes_at = pool.path.next_at().unwrap_or(clock::mono().after(SLEEP_MAX));
+            let wakes_at = pool.path.next_at().unwrap_or(self.path_clock.now().after(SLEEP_MAX));
             pool.path_wakes_at = wakes_at;
             drop(pool);
-            self.path_wake.wait(generation, wakes_at);
+            self.path_wake.wait(generation, self.path_clock.process_time(wakes_at));
         }
     }
 
@@ -44,17 +70,16 @@ impl Prober {
     pub(crate) fn advance_path(&self) -> Vec<HopPing> {
         let route = lock(&self.pool).path.route();
         lock(&self.route_file).update(route);
-        let line = self.path_summary().line;
-        lock(&self.line_file).update((line != LineState::default()).then_some(line));
 
         let mut pool = lock(&self.pool);
         let now = clock::mono();
         pool.refresh_own_addresses(now);
-        pool.path.advance(now);
-        let pings = pool.path.take_pings(now);
+        pool.path.advance(self.path_clock.path_time(now));
+        let pings = pool.path.take_pings(self.path_clock.path_time(now));
         self.record_lans(&mut pool, now);
         self.carry_out_actions(&mut pool, now);
         self.save_pending(pool);
+        self.save_checkpoint();
         pings
     }
 

@@ -35,7 +35,7 @@ impl Prober {
 
     /// When the path monitor next has work to do.
     pub fn path_next_at(&self) -> Option<Mono> {
-        lock(&self.pool).path.next_at()
+        lock(&self.pool).path.next_at().map(|at| self.path_clock.process_time(at))
     }
 
     pub fn skip_for_lack_of_resources(&self, job: &Job) {

@@ -5,8 +5,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::MutexGuard;
 
-use super::line::{first_packet, line_quality};
-use super::{PoolState, Prober, Recorder, lock, wall_at};
+use super::checkpoint::{PathClock, SavedLine};
+use super::line::first_packet;
+use super::{PoolState, Prober, Recorder, lock};
 use crate::agent::recorder::uptime_at;
 use crate::base::text::truncate;
 use crate::base::units::{AddressScope, Family};
@@ -114,8 +115,9 @@ impl Prober {
         now: Mono,
     ) {
         let is_dual_stack = self.address_in_other_family(&job.target, &sample).is_some();
-        let observation = Observation { is_dual_stack, ..observe(job, &sample) };
-        pool.path.record_result(observation, (job.clone(), sample), now);
+        let started = self.path_clock.path_time(job.started);
+        let observation = Observation { is_dual_stack, ..observe(job, &sample, started) };
+        pool.path.record_result(observation, (job.clone(), sample), self.path_clock.path_time(now));
         self.carry_out_actions(pool, now);
     }
 
@@ -175,7 +177,7 @@ impl Prober {
     pub(super) fn update_path(&self, update: impl FnOnce(&mut PathMonitor<(Job, Sample)>, Mono)) {
         let mut pool = lock(&self.pool);
         let now = clock::mono();
-        update(&mut pool.path, now);
+        update(&mut pool.path, self.path_clock.path_time(now));
         self.carry_out_actions(&mut pool, now);
     }
 
@@ -193,16 +195,22 @@ impl Prober {
                     }
                     self.recorder.record_result(&job.target, sample, job.started);
                 }
-                Action::CrossCheck(index) => pool.schedule.probe_witness(index, now),
+                Action::CrossCheck(index) => pool.schedule.cross_check(index, now),
                 Action::Recheck(index) => pool.schedule.bring_forward(index, now),
-                Action::Report(findings) => self.recorder.record_path(path_state(findings)),
+                Action::Report(findings) => {
+                    self.recorder.record_path(path_state(findings, self.path_clock))
+                }
                 Action::Quality(quality) => {
-                    self.recorder.record_line(LineEvidence::Quality(line_quality(quality)));
+                    self.recorder.record_line(LineEvidence::Quality(self.line_quality(quality)));
                 }
                 Action::Addresses(addresses) => {
                     self.recorder.record_line(LineEvidence::Addresses(addresses));
                 }
                 Action::Trace(path) => self.record_trace(pool, path),
+                Action::Save(checkpoint) => {
+                    pool.unsaved = Some(SavedLine::new(*checkpoint));
+                    self.path_wake.notify();
+                }
             }
         }
 
@@ -210,11 +218,7 @@ impl Prober {
             self.wake.notify_one();
         }
         if pool.path.summary() != pool.notified_path {
-            let previous = std::mem::replace(&mut pool.notified_path, pool.path.summary());
-            if pool.notified_path.line != previous.line {
-                // The `path` thread saves the line's state.
-                self.path_wake.notify();
-            }
+            pool.notified_path = pool.path.summary();
             // Wake the sender threads, so that they can test their connections to the managers or
             // report the network's new state.
             self.recorder.spool.notifier.notify();
@@ -243,7 +247,7 @@ impl Prober {
     pub fn offline_since(&self) -> Option<Wall> {
         let summary = self.path_summary();
         match summary.findings.down_since() {
-            Some(since) => Some(wall_at(since)),
+            Some(since) => Some(self.path_clock.wall(since)),
             None if summary.is_known => Some(Wall(0)),
             None => None,
         }
@@ -252,7 +256,7 @@ impl Prober {
     /// Returns the state of the LAN and the internet connection, in the form that is sent to
     /// managers.
     pub(crate) fn path_state(&self) -> PathState {
-        path_state(self.path_summary().findings)
+        path_state(self.path_summary().findings, self.path_clock)
     }
 
     pub(crate) fn is_cut_off_from_managers(&self) -> bool {
@@ -265,7 +269,7 @@ impl Prober {
 }
 
 /// Extracts from a result what it reveals about the network.
-fn observe(job: &Job, sample: &Sample) -> Observation {
+fn observe(job: &Job, sample: &Sample, started: Mono) -> Observation {
     let target = &job.target;
     let response = if sample.has_response() {
         Response::Answered
@@ -291,7 +295,7 @@ fn observe(job: &Job, sample: &Sample) -> Observation {
         is_rejected: response == Response::Answered && (is_refusal || is_wrong_page),
         first_packet: first_packet(target, sample),
         slow_ip: sample.slow_addr.as_ref().map(|addr| addr.ip()),
-        started: job.started,
+        started,
     }
 }
 
@@ -318,18 +322,15 @@ fn mark_cause(sample: &mut Sample, is_excused: bool) {
     }
 }
 
-fn path_state(findings: Findings) -> PathState {
+fn path_state(findings: Findings, clock: PathClock) -> PathState {
+    let path_fault = |Fault { since, evidence }| PathFault { since: clock.wall(since), evidence };
     PathState {
         lan: findings.lan.map(path_fault),
         line: findings.line.map(path_fault),
         guessing: findings.is_guessing,
         overruled: findings.is_overruled,
-        doubt: findings.doubt.map(|doubt| doubt.starting_at(wall_at(doubt.since))),
+        doubt: findings.doubt.map(|doubt| doubt.starting_at(clock.wall(doubt.since))),
     }
-}
-
-fn path_fault(fault: Fault) -> PathFault {
-    PathFault { since: wall_at(fault.since), evidence: fault.evidence }
 }
 
 /// Tells the probe scheduler whether a probe's connection was accepted. If the scheduler concludes

@@ -145,6 +145,16 @@ impl Field for u64 {
     }
 }
 
+impl Field for u16 {
+    fn read(value: &Value<'_>) -> Result<u16, String> {
+        value.expected(value.u64().and_then(|number| number.try_into().ok()), "a port")
+    }
+
+    fn write(&self, out: &mut String) {
+        u64::from(*self).write(out);
+    }
+}
+
 impl Field for bool {
     fn read(value: &Value<'_>) -> Result<bool, String> {
         value.expected(value.bool(), "true or false")

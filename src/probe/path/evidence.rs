@@ -4,13 +4,13 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use super::Observation;
 use super::facts::{LanFacts, Reference};
 use super::far_ends::{FarEnds, is_web_port, side_of};
 use super::meter::{FirstPacket, LineMeter};
 use super::peers::{Address, Census, Contact, Dialled, Peers, Response};
 use super::reference::{HopPing, HopReply, Point, Purpose, ReferencePoints, Route};
 use super::state::{FAMILIES, Fault, State};
-use super::{LineState, Observation};
 use crate::base::units::{AddressFilter, AddressScope};
 use crate::model::line::{HostPosition, LineSettings};
 use crate::model::{Mono, PathEvidence};
@@ -50,8 +50,6 @@ pub(super) struct Evidence {
     is_own_address: fn(IpAddr) -> bool,
     pub position: HostPosition,
     pub settings: LineSettings,
-    /// What the agent knew before it started, and when it started, for the first minute.
-    pub before_restart: Option<(LineState, Mono)>,
 
     pub peers: Peers,
     pub far_ends: FarEnds,
@@ -89,7 +87,6 @@ impl Evidence {
             is_own_address,
             position: HostPosition::default(),
             settings: LineSettings::default(),
-            before_restart: None,
             peers: Peers::default(),
             far_ends: FarEnds::default(),
             routers: [0, 1].map(|side| ReferencePoints::new(saved.filter(|_| side == main_side))),
@@ -212,8 +209,7 @@ impl Evidence {
         }
         let far_ip = address.filter(|address| address.scope == AddressScope::Public).map(|a| a.ip);
         if probe.response != Response::Answered || probe.is_rejected {
-            let is_presumed = far_ip.is_some_and(|ip| self.presumes_far_end(ip, probe.is_rejected));
-            self.far_ends.record_failure(probe, far_ip, is_presumed);
+            self.far_ends.record_failure(probe, far_ip);
             return false;
         }
         let Some(ip) = far_ip else {
@@ -225,15 +221,6 @@ impl Evidence {
             self.far_ends.record_proof(ip, probe.started);
         }
         !is_web_port(probe.port) || stopped_at.is_some()
-    }
-
-    /// Returns whether an address that fails right after a restart counts as a far end. The agent only
-    /// remembers in which families it had any.
-    fn presumes_far_end(&self, ip: IpAddr, is_rejected: bool) -> bool {
-        self.before_restart.is_some_and(|(state, _)| {
-            let had_family = state.families.is_some_and(|families| families.includes(ip));
-            state.is_blocked || (had_family && !is_rejected)
-        })
     }
 
     /// Records an exchange with a manager or remote agent that began at `sent`, and returns its answer.
@@ -284,8 +271,7 @@ impl Evidence {
             Contact::AgentMessage | Contact::ManagerMessage => return Reach::Lan,
             Contact::ManagerSession => true,
             Contact::ManagerDialled(port, dialled) => {
-                let is_presumed = self.presumes_far_end(ip, dialled == Dialled::Refused);
-                self.far_ends.set_manager_port(ip, port, is_presumed);
+                self.far_ends.set_manager_port(ip, port);
                 if dialled != Dialled::Accepted {
                     self.far_ends.record_manager_missed(ip, sent, dialled == Dialled::Refused);
                 }

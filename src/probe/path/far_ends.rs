@@ -11,6 +11,7 @@ use std::time::Duration;
 use super::facts::{LineFacts, Tally, WIDESPREAD_MIN};
 use super::peers::{CONTACT_TIMEOUT, CROSS_CHECKS_MAX};
 use super::{Observation, Response};
+use crate::base::json::object_fields;
 use crate::base::units::{AddressScope, Family};
 use crate::model::{DOUBT_NETWORKS_MAX, Mono, network_of};
 use crate::probe::schedule::host_no;
@@ -24,7 +25,7 @@ const ECHO_PATIENCE: Duration = Duration::from_secs(6);
 /// The time between a manager's keepalives.
 const KEEPALIVE: Duration = Duration::from_secs(10);
 /// The number of missed pings after which a manager that can't be dialled has stopped.
-const MISSED_ECHOES_MIN: u32 = 3;
+const MISSED_ECHOES_MIN: u64 = 3;
 /// The value of [`FarEnd::host`] for all managers, which count once.
 const MANAGER_HOST: u64 = 0;
 /// The smallest step of time.
@@ -44,14 +45,14 @@ pub(super) fn family_of(ip: IpAddr) -> Family {
 }
 
 /// One address of a target or a manager.
-#[derive(Debug, Clone, Copy)]
-struct FarEnd {
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct FarEnd {
     /// The address that last worked. A portal's name server may give out its own.
-    ip: IpAddr,
+    pub ip: IpAddr,
     /// The port, or 0 for a ping and for a manager that dials this agent.
-    port: u16,
+    pub port: u16,
     /// Identifies the host name, which counts once however many networks it leads to.
-    host: u64,
+    pub host: u64,
     has_worked: bool,
     /// When the latest probe started that succeeded.
     worked_at: Option<Mono>,
@@ -59,7 +60,7 @@ struct FarEnd {
     tried_at: Mono,
     /// When the first of the consecutive failures started.
     stopped_at: Option<Mono>,
-    failures: u32,
+    failures: u64,
     /// Whether the latest failure was a response.
     is_rejected: bool,
     /// Whether probes no longer go to this address, for example after a fallback to the other family.
@@ -67,6 +68,9 @@ struct FarEnd {
     /// Whether the target has an address in the other family too.
     is_dual_stack: bool,
 }
+
+object_fields!(FarEnd: ip, port, host, has_worked or true, worked_at, tried_at or Mono(0), stopped_at,
+    failures or 0, is_rejected or false, is_dual_stack or false; is_idle);
 
 impl FarEnd {
     fn new(ip: IpAddr, port: u16, host: u64, tried_at: Mono) -> FarEnd {
@@ -83,6 +87,15 @@ impl FarEnd {
             is_idle: false,
             is_dual_stack: false,
         }
+    }
+
+    pub fn is_manager(&self) -> bool {
+        self.host == MANAGER_HOST
+    }
+
+    /// Forgets everything except that the address has worked.
+    pub fn forget_history(&mut self) {
+        *self = FarEnd::new(self.ip, self.port, self.host, Mono(0));
     }
 
     fn fail(&mut self, started: Mono, is_rejected: bool) {
@@ -129,8 +142,8 @@ impl Manager {
 }
 
 /// When the requests were sent that got the latest responses of each kind.
-#[derive(Debug, Clone, Copy, Default)]
-struct Answers {
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(super) struct Answers {
     /// Any response to a probe or a connection.
     any: Option<Mono>,
     echo: Option<Mono>,
@@ -139,6 +152,8 @@ struct Answers {
     /// Proof from a manager.
     manager: Option<Mono>,
 }
+
+object_fields!(Answers: any, echo, proof, manager);
 
 /// What the far ends of one family, or of both, show about the line.
 #[derive(Debug, Default)]
@@ -182,7 +197,7 @@ pub(super) struct FarEnds {
     managers: Vec<Manager>,
     /// The remote agents that a manager's built-in agent has heard from most recently.
     agents: Vec<FarEnd>,
-    answers: [Answers; 2],
+    pub answers: [Answers; 2],
     /// For each family, failures of attempts that started before this time belong to a past outage.
     forgiven_at: [Mono; 2],
     /// The start of a suspected cut after which only the ISP's router has responded.
@@ -190,6 +205,23 @@ pub(super) struct FarEnds {
 }
 
 impl FarEnds {
+    /// Returns the far ends that work, or that stopped no earlier than a failure from `since` on may have.
+    pub fn recent(&self, since: Mono) -> impl Iterator<Item = FarEnd> {
+        let managers = self.public_managers(Family::Any).map(|manager| &manager.end);
+        let ends = managers.chain(self.target_ends(Family::Any).map(|(_, end)| end));
+        let is_recent =
+            move |end: &&FarEnd| end.stopped_at.is_none_or(|at| since.since(at) <= TOGETHER);
+        ends.filter(|end| end.has_worked && !end.is_idle).filter(is_recent).copied()
+    }
+
+    /// Adds a far end from before a restart: the `target` with this index, or else a manager.
+    pub fn restore(&mut self, target: Option<usize>, end: FarEnd) {
+        match target {
+            Some(index) => self.ends_of(index)[side_of(end.ip)] = Some(end),
+            None => self.manager(end.ip).end = end,
+        }
+    }
+
     pub fn remove_target(&mut self, index: usize) {
         if let Some(ends) = self.targets.get_mut(index) {
             *ends = None;
@@ -214,9 +246,8 @@ impl FarEnds {
         previous?.stopped_at
     }
 
-    /// Records a probe that failed. `ip` is the public address that it tried, if any, which counts as
-    /// a far end even without an answer if it `is_presumed` to have answered before a restart.
-    pub fn record_failure(&mut self, probe: &Observation, ip: Option<IpAddr>, is_presumed: bool) {
+    /// Records a probe that failed. `ip` is the public address that it tried, if any.
+    pub fn record_failure(&mut self, probe: &Observation, ip: Option<IpAddr>) {
         let is_known = self.targets.get(probe.target).is_some_and(Option::is_some);
         let is_forgiven = ip.is_some_and(|ip| probe.started < self.forgiven_at[side_of(ip)]);
         if is_forgiven || (ip.is_none() && !is_known) {
@@ -225,7 +256,7 @@ impl FarEnds {
         let ends = self.ends_of(probe.target);
         if let Some(ip) = ip.filter(|_| !is_known) {
             let end = FarEnd::new(ip, probe.port, probe.host, probe.started);
-            ends[side_of(ip)] = Some(FarEnd { has_worked: is_presumed, ..end });
+            ends[side_of(ip)] = Some(FarEnd { has_worked: false, ..end });
         }
         let are_all_idle = ends.iter().flatten().all(|end| end.is_idle);
         for end in ends.iter_mut().flatten().filter(|end| are_all_idle || !end.is_idle) {
@@ -292,11 +323,9 @@ impl FarEnds {
         !(has_targets || manager.is_dialled() || manager.answers_echo)
     }
 
-    /// Registers a manager that this agent dials. See [`FarEnds::record_failure`] for `is_presumed`.
-    pub fn set_manager_port(&mut self, ip: IpAddr, port: u16, is_presumed: bool) {
-        let end = &mut self.manager(ip).end;
-        end.port = port;
-        end.has_worked |= is_presumed;
+    /// Registers a manager that this agent dials.
+    pub fn set_manager_port(&mut self, ip: IpAddr, port: u16) {
+        self.manager(ip).end.port = port;
     }
 
     fn manager(&mut self, ip: IpAddr) -> &mut Manager {
@@ -580,7 +609,7 @@ impl Candidates<'_> {
             if !has_stopped(end) {
                 let is_untried = end.stopped_at.is_none() && web_index.is_none_or(|i| !is_open[i]);
                 awaited.extend(is_untried.then_some((index, end)));
-            } else if end.is_idle || end.failures >= self.circumstances.failures_min {
+            } else if end.is_idle || end.failures >= self.circumstances.failures_min.into() {
                 lost.add(end);
                 survey.has_fallback |= end.is_idle;
                 survey.last_failure = survey.last_failure.max(Some((end.tried_at, index)));

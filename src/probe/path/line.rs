@@ -4,43 +4,24 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::far_ends::{TOGETHER, side_of};
+use super::far_ends::side_of;
 use super::meter::Quality;
 use super::provider::Provider;
 use super::reference::{HopPing, HopReply, Purpose};
-use super::state::{LINE, Phase};
+use super::state::LINE;
 use super::trace::{Subject, TracedPath};
 use super::{Action, PathMonitor, REPEAT_INTERVAL};
-use crate::base::json::object_fields;
-use crate::base::units::{AddressScope, Family};
+use crate::base::units::AddressScope;
 use crate::model::Mono;
-use crate::model::line::{HostPosition, LineAddresses, LineSettings, LossPlace, LossThreshold};
+use crate::model::line::{HostPosition, LineAddresses, LineSettings};
 
 /// How long a target behind the line, such as one in a VPN, gets to return before it is traced.
 const RETURNS_WITHIN: Duration = Duration::from_secs(60);
 
-/// What the agent knows about its line. It is saved, so that a restart doesn't look like a change.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct LineState {
-    pub threshold: LossThreshold,
-    pub addresses: LineAddresses,
-    pub is_degraded: bool,
-    pub place: LossPlace,
-    /// Whether the line is in doubt, so that a refusal after a restart may still be its fault.
-    pub is_blocked: bool,
-    /// The families in which a far end has answered.
-    pub families: Option<Family>,
-    /// See [`LineSettings::settles_doubts`].
-    pub settles_doubts: bool,
-}
-
-object_fields!(LineState: threshold, addresses, is_degraded, place or LossPlace::Line,
-    is_blocked or false, families, settles_doubts or false);
-
 /// The current addresses of the line, and when to record them next.
 #[derive(Debug, Default)]
 pub(super) struct AddressTracker {
-    provider: Provider,
+    pub provider: Provider,
     lan: Option<IpAddr>,
     /// When to record the addresses even if they have not changed, or `None` until a target or
     /// contact is on another host.
@@ -48,31 +29,16 @@ pub(super) struct AddressTracker {
 }
 
 impl<T> PathMonitor<T> {
-    /// Restores the state from before the agent restarted.
-    pub fn restore_line(&mut self, state: LineState, now: Mono) {
-        self.evidence.meter.threshold = state.threshold;
-        self.addresses.provider = Provider::new(state.addresses.provider);
-        self.evidence.settings.public = state.addresses.public;
-        self.evidence.settings.settles_doubts = state.settles_doubts;
-        if state.is_degraded {
-            self.evidence.meter.resume_degradation(state.place, now);
-        }
-        self.evidence.before_restart = Some((state, now));
-        self.summary.line = state;
-    }
-
-    /// Returns whether the agent has just restarted, and doubted its line before that. A single
-    /// response then doesn't show that the line works.
-    pub(super) fn was_blocked_before_restart(&self) -> bool {
-        self.evidence.before_restart.is_some_and(|(state, _)| state.is_blocked)
-    }
-
     /// Applies the settings from a manager.
     pub fn configure_line(&mut self, settings: LineSettings, now: Mono) {
+        self.set_settings(settings);
+        self.advance(now);
+    }
+
+    pub(super) fn set_settings(&mut self, settings: LineSettings) {
         self.evidence.meter.threshold = settings.threshold;
         self.evidence.settings = settings;
-        self.summary.line.settles_doubts = settings.settles_doubts;
-        self.advance(now);
+        self.summary.settings = settings;
     }
 
     /// Sets this host's addresses on its default routes, and where it is in its site's network.
@@ -201,24 +167,17 @@ impl<T> PathMonitor<T> {
         self.tracer.defers_targets = is_recovering
             || self.state.is_cut_off(AddressScope::Public)
             || self.evidence.references().is_missing_outer();
-        self.summary.line.threshold = self.evidence.meter.threshold;
-        self.summary.line.is_degraded = self.evidence.meter.is_degraded();
-        self.summary.line.place = self.evidence.meter.place().unwrap_or_default();
-        self.evidence.before_restart.take_if(|(_, at)| now.since(*at) > TOGETHER);
-        self.summary.line.is_blocked =
-            matches!(self.state[LINE].phase, Phase::Doubted(_) | Phase::Blocked(_))
-                || self.was_blocked_before_restart();
 
         // An agent that only talks to its own host has no line to describe.
         let Some(due) = self.addresses.due else {
-            self.summary.line.addresses.public = self.evidence.settings.public;
+            self.summary.addresses.public = self.evidence.settings.public;
             return;
         };
         let AddressTracker { ref provider, lan, .. } = self.addresses;
         let public = self.evidence.settings.public;
         let addresses = LineAddresses { provider: provider.address, public, lan };
-        if addresses != self.summary.line.addresses || now >= due {
-            self.summary.line.addresses = addresses;
+        if addresses != self.summary.addresses || now >= due {
+            self.summary.addresses = addresses;
             self.addresses.due = Some(now.after(REPEAT_INTERVAL));
             self.actions.push_back(Action::Addresses(addresses));
         }

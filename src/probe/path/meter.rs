@@ -14,6 +14,7 @@ use std::time::Duration;
 use super::loss::{CommonLoss, Count, Kind, OUTAGE_RUN_MIN, POINTS, PacketLog, ROUTER};
 use super::peers::Address;
 use super::reference::{HopPing, HopReply, Purpose};
+use crate::base::json::object_fields;
 use crate::base::units::AddressScope;
 use crate::model::line::{LineLatency, LineQuality, LossPlace, LossThreshold};
 use crate::model::{INITIAL_RTO_US, Mono, micros, millis, network_of};
@@ -188,13 +189,15 @@ impl Router {
     }
 }
 
-#[derive(Debug, Clone, Copy)]
-struct Degradation {
-    since: Mono,
-    place: LossPlace,
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Degradation {
+    pub since: Mono,
+    pub place: LossPlace,
     /// The last loss at which the recent loss was at least half the threshold.
-    lossy_at: Mono,
+    pub lossy_at: Mono,
 }
+
+object_fields!(Degradation: since, place, lossy_at);
 
 impl Degradation {
     /// Returns the loss in the last minutes in which it was high, if enough packets were sent.
@@ -237,7 +240,7 @@ pub(super) struct LineMeter {
     doubted_at: Mono,
     /// Whether at least two points have lost packets in the window that caused the doubt.
     is_doubt_shared: bool,
-    degradation: Option<Degradation>,
+    pub degradation: Option<Degradation>,
 
     /// When the current period began and when it ends, or `None` if there is nothing to measure.
     period: Option<(Mono, Mono)>,
@@ -251,11 +254,6 @@ pub(super) struct LineMeter {
 }
 
 impl LineMeter {
-    /// Continues a degradation that was in progress when the agent stopped.
-    pub fn resume_degradation(&mut self, place: LossPlace, now: Mono) {
-        self.degradation = Some(Degradation { since: now, place, lossy_at: now });
-    }
-
     /// Returns where packets are lost, if the line is degraded.
     pub fn place(&self) -> Option<LossPlace> {
         self.degradation.map(|degradation| degradation.place)

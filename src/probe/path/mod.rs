@@ -10,6 +10,8 @@
 //! 3. [`actions`] follow from the change of state, and [`held`] releases the results of unanswered
 //!    probes once the state shows who is to blame.
 //!
+//! A [`checkpoint`] carries the state across a restart.
+//!
 //! The agent attributes a failure to its own network (*excuses* it) only if a router confirms that.
 //! Otherwise it reports a [`Doubt`], which the manager settles by comparing places.
 //!
@@ -17,6 +19,7 @@
 //! the path ends. This module does no I/O and takes the time as an argument.
 
 mod actions;
+mod checkpoint;
 mod decision;
 mod evidence;
 mod facts;
@@ -37,16 +40,17 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::base::units::{AddressFilter, AddressScope, Family};
-use crate::model::line::LineAddresses;
+use crate::model::line::{LineAddresses, LineSettings};
 use crate::model::{Doubt, Mono, micros};
 use actions::{MISSES_BEFORE_CROSS_CHECK, Tests};
+pub(crate) use checkpoint::Checkpoint;
+use checkpoint::Saver;
 use decision::Cue;
 use evidence::{Answer, Evidence, Reach};
 pub(crate) use far_ends::is_web_port;
-use far_ends::{family_of, side_of};
+use far_ends::side_of;
 use held::HeldQueues;
 use line::AddressTracker;
-pub(crate) use line::LineState;
 pub(crate) use meter::{FirstPacket, Quality};
 use peers::{Address, Period, TargetPeer};
 pub(crate) use peers::{Contact, Dialled, Response};
@@ -107,7 +111,9 @@ pub(crate) struct PathSummary {
     pub is_known: bool,
     /// A counter that is incremented to make the agent test its network by contacting its managers.
     pub queries: u64,
-    pub line: LineState,
+    pub settings: LineSettings,
+    /// The addresses that were last recorded.
+    pub addresses: LineAddresses,
     /// Whether this host's `ping` has turned out to be missing, or not to report routers.
     pub cannot_trace: bool,
     /// The IP family that has failed while the other works.
@@ -135,6 +141,8 @@ pub(crate) enum Action<T> {
     Quality(Quality),
     Addresses(LineAddresses),
     Trace(TracedPath),
+    /// Replace the saved checkpoint.
+    Save(Box<Checkpoint>),
 }
 
 /// What the network monitor needs to know about a finished probe.
@@ -195,6 +203,7 @@ pub(crate) struct PathMonitor<T> {
     tests: Tests,
     tracer: Tracer,
     addresses: AddressTracker,
+    saver: Saver,
 
     actions: VecDeque<Action<T>>,
     summary: PathSummary,
@@ -226,6 +235,7 @@ impl<T> PathMonitor<T> {
             tests: Tests::default(),
             tracer: Tracer::default(),
             addresses: AddressTracker::default(),
+            saver: Saver::default(),
             actions: VecDeque::new(),
             summary: PathSummary::default(),
             repeat_at: None,
@@ -414,7 +424,7 @@ impl<T> PathMonitor<T> {
     pub fn next_at(&self) -> Option<Mono> {
         let Evidence { meter, far_ends, .. } = &self.evidence;
         let records = [self.repeat_at, meter.period_end(), self.addresses.due, far_ends.next_at()];
-        let tasks = [self.review.due, self.query.due, self.next_ping_at()];
+        let tasks = [self.review.due, self.query.due, self.saver.due, self.next_ping_at()];
         tasks.into_iter().chain(records).flatten().min()
     }
 
@@ -422,7 +432,7 @@ impl<T> PathMonitor<T> {
     ///
     /// - Reviewing the state of the LAN and the internet connection.
     /// - Repeating the report of an ongoing outage.
-    /// - Recording the line's quality and addresses.
+    /// - Recording the line's quality and addresses, and saving a checkpoint.
     /// - Incrementing `summary.queries`, which tells the agent to test its connections to managers.
     pub fn advance(&mut self, now: Mono) {
         self.evidence.has_news |= self.evidence.far_ends.expire_messages(now);
@@ -441,6 +451,7 @@ impl<T> PathMonitor<T> {
             self.actions.push_back(Action::Report(self.summary.findings));
         }
         self.advance_line(now);
+        self.advance_checkpoint(now);
         if self.query.take(POLL_INTERVAL, now) {
             self.summary.queries += 1;
         }
@@ -458,13 +469,7 @@ impl<T> PathMonitor<T> {
         let Some(answer) = answer else { return };
         self.step(Cue::Answer(answer), now);
         self.evidence.has_news |= self.held.count > 0;
-        self.summary.is_known |= answer.reach > Reach::Lan && !self.was_blocked_before_restart();
-        if answer.reach >= Reach::Public {
-            self.summary.line.families = match self.summary.line.families {
-                Some(known) if !known.includes(answer.ip) => Some(Family::Any),
-                known => known.or(Some(family_of(answer.ip))),
-            };
-        }
+        self.summary.is_known |= answer.reach > Reach::Lan;
     }
 
     /// Weighs all the evidence, and releases the held results whose cause is then known.

@@ -154,7 +154,25 @@ pub(super) struct Point {
     series_ended: Option<Mono>,
 }
 
+/// A series of missed pings, as a checkpoint has it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Misses {
+    count: u64,
+    since: Mono,
+}
+
+object_fields!(Misses: count, since);
+
 impl Point {
+    pub fn save(&self) -> Misses {
+        Misses { count: self.misses.into(), since: self.first_miss }
+    }
+
+    pub fn restore(&mut self, misses: Misses) {
+        self.misses = misses.count.try_into().unwrap_or(u32::MAX);
+        self.first_miss = misses.since;
+    }
+
     fn record_reply(&mut self, router: IpAddr, sent: Mono) {
         self.router = Some(router);
         self.replied = self.replied.max(Some(sent));

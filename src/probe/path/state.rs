@@ -1,4 +1,5 @@
-//! What the monitor has concluded about each part of the path. Only [`super::decision`] changes it.
+//! What the monitor has concluded about each part of the path. Only [`super::decision`] changes
+//! it, apart from restoring a checkpoint.
 
 use std::ops::{Index, IndexMut};
 
@@ -128,6 +129,13 @@ impl State {
     /// Returns the end of the latest fault that made the addresses in `scope` unreachable.
     pub fn recovered_at(&self, scope: AddressScope) -> Mono {
         self.lan.recovered_at.max(self[Part::leading_to(scope)].recovered_at).unwrap_or_default()
+    }
+
+    /// Returns the start of the earliest fault or doubt that is ongoing.
+    pub fn failing_since(&self) -> Option<Mono> {
+        let phases = Part::ALL.map(|part| self[part].phase);
+        let faults = phases.iter().filter_map(|phase| Some(phase.fault()?.since));
+        faults.chain(phases.iter().filter_map(|phase| Some(phase.doubt()?.since))).min()
     }
 
     pub fn is_blocked(&self) -> bool {

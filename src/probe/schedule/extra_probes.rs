@@ -6,10 +6,10 @@ use super::Schedule;
 use crate::model::Mono;
 
 /// The maximum delay before an extra probe that tests whether the agent's own network works.
-pub(super) const WITNESSES_WITHIN: Duration = Duration::from_secs(2);
-/// Minimum time between witness probes, which are extra probes that test whether the agent's own
+pub(super) const CROSS_CHECK_WITHIN: Duration = Duration::from_secs(2);
+/// Minimum time between cross-checks, which are extra probes that test whether the agent's own
 /// network works. The limit is the same no matter how many targets are unresponsive.
-const WITNESS_SPACING: Duration = Duration::from_millis(200);
+const CROSS_CHECK_SPACING: Duration = Duration::from_millis(200);
 
 impl Schedule {
     /// Brings a target's next probe forward to `at`, unless the extra connection could trigger a
@@ -27,15 +27,15 @@ impl Schedule {
         }
     }
 
-    /// Probes a target ahead of schedule as a "witness": if it responds, the agent's network works.
+    /// Probes a target ahead of schedule as a cross-check: if it responds, the agent's network works.
     /// Does nothing if the target's next probe is due soon anyway.
-    pub(crate) fn probe_witness(&mut self, index: usize, now: Mono) {
-        let soon = now.after(WITNESSES_WITHIN);
+    pub(crate) fn cross_check(&mut self, index: usize, now: Mono) {
+        let soon = now.after(CROSS_CHECK_WITHIN);
         let at = self.others_at.max(now);
         let due = self.slots[index].as_ref().and_then(|slot| slot.due);
         if at < soon && due.is_some_and(|due| due > soon) {
             self.bring_forward(index, at);
-            self.others_at = at.after(WITNESS_SPACING);
+            self.others_at = at.after(CROSS_CHECK_SPACING);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Table-driven tests of the probe grid, late starts, rechecks and changes to the target list.
 
-use super::extra_probes::WITNESSES_WITHIN;
+use super::extra_probes::CROSS_CHECK_WITHIN;
 use super::*;
 use crate::model::{ProbeSettings, Recheck};
 
@@ -239,10 +239,10 @@ fn when_nothing_answers_other_hosts_are_probed_soon() {
     // However many targets fail, there is a pause between two such probes.
     for (asked, expected) in [(1, &["1a", "1b", "2a"][..]), (2, &["1a", "1b", "2a"])] {
         for index in [2, 3, 6] {
-            schedule.probe_witness(index, at);
+            schedule.cross_check(index, at);
         }
         let mut soon: Vec<_> = schedule.slots.iter().flatten().collect();
-        soon.retain(|slot| slot.due < Some(at.after(WITNESSES_WITHIN)));
+        soon.retain(|slot| slot.due < Some(at.after(CROSS_CHECK_WITHIN)));
         let soon: Vec<_> = soon.iter().map(|slot| slot.target.name.as_str()).collect();
         assert_eq!(soon, expected, "{asked}");
     }

@@ -26,10 +26,10 @@ fn far_ends(targets: &str) -> FarEnds {
         ends.record_success(&probe(true, 50), ip);
         ends.record_response(ip, at(50));
         match &word[..1] {
-            "x" => ends.record_failure(&probe(false, 100), Some(ip), false),
+            "x" => ends.record_failure(&probe(false, 100), Some(ip)),
             "r" => {
                 let refusal = Observation { is_rejected: true, ..probe(true, 100) };
-                ends.record_failure(&refusal, Some(ip), false);
+                ends.record_failure(&refusal, Some(ip));
                 ends.record_response(ip, at(100));
             }
             "+" => {
@@ -136,7 +136,7 @@ fn a_silent_router_leaves_time_for_the_far_ends_that_have_not_been_tried() {
 fn with_manager(targets: &str, port: Option<u16>, letters: &str) -> FarEnds {
     let mut ends = far_ends(targets);
     let manager = ip(MANAGER);
-    port.inspect(|port| ends.set_manager_port(manager, *port, false));
+    port.inspect(|port| ends.set_manager_port(manager, *port));
     ends.record_manager_reached(manager, at(95));
     ends.record_manager_message(manager, at(95));
     for (second, letter) in (100..).zip(letters.chars()) {
@@ -230,7 +230,7 @@ fn an_outage_explains_the_failures_in_its_family_that_began_with_it() {
         let [mut target, mut manager] = [FarEnds::default(), FarEnds::default()];
         target.forgive(family, at(100), at(200));
         manager.forgive(family, at(100), at(200));
-        target.record_failure(&observation(0, ip(WEB), false, at(started)), Some(ip(WEB)), true);
+        target.record_failure(&observation(0, ip(WEB), false, at(started)), Some(ip(WEB)));
         manager.record_manager_missed(ip(MANAGER), at(started), false);
         assert_eq!([target, manager].map(|ends| ends.has_failure(Family::V4)), [counts; 2]);
     }
@@ -262,7 +262,7 @@ fn an_address_is_abandoned_by_a_fallback_and_returns_with_a_ping() {
 
     // A target that fails in both families is no victim of either.
     let failure = Observation { is_dual_stack: true, ..observation(0, v6, false, at(110)) };
-    ends.record_failure(&failure, Some(v6), false);
+    ends.record_failure(&failure, Some(v6));
     assert_eq!((ends.stopped_at(0), ends.first_victim(Family::V6, at(0))), (Some(at(110)), None));
     assert!(!ends.has_failure(Family::V4) && ends.abandoned(Family::V6).is_none());
 }

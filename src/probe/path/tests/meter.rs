@@ -1,7 +1,7 @@
 //! Tests which packets the meter counts, which hosts it measures, and what it sends to do so.
 
 use super::super::loss::{Kind, PacketLog, ROUTER};
-use super::super::meter::LineMeter;
+use super::super::meter::{Degradation, LineMeter};
 use super::*;
 use crate::model::line::{LineQuality, LossPlace};
 
@@ -238,7 +238,7 @@ fn the_packets_of_an_outage_are_discarded_even_if_they_are_reported_later() {
 #[test]
 fn a_degradation_and_the_records_end_with_the_last_host() {
     let mut meter = meter(&[WEB]);
-    meter.resume_degradation(LossPlace::Line, at(0));
+    meter.degradation = Some(Degradation { since: at(0), place: LossPlace::Line, lossy_at: at(0) });
     assert_eq!(meter.advance(at(1)), None);
     meter.retain_hosts(|_| false);
     assert_eq!(meter.advance(at(2)).unwrap().degraded, None);

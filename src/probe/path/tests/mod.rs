@@ -298,7 +298,10 @@ impl Scenario {
                     Action::Record { result, .. } => outcome.counted[result.target] += 1,
                     Action::CrossCheck(target) | Action::Recheck(target) => due[target] = now.0,
                     Action::Report(findings) => outcome.reports.push((second, findings)),
-                    Action::Quality(_) | Action::Addresses(_) | Action::Trace(_) => {}
+                    Action::Quality(_)
+                    | Action::Addresses(_)
+                    | Action::Trace(_)
+                    | Action::Save(_) => {}
                 }
             }
         }

@@ -1,7 +1,6 @@
 //! Tests the monitor step by step, in situations that the simulated networks don't produce.
 
 use super::*;
-use crate::model::line::LineSettings;
 
 const ROUTE: Route = Route { outer_ttl: 2, has_gateway: true, is_ipv6: false };
 
@@ -171,18 +170,6 @@ fn the_state_is_known_once_every_target_is_probed_or_the_internet_has_answered()
 }
 
 #[test]
-fn after_a_restart_in_doubt_a_manager_does_not_show_that_the_line_works() {
-    for is_blocked in [false, true] {
-        let mut monitor = monitor(2, None);
-        monitor.restore_line(LineState { is_blocked, ..LineState::default() }, at(1));
-        monitor.record_contact(ip("198.19.0.1"), Contact::ManagerSession, at(1));
-        assert_eq!(monitor.summary().is_known, !is_blocked);
-        probe_all(&mut monitor, &THREE_NETWORKS[..2], true, 2);
-        assert!(monitor.summary().is_known, "{is_blocked}");
-    }
-}
-
-#[test]
 fn a_response_from_before_an_outage_does_not_end_it() {
     for hosts in [DEVICES, THREE_NETWORKS] {
         let mut monitor = monitor(3, None);
@@ -211,7 +198,7 @@ fn a_doubt_explains_the_absence_of_a_manager_only_with_evidence() {
         probe_all(&mut monitor, hosts, true, 1);
         monitor.evidence.position.is_router = true;
         probe_all(&mut monitor, hosts, false, 10);
-        assert!(monitor.summary().findings.doubt.is_some() && monitor.summary().line.is_blocked);
+        assert!(monitor.summary().findings.doubt.is_some());
         assert_eq!(monitor.is_cut_off_from_managers(), expected, "{hosts:?} {manager:?}");
     }
 }
@@ -230,7 +217,7 @@ fn only_addresses_beyond_the_attached_networks_are_outside_the_lan() {
     let public = Some(ip("192.0.2.7"));
     let settings = LineSettings { threshold: Default::default(), public, settles_doubts: true };
     monitor.configure_line(settings, at(0));
-    assert_eq!(monitor.summary().line.addresses.public, public);
+    assert_eq!(monitor.summary().addresses.public, public);
     for (host, expected) in [
         (WEB, (true, true)),
         ("10.8.0.1", (false, true)),
@@ -243,27 +230,6 @@ fn only_addresses_beyond_the_attached_networks_are_outside_the_lan() {
     ] {
         assert_eq!(is_outside(&monitor, host), expected, "{host}");
     }
-}
-
-#[test]
-fn the_saved_state_survives_a_restart_and_learns_both_families() {
-    let [provider, public] = ["198.51.100.1", "192.0.2.7"].map(|address| Some(ip(address)));
-    let saved = LineState {
-        threshold: crate::model::line::LossThreshold { per_mille: 77 },
-        addresses: LineAddresses { provider, public, lan: Some(ip(NAS)) },
-        is_degraded: true,
-        place: crate::model::line::LossPlace::Lan,
-        is_blocked: false,
-        families: Some(Family::V4),
-        settles_doubts: true,
-    };
-    let mut monitor = monitor(1, None);
-    monitor.set_position(&[ip("2001:db8::1"), ip(NAS)], HostPosition::default());
-    monitor.restore_line(saved, at(0));
-    probe_all(&mut monitor, &[WEB], true, 1);
-    assert_eq!(monitor.summary().line, saved);
-    probe_all(&mut monitor, &["2001:db8:5::1"], true, 2);
-    assert_eq!(monitor.summary().line.families, Some(Family::Any));
 }
 
 #[test]

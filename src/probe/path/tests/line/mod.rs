@@ -3,12 +3,14 @@
 //! `TCPMON_LINE_SEEDS` sets the number of runs behind each statistical claim.
 
 mod partial;
+mod restarts;
 mod transcripts;
 
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::model::line::{LineQuality, LineSettings, LossPlace, LossThreshold};
+use crate::base::json::{self, Field};
+use crate::model::line::{LineQuality, LossPlace, LossThreshold};
 use crate::sim::setting;
 use crate::sys::clock::simulated::SeededRng;
 
@@ -116,8 +118,10 @@ struct Line {
     /// Replaces the replies to pings, for routers that behave unusually.
     quirk: fn(&HopPing, HopReply) -> HopReply,
     threshold: LossThreshold,
-    /// What the agent knew before it started.
-    saved: LineState,
+    /// When the agent is stopped, in order.
+    stops: Vec<Range<u64>>,
+    /// Whether its host reboots then.
+    reboots: bool,
 }
 
 /// What the monitor did on a [`Line`]. Times are in seconds.
@@ -140,6 +144,8 @@ struct Log {
     rechecks: usize,
     /// The times at which the monitor began and ceased to suspect its own network, alternately.
     suspicions: Vec<Mono>,
+    /// The checkpoints that were saved, as JSON.
+    checkpoints: Vec<(Mono, String)>,
 }
 
 enum Event {
@@ -148,6 +154,9 @@ enum Event {
     Reply(HopPing, HopReply),
     Keepalive,
     Removal(usize),
+    /// The agent is stopped until this second.
+    Stop(u64),
+    Start,
 }
 
 struct Run<'l> {
@@ -187,8 +196,14 @@ impl Line {
             reports_routers: true,
             quirk: |_, reply| reply,
             threshold: LossThreshold::default(),
-            saved: LineState::default(),
+            stops: Vec::new(),
+            reboots: false,
         }
+    }
+
+    fn stopped(mut self, seconds: Range<u64>) -> Line {
+        self.stops.push(seconds);
+        self
     }
 
     /// The smallest sites that can confirm loss, and a larger one.
@@ -202,40 +217,61 @@ impl Line {
     }
 
     fn run(&self, seed: u64) -> Log {
-        let mut monitor = PathMonitor::default();
-        let lans = ["192.168.1.0/24", "2001:db8:1:1::/64"].map(|lan| lan.parse().unwrap()).into();
-        monitor
-            .set_position(&[ip("192.168.1.5")], HostPosition { lans, is_router: self.is_router });
-        monitor.restore_line(self.saved, Mono(S));
-        monitor.set_shortest_interval(Duration::from_secs(self.interval_s));
-        let Line { threshold, settles_doubts, .. } = *self;
-        monitor.configure_line(LineSettings { threshold, public: None, settles_doubts }, Mono(0));
-        if self.has_manager && !self.saved.is_blocked {
-            let dialled =
-                self.manager_port.map(|port| Contact::ManagerDialled(port, Dialled::Accepted));
-            let contact = dialled.unwrap_or(Contact::ManagerSession);
-            monitor.record_contact(ip(self.manager), contact, Mono(S));
-        }
-        let mut rng = SeededRng::new(seed);
-        let mut events = Vec::new();
-        for index in 0..self.hosts.len() {
-            monitor.reset_target(index, true);
-            events.push((Mono(S + rng.below(self.interval_s * S)), Event::Probe(index)));
-            let removed_at = self.hosts[index].removed_at;
-            events.extend(removed_at.map(|second| (Mono(second * S), Event::Removal(index))));
-        }
-        events.extend(self.has_manager.then_some((Mono(S), Event::Keepalive)));
         let zeros = vec![0; self.hosts.len()];
         let outcome = Outcome { counted: zeros.clone(), excused: zeros, ..Outcome::default() };
-        let log = Log { outcome, ..Log::default() };
-        let [router_replies_at, heard_at] = [Mono(0); 2];
-        let fallen_back = Vec::new();
-        Run { line: self, rng, monitor, events, router_replies_at, heard_at, fallen_back, log }
-            .finish()
+        let mut run = Run {
+            line: self,
+            rng: SeededRng::new(seed),
+            monitor: PathMonitor::default(),
+            events: Vec::new(),
+            router_replies_at: Mono(0),
+            heard_at: Mono(0),
+            fallen_back: Vec::new(),
+            log: Log { outcome, ..Log::default() },
+        };
+        run.start(Mono(S));
+        run.events.extend(self.stops.iter().map(|stop| (at(stop.start), Event::Stop(stop.end))));
+        run.finish()
     }
 }
 
 impl Run<'_> {
+    /// Starts the agent, from its last checkpoint if it has run before.
+    fn start(&mut self, now: Mono) {
+        let line = self.line;
+        let route = self.log.outcome.route;
+        let mut monitor = PathMonitor::new(AddressFilter::default(), |_| false, route);
+        let lans = ["192.168.1.0/24", "2001:db8:1:1::/64"].map(|lan| lan.parse().unwrap()).into();
+        let position = HostPosition { lans, is_router: line.is_router };
+        monitor.set_position(&[ip("192.168.1.5")], position);
+        monitor.set_shortest_interval(Duration::from_secs(line.interval_s));
+        if let Some((saved_at, text)) = self.log.checkpoints.last() {
+            let mut checkpoint = Checkpoint::read(&json::parse(text.as_bytes()).unwrap()).unwrap();
+            let resumed_at = checkpoint.resume_after((!line.reboots).then(|| now.since(*saved_at)));
+            assert!(resumed_at.is_none_or(|at| at == now));
+            monitor.restore(checkpoint, now);
+        } else {
+            let Line { threshold, settles_doubts, .. } = *line;
+            let settings = LineSettings { threshold, public: None, settles_doubts };
+            monitor.configure_line(settings, Mono(0));
+            if line.has_manager {
+                let dialled =
+                    line.manager_port.map(|port| Contact::ManagerDialled(port, Dialled::Accepted));
+                let contact = dialled.unwrap_or(Contact::ManagerSession);
+                monitor.record_contact(ip(line.manager), contact, now);
+            }
+        }
+        for (index, host) in line.hosts.iter().enumerate() {
+            monitor.reset_target(index, true);
+            monitor.restore_target(index, host_no(&host.ip), host.port);
+            let first = Mono(now.0 + self.rng.below(line.interval_s * S));
+            self.events.push((first, Event::Probe(index)));
+            self.events.extend(host.removed_at.map(|second| (at(second), Event::Removal(index))));
+        }
+        self.events.extend(line.has_manager.then_some((now, Event::Keepalive)));
+        self.monitor = monitor;
+    }
+
     fn drops_connection(&mut self, now: Mono) -> bool {
         let (percent, lossy) = &self.line.tcp_loss;
         lossy.contains(&(now.0 / S)) && self.rng.below(100) < *percent
@@ -298,7 +334,7 @@ impl Run<'_> {
                     }
                     self.heard_at = now;
                     self.monitor.record_contact(manager, Contact::ManagerMessage, now);
-                } else if self.line.saved.is_blocked || is_overdue || is_stopped {
+                } else if is_overdue || is_stopped {
                     let dialled = if arrives { Dialled::Refused } else { Dialled::Unanswered };
                     if let Some(port) = self.line.manager_port {
                         let contact = Contact::ManagerDialled(port, dialled);
@@ -308,6 +344,14 @@ impl Run<'_> {
                 let delay = ms(if arrives { 10_000 } else { 1000 });
                 self.events.push((now.after(delay), Event::Keepalive));
             }
+            Event::Stop(until) => {
+                self.log.outcome.route = self.monitor.route();
+                self.monitor = PathMonitor::default();
+                self.heard_at = Mono(0);
+                self.events.retain(|(_, event)| matches!(event, Event::Stop(_)));
+                self.events.push((at(until), Event::Start));
+            }
+            Event::Start => self.start(now),
             Event::Removal(target) => {
                 self.events.retain(|(_, event)| match event {
                     Event::Probe(index) => *index != target,
@@ -345,6 +389,7 @@ impl Run<'_> {
             }
             Action::Report(findings) => log.outcome.reports.push((now.0 / S, findings)),
             Action::Quality(quality) => log.qualities.push((now.0 / S, quality)),
+            Action::Save(checkpoint) => log.checkpoints.push((now, checkpoint.json())),
             Action::Trace(path) => log.traces.push((now.0 / S, path)),
             Action::Addresses(addresses) => log.addresses.push((now.0 / S, addresses)),
         }
@@ -746,16 +791,16 @@ fn a_blocked_line_is_down_and_blames_no_target() {
             assert_eq!(log.changes(), []);
 
             // The agent restarts while the line is blocked, or after that.
-            let saved = LineState { is_blocked: true, ..LineState::default() };
-            let log = Line { block: (block, 0..250), saved, ..line.clone() }.run(seed);
+            let log = line.clone().stopped(150..152).run(seed);
             assert!(!log.outcome.blame().contains('x'), "{:?} {line:?}", log.outcome.counted);
             let faults = log.outcome.faults(|findings| findings.line);
-            let is_right = matches!(faults[..], [(_, Range { start: 0..=16, end: 250..=265 })]);
+            let is_right = matches!(faults[..], [(_, Range { start: 100..=115, end: 250..=267 })]);
             assert!(is_right, "{faults:?} {line:?}");
-            let mut line = Line { block: (block, NEVER), saved, ..line };
-            line.hosts[1].down = ALWAYS;
-            let log = line.run(seed);
-            assert!(log.outcome.counted[1] > 0 && log.outcome.excused[1] == 0, "{line:?}");
+            let mut line = Line { length_s: 500, ..line.stopped(240..400) };
+            line.hosts[1].down = 300..500;
+            let mut log = line.run(seed);
+            log.outcome.reports.retain(|(second, _)| *second >= 400);
+            assert!(log.outcome.counted[1] >= 100 / interval_s as usize - 1, "{line:?}");
             log.outcome.assert_faults(None, None);
         }
     }

@@ -14,7 +14,7 @@ pub(super) fn branch(websites: &[&str]) -> Line {
 
 impl Log {
     /// Returns each doubt as it was last reported, with its seconds.
-    fn doubts(&self) -> Vec<(Doubt<Mono>, Range<u64>)> {
+    pub(super) fn doubts(&self) -> Vec<(Doubt<Mono>, Range<u64>)> {
         let mut doubts = Vec::new();
         let mut current: Option<Doubt<Mono>> = None;
         for (second, findings) in &self.outcome.reports {
@@ -135,9 +135,8 @@ fn addresses_that_have_never_answered_are_no_far_ends() {
     let log = Line { length_s: 200, ..Line::new(&hosts) }.run(1);
     assert_eq!((log.outcome.blame().as_str(), log.doubts()), ("xxx", vec![]));
 
-    // After a restart, the agent only remembers that it had some.
-    let saved = LineState { families: Some(Family::V4), ..LineState::default() };
-    assert_eq!(Line { saved, length_s: 200, ..Line::new(&hosts) }.run(1).outcome.blame(), "ooo");
+    let log = Line { length_s: 200, ..Line::new(&hosts) }.stopped(100..102).run(1);
+    assert_eq!((log.outcome.excused.clone(), log.doubts()), (vec![0; 3], vec![]));
 }
 
 #[test]
@@ -215,7 +214,7 @@ fn a_late_reply_is_latency() {
         let latency = log.figures().last().unwrap().latency.unwrap();
         assert!((2_000_000..4_100_000).contains(&latency.p50_us), "{latency:?}");
         assert!(log.loss() < 2.0 && log.changes().is_empty(), "{}", log.loss());
-        assert_eq!(log.summary.line.addresses.provider, Some(ip(PROVIDER)));
+        assert_eq!(log.summary.addresses.provider, Some(ip(PROVIDER)));
         assert_eq!(log.doubts(), []);
         log.outcome.assert_faults(None, None);
     }
@@ -261,7 +260,7 @@ fn on_the_router_the_first_hop_is_the_provider_and_a_cut_is_the_line() {
     line.hosts[0].down = FAULT;
     let log = line.run(1);
     assert_eq!(log.outcome.blame(), "xo");
-    assert_eq!(log.summary.line.addresses.provider, Some(ip(PROVIDER)));
+    assert_eq!(log.summary.addresses.provider, Some(ip(PROVIDER)));
     log.outcome.assert_faults(None, Some((Provider, FAULT)));
 }
 
@@ -339,9 +338,8 @@ fn the_provider_changes_neither_with_a_restart_nor_between_families() {
     let providers = |log: Log| -> Vec<Option<IpAddr>> {
         log.addresses.iter().map(|(_, addresses)| addresses.provider).collect()
     };
-    let addresses = LineAddresses { provider, ..LineAddresses::default() };
-    let saved = LineState { addresses, ..LineState::default() };
-    assert_eq!(providers(Line { saved, ..branch(&[SHOP]) }.run(1)), [provider]);
+    let log = branch(&[SHOP]).stopped(100..102).run(1);
+    assert_eq!(providers(log), [None, provider, provider]);
 
     let dual_stack = Line { length_s: 2_000, ..branch(&["2001:db8:5::10"]) };
     assert_eq!(providers(dual_stack.run(1)), [None, provider, provider]);

@@ -188,7 +188,6 @@ fn blocked_lines() {
     let web = || host("198.51.100.80", 80);
     let dialled = |websites| Line { manager_port: None, ..branch(websites) };
     let on_443 = |websites| Line { manager_port: Some(443), ..branch(websites) };
-    let saved = LineState { is_blocked: true, ..LineState::default() };
     let core = |line: Line| line.blocked(Block::Core, FAULT);
     assert_transcripts(
         "blocked.txt",
@@ -230,8 +229,8 @@ fn blocked_lines() {
             ("a firewall refuses everything", mail().blocked(Block::Refusal, FAULT)),
             ("the same at a branch", branch(&[SHOP]).blocked(Block::Refusal, FAULT)),
             (
-                "a restart behind that firewall, until 100",
-                Line { saved, ..mail().blocked(Block::Refusal, 0..100) },
+                "a restart at 150 behind that firewall",
+                mail().blocked(Block::Refusal, FAULT).stopped(150..152),
             ),
             ("a full connection table", branch(&[SHOP]).blocked(Block::FullTable, FAULT)),
             ("the same if the manager dials", dialled(&[]).blocked(Block::FullTable, FAULT)),
@@ -347,7 +346,6 @@ fn failures_of_others() {
 fn losses() {
     let lossy = |line: Line| Line { loss: (30, 40..200), length_s: 260, ..line };
     let shop = || branch(&[SHOP]);
-    let saved = LineState { is_degraded: true, ..LineState::default() };
     assert_transcripts(
         "losses.txt",
         &[
@@ -382,7 +380,10 @@ fn losses() {
             ),
             ("one lossy website", branch(&[SHOP, WEB]).with(1..2, |h| h.loss = 40)),
             ("slow replies", Line { slow: FAULT, ..shop() }),
-            ("a restart after the loss has ended", Line { saved, ..shop() }),
+            (
+                "a restart at 300, after the loss",
+                Line { length_s: 560, ..lossy(shop()) }.stopped(300..302),
+            ),
         ],
     );
 }
