@@ -118,11 +118,14 @@ pub struct LineQuality {
     /// Whether the figures are those of the path to a manager at a private address, which need not
     /// cross the line.
     pub(crate) private: bool,
+    /// The longest round-trip time in microseconds, if the line itself was so slow that a handshake
+    /// could be taken for a retransmission.
+    pub(crate) slow_us: Option<u64>,
 }
 
 object_fields!(LineQuality: ms <= COUNT_MAX, sent <= COUNT_MAX, lost <= COUNT_MAX or 0,
     unconfirmed or false, latency, degraded, degraded_per_mille <= PER_MILLE,
-    place or LossPlace::Line, recovering or false, private or false);
+    place or LossPlace::Line, recovering or false, private or false, slow_us <= US_MAX);
 
 /// The last known addresses of a site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -145,6 +148,10 @@ pub(crate) struct HostPosition {
     pub lans: Vec<Cidr>,
     /// Whether the host is the site's router, so that its first hop is already beyond the site.
     pub is_router: bool,
+    /// Those of the `lans` that only lead to this host's own containers and virtual machines.
+    pub guests: Vec<Cidr>,
+    /// The server of a VPN that carries all traffic. Only the way to it passes the site's routers.
+    pub vpn_server: Option<IpAddr>,
 }
 
 /// A router or host that replied during a trace.

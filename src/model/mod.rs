@@ -43,7 +43,7 @@ pub(crate) use goal::{Goal, TargetGoal};
 pub use heartbeat::Heartbeat;
 pub use id::{ContentHash, Epoch, Id, KeyId, Revision};
 pub use name::{ByName, Name, NameInterner, QuickHash};
-pub(crate) use path::{DOUBT_NETWORKS_MAX, Doubt, network_of};
+pub(crate) use path::{DOUBT_NETWORKS_MAX, Doubt, Router, RouterState, network_of};
 pub use path::{PathEvidence, PathFault, PathState};
 pub use rules::{CERT_DAYS_DEFAULT, DownWhen, MonitoredTarget, Rules, Until, Versioned};
 pub use sample::{Failure, FailureKind, Phases, Sample};

@@ -42,6 +42,26 @@ pub struct PathFault {
 
 object_fields!(PathFault: since, evidence);
 
+words! {
+    /// Whether the site's own router, the gateway, responds during a fault.
+    pub enum RouterState {
+        /// It has replied since the fault began, or the agent runs on it.
+        Up = "up",
+        Down = "down",
+        /// It can't be pinged, or has neither replied nor missed enough pings yet.
+        Unknown = "unknown",
+    }
+}
+
+/// The state of the site's router, and when that began by the agent's clock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Router<Time = Wall> {
+    pub state: RouterState,
+    pub since: Time,
+}
+
+object_fields!(Router: state, since);
+
 /// A failure of all far ends that the agent can't attribute by itself, or that affects only one IP
 /// family. The failed probes are stored as they are, and the manager decides whether they count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,6 +111,8 @@ pub struct PathState {
     /// down. The agent retracts a guess when a manager has evidence that the connection works.
     pub overruled: bool,
     pub(crate) doubt: Option<Doubt>,
+    /// The state of the router, during any fault or doubt. Agents up to 0.5 don't report it.
+    pub(crate) router: Option<Router>,
 }
 
-object_fields!(PathState: lan, line, guessing or false, overruled or false, doubt);
+object_fields!(PathState: lan, line, guessing or false, overruled or false, doubt, router);

@@ -39,7 +39,7 @@ impl PoolState {
             None if addresses.is_empty() => {}
             None => {
                 let lans = addresses.iter().copied().map(Cidr::typical_subnet).collect();
-                self.position = HostPosition { lans, is_router: false };
+                self.position = HostPosition { lans, ..HostPosition::default() };
                 self.lans_due = None;
             }
         }

@@ -15,7 +15,8 @@ use crate::base::units::{AddressScope, Family};
 use crate::model::line::LineEvidence;
 use crate::model::record::{Body, Record};
 use crate::model::{
-    FailureKind, INTERVAL_MAX, Mono, PathFault, PathState, Sample, TEXT_LEN_MAX, Target, Wall, Want,
+    FailureKind, INTERVAL_MAX, Mono, PathFault, PathState, Router, Sample, TEXT_LEN_MAX, Target,
+    Wall, Want,
 };
 use crate::net::link::protocol::HostUptime;
 
@@ -289,6 +290,7 @@ fn observe(job: &Job, sample: &Sample, started: Mono) -> Observation {
         ip: addr.map(|addr| addr.ip()),
         port,
         host: host_no(&target.address.host),
+        is_datagram: !target.kind.uses_tcp(),
         is_dual_stack: false,
         has_fallen_back: sample.tries > 1,
         response,
@@ -330,6 +332,7 @@ fn path_state(findings: Findings, clock: PathClock) -> PathState {
         guessing: findings.is_guessing,
         overruled: findings.is_overruled,
         doubt: findings.doubt.map(|doubt| doubt.starting_at(clock.wall(doubt.since))),
+        router: findings.router.map(|it| Router { state: it.state, since: clock.wall(it.since) }),
     }
 }
 

@@ -2,12 +2,16 @@
 //!
 //! TCP retransmits a lost SYN after one second (RFC 6298), so a handshake that loses a packet takes
 //! about a second longer than normal. Loss later in a connection is not counted, because it can't
-//! be distinguished from a slow server.
+//! be distinguished from a slow server. Nor is a handshake that is only as slow as the agent's line.
 //!
 //! Ping and DNS probes report how many of their requests were lost. If a probe gets no reply at
 //! all, its requests count as lost only if the target replies again before it is declared down.
 //! This prevents an outage from also being reported as packet loss.
 
+use std::net::IpAddr;
+
+use crate::base::units::Cidr;
+use crate::model::line::LineEvidence;
 use crate::model::stats::Ratio;
 use crate::model::{INITIAL_RTO_US, Measurement};
 
@@ -17,6 +21,39 @@ pub use crate::compat::in_packet_loss::*;
 
 /// The number of recent connections or requests from which packet loss is estimated.
 const WINDOW_LEN: u32 = u128::BITS;
+/// The delay from which a handshake has lost a packet, in microseconds. It is only 80% of the
+/// retransmission timeout, because the second attempt may be faster than normal.
+const RETRANSMITTED_US: u64 = INITIAL_RTO_US * 4 / 5;
+
+/// The delay that an agent's line currently adds to every handshake, as during a large upload.
+#[derive(Debug, Default)]
+pub(crate) struct LineDelay {
+    slow_us: Option<u64>,
+    lans: Vec<Cidr>,
+}
+
+impl LineDelay {
+    pub fn apply(&mut self, evidence: &LineEvidence) {
+        match evidence {
+            LineEvidence::Quality(quality) => self.slow_us = quality.slow_us,
+            LineEvidence::Lans(lans) => self.lans.clone_from(lans),
+            LineEvidence::Addresses(_) | LineEvidence::Trace(_) => {}
+        }
+    }
+
+    /// Returns a connection to the address `ip` as one without loss, if the line explains how long it took.
+    pub fn discount(&self, packets: Measurement, ip: impl Fn() -> Option<IpAddr>) -> Measurement {
+        let is_in_lan = || ip().is_some_and(|ip| self.lans.iter().any(|lan| lan.contains(ip)));
+        match (packets, self.slow_us) {
+            (Measurement::Connected(us), Some(slow_us))
+                if us < slow_us + RETRANSMITTED_US && !is_in_lan() =>
+            {
+                Measurement::Connected(us.min(INITIAL_RTO_US - 1))
+            }
+            _ => packets,
+        }
+    }
+}
 
 /// Tracks which of the most recent connections or requests lost a packet.
 #[derive(Debug, Clone, Copy, Default)]
@@ -74,10 +111,7 @@ impl Loss {
     /// Records a connection that took `us` microseconds to establish.
     pub fn record_connect(&mut self, us: u64) {
         let baseline_us = if self.count == 0 { us } else { self.baseline_us };
-        // A lost packet delays a connection by one retransmission timeout. Set the threshold at
-        // only 80% of that delay, because the retransmitted handshake may be faster than normal.
-        let threshold_us = baseline_us + INITIAL_RTO_US * 4 / 5;
-        let is_retransmitted = us >= threshold_us.max(INITIAL_RTO_US);
+        let is_retransmitted = us >= (baseline_us + RETRANSMITTED_US).max(INITIAL_RTO_US);
         self.push(is_retransmitted);
         // Let the baseline connect time fall immediately but rise only slowly. It must be able to
         // rise, because the route may get longer.
@@ -146,6 +180,25 @@ mod tests {
         // Half of all packets are lost for long.
         let lossy = repeated((0..128).map(|no| if no / 8 % 2 == 0 { 600 } else { 1_600 }));
         assert_eq!(lossy, 64);
+    }
+
+    #[test]
+    fn a_handshake_that_is_as_slow_as_the_line_has_lost_nothing() {
+        use crate::model::line::LineQuality;
+        let mut delay = LineDelay::default();
+        delay.apply(&LineEvidence::Lans(vec!["192.168.1.0/24".parse().unwrap()]));
+        for (slow_us, ip, us, is_lost) in [
+            (Some(1_600_000), [192, 0, 2, 1], 1_700_000, false),
+            (Some(1_600_000), [192, 0, 2, 1], 2_600_000, true),
+            (Some(1_600_000), [192, 168, 1, 9], 1_001_000, true),
+            (None, [192, 0, 2, 1], 1_020_000, true),
+        ] {
+            delay.apply(&LineEvidence::Quality(LineQuality { slow_us, ..Default::default() }));
+            let mut loss = Loss::default();
+            loss.record_connect(20_000);
+            loss.record(delay.discount(Measurement::Connected(us), || Some(ip.into())));
+            assert_eq!(loss.share().0 == 1, is_lost, "{slow_us:?} {ip:?} {us}");
+        }
     }
 
     #[test]

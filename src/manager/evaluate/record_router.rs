@@ -13,6 +13,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::iter::Peekable;
 
+use super::packet_loss::LineDelay;
 use super::row::RowRecord;
 use super::site::unclassified::{Network, Silence};
 use crate::base::units::AddressScope;
@@ -51,6 +52,7 @@ pub struct RecordRouter {
     /// Unanswered probes that were reported by older agents. They are buffered until it is known
     /// whether the target or the agent's network was at fault.
     unanswered: Network<Name, (Sample, Wall, RowRecord)>,
+    pub(super) line_delay: LineDelay,
 }
 
 impl RecordRouter {

@@ -4,7 +4,8 @@
 //! target a record belongs to, which findings count, and which failures are excused. They differ
 //! only in what they keep: the board keeps the latest details, and the history keeps statistics.
 
-use super::record_router::{Emit, RecordRouter};
+use super::packet_loss::LineDelay;
+use super::record_router::RecordRouter;
 use super::row::RowRecord;
 use crate::model::config::{CatalogueTarget, Matcher};
 use crate::model::heartbeat::JobRun;
@@ -50,6 +51,9 @@ pub(crate) fn apply<'c, K: Copy>(
 ) -> Option<Wall> {
     let at = manager_time(record.at);
     let find = |name: &Name, at| find(matcher.target(name, at)?);
+    if let Body::Line { evidence, .. } = &record.body {
+        router.line_delay.apply(evidence);
+    }
     let (target, row_update) = match &record.body {
         Body::CheckIn { target, run, .. } => {
             let agent_time = run.at;
@@ -62,8 +66,17 @@ pub(crate) fn apply<'c, K: Copy>(
         } => (target, RowUpdate::Trace(hops)),
         _ => {
             let record = matcher.without_foreign_findings(record, judged_at);
-            let emit: &mut Emit<'_, _> = &mut timeline_updates(update);
-            return router.route(&record, manager_time, find, |row| row.host, emit).then_some(at);
+            let delay = std::mem::take(&mut router.line_delay);
+            let host_of = |row: RowRef<'c, K>| row.host;
+            let has_restarted = router.route(
+                &record,
+                manager_time,
+                find,
+                host_of,
+                &mut timeline_updates(&delay, update),
+            );
+            router.line_delay = delay;
+            return has_restarted.then_some(at);
         }
     };
     if let Some(row) = find(target, at) {
@@ -79,7 +92,10 @@ pub(crate) fn finish<'c, K>(
     find: impl Fn(&'c CatalogueTarget) -> Option<RowRef<'c, K>>,
     update: impl FnMut(RowRef<'c, K>, Wall, RowUpdate<'_>),
 ) {
-    router.finish(|name, at| find(matcher.target(name, at)?), &mut timeline_updates(update));
+    router.finish(
+        |name, at| find(matcher.target(name, at)?),
+        &mut timeline_updates(&LineDelay::default(), update),
+    );
 }
 
 /// Wraps `update` in a callback for routed records.
@@ -87,6 +103,7 @@ pub(crate) fn finish<'c, K>(
 /// A failure that the agent blamed on its network becomes an ordinary one if the target doesn't need
 /// the line. It is still suppressed later if the LAN was down.
 fn timeline_updates<'c, K>(
+    delay: &LineDelay,
     mut update: impl FnMut(RowRef<'c, K>, Wall, RowUpdate<'_>),
 ) -> impl FnMut(RowRef<'c, K>, Wall, RowRecord, Option<&Sample>) {
     move |row, at, mut record, sample| {
@@ -94,6 +111,12 @@ fn timeline_updates<'c, K>(
             && sample.is_some_and(|sample| sample.network == Some(false));
         if is_excused && row.target.rules.at(at).needs_line == Some(false) {
             record = RowRecord::Result { answered_us: None, packets: None };
+        }
+        if let RowRecord::Result { packets: Some(packets), .. } = &mut record {
+            *packets = delay.discount(*packets, || {
+                let addr = sample?.addr.as_deref().copied();
+                Some(addr.or(row.target.endpoint_at(at).0.literal())?.ip())
+            });
         }
         update(row, at, RowUpdate::Timeline(record, sample));
     }

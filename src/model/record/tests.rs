@@ -109,6 +109,10 @@ fn every_body() -> Vec<Body> {
                     manager: true,
                     evidence: None,
                 }),
+                router: Some(crate::model::Router {
+                    state: crate::model::RouterState::Down,
+                    since: Wall(5),
+                }),
             },
         },
         Body::Began {

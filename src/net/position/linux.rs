@@ -52,9 +52,12 @@ impl Route<'_> {
     /// Returns whether this is a default route, or the route to its server that a VPN leaves in
     /// place of one.
     fn leads_out(&self) -> bool {
+        self.prefix_len == 0 || self.is_to_server()
+    }
+
+    fn is_to_server(&self) -> bool {
         let is_public = AddressScope::classify(self.destination, |_| false) == AddressScope::Public;
-        let is_to_server = self.destination.is_ipv4() && self.prefix_len == 32 && is_public;
-        self.prefix_len == 0 || (self.has_gateway && is_to_server)
+        self.has_gateway && self.destination.is_ipv4() && self.prefix_len == 32 && is_public
     }
 
     /// Returns the network that this route attaches, unless it is link-local or a single host.
@@ -76,7 +79,9 @@ pub(super) fn read_from(kernel: &dyn Kernel) -> Option<HostNetwork> {
     for route in ipv4.lines().chain(ipv6.lines()).filter_map(parse_route) {
         let network = route.attached_network();
         // The tables list routes that reject packets under these two names.
-        if matches!(route.interface, "lo" | "*") || (network.is_none() && !route.leads_out()) {
+        let is_wide = route.destination.is_ipv4() && route.prefix_len <= 1;
+        let is_relevant = network.is_some() || route.leads_out() || is_wide;
+        if matches!(route.interface, "lo" | "*") || !is_relevant {
             continue;
         }
         let known = interfaces.iter().position(|known| known.name == route.interface);
@@ -84,8 +89,13 @@ pub(super) fn read_from(kernel: &dyn Kernel) -> Option<HostNetwork> {
             interfaces.push(describe(kernel, route.interface));
             interfaces.len() - 1
         });
-        interfaces[index].is_uplink |= route.leads_out();
-        interfaces[index].networks.extend(network);
+        let interface = &mut interfaces[index];
+        interface.is_uplink |= route.leads_out();
+        interface.networks.extend(network);
+        interface.carries_everything |= is_wide;
+        if route.is_to_server() {
+            interface.routed_host.get_or_insert(route.destination);
+        }
     }
     let markers = ["/.dockerenv", "/run/.containerenv"];
     let is_container = markers.iter().any(|path| kernel.read(path).is_some());
@@ -122,6 +132,8 @@ fn describe(kernel: &dyn Kernel, name: &str) -> Interface {
         is_forwarding: forwarding.is_some_and(|text| text.starts_with('1')),
         has_hardware: has_hardware(kernel, name, STACK_DEPTH_MAX),
         networks: Vec::new(),
+        carries_everything: false,
+        routed_host: None,
     }
 }
 

@@ -39,6 +39,10 @@ struct Interface {
     has_hardware: bool,
     /// The networks that the interface reaches without a gateway.
     networks: Vec<Cidr>,
+    /// Whether a route sends all traffic, or half of all, through the interface.
+    carries_everything: bool,
+    /// The first single public host that has a route of its own through a gateway.
+    routed_host: Option<IpAddr>,
 }
 
 /// The network configuration of a host.
@@ -83,7 +87,8 @@ impl HostNetwork {
     /// Works out the position. `source_for` returns the host's own address towards another one.
     fn position_with(&self, source_for: &dyn Fn(IpAddr) -> Option<IpAddr>) -> HostPosition {
         let is_router = self.interfaces.iter().any(|lan| self.routes_for(lan, source_for));
-        let mut lans = Vec::new();
+        let mut position =
+            HostPosition { is_router, vpn_server: self.vpn_server(), ..Default::default() };
         for interface in &self.interfaces {
             let is_local = matches!(interface.medium, Medium::Ethernet | Medium::Guests);
             if !is_local || (is_router && interface.is_uplink) {
@@ -94,12 +99,26 @@ impl HostNetwork {
                 let scope = AddressScope::classify(network.address(), |_| false);
                 let is_lan =
                     self.has_uplink() || network.is_ipv6() || scope != AddressScope::Public;
-                if is_lan && !lans.contains(network) && lans.len() < LANS_MAX {
-                    lans.push(*network);
+                if is_lan && !position.lans.contains(network) && position.lans.len() < LANS_MAX {
+                    position.lans.push(*network);
+                    position.guests.extend(self.has_only_guests(interface).then_some(*network));
                 }
             }
         }
-        HostPosition { lans, is_router }
+        position
+    }
+
+    /// Returns the server of a VPN that carries all traffic. It is the one host that is routed past the
+    /// tunnel.
+    fn vpn_server(&self) -> Option<IpAddr> {
+        let is_tunnel = |interface: &&Interface| interface.medium == Medium::Tunnel;
+        self.interfaces.iter().filter(is_tunnel).find(|tunnel| tunnel.carries_everything)?;
+        self.interfaces.iter().filter(|it| !is_tunnel(it)).find_map(|uplink| uplink.routed_host)
+    }
+
+    /// Returns whether an interface leads only to this host's containers or virtual machines.
+    fn has_only_guests(&self, interface: &Interface) -> bool {
+        !(interface.is_uplink || interface.has_hardware || self.leads_to_devices(interface))
     }
 
     /// Returns whether the host is the router of the devices on the interface `lan`.

@@ -143,6 +143,24 @@ fn other_hosts_are_not_mistaken_for_routers() {
 }
 
 #[test]
+fn guests_and_the_server_of_a_vpn_for_everything_are_recognised() {
+    const SERVER: &str = "eth0>192.0.2.9/32";
+    for (rest, guests, has_server) in [
+        ("docker0=172.17.0.1/16 eth1=10.1.0.1/24".to_string(), "172.17.0.0/16", false),
+        ("eth0:device vmbr1=10.9.0.1/24".to_string(), "10.9.0.0/24", false),
+        ("eth0:device lxdbr0=10.9.0.1/24 lxdbr0:lower_e e:device".to_string(), "", false),
+        (format!("{SERVER} tun0=10.8.0.2/24 tun0>0.0.0.0/1 tun0>128.0.0.0/1"), "", true),
+        (format!("{SERVER} wg0=0.0.0.0/0"), "", true),
+        (format!("{SERVER} tun0=10.8.0.2/24 tun0>10.0.0.0/8"), "", false),
+    ] {
+        let host = Host::new(&format!("eth0=10.0.1.5/22 eth0>0.0.0.0/0 {rest}"));
+        let position = read_from(&host).unwrap().position_with(&|_| None);
+        assert_eq!(position.guests.iter().map(Cidr::to_string).collect::<String>(), guests);
+        assert_eq!(position.vpn_server, has_server.then_some([192, 0, 2, 9].into()), "{rest}");
+    }
+}
+
+#[test]
 fn the_default_route_may_be_replaced_or_missing() {
     for (what, host, expected) in [
         ("a VPN", "forwards eth0=10.0.0.1/24 eth0>192.0.2.9/32 tun0=0.0.0.0/0", "10.0.0.0/24"),

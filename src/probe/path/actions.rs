@@ -74,7 +74,7 @@ impl<T> PathMonitor<T> {
             }
             _ => {}
         }
-        if has_recovered || cue == Cue::Review {
+        if has_recovered || self.state.router != old.router || cue == Cue::Review {
             self.report_findings(cue);
         }
     }
@@ -100,6 +100,7 @@ impl<T> PathMonitor<T> {
         if part == Part::Lan {
             // The LAN explains the missed pings of the ISP's router.
             evidence.routers.iter_mut().for_each(|routers| routers.outer.count_from(now));
+            self.summary.is_known &= !evidence.references().is_in_use();
         }
         if part == Part::Lan || part == LINE {
             evidence.meter.discard_outage(since, now);
@@ -113,6 +114,7 @@ impl<T> PathMonitor<T> {
 
     fn retract_guess(&mut self) {
         self.summary.findings.line = None;
+        self.summary.findings.router = self.state.router;
         self.tracer.cancel(Subject::Line);
         let findings = Findings { is_overruled: true, ..self.summary.findings };
         self.actions.push_back(Action::Report(findings));
@@ -219,13 +221,16 @@ impl<T> PathMonitor<T> {
     fn report_findings(&mut self, cue: Cue) {
         let previous = self.summary.findings;
         let is_guessing = if cue == Cue::Review { self.evidence.is_guessing() } else { None };
-        let findings = Findings {
+        let mut findings = Findings {
             lan: self.state[Part::Lan].phase.fault(),
             line: self.state[LINE].phase.fault(),
             doubt: self.doubt_to_report(),
             is_guessing: is_guessing.unwrap_or(previous.is_guessing),
-            is_overruled: false,
+            ..Findings::default()
         };
+        if findings.down_since().is_some() || findings.doubt.is_some() {
+            findings.router = self.state.router;
+        }
         if findings.is_about_whole_line() && !previous.is_about_whole_line() {
             self.trace_line();
         }

@@ -18,7 +18,7 @@ use super::{Action, Findings, PathMonitor};
 use crate::base::json::{Field, Value, object_fields};
 use crate::base::units::Family;
 use crate::model::line::{LineAddresses, LineSettings, LossThreshold};
-use crate::model::{DOUBT_NETWORKS_MAX, Doubt, Mono};
+use crate::model::{DOUBT_NETWORKS_MAX, Doubt, Mono, Router};
 
 /// How often the checkpoint is renewed while something is wrong. Its age then shows for how long the
 /// agent was stopped.
@@ -60,6 +60,7 @@ struct Trouble {
     line: Option<Fault>,
     is_blocked: bool,
     doubts: Vec<Doubt<Mono>>,
+    router: Option<Router<Mono>>,
     degradation: Option<Degradation>,
     /// The latest answers in IPv4 and IPv6.
     answers: (Answers, Answers),
@@ -67,7 +68,8 @@ struct Trouble {
     misses: (Misses, Misses),
 }
 
-object_fields!(Trouble: at, lan, line, is_blocked or false, doubts, degradation, answers, misses);
+object_fields!(Trouble: at, lan, line, is_blocked or false, doubts, router, degradation, answers, misses);
+object_fields!(Router<Mono>: state, since);
 object_fields!(Fault: since, evidence);
 object_fields!(Doubt<Mono>: since, family, networks <= DOUBT_NETWORKS_MAX, manager, evidence);
 
@@ -131,6 +133,7 @@ impl<T> PathMonitor<T> {
             for doubt in &trouble.doubts {
                 self.state[Part::Line(doubt.family)].phase = Phase::Doubted(*doubt);
             }
+            self.state.router = trouble.router;
             evidence.meter.degradation = trouble.degradation;
             evidence.far_ends.answers = trouble.answers.into();
             let routers = &mut evidence.routers[evidence.main_side];
@@ -216,6 +219,7 @@ impl<T> PathMonitor<T> {
             line: self.state[LINE].phase.fault(),
             is_blocked: self.state.is_blocked(),
             doubts: Part::ALL.iter().filter_map(|part| self.state[*part].phase.doubt()).collect(),
+            router: self.state.router,
             degradation: self.evidence.meter.degradation,
             answers: self.evidence.far_ends.answers.into(),
             misses: (routers.gateway.save(), routers.outer.save()),

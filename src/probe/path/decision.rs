@@ -12,7 +12,7 @@ use super::far_ends::TOGETHER;
 use super::inquiry::Inquiry;
 use super::state::{Awaited, Fault, Interruption, LINE, Part, PartState, Phase, State};
 use crate::base::units::{AddressScope, Family};
-use crate::model::{Doubt, Mono, PathEvidence};
+use crate::model::{Doubt, Mono, PathEvidence, Router, RouterState};
 
 /// The number of networks from which their failure puts the line in doubt.
 const DOUBTFUL_MIN: usize = 2;
@@ -52,14 +52,14 @@ pub(super) fn next_state(state: &State, cue: Cue, evidence: &Evidence, now: Mono
         let current = next[part];
         next[part] = match (cue, part) {
             (Cue::Answer(answer), _) if ends(answer, part, current.phase) => {
-                recover(part, current, now)
+                recover(part, state, now)
             }
             (Cue::Overruled, LINE) if is_guess(current.phase) => {
                 PartState { phase: Phase::Works, ..current }
             }
             (Cue::Answer(_) | Cue::Overruled, _) => continue,
             (Cue::Review, _) if is_untestable(part, current.phase, evidence, now) => {
-                PartState { awaited: None, ..recover(part, current, now) }
+                PartState { awaited: None, ..recover(part, state, now) }
             }
             (Cue::Review, Part::Lan) => {
                 PartState { phase: review_lan(&next, evidence, now), ..current }
@@ -67,6 +67,7 @@ pub(super) fn next_state(state: &State, cue: Cue, evidence: &Evidence, now: Mono
             (Cue::Review, Part::Line(family)) => review_line(family, &next, evidence, now),
         };
     }
+    next.router = follow_router(&next, evidence);
     next
 }
 
@@ -114,8 +115,8 @@ pub(super) fn decide_line(facts: &LineFacts) -> LineVerdict {
 
 /// Returns what the far ends alone show. The first row that matches applies.
 ///
-/// A far end that answers where no portal can needs no row, because the failures before its answer
-/// aren't counted as lost.
+/// A far end that accepts a connection where no portal can needs no row, because the failures before
+/// that aren't counted as lost.
 fn weigh_far_ends(facts: &LineFacts) -> LineVerdict {
     use LineVerdict::{Doubt, Wait, Works};
     let LineFacts { networks, addresses, has_response, has_web_success, has_echo, .. } = *facts;
@@ -124,7 +125,7 @@ fn weigh_far_ends(facts: &LineFacts) -> LineVerdict {
     let may_be_doubted =
         networks.may_reach(DOUBTFUL_MIN) || (may_guess && addresses.may_reach(WIDESPREAD_MIN));
     let may_be_websites = facts.is_only_web_lost && has_response && has_echo;
-    let may_presume = !(facts.is_manager_reached || may_be_websites);
+    let may_presume = !(facts.is_manager_reached || facts.has_datagram || may_be_websites);
     match networks.lost {
         _ if facts.is_manager_reached && has_web_success => Works,
         _ if may_be_doubted && facts.is_awaiting => Wait(Awaited::FarEnds),
@@ -152,9 +153,10 @@ fn ends(answer: Answer, part: Part, phase: Phase) -> bool {
         (Part::Line(family), _) if !family.includes(answer.ip) => return false,
         // The far ends then decide from scratch.
         (_, Some(PathEvidence::Gateway | PathEvidence::Provider)) => Reach::Provider,
+        (_, Some(_)) => Reach::Datagram,
+        (_, None) if phase.doubt().is_some_and(|doubt| doubt.manager) => Reach::Manager,
         // The line may let only the manager through.
-        _ if phase.doubt().is_some_and(|it| it.evidence.is_none() && !it.manager) => Reach::FarEnd,
-        _ => Reach::Manager,
+        (_, None) => Reach::FarEnd,
     };
     answer.sent >= since && answer.reach >= needed
 }
@@ -179,18 +181,29 @@ fn is_guess(phase: Phase) -> bool {
 }
 
 /// Returns the state of a `part` that has turned out to work at `now`.
-fn recover(part: Part, current: PartState, now: Mono) -> PartState {
+fn recover(part: Part, state: &State, now: Mono) -> PartState {
+    let current = state[part];
     let works = PartState { phase: Phase::Works, ..current };
     match current.phase {
         Phase::Works | Phase::Doubted(_) => works,
         Phase::Suspected(fault) => {
-            PartState { interruption: Some(Interruption { part, fault, until: now }), ..works }
+            let interruption = Interruption { part, fault, until: now, router: state.router };
+            PartState { interruption: Some(interruption), ..works }
         }
         Phase::Blocked(_) => {
             PartState { recovered_at: Some(now), unblocked_at: Some(now), ..works }
         }
         Phase::Down(_) => PartState { recovered_at: Some(now), ..works },
     }
+}
+
+/// Returns the state of the site's router during a failure. That changes only with a reply, or after
+/// several missed pings.
+fn follow_router(state: &State, evidence: &Evidence) -> Option<Router<Mono>> {
+    let since = Part::ALL.into_iter().filter_map(|part| state[part].phase.since()).min()?;
+    let found = evidence.references().router(since);
+    let is_unchanged = found.state == RouterState::Unknown;
+    Some(state.router.filter(|known| is_unchanged || known.state == found.state).unwrap_or(found))
 }
 
 fn review_lan(state: &State, evidence: &Evidence, now: Mono) -> Phase {

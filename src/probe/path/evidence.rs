@@ -38,8 +38,10 @@ pub(super) enum Reach {
     Provider,
     /// A public address has responded, but a portal or a firewall may have done so in its place.
     Public,
+    /// A ping or DNS target has answered, which it may while all connections are blocked.
+    Datagram,
     Manager,
-    /// A target has answered where no portal can, or a lost one is back.
+    /// A target has accepted a connection where no portal can, or a lost one is back.
     FarEnd,
 }
 
@@ -102,13 +104,15 @@ impl Evidence {
         }
     }
 
-    /// Classifies `ip`. A public address counts as private if it is on this side of the line.
+    /// Classifies `ip`. A public address counts as private if it is on this side of the line, and a
+    /// container on this host counts as the host itself.
     pub fn classify(&self, ip: IpAddr) -> Address {
-        let scope = AddressScope::classify(ip, self.is_own_address);
-        Address {
-            ip,
-            scope: if self.is_near(ip) { scope.min(AddressScope::Private) } else { scope },
-        }
+        let scope = match AddressScope::classify(ip, self.is_own_address) {
+            _ if self.position.guests.iter().any(|guests| guests.contains(ip)) => AddressScope::Own,
+            AddressScope::Public if self.is_near(ip) => AddressScope::Private,
+            scope => scope,
+        };
+        Address { ip, scope }
     }
 
     /// Returns whether `ip` is in the LAN, or is the site's public address, which the gateway answers.
@@ -150,16 +154,13 @@ impl Evidence {
         now: Mono,
     ) -> (Option<Address>, Option<Answer>) {
         let address = self.update_peer(probe);
-        let is_proof = self.update_far_end(probe, address);
+        let far_reach = self.update_far_end(probe, address);
         let remote = address.filter(|address| address.scope != AddressScope::Own);
         let Some(remote) = remote.filter(|_| probe.response == Response::Answered) else {
             return (address, None);
         };
-        let reach = match remote.scope {
-            _ if is_proof => Reach::FarEnd,
-            AddressScope::Public => Reach::Public,
-            _ => Reach::Lan,
-        };
+        let is_public = remote.scope == AddressScope::Public;
+        let reach = far_reach.unwrap_or(if is_public { Reach::Public } else { Reach::Lan });
         self.routers[side_of(remote.ip)].record_target_answer(remote.ip, probe.started);
         let answer = self.record_answer(Answer { ip: remote.ip, sent: probe.started, reach }, now);
         self.search_if_due(remote, now);
@@ -202,25 +203,25 @@ impl Evidence {
     }
 
     /// Updates the far ends from a probe of `address`, which is `None` if it tested nothing. Returns
-    /// whether the probe has reached a far end for certain.
-    fn update_far_end(&mut self, probe: &Observation, address: Option<Address>) -> bool {
-        if self.peers.target(probe.target).is_none() {
-            return false;
-        }
+    /// the reach of a success at a public address.
+    fn update_far_end(&mut self, probe: &Observation, address: Option<Address>) -> Option<Reach> {
+        self.peers.target(probe.target)?;
         let far_ip = address.filter(|address| address.scope == AddressScope::Public).map(|a| a.ip);
         if probe.response != Response::Answered || probe.is_rejected {
             self.far_ends.record_failure(probe, far_ip);
-            return false;
+            return None;
         }
         let Some(ip) = far_ip else {
             self.far_ends.remove_target(probe.target);
-            return false;
+            return None;
         };
-        let stopped_at = self.far_ends.record_success(probe, ip);
-        if !is_web_port(probe.port) {
-            self.far_ends.record_proof(ip, probe.started);
-        }
-        !is_web_port(probe.port) || stopped_at.is_some()
+        let is_back = self.far_ends.record_success(probe, ip).is_some();
+        Some(match probe.is_datagram {
+            _ if is_back => Reach::FarEnd,
+            true => Reach::Datagram,
+            false if is_web_port(probe.port) => Reach::Public,
+            false => Reach::FarEnd,
+        })
     }
 
     /// Records an exchange with a manager or remote agent that began at `sent`, and returns its answer.
@@ -237,7 +238,7 @@ impl Evidence {
             return None;
         }
         let is_message = matches!(contact, Contact::ManagerMessage | Contact::AgentMessage);
-        self.has_news |= !is_message || (!is_known && contact == Contact::ManagerMessage);
+        self.has_news |= !is_message || !is_known;
         let reach = self.update_contact(address, contact, sent, now);
         if matches!(contact, Contact::ManagerDialled(_, Dialled::Unanswered)) {
             return None;
@@ -247,12 +248,14 @@ impl Evidence {
         if address.scope == AddressScope::Public {
             self.line_answered = self.line_answered.max(Some(sent));
         }
-        if contact == Contact::ManagerMessage && self.may_trace(address) {
-            self.meter.offer_host(address, true, now);
+        if contact == Contact::AgentMessage && !self.peers.counts_agents {
+            return Some(answer);
         }
-        if contact != Contact::AgentMessage {
-            self.search_if_due(address, now);
+        let is_manager = contact == Contact::ManagerMessage;
+        if is_message && (self.may_ping(address) || (is_manager && self.may_trace(address))) {
+            self.meter.offer_host(address, is_manager, now);
         }
+        self.search_if_due(address, now);
         Some(answer)
     }
 
@@ -361,29 +364,37 @@ impl Evidence {
     }
 
     fn search_if_due(&mut self, address: Address, now: Mono) {
-        let side = side_of(address.ip);
-        if self.routers[side].wants_search(address.ip, now) && self.may_ping(address) {
-            self.routers[side].start_search(address.ip, now);
+        let ip = self.vpn_server().unwrap_or(address.ip);
+        if self.routers[side_of(ip)].wants_search(ip, now) && self.may_ping(address) {
+            self.routers[side_of(ip)].start_search(ip, now);
         }
+    }
+
+    fn vpn_server(&self) -> Option<IpAddr> {
+        self.position.vpn_server.filter(|ip| self.reach.denial_reason(*ip).is_none())
     }
 
     /// Forgets the hosts that are no longer targets or managers, and picks new destinations for the
     /// TTL-limited pings in their place.
     pub fn choose_destinations(&mut self, state: &State) {
         self.peers.expire_contacts(self.line_answered.unwrap_or_default());
+        self.peers.choose_stand_ins();
+        self.far_ends.counts_agents = self.peers.counts_agents;
         let peers = &self.peers;
-        self.far_ends.retain_managers(|ip| peers.contact_scope(ip).is_some());
+        self.far_ends.retain_contacts(|ip| peers.contact_scope(ip).is_some());
         let is_peer = |ip| peers.addresses().any(|address| address.ip == ip);
         self.meter.retain_hosts(is_peer);
+        let vpn_server = self.vpn_server();
+        let passes_routers = |ip| vpn_server.map_or_else(|| is_peer(ip), |server| ip == server);
         for (side, family) in FAMILIES.into_iter().enumerate() {
-            self.routers[side].retain_search(is_peer);
+            self.routers[side].retain_search(passes_routers);
             let routers = &self.routers[side];
-            if routers.route.is_none() || routers.destination.is_some_and(is_peer) {
+            if routers.route.is_none() || routers.destination.is_some_and(passes_routers) {
                 continue;
             }
-            let mut addresses = peers.addresses().filter(|address| self.may_ping(*address));
-            let replacement = addresses.find(|address| family.includes(address.ip));
-            let replacement = replacement.map(|address| address.ip);
+            let public = peers.addresses().filter(|address| self.may_ping(*address));
+            let mut candidates = public.map(|address| vpn_server.unwrap_or(address.ip));
+            let replacement = candidates.find(|ip| family.includes(*ip));
             // The routers of a family that all targets have fallen back from are still of interest.
             if replacement.is_some() || self.far_ends.abandoned(family).is_none() {
                 self.routers[side].set_destination(replacement);

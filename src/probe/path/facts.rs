@@ -78,6 +78,8 @@ pub(super) struct LineFacts {
     pub has_web_success: bool,
     /// Whether a far end has answered a ping since. Some blocked lines let pings pass.
     pub has_echo: bool,
+    /// Whether a ping or DNS target has worked since, which it may while all connections are blocked.
+    pub has_datagram: bool,
     pub is_only_web_lost: bool,
 
     pub context: Context,

@@ -2,8 +2,8 @@
 //!
 //! Only new contact with a far end shows that the line works, because an old connection can outlive
 //! a full connection table. A refusal or a success on a web port shows only that something responds,
-//! because a firewall or a portal may have answered. Anything else is *proof*, and discards the
-//! failures that began before it.
+//! because a firewall or a portal may have answered. Any other connection is *proof*, and discards the
+//! failures that began before it. A ping or DNS target discards only the failures of its like.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -67,10 +67,12 @@ pub(super) struct FarEnd {
     is_idle: bool,
     /// Whether the target has an address in the other family too.
     is_dual_stack: bool,
+    /// See [`Observation::is_datagram`].
+    is_datagram: bool,
 }
 
 object_fields!(FarEnd: ip, port, host, has_worked or true, worked_at, tried_at or Mono(0), stopped_at,
-    failures or 0, is_rejected or false, is_dual_stack or false; is_idle);
+    failures or 0, is_rejected or false, is_dual_stack or false, is_datagram or false; is_idle);
 
 impl FarEnd {
     fn new(ip: IpAddr, port: u16, host: u64, tried_at: Mono) -> FarEnd {
@@ -86,6 +88,7 @@ impl FarEnd {
             is_rejected: false,
             is_idle: false,
             is_dual_stack: false,
+            is_datagram: false,
         }
     }
 
@@ -95,7 +98,8 @@ impl FarEnd {
 
     /// Forgets everything except that the address has worked.
     pub fn forget_history(&mut self) {
-        *self = FarEnd::new(self.ip, self.port, self.host, Mono(0));
+        let is_datagram = self.is_datagram;
+        *self = FarEnd { is_datagram, ..FarEnd::new(self.ip, self.port, self.host, Mono(0)) };
     }
 
     fn fail(&mut self, started: Mono, is_rejected: bool) {
@@ -147,13 +151,15 @@ pub(super) struct Answers {
     /// Any response to a probe or a connection.
     any: Option<Mono>,
     echo: Option<Mono>,
+    /// The success of a ping or DNS target.
+    datagram: Option<Mono>,
     /// Proof from a target or, for a manager's built-in agent, from a remote agent.
     proof: Option<Mono>,
     /// Proof from a manager.
     manager: Option<Mono>,
 }
 
-object_fields!(Answers: any, echo, proof, manager);
+object_fields!(Answers: any, echo, datagram, proof, manager);
 
 /// What the far ends of one family, or of both, show about the line.
 #[derive(Debug, Default)]
@@ -197,6 +203,8 @@ pub(super) struct FarEnds {
     managers: Vec<Manager>,
     /// The remote agents that a manager's built-in agent has heard from most recently.
     agents: Vec<FarEnd>,
+    /// Whether one of them that falls silent has stopped, as a target would have.
+    pub counts_agents: bool,
     pub answers: [Answers; 2],
     /// For each family, failures of attempts that started before this time belong to a past outage.
     forgiven_at: [Mono; 2],
@@ -231,9 +239,15 @@ impl FarEnds {
     /// Records a probe of the public address `ip` that succeeded. Returns when the target had
     /// stopped, if it was failing.
     pub fn record_success(&mut self, probe: &Observation, ip: IpAddr) -> Option<Mono> {
+        let answers = &mut self.answers[side_of(ip)];
+        if probe.is_datagram {
+            answers.datagram = answers.datagram.max(Some(probe.started));
+        } else if !is_web_port(probe.port) {
+            answers.proof = answers.proof.max(Some(probe.started));
+        }
         let ends = self.ends_of(probe.target);
         let end = FarEnd::new(ip, probe.port, probe.host, probe.started);
-        let end = FarEnd { worked_at: Some(probe.started), ..end };
+        let end = FarEnd { worked_at: Some(probe.started), is_datagram: probe.is_datagram, ..end };
         let previous = ends[side_of(ip)].replace(end).filter(|previous| !previous.is_idle);
         if let Some(other) = ends[1 - side_of(ip)].as_mut().filter(|other| !other.is_idle) {
             // The address that worked last is tried first, so it has failed if it was tried at all.
@@ -281,16 +295,11 @@ impl FarEnds {
         answers.any = answers.any.max(Some(sent));
     }
 
-    pub fn record_proof(&mut self, ip: IpAddr, sent: Mono) {
-        let answers = &mut self.answers[side_of(ip)];
-        answers.proof = answers.proof.max(Some(sent));
-    }
-
     pub fn record_agent_message(&mut self, ip: IpAddr, now: Mono) {
         self.agents.retain(|agent| agent.ip != ip);
         self.agents.truncate(DOUBT_NETWORKS_MAX - 1);
         self.agents.insert(0, FarEnd::new(ip, 0, host_no(&ip), now));
-        self.record_proof(ip, now);
+        self.answers[side_of(ip)].proof = Some(now);
     }
 
     /// Records that new contact with the manager at `ip` has succeeded.
@@ -431,13 +440,14 @@ impl FarEnds {
         }
     }
 
-    /// Returns when the next message of a manager is overdue.
+    /// Returns when the next message of a manager or an agent is overdue.
     pub fn next_at(&self) -> Option<Mono> {
         let heard = self.public_managers(Family::Any).filter_map(|manager| manager.heard_at);
-        Some(heard.min()?.after(CONTACT_TIMEOUT))
+        let agents = self.agents.iter().filter(|it| self.counts_agents && it.stopped_at.is_none());
+        Some(heard.chain(agents.map(|agent| agent.tried_at)).min()?.after(CONTACT_TIMEOUT))
     }
 
-    /// Marks the managers whose messages are overdue as stopped, and returns whether there were any.
+    /// Marks the managers and agents whose messages are overdue as stopped, and returns whether there were any.
     pub fn expire_messages(&mut self, now: Mono) -> bool {
         let mut has_expired = false;
         for Manager { end, heard_at, .. } in &mut self.managers {
@@ -446,11 +456,20 @@ impl FarEnds {
                 has_expired = true;
             }
         }
+        for agent in
+            self.agents.iter_mut().filter(|it| self.counts_agents && it.stopped_at.is_none())
+        {
+            if now.since(agent.tried_at) >= CONTACT_TIMEOUT {
+                agent.stopped_at = Some(agent.tried_at.after(KEEPALIVE));
+                has_expired = true;
+            }
+        }
         has_expired
     }
 
-    pub fn retain_managers(&mut self, is_known: impl Fn(IpAddr) -> bool) {
+    pub fn retain_contacts(&mut self, is_known: impl Fn(IpAddr) -> bool) {
         self.managers.retain(|manager| is_known(manager.end.ip));
+        self.agents.retain(|agent| is_known(agent.ip));
     }
 
     fn ends_mut(&mut self) -> impl Iterator<Item = &mut FarEnd> {
@@ -482,6 +501,10 @@ impl FarEnds {
     pub fn has_failure(&self, family: Family) -> bool {
         self.target_ends(family).any(|(_, end)| end.stopped_at.is_some())
             || self.public_managers(family).any(|manager| manager.end.stopped_at.is_some())
+            || self
+                .agents
+                .iter()
+                .any(|agent| family.includes(agent.ip) && agent.stopped_at.is_some())
     }
 
     /// Returns when the first target that has addresses only in `family` began to fail, among those
@@ -506,6 +529,7 @@ impl FarEnds {
             Family::Any => Answers {
                 any: v4.any.max(v6.any),
                 echo: v4.echo.max(v6.echo),
+                datagram: v4.datagram.max(v6.datagram),
                 proof: v4.proof.max(v6.proof),
                 manager: v4.manager.max(v6.manager),
             },
@@ -554,7 +578,7 @@ impl Candidates<'_> {
     /// Finds out whether nothing has responded since a public address failed to.
     fn find_silence(&self, survey: &mut Survey) {
         let responded = self.answers.any.max(self.answers.echo);
-        let unanswered = self.ends().filter_map(|end| {
+        let unanswered = self.ends().chain(self.agents.iter().copied()).filter_map(|end| {
             let stopped_at = end.stopped_at.filter(|_| !end.is_rejected)?;
             (Some(stopped_at.max(end.tried_at)) > responded).then_some(stopped_at)
         });
@@ -572,15 +596,17 @@ impl Candidates<'_> {
 
     /// Finds the far ends that have stopped together, and those that may yet turn out to.
     fn find_lost(&self, survey: &mut Survey) {
-        let Answers { any, echo, proof, manager } = self.answers;
-        let stops = self.ends().filter(|end| end.has_worked).filter_map(|end| end.stopped_at);
+        let Answers { any, echo, datagram, proof, manager } = self.answers;
+        let counts =
+            |end: &FarEnd| end.has_worked && (!end.is_datagram || end.stopped_at > datagram);
+        let stops = self.ends().filter(|end| counts(end)).filter_map(|end| end.stopped_at);
         let Some(latest) = stops.max().filter(|at| Some(*at) > proof) else { return };
         let is_manager_reached = self.managers.iter().any(|m| m.reached_at() >= Some(latest));
         let disproved_at = if is_manager_reached { proof } else { proof.max(manager) };
         // While nothing responds, failures belong together however slowly the probes find them.
         let together_at = latest.min(any.unwrap_or_default());
         let is_recent = |at: Mono| Some(at) > disproved_at && together_at.since(at) <= TOGETHER;
-        let has_stopped = |end: &FarEnd| end.has_worked && end.stopped_at.is_some_and(is_recent);
+        let has_stopped = |end: &FarEnd| counts(end) && end.stopped_at.is_some_and(is_recent);
 
         let mut stopped: Vec<&FarEnd> = self.ends().filter(|end| has_stopped(end)).collect();
         stopped.sort_unstable_by_key(|end| end.stopped_at);
@@ -599,6 +625,7 @@ impl Candidates<'_> {
         let mut lost = Count::default();
         let mut awaited = Vec::new();
         let facts = &mut survey.facts;
+        facts.has_datagram = datagram >= asked_at;
         let is_open = WEB_PORTS.map(|port| {
             let mut ends = self.targets.iter().filter(|(_, end)| end.port == port);
             ends.any(|(_, end)| end.stopped_at.is_none() && Some(end.tried_at) >= asked_at)
@@ -607,7 +634,9 @@ impl Candidates<'_> {
             // Whether a host or a portal has answered on a web port, it will do so again.
             let web_index = WEB_PORTS.iter().position(|port| *port == end.port);
             if !has_stopped(end) {
-                let is_untried = end.stopped_at.is_none() && web_index.is_none_or(|i| !is_open[i]);
+                let is_tried = web_index.is_some_and(|i| is_open[i])
+                    || (end.is_datagram && facts.has_datagram);
+                let is_untried = end.stopped_at.is_none() && !is_tried;
                 awaited.extend(is_untried.then_some((index, end)));
             } else if end.is_idle || end.failures >= self.circumstances.failures_min.into() {
                 lost.add(end);
@@ -639,7 +668,7 @@ impl Candidates<'_> {
         facts.is_manager_reached = is_manager_reached;
         facts.has_response = any >= asked_at;
         facts.has_web_success = is_open.contains(&true);
-        facts.has_echo = echo >= asked_at;
+        facts.has_echo = echo >= asked_at || facts.has_datagram;
         facts.is_only_web_lost =
             stopped.iter().all(|end| is_web_port(end.port)) && !facts.is_manager_lost;
         facts.networks.lost = lost.networks.len();

@@ -399,11 +399,9 @@ impl<T> PathMonitor<T> {
 
         let fault = Some(Fault { since, ..interruption.fault });
         let current = self.summary.findings;
-        let during_outage = if is_lan {
-            Findings { lan: fault, ..current }
-        } else {
-            Findings { line: fault, ..current }
-        };
+        let mut during_outage =
+            Findings { router: current.router.or(interruption.router), ..current };
+        *(if is_lan { &mut during_outage.lan } else { &mut during_outage.line }) = fault;
         self.actions.push_back(Action::Report(during_outage));
         self.actions.push_back(Action::Report(current));
     }

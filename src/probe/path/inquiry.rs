@@ -144,11 +144,8 @@ impl<'m> Inquiry<'m> {
     /// Describes the failure as a cut before the ISP's router.
     pub fn cut(&self) -> Fault {
         let routers = self.routers.first().copied().unwrap_or(self.evidence.references());
-        let evidence = match routers.gateway_state(self.cut_since()) {
-            Reference::Silent => PathEvidence::Gateway,
-            Reference::Awaited if routers.gateway.misses > 0 => PathEvidence::Gateway,
-            _ => PathEvidence::Provider,
-        };
+        let is_at_gateway = routers.is_missing_gateway(self.cut_since());
+        let evidence = if is_at_gateway { PathEvidence::Gateway } else { PathEvidence::Provider };
         let since = self.evidence.cut_at(AddressScope::Public, &routers.outer);
         Fault { since: since.max(self.state.recovered_at(AddressScope::Public)), evidence }
     }

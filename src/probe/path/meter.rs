@@ -125,6 +125,7 @@ struct Host {
     missed_echoes: usize,
     /// The latest round-trip time, in microseconds.
     latest_us: Option<u64>,
+    timed_at: Mono,
     /// The round-trip times of the current period, in microseconds.
     round_trips: Vec<u64>,
 }
@@ -224,6 +225,10 @@ pub(super) struct LineMeter {
     device_probed_at: Mono,
     /// Whether the latest round trip took so long that a timeout or a slow handshake shows no loss.
     pub is_slow: bool,
+    /// The longest round trip of this period while several hosts were that slow.
+    slow_us: Option<u64>,
+    /// Whether the record of the last period had such a round trip.
+    was_slow: bool,
     /// Packets that were sent before this time belong to an outage.
     counts_from: Mono,
     /// When the latest lost packet was sent.
@@ -353,6 +358,7 @@ impl LineMeter {
             echoed_at: None,
             missed_echoes: 0,
             latest_us: None,
+            timed_at: now,
             round_trips: Vec::new(),
         });
         // Find out at once whether a manager answers pings, which may have to test it.
@@ -487,14 +493,28 @@ impl LineMeter {
         match (packet, &mut self.hosts[point]) {
             (FirstPacket::Lost, _) => self.lost_at = self.lost_at.max(Some(sent)),
             (FirstPacket::Answered(Some(us)), Some(host)) => {
-                self.is_slow = us >= INITIAL_RTO_US;
-                host.latest_us = Some(us);
+                let was_slow = host.latest_us.replace(us) >= Some(INITIAL_RTO_US);
+                host.timed_at = sent;
                 if host.round_trips.len() < ROUND_TRIPS_MAX {
                     host.round_trips.push(us);
+                }
+                self.is_slow = us >= INITIAL_RTO_US;
+                // Other hosts show whether the delay is the line's.
+                self.wants_round |= self.is_slow && !was_slow && self.slow_us.is_none();
+                if self.is_slow && self.is_slowness_shared(sent) {
+                    self.slow_us = self.slow_us.max(Some(us));
                 }
             }
             _ => {}
         }
+    }
+
+    /// Returns whether two hosts are slow at the time `at`, or the only one that can be timed is.
+    fn is_slowness_shared(&self, at: Mono) -> bool {
+        let timed = self.hosts.iter().flatten().filter(|host| host.latest_us.is_some());
+        let recent = timed.filter(|host| host.answers_echo || at.since(host.timed_at) < MINUTE);
+        let slow = recent.clone().filter(|host| host.latest_us >= Some(INITIAL_RTO_US));
+        slow.count() >= recent.count().min(2)
     }
 
     /// Returns whether a handshake that took `us` lost a packet. TCP retransmits after whole seconds,
@@ -574,7 +594,7 @@ impl LineMeter {
     }
 
     /// Assesses the loss. Returns the quality of the current period if that is over, or if the line
-    /// has become degraded or has recovered.
+    /// has become degraded or slow, or has recovered.
     pub fn advance(&mut self, now: Mono) -> Option<Quality> {
         let period_end = self.period_end()?;
         let was_degraded = self.is_degraded();
@@ -591,12 +611,14 @@ impl LineMeter {
         if !has_hosts {
             self.degradation = None;
         }
-        if now < period_end && self.is_degraded() == was_degraded {
+        let has_slowed = self.slow_us.is_some() && !self.was_slow;
+        if now < period_end && self.is_degraded() == was_degraded && !has_slowed {
             return None;
         }
 
         let quality = self.quality(now);
         self.log.mark_reported(now);
+        self.was_slow = self.slow_us.take().is_some();
         for host in self.hosts.iter_mut().flatten() {
             host.round_trips.clear();
         }
@@ -638,7 +660,10 @@ impl LineMeter {
             self.degradation = Some(Degradation { since, place, lossy_at: now });
         } else if self.usable_points(now) >= 2 || self.has_only_managers() {
             for counts in [MINUTE, RECOVERY].map(|window| common.within(window, now)) {
-                if Count::sum(&counts).rate() >= threshold * DOUBT_SHARE {
+                // A clean router would drown out the few pings of a manager.
+                let first = if self.has_only_managers() { ROUTER + 1 } else { ROUTER };
+                let rate = Count::sum(&counts).rate().max(Count::sum(&counts[first..]).rate());
+                if rate >= threshold * DOUBT_SHARE {
                     self.is_in_doubt = true;
                     self.is_doubt_shared |= counts.iter().filter(|n| n.lost > 0).count() >= 2;
                 }
@@ -764,6 +789,7 @@ impl LineMeter {
             place: self.place().unwrap_or_default(),
             recovering: self.degradation.is_some_and(|period| now.since(period.lossy_at) >= MINUTE),
             private: self.hosts().any(|(_, host)| host.is_private),
+            slow_us: self.slow_us,
         };
         Some(Quality { figures, degraded: self.degradation.map(|degradation| degradation.since) })
     }

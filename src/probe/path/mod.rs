@@ -41,7 +41,7 @@ use std::time::Duration;
 
 use crate::base::units::{AddressFilter, AddressScope, Family};
 use crate::model::line::{LineAddresses, LineSettings};
-use crate::model::{Doubt, Mono, micros};
+use crate::model::{Doubt, Mono, Router, micros};
 use actions::{MISSES_BEFORE_CROSS_CHECK, Tests};
 pub(crate) use checkpoint::Checkpoint;
 use checkpoint::Saver;
@@ -83,6 +83,7 @@ pub(crate) struct Findings {
     pub lan: Option<Fault>,
     pub line: Option<Fault>,
     pub doubt: Option<Doubt<Mono>>,
+    pub router: Option<Router<Mono>>,
     pub is_guessing: bool,
     /// Whether the agent is retracting an internet outage that it had only guessed at, because a
     /// manager has evidence that the connection works.
@@ -107,7 +108,8 @@ impl Findings {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct PathSummary {
     pub findings: Findings,
-    /// Whether the agent has determined the state of its network since it started.
+    /// Whether the agent has determined the state of its network since it started, or since its LAN
+    /// returned.
     pub is_known: bool,
     /// A counter that is incremented to make the agent test its network by contacting its managers.
     pub queries: u64,
@@ -155,6 +157,8 @@ pub(crate) struct Observation {
     pub port: u16,
     /// Identifies the target's host name or address.
     pub host: u64,
+    /// Whether the probe was a ping or a DNS query rather than a connection.
+    pub is_datagram: bool,
     /// Whether a failed target has addresses in both IP families.
     pub is_dual_stack: bool,
     /// Whether the probe tried another address, or the same one again, before it got this result.
@@ -488,8 +492,12 @@ impl<T> PathMonitor<T> {
         self.cross_check(AddressScope::Private, now);
         self.cross_check(AddressScope::Public, now);
         let Evidence { lan_answered, peers, .. } = &self.evidence;
-        self.summary.is_known |=
-            self.held.count == 0 && lan_answered.is_some() && peers.are_all_probed();
+        // The line of a router that has just started takes a while, so only its answer settles that.
+        let awaits_line = self.evidence.references().is_in_use();
+        self.summary.is_known |= self.held.count == 0
+            && lan_answered.is_some()
+            && peers.are_all_probed()
+            && !awaits_line;
     }
 
     /// Returns whether the LAN or the line will count as down unless a response arrives soon.

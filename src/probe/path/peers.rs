@@ -116,6 +116,8 @@ pub(super) struct Peers {
     contacts: Vec<ContactPeer>,
     /// How far away the manager is that the agent last had contact with.
     pub manager_scope: Option<AddressScope>,
+    /// Whether remote agents stand in for public targets, because the built-in agent has none.
+    pub counts_agents: bool,
 }
 
 impl Peers {
@@ -166,11 +168,20 @@ impl Peers {
         self.contacts.retain(|contact| answered.since(contact.active_at) < CONTACT_LIFETIME);
     }
 
-    /// Returns the addresses of all targets and managers.
+    pub fn choose_stand_ins(&mut self) {
+        self.counts_agents = false;
+        let has_public = self.addresses().any(|address| address.scope == AddressScope::Public);
+        self.counts_agents = !has_public && self.are_all_probed();
+    }
+
+    /// Returns the addresses of all targets and managers, and of the agents that stand in for them.
     pub fn addresses(&self) -> impl Iterator<Item = Address> {
         let targets = self.targets.iter().flatten().filter_map(|target| target.address);
-        let managers = self.contacts.iter().filter(|contact| contact.is_manager);
-        targets.chain(managers.map(|contact| contact.address))
+        let contacts = self.contacts.iter().filter(|contact| {
+            contact.is_manager
+                || (self.counts_agents && contact.address.scope == AddressScope::Public)
+        });
+        targets.chain(contacts.map(|contact| contact.address))
     }
 
     pub fn are_all_probed(&self) -> bool {

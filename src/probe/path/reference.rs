@@ -17,7 +17,7 @@ use std::time::Duration;
 use super::facts::Reference;
 use crate::base::json::object_fields;
 use crate::base::units::{AddressFilter, AddressScope};
-use crate::model::Mono;
+use crate::model::{Mono, Router, RouterState};
 
 /// The shortest time between two pings to one router, because routers rate-limit their replies.
 const PERIOD_MIN: Duration = Duration::from_secs(1);
@@ -144,6 +144,8 @@ pub(super) struct Point {
     /// The number of consecutive unanswered pings. `first_miss` is when the first of them was sent.
     pub misses: u32,
     pub first_miss: Mono,
+    /// The same, but including the pings that `counts_from` leaves out.
+    pub all_misses: Misses,
     /// Unanswered pings that were sent before this time don't count towards `misses`.
     counts_from: Mono,
     /// The send time of the latest packet that is known to have passed through this router.
@@ -154,10 +156,10 @@ pub(super) struct Point {
     series_ended: Option<Mono>,
 }
 
-/// A series of missed pings, as a checkpoint has it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// A series of missed pings, and when the first was sent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Misses {
-    count: u64,
+    pub count: u64,
     since: Mono,
 }
 
@@ -171,6 +173,7 @@ impl Point {
     pub fn restore(&mut self, misses: Misses) {
         self.misses = misses.count.try_into().unwrap_or(u32::MAX);
         self.first_miss = misses.since;
+        self.all_misses = misses;
     }
 
     fn record_reply(&mut self, router: IpAddr, sent: Mono) {
@@ -181,6 +184,7 @@ impl Point {
         }
         self.replies.push_back(sent);
         self.misses = 0;
+        self.all_misses.count = 0;
         self.contradictions = 0;
     }
 
@@ -189,9 +193,14 @@ impl Point {
             // A later packet has overtaken this ping.
         } else if self.passed >= Some(sent) {
             self.contradictions = self.contradictions.saturating_add(1);
-        } else if sent >= self.counts_from {
-            self.first_miss = if self.misses == 0 { sent } else { self.first_miss.min(sent) };
-            self.misses = self.misses.saturating_add(1);
+        } else {
+            let Misses { count, since } = self.all_misses;
+            let since = if count == 0 { sent } else { since.min(sent) };
+            self.all_misses = Misses { count: count.saturating_add(1), since };
+            if sent >= self.counts_from {
+                self.first_miss = if self.misses == 0 { sent } else { self.first_miss.min(sent) };
+                self.misses = self.misses.saturating_add(1);
+            }
         }
     }
 
@@ -199,6 +208,9 @@ impl Point {
     /// the packet was sent.
     fn record_passage(&mut self, sent: Mono) {
         self.passed = self.passed.max(Some(sent));
+        if self.all_misses.since <= sent {
+            self.all_misses.count = 0;
+        }
         if self.misses > 0 && self.first_miss <= sent {
             self.misses = 0;
             self.contradictions = self.contradictions.saturating_add(1);
@@ -371,6 +383,27 @@ impl ReferencePoints {
         if self.has_gateway() { self.gateway.state(since, MISSES_MIN) } else { Reference::Missing }
     }
 
+    /// Returns what the site's router has done from `since` on, whatever other hosts in the LAN do.
+    pub fn router(&self, since: Mono) -> Router<Mono> {
+        let misses = self.gateway.all_misses;
+        let (state, since) = match self.gateway.replied.max(self.gateway.passed) {
+            _ if self.is_router => (RouterState::Up, since),
+            _ if self.has_gateway() && misses.count >= MISSES_MIN.into() => {
+                (RouterState::Down, misses.since)
+            }
+            Some(at) if at >= since => (RouterState::Up, at),
+            _ => (RouterState::Unknown, since),
+        };
+        Router { state, since }
+    }
+
+    /// Returns whether the gateway has missed its latest ping, and has not replied from `since` on.
+    pub fn is_missing_gateway(&self, since: Mono) -> bool {
+        self.has_gateway()
+            && self.gateway.all_misses.count > 0
+            && self.router(since).state != RouterState::Up
+    }
+
     pub fn outer_state(&self, since: Mono) -> Reference {
         // With a long period, extra pings between the regular ones rule out bad luck.
         let needs_more = self.expects_misses && self.period < PERIOD_MAX / 2;
@@ -402,6 +435,7 @@ impl ReferencePoints {
     pub fn record_target_answer(&mut self, ip: IpAddr, sent: Mono) {
         if self.gateway.router == Some(ip) {
             self.gateway.replied = self.gateway.replied.max(Some(sent));
+            self.gateway.all_misses.count = 0;
         }
     }
 

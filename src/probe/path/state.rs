@@ -4,7 +4,7 @@
 use std::ops::{Index, IndexMut};
 
 use crate::base::units::{AddressScope, Family};
-use crate::model::{Doubt, Mono, PathEvidence};
+use crate::model::{Doubt, Mono, PathEvidence, Router};
 
 /// The IP families, in the order of the arrays that have an entry for each.
 pub(super) const FAMILIES: [Family; 2] = [Family::V4, Family::V6];
@@ -62,6 +62,17 @@ impl Phase {
         }
     }
 
+    /// Returns the start of the failure or the suspicion.
+    pub fn since(self) -> Option<Mono> {
+        match self {
+            Phase::Works => None,
+            Phase::Doubted(doubt) => Some(doubt.since),
+            Phase::Suspected(fault) | Phase::Blocked(fault) | Phase::Down(fault) => {
+                Some(fault.since)
+            }
+        }
+    }
+
     pub fn doubt(self) -> Option<Doubt<Mono>> {
         if let Phase::Doubted(doubt) = self { Some(doubt) } else { None }
     }
@@ -83,6 +94,8 @@ pub(super) struct Interruption {
     pub part: Part,
     pub fault: Fault,
     pub until: Mono,
+    /// The state of the site's router just before the end.
+    pub router: Option<Router<Mono>>,
 }
 
 /// The state of one part of the path.
@@ -104,6 +117,8 @@ pub(super) struct PartState {
 pub(super) struct State {
     lan: PartState,
     lines: [PartState; 3],
+    /// The state of the site's router, while any part is failing or suspected.
+    pub router: Option<Router<Mono>>,
 }
 
 impl Index<Part> for State {
@@ -133,9 +148,8 @@ impl State {
 
     /// Returns the start of the earliest fault or doubt that is ongoing.
     pub fn failing_since(&self) -> Option<Mono> {
-        let phases = Part::ALL.map(|part| self[part].phase);
-        let faults = phases.iter().filter_map(|phase| Some(phase.fault()?.since));
-        faults.chain(phases.iter().filter_map(|phase| Some(phase.doubt()?.since))).min()
+        let failing = Part::ALL.into_iter().filter(|part| !self.is_suspected(*part));
+        failing.filter_map(|part| self[part].phase.since()).min()
     }
 
     pub fn is_blocked(&self) -> bool {

@@ -8,8 +8,14 @@ use crate::model::maintenance::Span;
 use crate::model::{Doubt, Id, PathEvidence, PathFault, PathState};
 
 const MANAGER: &str = "192.168.1.5";
-const GUESSING: Option<PathState> =
-    Some(PathState { lan: None, line: None, guessing: true, overruled: false, doubt: None });
+const GUESSING: Option<PathState> = Some(PathState {
+    router: None,
+    lan: None,
+    line: None,
+    guessing: true,
+    overruled: false,
+    doubt: None,
+});
 
 fn origin(agent: &str) -> Origin {
     Origin::new(agent.parse().unwrap(), MANAGER.parse().unwrap(), None)

@@ -95,6 +95,8 @@ fn far_ends_decide_about_the_line_and_the_router_only_locates_its_failure() {
         (Answers, 3, 3, "only-web refusal", Doubt(Some(Networks))),
         (Missing, 1, 2, "", Works),
         (Missing, 3, 3, "refusal", Doubt(Some(Networks))),
+        (Answers, 3, 3, "manager-lost ping-target", Doubt(None)),
+        (Answers, 1, 1, "manager-lost ping-target", Works),
         (Missing, 3, 3, "overruled", Works),
         (Answers, 3, 3, "overruled", Doubt(Some(Networks))),
         (Answers, 3, 3, "over", retest),
@@ -106,7 +108,7 @@ fn far_ends_decide_about_the_line_and_the_router_only_locates_its_failure() {
         (Silent, 1, 1, "gateway-silent", wait),
     ] {
         let has = |word| observed.split(' ').any(|found| found == word);
-        let has_response = has("refusal") || has("website") || has("manager");
+        let has_response = has("refusal") || has("website") || has("manager") || has("ping-target");
         let awaited = has("untried").into();
         let evidence = LineFacts {
             is_silent: !has_response,
@@ -120,6 +122,7 @@ fn far_ends_decide_about_the_line_and_the_router_only_locates_its_failure() {
             has_response,
             has_web_success: has("website"),
             has_echo: has("echo"),
+            has_datagram: has("ping-target"),
             is_only_web_lost: has("only-web"),
             context: Context {
                 lan: LanFacts {
@@ -151,6 +154,7 @@ struct Scenario {
     contact: Option<(IpAddr, Contact)>,
     overruled: Range<u64>,
     reach: AddressFilter,
+    position: HostPosition,
     saved: Option<Route>,
 }
 
@@ -180,6 +184,7 @@ fn observation(target: usize, ip: IpAddr, is_answered: bool, started: Mono) -> O
         ip: Some(ip),
         port: 22,
         host: host_no(&ip),
+        is_datagram: false,
         is_dual_stack: false,
         has_fallen_back: false,
         response: if is_answered { Response::Answered } else { Response::Unanswered },
@@ -217,6 +222,7 @@ impl Scenario {
             contact: None,
             overruled: NEVER,
             reach: AddressFilter::default(),
+            position: HostPosition::default(),
             saved: None,
         }
     }
@@ -230,7 +236,8 @@ impl Scenario {
     fn is_reachable(&self, ip: IpAddr, second: u64) -> bool {
         let is_private = AddressScope::classify(ip, |_| false) == AddressScope::Private;
         let is_cut = self.line_down.contains(&second) || self.upstream_down.contains(&second);
-        !self.lan_down.contains(&second) && (is_private || !is_cut)
+        let is_guest = self.position.guests.iter().any(|guests| guests.contains(ip));
+        is_guest || (!self.lan_down.contains(&second) && (is_private || !is_cut))
     }
 
     fn reply(&self, ping: &HopPing, second: u64) -> HopReply {
@@ -245,6 +252,7 @@ impl Scenario {
     fn run(&self) -> Outcome {
         let count = self.targets.len();
         let mut monitor = PathMonitor::new(self.reach.clone(), |_| false, self.saved);
+        monitor.set_position(&[], self.position.clone());
         monitor.set_shortest_interval(Duration::from_secs(self.interval_s));
         for index in 0..count {
             monitor.reset_target(index, true);
@@ -568,6 +576,63 @@ fn a_remote_agent_that_falls_silent_counts_as_a_lost_address() {
 }
 
 #[test]
+fn remote_agents_test_the_line_only_if_no_public_target_does() {
+    let agent = ip("198.19.0.1");
+    let contact = Some((agent, Contact::AgentMessage));
+    let outcome = Scenario { contact, line_down: 100..200, ..Scenario::new(&[NAS]) }.run();
+    outcome.assert_faults(None, Some((Provider, 100..200)));
+    let outcome = Scenario { contact, upstream_down: 100..200, ..Scenario::new(&[NAS]) }.run();
+    outcome.assert_faults(None, None);
+    assert!(outcome.reports.iter().all(|(_, findings)| findings.doubt.is_none()));
+
+    let outcome = Scenario { contact, ..Scenario::new(&[NAS, WEB]) }.run();
+    assert!(outcome.pings.iter().all(|ping| ping.destination != agent));
+}
+
+#[test]
+fn the_router_is_followed_through_a_failure_even_while_devices_answer() {
+    use crate::model::RouterState::{Down, Up};
+    type Routers = fn(&HopPing) -> HopReply;
+    fn dead_during(seconds: Range<u64>, ping: &HopPing) -> HopReply {
+        if seconds.contains(&(ping.sent.0 / S)) { HopReply::Lost } else { home_routers(ping) }
+    }
+    let cases: [(Routers, &[_]); 3] = [
+        (home_routers, &[(Up, 100)]),
+        (|ping| dead_during(100..150, ping), &[(Down, 100), (Up, 150)]),
+        (|ping| dead_during(150..300, ping), &[(Up, 100), (Down, 150)]),
+    ];
+    for (routers, expected) in cases {
+        let outcome = Scenario { routers, line_down: 100..300, ..Scenario::new(&[NAS, WEB]) }.run();
+        let mut found: Vec<_> = outcome.reports.iter().filter_map(|(_, it)| it.router).collect();
+        found.dedup();
+        let found: Vec<_> = found.iter().map(|it| (it.state, it.since.0 / S / 25 * 25)).collect();
+        assert_eq!(found[..expected.len()], *expected);
+        assert!(found.len() <= expected.len() + 1, "{found:?}");
+    }
+}
+
+#[test]
+fn a_container_on_this_host_says_nothing_about_the_lan_and_is_never_excused() {
+    let container = "172.17.0.2";
+    let guests = vec!["172.17.0.0/16".parse().unwrap()];
+    let position = HostPosition { guests, ..HostPosition::default() };
+    let site = Scenario { position, lan_down: 100..200, ..Scenario::new(&[NAS, WEB]) };
+    let outcome = site.with_dead(&[container], 150..190).run();
+    assert_eq!(outcome.blame(), "oox");
+    outcome.assert_faults(Some((Gateway, 100..200)), None);
+}
+
+#[test]
+fn behind_a_vpn_the_routers_are_those_on_the_way_to_its_server() {
+    let server = ip("198.19.0.50");
+    let position = HostPosition { vpn_server: Some(server), ..HostPosition::default() };
+    let outcome = Scenario { position, line_down: 100..200, ..Scenario::new(&[WEB]) }.run();
+    outcome.assert_faults(None, Some((Provider, 100..200)));
+    let mut limited = outcome.pings.iter().filter(|ping| ping.ttl < 64);
+    assert!(limited.all(|ping| ping.destination == server));
+}
+
+#[test]
 fn a_public_manager_is_enough_to_measure_the_line() {
     let contact = Some((ip("198.19.0.1"), Contact::ManagerMessage));
     let outcome = Scenario { contact, line_down: 100..200, ..Scenario::new(&[NAS]) }.run();
@@ -689,6 +754,7 @@ fn pings_only_go_towards_allowed_public_addresses_of_targets_and_managers() {
         Scenario {
             saved,
             contact: Some((ip(WEB), Contact::AgentMessage)),
+            reach: reach.clone(),
             ..Scenario::new(&[NAS])
         },
         Scenario { reach: reach.clone(), ..Scenario::new(&[NAS]) }.with_dead(&[WEB], ALWAYS),

@@ -1,4 +1,4 @@
-//! Tests the census of an agent's peers, and the choice of witnesses.
+//! Tests the census of an agent's peers, and the choice of cross-checks.
 
 use super::super::peers::Peers;
 use super::*;
@@ -119,14 +119,14 @@ fn unresponsive_hosts_count_for_their_own_scope_and_nearer_ones() {
 }
 
 #[test]
-fn witnesses_are_spread_over_networks_and_avoid_those_that_have_failed() {
+fn cross_checks_are_spread_over_networks_and_avoid_those_that_have_failed() {
     for (targets, start, expected) in [
         ("+10.1.0.1 +10.2.0.1 +10.3.0.1 +10.4.0.1", 2, &[2, 3, 0][..]),
         ("+10.1.0.1 +10.1.0.2 +10.2.0.1 +10.1.0.3", 0, &[0, 2, 1]),
         ("x10.1.0.1 +10.1.0.1 +10.1.0.2 +10.2.0.1", 0, &[3, 2]),
         ("e10.1.0.1 ?10.2.0.1 +127.0.0.1 .", 0, &[0]),
     ] {
-        let witnesses = peers(targets).cross_checks(AddressScope::Private, start, at(50));
-        assert_eq!(witnesses, expected, "{targets}");
+        let cross_checks = peers(targets).cross_checks(AddressScope::Private, start, at(50));
+        assert_eq!(cross_checks, expected, "{targets}");
     }
 }

@@ -213,7 +213,7 @@ fn only_addresses_beyond_the_attached_networks_are_outside_the_lan() {
     assert_eq!(is_outside(&monitor, "10.8.0.1"), (false, false), "the LANs are not known yet");
 
     let lans = ["192.168.1.0/24", "2001:db8:1::/64"].map(|lan| lan.parse().unwrap()).into();
-    monitor.set_position(&[], HostPosition { lans, is_router: false });
+    monitor.set_position(&[], HostPosition { lans, ..HostPosition::default() });
     let public = Some(ip("192.0.2.7"));
     let settings = LineSettings { threshold: Default::default(), public, settles_doubts: true };
     monitor.configure_line(settings, at(0));

@@ -222,7 +222,7 @@ impl Site {
                 })
             });
         let doubt = doubt.filter(|_| lan.or(line).is_none());
-        PathState { lan, line, guessing, overruled: false, doubt }
+        PathState { router: None, lan, line, guessing, overruled: false, doubt }
     }
 
     fn measure_line(&mut self, script: &Script, second: u64) {

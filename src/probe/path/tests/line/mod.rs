@@ -37,6 +37,8 @@ enum Block {
     FullTable,
     /// A firewall lets only the manager's port through.
     OnlyManager,
+    /// A firewall drops every connection, and lets pings pass.
+    Tcp,
     /// Nothing passes beyond the provider's first router.
     Core,
     /// IPv4 fails on the line.
@@ -140,7 +142,7 @@ struct Log {
     dead_families: Vec<Family>,
     addresses: Vec<(u64, LineAddresses)>,
     /// The numbers of probes that were requested ahead of schedule.
-    witnesses: usize,
+    cross_checks: usize,
     rechecks: usize,
     /// The times at which the monitor began and ceased to suspect its own network, alternately.
     suspicions: Vec<Mono>,
@@ -242,7 +244,7 @@ impl Run<'_> {
         let route = self.log.outcome.route;
         let mut monitor = PathMonitor::new(AddressFilter::default(), |_| false, route);
         let lans = ["192.168.1.0/24", "2001:db8:1:1::/64"].map(|lan| lan.parse().unwrap()).into();
-        let position = HostPosition { lans, is_router: line.is_router };
+        let position = HostPosition { lans, is_router: line.is_router, ..HostPosition::default() };
         monitor.set_position(&[ip("192.168.1.5")], position);
         monitor.set_shortest_interval(Duration::from_secs(line.interval_s));
         if let Some((saved_at, text)) = self.log.checkpoints.last() {
@@ -365,7 +367,7 @@ impl Run<'_> {
 
     fn carry_out(&mut self, action: Action<(Observation, Mono)>, now: Mono) {
         let log = &mut self.log;
-        log.witnesses += usize::from(matches!(action, Action::CrossCheck(_)));
+        log.cross_checks += usize::from(matches!(action, Action::CrossCheck(_)));
         log.rechecks += usize::from(matches!(action, Action::Recheck(_)));
         match action {
             Action::Record { result: (result, finished), is_excused } => {
@@ -427,7 +429,8 @@ impl Run<'_> {
         let arrives = if is_in_lan(host) {
             self.gets_past(Hop::Lan, now)
         } else {
-            self.passes(now) && !self.is_blocked(host.ip, now)
+            let is_spared = self.line.block.0 == Block::Tcp && host.port == 0;
+            self.passes(now) && (is_spared || !self.is_blocked(host.ip, now))
         };
         arrives && self.rng.below(100) >= host.loss && !host.down.contains(&(now.0 / S))
     }
@@ -465,6 +468,7 @@ impl Run<'_> {
         let is_broken = is_answered && host.broken.contains(&(now.0 / S));
         let result = Observation {
             port: host.port,
+            is_datagram: host.port == 0,
             is_dual_stack: host.fallback.is_some(),
             has_fallen_back,
             is_rejected: interception.unwrap_or(is_broken),
@@ -512,6 +516,7 @@ impl Run<'_> {
             let mut hosts = self.line.hosts.iter();
             let host = hosts.find(|host| host.ip == ping.destination).cloned();
             let host = host.unwrap_or(Host { ip: ping.destination, ..self::host(MANAGER, 0) });
+            let host = Host { port: 0, ..host };
             let replies = host.answers_echo && self.reaches(&host, now);
             return if replies { HopReply::Echo(delay + ms(5)) } else { HopReply::Lost };
         }

@@ -78,6 +78,44 @@ fn lost_far_ends_are_left_to_the_manager_while_the_router_answers() {
 }
 
 #[test]
+fn a_ping_target_leaves_lost_connections_to_a_witness_but_clears_lost_pings() {
+    let with_beacon = |mut line: Line| {
+        line.hosts.push(host("198.18.0.10", 0));
+        line
+    };
+    for seed in seeds(3) {
+        let log =
+            with_beacon(Line { block: (Block::Tcp, FAULT), ..branch(&[SHOP, WEB]) }).run(seed);
+        assert_eq!((log.doubt(), log.outcome.blame().as_str()), (doubt(3, true, None), "+xx+"));
+
+        let dead = |address| Host { down: FAULT, ..host(address, 0) };
+        let log = with_beacon(Line::new(&[dead(SHOP), dead(WEB)])).run(seed);
+        assert_eq!((log.doubts(), log.outcome.blame().as_str()), (vec![], "xx+"));
+
+        let log = with_beacon(Line { manager_stopped: FAULT, ..branch(&[SHOP]) }).run(seed);
+        assert_eq!(log.doubts(), []);
+    }
+}
+
+#[test]
+fn a_slow_line_is_recorded_at_once_and_a_slow_server_is_not() {
+    for websites in [&[SHOP][..], &THREE_NETWORKS] {
+        let log = Line { slow: FAULT, ..branch(websites) }.run(1);
+        let slow = log.qualities.iter().filter(|(_, quality)| quality.figures.slow_us.is_some());
+        let seconds: Vec<u64> = slow.map(|(second, _)| *second).collect();
+        assert!(matches!(seconds[..], [100..=125, .., 200..=265]), "{seconds:?}");
+    }
+    let quirk = |ping: &HopPing, reply| match reply {
+        HopReply::Echo(_) if ping.destination == ip(MANAGER) => HopReply::Echo(ms(1500)),
+        _ => reply,
+    };
+    let mut line = Line { quirk, interval_s: 60, ..branch(&[SHOP, WEB]) };
+    line.length_s = 900;
+    let log = line.run(1);
+    assert!(log.qualities.iter().all(|(second, it)| *second < 20 || it.figures.slow_us.is_none()));
+}
+
+#[test]
 fn a_router_that_answers_only_sometimes_does_not_hide_a_failure_behind_it() {
     for router_limit_s in [15, 25] {
         for seed in seeds(8) {

@@ -30,6 +30,9 @@ fn describe_findings(findings: &Findings) -> String {
         let since = seconds(since);
         parts.push(format!("doubt since {since}: {family:?}, {networks} lost{manager}{evidence}"));
     }
+    parts.extend(
+        findings.router.map(|it| format!("router {} since {}", it.state, seconds(it.since))),
+    );
     if parts.is_empty() {
         parts.push("works".to_string());
     }
@@ -73,8 +76,9 @@ fn transcript(log: &Log) -> String {
     let Outcome { counted, excused, .. } = &log.outcome;
     let hold_s = log.longest_hold.as_secs_f64();
     text += &format!("failures: counted {counted:?}, excused {excused:?}, held {hold_s:.1}s\n");
-    let Log { witnesses, rechecks, summary: PathSummary { queries, .. }, .. } = log;
-    text += &format!("extra: {witnesses} witnesses, {rechecks} rechecks, {queries} queries\n");
+    let Log { cross_checks, rechecks, summary: PathSummary { queries, .. }, .. } = log;
+    text +=
+        &format!("extra: {cross_checks} cross-checks, {rechecks} rechecks, {queries} queries\n");
     let mut pings: BTreeMap<String, usize> = BTreeMap::new();
     for ping in &log.outcome.pings {
         let family = if ping.destination.is_ipv6() { "/6" } else { "" };
