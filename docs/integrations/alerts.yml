@@ -2,17 +2,20 @@
 # are muted. It can also send alerts itself (docs/guide.md). Use only one of the two, or you get each alert twice.
 #
 # As with the manager's own alerts, an outage must last 30 seconds, and a flapping target causes a single alert that
-# resolves once the target has been up for 5 minutes. The [5m] range also keeps alerts firing across manager restarts.
+# resolves once the target has been up for 5 minutes. Alerts keep firing while the manager does not answer.
 # Nothing starts firing while it is muted. Muting doesn't end an alert that is already firing, which would read as a
 # recovery, but pausing its target does. An alert about a target keeps its labels if that is renamed or changes its group.
 groups:
   - name: tcpmon
     rules:
-      # The former names of targets, which are remembered while the manager restarts.
-      - record: tcpmon:renamed
+      # The firing alerts of a manager that is gone or has only just returned, and the pending ones during a restart.
+      - record: tcpmon:held
         expr: |
-          tcpmon_target_renamed
-          or topk by (instance, was) (1, last_over_time(tcpmon_target_renamed[5m]) unless on (instance) tcpmon_target_state)
+          max without (alertstate, severity) (
+            ALERTS{alertname=~"Tcpmon.+", alertstate="firing"} and on (instance) min_over_time(up[1m]) == 0
+            or ALERTS{alertname=~"Tcpmon.+"} and on (instance) last_over_time(tcpmon_target_state{state="up"}[5m])
+              unless on (instance) (tcpmon_target_state or tcpmon_fleet_file_rejected)
+          )
       # What keeps each alert about a target firing. An outage lasts while the target is unknown or unreachable. A target
       # that is cut off is left to the alerts about its agents. The manager decides when a certificate is due, by cert_days.
       - record: tcpmon:problem
@@ -20,28 +23,29 @@ groups:
           (
             label_replace(
               max without (state) (max_over_time(tcpmon_target_state{state=~"down|unreachable|stale|unknown"}[5m])) == 1
-              or last_over_time(tcpmon_target_flapping[5m]) == 1,
+                and on (instance, target) tcpmon_target_state
+              or tcpmon_target_flapping == 1,
               "alertname", "TcpmonTargetDown", "", "")
             or label_replace(
-              last_over_time(tcpmon_target_state{state="slow"}[5m]) == 1,
+              tcpmon_target_state{state="slow"} == 1,
               "alertname", "TcpmonTargetSlow", "", "")
             or label_replace(
-              max without (state) (last_over_time(tcpmon_target_state{state=~"stale|unknown"}[5m])) == 1
-              unless on (instance, target) last_over_time(tcpmon_heartbeat_waiting[5m]) == 1
-              unless on (instance, target) last_over_time(tcpmon_target_cut_off[5m]) == 1,
+              max without (state) (tcpmon_target_state{state=~"stale|unknown"}) == 1
+              unless on (instance, target) tcpmon_heartbeat_waiting == 1
+              unless on (instance, target) tcpmon_target_cut_off == 1,
               "alertname", "TcpmonTargetUnmeasured", "", "")
             or label_replace(
-              last_over_time(tcpmon_target_cert_due[5m]) == 1,
+              tcpmon_target_cert_due == 1,
               "alertname", "TcpmonCertificateDue", "", "")
           )
-          unless on (instance, target) last_over_time(tcpmon_target_paused[5m]) == 1
-          unless on (instance, target) label_replace(tcpmon:renamed, "target", "$1", "was", "(.+)")
+          unless on (instance, target) tcpmon_target_paused == 1
+          unless on (instance, target) label_replace(tcpmon_target_renamed, "target", "$1", "was", "(.+)")
       # The firing alerts whose problem lasts, with the target's current name in `target` and its name at the time in `was`.
       - record: tcpmon:lasting
         expr: |
           (
             label_replace(ALERTS{alertstate="firing", alertname=~"Tcpmon.+"}, "was", "$1", "target", "(.+)")
-              * on (instance, was) group_left (target) tcpmon:renamed
+              * on (instance, was) group_left (target) tcpmon_target_renamed
             or label_replace(ALERTS{alertstate="firing", alertname=~"Tcpmon.+"}, "was", "$1", "target", "(.+)")
           )
           and on (instance, target, alertname) tcpmon:problem
@@ -52,16 +56,18 @@ groups:
           or (
             tcpmon:problem
             unless on (instance, target, alertname) tcpmon:lasting
-            unless on (instance, target) last_over_time(tcpmon_target_muted[5m]) == 1
+            unless on (instance, target) tcpmon_target_muted == 1
           )
+          or tcpmon:held
       - alert: TcpmonTargetDown
         expr: |
           tcpmon:alerting{alertname="TcpmonTargetDown"}
           and on (instance, target) (
             ALERTS{alertname="TcpmonTargetDown", alertstate="firing"}
-            or last_over_time(tcpmon_target_state{state="down"}[5m]) == 1
+            or tcpmon_target_state{state="down"} == 1
+              and on (instance, target) tcpmon_target_state{state="down"} offset 30s == 1
               unless on (instance, target) min_over_time(tcpmon_target_state{state="down"}[30s]) == 0
-            or last_over_time(tcpmon_target_flapping[5m]) == 1
+            or tcpmon_target_flapping == 1
           )
         labels:
           severity: critical
@@ -84,6 +90,7 @@ groups:
           summary: "the state of {{ $labels.target }} is unknown"
       - alert: TcpmonCertificateDue
         expr: tcpmon:alerting{alertname="TcpmonCertificateDue"}
+        for: 30s
         labels:
           severity: warning
         annotations:
@@ -91,35 +98,38 @@ groups:
       # The manager holds an alert back during the agent's outage_after, or while its own line is down.
       - alert: TcpmonAgentAway
         expr: |
-          last_over_time(tcpmon_agent_connected[5m]) == 0
+          tcpmon_agent_connected == 0
           unless on (instance, agent) (
-            (last_over_time(tcpmon_agent_muted[5m]) == 1 or last_over_time(tcpmon_agent_alert_held[5m]) == 1)
+            (tcpmon_agent_muted == 1 or tcpmon_agent_alert_held == 1)
             unless on (instance, agent) ALERTS{alertname="TcpmonAgentAway", alertstate="firing"}
           )
+          or max without (alertname) (tcpmon:held{alertname="TcpmonAgentAway"})
         for: 2m
         labels:
-          severity: warning
+          severity: critical
         annotations:
           summary: "no contact with agent {{ $labels.agent }}"
       - alert: TcpmonAgentUplinkDown
         expr: |
-          last_over_time(tcpmon_agent_uplink_down[5m]) == 1
+          tcpmon_agent_uplink_down == 1
           unless on (instance, agent) (
-            (last_over_time(tcpmon_agent_muted[5m]) == 1 or last_over_time(tcpmon_agent_alert_held[5m]) == 1)
+            (tcpmon_agent_muted == 1 or tcpmon_agent_alert_held == 1)
             unless on (instance, agent) ALERTS{alertname="TcpmonAgentUplinkDown", alertstate="firing"}
           )
+          or max without (alertname) (tcpmon:held{alertname="TcpmonAgentUplinkDown"})
         for: 30s
         labels:
-          severity: warning
+          severity: critical
         annotations:
           summary: "agent {{ $labels.agent }} has lost its uplink"
       - alert: TcpmonLineDegraded
         expr: |
-          max without (state) (last_over_time(tcpmon_line_state{state="degraded"}[5m])) == 1
+          max without (state) (tcpmon_line_state{state="degraded"}) == 1
           unless on (instance, agent) (
-            last_over_time(tcpmon_agent_muted[5m]) == 1
+            tcpmon_agent_muted == 1
             unless on (instance, agent) ALERTS{alertname="TcpmonLineDegraded", alertstate="firing"}
           )
+          or max without (alertname) (tcpmon:held{alertname="TcpmonLineDegraded"})
         for: 30s
         labels:
           severity: warning
@@ -127,11 +137,12 @@ groups:
           summary: "the line of {{ $labels.agent }} is degraded"
       - alert: TcpmonLineOnBackup
         expr: |
-          last_over_time(tcpmon_line_backup[5m]) == 1
+          tcpmon_line_backup == 1
           unless on (instance, agent) (
-            last_over_time(tcpmon_agent_muted[5m]) == 1
+            tcpmon_agent_muted == 1
             unless on (instance, agent) ALERTS{alertname="TcpmonLineOnBackup", alertstate="firing"}
           )
+          or max without (alertname) (tcpmon:held{alertname="TcpmonLineOnBackup"})
         for: 30s
         labels:
           severity: warning
@@ -139,11 +150,12 @@ groups:
           summary: "{{ $labels.agent }} is on its backup line"
       - alert: TcpmonAgentCannotStore
         expr: |
-          last_over_time(tcpmon_agent_spool_trouble[5m]) == 1
+          tcpmon_agent_spool_trouble == 1
           unless on (instance, agent) (
-            last_over_time(tcpmon_agent_muted[5m]) == 1
+            tcpmon_agent_muted == 1
             unless on (instance, agent) ALERTS{alertname="TcpmonAgentCannotStore", alertstate="firing"}
           )
+          or max without (alertname) (tcpmon:held{alertname="TcpmonAgentCannotStore"})
         labels:
           severity: critical
         annotations:
@@ -151,14 +163,15 @@ groups:
       - alert: TcpmonAgentConfigNotTaken
         expr: |
           (
-            last_over_time(tcpmon_agent_config_rejected[5m]) == 1
-            or last_over_time(tcpmon_agent_config_pending[5m]) == 1
-              and on (instance, agent) last_over_time(tcpmon_agent_connected[5m]) == 1
+            tcpmon_agent_config_rejected == 1
+            or tcpmon_agent_config_pending == 1
+              and on (instance, agent) tcpmon_agent_connected == 1
           )
           unless on (instance, agent) (
-            last_over_time(tcpmon_agent_muted[5m]) == 1
+            tcpmon_agent_muted == 1
             unless on (instance, agent) ALERTS{alertname="TcpmonAgentConfigNotTaken", alertstate="firing"}
           )
+          or max without (alertname) (tcpmon:held{alertname="TcpmonAgentConfigNotTaken"})
         for: 5m
         labels:
           severity: warning
@@ -168,30 +181,37 @@ groups:
         expr: |
           rate(tcpmon_agent_skipped_probes_total[10m]) > 0.1
           unless on (instance, agent) (
-            last_over_time(tcpmon_agent_muted[5m]) == 1
+            tcpmon_agent_muted == 1
             unless on (instance, agent) ALERTS{alertname="TcpmonProbesSkipped", alertstate="firing"}
           )
+          or max without (alertname) (tcpmon:held{alertname="TcpmonProbesSkipped"})
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "agent {{ $labels.agent }} skips {{ $value }} probes a second"
+          summary: "agent {{ $labels.agent }} skips probes"
       - alert: TcpmonFleetFileRejected
-        expr: last_over_time(tcpmon_fleet_file_rejected[5m]) == 1
+        expr: |
+          tcpmon_fleet_file_rejected == 1
+          or max without (alertname) (tcpmon:held{alertname="TcpmonFleetFileRejected"})
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: "the manager at {{ $labels.instance }} rejects its fleet file: see tcpmon-manager status"
       - alert: TcpmonReceiverFailing
-        expr: last_over_time(tcpmon_alert_failing[5m]) == 1
+        expr: |
+          tcpmon_alert_failing == 1
+          or max without (alertname) (tcpmon:held{alertname="TcpmonReceiverFailing"})
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: "alert {{ $labels.receiver }} reaches nobody"
       - alert: TcpmonExportFailing
-        expr: last_over_time(tcpmon_export_failing[5m]) == 1
+        expr: |
+          tcpmon_export_failing == 1
+          or max without (alertname) (tcpmon:held{alertname="TcpmonExportFailing"})
         for: 10m
         labels:
           severity: warning
@@ -219,7 +239,9 @@ groups:
         annotations:
           summary: "the agent at {{ $labels.instance }} does not answer"
       - alert: TcpmonHistoryHasHoles
-        expr: last_over_time(tcpmon_history_missing_records_total[5m]) > 0
+        expr: |
+          tcpmon_history_missing_records_total > 0
+          or max without (alertname) (tcpmon:held{alertname="TcpmonHistoryHasHoles"})
         labels:
           severity: warning
         annotations:

@@ -121,7 +121,7 @@ EPISODES = [
 ]
 
 
-def scenario(changes, expected):
+def scenario(changes, expected, at="20m"):
     assert set(changes) <= set(SERIES), changes
     values = {**HEALTHY, **({"up": OFF} if set(changes) & set(STATES) else {}), **changes}
     firing = [{"labels": f'{{alertname="Tcpmon{name}"}}', "value": 1} for name in expected.split()]
@@ -129,8 +129,26 @@ def scenario(changes, expected):
         "name": str(changes),
         "interval": "15s",
         "input_series": [{"series": series, "values": values.get(name, OFF)} for name, series in SERIES.items()],
-        "promql_expr_test": [{"expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "20m", "exp_samples": firing}],
+        "promql_expr_test": [{"expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": at, "exp_samples": firing}],
     }
+
+
+def manager_gone(changes, expected):
+    """After a scenario, the manager doesn't answer for 20 minutes. No alert may end, or begin again."""
+    test = scenario(changes, expected + " ManagerGone", "39m")
+    test["name"] += ", and then the manager is gone"
+    for series in test["input_series"]:
+        series["values"] += {SERIES["manager"]: " 0x79", SERIES["prober"]: " 1x79"}.get(series["series"], " stale")
+    gaps = 'count_over_time(ALERTS{alertstate="firing",alertname!="TcpmonManagerGone"}[1185s]) < 79'
+    test["promql_expr_test"].append({"expr": gaps, "eval_time": "39m", "exp_samples": []})
+    return test
+
+
+def mistyped(problem, afterwards):
+    """A new target or agent has a problem in one scrape, and is then removed or corrected. Nothing may fire."""
+    series = [{"series": SERIES[problem], "values": f"_x20 {int(problem != 'connected')} {afterwards}"}]
+    check = {"expr": 'count_over_time(ALERTS{alertstate="firing"}[20m])', "eval_time": "20m", "exp_samples": []}
+    return {"name": f"{problem} once, then {afterwards}", "interval": "15s", "input_series": series, "promql_expr_test": [check]}
 
 
 def episodes(interval, scrapes, expected):
@@ -196,6 +214,11 @@ if untested := shipped - {name for _, expected in SCENARIOS for name in expected
     sys.exit(f"rules: no scenario for {', '.join(sorted(untested))}")
 
 tests = [scenario(*row) for row in SCENARIOS] + [episodes(*row) for row in EPISODES] + [regrouped()] + [renamed(*row) for row in RENAMES]
+# One scenario for each rule about a lasting problem that the manager reports.
+lasting = {name: changes for changes, name in reversed(SCENARIOS) if name not in ("", "ManagerGone", "AgentGone", "ResultsLost")}
+tests += [manager_gone(changes, name) for name, changes in lasting.items()]
+tests += [mistyped(problem, "stale") for problem in ["down", "slow", "unknown", "cert_due", "connected"]]
+tests += [mistyped(problem, "0x59") for problem in ["down", "cert_due"]]
 failed = 0
 with tempfile.TemporaryDirectory() as directory:
     # One file for each test, because promtool does not say which test of a file has failed.
