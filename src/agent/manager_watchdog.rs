@@ -300,7 +300,7 @@ mod tests {
             ),
             (
                 Condition::Fine,
-                r#"{"id":"0000000000000007","at":1764038105000,"alert":"attic","manager":"hq","subject":"hq connected","text":"manager hq is back after 5m5s, says attic","count":1,"events":[{"kind":"alive","manager":"hq","state":"connected","was":"away","since":1764038105000,"lasted_ms":305000,"text":"manager hq is back after 5m5s, says attic","agents":[]}]}"#,
+                r#"{"id":"0000000000000007","at":1764038105000,"alert":"attic","manager":"hq","subject":"hq connected after a loss of contact","text":"manager hq is back after 5m5s, says attic","count":1,"events":[{"kind":"alive","manager":"hq","state":"connected","was":"away","since":1764038105000,"lasted_ms":305000,"text":"manager hq is back after 5m5s, says attic","agents":[]}]}"#,
             ),
         ] {
             let message = message(7, &hq, (is, since), &attic, now);

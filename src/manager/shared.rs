@@ -288,24 +288,30 @@ impl Shared {
         let _one_at_a_time = self.muting.lock().expect("muting");
         let mut silences = Silences::clone(&self.silences());
         let fleet = self.fleet();
-        let confirmation = silences.apply(request, &fleet, self.now(), zone)?;
+        let now = self.now();
+        let confirmation = silences.apply(request, &fleet, now, zone)?;
+        let board = self.board();
+        let covered = silences.update_members(&fleet, now, |subject| board.is_failing(subject));
         if let SilenceRequest::Silence { targets, from: None, until_up: true, .. } = request {
-            let board = self.board();
-            let up =
-                targets.iter().find(|pattern| all_up(pattern, &fleet, |name| board.is_up(name)));
+            let recovered = silences.recovered(&fleet, now, |name| board.is_up(name));
+            let up = targets.iter().find(|pattern| {
+                recovered.contains(pattern) && all_up(pattern, &fleet, |name| board.is_up(name))
+            });
             if let Some(up) = up {
                 return Err(Error::new(format!("{up} is up: use --for without --until-up")));
             }
         }
-        self.replace_silences(silences, format!("{confirmation}{log_suffix}"))?;
+        drop(board);
+        let notices = [vec![format!("{confirmation}{log_suffix}")], covered].concat();
+        self.replace_silences(silences, notices)?;
         Ok(confirmation)
     }
 
-    /// Saves and activates `silences`, and logs `notice`. The caller must hold the `muting` lock.
-    fn replace_silences(&self, silences: Silences, notice: String) -> Result<()> {
+    /// Saves and activates `silences`, and logs `notices`. The caller must hold the `muting` lock.
+    fn replace_silences(&self, silences: Silences, notices: Vec<String>) -> Result<()> {
         silences.save(self.data())?;
         *self.silences.lock().expect("silences") = Arc::new(silences);
-        self.notice(notice);
+        notices.into_iter().for_each(|notice| self.notice(notice));
         Ok(())
     }
 
@@ -320,19 +326,26 @@ impl Shared {
         *self.silences.lock().expect("silences") = Arc::new(silences);
     }
 
-    /// Lifts the `--until-up` silences whose targets have recovered.
+    /// Lifts the `--until-up` silences from the targets and sites that have recovered.
     pub fn end_silences(&self) {
+        let _one_at_a_time = self.muting.lock().expect("muting");
         let fleet = self.fleet();
         let now = self.now();
-        let recovered = {
-            let board = self.board();
-            self.silences().recovered(&fleet, now, |name| board.is_up(name))
-        };
-        for pattern in recovered {
-            let _one_at_a_time = self.muting.lock().expect("muting");
-            let mut silences = Silences::clone(&self.silences());
-            let confirmation = silences.lift_until_up(&pattern, now);
-            self.report_if_failed(self.replace_silences(silences, confirmation + ": up again"));
+        let current = self.silences();
+        if !current.awaits_recovery(now) {
+            return;
+        }
+        let mut silences = Silences::clone(&current);
+        let board = self.board();
+        let mut notices = silences.update_members(&fleet, now, |subject| board.is_failing(subject));
+        for pattern in silences.recovered(&fleet, now, |name| board.is_up(name)) {
+            notices.push(silences.lift_until_up(&pattern, now) + ": up again");
+        }
+        drop(board);
+        if !notices.is_empty() {
+            if let Err(error) = self.replace_silences(silences, notices) {
+                self.report_failure(error.to_string());
+            }
         }
     }
 

@@ -4,7 +4,11 @@
 //! A target is muted either by a maintenance window in the fleet file or by a silence, which a user
 //! creates with a command. Silences are stored in `silences.json` in the data directory. Apart from
 //! loading and saving that file, this module does no I/O and takes the time as an argument.
+//!
+//! An `--until-up` silence of a group or a wildcard mutes only its *members*: the targets and sites
+//! that were failing when it began, each until it recovers.
 
+use std::ops::Deref;
 use std::path::Path;
 use std::slice::from_ref;
 use std::time::Duration;
@@ -15,8 +19,12 @@ use crate::base::keyword::words;
 use crate::base::text;
 use crate::base::time_zone::Zone;
 use crate::base::units::parse_human_duration;
+use crate::model::alert::Subject;
 use crate::model::config::{Catalogue, FORGOTTEN, Fleet, Selection};
-use crate::model::maintenance::{GROUP, Pattern, Span, TargetAndGroup, any_matches, selects_group};
+use crate::model::maintenance::{
+    GROUP, Maintenance, Pattern, Span, TargetAndGroup, any_matches, selects_group,
+};
+use crate::model::stats::Spans;
 use crate::model::{Name, TargetAddress, Wall};
 use crate::sys::files::StateFile;
 
@@ -62,6 +70,25 @@ pub struct MutePeriod {
     pub note: String,
 }
 
+/// A stored silence.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Silence {
+    period: MutePeriod,
+    /// Whether the silence is limited to its members once it has begun.
+    has_members: bool,
+    /// The members, or `None` if the silence mutes all that its pattern matches.
+    members: Option<Vec<Member>>,
+}
+
+/// A target or a site that was failing when a silence began.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Member {
+    /// The name of the target, or of the site's agent.
+    name: Pattern,
+    is_site: bool,
+    recovered_at: Option<Wall>,
+}
+
 /// A request to create or lift silences.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SilenceRequest {
@@ -77,6 +104,8 @@ pub struct Muted<'a> {
     now: Wall,
     /// The silences and maintenance windows that are active at `now`.
     pub active: Vec<(Cause, &'a [Pattern])>,
+    /// The agents whose sites are members of a silence at `now`.
+    pub(crate) sites: Vec<Pattern>,
     /// The silences and the fleet, which are needed to determine what is muted at times other than
     /// `now`. If this is `None`, `active` is assumed to apply at all times.
     others: Option<(&'a Silences, &'a Fleet)>,
@@ -108,11 +137,35 @@ impl Muted<'_> {
 
     /// Returns the maintenance periods within `window` that are excluded from the target's uptime.
     pub(crate) fn excluded(&self, target: TargetAndGroup<'_>, window: Span) -> Vec<Span> {
+        self.maintenance(target, window, |maintenance| maintenance.exclude)
+    }
+
+    /// Returns the target's maintenance periods within `window`, and its silences with a fixed end.
+    pub(crate) fn planned_work(&self, target: TargetAndGroup<'_>, window: Span) -> Spans {
+        let mut spans = self.maintenance(target, window, |_| true);
+        for silence in self.others.iter().flat_map(|(silences, _)| &silences.silences) {
+            if silence.until_up.is_none() && any_matches(&silence.targets, target) {
+                spans.extend(window.overlap(Span { from: silence.from, until: silence.until }));
+            }
+        }
+        Spans::new(spans)
+    }
+
+    fn maintenance(
+        &self,
+        target: TargetAndGroup<'_>,
+        window: Span,
+        is_wanted: fn(&Maintenance) -> bool,
+    ) -> Vec<Span> {
         let fleet = self.others.map(|(_, fleet)| fleet).filter(|fleet| fleet.has_had_maintenance());
         let Some(catalogue) = fleet.map(Fleet::catalogue) else { return Vec::new() };
         let Some(target) = catalogue.listed(target.0) else { return Vec::new() };
         let periods = catalogue.maintenance_of(target, window, EXCLUDED_MAX);
-        periods.iter().filter(|period| period.window.exclude).map(|period| period.span).collect()
+        periods
+            .iter()
+            .filter(|period| is_wanted(&period.window))
+            .map(|period| period.span)
+            .collect()
     }
 
     /// Returns why `group` is currently muted, or `None` if it is not. Callers use this to mute the
@@ -121,18 +174,27 @@ impl Muted<'_> {
         let found = self.active.iter().find(|(_, patterns)| selects_group(patterns, group));
         found.map(|(cause, _)| *cause)
     }
+
+    /// Returns why the site of `agent`, which is in `groups`, is currently muted.
+    pub(crate) fn cause_of_site(&self, agent: &Name, groups: &[Name]) -> Option<Cause> {
+        let is_member = any_matches(&self.sites, (agent, None));
+        let of_group = groups.iter().find_map(|group| self.cause_of_group(group));
+        of_group.or(is_member.then_some(Cause::Silence))
+    }
 }
 
 /// All stored silences, oldest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Silences {
-    silences: Vec<MutePeriod>,
+    silences: Vec<Silence>,
     /// The time of the last fleet edit whose target renames have been applied to the silences'
     /// patterns. A target that was renamed later still appears in the patterns under its old name.
     named_at: Option<Wall>,
 }
 
 object_fields!(MutePeriod: cause, targets, from, until, until_up, note);
+object_fields!(Silence: period as inline, has_members or false, members);
+object_fields!(Member: name, is_site or false, recovered_at);
 object_fields!(Silences: silences, named_at);
 
 impl Silences {
@@ -159,9 +221,12 @@ impl Silences {
         if named_at >= catalogue.stamp() || self.silences.is_empty() {
             return false;
         }
-        for pattern in self.silences.iter_mut().flat_map(|silence| &mut silence.targets) {
-            let Ok(name) = pattern.as_str().parse() else { continue };
-            *pattern = Pattern::of_target(&catalogue.current_name(&name, named_at));
+        for Silence { period, members, .. } in &mut self.silences {
+            let targets = members.iter_mut().flatten().filter(|member| !member.is_site);
+            for pattern in period.targets.iter_mut().chain(targets.map(|member| &mut member.name)) {
+                let Ok(name) = pattern.as_str().parse() else { continue };
+                *pattern = Pattern::of_target(&catalogue.current_name(&name, named_at));
+            }
         }
         self.silences.retain(|silence| !silence.is_forgotten(catalogue));
         true
@@ -169,7 +234,9 @@ impl Silences {
 
     /// Returns a view of which targets are muted, optimized for queries about `now`.
     pub fn muted<'a>(&'a self, fleet: &'a Fleet, now: Wall) -> Muted<'a> {
-        Muted { now, active: self.active_at(fleet, now), others: Some((self, fleet)) }
+        let members = self.silences.iter().flat_map(|silence| silence.members_at(now));
+        let sites = members.filter(|member| member.is_site).map(|site| site.name.clone()).collect();
+        Muted { now, active: self.active_at(fleet, now), sites, others: Some((self, fleet)) }
     }
 
     /// Returns the maintenance windows and silences that are active at `at`.
@@ -181,9 +248,11 @@ impl Silences {
             }
         }
         for silence in &self.silences {
-            if silence.is_active(at) {
+            if silence.is_active(at) && silence.members.is_none() {
                 active.push((Cause::Silence, &silence.targets[..]));
             }
+            let targets = silence.members_at(at).filter(|member| !member.is_site);
+            active.extend(targets.map(|member| (Cause::Silence, from_ref(&member.name))));
         }
         active
     }
@@ -212,7 +281,7 @@ impl Silences {
             });
         }
         let pending = self.silences.iter().filter(|silence| !silence.is_over(now));
-        entries.extend(pending.cloned());
+        entries.extend(pending.map(|silence| silence.period.clone()));
         entries.sort_by_key(|entry| (entry.from, entry.until));
         entries
     }
@@ -260,7 +329,7 @@ impl Silences {
         for pattern in &new.targets {
             for old in &mut self.silences {
                 if old.until > new.from && old.targets[0] == *pattern {
-                    old.until = new.from;
+                    old.period.until = new.from;
                 }
             }
             if self.silences.len() == SILENCES_MAX {
@@ -271,7 +340,9 @@ impl Silences {
                 };
                 self.silences.remove(expired);
             }
-            self.silences.push(MutePeriod { targets: vec![pattern.clone()], ..new.clone() });
+            let period = MutePeriod { targets: vec![pattern.clone()], ..new.clone() };
+            let has_members = new.until_up.is_some() && pattern.as_str().parse::<Name>().is_err();
+            self.silences.push(Silence { period, has_members, members: None });
         }
 
         let mut message = format!("silence of {}", list_patterns(&new.targets));
@@ -285,8 +356,44 @@ impl Silences {
         Ok(message)
     }
 
+    /// Returns whether an `--until-up` silence is active.
+    pub(crate) fn awaits_recovery(&self, now: Wall) -> bool {
+        self.silences.iter().any(|silence| silence.until_up.is_some() && silence.is_active(now))
+    }
+
+    /// Chooses the members of the silences that have begun, and releases those that have recovered.
+    /// Returns a line for each silence that has changed and still has members.
+    ///
+    /// `is_failing` returns `None` for a target that has neither failed nor recovered.
+    pub(crate) fn update_members(
+        &mut self,
+        fleet: &Fleet,
+        now: Wall,
+        is_failing: impl Fn(&Subject) -> Option<bool>,
+    ) -> Vec<String> {
+        let mut lines = Vec::new();
+        for silence in self.silences.iter_mut().filter(|it| it.has_members && it.is_active(now)) {
+            let before = silence.members.clone();
+            let patterns = &silence.period.targets;
+            let members = silence
+                .members
+                .get_or_insert_with(|| failing_members(patterns, fleet, &is_failing));
+            for member in members.iter_mut().filter(|member| member.recovered_at.is_none()) {
+                if member.subject().is_none_or(|subject| is_failing(&subject) == Some(false)) {
+                    member.recovered_at = Some(now);
+                }
+            }
+            let names: Vec<Pattern> = silence.members_at(now).map(|it| it.name.clone()).collect();
+            if silence.members != before && !names.is_empty() {
+                let pattern = &silence.targets[0];
+                lines.push(format!("silence of {pattern} covers {}", list_patterns(&names)));
+            }
+        }
+        lines
+    }
+
     /// Returns the target patterns of the active silences that should end now, because they have
-    /// `until_up` set and all their targets are up.
+    /// `until_up` set and all their members or targets are up.
     pub fn recovered(
         &self,
         fleet: &Fleet,
@@ -296,9 +403,11 @@ impl Silences {
         self.silences
             .iter()
             .filter(|silence| silence.is_active(at) && silence.until_up == Some(true))
-            .map(|silence| &silence.targets[0])
-            .filter(|pattern| all_up(pattern, fleet, &is_up))
-            .cloned()
+            .filter(|silence| match silence.members {
+                Some(_) => silence.members_at(at).next().is_none(),
+                None => all_up(&silence.targets[0], fleet, &is_up),
+            })
+            .map(|silence| silence.targets[0].clone())
             .collect()
     }
 
@@ -308,7 +417,7 @@ impl Silences {
         for silence in &mut self.silences {
             let is_until_up = silence.until_up == Some(true);
             if is_until_up && silence.is_active(now) && silence.targets[0] == *pattern {
-                silence.until = now;
+                silence.period.until = now;
             }
         }
         format!("silence of {} is lifted", pattern.as_str())
@@ -333,8 +442,8 @@ impl Silences {
             if requested
                 .is_none_or(|all| all.iter().any(|request| selects(request, pattern, &silenced)))
             {
-                silence.until = now.max(silence.from);
                 lifted.push(pattern.clone());
+                silence.period.until = now.max(silence.from);
             }
         }
         if lifted.is_empty() {
@@ -362,6 +471,46 @@ fn no_such_silence(request: &Pattern, silenced: &[Pattern]) -> Error {
         message += &format!("; it is covered by {}", list_patterns(&wider));
     }
     Error::new(message)
+}
+
+/// Returns the failing targets that `patterns` select, and the failing sites of their groups.
+fn failing_members(
+    patterns: &[Pattern],
+    fleet: &Fleet,
+    is_failing: impl Fn(&Subject) -> Option<bool>,
+) -> Vec<Member> {
+    let groups = fleet.groups.iter().filter(|group| selects_group(patterns, &group.name));
+    let sites = groups.flat_map(|group| &group.agents).cloned().map(Subject::Agent);
+    let targets = fleet.targets_matching(patterns).map(|it| Subject::Target(it.name.clone()));
+    let mut members = Vec::new();
+    for subject in sites.chain(targets).filter(|subject| is_failing(subject) == Some(true)) {
+        let name = Pattern::of_target(subject.name());
+        members.push(Member { name, is_site: subject.is_site(), recovered_at: None });
+    }
+    members
+}
+
+impl Member {
+    fn subject(&self) -> Option<Subject> {
+        let name = self.name.as_str().parse().ok()?;
+        Some(if self.is_site { Subject::Agent(name) } else { Subject::Target(name) })
+    }
+}
+
+impl Silence {
+    /// Returns the members that are muted at `at`.
+    fn members_at(&self, at: Wall) -> impl Iterator<Item = &Member> {
+        let members = self.members.iter().filter(move |_| self.is_active(at)).flatten();
+        members.filter(move |member| member.recovered_at.is_none_or(|end| at < end))
+    }
+}
+
+impl Deref for Silence {
+    type Target = MutePeriod;
+
+    fn deref(&self) -> &MutePeriod {
+        &self.period
+    }
 }
 
 impl MutePeriod {
@@ -481,7 +630,7 @@ mod tests {
         /// These targets are muted at all times.
         pub fn always(by: Option<Cause>, targets: &'a [Pattern]) -> Muted<'a> {
             let open = by.into_iter().map(|cause| (cause, targets)).collect();
-            Muted { now: Wall(0), active: open, others: None }
+            Muted { now: Wall(0), active: open, sites: Vec::new(), others: None }
         }
 
         /// No target is ever muted.
@@ -727,6 +876,67 @@ mod tests {
             let answered: Vec<_> = answered.iter().map(Pattern::as_str).collect();
             assert_eq!(answered, expected, "{up:?} {now}");
         }
+    }
+
+    const SHOP: &str = r#"{"agents":[{"name":"pi","dials_in":true}],"groups":[{"name":"shop","agents":["pi"]}],
+        "targets":[{"name":"printer","address":"h:1","group":"shop"},{"name":"till","address":"h:2","group":"shop"}]}"#;
+
+    /// Returns what is muted at `at`, as `silences` has it at `now`.
+    fn muted_in_shop(silences: &Silences, fleet: &Fleet, at: Wall, now: Wall) -> String {
+        let [pi, printer, till, shop] =
+            ["pi", "printer", "till", "shop"].map(|n| n.parse().unwrap());
+        let site = silences.muted(fleet, at).cause_of_site(&pi, from_ref(&shop)).map(|_| &pi);
+        let muted = silences.muted(fleet, now);
+        let targets = [&printer, &till].into_iter();
+        let targets = targets.filter(|name| muted.cause((name, Some(&shop)), at).is_some());
+        site.into_iter().chain(targets).map(Name::as_str).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn a_groups_silence_until_up_mutes_what_was_failing_until_each_recovers() {
+        let fleet = parse_fleet(SHOP.as_bytes(), KeyRule::Waived).unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        // Each step has what is failing, and what is muted then.
+        for (pattern, steps) in [
+            ("group:shop", [("printer", "printer"), ("pi printer till", "printer"), ("till", "")]),
+            ("*", [("pi printer", "printer"), ("printer till", "printer"), ("till", "")]),
+            (
+                "group:shop",
+                [("pi printer till", "pi printer till"), ("till", "till"), ("pi printer", "")],
+            ),
+        ] {
+            let mut silences = Silences::default();
+            let request = SilenceRequest::Silence {
+                targets: vec![pattern.parse().unwrap()],
+                from: Some(Wall(10)),
+                until: Wall(90),
+                until_up: true,
+                note: String::new(),
+            };
+            silences.apply(&request, &fleet, Wall(1), None).unwrap();
+            // What fails before the start doesn't matter.
+            silences.update_members(&fleet, Wall(5), |_| Some(true));
+            for (now, (failing, muted)) in (10..).map(Wall).zip(steps) {
+                let is_failing = |it: &Subject| Some(failing.contains(it.name().as_str()));
+                silences.update_members(&fleet, now, is_failing);
+                silences.save(dir.path()).unwrap();
+                silences = Silences::load(dir.path()).unwrap();
+                assert_eq!(muted_in_shop(&silences, &fleet, now, now), muted, "{steps:?}");
+                assert_eq!(silences.recovered(&fleet, now, |_| true).is_empty(), !muted.is_empty());
+            }
+            assert_eq!(muted_in_shop(&silences, &fleet, Wall(10), Wall(50)), steps[0].1);
+        }
+    }
+
+    #[test]
+    fn a_silence_of_an_earlier_release_mutes_its_whole_group() {
+        let fleet = parse_fleet(SHOP.as_bytes(), KeyRule::Waived).unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        let text = r#"{"silences":[{"cause":"silence","targets":["group:shop"],"from":1,"until":90,"until_up":true,"note":""}]}"#;
+        std::fs::write(file(dir.path()).path(), text).unwrap();
+        let mut silences = Silences::load(dir.path()).unwrap();
+        silences.update_members(&fleet, Wall(10), |it| Some(it.name().as_str() == "printer"));
+        assert_eq!(muted_in_shop(&silences, &fleet, Wall(10), Wall(10)), "pi printer till");
     }
 
     #[test]

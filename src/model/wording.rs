@@ -207,6 +207,7 @@ words! {
         Rejected = "rejected",
         Unresolved = "unresolved",
         Outdated = "outdated",
+        Cloned = "cloned",
         CertificateExpiring = "certificate_expiring",
         CertificateExpired = "certificate_expired",
         CertificateInvalid = "certificate_invalid",
@@ -225,6 +226,7 @@ impl Problem {
             Problem::Rejected => "rejected its configuration",
             Problem::Unresolved => "cannot resolve names",
             Problem::Outdated => "needs an upgrade",
+            Problem::Cloned => "runs on two machines",
             Problem::CertificateExpiring => "certificate expires soon",
             Problem::CertificateExpired => "certificate has expired",
             Problem::CertificateInvalid => "certificate is invalid",
@@ -232,6 +234,16 @@ impl Problem {
             Problem::LossyLan => LossPlace::Lan.label(),
             Problem::LossyPath => LossPlace::ManagerPath.label(),
         }
+    }
+}
+
+words! {
+    /// The part of a site that failed in an outage, if that is known.
+    pub(crate) enum FailedPart {
+        Host = "host",
+        Agent = "agent",
+        Lan = "lan",
+        Line = "line",
     }
 }
 

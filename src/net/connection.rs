@@ -94,7 +94,7 @@ impl Connection {
     pub fn start_trusted_tls(&mut self, host: &str) -> Result<(), Failure> {
         self.offers_http = true;
         let (details, handshake) = self.start_tls(host, true);
-        evaluate_tls(details.as_ref(), handshake, CertRule::Trusted, false)
+        evaluate_delivery_tls(details.as_ref(), handshake, CertRule::Trusted)
     }
 
     /// Writes all of `bytes`, encrypted if TLS is active.
@@ -185,6 +185,24 @@ pub(crate) fn evaluate_tls(
             return Ok(());
         }
         failure.text.push_str("; without a script its certificate is checked");
+    }
+    Err(failure)
+}
+
+/// Like [`evaluate_tls`], for the delivery of an alert or an export. If the issuer is unknown, the
+/// error names any environment variable that hides the system's CAs.
+pub(crate) fn evaluate_delivery_tls(
+    details: Option<&Tls>,
+    handshake: io::Result<()>,
+    rule: CertRule,
+) -> Result<(), Failure> {
+    let Err(mut failure) = evaluate_tls(details, handshake, rule, false) else { return Ok(()) };
+    let certificate = details.and_then(|details| details.certificate.as_ref());
+    let trust = certificate.filter(|it| it.flaw.is_none()).and_then(|it| it.trust);
+    if rule == CertRule::Trusted && trust >= Some(Trust::UnknownAuthority) {
+        if let Some(cause) = files::ca_store::describe_override() {
+            failure.text += &format!("; {cause}");
+        }
     }
     Err(failure)
 }

@@ -18,7 +18,7 @@ use crate::manager::evaluate::layout::{AgentNo, TargetNo};
 use crate::model::alert::{AgentView, AlertEvent, Change, Condition, Subject, TimedCondition};
 use crate::model::config::{Catalogue, Selection};
 use crate::model::line::LossPlace;
-use crate::model::wording::Problem;
+use crate::model::wording::{FailedPart, Problem};
 use crate::model::{Name, Wall};
 
 /// The monitoring state that alert receivers can query. Tests provide a fake implementation.
@@ -171,18 +171,30 @@ impl BoardView<'_> {
         target.is_some_and(|target| target.is_listed() && !audience.has_target(&target.label))
     }
 
-    /// Returns the page of the subject's target or site, or the status page if it has neither.
-    fn url_of(&self, subject: &Subject) -> Option<String> {
+    /// Returns the page of the subject's target or site, or the status page if it has neither or
+    /// is no longer part of `audience`.
+    fn url_of(&self, subject: &Subject, audience: &Selection) -> Option<String> {
         let root = self.board.page_url.as_ref()?;
         let name = subject.name();
         let is_site = subject.is_site() || matches!(subject, Subject::Coverage(_));
-        Some(if is_site && self.board.agents.find(name).is_some() {
+        let target = self.board.find_subject(subject).and_then(SubjectIndex::target);
+        Some(if is_site && self.has_agent(name) && audience.has_agent(name) {
             format!("{root}site/{name}")
-        } else if self.board.find_subject(subject).and_then(SubjectIndex::target).is_some() {
+        } else if target.is_some() && audience.has_target(name) {
             format!("{root}target/{name}")
         } else {
             root.clone()
         })
+    }
+
+    /// If `change` ends an outage of a site, returns the part that was down for longest.
+    fn failed_part(&self, change: &Change) -> Option<FailedPart> {
+        if !change.was.condition.is_site_outage() || !change.is.is_fine() {
+            return None;
+        }
+        let timeline = self.board.site_timeline(change.subject.name())?;
+        let outages = timeline.outages_within(change.previous_span());
+        FailedPart::from_word(outages.iter().max_by_key(|outage| outage.length())?.cause.as_str())
     }
 
     /// Returns which of its possible causes the new condition has, as far as `audience` may know.
@@ -233,6 +245,28 @@ impl BoardView<'_> {
             }
         }
         views
+    }
+}
+
+impl Board {
+    /// Returns whether a target or a site is down or can't be observed. A target fails with its
+    /// sites, whatever its last result was. Returns `None` while it is paused or has yet to check in.
+    pub(crate) fn is_failing(&self, subject: &Subject) -> Option<bool> {
+        let Board { rows, agents, .. } = self;
+        let is_site_down = |agent: AgentNo| {
+            let announced = agents[agent].announced.0;
+            announced.is_none_or(|announced| announced.condition.is_site_outage())
+        };
+        match self.find_subject(subject) {
+            Some(SubjectIndex::Agent(agent)) => Some(is_site_down(agent)),
+            Some(SubjectIndex::Target(target)) => {
+                let mut sites = rows.layout().rows_of(target).map(|row| rows.layout().agents[row]);
+                let is_failing =
+                    rows.is_responding(target) != Some(true) || sites.all(is_site_down);
+                (!rows.is_paused(target) && !rows.is_waiting(target)).then_some(is_failing)
+            }
+            _ => Some(self.unassigned.get(subject.name()).is_some()),
+        }
     }
 }
 
@@ -391,6 +425,9 @@ impl AlertSource for BoardView<'_> {
 
     fn event_for(&self, mut change: Change, audience: &Selection) -> AlertEvent {
         let board = self.board;
+        if let Some(SubjectIndex::Target(target)) = board.find_subject(&change.subject) {
+            board.targets[target].extend_across_pauses(&mut change);
+        }
         if let Subject::Target(name) | Subject::Locations(name) = &change.subject {
             for since in [&mut change.was.since, &mut change.is.since] {
                 *since = audience.visible_since(&board.catalogue, name, *since, Wall::LAST);
@@ -400,7 +437,8 @@ impl AlertSource for BoardView<'_> {
         let names = Names { audience, titles: Some(&board.titles) };
         let text = describe_change(board, &change, names, self.now);
         let mut event = AlertEvent::new(change, text);
-        event.url = self.url_of(&event.subject);
+        event.url = self.url_of(&event.subject, audience);
+        event.cause = self.failed_part(&event.change);
         event.problem = self.problem(&event.change, audience);
         event.title = names.title(&event.subject).map(str::to_string);
         if event.is.condition == Condition::Gone {

@@ -114,6 +114,8 @@ pub struct Board {
     /// The silences and maintenance windows that were active in the last evaluation round. `None`
     /// forces the next round to recompute which targets and agents are muted.
     active_mutes: Option<Vec<(Cause, Vec<Pattern>)>>,
+    /// The sites that were members of a silence in that round.
+    muted_sites: Vec<Pattern>,
     /// When the first fleet was applied, or zero if none has been applied yet.
     pub(crate) started_at: Wall,
     /// Whether the records come from a replay of stored history instead of from live agents.
@@ -132,8 +134,8 @@ pub struct Board {
 }
 
 times!(Board: rows, agents, targets, unassigned, results, started_at; events, zones, titles,
-    page_url, catalogue, saved_state, is_resuming, active_mutes, is_rehearsal, is_loading_history, receivers,
-    storing_manager, has_unsaved_times);
+    page_url, catalogue, saved_state, is_resuming, active_mutes, muted_sites, is_rehearsal,
+    is_loading_history, receivers, storing_manager, has_unsaved_times);
 
 /// Setup, saving and restoring.
 impl Board {
@@ -489,8 +491,9 @@ impl Board {
     fn update_mutes(&mut self, now: Wall, muted: &Muted<'_>) {
         let active =
             muted.active.iter().map(|(cause, targets)| (*cause, targets.to_vec())).collect();
-        if self.active_mutes.as_ref() != Some(&active) {
+        if self.active_mutes.as_ref() != Some(&active) || self.muted_sites != muted.sites {
             self.active_mutes = Some(active);
+            self.muted_sites.clone_from(&muted.sites);
             self.targets.update_mutes(&self.rows, muted, now);
             self.unassigned.update_mutes(muted, now);
             self.agents.update_mutes(muted);

@@ -26,8 +26,8 @@ pub const SILENCE: Program = Program {
     opts: &[
         "--from WHEN  start time, such as 22:00, or in UTC 2026-12-01T22:00Z (default: now)",
         "--for DURATION  how long the silence lasts, at most 30d (default: 1h)",
-        "--until-up  end the silence when the targets are up again; without --for, it lasts at \
-         most 30d",
+        "--until-up  mute only what is failing now, each until it is up again; without --for, for \
+         at most 30d",
         "--note TEXT  the reason for the silence",
         ZONE,
         JSON,

@@ -18,6 +18,7 @@ mod outages;
 mod page;
 mod public_names;
 mod query;
+mod redirect;
 mod report;
 mod site_page;
 mod sites;
@@ -258,12 +259,17 @@ fn answer(web: &Arc<Web>, request: &Request) -> Result<Answer> {
     let is_operator = grant == Grant::Everything;
     let has_login = web.access.has_login();
     let reply = match handler {
-        Some(Handler::Login) if has_login => access::login(&grant),
+        Some(Handler::Login) if has_login => redirect::login(&grant, request),
         Some(Handler::Page) if request.query("live").is_some() => {
             return Ok(page::stream_updates(web, grant, request));
         }
         Some(Handler::Page) => {
-            page::document(&web.view(&grant), &Query::from_request(request), has_login)
+            match page::document(&web.view(&grant), &Query::from_request(request), has_login) {
+                Err(error) if error.status == 404 => {
+                    redirect::from_missing_page(web, &grant, request).ok_or(error)
+                }
+                outcome => outcome,
+            }
         }
         Some(Handler::Document(handle)) => handle(&web.view(&grant), request),
         Some(Handler::Operator(handle)) if is_operator => handle(web, &web.view(&grant), request),

@@ -97,12 +97,11 @@ pub fn document(view: &View, query: &Query, has_login: bool) -> Result {
     let page = cached_page(view, query)?;
     // The relative path to the status page.
     let root = if query.topic == Topic::Fleet { "./" } else { "../" };
-    let footer_links: &[(&str, &str)] = match view.grant {
-        Grant::Everything => {
-            &[("report", "monthly report"), ("api/v1/status", "API"), ("metrics", "metrics")]
-        }
-        Grant::Group(_) => &[("report", "monthly report")],
-        Grant::Public => &[],
+    let report = || (report_path(view), "monthly report");
+    let footer_links = match view.grant {
+        Grant::Everything => vec![report(), ("api/v1/status", "API"), ("metrics", "metrics")],
+        Grant::Group(_) => vec![report()],
+        Grant::Public => Vec::new(),
     };
     let mut links = Html::default();
     for (path, text) in footer_links {
@@ -152,16 +151,34 @@ pub fn document(view: &View, query: &Query, has_login: bool) -> Result {
     Ok(with_html(Reply::new(HTML, ""), text))
 }
 
+/// Returns the path of the last month's report, or of this month's if monitoring began only then.
+fn report_path(view: &View) -> &'static str {
+    /// Enough targets to tell an old fleet from a new one, without the cost of asking all.
+    const TARGETS_MAX: usize = 100;
+    let month_start = view.zone.local(view.now).date().month().start(&view.zone);
+    let names = view.targets.iter().take(TARGETS_MAX).map(|target| view.display_name(target));
+    let is_old = names.filter_map(|name| view.history_start(name)).any(|start| start < month_start);
+    if is_old { "report" } else { "report?month=this" }
+}
+
+pub fn accepts_html(request: &Request) -> bool {
+    request.header("accept").is_some_and(|types| types.contains("text/html"))
+}
+
+/// Returns the relative path from the requested page to the status page.
+pub fn root_of(request: &Request) -> String {
+    let depth = request.path.matches('/').count().saturating_sub(1);
+    format!("./{}", "../".repeat(depth))
+}
+
 /// For browsers, turns a 401 or 404 response into an HTML page with helpful links. The page reveals
 /// nothing about the fleet.
 pub fn error_page(web: &Web, request: &Request, reply: Reply) -> Reply {
-    let accepts_html = request.header("accept").is_some_and(|types| types.contains("text/html"));
-    if !accepts_html {
+    if !accepts_html(request) {
         return reply;
     }
 
-    let depth = request.path.matches('/').count().saturating_sub(1);
-    let root = format!("./{}", "../".repeat(depth));
+    let root = root_of(request);
     let (heading, links) = match reply.status {
         401 => {
             let has_token = request.header("authorization").is_some();
@@ -179,7 +196,6 @@ pub fn error_page(web: &Web, request: &Request, reply: Reply) -> Reply {
                 None => "There is nothing here".to_string(),
             };
             let mut links = html!("<a href=\"{}\">All targets</a>", root);
-            // An alert may link to a page that the public view lacks.
             if web.access.has_login() && request.header("authorization").is_none() {
                 links += html!(" · <a href=\"{}login\">Log in</a> to see more", root);
             }

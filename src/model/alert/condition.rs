@@ -31,7 +31,31 @@ words! {
     }
 }
 
+/// How much attention a message demands. Each format maps this to its own levels.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Urgency {
+    /// Nothing is wrong, or no longer.
+    Info,
+    /// Everything still works, but not as well as it should.
+    Warning,
+    /// Part of the monitoring doesn't work.
+    Trouble,
+    Flapping,
+    /// A target or a site is down, or there is no contact with a site or the manager.
+    Outage,
+}
+
 impl Condition {
+    pub(crate) fn urgency(self) -> Urgency {
+        match self {
+            Condition::Down | Condition::Away | Condition::UplinkDown => Urgency::Outage,
+            Condition::Flapping => Urgency::Flapping,
+            Condition::Trouble => Urgency::Trouble,
+            Condition::Slow | Condition::Certificate | Condition::Partly => Urgency::Warning,
+            Condition::Alive | Condition::Fine | Condition::Gone => Urgency::Info,
+        }
+    }
+
     /// Returns the name of this condition as shown to users. For example, `Fine` is shown as `up`
     /// for a target and as `connected` for an agent.
     pub fn display_name(self, subject: &Subject) -> &'static str {
@@ -91,6 +115,12 @@ impl Condition {
 }
 
 impl Change {
+    /// Returns whether a lesser problem has turned into an outage.
+    pub(crate) fn is_escalation(&self) -> bool {
+        self.is.condition.urgency() == Urgency::Outage
+            && !matches!(self.was.condition.urgency(), Urgency::Info | Urgency::Outage)
+    }
+
     /// If this change ends a problem of a target or a site, returns the words that follow its name,
     /// such as `was down`.
     pub(crate) fn describe_ended_problem(&self) -> Option<&'static str> {

@@ -6,10 +6,13 @@
 
 use std::time::Duration;
 
-use super::{AgentView, AlertEvent, Change, Condition, EventKind, Notification, PAUSED, Subject};
+use super::{
+    AgentView, AlertEvent, Change, Condition, EventKind, Notification, PAUSED, Subject, Urgency,
+};
 use crate::base::json::{Field, Value, object, object_fields};
 use crate::base::text;
-use crate::model::wording::Problem;
+use crate::base::units::format_incident_length;
+use crate::model::wording::{FailedPart, Problem};
 use crate::model::{Name, Wall, millis};
 
 /// Maximum number of names listed per state in a subject line.
@@ -65,54 +68,107 @@ impl Field for Subject {
     }
 }
 
+impl AlertEvent {
+    /// Returns the words that follow the name of the event's subject in a subject line.
+    fn headline(&self) -> &'static str {
+        match self.subject {
+            _ if self.is_paused => PAUSED,
+            _ if self.problem.is_some() => self.problem.map_or("", Problem::describe),
+            Subject::Certificate(_) if self.is.is_fine() => "certificate is valid after a warning",
+            Subject::Certificate(_) => "certificate",
+            Subject::Receiver(_) if !self.is_recovery() => "reaches nobody",
+            Subject::Export(_) if !self.is_recovery() => "export disabled",
+            Subject::Coverage(_) if self.is_recovery() => "monitoring again",
+            Subject::Coverage(_) => "cannot check targets",
+            Subject::FleetFile(_) if self.is_recovery() => "fleet file loaded",
+            Subject::FleetFile(_) => "fleet file rejected",
+            Subject::Line(_) if self.is_past() => "line degraded earlier",
+            Subject::Line(_) if self.is.is_fine() => "line up after being degraded",
+            Subject::Line(_) if !self.is_recovery() => "line degraded",
+            Subject::Backup(_) if self.is_past() => "on backup line earlier",
+            Subject::Backup(_) if self.is.is_fine() => "on main line again",
+            Subject::Backup(_) if !self.is_recovery() => "on backup line",
+            _ if self.is_past() => "down earlier",
+            _ if self.is.is_fine() => self.recovery_headline(),
+            _ if self.is.condition == Condition::Away => NO_CONTACT,
+            _ => self.state_name(),
+        }
+    }
+
+    /// Returns the new state, followed by what had happened.
+    fn recovery_headline(&self) -> &'static str {
+        match (self.was.condition, self.cause) {
+            (_, Some(FailedPart::Host)) => "connected after a power cut or reboot",
+            (_, Some(FailedPart::Agent)) => "connected after a stop of the agent",
+            (_, Some(FailedPart::Lan)) => "connected after a LAN outage",
+            (_, Some(FailedPart::Line)) => "connected after an outage of the line",
+            (Condition::UplinkDown, _) => "connected after a network outage",
+            (Condition::Away, _) => "connected after a loss of contact",
+            (Condition::Flapping, _) if self.subject.is_site() => "connected after flapping",
+            (Condition::Flapping, _) => "up after flapping",
+            (Condition::Down, _) => "up after an outage",
+            (Condition::Slow, _) => "up after being slow",
+            (Condition::Partly, _) => "up after a partial outage",
+            (Condition::Trouble, _) => "works again",
+            _ => self.state_name(),
+        }
+    }
+
+    /// If the event is a reminder, says that its problem still lasts at `now`, and for how long.
+    pub(crate) fn describe_reminder(&self, now: Wall) -> Option<String> {
+        let state = match self.is.condition {
+            Condition::Down | Condition::UplinkDown => "down",
+            Condition::Away => "unreachable",
+            _ => "unresolved",
+        };
+        let length = format_incident_length(now.since(self.is.since));
+        self.is_reminder.then(|| format!("still {state} after {length}"))
+    }
+}
+
 impl Notification {
-    /// Returns a one-line summary, most important state first: `db, web down; cache up`.
+    /// Returns a one-line summary, most important state first: `db, web down; cache slow`.
     pub fn subject(&self) -> String {
         if self.test {
             return format!("test of alert {} by {}", self.alert, self.manager);
         }
-        let mut names_by_state: Vec<(&str, Vec<&str>)> = Vec::new();
+        // Each group is represented by its most recent event, whose length all of them have reached.
+        let mut groups: Vec<(&AlertEvent, Vec<&str>)> = Vec::new();
         for event in &self.events {
-            let state = match event.subject {
-                _ if event.is_paused => PAUSED,
-                _ if event.problem.is_some() => event.problem.map_or("", Problem::describe),
-                Subject::Certificate(_) if event.is.is_fine() => "certificate is valid",
-                Subject::Certificate(_) => "certificate",
-                Subject::Receiver(_) if !event.is_recovery() => "reaches nobody",
-                Subject::Export(_) if !event.is_recovery() => "export disabled",
-                Subject::Receiver(_) | Subject::Export(_) | Subject::Agent(_)
-                    if event.was.condition == Condition::Trouble && event.is.is_fine() =>
-                {
-                    "works again"
-                }
-                Subject::Coverage(_) if event.is_recovery() => "monitoring again",
-                Subject::Coverage(_) => "cannot check targets",
-                Subject::FleetFile(_) if event.is_recovery() => "fleet file loaded",
-                Subject::FleetFile(_) => "fleet file rejected",
-                Subject::Line(_) if event.is_past() => "line degraded earlier",
-                Subject::Line(_) if event.is.is_fine() => "line up",
-                Subject::Line(_) if !event.is_recovery() => "line degraded",
-                Subject::Backup(_) if event.is_past() => "on backup line earlier",
-                Subject::Backup(_) if event.is.is_fine() => "on main line",
-                Subject::Backup(_) if !event.is_recovery() => "on backup line",
-                _ if event.is_past() => "down earlier",
-                _ if event.is.condition == Condition::Away => NO_CONTACT,
-                _ => event.is.condition.display_name(&event.subject),
-            };
             let name = event.title.as_deref().unwrap_or(event.subject.name().as_str());
-            match names_by_state.iter_mut().find(|(other_state, _)| *other_state == state) {
+            let group = groups.iter_mut().find(|(other, _)| {
+                other.headline() == event.headline() && other.is_reminder == event.is_reminder
+            });
+            match group {
                 // A pause closes all of a target's problems at once.
                 Some((_, names)) if event.is_paused && names.contains(&name) => {}
-                Some((_, names)) => names.push(name),
-                None => names_by_state.push((state, vec![name])),
+                Some((latest, names)) => {
+                    names.push(name);
+                    if event.is.since > latest.is.since {
+                        *latest = event;
+                    }
+                }
+                None => groups.push((event, vec![name])),
             }
         }
         let mut parts = Vec::new();
-        for (state, names) in &names_by_state {
-            let separator = if *state == NO_CONTACT { ": " } else { " " };
-            parts.push(format!("{}{separator}{state}", text::format_list(names, NAMES_MAX)));
+        for (event, names) in &groups {
+            let state = event.headline();
+            let separator = if state == NO_CONTACT { ": " } else { " " };
+            let mut part = format!("{}{separator}{state}", text::format_list(names, NAMES_MAX));
+            if let Some(reminder) = event.describe_reminder(self.at) {
+                part += &format!(" ({reminder})");
+            }
+            parts.push(part);
         }
         text::escape(&parts.join("; ")).into_owned()
+    }
+
+    /// Returns the urgency of the worst event. A test has that of an outage, which is what people
+    /// want to try out.
+    pub(crate) fn urgency(&self) -> Urgency {
+        let worst = self.events.iter().map(|event| event.is.condition.urgency()).max();
+        if self.test { Urgency::Outage } else { worst.unwrap_or(Urgency::Info) }
     }
 
     /// Returns one line for each event. A shortened message ends with the number of omitted events.
@@ -211,6 +267,8 @@ impl Field for AlertEvent {
             is_paused: value.field::<String>("state")? == PAUSED,
             // A later release may know more problems.
             problem: value.field("problem").unwrap_or_default(),
+            cause: value.field("cause").unwrap_or_default(),
+            is_reminder: value.field::<Option<bool>>("reminder")?.unwrap_or_default(),
             url: value.field("url")?,
             labels: value.field("labels")?,
         })
@@ -244,6 +302,8 @@ impl Field for AlertEvent {
                 .field("uncounted_ms", &(self.uncounted_ms > 0).then_some(self.uncounted_ms))
                 .field("why", &self.why)
                 .field("problem", &self.problem)
+                .field("cause", &self.cause)
+                .field("reminder", &self.is_reminder.then_some(true))
                 .field("text", &self.text)
                 .field("url", &self.url)
                 .field("agents", &self.agents)
@@ -304,9 +364,9 @@ mod tests {
             (vec![DB.to_string()], "db down"),
             (
                 vec![down("db"), up("mail"), down("web"), pi],
-                "db, web down; mail up; pi uplink down",
+                "db, web down; mail up after an outage; pi uplink down",
             ),
-            (vec![certificate], "web certificate is valid"),
+            (vec![certificate], "web certificate is valid after a warning"),
             (
                 vec![agent("pi", "trouble", "connected", r#""problem":"spool","#)],
                 "pi cannot store results",
@@ -323,6 +383,16 @@ mod tests {
         }
         let test = Notification { test: true, ..message(&[DB]) };
         assert_eq!(test.subject(), "test of alert ops by hq");
+    }
+
+    #[test]
+    fn reminders_are_grouped_apart_from_news_with_the_length_that_all_have_reached() {
+        let reminder = |name: &str, minutes: u64| {
+            let since = format!(r#""since":{}"#, 1_763_820_010_000 - minutes * 60_000);
+            target(name, "down", "down", r#""reminder":true,"#).replace(r#""since":1"#, &since)
+        };
+        let events = [target("nas", "down", "up", ""), reminder("db", 90), reminder("web", 15)];
+        assert_eq!(subject(&events), "nas down; db, web down (still down after 15m)");
     }
 
     #[test]
@@ -356,10 +426,10 @@ mod tests {
     fn events_about_a_line_name_its_agent_and_are_read_back() {
         for (key, state, was, expected) in [
             ("line", "degraded", "up", "pi line degraded"),
-            ("line", "up", "degraded", "pi line up"),
+            ("line", "up", "degraded", "pi line up after being degraded"),
             ("line", "up", "degraded earlier", "pi line degraded earlier"),
             ("backup", "backup", "main", "pi on backup line"),
-            ("backup", "main", "backup", "pi on main line"),
+            ("backup", "main", "backup", "pi on main line again"),
             ("agent", "connected", "down", "pi down earlier"),
         ] {
             let message = message(&[&event("agent", (key, "pi"), (state, was), "")]);

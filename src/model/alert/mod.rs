@@ -13,7 +13,7 @@ use crate::base::secret::{Environment, HeaderTemplate};
 use crate::base::units::HttpUrl;
 use crate::model::TargetAddress;
 use crate::model::maintenance::{Pattern, Span};
-use crate::model::wording::Problem;
+use crate::model::wording::{FailedPart, Problem};
 use crate::model::{FailureKind, Name, Wall};
 
 mod condition;
@@ -22,6 +22,7 @@ mod mail;
 mod message;
 mod quiet;
 
+pub(crate) use condition::Urgency;
 pub use condition::{Condition, TimedCondition};
 pub(crate) use endpoint::{Endpoint, ProxyUrl, ServerUrl, UrlTemplate};
 pub(crate) use mail::{MailSettings, Mailbox, RECIPIENTS_MAX, SmtpUrl, is_atom_char};
@@ -393,6 +394,10 @@ pub struct AlertEvent {
     pub(crate) is_paused: bool,
     /// What is wrong, if the condition can have several causes.
     pub(crate) problem: Option<Problem>,
+    /// What had failed, if the event ends an outage of a site.
+    pub(crate) cause: Option<FailedPart>,
+    /// Whether the event only repeats a problem that the receiver knows.
+    pub(crate) is_reminder: bool,
     /// The page of the event's target or site, if the fleet has a `page.url`.
     pub(crate) url: Option<String>,
     /// The identity of the event's incident, if the receiver [has incidents](AlertRule::has_incidents).
@@ -409,15 +414,18 @@ pub(crate) struct Labels {
     pub tags: Vec<Name>,
     /// Tells the incident from an earlier one of another target that had the same name.
     pub serial: Option<u64>,
+    /// Whether a lesser problem has turned into an outage, which has a second incident.
+    pub escalated: bool,
 }
 
-object_fields!(Labels: manager, name, group, tags, serial);
+object_fields!(Labels: manager, name, group, tags, serial, escalated or false);
 
 impl Labels {
     /// Returns labels with nothing but the names.
     pub(crate) fn plain(subject: &Subject, manager: &Name) -> Labels {
         let name = subject.name().clone();
-        Labels { manager: manager.clone(), name, group: None, tags: Vec::new(), serial: None }
+        let manager = manager.clone();
+        Labels { manager, name, group: None, tags: Vec::new(), serial: None, escalated: false }
     }
 }
 
@@ -450,6 +458,8 @@ impl AlertEvent {
             title: None,
             is_paused: false,
             problem: None,
+            cause: None,
+            is_reminder: false,
             url: None,
             labels: None,
         }

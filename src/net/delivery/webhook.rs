@@ -66,10 +66,8 @@ impl Webhook {
     }
 
     fn requests(&self, message: &Notification) -> Vec<WebhookRequest> {
-        let mut headers = self.headers.iter();
-        let content_type = headers.rfind(|header| header.name.eq_ignore_ascii_case("Content-Type"));
-        let content_type = content_type.map(|header| header.value.expose());
-        build_requests(message, &self.endpoint.url, &self.format, content_type)
+        let headers = self.headers.iter().map(|header| (&*header.name, header.value.expose()));
+        build_requests(message, &self.endpoint.url, &self.format, &headers.collect::<Vec<_>>())
     }
 
     /// Returns `message` without the links that a service may validate. In `json` they are only data.

@@ -12,7 +12,7 @@ use crate::base::json::{self, Field, Object};
 use crate::base::text;
 use crate::base::units::{HttpUrl, percent_encode, timestamp};
 use crate::model::alert::{
-    AlertEvent, Condition, EventKind, Labels, Notification, PayloadFormat, Subject,
+    AlertEvent, Condition, Labels, Notification, PayloadFormat, Subject, Urgency,
 };
 use crate::net::http::reply::{JSON, TEXT};
 use crate::net::http::request::query_pairs;
@@ -21,6 +21,8 @@ use crate::net::http::request::query_pairs;
 /// bytes for the text and 8,192 bytes for the whole JSON body.
 const NTFY_BYTES_MAX: usize = 3_500;
 const NTFY_TITLE_BYTES_MAX: usize = 250;
+/// The headers and query parameters that set ntfy's priority, in its order of precedence.
+const NTFY_PRIORITY_NAMES: [&str; 4] = ["x-priority", "priority", "prio", "p"];
 /// Maximum length of a PagerDuty summary (see "Send an Alert Event" in its documentation).
 const SUMMARY_LEN_MAX: usize = 1_024;
 /// Maximum length of the source in a PagerDuty event.
@@ -118,18 +120,18 @@ pub struct WebhookRequest {
 }
 
 /// Builds the requests that deliver `message` to `url`. PagerDuty needs one request per event;
-/// every other format needs exactly one. `content_type` is the user's own `Content-Type`, if any.
+/// every other format needs exactly one. `headers` are the user's own.
 pub fn build_requests(
     message: &Notification,
     url: &HttpUrl,
     payload_format: &PayloadFormat,
-    content_type: Option<&str>,
+    headers: &[(&str, &str)],
 ) -> Vec<WebhookRequest> {
     let default_type = match payload_format {
         PayloadFormat::Template(template) if !starts_like_json(template) => TEXT,
         _ => JSON,
     };
-    let content_type = content_type.unwrap_or(default_type);
+    let content_type = find_header(headers, "Content-Type").unwrap_or(default_type);
     let mut url = url.clone();
     let bodies = match payload_format {
         PayloadFormat::Json => vec![message.json()],
@@ -137,7 +139,7 @@ pub fn build_requests(
         PayloadFormat::Ntfy => {
             let (root, topic) = topic(&url.target);
             url.target = root.into();
-            vec![ntfy(message, &topic)]
+            vec![ntfy(message, &topic, requested_priority(&url, headers))]
         }
         PayloadFormat::Discord => {
             // Request API version 10, because unversioned URLs report retry delays in milliseconds
@@ -152,9 +154,16 @@ pub fn build_requests(
         }
         PayloadFormat::PagerDuty => {
             let fields = take_query_as_fields(&mut url);
-            incidents(message)
-                .map(|event| prepend_fields(&fields, &pagerduty(message, event)))
-                .collect()
+            // A trigger concerns only one incident. It would reopen the other if somebody has
+            // resolved that.
+            let is_affected = |(event, labels): &(&AlertEvent, Labels)| {
+                let has_two = event.labels.as_ref().is_some_and(|labels| labels.escalated);
+                let is_outage = event.is.condition.urgency() == Urgency::Outage;
+                !has_two || event.is_recovery() || labels.escalated == is_outage
+            };
+            let affected = incidents(message).into_iter().filter(is_affected);
+            let bodies = affected.map(|(event, labels)| pagerduty(message, event, &labels));
+            bodies.map(|body| prepend_fields(&fields, &body)).collect()
         }
         PayloadFormat::Alertmanager => vec![alertmanager(message)],
         PayloadFormat::Template(template) if is_for_pushover(&url, template) => {
@@ -172,6 +181,10 @@ pub fn build_requests(
     }
     let request = |body| WebhookRequest { url: url.clone(), content_type: default_type, body };
     bodies.into_iter().map(request).collect()
+}
+
+fn find_header<'h>(headers: &[(&str, &'h str)], name: &str) -> Option<&'h str> {
+    headers.iter().rfind(|(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, value)| *value)
 }
 
 /// Returns whether `template` is a JSON request for Pushover, in which case the URL's query must be
@@ -290,21 +303,25 @@ fn prepend_fields(fields: &str, body: &str) -> String {
     format!("{{{fields}{}", &body[1..])
 }
 
-/// Returns the events that open or close an incident. Outages that are already over are omitted, so
-/// that nobody is paged for them.
-fn incidents(message: &Notification) -> impl Iterator<Item = &AlertEvent> {
-    message.events.iter().filter(|event| !event.is_past())
-}
-
-fn labels_of(message: &Notification, event: &AlertEvent) -> Labels {
-    event.labels.clone().unwrap_or_else(|| Labels::plain(&event.subject, &message.manager))
+/// Returns the incidents that the message opens, updates or closes. Outages that are already over
+/// are omitted, so that nobody is paged for them.
+fn incidents(message: &Notification) -> Vec<(&AlertEvent, Labels)> {
+    let mut incidents = Vec::new();
+    for event in message.events.iter().filter(|event| !event.is_past()) {
+        let labels = event.labels.clone();
+        let labels = labels.unwrap_or_else(|| Labels::plain(&event.subject, &message.manager));
+        if labels.escalated {
+            incidents.push((event, Labels { escalated: false, ..labels.clone() }));
+        }
+        incidents.push((event, labels));
+    }
+    incidents
 }
 
 /// Builds the body of a PagerDuty "Send an Alert Event" request. All events about the same target
 /// or agent share a deduplication key, so a recovery resolves the incident and a retry does not
 /// open a second one.
-fn pagerduty(message: &Notification, event: &AlertEvent) -> String {
-    let labels = labels_of(message, event);
+fn pagerduty(message: &Notification, event: &AlertEvent, labels: &Labels) -> String {
     let manager = text::truncate(labels.manager.as_str(), KEY_MANAGER_LEN_MAX);
     let name = event.subject.name().as_str();
     let key = if message.test {
@@ -312,15 +329,18 @@ fn pagerduty(message: &Notification, event: &AlertEvent) -> String {
         format!("{manager}/test/{}", message.id)
     } else {
         let serial = labels.serial.map(|serial| format!("/{serial}")).unwrap_or_default();
-        format!("{manager}/{}/{}{serial}", event.subject.key(), labels.name)
+        let suffix = if labels.escalated { "/escalated" } else { "" };
+        format!("{manager}/{}/{}{serial}{suffix}", event.subject.key(), labels.name)
     };
     let source = event.address.as_ref().map_or(name.to_string(), |address| address.to_string());
-    let (action, severity) = match event.is.condition {
-        _ if message.test => ("trigger", "critical"),
-        Condition::Fine | Condition::Gone => ("resolve", "info"),
-        Condition::Down => ("trigger", "critical"),
-        Condition::Away | Condition::UplinkDown | Condition::Trouble => ("trigger", "error"),
-        _ => ("trigger", "warning"),
+    let is_over = matches!(event.is.condition, Condition::Fine | Condition::Gone);
+    let action = if is_over && !message.test { "resolve" } else { "trigger" };
+    let urgency = if message.test { message.urgency() } else { event.is.condition.urgency() };
+    let severity = match urgency {
+        Urgency::Outage => "critical",
+        Urgency::Flapping | Urgency::Trouble => "error",
+        Urgency::Warning => "warning",
+        Urgency::Info => "info",
     };
     let summary = escape_and_truncate(&text::escape(&event.text), SUMMARY_LEN_MAX, String::from);
     object(|o| {
@@ -340,14 +360,15 @@ fn pagerduty(message: &Notification, event: &AlertEvent) -> String {
 
 /// Builds a JSON list of alerts for Alertmanager's "Alerts API".
 fn alertmanager(message: &Notification) -> String {
+    let incidents = incidents(message).into_iter();
     let alerts: Vec<String> =
-        incidents(message).map(|event| alertmanager_alert(message, event)).collect();
+        incidents.map(|(event, labels)| alertmanager_alert(message, event, labels)).collect();
     format!("[{}]", alerts.join(","))
 }
 
 /// Builds one Alertmanager alert. Alertmanager identifies alerts by their labels, so the labels
 /// say what is affected, but not what state it is in.
-fn alertmanager_alert(message: &Notification, event: &AlertEvent) -> String {
+fn alertmanager_alert(message: &Notification, event: &AlertEvent, labels: Labels) -> String {
     let since = event.is.since.min(message.at);
     let is_alive = event.is.condition == Condition::Alive;
     let is_about_manager = matches!(event.subject, Subject::Manager(_));
@@ -361,7 +382,7 @@ fn alertmanager_alert(message: &Notification, event: &AlertEvent) -> String {
         (since, message.at.after(FIRING_FOR))
     };
 
-    let Labels { manager, name, group, tags, serial } = labels_of(message, event);
+    let Labels { manager, name, group, tags, serial, escalated } = labels;
     let tags: Vec<&str> = tags.iter().map(|tag| tag.as_str()).collect();
     object(|o| {
         o.object("labels", |o| {
@@ -372,7 +393,8 @@ fn alertmanager_alert(message: &Notification, event: &AlertEvent) -> String {
             }
             o.field("group", &group)
                 .field("tags", &(!tags.is_empty()).then(|| tags.join(",")))
-                .field("incident", &serial.map(|serial| serial.to_string()));
+                .field("incident", &serial.map(|serial| serial.to_string()))
+                .field("escalated", &escalated.then(|| "true".to_string()));
         })
         .object("annotations", |o| {
             o.str("summary", &text::escape(&event.text));
@@ -399,17 +421,37 @@ fn topic(target: &str) -> (String, String) {
     (format!("{before}/{query}"), topic.to_string())
 }
 
+/// Returns the valid ntfy priority, if any, that the user has set in a header or in the URL.
+fn requested_priority(url: &HttpUrl, headers: &[(&str, &str)]) -> Option<u64> {
+    let query = url.target.split_once('?').and_then(|(_, query)| query_pairs(query));
+    let query = query.unwrap_or_default();
+    let query: Vec<(&str, &str)> = query.iter().map(|(name, value)| (&**name, &**value)).collect();
+    let value = [headers, &query]
+        .into_iter()
+        .find_map(|pairs| NTFY_PRIORITY_NAMES.iter().find_map(|name| find_header(pairs, name)))?;
+    match value.trim().to_ascii_lowercase().as_str() {
+        "1" | "min" => Some(1),
+        "2" | "low" => Some(2),
+        "3" | "default" => Some(3),
+        "4" | "high" => Some(4),
+        "5" | "max" | "urgent" => Some(5),
+        _ => None,
+    }
+}
+
 /// Builds an ntfy JSON message, which must be posted to the server's root.
-fn ntfy(message: &Notification, topic: &str) -> String {
-    let all_recovered = message.events.iter().all(|event| event.is_recovery());
-    let any_down =
-        message.events.iter().any(|event| event.on == EventKind::Down && !event.is_recovery());
+///
+/// The priority in the body overrides any other. Outages therefore get the `requested` one here,
+/// and no other message gets a higher one.
+fn ntfy(message: &Notification, topic: &str, requested: Option<u64>) -> String {
     // In ntfy, priority 2 is low, 3 is the default and 4 is high. The tag appears as an emoji.
-    let (priority, tag) = match (all_recovered, any_down) {
-        (true, _) => (2, "green_circle"),
-        (_, true) => (4, "red_circle"),
-        _ => (3, "warning"),
+    let (priority, tag) = match message.urgency() {
+        Urgency::Outage => (requested.unwrap_or(4), "red_circle"),
+        Urgency::Flapping => (4, "red_circle"),
+        Urgency::Trouble | Urgency::Warning => (3, "warning"),
+        Urgency::Info => (2, "green_circle"),
     };
+    let priority = priority.min(requested.unwrap_or(priority));
     let title = title(message);
     object(|o| {
         o.str("topic", topic)
@@ -507,7 +549,7 @@ pub(super) mod tests {
 
     fn posted(message: &Notification, form: &PayloadFormat) -> WebhookRequest {
         let url = "http://10.0.0.2:8080/ops?chat_id=-1001&parse_mode=HTML&routing_key=01234567890123456789012345678901";
-        build_requests(message, &url.parse().unwrap(), form, None).remove(0)
+        build_requests(message, &url.parse().unwrap(), form, &[]).remove(0)
     }
 
     /// A message of one event with this text.
@@ -674,7 +716,7 @@ pub(super) mod tests {
         let past = up.replace(r#""kind":"up""#, r#""kind":"down""#);
         let url = "http://h/v2/enqueue?routing_key=x".parse().unwrap();
         let pages = |events: &[&str]| -> Vec<(String, String)> {
-            let posts = build_requests(&message(events), &url, &PayloadFormat::PagerDuty, None);
+            let posts = build_requests(&message(events), &url, &PayloadFormat::PagerDuty, &[]);
             let bodies = posts.iter().map(|post| parse(post.body.as_bytes()).unwrap());
             let text = |body: &Value<'_>, key| text_at(body, key, 255);
             bodies.map(|body| (text(&body, "event_action"), text(&body, "dedup_key"))).collect()
@@ -713,6 +755,55 @@ pub(super) mod tests {
         assert!(alert.contains(expected), "{alert}");
         let page = posted(&message, &PayloadFormat::PagerDuty).body;
         assert!(page.contains(r#""dedup_key":"m/target/old/2""#), "{page}");
+    }
+
+    #[test]
+    fn an_escalated_problem_has_two_incidents_until_its_recovery() {
+        let (first, second) = ("hq/target/db", "hq/target/db/escalated");
+        let url = "http://h/v2/enqueue?routing_key=x".parse().unwrap();
+        for (state, action, keys) in [
+            ("down", "trigger", vec![second]),
+            ("slow", "trigger", vec![first]),
+            ("up", "resolve", vec![first, second]),
+        ] {
+            let message = message(&[&format!(
+                r#"{{"kind":"{state}","target":"db","state":"{state}","was":"flapping","since":1,"text":"x","agents":[],
+                "labels":{{"manager":"hq","name":"db","tags":[],"escalated":true}}}}"#
+            )]);
+            let pages = build_requests(&message, &url, &PayloadFormat::PagerDuty, &[]);
+            assert_eq!(pages.len(), keys.len(), "{state}");
+            for (page, key) in pages.iter().zip(keys) {
+                let expected = format!(r#""event_action":"{action}","dedup_key":"{key}""#);
+                assert!(page.body.contains(&expected), "{}", page.body);
+            }
+            let alerts = posted(&message, &PayloadFormat::Alertmanager).body;
+            for labels in [r#""target":"db"}"#, r#""target":"db","escalated":"true"}"#] {
+                assert_eq!(alerts.matches(labels).count(), 1, "{alerts}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_requested_ntfy_priority_applies_to_outages_and_tests() {
+        let test = Notification { test: true, ..message(&[UP]) };
+        let messages = [message(&[AWAY]), test, message(&[HOSTILE]), message(&[UP])];
+        for (query, headers, expected) in [
+            ("", &[][..], [4, 4, 3, 2]),
+            ("?priority=5", &[], [5, 5, 3, 2]),
+            ("?auth=x&p=max", &[], [5, 5, 3, 2]),
+            ("", &[("X-Priority", "Urgent")], [5, 5, 3, 2]),
+            ("?priority=5", &[("Prio", "low")], [2, 2, 2, 2]),
+            // ntfy would reject the message if this took effect.
+            ("?priority=9", &[], [4, 4, 3, 2]),
+        ] {
+            let url = format!("http://h/ops{query}").parse().unwrap();
+            let priorities = messages.each_ref().map(|message| {
+                let body =
+                    build_requests(message, &url, &PayloadFormat::Ntfy, headers).remove(0).body;
+                at(&parse(body.as_bytes()).unwrap(), "priority").u64().unwrap()
+            });
+            assert_eq!(priorities, expected, "{query} {headers:?}");
+        }
     }
 
     /// For Alertmanager, a watchdog is an alert that always fires, under this name.
@@ -791,7 +882,7 @@ pub(super) mod tests {
             (PayloadFormat::Alertmanager, r#""generatorURL":""#, "\""),
         ] {
             let webhook = "https://example.org/hook".parse().unwrap();
-            let body = build_requests(&message, &webhook, &form, None).remove(0).body;
+            let body = build_requests(&message, &webhook, &form, &[]).remove(0).body;
             assert!(body.contains(&format!("{before}{URL}{after}")), "{form:?}: {body}");
             parse(body.as_bytes()).expect(&body);
         }
@@ -832,7 +923,7 @@ pub(super) mod tests {
                 "{{kind}}: {{why}} since {{since}} ({{count}})",
                 "down: refused since 2025-11-25T02:30:00.000Z (2)",
             ),
-            ("{{subject}}", "db down; mail up"),
+            ("{{subject}}", "db down; mail up after an outage"),
             ("{{json}}", &whole),
             ("{{nothing}} {{target", "{{nothing}} {{target"),
             ("{{{{target}}}}", "{{db}}"),
@@ -921,7 +1012,7 @@ pub(super) mod tests {
             (PayloadFormat::Ntfy, "http://10.0.0.2:8080/"),
             (PayloadFormat::Slack, "http://10.0.0.2:8080/ops"),
         ] {
-            assert_eq!(build_requests(&example(), &url, &form, None)[0].url.to_string(), expected);
+            assert_eq!(build_requests(&example(), &url, &form, &[])[0].url.to_string(), expected);
         }
     }
 
@@ -931,7 +1022,7 @@ pub(super) mod tests {
         for (events, priority, tag) in [
             (vec![DOWN, UP], 4, "red_circle"),
             (vec![UP], 2, "green_circle"),
-            (vec![AWAY, UP], 3, "warning"),
+            (vec![AWAY, UP], 4, "red_circle"),
             (vec![HOSTILE], 3, "warning"),
             (many, 4, "red_circle"),
         ] {

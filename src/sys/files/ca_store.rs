@@ -57,6 +57,21 @@ pub fn trust_store_paths() -> Vec<(PathBuf, Option<SystemTime>)> {
     paths.into_iter().map(|path| (path.clone(), modified(&path))).collect()
 }
 
+/// If an environment variable keeps the system's CAs from being trusted, says so, with the remedy.
+pub(crate) fn describe_override() -> Option<String> {
+    let variable =
+        ["SSL_CERT_FILE", "SSL_CERT_DIR"].into_iter().find(|name| non_empty_var(name).is_some())?;
+    let bundle = CA_BUNDLES.iter().map(Path::new).find(|file| cfg!(unix) && file.exists());
+    let remedy = match bundle.zip(bundle.and_then(Path::parent)) {
+        Some((file, dir)) if trust_store_paths().iter().any(|(it, _)| it == file || it == dir) => {
+            return None;
+        }
+        Some((_, dir)) => format!("add {} to SSL_CERT_DIR", dir.display()),
+        None => "add the public CAs there".to_string(),
+    };
+    Some(format!("{variable} replaces the system's CAs: to trust both, {remedy}"))
+}
+
 fn non_empty_var(name: &str) -> Option<OsString> {
     env::var_os(name).filter(|value| !value.is_empty())
 }

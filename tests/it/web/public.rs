@@ -60,14 +60,18 @@ fn a_browser_is_told_the_way_on_from_a_wrong_token_or_target() {
         .has(r#"<a href="./">Public page"#);
     assert!(wrong.header("www-authenticate").is_some());
     get_with(http, "/login", &[browser]).status(401).has("needs a token").lacks("Northwind");
-    let none = get_with(http, "/target/t7", &[browser]);
+    // "any:wrong" counts as no token, because it may be meant for a proxy.
+    for headers in [&[browser][..], &[browser, ("Authorization", "Basic YW55Ondyb25n")]] {
+        for name in ["t0", "t7"] {
+            let asked = get_with(http, &format!("/target/{name}"), headers);
+            let login = format!("./../login?next=target%2F{name}");
+            assert_eq!(asked.status(303).header("location"), Some(login.as_str()));
+        }
+    }
+    let owner = [browser, ("Authorization", "Bearer 0123456789abcdef")];
+    let none = get_with(http, "/target/t7", &owner);
     none.status(404).has("No target is named t7").has(r#"<a href="./../">All targets"#);
-    // A hidden one is like one that is not there.
-    assert_eq!(
-        get_with(http, "/target/t0", &[browser]).body,
-        none.body.replace("named t7", "named t0")
-    );
-    get_with(http, "/target/%3Cb%3Ex", &[browser]).status(404).has("named &lt;b&gt;x");
+    get_with(http, "/target/%3Cb%3Ex", &owner).status(404).has("named &lt;b&gt;x");
     assert_eq!(get(http, "/target/t7").status(404).body, "there is nothing here\n");
 }
 

@@ -59,8 +59,10 @@ impl Receiver {
         if self.rule.form() != Some(&PayloadFormat::Alertmanager) {
             return Vec::new();
         }
-        let changed: BTreeSet<&Subject> =
-            differences.iter().map(|change| &change.subject).collect();
+        // The first incident must not expire while the quiet hours hold back the second.
+        let is_quiet = self.quiet_until(now).is_some();
+        let due = differences.iter().filter(|change| !(is_quiet && change.is_escalation()));
+        let changed: BTreeSet<&Subject> = due.map(|change| &change.subject).collect();
         let mut renewals = Vec::new();
         for (subject, known) in &self.state.notified {
             // A watchdog alert is meant to expire, and renewing one that never arrived would page.
@@ -324,7 +326,7 @@ impl Receiver {
                 (self.wants(change.on) && !is_moot) || closes_incident(change)
             });
         // Limit the number of state changes in this message. The rest go into the next one.
-        wanted.truncate(self.rule.events_max());
+        wanted.truncate(self.events_max());
         let mut events: Vec<AlertEvent> =
             wanted.into_iter().map(|change| source.event_for(change, &self.part)).collect();
         let mut finished_outages: Vec<AlertEvent> = finished_outages
@@ -387,6 +389,13 @@ impl Receiver {
         !self.rule.tracks_messages() && notified.is_some_and(|notified| notified.unheard)
     }
 
+    /// Returns the maximum number of events per message. The end of an escalated problem takes two
+    /// requests.
+    pub(super) fn events_max(&self) -> usize {
+        let has_escalated = self.state.opened.values().any(|opened| opened.labels.escalated);
+        if has_escalated { self.rule.events_max() / 2 } else { self.rule.events_max() }
+    }
+
     fn wants(&self, on: EventKind) -> bool {
         self.rule.on.contains(&on)
     }
@@ -396,6 +405,7 @@ impl Receiver {
         match subject {
             Subject::Certificate(_) if !self.wants(EventKind::Certificate) => false,
             Subject::Locations(_) if !self.wants(EventKind::Partly) => false,
+            Subject::Receiver(name) if *name == self.rule.name => false,
             Subject::Target(name) | Subject::Certificate(name) | Subject::Locations(name) => {
                 self.part.has_target(name)
             }

@@ -2,6 +2,9 @@
 //!
 //! Those services recognise an incident by its key or its labels. If these followed the fleet file,
 //! renaming or regrouping a target would open a second incident, and orphan the first.
+//!
+//! Neither service pages anybody for a change within an incident. When a lesser problem turns into
+//! an outage, a second incident is therefore opened, and both last until the recovery.
 
 use std::collections::HashMap;
 
@@ -90,7 +93,10 @@ impl ReceiverState {
             let subject = &event.change.subject;
             let is_open = self.notified.get(subject).is_some_and(|known| !known.is_over());
             let labels = match opened.get(subject) {
-                Some(incident) if is_open || event.is_recovery() => incident.labels.clone(),
+                Some(incident) if is_open || event.is_recovery() => {
+                    let escalated = incident.labels.escalated || event.is_escalation();
+                    Labels { escalated, ..incident.labels.clone() }
+                }
                 _ => {
                     let namesakes = renamed.iter().filter(|(original, _)| original == subject);
                     let serial = namesakes.map(|(_, serial)| serial + 1).max();

@@ -137,6 +137,10 @@ pub struct Receiver {
     /// Whether deliveries are being rejected for a reason that is unlikely to go away by itself,
     /// such as a bad address. If so, the other receivers are notified of the failure.
     is_rejecting: bool,
+    /// Whether deliveries have failed for so long that the other receivers are notified, whatever
+    /// the reason.
+    is_unreachable: bool,
+    observed_at: Option<Wall>,
     /// Whether the last delivery failure concerned a message that is no longer pending. If so, the
     /// next failure restarts the retry backoff.
     is_failure_past: bool,
@@ -159,8 +163,8 @@ impl Times for Origin {
 }
 
 times!(Receiver: state, waiting_since, due_at, origin, paused_until, delivery, disabled,
-    repaired_at, save_at, incident_at; rule, part, zone, routing, is_unsent, is_overtaken,
-    is_offline, is_rejecting, is_failure_past);
+    repaired_at, save_at, incident_at, observed_at; rule, part, zone, routing, is_unsent, is_overtaken,
+    is_offline, is_rejecting, is_unreachable, is_failure_past);
 
 impl Receiver {
     pub fn new(rule: AlertRule, selection: Selection, state: ReceiverState) -> Receiver {
@@ -229,7 +233,7 @@ impl Receiver {
         let is_same_alert =
             !change.is.differs_from(change.was) || (was_open && !change.is_recovery());
         let is_renewal = self.rule.form() == Some(&PayloadFormat::Alertmanager) && is_same_alert;
-        change.on == EventKind::Alive || is_renewal
+        change.on == EventKind::Alive || (is_renewal && !change.is_escalation())
     }
 
     /// Compares the current state with the state that was last reported to the receiver. Once
@@ -253,6 +257,7 @@ impl Receiver {
         if self.state.forget_removed_sites(source) {
             self.save_at = Some(now);
         }
+        self.count_failing_time(now);
         self.follow_own_line(source, now);
         self.abandon_outdated_message(source, now);
         if self.delivery != Delivery::Idle {
@@ -353,8 +358,14 @@ impl Receiver {
         let News { differences, finished_outages, last_outage_no, texts, renewed, review } = news;
         let (mut events, unwanted) =
             self.pick_events(source, differences, &texts, finished_outages);
-        for event in events.iter_mut().filter(|event| renewed.contains(&event.subject)) {
-            event.text = self.state.last_summary(event);
+        for event in &mut events {
+            if renewed.contains(&event.subject) {
+                event.text = self.state.last_summary(event);
+            }
+            event.is_reminder = self.is_reminder(event, &review);
+            if let Some(reminder) = event.describe_reminder(now) {
+                event.text += &format!("; {reminder}");
+            }
         }
         for change in &unwanted {
             self.state.skip(&self.rule, change, now);
@@ -379,6 +390,16 @@ impl Receiver {
             self.state.ended_notified = last_outage_no;
             self.save_at = Some(now);
         }
+    }
+
+    /// Returns whether `change` repeats a known problem to people. Alertmanager sends its own
+    /// reminders, and only needs its alerts renewed.
+    fn is_reminder(&self, change: &Change, review: &Review) -> bool {
+        let has_news = match &change.subject {
+            Subject::Coverage(agent) => review.agents.get(agent).is_some_and(AgentReview::has_news),
+            _ => change.is.differs_from(change.was),
+        };
+        !has_news && !change.is_recovery() && self.rule.form() != Some(&PayloadFormat::Alertmanager)
     }
 
     /// Records whether the manager's own line is down. Its return ends the wait for a retry, unless
@@ -430,7 +451,7 @@ impl Receiver {
         self.waiting_since = Some(now);
         // Services with incidents group events themselves.
         let groups_bursts = !self.rule.group_wait.is_zero() && !self.rule.has_incidents();
-        if message.events.len() >= self.rule.events_max() {
+        if message.events.len() >= self.events_max() {
             // The changes that did not fit have waited already, so only the rate limit delays them.
             self.waiting_since = Some(now.before(self.rule.group_wait));
             self.paused_until = Some(now.after(FULL_MESSAGE_WAIT));

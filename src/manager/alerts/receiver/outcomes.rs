@@ -3,15 +3,37 @@
 //! No outcome disables a receiver permanently. A receiver that rejects every message is still
 //! retried hourly, and immediately after a successful `alert test`.
 
+use std::time::Duration;
+
 use super::{Delivery, RETRY_MAX, RETRY_MIN, Receiver};
 use crate::base::error::ErrorKind;
 use crate::base::units::format_age;
-use crate::model::Wall;
 use crate::model::alert::{Condition, DeliveryMethod, TimedCondition};
+use crate::model::{Wall, millis};
 use crate::net::delivery::{Attempt, Receipt, RefusedRecipient};
 use crate::net::http::{DeliveryError, HOURLY, Retry};
 
+/// How long deliveries must fail before the other receivers are notified.
+const UNREACHABLE_AFTER_MS: u64 = 600_000;
+/// The longest time between two observations that counts as failing. The host may have been asleep.
+const OBSERVATION_GAP_MAX: Duration = Duration::from_secs(60);
+
 impl Receiver {
+    /// Adds the time since the last call to the duration of the failure, if a message was
+    /// undelivered and the manager's own line was up.
+    pub(super) fn count_failing_time(&mut self, now: Wall) {
+        let elapsed = now.since(self.observed_at.replace(now).unwrap_or(now));
+        let is_undelivered = self.state.in_flight.is_some() || self.is_failure_past;
+        if self.state.failing.is_some() && is_undelivered && !self.is_offline {
+            let elapsed_ms = millis(elapsed.min(OBSERVATION_GAP_MAX));
+            self.state.failing_ms = self.state.failing_ms.saturating_add(elapsed_ms);
+        }
+        // It normally takes another failed attempt, but the receiver has asked not to get one.
+        if self.state.not_before.is_some() {
+            self.is_unreachable |= self.state.failing_ms >= UNREACHABLE_AFTER_MS;
+        }
+    }
+
     /// Returns the start time and the reason of the current delivery failure, or `None` if
     /// deliveries succeed.
     pub(crate) fn failure(&self) -> Option<&(Wall, String)> {
@@ -27,15 +49,15 @@ impl Receiver {
     /// Returns the receiver's condition and its last delivery error, which is empty if there is
     /// none.
     ///
-    /// The condition is `Fine` while deliveries succeed, `Trouble` if they fail permanently, and
-    /// `None` if they fail for a reason that may be temporary.
+    /// The condition is `Fine` while deliveries succeed, `Trouble` if they fail permanently or for
+    /// ten minutes, and `None` while the failure may be brief.
     pub fn fact(&self) -> (Option<TimedCondition>, String) {
         let Some((since, error)) = self.failure() else {
             let since = self.state.delivered_at.max(self.repaired_at).unwrap_or_default();
             return (Some(Condition::Fine.since(since)), String::new());
         };
-        let is_permanent = self.is_rejecting || self.disabled.is_some();
-        (is_permanent.then(|| Condition::Trouble.since(*since)), error.clone())
+        let is_lasting = self.is_rejecting || self.is_unreachable || self.disabled.is_some();
+        (is_lasting.then(|| Condition::Trouble.since(*since)), error.clone())
     }
 
     /// Disables the receiver if there is a `problem`, such as a missing environment variable, and
@@ -77,6 +99,10 @@ impl Receiver {
         let is_new_message = std::mem::take(&mut self.is_failure_past);
         let previous_failure = self.state.failing.take().filter(|_| !is_new_message);
         let since = previous_failure.as_ref().map_or(now, |(since, _)| *since);
+        if is_new_message && matches!(retry, Retry::After(_)) {
+            self.state.failing_ms = 0;
+        }
+        self.is_unreachable |= self.state.failing_ms >= UNREACHABLE_AFTER_MS;
         let text = match retry {
             // A retry could succeed before the line is known to be back, with news that is stale by
             // then. The line's return ends this wait.
@@ -179,14 +205,16 @@ impl Receiver {
     }
 
     /// Marks the receiver as working again. This is called after a test message succeeds, or after
-    /// a resent message reaches recipients that were missed before. A rejected message that is
-    /// waiting for its hourly retry becomes due immediately.
+    /// a resent message reaches recipients that were missed before. After a lasting failure,
+    /// the message that is waiting for its retry becomes due immediately.
     ///
     /// Returns a line to log if the receiver has recovered.
     fn resume(&mut self, now: Wall) -> Option<String> {
         match self.delivery {
             Delivery::Idle => {}
-            Delivery::Waiting { .. } if self.is_rejecting => self.retry_at(now),
+            Delivery::Waiting { .. } if self.is_rejecting || self.is_unreachable => {
+                self.retry_at(now)
+            }
             Delivery::Waiting { .. } | Delivery::Sending => return None,
         }
         self.clear_failure(now)
@@ -195,7 +223,9 @@ impl Receiver {
     /// Marks the receiver as working. Returns a line to log if it was failing.
     fn clear_failure(&mut self, now: Wall) -> Option<String> {
         self.is_rejecting = false;
+        self.is_unreachable = false;
         self.is_failure_past = false;
+        self.state.failing_ms = 0;
         let (since, _) = self.state.failing.take()?;
         self.repaired_at = Some(now);
         Some(format!("alert {}: delivered after {}", self.rule.name, format_age(now.since(since))))

@@ -65,6 +65,8 @@ pub struct ReceiverState {
     pub delivered: u64,
     pub delivered_at: Option<Wall>,
     pub failing: Option<(Wall, String)>,
+    /// How long deliveries have been failing while the manager's own line was up.
+    pub(crate) failing_ms: u64,
     /// The earliest time for the next attempt, as requested by `Retry-After`.
     pub not_before: Option<Wall>,
     /// The time of the last fleet edit whose target renames have been applied to this state.
@@ -91,7 +93,7 @@ pub struct ReceiverState {
 
 times!(ReceiverState: notified, delivered_at, failing, not_before, latest, incidents,
     incidents_in_flight, recipients, site_problems; in_flight, ended_notified, ended_in_flight,
-    delivered, named_at, opened);
+    delivered, failing_ms, named_at, opened);
 
 object_fields!(Notified: condition, since, at, unsure or false, unheard or false, thread);
 
@@ -121,7 +123,7 @@ impl Notified {
 }
 
 object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flight, delivered,
-    delivered_at, failing, not_before, named_at, latest, incidents or Vec::new(),
+    delivered_at, failing, failing_ms or 0, not_before, named_at, latest, incidents or Vec::new(),
     incidents_in_flight or Vec::new(), recipients, site_problems or Vec::new(),
     opened or BTreeMap::new());
 

@@ -1238,3 +1238,87 @@ fn a_finished_period_is_covered_only_by_a_site_problem_that_began_before_its_end
         assert_eq!(known.knows_of(&period), expected, "{condition:?} since {since}");
     }
 }
+
+impl Play {
+    /// Runs until `second`, and returns the receiver's condition as the other receivers see it.
+    fn condition_at(&mut self, second: u64) -> Option<Condition> {
+        self.until(second);
+        self.receiver.fact().0.map(|fact| fact.condition)
+    }
+}
+
+#[test]
+fn ten_minutes_of_failures_are_announced_also_across_a_restart() {
+    let mut play = play(rule(), "0 away:\n1 db down:\n300 restart:");
+    assert_eq!(play.condition_at(600), None);
+    assert_eq!(play.condition_at(910), Some(Condition::Trouble));
+    play.change("back");
+    assert_eq!(play.condition_at(1300), Some(Condition::Fine));
+    // The next failure starts from zero.
+    let mut play = follow(play, "1300 away:\n1300 db up:");
+    assert_eq!(play.condition_at(1900), None);
+}
+
+#[test]
+fn only_time_with_evidence_of_a_failure_counts() {
+    // The receiver works again at its first attempt after ten minutes.
+    let mut brief = play(rule(), "0 away:\n1 db down:\n400 back:");
+    assert_eq!([620, 630].map(|second| brief.condition_at(second)), [None, Some(Condition::Fine)]);
+
+    let mut cut = play(rule(), "0 away:\n1 local uplink down:\n2000 local connected:");
+    assert_eq!(cut.condition_at(2590), None);
+    assert_eq!(cut.condition_at(2910), Some(Condition::Trouble));
+
+    // No attempt is made in an hour's pause, and none after a message has been rejected.
+    for (retry, second_failure_at) in
+        [(Retry::After(Duration::from_secs(3600)), 900), (Retry::SkipMessage, 610)]
+    {
+        let mut play = Play::new(rule());
+        play.next = retry;
+        let mut play = follow(play, "0 away:\n1 db down:\n100 web down:");
+        assert_eq!(play.condition_at(590), None);
+        let mut play = follow(play, &format!("{second_failure_at} nas down:"));
+        assert_eq!(play.condition_at(910), Some(Condition::Trouble), "{retry:?}");
+    }
+}
+
+#[test]
+fn a_lesser_problem_that_becomes_an_outage_is_escalated_until_its_recovery() {
+    for (name, states, expected) in [
+        ("db", "slow, down, slow, down, up, down", "-++++-"),
+        ("db", "flapping, down, gone", "-++"),
+        ("db", "down, slow, up", "---"),
+        ("agent", "trouble, away, uplink down, connected", "-+++"),
+        ("agent", "away, uplink down, away, connected", "----"),
+    ] {
+        let mut play = Play::new(rule_with_format(PayloadFormat::PagerDuty));
+        for (second, state) in (1..).zip(states.split(", ")) {
+            play.change(&format!("{name} {state}"));
+            play.until(second);
+            play.change("restart");
+        }
+        let labels = play.tries.iter().flat_map(|(_, message)| &message.events[0].labels);
+        let marks: String = labels.map(|labels| if labels.escalated { '+' } else { '-' }).collect();
+        assert_eq!(marks, expected, "{states}");
+    }
+}
+
+#[test]
+fn quiet_hours_hold_back_the_second_incident_and_renew_the_first() {
+    let way = rule_with_format(PayloadFormat::Alertmanager).way;
+    let script = "1 db slow:
+         250 db down: db slow<up
+         799: db slow<slow; db slow<slow
+         800: db down<slow 249s";
+    let tries = play(AlertRule { way, ..quiet() }, script).tries;
+    assert!(tries.iter().all(|(_, message)| !message.events[0].is_reminder));
+}
+
+#[test]
+fn a_reminder_says_how_long_the_problem_has_lasted() {
+    let rule = AlertRule { repeat: Some(Duration::from_secs(299)), ..rule() };
+    let tries = play(rule, "0 db down:\n300: db down<up; db down<down").tries;
+    let texts: Vec<_> = tries.iter().map(|(_, sent)| [sent.subject(), sent.text()]).collect();
+    let reminder = ["db down (still down after 5m)", "as it is; still down after 5m"];
+    assert_eq!(texts, [["db down", "as it is"], reminder]);
+}

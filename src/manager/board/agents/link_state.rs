@@ -31,6 +31,8 @@ pub struct LinkState {
     pub last_error: String,
     /// Whether all of the agent's keys have been revoked.
     pub(crate) is_revoked: bool,
+    /// Whether a second process keeps trying to connect as this agent.
+    pub(crate) is_cloned: bool,
     pub id: Option<Id>,
     pub last_seen: Option<Wall>,
     /// The IP addresses at both ends of the agent's latest connection. Always `None` for the
@@ -81,8 +83,8 @@ pub struct LinkState {
     pub http: Option<SocketAddr>,
 }
 
-times!(LinkState: since, last_seen; connected, last_error, is_revoked, id, origin, clock_offset_ms,
-    to_fetch, backlog_end, held, revision, pending, rejected, limitations, spool_error, offline,
+times!(LinkState: since, last_seen; connected, last_error, is_revoked, is_cloned, id, origin,
+    clock_offset_ms, to_fetch, backlog_end, held, revision, pending, rejected, limitations, spool_error, offline,
     path, line, unstored, unresolved, stale, version, http);
 
 impl LinkState {
@@ -122,6 +124,11 @@ impl LinkState {
         problems.extend(self.describe_unresolved().map(|text| (Problem::Unresolved, text)));
         let limitations = self.limitations.as_deref().and_then(Limitations::describe);
         problems.extend(limitations.map(|text| (Problem::Outdated, text)));
+        if self.is_cloned {
+            let remedy = "only one is monitored, so stop the copy, delete its data directory, and \
+                          invite it under a new name";
+            problems.push((Problem::Cloned, with_cause(Problem::Cloned.describe(), remedy)));
+        }
         problems
     }
 

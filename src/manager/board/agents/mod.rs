@@ -422,7 +422,7 @@ impl Agents {
 
     pub fn update_mutes(&mut self, muted: &Muted<'_>) {
         for agent in &mut self.agents {
-            agent.muted = agent.groups.iter().find_map(|group| muted.cause_of_group(group));
+            agent.muted = muted.cause_of_site(&agent.name, &agent.groups);
         }
     }
 

@@ -9,6 +9,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::recent::RecentLatencies;
+use super::rotation::Rotation;
 use crate::base::json::object_fields;
 use crate::base::units::AddressScope;
 use crate::manager::evaluate::blindness::{Blindness, LatestProbe};
@@ -82,8 +83,9 @@ pub struct LiveRow {
     pub last: Option<RowResult>,
     /// The target's most recent failure before `last`.
     earlier_failure: Option<Box<RowResult>>,
-    /// The certificate that the target last presented, if it uses TLS.
+    /// The target's certificate, if it uses TLS, or the worst of those that take turns there.
     pub certificate: Option<Box<Certificate>>,
+    rotation: Rotation,
     /// The address that the target's host name last resolved to.
     pub resolved: Option<IpAddr>,
     /// A caveat that the agent reported about this target's successful results, such as a redirect
@@ -122,8 +124,8 @@ pub struct LiveRow {
 }
 
 times!(LiveRow: timeline, present, backlog_from, last_run, last_seen, last_success_at, created_at,
-    started_at, usable_at, resumed_at; agent, target, last, earlier_failure, certificate, resolved,
-    note, reported, is_skipped, is_dirty, stale_timer_at, recent);
+    started_at, usable_at, resumed_at; agent, target, last, earlier_failure, certificate, rotation,
+    resolved, note, reported, is_skipped, is_dirty, stale_timer_at, recent);
 
 impl LiveRow {
     pub fn new(agent: Name, watched: MonitoredTarget, now: Wall) -> LiveRow {
@@ -148,8 +150,12 @@ impl LiveRow {
         }
         let may_use_tls =
             watched.target.script.has_tls() || matches!(watched.target.kind, CheckKind::Http(_));
-        let certificate = self.certificate.filter(|_| may_use_tls);
-        LiveRow { target: watched.target, certificate, ..self }
+        if !may_use_tls {
+            self.forget_certificate();
+        } else if watched.target != self.target {
+            self.rotation.restart();
+        }
+        LiveRow { target: watched.target, ..self }
     }
 
     pub fn is_paused(&self) -> bool {
@@ -247,18 +253,34 @@ impl LiveRow {
                 self.mark_changed();
             }
         }
-        let certificate = sample.tls.as_ref().map(|tls| tls.certificate.as_ref());
-        if let Some(new) = certificate.filter(|new| *new != self.certificate.as_deref()) {
-            self.certificate = new.cloned().map(Box::new);
-            self.mark_changed();
-        }
-        let has_no_certificate = sample.succeeded_without_tls() && !self.target.script.has_tls();
-        if has_no_certificate && self.certificate.take().is_some() {
-            self.mark_changed();
-        }
+        self.apply_certificate(sample);
         if self.present.is_none() {
             let failure = sample.failure.as_ref().map(|failure| (failure.why, &*failure.text));
             self.set_last(RowResult::new(sample.at, sample.us, failure));
+        }
+    }
+
+    /// Updates the certificate. A sample omits it if it is the same as the previous one.
+    fn apply_certificate(&mut self, sample: &Sample) {
+        let presented = sample.tls.as_ref().map(|tls| tls.certificate.as_ref());
+        let is_plain = sample.succeeded_without_tls() && !self.target.script.has_tls();
+        if is_plain || presented == Some(None) {
+            return self.forget_certificate();
+        }
+        if let (Some(known), Some(new)) = (self.certificate.as_deref(), presented.flatten()) {
+            self.rotation.record(known, new, sample.at);
+        }
+        let standing = self.rotation.standing(sample.at).or(presented.flatten());
+        if let Some(new) = standing.filter(|new| Some(*new) != self.certificate.as_deref()) {
+            self.certificate = Some(Box::new(new.clone()));
+            self.mark_changed();
+        }
+    }
+
+    fn forget_certificate(&mut self) {
+        self.rotation = Rotation::default();
+        if self.certificate.take().is_some() {
+            self.mark_changed();
         }
     }
 

@@ -7,6 +7,7 @@
 
 mod live_row;
 mod recent;
+mod rotation;
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Index;

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use super::doubt::Evidence;
 use super::gaps::Gaps;
+use super::missed_turn::is_excused;
 use super::partial_outage::PartialOutage;
 use crate::manager::board::announced::Announced;
 use crate::manager::board::outages::FinishedOutages;
@@ -104,9 +105,15 @@ impl LiveTarget {
         let Round { evidence, muted, now } = round;
         let rows = evidence.rows;
         if rows.is_paused(target) {
+            let has_new_gaps = self.announced.is(Condition::Down);
+            if has_new_gaps {
+                self.gaps.open(now);
+            }
             self.close_problems(now);
-            return Evaluation::default();
+            return Evaluation { has_new_gaps, ..Evaluation::default() };
         }
+        let awaits_turn = rows.target_config(target).kind.is_heartbeat()
+            && self.update_mute(rows, target, muted, now);
         let timeline = rows.timelines().target(target);
         let mut changes = Vec::new();
 
@@ -142,6 +149,7 @@ impl LiveTarget {
             }
             changes.extend(self.announced.update(Subject::Target(self.name.clone()), condition));
         }
+        changes.iter_mut().for_each(|change| self.extend_across_pauses(change));
 
         let certificate = self.certificate_condition(rows, target, now);
         changes
@@ -160,6 +168,7 @@ impl LiveTarget {
             changes,
             has_new_gaps,
             is_unsettled: !pending.is_empty()
+                || awaits_turn
                 || self.held_since.is_some()
                 || timeline.flapping(now).is_some(),
             timer_at: warning_at.into_iter().chain(partial_outage_at).min(),
@@ -227,11 +236,51 @@ impl LiveTarget {
         self.gaps.uncounted_ms(span)
     }
 
+    /// If `change` ends an outage that continues one from before a pause, moves its start back to
+    /// where reports have it. That is the case if nothing was measured in between.
+    pub fn extend_across_pauses(&self, change: &mut Change) {
+        if change.was.condition != Condition::Down || change.lasted().is_none() {
+            return;
+        }
+        for gap in self.gaps.spans().iter().rev() {
+            let from = change.was.since;
+            if gap.from < from && from <= gap.until {
+                let mut outages = self.outages.all().iter();
+                let part = outages.rfind(|part| gap.contains(part.until) && part.until <= from);
+                change.was.since = part.map_or(from, |part| part.from);
+            }
+        }
+    }
+
     pub fn outage_change(&self, outage: &FinishedOutage) -> Change {
         Change::outage(self.name.clone(), outage.from, outage.until)
     }
 
-    pub(super) fn set_muted(&mut self, cause: Option<Cause>, now: Wall) {
+    /// Updates why the target is muted. Returns whether it is a job that stays muted after planned
+    /// work, because it has yet to get its next turn.
+    pub(super) fn update_mute(
+        &mut self,
+        rows: &Rows,
+        target: TargetNo,
+        muted: &Muted<'_>,
+        now: Wall,
+    ) -> bool {
+        let cause = if rows.is_paused(target) {
+            Some(Cause::Paused)
+        } else {
+            muted.cause(rows.name_and_group(target), now)
+        };
+        let awaits_turn = match (cause, rows.timelines().target(target).latest()) {
+            (None, Some((State::Down, from))) => {
+                is_excused(rows, target, muted, Span { from, until: now })
+            }
+            _ => false,
+        };
+        self.set_muted(cause.or(awaits_turn.then_some(Cause::Maintenance)), now);
+        awaits_turn
+    }
+
+    fn set_muted(&mut self, cause: Option<Cause>, now: Wall) {
         if self.muted.is_some() && cause.is_none() {
             self.unmuted_at = now;
         }
@@ -354,7 +403,8 @@ impl LiveTarget {
         // Use the target's mute state at the end of the outage, because that is when the
         // notification would have been sent.
         let last_moment = until.before(Duration::from_millis(1));
-        let is_muted = round.muted.cause(rows.name_and_group(target), last_moment).is_some();
+        let is_muted = round.muted.cause(rows.name_and_group(target), last_moment).is_some()
+            || is_excused(rows, target, round.muted, outage);
         let was_announced =
             self.announced.since(Condition::Down).is_some_and(|since| since < until);
         let is_power_cut = !was_announced && round.evidence.is_power_cut(target, outage);

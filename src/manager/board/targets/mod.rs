@@ -3,6 +3,7 @@
 mod doubt;
 mod gaps;
 mod live_target;
+mod missed_turn;
 mod partial_outage;
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
@@ -12,7 +13,7 @@ use super::rows::Rows;
 use super::saved::{FinishedOutage, SavedAnnouncements, TargetState};
 use crate::manager::evaluate::fleet_timelines::take_due;
 use crate::manager::evaluate::layout::{IndexRange, TargetNo};
-use crate::manager::silences::{Cause, Muted};
+use crate::manager::silences::Muted;
 use crate::model::alert::{Condition, TimedCondition};
 use crate::model::config::FORGOTTEN;
 use crate::model::maintenance::Span;
@@ -222,12 +223,9 @@ impl Targets {
 
     pub fn update_mutes(&mut self, rows: &Rows, muted: &Muted<'_>, now: Wall) {
         for target in self.all() {
-            let cause = if rows.is_paused(target) {
-                Some(Cause::Paused)
-            } else {
-                muted.cause(rows.name_and_group(target), now)
-            };
-            self.targets[target].set_muted(cause, now);
+            if self.targets[target].update_mute(rows, target, muted, now) {
+                self.unsettled.insert(target);
+            }
         }
     }
 

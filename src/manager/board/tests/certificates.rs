@@ -155,3 +155,26 @@ fn an_alert_names_the_worst_problem_of_a_certificate() {
         assert_eq!(event.problem, Some(expected), "{second} {flaw:?}");
     }
 }
+
+#[test]
+fn a_bad_certificate_that_comes_back_stands_until_it_has_been_absent_for_an_hour() {
+    let (bad, good) = (5 * DAY, 99 * DAY);
+    let (warning, all_clear) = ("certificate of web ends in 4 days", "certificate of web is valid");
+    let mut play = Play::new(&["a"], &["web"], MAJORITY);
+    for (second, until, expected) in [
+        (10, bad, Some(warning)),
+        // This looks like an ordinary renewal.
+        (20, good, Some(all_clear)),
+        (30, bad, Some(warning)),
+        (40, good, None),
+        (50, good + DAY, None),
+        (3_000, bad, None),
+        (3_010, good, None),
+        (6_600, good, None),
+        (6_610, good, Some(all_clear)),
+    ] {
+        let events = shows(&mut play, second, until, None);
+        assert_eq!(events.len(), usize::from(expected.is_some()), "{second}: {events:?}");
+        assert!(events.concat().starts_with(expected.unwrap_or_default()), "{second}: {events:?}");
+    }
+}

@@ -4,6 +4,7 @@ mod agents;
 mod certificates;
 mod ended;
 mod heartbeats;
+mod missed_turn;
 mod paused;
 mod places;
 mod rows;

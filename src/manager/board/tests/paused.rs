@@ -272,3 +272,31 @@ fn a_partial_outage_that_outlasts_a_pause_is_a_new_one() {
         play.set_paused(start + 980, 0, false);
     }
 }
+
+#[test]
+fn an_outage_continues_across_a_pause_unless_the_target_was_up_afterwards() {
+    for (first, is_restarted, expected) in
+        [("x+", false, "1m5s"), ("x+", true, "1m5s"), ("++", false, "30s")]
+    {
+        let mut play = play();
+        let mut receiver = receiver(Selection::default());
+        play.rows(10, "a", "++ x+ x+ x+");
+        assert_eq!(play.subject(&mut receiver, 41), "db down");
+        play.set_paused(45, 0, true);
+        assert_eq!(play.subject(&mut receiver, 45), "db paused");
+        if is_restarted {
+            play.board = Board::from_saved(play.board.saved_announcements());
+            play.show(100);
+            play.link("a", 100, true);
+        }
+        play.set_paused(298, 0, false);
+        play.rows(300, "a", &format!("{first} x+ x+ x+"));
+        assert_eq!(play.subject(&mut receiver, 331), "db down");
+        play.rows(340, "a", "++ ++");
+
+        let expected = format!("db up from a after {expected}");
+        let text = play.message(&mut receiver, 351).unwrap().text();
+        assert!(text.starts_with(&format!("{expected};")), "{text}");
+        assert_eq!(play.announced().last(), Some(&expected));
+    }
+}

@@ -11,7 +11,7 @@ use crate::model::{Failure, FailureKind, Id};
 
 const FLEET: &str = r#"{
     "defaults":{"interval":"10s"},
-    "page":{"title":"Ann & <Bob>","note":"Call \"us\"","hide":["vault"]},
+    "page":{"title":"Ann & <Bob>","note":"Call \"us\"","hide":["vault"],"url":"http://localhost/"},
     "agents":[{"name":"north-pi","dials_in":true},{"name":"hub","dials_in":true}],
     "groups":[{"name":"north","title":"North & Co","token_file":"north.token","agents":["north-pi","hub"]}],
     "targets":[{"name":"web","address":"w:80","group":"north","tags":["shop"]},
@@ -19,8 +19,8 @@ const FLEET: &str = r#"{
                {"name":"vault","address":"w:80","agents":["hub"]}],
     "maintenance":[{"targets":["web"],"from":"2026-11-24T19:10Z","to":"2026-11-24T19:15Z",
                     "exclude":true,"comment":"new <disk>"}]}"#;
-const OPERATOR_TOKEN: &str = "token-of-the-operator";
-const GROUP_TOKEN: &str = "token-of-the-north";
+pub(super) const OPERATOR_TOKEN: &str = "token-of-the-operator";
+pub(super) const GROUP_TOKEN: &str = "token-of-the-north";
 
 /// Returns the result of a probe `left` seconds ago. `web` had an outage, and `w-80` is still down.
 fn probe(target: &str, left: u64) -> Body {
@@ -38,7 +38,7 @@ fn probe(target: &str, left: u64) -> Body {
 }
 
 /// Returns the web interface of a manager that has followed its agents for an hour.
-fn after_an_hour(data: &Path) -> Arc<Web> {
+pub(super) fn after_an_hour(data: &Path) -> Arc<Web> {
     time::set_wall_at_zero(ago(3_600 * S).0 as i64);
     files::replace(&data.join("id"), Identity::new([1; 32]).line().as_bytes()).unwrap();
     files::write_password(&data.join("token"), OPERATOR_TOKEN.as_bytes()).unwrap();

@@ -1,6 +1,7 @@
 //! Tests the rendered pages against synthetic records.
 
 mod agree;
+mod alerts;
 mod canary;
 mod golden;
 mod many;

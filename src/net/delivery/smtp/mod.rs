@@ -26,6 +26,9 @@ const START_MAIL_INPUT: u16 = 354;
 const LOGIN_REQUIRED: u16 = 530;
 const TOO_MUCH_DATA: u16 = 552;
 
+const NO_PASSWORDS_HINT: &str = "this server accepts no passwords, and tcpmon does not support \
+    OAuth: send through a relay or another provider, or ask the administrator to allow SMTP AUTH";
+
 /// The server to submit mail to, and how to reach it.
 pub(super) struct Server<'a> {
     pub(super) url: &'a SmtpUrl,
@@ -266,6 +269,7 @@ impl Server<'_> {
     /// failure is permanent.
     fn rejection(&self, session: &Session, step: &str, reply: &Reply, hint: &str) -> DeliveryError {
         let (retry, hint) = match reply.code {
+            _ if reply.refuses_passwords() => (Retry::Hourly, NO_PASSWORDS_HINT),
             LOGIN_REQUIRED if self.login.is_none() => {
                 (Retry::Hourly, "add a user name to \"smtp\", and a \"password_file\"")
             }
@@ -339,7 +343,11 @@ fn log_in(
     if !reply.is_permanent_failure() {
         return Err(temporary(text + "; the server asks to try again later"));
     }
-    let hint = "check the user name and password (some providers require an app password)";
+    let hint = if reply.refuses_passwords() {
+        NO_PASSWORDS_HINT
+    } else {
+        "check the user name and password (some providers require an app password)"
+    };
     Err(DeliveryError { error: format!("{text}; {hint}").into(), retry: Retry::Hourly })
 }
 

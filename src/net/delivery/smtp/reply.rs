@@ -3,6 +3,14 @@
 /// Maximum size of one reply. Even a reply to EHLO has only a few hundred bytes.
 const REPLY_BYTES_MAX: usize = 64 * 1024;
 
+/// The phrases with which Microsoft 365 refuses all passwords. It uses the same code for a wrong one.
+const NO_PASSWORDS: [&str; 4] = [
+    "basic authentication is disabled",
+    "basic authentication is not supported",
+    "smtpclientauthentication is disabled",
+    "security defaults",
+];
+
 /// A complete reply.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Reply {
@@ -55,6 +63,12 @@ impl Reply {
     /// Returns whether the same command would fail again.
     pub(super) fn is_permanent_failure(&self) -> bool {
         self.code / 100 == 5
+    }
+
+    /// Returns whether the server says that no password would be accepted.
+    pub(super) fn refuses_passwords(&self) -> bool {
+        let text = self.lines.join(" ").to_ascii_lowercase();
+        self.is_permanent_failure() && NO_PASSWORDS.iter().any(|phrase| text.contains(phrase))
     }
 
     /// Returns the parameters of an extension in a reply to EHLO, in upper case, or `None` if the

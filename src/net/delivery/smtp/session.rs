@@ -10,7 +10,7 @@ use crate::base::secret::{Credentials, Redactor, RequestPart, redactor_for};
 use crate::base::text;
 use crate::model::script::CertRule;
 use crate::model::{Failure, Trust};
-use crate::net::connection::{Connection, evaluate_tls, io_failure};
+use crate::net::connection::{Connection, evaluate_delivery_tls, io_failure};
 use crate::net::http::{DeliveryError, Retry};
 use crate::sys::clock;
 
@@ -104,7 +104,7 @@ impl Session {
             certificate.flaw.is_none() && certificate.trust == Some(Trust::Trusted)
         });
         handshake.map_err(|error| io_failure("TLS", &error))?;
-        evaluate_tls(details.as_ref(), Ok(()), rule, false)?;
+        evaluate_delivery_tls(details.as_ref(), Ok(()), rule)?;
         Ok(is_trusted)
     }
 

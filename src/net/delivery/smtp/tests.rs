@@ -163,6 +163,25 @@ fn each_failure_names_its_step_and_decides_the_retry() {
 }
 
 #[test]
+fn a_server_that_takes_no_passwords_is_told_from_a_wrong_password() {
+    for (replies, hint) in [
+        (
+            &["535 5.7.139 Authentication unsuccessful, basic authentication is disabled"][..],
+            "relay",
+        ),
+        (&["535-5.7.139 SmtpClientAuthentication is\r\n535 disabled for the Tenant"], "relay"),
+        (&["550 5.7.30 Basic authentication is not supported"], "relay"),
+        (&["235", "550 5.7.30 Basic authentication is not supported"], "relay"),
+        (&["535 5.7.139 Authentication unsuccessful, wrong credentials"], "check the user name"),
+    ] {
+        let script = [&["220", HELLO], replies].concat();
+        let failed = submit(&with_login(), &[&script]).0.unwrap_err();
+        assert!(failed.error.to_string().contains(hint), "{}", failed.error);
+        assert_eq!(failed.retry, Retry::Hourly);
+    }
+}
+
+#[test]
 fn a_refused_recipient_does_not_stop_the_others() {
     for (reason, is_temporary) in [("550 unknown", false), ("450 greylisted", true)] {
         let script = ["220", HELLO, "250", reason, "250", "354", "250"];
