@@ -1,9 +1,10 @@
 #!/bin/sh
-# Prints the built-in time zone rules, from this machine's database. To update them:
-#   sh docs/packaging/zone-rules.sh >src/sys/files/zoneinfo/rules.txt
+# Prints the built-in time zone rules, from the database in a directory, by default this machine's. To update them:
+#   pip install --upgrade --target target/zones tzdata
+#   sh docs/packaging/zone-rules.sh target/zones/tzdata/zoneinfo >src/sys/files/zoneinfo/rules.txt
 set -eu
 
-cd /usr/share/zoneinfo
+cd "${1:-/usr/share/zoneinfo}"
 echo "# From the IANA time zone database, $(sed -n 's/^# version //p' tzdata.zi), which is in the public domain."
 echo "# Each line has a POSIX rule, followed by the zones that use it today."
 # The last line of a zone file is its current rule.

@@ -108,3 +108,15 @@ fn every_built_in_zone_has_a_valid_rule() {
     assert_eq!(berlin.local(july).to_string(), "2026-07-01 14:00:00 CEST");
     assert_eq!(built_in_zone("Europe"), None);
 }
+
+#[test]
+fn the_built_in_rules_include_the_changes_of_2026() {
+    let noon = parse_utc("2027-01-15T12:00Z").unwrap();
+    for (zone, time) in [
+        ("America/Vancouver", "05:00"),
+        ("America/Edmonton", "06:00"),
+        ("Africa/Casablanca", "12:00"),
+    ] {
+        assert_eq!(&built_in_zone(zone).unwrap().local(noon).to_string()[11..16], time, "{zone}");
+    }
+}
