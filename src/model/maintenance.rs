@@ -192,7 +192,14 @@ impl Weekly {
         None
     }
 
-    fn parse(text: &str) -> Option<Weekly> {
+    /// Formats the times of day, as in `02:00-04:00`.
+    pub(crate) fn times(&self) -> String {
+        let time = |minutes: u16| format!("{:02}:{:02}", minutes / 60, minutes % 60);
+        format!("{}-{}", time(self.from), time(self.to))
+    }
+
+    /// Like [`str::parse`], but also accepts a range that is probably a mistake.
+    pub(crate) fn parse(text: &str) -> Option<Weekly> {
         let (days, times) = text.split_once(' ')?;
         let (from, to) = times.split_once('-')?;
         let from = parse_minutes(from).filter(|minutes| *minutes < 24 * 60)?;
@@ -220,10 +227,10 @@ fn parse_days(text: &str) -> Option<u8> {
     Some(days)
 }
 
-/// Parses `HH:MM`, up to and including `24:00`, into minutes since midnight.
+/// Parses `H:MM` or `HH:MM`, up to and including `24:00`, into minutes since midnight.
 fn parse_minutes(text: &str) -> Option<u16> {
     let (hours, minutes) = text.split_once(':')?;
-    if hours.len() != 2 || minutes.len() != 2 {
+    if hours.len() > 2 || minutes.len() != 2 {
         return None;
     }
     let total = number(hours, 0..=24)? * 60 + number(minutes, 0..=59)?;
@@ -235,16 +242,25 @@ impl FromStr for Weekly {
 
     fn from_str(text: &str) -> Result<Weekly, String> {
         let expected = "expected days and times such as \"Sun 02:00-04:00\" or \"Mon-Fri 22:00-06:00\", in UTC or in a \"zone\"";
-        Weekly::parse(text).ok_or_else(|| expected.to_string())
+        let weekly = Weekly::parse(text).ok_or(expected)?;
+        // `9:00-5:00` is more likely to mean office hours than 20 hours.
+        let lacks_zero = text.rsplit(' ').next().is_some_and(|times| times.len() < 11);
+        if lacks_zero && weekly.from < 13 * 60 && (1..=weekly.from).contains(&weekly.to) {
+            let by_day = Weekly { to: weekly.to + 12 * 60, ..weekly }.times();
+            return Err(format!(
+                "expected 24-hour times: {by_day}, or {} to end on the next day",
+                weekly.times()
+            ));
+        }
+        Ok(weekly)
     }
 }
 
 impl fmt::Display for Weekly {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let days = (0..7).filter(|day| self.days >> day & 1 == 1).map(|day| DAYS[day]);
-        let time = |minutes: u16| format!("{:02}:{:02}", minutes / 60, minutes % 60);
         let days: Vec<&str> = days.collect();
-        write!(f, "{} {}-{}", days.join(","), time(self.from), time(self.to))
+        write!(f, "{} {}", days.join(","), self.times())
     }
 }
 
@@ -344,7 +360,7 @@ mod tests {
             "",
             "Sun",
             "sun 02:00-04:00",
-            "Sun 2:00-4:00",
+            "Sun 2:0-4:0",
             "Sun 02:00",
             "Sun 24:00-01:00",
             "Sun 02:60-04:00",
@@ -453,6 +469,26 @@ mod tests {
             "CET-1CEST,M3.5.0,M10.5.0/168",
         ] {
             assert!(Zone::check(bad).is_err(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn a_zero_may_be_left_out_unless_the_range_looks_like_office_hours() {
+        for (times, expected) in [
+            ("3:00-3:10", Ok("03:00-03:10")),
+            ("23:00-7:00", Ok("23:00-07:00")),
+            ("13:00-1:00", Ok("13:00-01:00")),
+            ("9:00-0:00", Ok("09:00-00:00")),
+            ("09:00-05:00", Ok("09:00-05:00")),
+            ("9:00-5:00", Err("09:00-17:00")),
+            ("09:00-5:30", Err("09:00-17:30")),
+            ("12:00-1:00", Err("12:00-13:00")),
+        ] {
+            match (format!("Mon {times}").parse::<Weekly>(), expected) {
+                (Ok(weekly), Ok(stored)) => assert_eq!(weekly.to_string(), format!("Mon {stored}")),
+                (Err(error), Err(meant)) => assert!(error.contains(meant), "{error}"),
+                (outcome, _) => panic!("{times}: {outcome:?}"),
+            }
         }
     }
 }

@@ -24,10 +24,11 @@ impl FromStr for QuietHours {
     type Err = String;
 
     fn from_str(text: &str) -> Result<QuietHours, String> {
-        let Ok(daily) = format!("Mon-Sun {text}").parse() else {
-            return Err("expected two times of day such as \"22:00-07:00\"".to_string());
-        };
-        if text == "00:00-24:00" || text.split_once('-').is_some_and(|(from, to)| from == to) {
+        let schedule = format!("Mon-Sun {text}");
+        Weekly::parse(&schedule).ok_or("expected two times of day such as \"22:00-07:00\"")?;
+        let daily: Weekly = schedule.parse()?;
+        let times = daily.times();
+        if times == "00:00-24:00" || times.split_once('-').is_some_and(|(from, to)| from == to) {
             return Err("expected less than a whole day, or no message would ever be sent".into());
         }
         Ok(QuietHours(daily))
@@ -36,8 +37,7 @@ impl FromStr for QuietHours {
 
 impl fmt::Display for QuietHours {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let daily = self.0.to_string();
-        f.pad(daily.split_once(' ').map_or("", |(_, times)| times))
+        f.pad(&self.0.times())
     }
 }
 
@@ -51,7 +51,18 @@ mod tests {
         for text in ["22:00-07:00", "12:30-13:00", "18:00-24:00", "18:00-00:00"] {
             assert_eq!(text.parse::<QuietHours>().unwrap().to_string(), text);
         }
-        for bad in ["", "22:00", "22-07", "Mon 22:00-07:00", "07:00-07:00", "00:00-24:00"] {
+        assert_eq!("23:00-7:00".parse::<QuietHours>().unwrap().to_string(), "23:00-07:00");
+        assert!("9:00-5:00".parse::<QuietHours>().unwrap_err().contains("09:00-17:00"));
+        for bad in [
+            "",
+            "0:00-24:00",
+            "0:00-00:00",
+            "22:00",
+            "22-07",
+            "Mon 22:00-07:00",
+            "07:00-07:00",
+            "00:00-24:00",
+        ] {
             assert!(bad.parse::<QuietHours>().is_err(), "{bad}");
         }
     }

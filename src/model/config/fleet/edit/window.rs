@@ -43,7 +43,7 @@ impl Fleet {
             ["daily", times] => format!("Mon-Sun {times}"),
             _ => when.join(" "),
         };
-        if schedule.parse::<Weekly>().is_ok() {
+        if Weekly::parse(&schedule).is_some() {
             draft.put("weekly", quote(&schedule));
         } else {
             let has_zone = match settings.iter().find(|setting| setting.key == "zone") {
