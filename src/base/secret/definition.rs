@@ -8,7 +8,7 @@
 //! | a header with a name such as `Authorization` or `X-Api-Key` | credential | the value and its words |
 //! | any other header, except those in [`is_plain_header`] | secret | the value and its words |
 //! | a request body | secret | its values, but not its keys |
-//! | a query parameter with a name such as `token` | secret | its value |
+//! | a parameter with a name such as `token`, in the query or after a `;` | secret | its value |
 //! | any other query parameter | possible | its value |
 //! | a hand-written `send` step with more than commands | possible | everything but the commands |
 
@@ -21,7 +21,7 @@ use crate::base::text::redact::{Redactor, is_secret_name};
 /// The headers whose literal values can't be secret, besides those that start with `Accept`.
 const PLAIN_HEADERS: [&str; 4] = ["user-agent", "content-type", "host", "cache-control"];
 /// The short names of secret query parameters, which would match too much as parts of a name.
-const SECRET_PARAMETERS: [&str; 6] = ["jwt", "pass", "pw", "pwd", "sig", "signature"];
+const SECRET_PARAMETERS: [&str; 7] = ["jsessionid", "jwt", "pass", "pw", "pwd", "sig", "signature"];
 /// Common words in the names of parameters that only happen to contain `auth` or `key`.
 const PLAIN_PARAMETERS: [&str; 4] = ["author", "authors", "keyword", "keywords"];
 /// The words that introduce the token in an `Authorization` header.
@@ -74,7 +74,8 @@ impl RequestPart<'_> {
             }
             RequestPart::Path(path) => {
                 let (_, query) = path.split_once('?').unwrap_or_default();
-                query.split('&').map(parameter_secrecy).max().unwrap_or_default()
+                let parameters = query.split('&').chain(secret_path_parameters(path));
+                parameters.map(parameter_secrecy).max().unwrap_or_default()
             }
             RequestPart::Send(bytes) if hide_sent(bytes) == bytes => Secrecy::None,
             RequestPart::Send(_) => Secrecy::Possible,
@@ -99,6 +100,7 @@ impl RequestPart<'_> {
             RequestPart::Body(body) => add_body(redactor, body),
             RequestPart::Path(path) => {
                 add_form_values(redactor, path.split_once('?').unwrap_or_default().1);
+                secret_path_parameters(path).for_each(|it| add_form_values(redactor, it));
             }
             RequestPart::Send(bytes) => add_sent(redactor, &String::from_utf8_lossy(bytes)),
         }
@@ -124,6 +126,12 @@ pub(crate) fn redactor_for<'a>(parts: impl IntoIterator<Item = RequestPart<'a>>)
 pub(crate) fn is_plain_header(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     name == "accept" || name.starts_with("accept-") || PLAIN_HEADERS.contains(&name.as_str())
+}
+
+/// Returns the parameters such as `;jsessionid=VALUE` in `path` whose names mark them as secret.
+pub(super) fn secret_path_parameters(path: &str) -> impl Iterator<Item = &str> {
+    let parameters = path.split(';').skip(1).filter_map(|rest| rest.split(['/', '?', '&']).next());
+    parameters.filter(|parameter| parameter_secrecy(parameter) == Secrecy::Secret)
 }
 
 /// Returns the secrecy of a query's `name=value`, not counting the values of its variables.

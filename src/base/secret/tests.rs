@@ -93,3 +93,19 @@ fn a_variable_cannot_add_a_header() {
         "${TOKEN} in X-Key: expected a value without line breaks or control characters"
     );
 }
+
+#[test]
+fn a_parameter_in_a_path_is_secret_if_its_name_says_so() {
+    for (path, shown, secrecy) in [
+        ("/start;jsessionid=A1B2C3", "/start;jsessionid=***", Secrecy::Secret),
+        ("/a;v=1;Token=A1B2C3/b?c=d", "/a;v=1;Token=***/b?c=***", Secrecy::Secret),
+        ("/a?jsessionid=A1B2C3", "/a?jsessionid=***", Secrecy::Secret),
+        ("/stats;csv;v=2", "/stats;csv;v=2", Secrecy::None),
+        ("/a;token=${env:TOKEN}", "/a;token=${env:TOKEN}", Secrecy::None),
+    ] {
+        let written = Written::Path(path);
+        assert_eq!((&*written.shown(), written.secrecy_in_file()), (shown, secrecy));
+        let echo = redactor_for([RequestPart::Path(path)]).redact("no session A1B2C3");
+        assert_eq!(echo.contains("A1B2C3"), secrecy == Secrecy::None, "{path}");
+    }
+}

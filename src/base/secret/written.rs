@@ -4,7 +4,9 @@
 //! A value is displayed as it is written if, and only if, it spells out no secret. A reference to a
 //! variable is none, but other text beside it is a possible secret.
 
-use super::definition::{Secrecy, hide_sent, literal_secrecy, parameter_secrecy};
+use super::definition::{
+    Secrecy, hide_sent, literal_secrecy, parameter_secrecy, secret_path_parameters,
+};
 use super::template::{Part, describe_variables, has_variables, parse_parts};
 use super::{FreeText, HIDDEN, RequestPart, split_login};
 
@@ -107,7 +109,12 @@ fn may_be_token(user: &str) -> bool {
 }
 
 fn hide_query_values(path: &str) -> String {
-    let Some((path, query)) = path.split_once('?') else { return path.to_string() };
+    let mut hidden = path.to_string();
+    for parameter in secret_path_parameters(path) {
+        let (name, _) = parameter.split_once('=').unwrap_or_default();
+        hidden = hidden.replacen(&format!(";{parameter}"), &format!(";{name}={HIDDEN}"), 1);
+    }
+    let Some((path, query)) = hidden.split_once('?') else { return hidden };
     let parameters = query.split('&').map(|parameter| match parameter.split_once('=') {
         _ if parameter_secrecy(parameter) == Secrecy::None => parameter.to_string(),
         Some((name, value)) if !matches!(value, "" | "=") => format!("{name}={HIDDEN}"),

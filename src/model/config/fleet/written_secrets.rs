@@ -35,7 +35,7 @@ impl<'f> WrittenSecrets<'f> {
         for value in &mut values {
             // A query doesn't become a new secret when the path in front of it changes.
             if let Written::Path(path) = value {
-                *path = &path[path.find('?').unwrap_or(0)..];
+                *path = &path[path.find(['?', ';']).unwrap_or(0)..];
             }
         }
         self.0.extend(values.into_iter().map(|it| (Selector::new(section, name.as_str()), it)));
