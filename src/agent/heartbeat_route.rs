@@ -11,7 +11,7 @@ use super::prober::Prober;
 use crate::model::config::quoted;
 use crate::model::heartbeat::PATH_PREFIX;
 use crate::net::http::reply::Reply;
-use crate::net::http::request::{Method, Request};
+use crate::net::http::request::{Method, Request, Upload};
 use crate::probe::heartbeat::CheckIn;
 
 /// Lowercase parts of the `User-Agent` with which chat services and crawlers fetch a link that
@@ -78,17 +78,15 @@ impl HeartbeatRoute {
     /// state has been saved.
     pub fn answer(&self, request: &Request) -> Reply {
         if request.method == Method::Delete {
-            return Reply::text(405, "only GET, HEAD and POST are allowed here")
-                .with_header("Allow", "GET, HEAD, POST");
+            return Reply::text(405, "only GET, HEAD, POST and PUT are allowed here")
+                .with_header("Allow", "GET, HEAD, POST, PUT");
         }
         let (secret, suffix) = HeartbeatRoute::split_path(request);
         let check_in = parse_check_in(suffix, request);
         // Verify the secret even if the request is no check-in, so that an unknown secret always
         // gets a 404. `CheckIn::Start` changes no state.
-        if !self
-            .0
-            .receive_heartbeat(secret, check_in.as_ref().map_or(CheckIn::Start, CheckIn::clone))
-        {
+        let due = check_in.as_ref().ok().filter(|check_in| is_due(check_in, request.upload));
+        if !self.0.receive_heartbeat(secret, due.map_or(CheckIn::Start, CheckIn::clone)) {
             return HeartbeatRoute::not_found();
         }
         check_in.err().unwrap_or_else(|| Reply::text(200, "OK"))
@@ -98,6 +96,12 @@ impl HeartbeatRoute {
     pub fn not_found() -> Reply {
         Reply::text(404, "no heartbeat has this URL; tcpmon-manager status NAME prints the URL")
     }
+}
+
+/// Returns whether `check_in` counts at this stage of its request. A job that streams its output has
+/// succeeded only at the end, but a failure counts at once.
+fn is_due(check_in: &CheckIn, upload: Option<Upload>) -> bool {
+    upload.is_none_or(|upload| (upload == Upload::Ended) == (*check_in == CheckIn::Success))
 }
 
 /// Returns what a request reports, or the response to send if it is no check-in. `suffix` is the
@@ -279,5 +283,12 @@ mod tests {
         ] {
             assert_eq!(parse_suffix(suffix), expected, "{suffix}");
         }
+    }
+
+    #[test]
+    fn a_stream_succeeds_at_its_end_and_fails_at_its_start() {
+        let stages = [None, Some(Upload::Begun), Some(Upload::Ended)];
+        assert_eq!(stages.map(|stage| is_due(&CheckIn::Success, stage)), [true, false, true]);
+        assert_eq!(stages.map(|stage| is_due(&CheckIn::Failure(None), stage)), [true, true, false]);
     }
 }

@@ -40,6 +40,15 @@ pub struct Request {
     pub body: Vec<u8>,
     /// The client's address, if the request came over the network.
     pub from: Option<IpAddr>,
+    /// For a check-in with a chunked body, how much of that has arrived.
+    pub(crate) upload: Option<Upload>,
+}
+
+/// The progress of a body that is streamed, and discarded.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Upload {
+    Begun,
+    Ended,
 }
 
 /// Reads a request.
@@ -48,7 +57,11 @@ pub struct Request {
 ///
 /// Returns the error response to send, or `None` if the client disconnected or timed out.
 pub fn read(source: &mut impl BufRead, from: IpAddr) -> Result<Request, Option<Reply>> {
-    read_head(source)?.read_body(source, from)
+    let request = read_head(source)?.read_body(source, from)?;
+    if request.upload.is_some() {
+        discard(Body::new(source, Framing::Chunked));
+    }
+    Ok(Request { upload: None, ..request })
 }
 
 /// A request whose body has not been read yet.
@@ -135,7 +148,8 @@ fn take_check_in_query(request_line: &[u8]) -> (Vec<u8>, Vec<(String, String)>) 
 }
 
 impl RequestHead {
-    /// Reads the body and returns the complete request. Fails in the same way as [`read`].
+    /// Reads the body and returns the complete request. Fails in the same way as [`read`]. The body
+    /// of an [`Upload`] is left for [`discard_chunks`].
     pub(super) fn read_body(
         self,
         source: &mut dyn BufRead,
@@ -143,13 +157,16 @@ impl RequestHead {
     ) -> Result<Request, Option<Reply>> {
         let mut body = Vec::new();
         let mut reader = Body::new(source, self.framing);
-        if self.request.ignores_body() {
-            discard(reader);
-        } else {
+        let mut upload = None;
+        if !self.request.ignores_body() {
             reader.read_to_end(&mut body, BODY_BYTES_MAX).map_err(refuse_body)?;
+        } else if self.framing == Framing::Chunked {
+            upload = Some(Upload::Begun);
+        } else {
+            discard(reader);
         }
 
-        Ok(Request { body, from: Some(from.to_canonical()), ..self.request })
+        Ok(Request { body, from: Some(from.to_canonical()), upload, ..self.request })
     }
 }
 
@@ -163,6 +180,17 @@ fn discard(mut body: Body<'_>) {
             _ => return,
         }
     }
+}
+
+/// Reads a chunked body of any length without keeping it, and returns whether it was complete.
+pub(super) fn discard_chunks(source: &mut dyn BufRead) -> bool {
+    let mut body = Body::new(source, Framing::Chunked);
+    while let Ok(piece) = body.next_piece() {
+        if piece.is_empty() {
+            return true;
+        }
+    }
+    false
 }
 
 fn refuse_head(error: MessageError) -> Option<Reply> {
@@ -202,7 +230,10 @@ fn parse_head(request_line: &[u8], raw_headers: &Headers) -> Result<Request, Rep
     let [method, target, _] = words[..] else {
         return Err(bad_request("expected METHOD TARGET HTTP/1.1"));
     };
-    let method = Method::from_word(method).ok_or_else(method_not_allowed)?;
+    // `curl -T` uses `PUT`, which for a check-in means the same as `POST`.
+    let is_put = method == "PUT" && target.starts_with(heartbeat::PATH_PREFIX);
+    let method = if is_put { Some(Method::Post) } else { Method::from_word(method) };
+    let method = method.ok_or_else(method_not_allowed)?;
 
     let mut headers = Vec::new();
     let (target, query) = target.split_once('?').unwrap_or((target, ""));
@@ -228,7 +259,7 @@ fn parse_head(request_line: &[u8], raw_headers: &Headers) -> Result<Request, Rep
         let value = utf8_or_latin1(header.value).replace('\t', " ");
         headers.push((name, escape(&value).into_owned()));
     }
-    Ok(Request { method, path, query: pairs, headers, body: Vec::new(), from: None })
+    Ok(Request { method, path, query: pairs, headers, body: Vec::new(), from: None, upload: None })
 }
 
 /// Splits an HTTP URL without a query into its authority and its path.

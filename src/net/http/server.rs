@@ -11,8 +11,9 @@ use std::time::Duration;
 
 use super::access::Access;
 use super::reply::{EVENTS, Reply};
-use super::request::{self, Method, Request};
+use super::request::{self, Method, Request, Upload};
 use crate::base::error::Result;
+use crate::model::heartbeat::PATH_PREFIX;
 use crate::net::connection_limiter::{ConnectionLimiter, Permit};
 use crate::net::listen;
 use crate::net::stream::TimedStream;
@@ -31,6 +32,10 @@ const RESERVED_MAX: usize = 32;
 const WAITING_MAX: usize = 32;
 /// Maximum number of concurrent event streams.
 const STREAMS_MAX: usize = 192;
+/// Maximum number of jobs that stream their output into a check-in, in total and per heartbeat.
+const UPLOADS_MAX: usize = 128;
+const UPLOADS_PER_SECRET_MAX: usize = 16;
+const UPLOAD_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 /// Maximum number of internal errors logged per minute.
 const FAILURE_LINES_MAX: usize = 5;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -70,6 +75,8 @@ impl EventStream {
 #[derive(Debug, Default)]
 struct ServerState {
     streams: AtomicUsize,
+    /// The secret of each check-in whose body is being streamed.
+    uploads: Mutex<Vec<String>>,
     failures: Mutex<LogLimit>,
 }
 
@@ -83,9 +90,10 @@ where
     let addr = access.listen;
     let access = Arc::clone(access);
     let state = ServerState::default();
+    let connections_max = CONNECTIONS_MAX + UPLOADS_MAX + slow_requests_max;
     // Don't log evictions, because browsers abandon connections all the time.
-    let limiter = ConnectionLimiter::new(CONNECTIONS_MAX + slow_requests_max, RESERVED_MAX, |_| {});
-    let threads_max = CONNECTIONS_MAX + slow_requests_max + RESERVED_MAX + WAITING_MAX;
+    let limiter = ConnectionLimiter::new(connections_max, RESERVED_MAX, |_| {});
+    let threads_max = connections_max + RESERVED_MAX + WAITING_MAX;
     listen::start(addr, "http", threads_max, move |stream, peer| {
         let stream = Arc::new(stream);
         if let Some(permit) = limiter.admit(&stream, peer) {
@@ -112,6 +120,9 @@ fn handle_connection(
     let has_token = request.as_ref().is_ok_and(|request| access.has_token(request));
     permit.record_authenticated(has_token);
     let (answer, method) = match request {
+        Ok(request) if request.upload.is_some() => {
+            (answer_upload(request, &mut source, permit, state, handler), Method::Post)
+        }
         Ok(request) => (handler(&request), request.method),
         Err(Some(refusal)) => (refusal.into(), Method::Get),
         // The client disconnected or timed out, so there is nobody to respond to.
@@ -156,6 +167,49 @@ fn handle_connection(
     }
     stream.finish();
     Ok(())
+}
+
+/// Answers a check-in with a chunked body, which may be the output of a job that is still running.
+/// The handler sees the request before its body and, if that is complete, again afterwards.
+///
+/// Only a valid secret extends the deadline. Without a free slot, the body has the usual time, so
+/// that a short check-in still counts.
+fn answer_upload(
+    mut request: Request,
+    source: &mut BufReader<TimedStream>,
+    permit: &Permit,
+    state: &ServerState,
+    handler: &dyn Fn(&Request) -> Answer,
+) -> Answer {
+    let first = handler(&request);
+    // The route checks the secret before it rejects anything else.
+    let is_verified = matches!(&first, Answer::Whole(reply) if matches!(reply.status, 200 | 400));
+    let secret = request.path[PATH_PREFIX.len()..].split('/').next().unwrap_or_default();
+    let mut uploads = lock(&state.uploads);
+    let same = uploads.iter().filter(|other| *other == secret).count();
+    let has_slot = is_verified && uploads.len() < UPLOADS_MAX && same < UPLOADS_PER_SECRET_MAX;
+    if has_slot {
+        uploads.push(secret.to_string());
+        source.get_mut().deadline = clock::mono().after(UPLOAD_TIMEOUT);
+    }
+    drop(uploads);
+
+    permit.set_idle((!has_slot).then(clock::mono));
+    let is_complete = request::discard_chunks(source);
+    permit.set_idle(None);
+    let mut uploads = lock(&state.uploads);
+    if let Some(index) = uploads.iter().position(|other| has_slot && other == secret) {
+        uploads.swap_remove(index);
+    }
+    drop(uploads);
+
+    request.upload = Some(Upload::Ended);
+    match (is_verified, is_complete) {
+        (false, _) => first,
+        (true, true) => handler(&request),
+        (true, false) if has_slot => Reply::text(400, "the body broke off").into(),
+        (true, false) => Reply::text(503, "too many jobs are streaming their output").into(),
+    }
 }
 
 /// Reads a request, sending `100 Continue` first if the client expects it (RFC 9110, section
@@ -237,5 +291,34 @@ mod tests {
         let (head, events) = got.split_once("\r\n\r\n").unwrap();
         assert!(head.contains("Content-Type: text/event-stream"), "{head}");
         assert_eq!(events, "event: first\ndata: a\ndata: b\n\nevent: second\ndata: \n\n");
+    }
+
+    #[test]
+    fn a_streamed_check_in_ends_only_with_its_body() {
+        let (sender, seen) = std::sync::mpsc::channel();
+        let handler = move |request: &Request| {
+            sender.send(request.upload).unwrap();
+            Reply::text(if request.path == "/beat/good" { 200 } else { 404 }, "").into()
+        };
+        let addr = start(&Arc::new(Access::of_test()), 0, handler).unwrap();
+        let open = |secret: &str| {
+            let mut stream = TcpStream::connect(addr).unwrap();
+            let head = format!("PUT /beat/{secret} HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n");
+            stream.write_all(format!("{head}2\r\nab\r\n").as_bytes()).unwrap();
+            assert_eq!(seen.recv().unwrap(), Some(Upload::Begun));
+            stream
+        };
+        let finish = |mut stream: TcpStream, rest: &str| {
+            stream.write_all(rest.as_bytes()).unwrap();
+            stream.shutdown(std::net::Shutdown::Write).unwrap();
+            let mut got = String::new();
+            stream.read_to_string(&mut got).unwrap();
+            (got[9..12].to_string(), seen.try_recv().ok().flatten())
+        };
+        assert_eq!(finish(open("good"), ""), ("400".to_string(), None));
+        assert_eq!(finish(open("bad"), "0\r\n\r\n"), ("404".to_string(), None));
+        // A short check-in counts even while all slots are taken.
+        let _running: Vec<TcpStream> = (0..UPLOADS_PER_SECRET_MAX).map(|_| open("good")).collect();
+        assert_eq!(finish(open("good"), "0\r\n\r\n"), ("200".to_string(), Some(Upload::Ended)));
     }
 }
