@@ -25,6 +25,8 @@ pub(crate) enum ErrorKind {
     ConnectFailed,
     /// A server rejected the content of a request as invalid.
     InvalidRequest,
+    /// The manager is running, but has stopped responding to commands.
+    Unresponsive,
     Other,
 }
 

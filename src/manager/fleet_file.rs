@@ -252,7 +252,15 @@ pub(crate) fn revise<T>(
         }
         let needs_privacy = secrets.has_certain() || added > Secrecy::None;
         let others = (needs_privacy && reader.is_none()).then_some(OthersAccess::NONE);
+        let had_acl = files::has_acl(path);
         if replace(path, bytes.as_deref().unwrap_or_default(), text.as_bytes(), others)? {
+            if had_acl && !files::has_acl(path) {
+                print_notice(&format!(
+                    "warning: {} has lost its ACL, so its mode alone decides who has access; to \
+                     keep its group out, run: chmod g= {0}",
+                    hint::quote(&path.to_string_lossy())
+                ));
+            }
             let revision =
                 Revision { before: bytes, after: text, withdrawn: others.and(Some(access)) };
             if !warn_if_exposed(path, &secrets, reader)
@@ -560,6 +568,25 @@ pub fn load_copy(data: &Path, path: &Path, rule: KeyRule, now: Wall) -> Option<F
     let mut fleet = parse_and_check(&bytes, path, rule).ok()?;
     attach_catalogue(&mut fleet, data, now).ok()?;
     Some(fleet)
+}
+
+/// Returns the file in which a running manager that misses its fleet file at `path` names its data
+/// directory, so that a command without `--data` can find it.
+pub(crate) fn missing_marker(path: &Path) -> PathBuf {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    path.with_file_name(format!(".{name}.missing"))
+}
+
+/// Creates the [`missing_marker`] if the file at `path` is missing, and otherwise removes it.
+pub(crate) fn update_missing_marker(data: &Path, path: &Path) {
+    let marker = missing_marker(path);
+    // Ignore errors. A command finds the installed service, which can't write there, without it.
+    let _ = match (files::exists(path), files::exists(&marker)) {
+        _ if Owner::controlling(&marker).is_some() => Ok(()),
+        (true, true) => files::remove(&marker),
+        (false, false) => files::replace(&marker, absolute_path(data).to_string_lossy().as_bytes()),
+        _ => Ok(()),
+    };
 }
 
 /// Returns the file that stores the path of the most recently used fleet file.

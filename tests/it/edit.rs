@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::support::{Finished, Running, Site, program, run};
+use super::support::{Finished, Running, Site, program, run, until};
 
 fn command(site: &Site, words: &[&str]) -> Finished {
     run(&mut site.reading_command(words))
@@ -215,4 +215,34 @@ fn concurrent_edits_lose_nothing_even_if_some_are_killed() {
         let name = entry.unwrap().file_name();
         assert!(!name.to_string_lossy().starts_with(".fleet.json"), "{name:?}");
     }
+}
+
+#[test]
+fn add_does_not_replace_a_file_that_another_manager_has_long_missed() {
+    let site = Site::new(1);
+    let _manager = serve(&site, &[]);
+    let marker = site.path(".fleet.json.missing");
+    fs::rename(site.path("fleet.json"), site.path("moved.json")).unwrap();
+    let file = until("the marker", || fs::File::options().write(true).open(&marker).ok());
+    file.set_modified(std::time::UNIX_EPOCH + std::time::Duration::from_secs(1)).unwrap();
+
+    let mut add = program("tcpmon-manager");
+    add.args(["add", "job=heartbeat:1d", "--config"]).arg(site.path("fleet.json"));
+    run(add.arg("--data").arg(site.path("other"))).code(1).stderr_has("fleet.copy");
+    assert!(!site.path("fleet.json").exists());
+
+    fs::rename(site.path("moved.json"), site.path("fleet.json")).unwrap();
+    command(&site, &["reload"]).code(0);
+    assert!(!marker.exists());
+}
+
+#[test]
+fn removing_a_target_that_has_never_been_up_mentions_its_data() {
+    let site = Site::new(1);
+    let _manager = serve(&site, &[]);
+    site.reading_until(&["status", "t0", "--json"], r#""state":"up""#);
+    command(&site, &["add", "typo=127.0.0.1:1"]).code(0);
+    site.reading_until(&["status", "--json", "typo"], r#""state":"down""#);
+    command(&site, &["remove", "typo"]).code(0).stdout_has("remove typo --with-data");
+    assert!(!command(&site, &["remove", "t0"]).code(0).stdout.contains("--with-data"));
 }

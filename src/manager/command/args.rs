@@ -1,6 +1,7 @@
 //! Command-line options that several commands share, and the rules for their defaults.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use crate::base::error::{Error, Result};
 use crate::base::hint;
@@ -20,6 +21,10 @@ use crate::sys::files::{self, Owner};
 #[cfg(not(test))]
 #[doc(hidden)]
 pub use crate::compat::in_manager_command_args::*;
+
+/// How old the marker of a missing fleet file must be to count. The manager takes up to two more
+/// seconds to notice.
+const MISSED_AFTER: Duration = Duration::from_secs(8);
 
 /// The help text of `--config` for commands that start a manager.
 pub const CONFIG: &str = "--config FILE  the fleet file (default: fleet.json in the current \
@@ -174,13 +179,28 @@ pub(super) fn check_running_fleet_exists(args: &Args) -> Result<()> {
         Some(named) => fleet_file::absolute_path(Path::new(named)),
         None => last_fleet_path(args).unwrap_or_else(|| SERVICE_FLEET_FILE.into()),
     };
-    let is_recorded = |recorded: PathBuf| fleet_file::is_same_file(&recorded, &path);
-    if files::exists(&path) || !recorded_fleet_path(&data).is_some_and(is_recorded) {
+    check_manager_has_file(&data, &path)
+}
+
+/// Fails if a manager with any data directory has been missing its fleet file at `path` for about
+/// ten seconds. Until then, a deployment may be recreating the file.
+pub(super) fn check_not_missed(path: &Path) -> Result<()> {
+    let marker = fleet_file::missing_marker(path);
+    let is_old = files::modified(&marker).is_some_and(|at| clock::wall().since(at) >= MISSED_AFTER);
+    match READ.run(&marker, b"").ok().flatten().filter(|_| is_old && files::is_trusted(&marker)) {
+        Some(data) => check_manager_has_file(Path::new(&*String::from_utf8_lossy(&data)), path),
+        None => Ok(()),
+    }
+}
+
+fn check_manager_has_file(data: &Path, path: &Path) -> Result<()> {
+    let is_recorded = |recorded: PathBuf| fleet_file::is_same_file(&recorded, path);
+    if files::exists(path) || !recorded_fleet_path(data).is_some_and(is_recorded) {
         return Ok(());
     }
     // This succeeds if no manager is running, or if the menu runs one without a fleet file.
-    let Err(error) = control_client::send_request(&data, &[LOAD]) else { return Ok(()) };
-    let command = control_client::recreate_command(&fleet_file::copy_path(&data), &path);
+    let Err(error) = control_client::send_request(data, &[LOAD]) else { return Ok(()) };
+    let command = control_client::recreate_command(&fleet_file::copy_path(data), path);
     Err(Error::new(format!(
         "{error}\nthe running manager's fleet file is missing; stop the manager to start a new \
          one, or restore it: {command}"

@@ -3,9 +3,12 @@
 //! A request is a list of words, and the response is text to print. The server side is in the
 //! `control_server` module.
 
+use std::io::{self, Write};
 use std::path::Path;
+use std::sync::mpsc;
+use std::time::Duration;
 
-use crate::base::error::{Error, Result};
+use crate::base::error::{Error, ErrorKind, Result};
 use crate::base::hint;
 use crate::base::json::Field;
 use crate::base::text;
@@ -13,7 +16,9 @@ use crate::manager::fleet_file::{READ, absolute_path};
 use crate::model::config::{KeyRule, WrittenSecrets, parse_fleet};
 use crate::model::maintenance::AGENT;
 use crate::net::control_socket;
+use crate::sys::clock;
 use crate::sys::files::{self, Account, Owner};
+use crate::sys::threads::{self, STACK_BYTES};
 
 /// The default fleet file, relative to the current directory.
 pub const FLEET_FILE: &str = "fleet.json";
@@ -21,6 +26,11 @@ pub const FLEET_FILE: &str = "fleet.json";
 pub const SERVICE_FLEET_FILE: &str = "/etc/tcpmon/fleet.json";
 
 const SERVE: &str = "tcpmon-manager serve";
+
+/// How often a command that waits for a slow request checks that the manager still responds.
+const LIVENESS_INTERVAL: Duration = Duration::from_secs(5);
+/// How long the manager may fail those checks before the command gives up.
+const UNRESPONSIVE_MAX: Duration = Duration::from_secs(35);
 
 /// The group ID with which systemd 257 and later show the files of a service with a dynamic user.
 const NOBODY_GID: u32 = 65_534;
@@ -41,6 +51,8 @@ pub(crate) const HAS_DATA: &str = "has data";
 /// Request to permanently hide the recorded data of targets, groups, agents and receivers that have
 /// been removed from the fleet.
 pub const FORGET: &str = "forget data";
+/// Request for the names of the targets that don't seem to have ever been up, one per line.
+pub(crate) const NEVER_UP: &str = "never up";
 /// Request for the URLs of the named heartbeats, one per line.
 pub(crate) const HEARTBEAT_URLS: &str = "heartbeat urls";
 /// Request to create an invitation for an agent.
@@ -60,14 +72,12 @@ pub fn send_request(data: &Path, words: &[&str]) -> Result<Option<String>> {
     // Testing a receiver, loading a fleet and reading the history of a site can all be slow.
     let is_slow = matches!(words.first(), Some(&("alert" | LOAD)))
         || words.iter().any(|word| word.starts_with(AGENT));
-    let operation = if is_slow {
-        control_socket::SLOW_CONTROL_REQUEST
+    let response = if is_slow {
+        send_slow_request(data, request)?
     } else {
-        control_socket::CONTROL_REQUEST
+        control_socket::CONTROL_REQUEST.run(data, request.as_bytes())?
     };
-    let Some(response) = operation.run(data, request.as_bytes())? else {
-        return Ok(None);
-    };
+    let Some(response) = response else { return Ok(None) };
 
     let response = String::from_utf8_lossy(&response);
     if words.first() == Some(&FRAME) {
@@ -75,6 +85,31 @@ pub fn send_request(data: &Path, words: &[&str]) -> Result<Option<String>> {
     } else {
         Ok(Some(text::escape_lines(&response)))
     }
+}
+
+/// Waits for the response to a request for as long as the manager responds to others.
+fn send_slow_request(data: &Path, request: String) -> Result<Option<Vec<u8>>> {
+    let (sender, receiver) = mpsc::channel();
+    let dir = data.to_path_buf();
+    threads::start("request", STACK_BYTES, move || {
+        let _ = sender.send(control_socket::SLOW_CONTROL_REQUEST.run(&dir, request.as_bytes()));
+    })?;
+    let manager = format!("the manager on {}", files::display_path(data));
+    let mut notice = Some(format!("waiting for {manager}"));
+    let mut last_response = clock::mono();
+    while clock::mono().since(last_response) < UNRESPONSIVE_MAX {
+        if let Ok(response) = receiver.recv_timeout(LIVENESS_INTERVAL) {
+            return response;
+        }
+        if let Some(notice) = notice.take() {
+            let _ = writeln!(io::stderr(), "{notice}");
+        }
+        if send_request(data, &[TOKEN_FILE]).is_ok() {
+            last_response = clock::mono();
+        }
+    }
+    let message = format!("{manager} doesn't respond: resume it if it is suspended, or restart it");
+    Err(Error::with_kind(ErrorKind::Unresponsive, message))
 }
 
 /// Like [`send_request`], but fails if no manager is running.

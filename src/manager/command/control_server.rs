@@ -13,10 +13,10 @@ use crate::base::json::{self, Field};
 use crate::model::Name;
 
 use crate::manager::command::control_client::{
-    FORGET, FRAME, FREE_AGENT, HAS_DATA, HEARTBEAT_URLS, INVITE, LOAD, REVOKE, SUMMARY, TOKEN_FILE,
-    send_request_or_fail,
+    FORGET, FRAME, FREE_AGENT, HAS_DATA, HEARTBEAT_URLS, INVITE, LOAD, NEVER_UP, REVOKE, SUMMARY,
+    TOKEN_FILE, send_request_or_fail,
 };
-use crate::manager::command::remove::forget;
+use crate::manager::command::remove::{self, forget};
 use crate::manager::command::{alert, invite, reload, report, shared_page, silence, status};
 use crate::manager::display::view;
 use crate::manager::runtime::Core;
@@ -71,6 +71,7 @@ fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String> {
             Ok(core.token_file.get().map_or(String::new(), |file| file.display().to_string()))
         }
         [shared_page::REQUEST] => shared_page::handle_request(core),
+        [NEVER_UP] => Ok(remove::handle_never_up(core)),
         [HAS_DATA, selectors @ ..] => Ok(forget::handle_has_data(core, selectors)),
         [FORGET, words @ ..] => forget::handle_forget(core, words),
         ["alert", "test", name] => alert::handle_test(core, name),

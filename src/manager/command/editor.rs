@@ -4,7 +4,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::base::error::{Error, Result};
+use crate::base::error::{Error, ErrorKind, Result};
 use crate::base::hint;
 use crate::base::json::{self, Object};
 use crate::base::text;
@@ -68,10 +68,12 @@ impl FleetEditor<'static> {
     /// Like [`FleetEditor::open`], but falls back to a new file in the current directory.
     pub(super) fn open_or_create(args: &Args) -> Result<FleetEditor<'static>, EarlyExit> {
         args::check_running_fleet_exists(args)?;
-        match fleet_path(args) {
-            Err(EarlyExit::Usage(_)) => Ok(FleetEditor::at(args, FLEET_FILE.into())),
-            path => Ok(FleetEditor::at(args, path?)),
-        }
+        let path = match fleet_path(args) {
+            Err(EarlyExit::Usage(_)) => FLEET_FILE.into(),
+            path => path?,
+        };
+        args::check_not_missed(&path)?;
+        Ok(FleetEditor::at(args, path))
     }
 
     fn at(args: &Args, path: PathBuf) -> FleetEditor<'static> {
@@ -112,7 +114,7 @@ impl FleetEditor<'_> {
             Ok(output)
         })?;
         let Some(revision) = revision else {
-            self.reload()?;
+            self.reload().map_err(|error| format!("{error}\nthe file was not changed"))?;
             return Ok(Edited { output, is_changed: false, previous: None });
         };
 
@@ -124,7 +126,7 @@ impl FleetEditor<'_> {
             data.map(fleet_file::discard_previous).transpose()?;
             return Ok(Edited { output, is_changed: true, previous: revision.before });
         };
-        if revision.undo(&self.path)? {
+        if error.kind() != ErrorKind::Unresponsive && revision.undo(&self.path)? {
             if self.reload().is_ok() {
                 let hint = if revision.made_private() { PRIVATE_FILE_HINT } else { "" };
                 return Err(Error::new(format!(

@@ -144,10 +144,8 @@ fn hints(before: &Fleet, after: &Fleet) -> Vec<String> {
         if new.has_credentials() && !old.has_credentials() && !names_agents {
             moved.push(new.name.as_str());
         }
-        let preset = new.exchange.http_preset().filter(|_| new.exchange != old.exchange);
-        let warning = preset.and_then(|preset| preset.literal_warnings().pop());
-        if let Some(warning) = warning.filter(|_| hints.is_empty()) {
-            hints.push(format!("{}: {warning}", new.name));
+        if hints.is_empty() && (new.exchange != old.exchange || new.address != old.address) {
+            hints.extend(new.http_warnings().pop());
         }
     }
     if !moved.is_empty() && !after.agents.iter().all(FleetAgent::is_built_in) {
@@ -163,7 +161,7 @@ fn hints(before: &Fleet, after: &Fleet) -> Vec<String> {
     let new_group =
         pairs.filter(|(old, new)| old.group != new.group).find_map(|(_, new)| new.group.as_ref());
     if after.groups == before.groups {
-        hints.extend(new_group.and_then(|group| before.new_group_warning(group)));
+        hints.extend(new_group.and_then(|group| after.new_group_warning(group)));
     }
 
     let used: HashSet<&Name> = after.targets.iter().filter_map(|t| t.group.as_ref()).collect();

@@ -1,9 +1,30 @@
-//! Finds access tokens that are meant for different audiences, but are the same.
+//! Finds token, password and webhook files that are unusable, and tokens that are meant for
+//! different audiences, but are the same.
 
 use std::path::Path;
 
+use crate::model::alert::DeliveryMethod;
 use crate::model::config::Fleet;
-use crate::sys::files::read_token;
+use crate::sys::files::{read_password, read_token, read_url};
+
+/// Returns a warning for each file with a secret that this user can't read, or that is invalid.
+pub(super) fn file_warnings(fleet: &Fleet) -> Vec<String> {
+    let groups = fleet.groups.iter().filter_map(|group| group.token_file.as_ref());
+    let tokens = groups.chain(fleet.export.iter().filter_map(|rule| rule.token_file.as_ref()));
+    let mut errors: Vec<_> = tokens.map(|file| read_token(&fleet.base.join(file)).err()).collect();
+    errors.extend(fleet.alerts.iter().map(|rule| match &rule.way {
+        // The message would show the URL, which may be secret.
+        DeliveryMethod::WebhookFile { file, .. } if file.contains("://") => {
+            Some(format!("the webhook_file of {} is a URL instead of a path", rule.name).into())
+        }
+        DeliveryMethod::WebhookFile { file, .. } => read_url(&fleet.base.join(file)).err(),
+        DeliveryMethod::Mail(mail) => {
+            read_password(&fleet.base.join(mail.password_file.as_ref()?)).err()
+        }
+        _ => None,
+    }));
+    errors.iter().flatten().map(ToString::to_string).collect()
+}
 
 /// Returns a warning for each group whose token is also an earlier group's, or the one in
 /// `manager_file`. Files that can't be read are skipped.
@@ -54,5 +75,28 @@ mod tests {
             ["group b has the same token as the manager", "groups a and c have the same token"]
         );
         assert_eq!(duplicate_warnings(&fleet, None), warnings[1..]);
+    }
+
+    #[test]
+    fn each_unusable_file_is_named_without_its_content() {
+        let dir = tempfile::tempdir().unwrap();
+        write_password(&dir.path().join("good"), b"long-enough-for-a-token").unwrap();
+        write_password(&dir.path().join("bad"), b"hunter2").unwrap();
+        let text = br#"{
+            "groups": [{"name": "a", "token_file": "good"}, {"name": "b", "token_file": "bad"}],
+            "export": [{"name": "c", "influx": "http://h/", "token_file": "no-token"}],
+            "alerts": [{"name": "d", "webhook_file": "bad"},
+                {"name": "e", "webhook_file": "https://h/hunter2"},
+                {"name": "f", "smtp": "smtps://me@h", "password_file": "no-password",
+                 "from": "a@example.org", "to": ["b@example.org"]}]}"#;
+        let mut fleet = parse_fleet(text, KeyRule::Waived).unwrap();
+        fleet.base = dir.path().to_path_buf();
+
+        let warnings = file_warnings(&fleet);
+        let expected = ["bad", "no-token", "webhook file", "is a URL", "no-password"];
+        assert_eq!(warnings.len(), expected.len(), "{warnings:?}");
+        for (warning, part) in warnings.iter().zip(expected) {
+            assert!(warning.contains(part) && !warning.contains("hunter2"), "{warning}");
+        }
     }
 }

@@ -98,14 +98,12 @@ fn check(args: &Args, path: &Path, bytes: &[u8]) -> Result<ValidFile, Vec<Proble
     warnings.extend(fleet.alerts.iter().filter_map(|rule| rule.placeholder_warning()));
     warnings.extend(fleet.credential_warnings());
     if !args.flag(NO_SECRETS) {
+        warnings.extend(tokens::file_warnings(&fleet));
         warnings.extend(tokens::duplicate_warnings(&fleet, running_token_file(args).as_deref()));
     }
-    for target in &fleet.targets {
-        let Some(preset) = target.exchange.http_preset() else { continue };
-        for warning in preset.literal_warnings() {
-            warnings.push(format!("target {}: {warning}", target.name));
-        }
-    }
+    let http_warnings = fleet.targets.iter().flat_map(|target| target.http_warnings());
+    warnings.extend(http_warnings.map(|warning| format!("target {warning}")));
+    warnings.extend(fleet.misspelt_groups().into_values());
     warnings.extend(fleet.secret_warnings());
     Ok(ValidFile { fleet, warnings })
 }

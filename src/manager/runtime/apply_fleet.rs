@@ -222,6 +222,7 @@ impl Core {
     pub fn load_at_startup(self: &Arc<Core>, path: &Path) -> Result<()> {
         let _loading = lock(&self.loading);
         let Err(error) = self.read_and_apply(path) else {
+            fleet_file::update_missing_marker(self.data(), path);
             return Ok(());
         };
         let last = fleet_file::load_copy(self.data(), path, self.options.key_rule, self.now());
@@ -273,6 +274,7 @@ impl Core {
         let was_pending = self.is_file_pending();
         let changed = format!("{} changed on disk", path.display());
         let outcome = self.read_and_apply(&path);
+        fleet_file::update_missing_marker(self.data(), &path);
         match &outcome {
             Ok(()) if was_pending => self.notice(format!("{changed}: loaded")),
             Ok(()) => {}

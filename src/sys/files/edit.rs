@@ -16,6 +16,7 @@ use super::{
     exists, is_temp_name_for, parent_dir, read_bounded, resolve_link, sync_parent, temp_path_for,
 };
 use crate::base::error::{Context, Result};
+use crate::sys::child_process;
 
 /// The permissions of users other than a file's owner and group: the last octal digit of its mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,6 +60,13 @@ impl Account {
             _ => None,
         }
     }
+}
+
+/// Returns whether a file has an access control list. The standard library can't read one, so this
+/// looks for the `+` with which `ls` marks it.
+pub(crate) fn has_acl(path: &Path) -> bool {
+    let list = || child_process::output("ls", &[Path::new("-ldnL"), Path::new("--"), path]);
+    cfg!(unix) && path.exists() && list().is_some_and(|line| line.get(10..11) == Some("+"))
 }
 
 /// Atomically replaces a user's file with `after`, provided that it still contains `before`.
@@ -121,6 +129,9 @@ fn commit(
     match grant(temp, others.unwrap_or(OthersAccess::NONE)).and_then(|()| disk::rename(temp, path))
     {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+        Err(error) if error.kind() == io::ErrorKind::ResourceBusy => Err(io::Error::other(
+            "it is a mount of its own, which can't be replaced; mount its directory instead",
+        )),
         renamed => renamed.map(|()| true),
     }
 }

@@ -48,7 +48,7 @@ const HOST_NAME_BYTES_MAX: usize = 4096;
 
 pub use disk::FileMetadata as Stamp;
 pub use edit::replace_if_unchanged;
-pub(crate) use edit::{Account, OthersAccess, compare_and_replace};
+pub(crate) use edit::{Account, OthersAccess, compare_and_replace, has_acl};
 pub(crate) use limits::process_limits;
 pub use lock::{CONTROL_SOCKET, DirLock, is_locked, lock, still_locks, try_lock};
 pub use mount_watch::{check_dir_identity, watch_data_dir};

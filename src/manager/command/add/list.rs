@@ -16,7 +16,7 @@ const HEADINGS_HINT: &str =
 
 /// Reads a list of targets to import, and decodes it as text. Fails if the input exceeds
 /// [`FLEET_BYTES_MAX`] bytes.
-pub(super) fn read_list(input: impl Read) -> Result<String> {
+pub(in crate::manager::command) fn read_list(input: impl Read) -> Result<String> {
     let limit = FLEET_BYTES_MAX as u64;
     let mut bytes = Vec::new();
     input.take(limit + 1).read_to_end(&mut bytes).context(|| "read the list".into())?;
@@ -32,9 +32,16 @@ pub(super) fn read_list(input: impl Read) -> Result<String> {
 /// # Errors
 ///
 /// Fails if the text doesn't look like a list of targets. The caller must then discard `fleet`.
-pub(super) fn add_list(fleet: &mut Fleet, list: &str, group: Option<&Name>) -> Result<AddOutcome> {
+pub(in crate::manager::command) fn add_list(
+    fleet: &mut Fleet,
+    list: &str,
+    group: Option<&Name>,
+) -> Result<AddOutcome> {
     let mut columns = Columns::new(fleet, group);
     let mut outcome = add_rows(fleet, &parse_list(list, &mut columns).map_err(Error::new)?);
+    for target in fleet.targets.iter_mut().rev().take(outcome.added.len()) {
+        target.settings.interval = columns.intervals.get(&target.address).copied();
+    }
     outcome.ignored = columns.into_notes();
     // If most lines of a list are valid, skip the invalid ones. Otherwise the input may not be a
     // list of targets at all.

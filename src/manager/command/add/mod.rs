@@ -20,6 +20,7 @@ use crate::model::config::{Fleet, FleetTarget, TARGETS_MAX};
 use crate::model::heartbeat::PATH_PREFIX;
 use crate::sys::cli::{Args, EarlyExit, Program};
 
+pub(super) use list::{add_list, read_list};
 pub use rows::{AddOutcome, add_rows};
 pub(super) use typed::is_setting;
 pub use typed::parse_typed_targets;
@@ -55,9 +56,9 @@ file is created if it is missing, and existing targets are left unchanged.
 A heartbeat, such as backup=heartbeat:1d, is a job that must call a secret URL
 once per period, or with backup='heartbeat:30 2 * * 1-5' after each start of
 that cron schedule. `status NAME` prints the URL.
-A LIST is a table, or lines such as NAME HOST:PORT; # starts a comment. Entries
-without a TCP port are pinged if they are marked as ping or ICMP, and are
-otherwise skipped and reported. The exit code is 1 if a line can't be parsed.",
+A LIST is a table, a hosts file, or lines such as NAME=HOST:PORT. A list without
+any ports is pinged. In other lists, an entry needs a port or the type ping.
+The exit code is 1 if a line can't be parsed.",
     free_max: TARGETS_MAX,
 };
 
@@ -72,7 +73,7 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
     let settings = Setting::parse_all(&args.all("--set").collect::<Vec<_>>())?;
     let list = match args.positionals() {
         [] => return Err(EarlyExit::Usage("NAME=HOST:PORT is missing".into())),
-        [word] if word == "-" => Some(list::read_list(io::stdin().lock())?),
+        [word] if word == "-" => Some(read_list(io::stdin().lock())?),
         _ => None,
     };
 
@@ -80,15 +81,14 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
     let saved_placements =
         pins_file.and_then(|file| READ.run(file.path(), b"").ok()?).unwrap_or_default();
     let edited = editor.edit(|fleet| {
-        let new_group = group.as_ref().and_then(|group| fleet.new_group_warning(group));
         let mut outcome = match &list {
-            Some(list) => list::add_list(fleet, list, group.as_ref())?,
+            Some(list) => add_list(fleet, list, group.as_ref())?,
             None => add_typed(fleet, args.positionals(), group.as_ref())?,
         };
         if !settings.is_empty() {
             fleet.set_added_targets(outcome.added.len(), &outcome.present, &settings)?;
         }
-        outcome.ignored.extend(new_group);
+        outcome.ignored.extend(group.as_ref().and_then(|group| fleet.new_group_warning(group)));
         let placements = pins::foresee(&saved_placements, fleet);
         rows::describe_new_targets(fleet, &mut outcome, &placements);
         let targets = if args.flag("--json") { named_targets(fleet, &outcome) } else { Vec::new() };

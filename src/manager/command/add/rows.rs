@@ -9,6 +9,7 @@ use crate::base::error::Result;
 use crate::base::hint;
 use crate::base::secret::Credentials;
 use crate::base::text::format_list;
+use crate::base::units::Host;
 use crate::model::config::edit::{fail_on_problems, require_interface};
 use crate::model::config::{
     Exchange, Fleet, FleetAgent, FleetTarget, NO_PORT, Placements, SCHEMES_HINT, Service,
@@ -64,8 +65,8 @@ pub struct AddOutcome {
     /// The first new target that was written as `dns://HOST:PORT`, without a name to look up. Such
     /// a target sends no DNS query, and only checks that the TCP port is open.
     dns_port: Option<FleetTarget>,
-    /// A warning about the first new target whose URL has a variable that isn't expanded.
-    unexpanded: Option<String>,
+    /// A warning about the first new target whose HTTP check may not do what it seems to.
+    http_warning: Option<String>,
 }
 
 impl AddOutcome {
@@ -102,7 +103,7 @@ impl AddOutcome {
         if let Some(FleetTarget { name, address, .. }) = &self.dns_port {
             hints.push(format!("{name} only checks that the TCP port is open; to send a query, add a name: dns://{address}/example.org"));
         }
-        hints.extend(self.unexpanded.clone());
+        hints.extend(self.http_warning.clone());
         hints
     }
 
@@ -184,14 +185,29 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
 
     let mut outcome = AddOutcome::default();
     let mut next_numbers = HashMap::new();
+    let first_new = fleet.targets.len();
     // The targets that earlier rows of a list stood for.
     let mut listed = HashSet::new();
-    let row_names: HashSet<&String> = rows.iter().filter_map(|row| row.names.first()).collect();
+    let mut row_names = RowNames::new();
     for row in rows {
-        match new_target(row, &row_names, fleet, &index, &mut next_numbers) {
+        let Some(name) = row.names.first() else { continue };
+        let host = row.endpoint.as_ref().ok().map(|(address, _)| &address.endpoint.host);
+        row_names.entry(name).or_default().extend(host);
+    }
+    for row in rows {
+        match new_target(row, &row_names, fleet, &index, &mut next_numbers, first_new) {
             Ok(RowTarget::Present(target)) => {
                 let is_repeated = !row.is_named && !listed.insert(target.name.clone());
                 outcome.record_present(row, target, is_repeated);
+            }
+            Ok(RowTarget::Moved(target, address)) => {
+                let name = &target.name;
+                let command = format!("set {name} {}", hint::quote(&format!("address={address}")));
+                outcome.skipped.push(format!(
+                    "{name} is at {} so far; to move it, run: {}",
+                    target.full_address(),
+                    hint::manager(&command)
+                ));
             }
             Ok(RowTarget::New(mut target)) => {
                 listed.insert(target.name.clone());
@@ -218,10 +234,6 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
                 if target.kind.uses_tcp() && row.text.to_lowercase().contains("dns://") {
                     outcome.dns_port.get_or_insert_with(|| FleetTarget::clone(&target));
                 }
-                let preset = target.exchange.http_preset();
-                if let Some(warning) = preset.and_then(|preset| preset.literal_warnings().pop()) {
-                    outcome.unexpanded.get_or_insert(format!("{}: {warning}", target.name));
-                }
                 index_target(&mut index, &target, fleet.targets.len());
                 fleet.targets.push(*target);
             }
@@ -234,7 +246,9 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
                 outcome.skipped.push(format!("{} {reason}", label(row)));
             }
             Err(SkipReason::Unparsable(expected)) => {
-                outcome.skipped.push(format!("{}: {expected}", quoted(&row.text)));
+                let name = row.names.first().filter(|_| !row.is_named);
+                let name = name.map_or(String::new(), |name| format!("{name} at "));
+                outcome.skipped.push(format!("{name}{}: {expected}", quoted(&row.text)));
                 outcome.invalid += 1;
             }
         }
@@ -259,6 +273,8 @@ pub(super) fn describe_new_targets(
     let first_new = fleet.targets.len() - outcome.added.len();
     outcome.stores_secret =
         fleet.targets[first_new..].iter().any(FleetTarget::has_literal_credentials);
+    outcome.http_warning =
+        fleet.targets[first_new..].iter().find_map(|it| it.http_warnings().pop());
     outcome.sites.clear();
     outcome.group_without_agent = None;
     if outcome.added.is_empty() || fleet.agents.iter().all(FleetAgent::is_built_in) {
@@ -308,23 +324,29 @@ fn look_up<'f>(fleet: &'f Fleet, index: &TargetIndex, key: &str) -> Vec<&'f Flee
 enum RowTarget<'f> {
     New(Box<FleetTarget>),
     Present(&'f FleetTarget),
+    /// The row has the name of this target, but the address of another host.
+    Moved(&'f FleetTarget, TargetAddress),
 }
+
+/// The names of all entries in the input, each with its hosts.
+type RowNames<'r> = HashMap<&'r String, HashSet<&'r Host>>;
 
 /// Builds the target for one entry of the input, unless the fleet already has that target.
 ///
 /// Duplicates are normally detected by address and group. Heartbeat checks and targets typed on the
 /// command line are compared by name and address instead. For a URL, the HTTP request must match
-/// too. If the entry has a group, only that group's targets count. `row_names` are the names of all
-/// entries in the input.
+/// too. If the entry has a group, only that group's targets count. The targets from `first_new`
+/// on are those of earlier entries.
 ///
 /// Fails if the entry is invalid or unsupported, or if it is compared by name and a different
 /// target already has that name.
 fn new_target<'f>(
     row: &Service,
-    row_names: &HashSet<&String>,
+    row_names: &RowNames<'_>,
     fleet: &'f Fleet,
     index: &TargetIndex,
     next_numbers: &mut HashMap<String, usize>,
+    first_new: usize,
 ) -> Result<RowTarget<'f>, SkipReason> {
     if !row.is_named && has_udp_scheme(&row.text) {
         return Err(SkipReason::Unsupported(USES_UDP));
@@ -353,7 +375,7 @@ fn new_target<'f>(
         // The name may also have been taken only when this target was added.
         let prefixed = format!("{group}-{}", names[0]);
         let was_taken = is_named
-            && !row_names.contains(&prefixed)
+            && !row_names.contains_key(&prefixed)
             && find_same(&prefixed).is_some()
             && find_same(&names[0]).is_none();
         if is_taken || was_taken {
@@ -387,6 +409,18 @@ fn new_target<'f>(
             "target {name} already exists{}, with the address {address}; {remedy}",
             place.unwrap_or_default()
         )));
+    }
+
+    // A device has moved if no entry with its name has its host any more.
+    let hosts = row.names.first().and_then(|name| row_names.get(name));
+    let find_moved = |name: &String| {
+        let target = fleet.targets[..first_new].get(*index.get(name)?.first()?)?;
+        (counts(&target) && !hosts?.contains(&target.address.host)).then_some(target)
+    };
+    if let Some(target) = find_moved(&names[0]).filter(|target| !target.kind.is_heartbeat()) {
+        let same_port =
+            names.iter().filter_map(find_moved).find(|it| it.address.port == address.endpoint.port);
+        return Ok(RowTarget::Moved(same_port.unwrap_or(target), address));
     }
 
     let name = unused_name(names, index, next_numbers).parse().map_err(SkipReason::Unparsable)?;

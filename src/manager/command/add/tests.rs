@@ -137,9 +137,9 @@ fn what_can_not_be_watched_is_left_out_with_its_reason() {
         ("x", expected),
         (
             "Name;IP;Port\nnas;10.0.0.7;44x",
-            "\"nas;10.0.0.7;44x\": expected a port from 1 to 65535, not 44x",
+            "nas at \"10.0.0.7\": expected a port from 1 to 65535, not 44x",
         ),
-        ("nas;https://h;8443", "\"nas;https://h;8443\": expected one port, not 443 and 8443"),
+        ("nas;https://h;8443", "nas at \"https://h\": expected one port, not 443 and 8443"),
     ] {
         assert_eq!(added(&mut Fleet::default(), list), reasons, "{list}");
     }
@@ -203,7 +203,7 @@ fn typed_names_are_kept_or_refused() {
 
 #[test]
 fn errors_about_hosts_without_a_port_say_what_to_write() {
-    let list = "Name,IP\ntv,10.0.0.4\nprinter,10.0.0.5";
+    let list = "Name,IP,Port\ntv,10.0.0.4,\nvpn,10.0.0.5,500";
     let error = add_list(&mut Fleet::default(), list, None).err().unwrap().to_string();
     assert!(error.ends_with("write it as ping://HOST"), "{error}");
     for typed in ["tv=10.0.0.300", "shop=www.example.org/health"] {
@@ -432,12 +432,9 @@ fn a_row_without_a_usable_address_is_left_out_and_named() {
         "Name,IP,Manual URL,Port\npc,,http://example.org/,80",
         "Name,IP,Port\npc,DHCP-Reserved,80",
         "Name,IP,Port\npc,DHCPv4,80",
-        "Name,IP,Switch,Port\npc,10.0.0.9,core,12",
-        "Name,IP,Patch panel,Port\npc,10.0.0.9,A,12",
         "Name,IP,Gateway,Port\nMain IP,tbd,,\npc,DHCP,10.0.0.1,80",
-        "Name,IP,Port\npc,10.0.0.9,Gi1/0/12",
         "Room,Name,IP,Port\nB2,old,10.9.9.9,443\n,pc,,80",
-        "Room,Thing,IP,Port\nB2,old,10.9.9.9,443\n,pc,,80",
+        "Thing,Room,IP,Port\nold,B2,10.9.9.9,443\npc,,,80",
         "Name  IP address   Gateway   Port\npc                 10.0.0.1  80",
     ] {
         let (targets, output) = imported(list, None).unwrap_or_else(|error| (String::new(), error));
@@ -514,6 +511,8 @@ fn the_address_is_found_among_remarks_and_lookalikes() {
 fn a_socket_on_a_switch_is_no_tcp_port() {
     for (list, expected) in [
         ("Name,IP,Port,Switch\npc,10.0.0.9,12,core", "pc has no port"),
+        ("Name,IP,Patch panel,Port\npc,10.0.0.9,A,12", "pc has no port"),
+        ("Name,IP,Port\npc,10.0.0.9,Gi1/0/12", "pc has no port"),
         ("Name,IP,Port,Patchpanel,Type\npc,10.0.0.9,12,A,ping", "pc ping://10.0.0.9"),
         ("Name,IP,Switch IP,VLAN,Port\npc,10.0.0.9,10.0.0.2,100,12", "pc has no port"),
         ("Name,IP,Port,Switch\npc,10.0.0.9,445,core", "pc 10.0.0.9:445"),
@@ -530,12 +529,9 @@ fn a_socket_on_a_switch_is_no_tcp_port() {
         ("Switch name,Switch IP,Port\ncore,10.0.0.2,22", "core 10.0.0.2:22"),
         (
             "Name,IP,TCP port\npc,10.0.0.9,1/0/12",
-            "\"pc,10.0.0.9,1/…\": expected a port from 1 to 65535, not 1/0/12",
+            "pc at \"10.0.0.9\": expected a port from 1 to 65535, not 1/0/12",
         ),
-        (
-            "Name;Host;Port\npc;h;8,080",
-            "\"pc;h;8,080\": expected a port from 1 to 65535, not 8,080",
-        ),
+        ("Name;Host;Port\npc;h;8,080", "pc has unclear ports"),
     ] {
         assert_eq!(added(&mut Fleet::default(), list), expected, "{list}");
     }
@@ -553,6 +549,7 @@ fn low_ports_are_imported_with_a_note() {
         ("Name,IP,Port,Type\na,h.lan,12,ping", "a ping://h.lan", false),
         ("Name,IP,Port\na,h.lan,13\nb,h.lan,80", "a h.lan:13, b h.lan:80", false),
         ("Name,IP,Port\na,h.lan,22", "a h.lan:22", false),
+        ("a,h.lan,4", "a h.lan:4", true),
     ] {
         let (targets, output) = imported(list, None).expect(list);
         assert_eq!((&*targets, output.contains("all are low")), (expected, has_note), "{list}");
@@ -635,8 +632,8 @@ fn a_cell_with_two_readings_is_left_out_or_noted() {
         ("x,\"10.0.0.1/24,10.0.1.1/24\",80", "x has no usable"),
         ("x,10.0.0.1/10.0.0.2,80", "x has no usable"),
         ("x,10.0.0.51 / .52,80", "another address: \".52\""),
-        ("x,10.0.0.1,\"9,100\"", "not 9,100"),
-        ("x,10.0.0.1,\"11,112\"", "not 11,112"),
+        ("x,10.0.0.1,\"9,100\"", "two): \"9,100\""),
+        ("x,10.0.0.1,\"11,112\"", "x has unclear ports"),
         ("## Bakery\nx,10.0.0.1,80", "ignored lines: \"## Bakery\""),
     ] {
         let list = format!("Name,IP,Port\na,a.lan,\"80,443\"\nb,10.0.0.9/255.0.0.0,80\n{row}");
@@ -686,7 +683,7 @@ fn a_document_names_the_keys_that_tell_its_lists_apart() {
 #[test]
 fn a_refused_list_names_each_row_unless_there_are_many_errors() {
     let error = imported("a 10.0.0.1 port 1\nb h.lan:80\nc 10.0.0.3", None).unwrap_err();
-    for part in ["a 10.0.0.1 port 1", "c has no port", "nothing was added"] {
+    for part in ["a 10.0.0.1 …", "c has no port", "nothing was added"] {
         assert!(error.contains(part), "{error}");
     }
     let error = imported(&"a 10.0.0.1 port 1\n".repeat(50), None).unwrap_err();
@@ -708,7 +705,7 @@ fn a_single_word_is_no_host_name_without_a_note() {
 
 #[test]
 fn a_list_whose_lines_are_all_ignored_is_an_error() {
-    let error = imported("Name,Website\nacme,www.example.org", None).unwrap_err();
+    let error = imported("Name,Website\nacme,none", None).unwrap_err();
     assert!(error.contains("acme") && error.contains("head it"), "{error}");
 }
 
@@ -923,4 +920,150 @@ fn a_structure_that_is_not_understood_is_refused() {
     {
         assert_eq!(imported(list, None).unwrap().0, "nas h:445, web h:80", "{list}");
     }
+}
+
+#[test]
+fn a_list_without_ports_is_pinged() {
+    for list in [
+        "name,ip,group\nnas,10.0.0.7,storage\nprinter,h.lan,office",
+        "# Ours\nSee wiki.example.org for more.\n\n| # | Thing | IP |\n|---|---|---|\n| 1 | nas | `10.0.0.7` |\n| 2 | printer | h.lan |\n\n| Port | Service |\n| 22 | ssh |",
+        "Role,Host,IP,Type\nStorage,nas,10.0.0.7,DHCP\nOffice,printer,h.lan,static\nSpare,,NEW_IP,",
+        "Rack,IP,Description\nA,10.0.0.7,nas\nA,h.lan,printer",
+        "nas=10.0.0.7\nprinter=h.lan",
+        "Ours:\n- nas: 10.0.0.7 (two disks)\n- printer - h.lan",
+        "10.0.0.7;nas;old\nh.lan;printer;new",
+        "02:00:00:00:00:07;10.0.0.7;nas;1800000000\nprinter h.lan",
+        "127.0.0.1\tlocalhost\n127.0.1.1 desk\n::1 localhost\nfe00::0 ip6-localnet\nff02::1 ip6-allnodes\n0.0.0.0 ads.test\n#10.0.0.20 sold\n10.0.0.7\tnas nas.lan # 2 disks\nprinter h.lan",
+        "1800000000 02:00:00:00:00:07 10.0.0.7 nas 01:02:00:00:00:00:07\nprinter h.lan",
+        "[all]\nnas ansible_host=10.0.0.7 ansible_user=j.doe\n; 10.0.0.9\nprinter ansible_host=h.lan\n[all:vars]\nntp=ntp.lan",
+        r#"[{"name": "nas", "ip": "10.0.0.7"}, {"description": "printer", "host": "h.lan"}]"#,
+    ] {
+        let (targets, output) = imported(list, None).expect(list);
+        assert_eq!(targets, "nas ping://10.0.0.7, printer ping://h.lan", "{list}");
+        assert!(output.contains("checked with ping") && !output.contains("expected"), "{output}");
+    }
+    for (list, hosts) in [
+        (
+            "hostname\nh.lan\nlocalhost\nfd00::7",
+            "h.lan-ping ping://h.lan, fd00--7-ping ping://[fd00::7]",
+        ),
+        ("a.lan, b.lan", "a.lan-ping ping://a.lan, b.lan-ping ping://b.lan"),
+        (
+            "10.0.0.9 3dprinter\n10.0.0.8 Living room",
+            "3dprinter ping://10.0.0.9, Living-room ping://10.0.0.8",
+        ),
+        ("self=127.0.0.2\ntv=tv\npc1", "self ping://127.0.0.2, tv ping://tv, pc1-ping ping://pc1"),
+    ] {
+        assert_eq!(imported(list, None).expect(list).0, hosts);
+    }
+}
+
+#[test]
+fn nothing_is_pinged_beside_a_port_or_without_a_host() {
+    for list in [
+        "Name,IP,Port\nnas,10.0.0.7,\nvpn,10.0.0.9,1194/udp",
+        "nas 10.0.0.7\nweb 10.0.0.8 70000",
+        "nas 10.0.0.7\n10.0.0.8:80 web",
+        "a ansible_host=10.0.0.7\nb ansible_host=10.0.0.8 ansible_port=2222",
+        "Name,IP\nlaptop,DHCP\nguests,10.0.1.0/24\nvm,192.168.1.x",
+        "home.lan,10.2.5.256",
+        "Shopping for the week\nmilk\nbread",
+        "please restart 10.0.0.7 today",
+        "user=admin\npassword=hunter2",
+    ] {
+        assert!(imported(list, None).is_err(), "{list}");
+    }
+    assert!(imported("lease 10.0.0.7 {\n}", None).unwrap_err().contains("leases"));
+    assert_eq!(
+        imported("# 10.0.0.8 22\nnas h.lan:445\ntv 10.0.0.4", None).unwrap().0,
+        "nas h.lan:445"
+    );
+}
+
+#[test]
+fn only_a_column_of_names_or_services_becomes_a_name() {
+    for (list, names) in [
+        (
+            "IP,Port,User,Password\nh.lan,22,root,hunter2\nDHCP,22,root,hunter2\n,22,root,hunter2",
+            "h.lan-22",
+        ),
+        ("Password,Address\nhunter2,10.0.0.7:22", "10.0.0.7-22"),
+        ("Address,Notes\n10.0.0.7,hunter2", "10.0.0.7-ping"),
+        ("Team site,IP,Port,Service password\nnorth,h.lan,22,hunter2", "h.lan-22"),
+        ("10.0.0.7,22,hunter2\n10.0.0.8,22,root,hunter2\nx,hunter2", "10.0.0.7-22 10.0.0.8-22"),
+        ("Name,IP,Ports,Kennwort\na,h.lan,22 80,hunter2\nb,h.lan,2x,hunter2", "a a-80"),
+        ("Name,IP,Kennwort,Port\na,h.lan,x,22 80\nb,h.lan,hunter2,1,22", "a a-80"),
+        ("Thing,IP,Port,Service\na,h.lan,22,ssh\na,h.lan,80,web", "a a-web"),
+        ("Container,Host,IP,Port,Description\na,pve,h.lan,22,the shell", "a"),
+    ] {
+        let mut fleet = Fleet::default();
+        let output = add_list(&mut fleet, list, None).expect(list).to_string();
+        let found: Vec<&str> = fleet.targets.iter().map(|target| target.name.as_str()).collect();
+        assert_eq!(found.join(" "), names, "{list}");
+        assert!(!(output + &fleet.to_json()).contains("hunter2"), "{list}");
+    }
+    let line: crate::model::config::FleetTarget = "10.0.0.7,445,nas".parse().unwrap();
+    assert_eq!(line.name.as_str(), "nas");
+}
+
+#[test]
+fn a_number_that_may_be_one_port_or_two_is_named() {
+    for (cell, count) in [
+        ("32,400", 0),
+        ("32 400", 0),
+        ("51'413/tcp", 0),
+        ("80, 32\u{a0}400", 0),
+        ("22,443", 2),
+        ("81,444", 2),
+        ("32, 400", 2),
+    ] {
+        let list = format!("Name;IP;Port\na;a.lan;1\nmedia;h.lan;{cell}");
+        let (targets, output) = imported(&list, None).unwrap();
+        assert_eq!(targets.matches("h.lan").count(), count, "{cell}");
+        assert_eq!(output.contains("media has unclear ports"), count == 0, "{output}");
+    }
+}
+
+#[test]
+fn a_row_with_only_udp_ticked_is_left_out() {
+    for (yes, no) in [("x", ""), ("✓", "-"), ("✓", "x"), ("yes", "no"), ("TRUE", "FALSE")] {
+        let list = format!(
+            "Name,IP,Port,TCP,UDP\na,h.lan,81,{yes},{no}\nb,h.lan,82,{no},{yes}\nc,h.lan,83,{yes},{yes}"
+        );
+        let expected = "a h.lan:81, c h.lan:83, b uses UDP, which can't be checked";
+        assert_eq!(added(&mut Fleet::default(), &list), expected, "{yes}");
+    }
+}
+
+#[test]
+fn a_device_with_a_new_address_gets_a_command_instead_of_a_twin() {
+    let moved = |name, port| {
+        format!(
+            "{name} is at h:{port} so far; to move it, run: tcpmon-manager set {name} address=i:{port}"
+        )
+    };
+    for (list, expected) in [
+        ("nas i 445, 22", format!("{}, {}", moved("nas", 445), moved("nas-22", 22))),
+        ("nas i:445\ntv h:80", format!("tv h:80, {}", moved("nas", 445))),
+        ("nas i:445\nnas h:445", "nas-445 i:445".to_string()),
+        ("nas h:80", "nas-80 h:80".to_string()),
+    ] {
+        let mut fleet = Fleet::default();
+        added(&mut fleet, "nas h:445\nnas h:22");
+        assert_eq!(added(&mut fleet, &list.replace(", ", " ")), expected);
+    }
+}
+
+#[test]
+fn servers_with_nested_ports_keep_their_intervals() {
+    let list = r#"{"name": "shop", "ip": "10.0.0.1", "port": 9, "servers": [
+        {"server": "h.lan", "tcp": {"port": 80}, "interval": 7},
+        {"server": "i.lan", "tcp": {"port": 22}}]}"#;
+    let mut fleet = Fleet::default();
+    add_list(&mut fleet, list, None).unwrap();
+    let targets = fleet.targets.iter();
+    let found: Vec<_> = targets
+        .map(|it| (it.address.to_string(), it.settings.interval.map(|it| it.as_secs())))
+        .collect();
+    assert_eq!(found, [("h.lan:80".to_string(), Some(7)), ("i.lan:22".to_string(), None)]);
 }

@@ -6,6 +6,7 @@
 
 mod commands;
 mod edit;
+mod import;
 mod input;
 mod mail;
 mod nearby;
@@ -21,7 +22,7 @@ use crate::base::secret::HIDDEN;
 use crate::base::text::{self, redact::redact_input};
 use crate::base::time_zone::Zone;
 use crate::manager::command::live::{self, AskManager};
-use crate::manager::command::{add, control_client, editor};
+use crate::manager::command::{add, args, control_client, editor};
 use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
 use crate::model::Name;
@@ -38,7 +39,7 @@ const MAIN: [&str; 5] = [
     "  or a command, such as status NAME, silence, report or set --help",
 ];
 const FILE_HELP: &str =
-    "Type a file name, or NAME=HOST:PORT to add a target to the file in brackets.";
+    "Name a fleet file or a list of hosts, or add NAME=HOST:PORT to the file in brackets.";
 const TARGETS_HELP: &str =
     "Type one target per line, as NAME=HOST:PORT. Finish with an empty line.";
 /// Maximum number of fleet files that item 1 names.
@@ -183,6 +184,9 @@ impl Menu<'_> {
         if !files::exists(&path) {
             return self.create(console, core, &path, &target);
         }
+        if let Some(list) = import::read_list(&path).filter(|_| path != default) {
+            return self.import(console, core, &list);
+        }
 
         let added = fleet_file::change(&path, KeyRule::Waived, |fleet| add_line(fleet, &target));
         match added.and_then(|hints| core.load(&path).map(|()| hints)) {
@@ -263,6 +267,7 @@ fn parse_file_answer(text: &str, default: &Path) -> Result<(PathBuf, String)> {
     if !dir.is_dir() {
         return Err(Error::new(format!("there is no directory {}", dir.display())));
     }
+    args::check_not_missed(&path)?;
     Ok((path, target.to_string()))
 }
 

@@ -410,3 +410,34 @@ fn every_key_is_set_and_reset_alike_by_the_command_and_the_menu() {
     }
     assert_eq!(untested, [], "add these keys to EDITS");
 }
+
+#[test]
+fn a_list_is_shown_and_added_to_the_fleet_file() {
+    let dir = TempDir::new().unwrap();
+    let list = dir.path().join("devices.csv");
+    let text = "Name,IP,Port\nscale,127.0.0.1,9\n";
+    fs::write(&list, text).unwrap();
+    for (answer, is_added) in [("", true), ("n", false)] {
+        let (out, written) = transcript(&format!("1\n{}\n{answer}\n", list.display()), "");
+        assert!(out.contains("  scale  127.0.0.1:9\n"), "{out}");
+        assert_eq!(written.iter().any(|(_, fleet)| fleet.contains("scale")), is_added, "{out}");
+    }
+    assert_eq!(fs::read_to_string(&list).unwrap(), text);
+}
+
+#[test]
+fn a_faulty_fleet_file_is_no_list() {
+    let dir = TempDir::new().unwrap();
+    let path = dir.path().join("home.json");
+    for (text, is_list) in [
+        (r#"{"targets": [{"name": "a", "address": "h:1", "slw": "1s"}]}"#, false),
+        (r#"{"tragets": [{"name": "a", "address": "h:1"}]}"#, false),
+        (r#"{"targets": ["a h:1",]}"#, false),
+        ("nonsense", false),
+        (r#"[{"targets": ["h:1"]}]"#, true),
+        (r#"{"servers": [{"server": "h", "tcp": {"port": 1}}]}"#, true),
+    ] {
+        fs::write(&path, text).unwrap();
+        assert_eq!(import::read_list(&path).is_some(), is_list, "{text}");
+    }
+}

@@ -2,16 +2,21 @@
 
 pub(super) mod forget;
 
+use std::collections::HashSet;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use crate::base::error::{Error, Result};
+use crate::base::hint;
 use crate::base::json::Object;
 use crate::base::text::format_list;
 use crate::base::units::pluralize;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
-use crate::manager::command::control_client::restore_command;
+use crate::manager::command::control_client::{NEVER_UP, restore_command};
 use crate::manager::command::editor::{FleetEditor, JSON, heartbeat_names};
+use crate::manager::evaluate::health::State;
 use crate::manager::fleet_file::{self, absolute_path};
+use crate::manager::runtime::Core;
 use crate::model::config::edit::Removed;
 use crate::model::config::{Fleet, TARGETS_MAX};
 use crate::model::maintenance::GROUP;
@@ -22,6 +27,9 @@ use crate::sys::files::Owner;
 pub(super) const LISTED_NAMES_MAX: usize = 8;
 /// Maximum number of names in the confirmation of a removal, which is meant to have them all.
 const REMOVED_NAMES_MAX: usize = 200;
+
+/// How long it may take to find that a new target is down, besides a few of its intervals.
+const FIRST_OUTAGE_WITHIN: Duration = Duration::from_secs(300);
 
 pub const REMOVE: Program = Program {
     name: "tcpmon-manager remove",
@@ -59,6 +67,7 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
     if args.flag("--with-data") {
         return forget::remove_with_data(args, editor);
     }
+    let never_up = editor.ask.as_ref().and_then(|ask| ask(&[NEVER_UP]).ok()).unwrap_or_default();
     let edited = editor.edit(|fleet| remove_entries(fleet, args.positionals()))?;
     let copy = edited.previous.as_ref().map(|previous| keep_previous(editor, previous));
     if args.flag("--json") {
@@ -74,6 +83,12 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
         Some(Err(error)) => text += &format!("no copy of the previous file was kept: {error}\n"),
         None => {}
     }
+    let never_up: HashSet<&str> = never_up.lines().collect();
+    let mut mistakes = edited.output.targets.iter().map(|target| target.name.as_str());
+    if let Some(name) = mistakes.find(|name| never_up.contains(name)) {
+        let command = hint::manager(&format!("remove {name} --with-data"));
+        text += &format!("if {name} was a mistake, take it out of the reports too: {command}\n");
+    }
     if edited.output.names().is_empty()
         && args.positionals().iter().any(|word| word.starts_with(GROUP))
     {
@@ -81,6 +96,21 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
             "to remove the group itself, with its agents, alerts and history, add --with-data\n";
     }
     Ok(text + &editor.describe_in_menu(edited.is_changed))
+}
+
+/// Handles [`NEVER_UP`] in the running manager. It lists the targets that have been down since
+/// about when they were added, and have no recent success.
+pub(super) fn handle_never_up(core: &Core) -> String {
+    let snapshot = core.snapshot(core.now());
+    let catalogue = &core.fleet().catalogue;
+    let mut targets = snapshot.targets();
+    targets.retain(|target| {
+        let added = catalogue.listed(target.name).map(|known| known.added());
+        let limit = added.map(|at| at.after(FIRST_OUTAGE_WITHIN + target.rows[0].first_within * 3));
+        let mut results = target.rows.iter().flat_map(|row| &row.recent);
+        target.state == State::Down && target.since <= limit && results.all(Option::is_none)
+    });
+    targets.iter().map(|target| format!("{}\n", target.name)).collect()
 }
 
 /// Removes the entries that `words` select. After a failure, the caller must discard `fleet`.

@@ -4,7 +4,7 @@
 //! Groups often represent separate sites or customers. Selecting a group must therefore yield only
 //! its own targets and agents, never those of another group.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::slice;
 
 use super::settings::{TITLE_LEN_MAX, check_single_line};
@@ -224,6 +224,17 @@ fn list_selected<'n>(
     list
 }
 
+/// Returns a warning if the name of a new `group` is close to one of the `others`.
+fn suspect_typo<'n>(group: &Name, others: impl IntoIterator<Item = &'n Name>) -> Option<String> {
+    // Numbered groups, such as `shop1` and `shop2`, resemble each other on purpose.
+    let is_letter = |byte: &u8| !byte.is_ascii_digit();
+    let letters = group.as_str().bytes().filter(is_letter);
+    let others = others.into_iter().map(Name::as_str);
+    let others = others.filter(|name| name.bytes().filter(is_letter).ne(letters.clone()));
+    let similar = closest_match(group.as_str(), others)?;
+    Some(format!("the group {group} is new; did you mean {similar}?"))
+}
+
 impl FleetTarget {
     /// Returns the target's name and group, which is what patterns are matched against.
     pub fn name_and_group(&self) -> TargetAndGroup<'_> {
@@ -246,17 +257,24 @@ impl Fleet {
         self.targets.iter().filter(|target| any_matches(patterns, target.name_and_group()))
     }
 
-    /// Returns a warning if the fleet has no `group`, but one whose name is close to it.
+    /// Returns a warning if `group` is not declared, and its name is close to an earlier group's.
     pub(crate) fn new_group_warning(&self, group: &Name) -> Option<String> {
-        let names: BTreeSet<&str> = self.group_names().map(Name::as_str).collect();
-        if names.contains(group.as_str()) {
-            return None;
+        let earlier: BTreeSet<&Name> = self.group_names().take_while(|it| *it != group).collect();
+        let is_declared = self.groups.iter().any(|declared| declared.name == *group);
+        suspect_typo(group, earlier).filter(|_| !is_declared).map(|text| format!("warning: {text}"))
+    }
+
+    /// Returns the groups that get a [`Fleet::new_group_warning`], each with its text.
+    pub(crate) fn misspelt_groups(&self) -> BTreeMap<Name, String> {
+        let mut earlier: BTreeSet<&Name> = self.groups.iter().map(|group| &group.name).collect();
+        let mut misspelt = BTreeMap::new();
+        for group in self.group_names() {
+            if earlier.insert(group) {
+                let warning = suspect_typo(group, earlier.iter().copied().take(AGENTS_MAX));
+                misspelt.extend(warning.map(|warning| (group.clone(), warning)));
+            }
         }
-        // Numbered groups, such as `shop1` and `shop2`, resemble each other on purpose.
-        let letters = |name: &str| name.replace(|char: char| char.is_ascii_digit(), "");
-        let others = names.into_iter().filter(|name| letters(name) != letters(group.as_str()));
-        let similar = closest_match(group.as_str(), others)?;
-        Some(format!("warning: the group {group} is new; did you mean {similar}?"))
+        misspelt
     }
 
     /// Returns the targets that match `patterns`, along with the relevant agents.
@@ -311,11 +329,13 @@ impl Fleet {
     }
 
     /// Copies each group's list of agents to the group's targets, as the default for targets that
-    /// list no agents.
+    /// list no agents. Also marks the targets whose group may be misspelt.
     pub(crate) fn inherit_group_agents(&mut self) {
         let by_group: HashMap<&Name, &Vec<Name>> =
             self.groups.iter().rev().map(|group| (&group.name, &group.agents)).collect();
+        let misspelt = if by_group.is_empty() { BTreeMap::new() } else { self.misspelt_groups() };
         for target in &mut self.targets {
+            target.has_misspelt_group = target.group.iter().any(|it| misspelt.contains_key(it));
             let agents = target.group.as_ref().and_then(|group| by_group.get(group).copied());
             target.group_agents = agents.filter(|agents| !agents.is_empty()).cloned();
         }

@@ -435,7 +435,7 @@ mod tests {
             ("https://a/x;h:80", "expected one target, not several"),
             ("https://a/x?next=https://b/y,z", "a-443 a:443"),
             ("nas;https://h;8443", "expected one port, not 443 and 8443"),
-            ("nas;10.0.0.7;8.443", "expected a port from 1 to 65535, not 8.443"),
+            ("nas;10.0.0.7;8.443", "it has unclear ports"),
             ("nas;10.0.0.7;445;;", "nas 10.0.0.7:445"),
             ("nas,10.0.0.7:445", "nas 10.0.0.7:445"),
             ("\"nas\",\"10.0.0.7\",\"445\"", "nas 10.0.0.7:445"),

@@ -38,6 +38,8 @@ pub struct FleetTarget {
     /// Whether the built-in agent skips this target even when it is assigned to all agents. Set if
     /// the built-in agent is not enabled in the fleet file.
     pub(crate) skips_built_in: bool,
+    /// Whether the target's group is not declared, and its name resembles another group's.
+    pub(crate) has_misspelt_group: bool,
     pub depends_on: Vec<Name>,
     pub group: Option<Name>,
     pub tags: Vec<Name>,

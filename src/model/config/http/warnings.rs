@@ -1,14 +1,34 @@
-//! Warns about text in HTTP checks that is taken literally, although it looks as if it weren't.
+//! Warns about HTTP checks that don't do what they seem to, such as text that is taken literally.
 
 use crate::base::json;
 use crate::base::secret::FreeText;
 use crate::base::text::escape;
+use crate::model::config::FleetTarget;
 use crate::model::script::preset::Preset;
+
+impl FleetTarget {
+    /// Returns the warnings about the target's HTTP check, each starting with its name.
+    pub(crate) fn http_warnings(&self) -> Vec<String> {
+        let Some(preset) = self.exchange.http_preset() else { return Vec::new() };
+        let mut warnings = preset.literal_warnings();
+        let has_host = preset.http.headers.iter().any(|it| it.name.eq_ignore_ascii_case("host"));
+        let uses_tls = preset.name == "https" || self.exchange.tls.is_some();
+        let lacks_name = self.address.literal().is_some() && self.exchange.server_name.is_none();
+        if has_host && uses_tls && lacks_name {
+            warnings.push(
+                "TLS ignores the Host header, so the certificate may be another site's; set \
+                 server_name to the site's name"
+                    .to_string(),
+            );
+        }
+        warnings.iter().map(|warning| format!("{}: {warning}", self.name)).collect()
+    }
+}
 
 impl Preset {
     /// Returns a warning for each variable that isn't expanded, each comparison under `json`, and
     /// each JSON path with an index in brackets.
-    pub(crate) fn literal_warnings(&self) -> Vec<String> {
+    fn literal_warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
         for (key, text) in self.free_texts() {
             if text.has_unexpanded_reference() {
@@ -94,6 +114,22 @@ mod tests {
             assert_eq!(warnings.len(), usize::from(expected.is_some()), "{options}");
             let text = warnings.concat();
             assert!(text.contains(expected.unwrap_or("")) && !text.contains("hunter2"), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_host_header_at_an_ip_address_needs_a_server_name() {
+        for (keys, preset, is_warned) in [
+            (r#""address": "10.0.0.7:443""#, "https", true),
+            (r#""address": "10.0.0.7:443", "server_name": "shop.test""#, "https", false),
+            (r#""address": "10.0.0.7:80""#, "http", false),
+            (r#""address": "shop.test:443""#, "https", false),
+        ] {
+            let script = format!(r#"{{"preset": "{preset}", "headers": {{"host": "shop.test"}}}}"#);
+            let text = format!(r#"{{"targets": [{{"name": "t", {keys}, "script": {script}}}]}}"#);
+            let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+            let warnings = fleet.targets[0].http_warnings().concat();
+            assert_eq!(warnings.contains("server_name"), is_warned, "{keys}");
         }
     }
 }

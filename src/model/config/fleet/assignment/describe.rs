@@ -137,6 +137,10 @@ impl Roster<'_> {
         for (rule, reason) in [
             (Rule::Secret, "the check has a secret, which is kept from the agents in groups"),
             (Rule::OtherCustomer, "its group has a token, so it is kept from other groups' agents"),
+            (
+                Rule::MisspeltGroup,
+                "its group may be misspelt, so it is kept from other groups' agents",
+            ),
             (Rule::Anchor, "it is an anchor of"),
             (Rule::Kept, "it stays with the agents that probed it before the upgrade"),
         ] {
@@ -186,6 +190,14 @@ impl Roster<'_> {
 
     fn warning(&self, target: &FleetTarget, placement: &Placement) -> Option<String> {
         let name = &target.name;
+        if let Some(agents) = self.agents_by_rule(target, Some(placement), Rule::MisspeltGroup) {
+            let group = target.group.as_ref()?;
+            return Some(format!(
+                "{name}: the group {group} may be misspelt, so this private address is kept from \
+                 {agents}; correct the target's group, or confirm it: {}",
+                hint::manager(&format!("set group:{group} title={group}"))
+            ));
+        }
         if placement.is_held() && !placement.is_unconfirmed && !placement.rivals.is_empty() {
             let holders = format_list(&placement.holders, NAMED_MAX);
             let rivals = format_list(&placement.rivals, NAMED_MAX);

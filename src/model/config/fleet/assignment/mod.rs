@@ -12,8 +12,9 @@
 //! | 4 | the agent is in a group, and the check has a secret, except a query that it has already | no |
 //! | 5 | the agent probed the target before the manager had these rules | yes |
 //! | 6 | the agent is in a group, and the target's group has a `token_file` | no |
-//! | 7 | the address is private for the agent | if the [`Placement`] admits it |
-//! | 8 | otherwise | yes |
+//! | 7 | the agent is in a group, the target's group may be misspelt, and its private address has no place | no |
+//! | 8 | the address is private for the agent | if the [`Placement`] admits it |
+//! | 9 | otherwise | yes |
 //!
 //! If that leaves nobody, the manager probes the target.
 
@@ -30,9 +31,10 @@ pub(crate) use placement::Placements;
 
 use super::{BUILT_IN, Fleet, FleetAgent, FleetTarget};
 use crate::base::secret::Secrecy;
+use crate::base::units::AddressScope;
 use crate::model::Name;
 use crate::model::config::Catalogue;
-use placement::Placement;
+use placement::{Placement, written_scope};
 
 /// An agent list that contains only the built-in agent.
 static BUILT_IN_ONLY: LazyLock<[Name; 1]> = LazyLock::new(|| [FleetAgent::built_in().name]);
@@ -53,6 +55,7 @@ enum Rule {
     Secret,
     Kept,
     OtherCustomer,
+    MisspeltGroup,
     OtherPlace,
     Default,
 }
@@ -117,6 +120,9 @@ impl<'f> Roster<'f> {
         };
         let is_of_customer =
             target.group.as_ref().is_some_and(|group| self.customer_groups.contains(group));
+        let may_be_misplaced = target.has_misspelt_group
+            && written_scope(target) == Some(AddressScope::Private)
+            && placement.is_some_and(|placement| !placement.is_held());
         let has_ungrouped = self.candidates.iter().any(|candidate| !candidate.is_grouped);
         self.candidates.iter().map(move |&candidate| {
             let Candidate { agent, is_grouped } = candidate;
@@ -129,6 +135,8 @@ impl<'f> Roster<'f> {
                 Rule::Kept
             } else if is_grouped && is_of_customer {
                 Rule::OtherCustomer
+            } else if is_grouped && may_be_misplaced {
+                Rule::MisspeltGroup
             } else if placement.is_some_and(|place| !place.admits(target, &agent.name, must_wait)) {
                 Rule::OtherPlace
             } else {

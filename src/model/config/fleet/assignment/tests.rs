@@ -399,7 +399,7 @@ fn validation_warns_about_secrets_and_agents_in_groups() {
 
 #[test]
 fn an_address_that_only_a_group_holds_is_warned_about() {
-    for target in [NAS, r#"{"name": "nas", "address": "192.168.1.10:445", "group": "shpo"}"#] {
+    for target in [NAS, r#"{"name": "nas", "address": "192.168.1.10:445", "group": "florist"}"#] {
         let mut play = Play::new(target);
         play.see("xxx.x");
         assert_eq!(play.see("xxx+x"), "shop");
@@ -511,4 +511,28 @@ fn locating_reports_a_change_of_either_the_lans_or_the_agents_in_them() {
         let has_changed = placements.locate(&play.fleet, lans, &|_| location);
         assert_eq!(has_changed, expected, "{lans:?} {location:?}");
     }
+}
+
+#[test]
+fn a_private_address_in_a_misspelt_group_is_kept_from_other_groups() {
+    for (address, group, is_kept) in [
+        ("192.168.1.10:445", "sohp", true),
+        ("192.168.1.10:445", "Shop", true),
+        ("192.168.1.10:445", "florist", false),
+        ("192.168.1.10:445", "shop2", false),
+        ("203.0.113.7:445", "sohp", false),
+    ] {
+        let mut play =
+            Play::new(&format!(r#"{{"name": "t", "address": "{address}", "group": "{group}"}}"#));
+        play.see("xxxxx");
+        assert_eq!(!play.see("xxxxx").contains("shop"), is_kept, "{address} in {group}");
+        assert_eq!(play.warnings().contains("may be misspelt"), is_kept, "{address} in {group}");
+    }
+
+    let mut play = Play::new(r#"{"name": "t", "address": "192.168.1.10:445", "group": "sohp"}"#);
+    play.see("xxxxx");
+    let title = [crate::model::config::edit::Setting::new("title", "sohp")];
+    play.fleet.set(&play.fleet.selector("group:sohp"), &title, None).unwrap();
+    play.fleet.inherit_group_agents();
+    assert!(play.see("xxxxx").contains("shop"));
 }

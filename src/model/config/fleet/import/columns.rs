@@ -1,12 +1,14 @@
 //! Applies the group and type columns of a list, and tracks what an import did not use.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::time::Duration;
 
 use super::super::Fleet;
 use super::super::target_address::{PresetScheme, preset_scheme};
 use super::heading::Role;
 use super::{Cell, find_protocol, is_address};
 use crate::base::text::format_list;
+use crate::base::units::HostPort;
 use crate::model::Name;
 use crate::model::config::quoted;
 
@@ -21,6 +23,10 @@ pub(super) const LOW_NUMBERS: &str = "taken for TCP ports, although all are low 
 pub(super) const STAND_INS: &str = "taken from a second address column, because the first has none";
 pub(super) const UNGROUPED: &str = "listed without a group (set NAME group=GROUP moves a target)";
 pub(super) const FURTHER_ADDRESSES: &str = "ignored, because their rows have another address";
+pub(super) const AMBIGUOUS_PORTS: &str =
+    "unclear ports (write 32400 for one port, or 32, 400 for two)";
+pub(super) const NO_DEVICES: &str =
+    "ignored, because they are local, multicast or blocked addresses";
 pub(super) const PROSE: &str = "ignored lines";
 pub(super) const UNUSED: &str = "ignored columns and keys";
 const UNKNOWN_GROUPS: &str = "no such group yet (set group:NAME title=TITLE creates one)";
@@ -28,12 +34,20 @@ const FURTHER_GROUPS: &str = "ignored, because their rows have another group";
 const UNKNOWN_TYPES: &str = "ignored types, which have no preset";
 
 /// The state of an import that spans its rows.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Columns {
     /// The fleet's groups, by the [`group_key`] of their names and titles.
     groups: HashMap<String, Name>,
     /// The value of `--group`, which overrides the group column.
     pub given_group: Option<Name>,
+    /// Whether a row has had a port, or has said in another way how to check it.
+    pub(super) has_ports: bool,
+    /// Whether the list is known to have no such row.
+    pub(super) is_portless: bool,
+    /// Whether the input is a target of a fleet file.
+    pub(super) is_fleet_line: bool,
+    /// The intervals that the list gives for its addresses.
+    pub intervals: HashMap<HostPort, Duration>,
     /// Whether any value of a column was used, by its heading.
     used: HashMap<String, bool>,
     /// The values that each note names, by its subject.

@@ -5,11 +5,18 @@
 //! columns. Every key that leads to neither is reported as ignored, and a document without any
 //! entry is refused.
 
+use std::time::Duration;
+
 use super::super::target_address::protect_passwords;
 use super::columns::{Columns, UNUSED};
-use super::heading::Role;
+use super::heading::{Role, heads_names};
+use super::hosts::is_domain;
 use super::yaml::{self, Node, split_key, strip_comment, strip_dash};
-use super::{Cell, NO_HOST, Service, SkipReason, is_address, layout, parse_row, services_in_row};
+use super::{
+    Cell, NO_HOST, Service, SkipReason, is_address, is_one_of, layout, parse_row, services_in_row,
+};
+use crate::base::units::parse_seconds;
+use crate::model::{INTERVAL_MAX, INTERVAL_MIN};
 
 const EXPECTED: &str = "expected a list of objects that each have a name and a host or URL, or Prometheus's \"targets\"";
 
@@ -60,6 +67,7 @@ pub(super) fn parse_document(text: &str, columns: &mut Columns) -> Result<Vec<Se
         // In a Prometheus configuration, the other objects with a URL are not what it monitors.
         let found = find_entries("", document, |key, _| key == "targets", &mut ignored)
             .or_else(|| find_entries("", document, is_entry_list, &mut ignored))
+            .or_else(|| find_entries("", document, is_host_list, &mut ignored))
             .or_else(|| is_named_host(document).then(|| vec![document]));
         entries.extend(found.unwrap_or_default());
     }
@@ -78,10 +86,16 @@ pub(super) fn parse_document(text: &str, columns: &mut Columns) -> Result<Vec<Se
     let mut services = Vec::new();
     // Each entry gives at least one service, so that all are accounted for.
     for ((number, entry), cells) in (1..).zip(entries).zip(rows) {
-        services.extend(match entry {
+        let found = match entry {
             Node::Text(text) if text.contains(' ') => parse_row(&protect_passwords(text), columns),
             _ => read_object(cells, format!("entry {number}"), columns),
-        });
+        };
+        let address = found.first().and_then(|service| service.endpoint.as_ref().ok());
+        if let Some((interval, (address, _))) = interval_of(entry).zip(address) {
+            columns.intervals.insert(address.endpoint.clone(), interval);
+            columns.record("interval", true);
+        }
+        services.extend(found);
     }
     Ok(services)
 }
@@ -124,10 +138,27 @@ fn known_values<'n>(entry: &'n Node, columns: &mut Columns) -> Vec<(&'n str, Str
             Node::Text(text) if Role::of(key) <= Role::Status || Role::of(key).is_other_host() => {
                 values.push((key.as_str(), protect_passwords(text)));
             }
-            _ => columns.record(key, false),
+            Node::Text(text) if heads_names(key, Role::of(key)) => values.push((key, text.clone())),
+            _ => match member(value, "port").filter(|_| key == "tcp") {
+                Some(Node::Text(port)) => values.push(("port", port.clone())),
+                _ => columns.record(key, false),
+            },
         }
     }
     values
+}
+
+fn member<'n>(node: &'n Node, key: &str) -> Option<&'n Node> {
+    let Node::Map(members) = node else { return None };
+    members.iter().find(|(name, _)| name == key).map(|(_, value)| value)
+}
+
+/// Returns the interval of an entry with a `tcp` object. Only that format is known to count seconds.
+fn interval_of(entry: &Node) -> Option<Duration> {
+    member(member(entry, "tcp")?, "port")?;
+    let Node::Text(seconds) = member(entry, "interval")? else { return None };
+    let interval = parse_seconds(seconds)?;
+    (INTERVAL_MIN..=INTERVAL_MAX).contains(&interval).then_some(interval)
 }
 
 /// Reads one entry, which `label` describes if it has no address.
@@ -164,8 +195,13 @@ fn is_named_host(node: &Node) -> bool {
 /// Returns whether `items` are the entries of a document. They need no names at its top level.
 fn is_entry_list(key: &str, items: &[Node]) -> bool {
     let has_address = |item: &Node| match item {
-        Node::Text(text) => is_address(text),
+        Node::Text(text) => is_address(text) || is_domain(text),
         _ => has_key(item, |key| Role::of(key).is_address()),
     };
     items.iter().any(|item| is_named_host(item) || (key.is_empty() && has_address(item)))
+}
+
+/// Returns whether `items` are entries without names, under a key such as `servers`.
+fn is_host_list(key: &str, items: &[Node]) -> bool {
+    is_one_of("servers hosts devices", key) && is_entry_list("", items)
 }

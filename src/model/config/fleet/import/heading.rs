@@ -3,6 +3,8 @@
 //! Every word of a heading counts. `IP address` and `Port` are the device's own, whereas `Gateway IP`
 //! and `Switch port` are not, and a word that isn't known here may mean the same.
 
+use super::is_one_of;
+
 /// What a column holds. The roles up to `Url` hold the device's address, and the first of them that
 /// a table has decides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -83,6 +85,42 @@ const WORDS: [(Role, &str); 16] = [
         "mac mask netmask subnet patch patchpanel firmware version source src quelle email user old alte previous",
     ),
 ];
+
+/// The last words of further headings of names. They don't make a line a header row.
+const NAMES: &str = "alias app application beschreibung camera component container desc descricao \
+    descripcion descripción description descrição guest instance lxc node printer system 主机名 节点 设备";
+/// The beginnings of the words that head logins and notes.
+const LOGINS: &str = "account benutzer community contraseña cred kennwort key login mot pass pw \
+    secret senha token user usuario пароль логин 密码 用户";
+const NOTES: &str = "anmerkung bemerkung categor comment contact info kommentar nota note notiz obs \
+    owner rack remar room tags 备注";
+
+pub(super) fn is_login(heading: &str) -> bool {
+    has_word(heading, LOGINS)
+}
+
+/// Returns whether a column holds something that must not become public.
+pub(super) fn is_private(heading: &str) -> bool {
+    is_login(heading) || has_word(heading, NOTES)
+}
+
+fn has_word(heading: &str, beginnings: &str) -> bool {
+    let heading = heading.to_lowercase();
+    let mut words = heading.split(|char: char| !char.is_alphabetic());
+    words.any(|word| beginnings.split(' ').any(|beginning| word.starts_with(beginning)))
+}
+
+/// Returns whether `heading`, which has the given `role`, announces names.
+pub(super) fn heads_names(heading: &str, role: Role) -> bool {
+    let text = heading.to_lowercase();
+    let last = text.rsplit(|char: char| !char.is_alphabetic()).find(|word| !word.is_empty());
+    let is_name = |word| is_one_of(NAMES, word) || Role::of_word(word) == Role::Name;
+    match role {
+        Role::Ip | Role::Qualified | Role::Port | Role::Group => false,
+        _ if role <= Role::Label => true,
+        _ => !is_private(heading) && (role == Role::Service || last.is_some_and(is_name)),
+    }
+}
 
 impl Role {
     pub fn of(heading: &str) -> Role {

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, HashSet};
 use super::super::target_address::{parse_address, parse_host_and_port};
 use super::columns::{Columns, INFERRED, LOW_NUMBERS};
 use super::heading::Role;
+use super::hosts::is_domain;
 use super::{
     Cell, Protocol, has_digit, is_address, is_host_name, is_host_placeholder, is_one_of,
     parse_ports, row_protocol,
@@ -48,7 +49,7 @@ impl Column<'_> {
         match self.role {
             Role::Foreign | Role::Port => false,
             Role::OtherHost if self.has(is_host_name) => true,
-            Role::Neighbor if self.has(is_full_name) => true,
+            Role::Neighbor if self.has(is_domain) => true,
             _ => self.has(is_address),
         }
     }
@@ -57,7 +58,7 @@ impl Column<'_> {
 /// Corrects the roles in the `rows` of one table or document.
 pub(super) fn settle_roles(rows: &mut [&mut Vec<Cell<'_>>], notes: &mut Columns) {
     let mut by_heading = BTreeMap::new();
-    for &Cell { heading, role, text } in rows.iter().flat_map(|cells| cells.iter()) {
+    for &Cell { heading, role, text, .. } in rows.iter().flat_map(|cells| cells.iter()) {
         let column = Column { heading, role, texts: Vec::new() };
         by_heading.entry(heading).or_insert(column).texts.push(text);
     }
@@ -164,11 +165,7 @@ fn infer_address_column<'a>(columns: &mut [Column<'a>]) -> Option<&'a str> {
     Some(column.heading)
 }
 
-fn is_full_name(text: &str) -> bool {
-    text.contains('.') && is_host_name(text)
-}
-
 /// Returns whether `text` is typical of a column of network addresses, as even `DHCP` is.
 fn resembles_host(text: &str) -> bool {
-    is_full_name(text) || is_host_placeholder(text) || is_address(text)
+    is_domain(text) || is_host_placeholder(text) || is_address(text)
 }

@@ -5,11 +5,13 @@
 //! (host, port or name) follows from its [`heading`], and only if the table has no such heading from
 //! its content, so columns can be in any order. A row yields one [`Service`] for each combination of
 //! host and port. Rows that can't be monitored are returned as well, with the reason, and
-//! [`columns`] tracks the rest of the input, so that nothing is skipped silently.
+//! [`columns`] tracks the rest of the input, so that nothing is skipped silently. A list without any
+//! ports is read a second time, as one of [`hosts`].
 
 mod columns;
 mod document;
 mod heading;
+mod hosts;
 mod layout;
 mod table;
 mod yaml;
@@ -18,8 +20,10 @@ use std::net::IpAddr;
 use std::str::FromStr;
 
 pub(crate) use self::columns::Columns;
-use self::columns::{FURTHER_ADDRESSES, PROSE, SINGLE_WORDS, STAND_INS, UNGROUPED};
-use self::heading::Role;
+use self::columns::{
+    AMBIGUOUS_PORTS, FURTHER_ADDRESSES, LOW_NUMBERS, PROSE, SINGLE_WORDS, STAND_INS, UNGROUPED,
+};
+use self::heading::{Role, heads_names};
 use self::table::Table;
 use super::FleetTarget;
 use super::target_address::{
@@ -43,6 +47,13 @@ const IP_REMARKS: &str = "assigned automatic automatisch dhcpv4 dhcpv6 dinamica 
     unused usb variable varies various wifi wlan x xxx";
 /// Well-known ports of UDP-only services, such as NTP, SNMP and WireGuard.
 const UDP_PORTS: [&str; 9] = ["67", "69", "123", "137", "161", "162", "500", "4500", "51820"];
+/// The well-known TCP ports that could also be the two parts of a number such as `22,443`.
+const SHORT_PORTS: &str = "21 22 23 25 53 110 111 135 139 143 389 443 445 465 515 548 554 587 631 \
+    636 853 873 990 993 995";
+/// The values with which a column such as `UDP` says no.
+const UNTICKED: &str = " - – — 0 [] ☐ ✗ ✘ ❌ falsch false n n/a nein no non none";
+/// Maximum number of combinations of several hosts and several ports in one row.
+const COMBINATIONS_MAX: usize = 256;
 /// The values allowed in the port column for a ping target: an empty string, or the ICMP type of an
 /// echo reply (0) or echo request (8).
 const ICMP_PORTS: [&str; 3] = ["", "0", "8"];
@@ -50,6 +61,8 @@ const ICMP_PORTS: [&str; 3] = ["", "0", "8"];
 /// The reason given for skipping an imported line that names a host, but has no port and doesn't
 /// mention ping.
 pub(crate) const NO_PORT: &str = "has no port";
+/// What a message calls a row that has neither a name nor an address.
+const ROW: &str = "a row";
 const NO_HOST: &str = "has no usable IP address or host name";
 const MISALIGNED: &str = "expected one cell under each heading; check the separators and quotes";
 const HAS_RANGE: &str = "has a range of ports instead of one";
@@ -108,15 +121,18 @@ struct Cell<'a> {
     /// The column's heading, or empty if the role was inferred from the content.
     heading: &'a str,
     text: &'a str,
+    /// Whether the text may become the target's name, which is public.
+    may_name: bool,
 }
 
 impl<'a> Cell<'a> {
     fn new(role: Role, text: &'a str) -> Cell<'a> {
-        Cell { role, heading: "", text: trim_markup(text) }
+        Cell { role, heading: "", text: trim_markup(text), may_name: true }
     }
 
     fn in_column(heading: &'a str, text: &'a str) -> Cell<'a> {
-        Cell { heading: trim_markup(heading), ..Cell::new(Role::of(heading), text) }
+        let cell = Cell::new(Role::of(heading), text);
+        Cell { heading: trim_markup(heading), may_name: heads_names(heading, cell.role), ..cell }
     }
 }
 
@@ -126,7 +142,9 @@ impl FromStr for FleetTarget {
     /// Parses a line that describes exactly one target. If the line includes a name, that name must
     /// be valid. Otherwise the name is derived from the address.
     fn from_str(text: &str) -> Result<FleetTarget, String> {
-        let services = parse_row(&protect_passwords(text), &mut Columns::default());
+        let mut columns = Columns::default();
+        columns.is_fleet_line = true;
+        let services = parse_row(&protect_passwords(text), &mut columns);
         let Ok([service]) = <[Service; 1]>::try_from(services) else {
             return Err("expected one target, not several".to_string());
         };
@@ -153,16 +171,41 @@ fn suggest_ping(host: &str) -> String {
 /// Detects the format of `list` and returns the services in it. A list whose structure is not
 /// understood gives one unparsable service.
 pub fn parse_service_list(list: &str) -> Vec<Service> {
-    parse_list(list, &mut Columns::default())
+    parse_services(list, &mut Columns::default())
         .unwrap_or_else(|error| vec![Service::new("", Err(SkipReason::Unparsable(error)))])
 }
 
-/// Detects the format of `list` and reads it. `columns` supplies the groups, and collects the notes.
+/// Detects the format of `list` and reads it. If it has no ports at all, its hosts are pinged.
+/// `columns` supplies the groups, and collects the notes.
 ///
 /// # Errors
 ///
 /// Fails if the list is JSON or YAML whose structure is not understood.
 pub(crate) fn parse_list(list: &str, columns: &mut Columns) -> Result<Vec<Service>, String> {
+    if list.lines().any(|line| line.starts_with("lease ") && line.trim_end().ends_with('{')) {
+        return Err(
+            "these are dhcpd's leases, whose addresses change; list the hosts as NAME=HOST"
+                .to_string(),
+        );
+    }
+    let mut portless = columns.clone();
+    portless.is_portless = true;
+    let services = parse_services(list, columns)?;
+    if columns.has_ports {
+        return Ok(services);
+    }
+    // These sections of an Ansible inventory have settings and groups instead of hosts.
+    let mut sections: Vec<&str> = list.split("\n[").collect();
+    sections.retain(|section| !section.contains(":vars]") && !section.contains(":children]"));
+    let hosts = parse_services(&sections.join("\n["), &mut portless)?;
+    if portless.has_ports {
+        return Ok(services);
+    }
+    *columns = portless;
+    Ok(hosts.into_iter().filter_map(|host| hosts::ping(host, columns)).collect())
+}
+
+fn parse_services(list: &str, columns: &mut Columns) -> Result<Vec<Service>, String> {
     let list = &without_code_fences(list);
     if document::is_document(list) {
         return document::parse_document(list, columns);
@@ -196,9 +239,9 @@ fn parse_table(lines: &[&str], columns: &mut Columns) -> Vec<Service> {
             services.extend(parse_section(std::mem::take(&mut section), true, columns));
             table = Some(next);
             is_in_table = true;
-        } else if table.as_ref().is_some_and(|table| table.is_misaligned(line)) {
-            let reason = SkipReason::Unparsable(MISALIGNED.to_string());
-            services.extend(line.lines().map(|row| Service::new(row, Err(reason.clone()))));
+        } else if let Some(table) = table.as_ref().filter(|table| table.is_misaligned(line)) {
+            let reason = Err(SkipReason::Unparsable(MISALIGNED.to_string()));
+            services.extend(line.lines().map(|row| Service::new(table.label(row), reason.clone())));
         } else {
             let cells = table.as_ref().and_then(|table| table.split_row(line));
             is_in_table = cells.is_some();
@@ -225,7 +268,9 @@ fn parse_section(mut lines: Vec<Line>, has_header: bool, columns: &mut Columns) 
         let row = match cells {
             // A title such as `Inventory 2026` is no host and port.
             None if has_header && !line.contains(['.', ':']) => Vec::new(),
-            Some(cells) if parse_cron_row(line).is_none() => services_in_row(cells, line, columns),
+            None if has_header && columns.is_portless && line.trim().contains(' ') => Vec::new(),
+            None if columns.is_portless => hosts::parse_line(line, columns),
+            Some(cells) if parse_cron_row(line).is_none() => services_in_row(cells, ROW, columns),
             _ => parse_row(line, columns),
         };
 
@@ -233,16 +278,26 @@ fn parse_section(mut lines: Vec<Line>, has_header: bool, columns: &mut Columns) 
         // language that we don't recognize.
         let is_unparsable = row.is_empty()
             || row.iter().any(|it| matches!(it.endpoint, Err(SkipReason::Unparsable(_))));
-        let may_be_header =
-            services.is_empty() && detect_separator(line) != ' ' && !has_digit(line);
+        let has_headings = detect_separator(line) != ' ' || Role::of(line).is_address();
+        let may_be_header = services.is_empty() && has_headings && !has_digit(line);
         if is_unparsable && !is_in_table && (has_header || may_be_header) {
-            let is_padding = |c: char| c.is_whitespace() || ",;|".contains(c);
-            columns.note(PROSE, line.trim_matches(is_padding));
+            columns.note(PROSE, &excerpt(line));
         } else {
             services.extend(row);
         }
     }
     services
+}
+
+/// Returns the start of `line` for a message. The rest of a row may have a password.
+fn excerpt(line: &str) -> String {
+    let mut cells = split_cells(line, detect_separator(line), usize::MAX);
+    cells.retain(|cell| !cell.trim().is_empty());
+    // Of the words of a line, keep enough for `NAME HOST:PORT`.
+    let shown = if detect_separator(line) == ' ' { 2 } else { 1 };
+    let rest = if cells.len() > shown { " …" } else { "" };
+    cells.truncate(shown);
+    cells.join(" ").trim().to_string() + rest
 }
 
 fn is_host_placeholder(text: &str) -> bool {
@@ -259,7 +314,8 @@ fn split_lines(list: &str) -> Vec<&str> {
 }
 
 /// Removes a trailing `#` comment. A `#` does not start a comment if it is inside a word, precedes
-/// a number (`rack #2`), or is part of a row, as in `# | Host` or `rack #A,10.0.0.7`.
+/// a number (`rack #2`), or is part of a row, as in `# | Host` or `rack #A,10.0.0.7`. It does at the
+/// start of a line such as `#10.0.0.7 nas`.
 fn strip_comment(line: &str) -> &str {
     let last_separator = line.rfind([',', ';', '\t', '|']);
     let indent = line.len() - line.trim_start().len();
@@ -270,7 +326,9 @@ fn strip_comment(line: &str) -> &str {
         let is_data = after.starts_with(|c: char| c.is_ascii_digit() || ",;\t|".contains(c));
         let is_in_cell =
             offset > indent && !line[offset..].starts_with("# ") && last_separator > Some(offset);
-        if !is_inside_word && !is_data && !is_in_cell {
+        let mut words = after.split([' ', ',', ';', '\t', '|']);
+        let is_disabled = offset == indent && words.next().is_some_and(is_address);
+        if is_disabled || (!is_inside_word && !is_data && !is_in_cell) {
             return before;
         }
     }
@@ -327,6 +385,7 @@ fn split_cells(line: &str, separator: char, limit: usize) -> Vec<&str> {
 /// Parses a line that has no headings.
 fn parse_row(line: &str, columns: &mut Columns) -> Vec<Service> {
     if let Some(service) = parse_cron_row(line) {
+        columns.has_ports = true;
         return vec![Service { group: columns.given_group.clone(), ..service }];
     }
 
@@ -338,9 +397,12 @@ fn parse_row(line: &str, columns: &mut Columns) -> Vec<Service> {
 
     let cells = match detect_separator(line) {
         ' ' => parse_free_form(line),
-        separator => infer_roles(&split_cells(line, separator, usize::MAX)),
+        separator => infer_roles(&split_cells(line, separator, usize::MAX), columns.is_fleet_line),
     };
-    services_in_row(cells, line, columns)
+    if cells.is_empty() {
+        return vec![Service::new(&excerpt(line), Err(parse_error(line)))];
+    }
+    services_in_row(cells, ROW, columns)
 }
 
 /// Parses a line such as `NAME=heartbeat:0,30 2 * * 1-5`, whose spaces, commas and asterisks would
@@ -363,8 +425,9 @@ fn parse_cron_row(line: &str) -> Option<Service> {
 /// Infers the roles of a row's cells from their content. Returns no cells if it finds no host.
 ///
 /// The host is the first cell that contains an address. If there is none, it is the cell just
-/// before the first list of ports.
-fn infer_roles<'a>(texts: &[&'a str]) -> Vec<Cell<'a>> {
+/// before the first list of ports. The name is in front of the host or right behind it, except in a
+/// fleet file, whose targets must keep the names that they have always had.
+fn infer_roles<'a>(texts: &[&'a str], is_fleet_line: bool) -> Vec<Cell<'a>> {
     let find_ports = |start| (start..texts.len()).find(|at| is_port_list(trim_markup(texts[*at])));
     let address_index = texts.iter().position(|text| is_address(text));
     let host_index = address_index.or_else(|| Some(find_ports(1)? - 1));
@@ -379,6 +442,9 @@ fn infer_roles<'a>(texts: &[&'a str]) -> Vec<Cell<'a>> {
     cells[host_index].role = Role::Address;
     if let Some(port_index) = find_ports(host_index + 1) {
         cells[port_index].role = Role::Port;
+    }
+    for (index, cell) in cells.iter_mut().enumerate() {
+        cell.may_name = is_fleet_line || (index <= host_index + 1 && !is_mac(cell.text));
     }
     cells
 }
@@ -452,6 +518,11 @@ fn has_digit(text: &str) -> bool {
     text.contains(|c: char| c.is_ascii_digit())
 }
 
+/// Returns whether `word` is a MAC address, or a DHCP client's ID.
+fn is_mac(word: &str) -> bool {
+    word.len() >= 17 && word.chars().all(|c| c.is_ascii_hexdigit() || ":-".contains(c))
+}
+
 fn is_address(text: &str) -> bool {
     find_address(text).is_some()
 }
@@ -505,8 +576,9 @@ fn find_protocol(text: &str) -> Option<Protocol> {
 }
 
 /// Returns one `Service` (a potential target) for each combination of host and port in a row of the
-/// imported list. `cells` is empty if `line` could not be split into cells.
-fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> Vec<Service> {
+/// imported list. Messages refer to a row without any address as `label`, and never quote its other
+/// cells, which may have a password.
+fn services_in_row(mut cells: Vec<Cell>, label: &str, columns: &mut Columns) -> Vec<Service> {
     let group = columns.take_group(&mut cells);
     let has_ports =
         |it: &&Cell| it.role == Role::Port && has_digit(it.text) && !is_address(it.text);
@@ -516,7 +588,11 @@ fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> V
     let other_cells: Vec<&Cell> = cells.iter().filter(|cell| !has_ports(cell)).collect();
     let protocol = row_protocol(&other_cells);
     let needs_bare_host = port_cell.is_some() || protocol == Some(Protocol::Icmp);
-    let host_cell = choose_host_cell(&other_cells, needs_bare_host);
+    // Without a port, nothing suggests that a single word under `IP` is more than a remark.
+    let host_cell = choose_host_cell(&other_cells, needs_bare_host).filter(|cell| {
+        let is_word = matches!(cell.role, Role::Ip | Role::Qualified) && !cell.text.contains('.');
+        !(columns.is_portless && is_word) || is_address(cell.text)
+    });
     let names = candidate_names(&other_cells, host_cell.map(|cell| cell.text));
     let is_blocked = other_cells.iter().any(|cell| {
         cell.role == Role::Status && BLOCKED_STATUSES.contains(&cell.text.to_lowercase().as_str())
@@ -526,6 +602,14 @@ fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> V
         Some(cell) => parse_ports(cell.text, protocol),
         None => vec![ListedPort { number: "", protocol }],
     };
+    // A number without a heading may also be a time, or a name such as `3dprinter`.
+    let is_number = |text: &str| text.len() < 10 && !text.contains(|c: char| c == '.' || c > ':');
+    columns.has_ports |= port_cell.is_some_and(|it| !it.heading.is_empty() || is_number(it.text))
+        && cells.iter().any(|cell| cell.role.is_address());
+    let is_low = |it: &&Cell| it.heading.is_empty() && it.text.parse().is_ok_and(|it: u8| it < 20);
+    if let Some(cell) = port_cell.filter(is_low) {
+        columns.note(LOW_NUMBERS, cell.text);
+    }
     let has_url = host_cell.is_some_and(|cell| cell.text.contains("://"));
     let preset = if has_url { None } else { columns.find_type(&other_cells) };
 
@@ -543,9 +627,9 @@ fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> V
         ..Service::new(text, endpoint)
     };
     let Some(host_cell) = host_cell else {
-        let reason =
-            if cells.is_empty() { parse_error(line) } else { SkipReason::Unsupported(NO_HOST) };
-        return vec![service(line, Err(reason))];
+        let faulty = cells.iter().find(|cell| cell.role.is_address() && !cell.text.is_empty());
+        let text = faulty.map_or(label, |cell| cell.text);
+        return vec![service(text, Err(SkipReason::Unsupported(NO_HOST)))];
     };
 
     if group.is_none() && cells.iter().any(|cell| cell.role == Role::Group) {
@@ -572,6 +656,12 @@ fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> V
         columns.note(STAND_INS, host_cell.text);
     }
 
+    let is_too_many = hosts.len() > 1 && ports.len() > COMBINATIONS_MAX.div_ceil(hosts.len());
+    if let Some(cell) = port_cell.filter(|cell| is_too_many || has_thousands(cell.text)) {
+        columns.note(AMBIGUOUS_PORTS, cell.text);
+        return vec![service(hosts[0], Err(SkipReason::Unsupported("has unclear ports")))];
+    }
+
     let mut services = Vec::new();
     for host in hosts {
         for port in &ports {
@@ -584,12 +674,10 @@ fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> V
             } else {
                 to_endpoint(host, *port, preset)
             };
-            let text = match (&endpoint, host.split_once("://")) {
-                (Err(SkipReason::Unparsable(_)), _) => line,
+            columns.has_ports |= endpoint.is_ok();
+            let text = match host.split_once("://") {
                 // The row's protocol overrules the scheme, for which `add` would refuse it.
-                (_, Some((_, rest)))
-                    if port.protocol == Some(Protocol::Tcp) && has_udp_scheme(host) =>
-                {
+                Some((_, rest)) if port.protocol == Some(Protocol::Tcp) && has_udp_scheme(host) => {
                     rest.rsplit('@').next().unwrap_or(rest)
                 }
                 _ => host,
@@ -603,6 +691,9 @@ fn services_in_row(mut cells: Vec<Cell>, line: &str, columns: &mut Columns) -> V
 /// Looks for a protocol name in a row's type columns or, if the table has none, in any cell of up to
 /// three words. `cells` excludes the port column.
 fn row_protocol(cells: &[&Cell]) -> Option<Protocol> {
+    if has_only_udp_ticked(cells) {
+        return Some(Protocol::Udp);
+    }
     let has_type = cells.iter().any(|cell| cell.role == Role::Type);
     let is_type = |cell: &Cell| matches!(cell.role, Role::Type | Role::Service | Role::Port);
     let short =
@@ -616,11 +707,22 @@ fn row_protocol(cells: &[&Cell]) -> Option<Protocol> {
     words.filter_map(find_protocol).min().or(is_ping.then_some(Protocol::Icmp))
 }
 
+/// Returns whether a row has a tick under the heading `UDP`, and none under `TCP`.
+fn has_only_udp_ticked(cells: &[&Cell]) -> bool {
+    let [tcp, udp] = ["tcp", "udp"].map(|heading| {
+        let cell = cells.iter().find(|cell| is_one_of(heading, cell.heading));
+        cell.map(|cell| cell.text).filter(|text| !is_one_of(UNTICKED, text))
+    });
+    // Beside another kind of tick, an `x` means no.
+    let has_tcp = tcp.is_some_and(|tick| !is_one_of("x", tick) || udp == tcp);
+    udp.is_some_and(|tick| tick == "1" || !has_digit(tick)) && !has_tcp
+}
+
 /// Returns whether the row names no protocol, but a type such as `SNMP` that uses UDP at its port.
 fn has_udp_type(cells: &[&Cell], host: &str, port: ListedPort) -> bool {
     let number = port.number.parse().ok().or(host.parse().ok().map(|it: HostPort| it.port));
     let is_udp = |cell: &&Cell| cell.role == Role::Type && needs_udp(cell.text, number);
-    port.protocol.is_none() && cells.iter().any(is_udp)
+    port.protocol.is_none() && number.is_some() && cells.iter().any(is_udp)
 }
 
 /// Converts a host and a port into a target address and the settings for probing it. The `preset`
@@ -726,9 +828,8 @@ fn is_host_name(text: &str) -> bool {
         && !is_host_placeholder(text)
 }
 
-/// Returns candidate names for the services in a row: first the values in the name columns, then the
-/// text labels in other columns. A candidate equal to `host` is dropped, unless it is the first of
-/// several candidates.
+/// Returns the name of a row, followed by the services that may extend it. The `host` serves as the
+/// name only if it is the first of several texts.
 fn candidate_names(cells: &[&Cell], host: Option<&str>) -> Vec<String> {
     let mut cells = cells.to_vec();
     cells.sort_by_key(|cell| match cell.role {
@@ -738,20 +839,28 @@ fn candidate_names(cells: &[&Cell], host: Option<&str>) -> Vec<String> {
         Role::Foreign | Role::Neighbor | Role::Ip => 3,
         _ => 2,
     });
-    let mut names = Vec::new();
+    let mut labels = Vec::new();
     for cell in cells.iter().filter(|cell| cell.role != Role::Status && !cell.text.is_empty()) {
         let label = label_of(cell);
         if cell.role == Role::Name {
             // In a name column, accept any text as a name, even a number. Use an address as the
             // name only if the cell contains nothing else.
-            names.push(if label.is_empty() { cell.text.to_string() } else { label });
+            labels.push((cell, if label.is_empty() { cell.text.to_string() } else { label }));
         } else if label.contains(char::is_alphabetic) && find_protocol(&label).is_none() {
-            names.push(label);
+            labels.push((cell, label));
         }
     }
 
-    let others = names.split_off(usize::from(names.len() > 1));
-    names.extend(others.into_iter().filter(|name| Some(name.as_str()) != host));
+    let mut names = Vec::new();
+    for (index, (cell, label)) in labels.iter().enumerate() {
+        let may_be_type = cell.role == Role::Type || cell.heading.is_empty();
+        let is_name = cell.may_name && cell.role != Role::Foreign;
+        let is_wanted = (is_name && (names.is_empty() || cell.role == Role::Service))
+            || (may_be_type && preset_scheme(label).is_some());
+        if is_wanted && (Some(label.as_str()) != host || (index == 0 && labels.len() > 1)) {
+            names.push(label.clone());
+        }
+    }
     names
 }
 
@@ -788,9 +897,8 @@ fn parse_ports(cell: &str, mut protocol: Option<Protocol>) -> Vec<ListedPort<'_>
             _ => protocol = find_protocol(word).or(protocol),
         }
     }
-    // The other numbers in a cell such as `Gi1/0/12` or `9,100` are no ports either, unlike `7, 13`.
-    let has_thousands = !cell.contains(", ") && ports.iter().any(|port| port.number.len() == 3);
-    let is_list = cell.split(',').count() == ports.len() && !has_thousands;
+    // The other numbers in a cell such as `Gi1/0/12` are no ports either, unlike `7, 13`.
+    let is_list = cell.split(',').count() == ports.len();
     let is_fragment = |text: &str| {
         text.parse().is_ok_and(|number: u16| number < 20 && !is_list)
             || text.starts_with(|c: char| c == '0' || c.is_alphabetic())
@@ -799,6 +907,18 @@ fn parse_ports(cell: &str, mut protocol: Option<Protocol>) -> Vec<ListedPort<'_>
         return vec![ListedPort { number: cell, protocol }];
     }
     ports
+}
+
+/// Returns whether `cell` has a number such as `32,400`, which may be one port or two.
+fn has_thousands(cell: &str) -> bool {
+    let is_other = |c: char| !c.is_ascii_digit();
+    cell.split(", ").flat_map(|part| part.split([';', '/', '&', '+', '\n', '('])).any(|part| {
+        let number = part.trim_matches(is_other);
+        let (high, low) =
+            number.split_once(|c| ",. '’\u{a0}\u{202f}".contains(c)).unwrap_or_default();
+        let is_port = low.len() == 3 && [high, low].concat().parse::<u16>().is_ok();
+        is_port && !(is_one_of(SHORT_PORTS, high) && is_one_of(SHORT_PORTS, low))
+    })
 }
 
 /// Returns the port in `word`. For a mapping such as `8080:80` or `8080->80`, returns the external

@@ -1,10 +1,15 @@
 //! Splits the rows of a table into cells under the headings of its first row.
 
-use super::heading::Role;
+use super::heading::{Role, is_login, is_private};
 use super::{
-    Cell, detect_separator, is_address, is_host_name, is_host_placeholder, is_port_list,
-    split_cells, trim_markup,
+    Cell, ROW, detect_separator, is_address, is_host_name, is_host_placeholder, is_one_of,
+    is_port_list, split_cells, trim_markup,
 };
+
+/// Maximum number of columns, as in a spreadsheet. Any further text belongs to the last one.
+const COLUMNS_MAX: usize = 16_384;
+/// The number of empty cells that a short row may get, so that memory follows the size of the input.
+const PADDING_MAX: usize = 16;
 
 pub(super) struct Table<'a> {
     header: &'a str,
@@ -23,7 +28,7 @@ impl<'a> Table<'a> {
         // Jira and Confluence double the separators of a header row.
         let step = if line.starts_with("||") && line.ends_with("||") { 2 } else { 1 };
         let headings: Vec<_> =
-            split_cells(line, separator, usize::MAX).into_iter().step_by(step).collect();
+            split_cells(line, separator, COLUMNS_MAX).into_iter().step_by(step).collect();
         // A heading such as `host.name` has one dot at most.
         let is_domain = |text: &str| text.matches('.').count() > 1 && is_host_name(text);
         let mut texts = headings.iter().map(|heading| trim_markup(heading));
@@ -31,9 +36,14 @@ impl<'a> Table<'a> {
             return None;
         }
 
-        let cells: Vec<Cell> = headings.iter().map(|text| Cell::in_column(text, "")).collect();
-        let is_known = |cell: &&Cell| !matches!(cell.role, Role::Unknown | Role::OtherHost);
-        let known = cells.iter().filter(is_known).count();
+        let mut cells: Vec<Cell> = headings.iter().map(|text| Cell::in_column(text, "")).collect();
+        name_after_first_column(&mut cells);
+        // Without their headings, logins and early notes could be taken for names.
+        let is_known = |(index, cell): &(usize, &Cell)| {
+            let hides = is_login(cell.heading) || (*index < 2 && is_private(cell.heading));
+            !matches!(cell.role, Role::Unknown | Role::OtherHost) || (hides && !is_in_table)
+        };
+        let known = cells.iter().enumerate().filter(is_known).count();
         let has = |role| cells.iter().any(|cell| cell.role == role);
         let is_unmistakable = has(Role::Name) || has(Role::Ip) || has(Role::Url);
         let is_header =
@@ -57,6 +67,12 @@ impl<'a> Table<'a> {
         self.separator != ' ' && ((may_shift && is_too_long) || rows.count() > 1)
     }
 
+    /// Returns the cell by which a message can refer to the row in `line`.
+    pub fn label<'l>(&self, line: &'l str) -> &'l str {
+        let column = self.blank_row.iter().position(|it| it.may_name || it.role.is_address());
+        column.and_then(|column| line.split(self.separator).nth(column)).map_or(ROW, trim_markup)
+    }
+
     /// Returns the cells of `line`, or `None` if it doesn't have the shape of a row.
     pub fn split_row(&self, line: &'a str) -> Option<Vec<Cell<'a>>> {
         // Any text beyond the last column stays in the last cell.
@@ -65,19 +81,32 @@ impl<'a> Table<'a> {
             return None;
         }
         // Between columns that are aligned with spaces, only the positions show an empty cell.
+        let mut cells: Vec<Cell> =
+            self.blank_row.iter().take(line.len() + PADDING_MAX).copied().collect();
         let mut aligned = Vec::new();
-        for Cell { heading, .. } in self.blank_row.iter().filter(|_| self.separator == ' ') {
+        for Cell { heading, .. } in cells.iter().filter(|_| self.separator == ' ') {
             let start = position(heading, self.header);
             aligned.push(texts.iter().find(|text| position(text.trim(), line) == start));
         }
         let is_aligned = aligned.iter().flatten().count() == texts.len();
 
-        let mut cells = self.blank_row.clone();
         for (index, cell) in cells.iter_mut().enumerate() {
             let text = if is_aligned { aligned[index] } else { texts.get(index) };
             cell.text = text.map_or("", |text| trim_markup(text));
         }
         Some(cells)
+    }
+}
+
+/// Lets the first column supply the names, unless another heading announces them. A column that
+/// numbers the rows doesn't count.
+fn name_after_first_column(cells: &mut [Cell]) {
+    let has = |role| cells.iter().any(|cell| cell.role == role);
+    let has_names = cells.iter().any(|cell| cell.may_name && cell.role == Role::Unknown)
+        || (has(Role::Host) && has(Role::Ip));
+    let first = cells.iter_mut().find(|cell| !is_one_of(" # id no no. nr nr.", cell.heading));
+    if let Some(first) = first.filter(|it| it.role != Role::Group && !is_private(it.heading)) {
+        first.may_name |= !has_names;
     }
 }
 
@@ -103,5 +132,18 @@ pub(super) fn fill_merged_cells<'a>(cells: &mut [Cell<'a>], above: &[Cell<'a>]) 
         if cell.text.is_empty() && (cell.role.is_address() || cell.role == Role::Group) {
             cell.text = above.text;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_short_row_of_a_wide_table_has_few_cells() {
+        let header = "Name,IP,Port".to_string() + &",".repeat(2 * COLUMNS_MAX);
+        let table = Table::start(&header, false).unwrap();
+        assert_eq!(table.blank_row.len(), COLUMNS_MAX);
+        assert!(table.split_row("a,h,80").unwrap().len() < 2 * PADDING_MAX);
     }
 }

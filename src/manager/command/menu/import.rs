@@ -1,0 +1,78 @@
+//! Item 1 of the menu, for a file that is a list of targets instead of a fleet file.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use super::{Console, Menu, parse_yes_or_no};
+use crate::base::error::Result;
+use crate::base::json;
+use crate::base::text::{closest_match, encoding, limit_lines};
+use crate::manager::command::{add, editor};
+use crate::manager::fleet_file;
+use crate::manager::runtime::Core;
+use crate::model::config::Fleet;
+use crate::sys::files;
+
+/// The keys that give away a fleet file, even a faulty one.
+const FLEET_KEYS: [&str; 5] = ["targets", "agents", "alerts", "defaults", "maintenance"];
+/// Maximum number of targets that are shown before they are added.
+const SHOWN_TARGETS_MAX: usize = 50;
+
+/// Returns the text of the file at `path`, unless it is meant as a fleet file.
+pub(super) fn read_list(path: &Path) -> Option<String> {
+    let bytes = fleet_file::read_bytes(path).ok()?;
+    let list = add::read_list(&bytes[..]).ok()?;
+    let is_fleet_key = |key: &str| closest_match(key, FLEET_KEYS.into_iter()).is_some();
+    let is_fleet = match json::parse(&encoding::normalize_json(&bytes)) {
+        Ok(value) => value.object().into_iter().flatten().any(|member| is_fleet_key(&member.key)),
+        Err(_) => list.trim_start().starts_with('{') || list.contains("\"targets\""),
+    };
+    // Only the importer can tell whether any other JSON file is a list.
+    let is_json = path.extension().is_some_and(|extension| extension == "json");
+    let is_list = || add::add_list(&mut Fleet::default(), &list, None).is_ok();
+    (!is_fleet && fleet_file::read(path).is_err() && (!is_json || is_list())).then_some(list)
+}
+
+impl Menu<'_> {
+    /// Shows the targets in `list`, and adds them to the fleet file unless the user declines.
+    pub(super) fn import(
+        &self,
+        console: &mut Console<'_>,
+        core: &Arc<Core>,
+        list: &str,
+    ) -> io::Result<()> {
+        let path = self.fleet_path();
+        match preview(&path, list) {
+            Ok(text) => console.print_lines(text.lines())?,
+            Err(error) => return console.print_error(&error),
+        }
+        let prompt = format!("Add them to {}? [Y/n] ", path.display());
+        let is_accepted = |text: &str| Ok(text.is_empty() || parse_yes_or_no(text)?);
+        if console.prompt(&prompt, &[], is_accepted)? != Some(true) {
+            return console.print_line("Nothing was added.");
+        }
+        let added = fleet_file::change(&path, self.key_rule, |fleet| {
+            add::add_list(fleet, list, None)?;
+            editor::set_zone_of_new_file(fleet, &path, self.zone.as_ref());
+            Ok(())
+        });
+        if let Err(error) = added.and_then(|()| core.load(&path)) {
+            return console.print_error(&error);
+        }
+        console.print_line(&format!("Saved {}.", path.display()))?;
+        self.print_heartbeat_urls(console, &core.fleet().targets)?;
+        self.offer_waiting_agent(console)
+    }
+}
+
+/// Describes what `list` would add to the fleet file at `path`.
+fn preview(path: &Path, list: &str) -> Result<String> {
+    let mut fleet = if files::exists(path) { fleet_file::read(path)? } else { Fleet::default() };
+    let first_new = fleet.targets.len();
+    let outcome = add::add_list(&mut fleet, list, None)?;
+    let new = fleet.targets[first_new..].iter();
+    let mut lines = new.map(|it| format!("  {}  {}", it.name, it.full_address())).collect();
+    limit_lines(&mut lines, SHOWN_TARGETS_MAX, |count| format!("  and {count} more"));
+    Ok(format!("This list would give {outcome}\n{}", lines.join("\n")))
+}
