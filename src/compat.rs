@@ -17,29 +17,26 @@ pub(crate) mod in_root {
     }
 
     pub mod alert {
-        pub use crate::model::alert::*;
         pub use crate::model::alert::{
             DeliveryMethod as Way, EventKind as On, PayloadFormat as Form, TimedCondition as Fact,
+            *,
         };
     }
 
     pub mod bell {
-        pub use crate::sys::notifier::Notifier as Bell;
-        pub use crate::sys::notifier::*;
+        pub use crate::sys::notifier::{Notifier as Bell, *};
     }
 
     pub mod channel {
-        pub use crate::net::link::channel::*;
         pub use crate::net::link::channel::{
             AcceptError as NoChannel, ChannelWriter as Writer, LocalEndpoint as Me,
-            accept_handshake as answer, initiate_handshake as greet, shut_down as cut,
+            accept_handshake as answer, initiate_handshake as greet, shut_down as cut, *,
         };
     }
 
     pub mod cli {
-        pub use crate::sys::cli::*;
         pub use crate::sys::cli::{
-            EarlyExit as Fail, exit_on_write_error as written, invalid_value_error as wrong,
+            EarlyExit as Fail, exit_on_write_error as written, invalid_value_error as wrong, *,
         };
     }
 
@@ -47,34 +44,30 @@ pub(crate) mod in_root {
         pub use crate::sys::clock::*;
 
         pub mod steady {
-            pub use crate::sys::clock::steady::*;
-            pub use crate::sys::clock::steady::{STEP_SETTLE_TIME as HELD, SteadyClock as Steady};
+            pub use crate::sys::clock::steady::{
+                STEP_SETTLE_TIME as HELD, SteadyClock as Steady, *,
+            };
         }
     }
 
     pub mod config {
-        pub use crate::model::config::*;
-        pub use crate::model::config::{Catalogue as Edits, Catalogue as NameHistory};
         pub use crate::model::config::{
-            RawStep as Draft, Selection as Part, SkipReason as Lack,
-            default_target_name as name_of, locate_problems as problems_at,
+            Catalogue as Edits, Catalogue as NameHistory, RawStep as Draft, Selection as Part,
+            SkipReason as Lack, default_target_name as name_of, locate_problems as problems_at,
             missing_key_message as key_needed, parse_service_list as rows,
-            unknown_name_message as unknown, with_setting as changed,
+            unknown_name_message as unknown, with_setting as changed, *,
         };
     }
 
     pub mod crypto {
-        pub use crate::base::crypto::constant_time_eq as same;
-        pub use crate::base::crypto::*;
+        pub use crate::base::crypto::{constant_time_eq as same, *};
     }
 
     pub mod error {
-        pub use crate::base::error::tidy_os_message as plain;
-        pub use crate::base::error::*;
+        pub use crate::base::error::{tidy_os_message as plain, *};
     }
 
     pub mod files {
-        pub use crate::sys::files::*;
         pub use crate::sys::files::{
             CONTROL_SOCKET as CONTROL, FileOperation as Deed, KeyHolder as Holder,
             check_dir_identity as check_own, command_line_with as typed, disk_quota as room_in,
@@ -86,168 +79,146 @@ pub(crate) mod in_root {
             read_state_file as read_own, replace_if_unchanged as save, save_json as keep,
             save_with_spare as keep_surely, service_start_command as start_service,
             still_locks as is_on, uptime_ms as up_ms, watch_data_dir as stay,
-            write_process_metrics as write_process, write_unsynced as jot,
+            write_process_metrics as write_process, write_unsynced as jot, *,
         };
 
         pub mod authorities {
-            pub use crate::sys::files::ca_store::*;
             pub use crate::sys::files::ca_store::{
-                load_ca_certificates as authorities, trust_store_paths as places,
+                load_ca_certificates as authorities, trust_store_paths as places, *,
             };
         }
 
         pub mod disk {
-            pub use crate::sys::files::disk::*;
             pub use crate::sys::files::disk::{
-                FileMetadata as FileFacts, file_metadata as look_at_open, metadata as look,
+                FileMetadata as FileFacts, file_metadata as look_at_open, metadata as look, *,
             };
         }
     }
 
     pub mod http {
-        pub use crate::net::http::*;
-        pub use crate::net::http::{DeliveryError as Failed, PermanentStatuses as Refusals};
+        pub use crate::net::http::{DeliveryError as Failed, PermanentStatuses as Refusals, *};
 
         pub mod access {
-            pub use crate::net::http::access::presents_token as shows;
-            pub use crate::net::http::access::*;
+            pub use crate::net::http::access::{presents_token as shows, *};
         }
 
         pub mod reply {
-            pub use crate::net::http::reply::reason_phrase as reason;
-            pub use crate::net::http::reply::*;
+            pub use crate::net::http::reply::{reason_phrase as reason, *};
         }
 
         pub mod request {
-            pub use crate::net::http::request::percent_encode as encoded;
-            pub use crate::net::http::request::*;
+            pub use crate::net::http::request::{percent_encode as encoded, *};
         }
 
         pub mod server {
-            pub use crate::net::http::server::EventStream as Events;
-            pub use crate::net::http::server::*;
+            pub use crate::net::http::server::{EventStream as Events, *};
         }
     }
 
     pub mod journal {
         pub use crate::compat::removed::Unsynced;
-        pub use crate::sys::journal::*;
         pub use crate::sys::journal::{
-            InFlight as UnderWay, SegmentHeader as Base, compact as thin, read_header as base_of,
+            InFlight as UnderWay, SegmentHeader as Base, compact as thin, read_header as base_of, *,
         };
     }
 
     pub mod json {
-        pub use crate::base::json::*;
-        pub use crate::base::json::{read_from_str as read_text, read_member as field_of};
+        pub use crate::base::json::{read_from_str as read_text, read_member as field_of, *};
     }
 
     pub mod key {
         pub use crate::base::crypto::base64_string as base64;
-        pub use crate::model::key::*;
-        pub use crate::model::key::{decode_secret as secret_from, id_from_public_key as id_of};
+        pub use crate::model::key::{decode_secret as secret_from, id_from_public_key as id_of, *};
     }
 
     pub mod metrics {
-        pub use crate::model::metrics::*;
-        pub use crate::model::metrics::{CONTENT_TYPE as KIND, tls_metrics as of_tls};
+        pub use crate::model::metrics::{CONTENT_TYPE as KIND, tls_metrics as of_tls, *};
     }
 
     pub mod muted {
-        pub use crate::model::maintenance::*;
-        pub use crate::model::maintenance::{TargetAndGroup as Called, any_matches as means};
+        pub use crate::model::maintenance::{TargetAndGroup as Called, any_matches as means, *};
     }
 
     pub mod proto {
-        pub use crate::net::link::protocol::*;
         pub use crate::net::link::protocol::{
             HANDSHAKE_TIMEOUT_S as HELLO_WITHIN_S, HostUptime as Up,
             IDLE_TIMEOUT_S as SILENCE_MAX_S, KEEPALIVE_INTERVAL_S as BEAT_EVERY_S,
-            ProvenHello as Introduction,
+            ProvenHello as Introduction, *,
         };
 
         pub mod flow {
-            pub use crate::net::link::protocol::flow_control::*;
             pub use crate::net::link::protocol::flow_control::{
-                LATE_ACK as LATE, PROMPT_ACK as SOON, SendWindow as Flow,
+                LATE_ACK as LATE, PROMPT_ACK as SOON, SendWindow as Flow, *,
             };
         }
 
         pub mod handshake {
-            pub use crate::net::link::protocol::handshake::*;
             pub use crate::net::link::protocol::handshake::{
-                AUTHENTICATION_FAILED as UNAUTHENTIC, select_key as pick,
+                AUTHENTICATION_FAILED as UNAUTHENTIC, select_key as pick, *,
             };
         }
 
         pub mod seal {
-            pub use crate::net::link::protocol::encryption::CipherState as Direction;
-            pub use crate::net::link::protocol::encryption::*;
+            pub use crate::net::link::protocol::encryption::{CipherState as Direction, *};
         }
     }
 
     pub mod record {
-        pub use crate::model::record::*;
         pub use crate::model::record::{
             GapReason as GapWhy, ReconstructedResults as Results, SeqSpan as Span,
-            SkipReason as SkipWhy, TargetSummary as Sums, extract_checksum as own_checksum,
+            SkipReason as SkipWhy, TargetSummary as Sums, extract_checksum as own_checksum, *,
         };
     }
 
     pub mod schedule {
-        pub use crate::probe::schedule::FIRST_PROBE_WITHIN as FIRST_WITHIN;
-        pub use crate::probe::schedule::*;
+        pub use crate::probe::schedule::{FIRST_PROBE_WITHIN as FIRST_WITHIN, *};
     }
 
     pub mod script {
         pub use crate::compat::removed::{Pattern, Place};
-        pub use crate::model::script::*;
         pub use crate::model::script::{
-            RESPONSE_BYTES_MAX as KEPT_BYTES_MAX, SCRIPT_TIMEOUT as PATIENCE,
+            RESPONSE_BYTES_MAX as KEPT_BYTES_MAX, SCRIPT_TIMEOUT as PATIENCE, *,
         };
     }
 
     pub mod stats {
-        pub use crate::model::stats::*;
         pub use crate::model::stats::{
             CompactLatency as Brief, Ratio as Share, RecentStats as Latest,
-            ResultAccumulator as Counts, bucket_midpoint as middle_of,
+            ResultAccumulator as Counts, bucket_midpoint as middle_of, *,
         };
     }
 
     pub mod talk {
-        pub use crate::probe::tcp::script_runner::*;
-        pub use crate::probe::tcp::script_runner::{RunnerStep as TalkStep, ScriptRunner as Talk};
+        pub use crate::probe::tcp::script_runner::{
+            RunnerStep as TalkStep, ScriptRunner as Talk, *,
+        };
 
         pub mod leave {
-            pub use crate::net::graceful_close::*;
-            pub use crate::net::graceful_close::{CloseStep as LeaveStep, GracefulClose as Leave};
+            pub use crate::net::graceful_close::{
+                CloseStep as LeaveStep, GracefulClose as Leave, *,
+            };
         }
     }
 
     pub mod text {
-        pub use crate::base::text::*;
         pub use crate::base::text::{
             closest_match as nearest, escape_html as html, format_list as listed,
-            needs_escaping as disturbs, sanitize_frame as tame, truncate as cut,
+            needs_escaping as disturbs, sanitize_frame as tame, truncate as cut, *,
         };
 
         pub mod columns {
-            pub use crate::base::text::table::following_table as below;
-            pub use crate::base::text::table::*;
+            pub use crate::base::text::table::{following_table as below, *};
         }
 
         pub mod saved {
-            pub use crate::base::text::encoding::*;
             pub use crate::base::text::encoding::{
-                normalize as plain, normalize_json as json, single_value as word,
+                normalize as plain, normalize_json as json, single_value as word, *,
             };
         }
     }
 
     pub mod threads {
-        pub use crate::sys::threads::SerialQueue as Lane;
-        pub use crate::sys::threads::*;
+        pub use crate::sys::threads::{SerialQueue as Lane, *};
     }
 
     pub mod units {
@@ -257,28 +228,25 @@ pub(crate) mod in_root {
             crate::base::time_zone::Zone::default().parse_time(text, now)
         }
 
-        pub use crate::base::units::*;
         pub use crate::base::units::{
             AddressFilter as Reach, AddressScope as Distance, civil_from_days as civil,
             days_from_civil as days_until, format_age as age_text, format_count as count_text,
             format_duration as duration_text, format_latency as latency_text,
             format_size as size_text, format_time_of_day as clock_text, format_utc as utc_text,
             host_to_ascii as dns_name, parse_human_duration as spoken_duration,
-            parse_size_at_least as size_from, pluralize as counted,
+            parse_size_at_least as size_from, pluralize as counted, *,
         };
     }
 
     pub mod words {
-        pub use crate::base::keyword::expected_one_of as expected;
-        pub use crate::base::keyword::*;
+        pub use crate::base::keyword::{expected_one_of as expected, *};
     }
 }
 
 pub(crate) mod in_agent {
 
     pub mod built_in {
-        pub use crate::agent::embedded::EmbeddedAgent as BuiltIn;
-        pub use crate::agent::embedded::*;
+        pub use crate::agent::embedded::{EmbeddedAgent as BuiltIn, *};
     }
 }
 
@@ -310,46 +278,39 @@ pub(crate) mod in_manager {
     pub use crate::manager::silences as muted;
 
     pub mod core {
-        pub use crate::manager::runtime::accept_agents as joining;
-        pub use crate::manager::runtime::*;
+        pub use crate::manager::runtime::{accept_agents as joining, *};
     }
 
     pub mod judge {
         pub use crate::manager::board;
-        pub use crate::manager::evaluate::*;
-        pub use crate::manager::evaluate::{packet_loss as loss, suppression as suppressed};
+        pub use crate::manager::evaluate::{packet_loss as loss, suppression as suppressed, *};
 
         pub mod certificate {
-            pub use crate::manager::evaluate::certificate::*;
             pub use crate::manager::evaluate::certificate::{
                 describe as about, latest_warning as ending_since, next_warning as next_step,
-                short_status as short,
+                short_status as short, *,
             };
         }
 
         pub mod plan {
-            pub use crate::manager::evaluate::layout::*;
             pub use crate::manager::evaluate::layout::{
-                FleetLayout as Plan, IndexRange as Numbering, TargetLayout as PlannedTarget,
+                FleetLayout as Plan, IndexRange as Numbering, TargetLayout as PlannedTarget, *,
             };
         }
 
         pub mod quorum {
-            pub use crate::manager::evaluate::quorum::target_state as state_of;
-            pub use crate::manager::evaluate::quorum::*;
+            pub use crate::manager::evaluate::quorum::{target_state as state_of, *};
         }
 
         pub mod sorter {
-            pub use crate::manager::evaluate::record_router::*;
             pub use crate::manager::evaluate::record_router::{
-                Emit as Each, RecordRouter as RowSorter, host_id as host_no,
+                Emit as Each, RecordRouter as RowSorter, host_id as host_no, *,
             };
         }
 
         pub mod verdicts {
-            pub use crate::manager::evaluate::fleet_timelines::*;
             pub use crate::manager::evaluate::fleet_timelines::{
-                FleetTimelines as Verdicts, combine_rows as of_target, take_due as due,
+                FleetTimelines as Verdicts, combine_rows as of_target, take_due as due, *,
             };
         }
     }
@@ -358,20 +319,17 @@ pub(crate) mod in_manager {
         pub use crate::manager::history::*;
 
         pub mod report {
-            pub use crate::manager::history::report::*;
             pub use crate::manager::history::report::{
-                ProbeCounts as Counted, ReportStats as Numbers,
+                ProbeCounts as Counted, ReportStats as Numbers, *,
             };
         }
 
         pub mod trends {
-            pub use crate::manager::history::trends::TrendData as Summed;
-            pub use crate::manager::history::trends::*;
+            pub use crate::manager::history::trends::{TrendData as Summed, *};
         }
 
         pub mod window {
-            pub use crate::manager::history::window::HistoryWindow as Past;
-            pub use crate::manager::history::window::*;
+            pub use crate::manager::history::window::{HistoryWindow as Past, *};
         }
     }
 
@@ -379,17 +337,15 @@ pub(crate) mod in_manager {
         pub use crate::manager::display::*;
 
         pub mod places {
-            pub use crate::manager::display::locations::*;
             pub use crate::manager::display::locations::{
                 LocationColumn as Place, LocationMatrix as Places, MatrixRow as ServiceLine,
                 StateClass as Class, describe_unavailable_agents as lost, failure_label as reason,
-                strip_connect_prefix as cause,
+                strip_connect_prefix as cause, *,
             };
         }
 
         pub mod view {
-            pub use crate::manager::display::view::render_frame as requested;
-            pub use crate::manager::display::view::*;
+            pub use crate::manager::display::view::{render_frame as requested, *};
         }
     }
 }
@@ -429,10 +385,9 @@ pub(crate) mod in_manager_command {
     pub use crate::manager::command::serve as run;
 
     pub mod control {
-        pub use crate::manager::command::control_client::*;
         pub use crate::manager::command::control_client::{
             send_request as ask, send_request_or_fail as must_ask, service_hint as or_service,
-            start_command as start,
+            start_command as start, *,
         };
     }
 }
@@ -520,14 +475,12 @@ pub(crate) mod in_manager_store {
     pub use crate::manager::store::run_log as runs;
 
     pub mod clocks {
-        pub use crate::manager::store::clock_correction::ClocksCache as AllClocks;
-        pub use crate::manager::store::clock_correction::*;
+        pub use crate::manager::store::clock_correction::{ClocksCache as AllClocks, *};
     }
 
     pub mod state {
-        pub use crate::manager::store::agent_state::*;
         pub use crate::manager::store::agent_state::{
-            ClockSetting as ClockSet, Disconnection as Away,
+            ClockSetting as ClockSet, Disconnection as Away, *,
         };
     }
 }
@@ -570,30 +523,25 @@ pub(crate) mod in_model_config {
 pub(crate) mod in_net {
 
     pub mod back_off {
-        pub use crate::net::backoff::backoff_delay as back_off;
-        pub use crate::net::backoff::*;
+        pub use crate::net::backoff::{backoff_delay as back_off, *};
     }
 
     pub mod door {
-        pub use crate::net::connection_limiter::*;
-        pub use crate::net::connection_limiter::{ConnectionLimiter as Door, Permit as Pass};
+        pub use crate::net::connection_limiter::{ConnectionLimiter as Door, Permit as Pass, *};
     }
 
     pub mod line {
-        pub use crate::sys::line_reader::LineEnd as Step;
-        pub use crate::sys::line_reader::*;
+        pub use crate::sys::line_reader::{LineEnd as Step, *};
     }
 
     pub mod local {
-        pub use crate::net::control_socket::*;
         pub use crate::net::control_socket::{
-            CONTROL_REQUEST as ASK, SLOW_CONTROL_REQUEST as AWAIT,
+            CONTROL_REQUEST as ASK, SLOW_CONTROL_REQUEST as AWAIT, *,
         };
     }
 
     pub mod slots {
-        pub use crate::net::connection_slots::SlotGrant as GivenSlot;
-        pub use crate::net::connection_slots::*;
+        pub use crate::net::connection_slots::{SlotGrant as GivenSlot, *};
     }
 }
 

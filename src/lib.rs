@@ -8,6 +8,15 @@
 //! the time as an argument, so that the simulator can run whole fleets in one thread.
 #![forbid(unsafe_code)]
 
+/// Re-exports a module of `compat`, which has the names that earlier releases had in this place.
+macro_rules! old_names {
+    ($module:ident) => {
+        #[cfg(not(test))]
+        #[doc(hidden)]
+        pub use crate::compat::$module::*;
+    };
+}
+
 pub mod agent;
 pub mod base;
 pub mod manager;
@@ -22,6 +31,4 @@ mod compat;
 #[cfg(test)]
 mod sim;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_root::*;
+old_names!(in_root);

@@ -85,10 +85,8 @@ fn run(args: Args) -> Result<ExitCode, EarlyExit> {
     let flap = args.parsed("--flap", parse_flap)?;
     let mut addresses = Vec::new();
     for text in args.all("--listen") {
-        addresses.extend(
-            parse_range(text)
-                .map_err(|expected| cli::invalid_value_error("--listen", &expected, text))?,
-        );
+        let invalid = |expected: String| cli::invalid_value_error("--listen", &expected, text);
+        addresses.extend(parse_range(text).map_err(invalid)?);
     }
     if addresses.is_empty() {
         // Use the option's default value.
@@ -143,15 +141,9 @@ fn accept(
 /// Parses a `--listen` value, which is an address or a port range.
 fn parse_range(text: &str) -> Result<Vec<SocketAddr>, String> {
     let expected = "expected IP:PORT or IP:PORT-LASTPORT such as \"127.0.0.1:9000-9099\"";
-    let (first, last) = match text.rsplit_once('-') {
-        Some((first, last)) => (first, Some(last)),
-        None => (text, None),
-    };
-    let first: SocketAddr = first.parse().map_err(|_| expected)?;
-    let last: u16 = match last {
-        Some(last) => last.parse().map_err(|_| expected)?,
-        None => first.port(),
-    };
+    let (first, last) = text.rsplit_once('-').unzip();
+    let first: SocketAddr = first.unwrap_or(text).parse().map_err(|_| expected)?;
+    let last = last.map_or(Ok(first.port()), str::parse).map_err(|_| expected)?;
     if last < first.port() {
         return Err("expected a range that starts with the lower port".to_string());
     }

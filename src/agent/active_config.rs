@@ -106,10 +106,8 @@ impl ActiveConfig {
     ) -> Result<Option<Vec<Target>>, Vec<String>> {
         // If the active configuration has no targets and belongs to another manager, treat it as
         // absent. This lets any manager replace it.
-        let current = self
-            .revision
-            .as_ref()
-            .filter(|current| !self.is_empty || current.owner == offered.owner);
+        let is_protected = |current: &&Revision| !self.is_empty || current.owner == offered.owner;
+        let current = self.revision.as_ref().filter(is_protected);
         let since = files::modified(self.file.path());
         if !replaces(current, since, offered, take_over).map_err(|text| vec![text])? {
             return Ok(None);

@@ -82,11 +82,9 @@ pub fn not_running(dir: &Path) -> Error {
     } else {
         hint::command("tcpmon-agent", &[])
     };
-    let sudo_hint = if files::is_service_dir_inaccessible("agent") {
-        format!("; for the service: {}", files::command_line_with("sudo"))
-    } else {
-        String::new()
-    };
+    let sudo =
+        files::is_service_dir_inaccessible("agent").then(|| files::command_line_with("sudo"));
+    let sudo_hint = sudo.map_or(String::new(), |command| format!("; for the service: {command}"));
     let dir = files::display_path(dir);
     Error::new(format!("no agent is running on {dir}: start one with {start}{sudo_hint}"))
 }
@@ -125,11 +123,9 @@ fn json_line(agent: &Agent) -> String {
             .u64("probes", load.late.count())
             .u64("skipped", load.skipped)
             .object("late_us", |o| {
-                for (key, quantile) in [("p50", 0.5), ("p99", 0.99), ("p999", 0.999), ("max", 1.0)]
-                {
-                    if let Some(us) = load.late.quantile(quantile) {
-                        o.u64(key, us);
-                    }
+                let quantiles = [("p50", 0.5), ("p99", 0.99), ("p999", 0.999), ("max", 1.0)];
+                for (key, quantile) in quantiles {
+                    o.field(key, &load.late.quantile(quantile));
                 }
             })
             .field("late_counts", &load.late.counts().collect::<Vec<_>>())

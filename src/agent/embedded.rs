@@ -71,12 +71,8 @@ impl EmbeddedAgent {
 
 /// Performs the handshake without a key, and runs the session until it ends.
 fn serve(agent: &Arc<Agent>, stream: TcpStream) {
-    let handshake = channel::accept_handshake(
-        stream,
-        &agent.me(),
-        |_| Ok(None),
-        |hello: &_, key: Option<&_>, _: &_| session::admit(agent, hello, key, None),
-    );
+    let admit = |hello: &_, key: Option<&_>, _: &_| session::admit(agent, hello, key, None);
+    let handshake = channel::accept_handshake(stream, &agent.me(), |_| Ok(None), admit);
     if let Ok((channel, session)) = handshake {
         accept::run_session(session, channel.in_process(), "in-process", false);
     }

@@ -110,10 +110,8 @@ fn handle_probe(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
 
     let needs_tcp = module.want != Want::Open || module.exchange != Exchange::default();
     if needs_tcp && !address.kind.uses_tcp() {
-        return Err(Reply::text(
-            400,
-            &format!("module: {name} only applies to a TCP address (HOST:PORT)"),
-        ));
+        let text = format!("module: {name} only applies to a TCP address (HOST:PORT)");
+        return Err(Reply::text(400, &text));
     }
 
     let reach = match &web.options.allowed {
@@ -166,13 +164,8 @@ fn probe_once(request: ProbeRequest<'_>) -> Result<(Sample, Option<OpenConnectio
 }
 
 fn scraper_timeout(request: &Request) -> Result<Option<Duration>, Reply> {
-    let Some(header) = request.header(TIMEOUT_HEADER) else {
-        return Ok(None);
-    };
-    match parse_seconds(header) {
-        Some(timeout) => Ok(Some(timeout)),
-        None => Err(Reply::text(400, "X-Prometheus-Scrape-Timeout-Seconds: expected seconds")),
-    }
+    let invalid = || Reply::text(400, "X-Prometheus-Scrape-Timeout-Seconds: expected seconds");
+    request.header(TIMEOUT_HEADER).map(|text| parse_seconds(text).ok_or_else(invalid)).transpose()
 }
 
 /// Returns the shorter of the probe module's configured timeout and the Prometheus scrape timeout.

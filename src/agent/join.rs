@@ -84,10 +84,8 @@ pub(super) fn invitation(args: &Args) -> Result<Invitation, EarlyExit> {
     if args.positionals().is_empty() {
         return Err(EarlyExit::Usage("the invitation is missing".into()));
     }
-    args.positionals()
-        .concat()
-        .parse()
-        .map_err(|problem| EarlyExit::Usage(format!("invitation: {problem}")))
+    let text = args.positionals().concat();
+    text.parse().map_err(|problem| EarlyExit::Usage(format!("invitation: {problem}")))
 }
 
 /// Connects to the manager with the invitation's key, and saves the resulting permanent key and the

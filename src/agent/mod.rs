@@ -55,9 +55,7 @@ use prober::Prober;
 use recorder::Recorder;
 use spool::{RunPart, Spool};
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_agent::*;
+old_names!(in_agent);
 
 /// A hint that tells the user how to add this agent to a manager's fleet.
 const JOIN_HINT: &str = "run tcpmon-manager invite NAME on the manager's host";

@@ -23,9 +23,7 @@ use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::files::{self, KeyFile, KeyHolder};
 use crate::sys::log;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_agent_options::*;
+old_names!(in_agent_options);
 
 /// Maximum value of `--flush`, the time for which records are batched before being written. Without
 /// that option, they are written at once, but wait this long to be sent to another host.
@@ -117,13 +115,10 @@ impl AgentOptions {
     /// that manager and its key are added to those on the command line.
     pub fn read(args: &Args, joined: Option<Joined>) -> Result<AgentOptions, EarlyExit> {
         let mut managers = manager_addresses(args)?;
-        if let Some(joined) = &joined {
-            // Don't add the manager if it is already on the command line. Two connections to the
-            // same manager would keep replacing each other.
-            if !managers.contains(&joined.manager) {
-                managers.push(joined.manager.clone());
-            }
-        }
+        let joined_manager = joined.as_ref().map(|joined| joined.manager.clone());
+        // Don't add the manager if it is already on the command line. Two connections to the same
+        // manager would keep replacing each other.
+        managers.extend(joined_manager.filter(|manager| !managers.contains(manager)));
         let listen = if managers.is_empty() {
             Some(args.value("--listen", listen::parse_address)?)
         } else {
@@ -138,22 +133,25 @@ impl AgentOptions {
         let name = args.parsed("--name", str::parse)?.or(name_in_key);
         let name = name.unwrap_or_else(|| files::host_name("agent"));
         let flush = args.parsed("--flush", |text| parse_flush_delay(FLUSH_MAX, text))?;
+        let alert = read_alert(args)?;
+        let limit =
+            args.value("--spool-limit", |text| parse_size_at_least(spool::LIMIT_MIN, text))?;
+        let reach = AddressFilter::parse(args.all("--allow"), args.all("--deny"))?;
         Ok(AgentOptions {
             is_built_in: false,
             listen,
             managers,
             keys,
-            alert: read_alert(args)?,
+            alert,
             name,
             spool: spool::SpoolOptions {
-                limit: args
-                    .value("--spool-limit", |text| parse_size_at_least(spool::LIMIT_MIN, text))?,
+                limit,
                 flush: flush.unwrap_or(spool::FLUSH_DEFAULT),
                 send_within: if flush.is_some() { Duration::ZERO } else { FLUSH_MAX },
                 sync_plain_every: spool::SYNC_PLAIN_EVERY,
             },
-            reach: AddressFilter::parse(args.all("--allow"), args.all("--deny"))?,
-            web: read_web(args)?,
+            web: read_web(args, &reach)?,
+            reach,
             receives_heartbeats: args.flag("--http"),
         })
     }
@@ -187,7 +185,7 @@ fn parse_alert(text: &str) -> Result<AlertReceiver, String> {
 }
 
 /// Reads the options of the HTTP server. Returns `None` without `--http`.
-fn read_web(args: &Args) -> Result<Option<http::WebOptions>, EarlyExit> {
+fn read_web(args: &Args, reach: &AddressFilter) -> Result<Option<http::WebOptions>, EarlyExit> {
     let file = args.get("--modules");
     let Some(access) = Access::read(args)? else {
         return match file {
@@ -195,18 +193,12 @@ fn read_web(args: &Args) -> Result<Option<http::WebOptions>, EarlyExit> {
             None => Ok(None),
         };
     };
-    let mut modules = match file {
-        Some(path) => read_modules(path)?,
-        None => Vec::new(),
-    };
+    let mut modules = file.map(read_modules).transpose()?.unwrap_or_default();
     if modules.iter().all(|m| m.name.as_str() != MODULE_DEFAULT) {
         let name = MODULE_DEFAULT.parse().expect("the default module's name is valid");
         modules.push(ProbeModule { name, ..ProbeModule::default() });
     }
-    let allowed = match args.get("--allow") {
-        Some(_) => Some(AddressFilter::parse(args.all("--allow"), args.all("--deny"))?),
-        None => None,
-    };
+    let allowed = args.flag("--allow").then(|| reach.clone());
     Ok(Some(http::WebOptions { access, modules, allowed }))
 }
 
@@ -235,10 +227,9 @@ fn manager_addresses(args: &Args) -> Result<Vec<HostPort>, EarlyExit> {
         managers.push(address);
     }
     if managers.len() > MANAGERS_MAX {
-        Err(EarlyExit::Usage(format!("--manager: at most {MANAGERS_MAX} are allowed")))
-    } else {
-        Ok(managers)
+        return Err(EarlyExit::Usage(format!("--manager: at most {MANAGERS_MAX} are allowed")));
     }
+    Ok(managers)
 }
 
 /// Reads all keys in `files`. Returns `None` if there are none.
@@ -286,13 +277,8 @@ fn check_exposure(
 
 /// Parses the value of `--flush`: `0`, or a duration of at most `max`.
 pub fn parse_flush_delay(max: Duration, text: &str) -> Result<Duration, String> {
-    match text {
-        "0" => Ok(Duration::ZERO),
-        _ => match parse_duration(text)? {
-            delay if delay > max => Err(format!("expected at most {}", format_duration(max))),
-            delay => Ok(delay),
-        },
-    }
+    let delay = if text == "0" { Duration::ZERO } else { parse_duration(text)? };
+    if delay > max { Err(format!("expected at most {}", format_duration(max))) } else { Ok(delay) }
 }
 
 #[cfg(all(test, unix))]

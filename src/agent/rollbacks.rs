@@ -21,13 +21,7 @@ use crate::sys::journal::Follower;
 ///
 /// In `forks`, each fork must come after its parent.
 pub fn run_of(forks: &[Fork], epoch: Epoch) -> Epoch {
-    let mut run = epoch;
-    for fork in forks.iter().rev() {
-        if fork.epoch == run {
-            run = fork.of;
-        }
-    }
-    run
+    forks.iter().rfold(epoch, |run, fork| if fork.epoch == run { fork.of } else { run })
 }
 
 /// Splits an agent run at its forks, and returns the parts, oldest first. A fork is a point at

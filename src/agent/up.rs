@@ -41,10 +41,8 @@ pub(super) fn main(args: Vec<OsString>) -> ExitCode {
 }
 
 fn up(args: &Args) -> Result<(), EarlyExit> {
-    let invitation = match args.positionals() {
-        [] => None,
-        _ => Some(join::invitation(args)?),
-    };
+    let is_joining = !args.positionals().is_empty();
+    let invitation = is_joining.then(|| join::invitation(args)).transpose()?;
     if container::is_inside() {
         let line = invitation.as_ref().map_or("tcpmon:...".to_string(), Invitation::line);
         let command = container::agent_command(line.trim_end());
@@ -90,12 +88,12 @@ fn up(args: &Args) -> Result<(), EarlyExit> {
                 "\nNext, add this site's devices there, with the --group that you gave to invite:\n  sudo tcpmon-manager add NAME=HOST --group SITE\n",
             );
         }
-    } else if invitation.is_some() {
-        return Err(
-            Error::new(format!("it has not connected yet, and keeps trying: see {log}")).into()
-        );
     } else {
-        cli::print(&format!("it has not connected yet, and keeps trying: see {log}\n"));
+        let text = format!("it has not connected yet, and keeps trying: see {log}");
+        if is_joining {
+            return Err(Error::new(text).into());
+        }
+        cli::print(&(text + "\n"));
     }
     Ok(())
 }

@@ -150,10 +150,8 @@ impl Exports {
 
     /// Returns a snapshot of all exports, sorted by name.
     pub fn rows(&self) -> Vec<ExportRow> {
-        lock(&self.running)
-            .values()
-            .map(|export| (export.rule.clone(), lock(&export.progress).clone()))
-            .collect()
+        let running = lock(&self.running);
+        running.values().map(|it| (it.rule.clone(), lock(&it.progress).clone())).collect()
     }
 }
 

@@ -34,6 +34,4 @@ pub use command::{COMMANDS, main};
 #[path = "../sim/fakes/manager.rs"]
 pub mod simulated;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_manager::*;
+old_names!(in_manager);

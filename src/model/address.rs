@@ -94,10 +94,8 @@ impl TargetAddress {
 
 /// Parses a host without a port and adds `port`. The brackets of an IPv6 address are optional.
 fn with_port(host: &str, port: u16) -> Option<HostPort> {
-    match Host::parse_ipv6(host) {
-        Some(host) => Some(HostPort { host, port }),
-        None => format!("{host}:{port}").parse().ok(),
-    }
+    let ipv6 = Host::parse_ipv6(host).map(|host| HostPort { host, port });
+    ipv6.or_else(|| format!("{host}:{port}").parse().ok())
 }
 
 /// Formats a host for use in a URL, where an IPv6 address needs brackets.

@@ -207,10 +207,8 @@ impl Ledger {
     /// Grants the whole claim, or returns a resource that it lacks.
     pub fn take(&mut self, claim: Claim) -> Result<(), Resource> {
         // Test bodies first, so that a large one doesn't block the queue of another resource.
-        for resource in Resource::ALL.into_iter().rev() {
-            if !self.has_room(&claim, resource) {
-                return Err(resource);
-            }
+        if let Some(lacking) = Resource::ALL.into_iter().rfind(|it| !self.has_room(&claim, *it)) {
+            return Err(lacking);
         }
         let used = &mut self.used[claim.class as usize];
         *used = used.plus(claim.cost);

@@ -141,10 +141,8 @@ impl DnsCheck {
 }
 
 fn parse_type(word: &str) -> Result<RecordType, String> {
-    match word.parse().ok().and_then(RecordType::from_code) {
-        Some(record_type) => Ok(record_type),
-        None => word.parse().map_err(|expected| format!("{expected} as the type")),
-    }
+    let by_code = word.parse().ok().and_then(RecordType::from_code);
+    by_code.map_or_else(|| word.parse(), Ok).map_err(|expected| format!("{expected} as the type"))
 }
 
 /// Returns a domain name in lower-case ASCII without its final dot, or `None` if it is invalid.
@@ -153,10 +151,7 @@ fn normalize_name(text: &str) -> Option<String> {
         return Some(text.to_string());
     }
     let name = host_to_ascii(text.strip_suffix('.').unwrap_or(text)).to_ascii_lowercase();
-    if name.len() > NAME_BYTES_MAX || !name.split('.').all(is_label) {
-        return None;
-    }
-    Some(name)
+    (name.len() <= NAME_BYTES_MAX && name.split('.').all(is_label)).then_some(name)
 }
 
 fn is_label(label: &str) -> bool {

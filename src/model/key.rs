@@ -175,10 +175,7 @@ pub fn first_64_bits(digest: &[u8; 32]) -> u64 {
 /// Decodes a base64 secret. Returns `None` unless it is exactly 32 bytes long.
 pub fn decode_secret(text: &str) -> Option<[u8; SECRET_LEN]> {
     let mut bytes = Vec::new();
-    if !base64_decode(text.as_bytes(), &mut bytes) {
-        return None;
-    }
-    bytes.try_into().ok()
+    base64_decode(text.as_bytes(), &mut bytes).then_some(bytes)?.try_into().ok()
 }
 
 impl fmt::Debug for Key {
@@ -216,10 +213,8 @@ pub fn parse_file(bytes: &[u8]) -> Result<Vec<Key>, String> {
     let bytes = encoding::normalize(bytes);
     let text = std::str::from_utf8(&bytes).map_err(|_| "not text".to_string())?;
     let mut keys: Vec<Key> = Vec::new();
-    for (line_number, line) in (1..).zip(text.lines().map(str::trim_end)) {
-        if line.is_empty() {
-            continue;
-        }
+    let lines = (1..).zip(text.lines().map(str::trim_end));
+    for (line_number, line) in lines.filter(|(_, line)| !line.is_empty()) {
         let key: Key =
             line.parse().map_err(|text: String| format!("line {line_number}: {text}"))?;
         if keys.iter().any(|other| other.id() == key.id()) {

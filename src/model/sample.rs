@@ -226,12 +226,9 @@ impl Sample {
 
     /// Returns whether the probe tried to connect and got no response, not even a refusal.
     pub fn is_unresponsive(&self) -> bool {
-        let Some(failure) = &self.failure else {
-            return false;
-        };
-        matches!(failure.why, FailureKind::Timeout | FailureKind::Unreachable)
-            && !self.has_connected()
-            && self.tries > 0
+        let why = self.failure.as_ref().map(|failure| failure.why);
+        let is_silent = matches!(why, Some(FailureKind::Timeout | FailureKind::Unreachable));
+        is_silent && !self.has_connected() && self.tries > 0
     }
 
     /// Returns whether the SYN was probably retransmitted, which indicates packet loss.

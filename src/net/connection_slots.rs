@@ -64,12 +64,9 @@ impl Slots {
     /// slot is free and no connection can be evicted.
     pub fn acquire(&mut self, peer: IpAddr, now: Mono) -> Option<SlotGrant> {
         let source = source(peer);
-        if self.trusted.contains(&source) {
-            if let Some(grant) = self.acquire_from_pool(true, source, now) {
-                return Some(grant);
-            }
-        }
-        self.acquire_from_pool(false, source, now)
+        let is_trusted = self.trusted.contains(&source);
+        let reserved = if is_trusted { self.acquire_from_pool(true, source, now) } else { None };
+        reserved.or_else(|| self.acquire_from_pool(false, source, now))
     }
 
     /// Releases a slot. Does nothing if the slot's connection has already been evicted.

@@ -270,10 +270,8 @@ fn is_complete_reply(reply: &[u8]) -> bool {
         return false;
     };
     let last_line = lines.rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
-    match after_reply_code(last_line) {
-        Some(rest) => !rest.starts_with(b"-"),
-        None => after_reply_code(reply).is_none_or(|rest| !rest.starts_with(b"-")),
-    }
+    let after_code = after_reply_code(last_line).or_else(|| after_reply_code(reply));
+    after_code.is_none_or(|rest| !rest.starts_with(b"-"))
 }
 
 /// Returns the rest of a line that starts with three digits.

@@ -18,9 +18,7 @@ use crate::sys::container;
 use crate::sys::log;
 use crate::sys::threads::{self, Pool, STACK_BYTES};
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_net_listen::*;
+old_names!(in_net_listen);
 
 /// Delay after a failed `accept`.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -100,10 +98,7 @@ pub(crate) fn advertised_address(bound: SocketAddr) -> SocketAddr {
     if let Some(Host::Ip(ip)) = container::host() {
         return SocketAddr::new(ip, bound.port());
     }
-    match outgoing_address(bound.ip()) {
-        Ok(ip) => SocketAddr::new(ip, bound.port()),
-        Err(_) => reachable(bound),
-    }
+    outgoing_address(bound.ip()).map_or(reachable(bound), |ip| SocketAddr::new(ip, bound.port()))
 }
 
 /// Returns a connected pair of sockets, without opening a listener.

@@ -21,6 +21,4 @@ pub mod stream;
 pub mod tls;
 pub(crate) mod trust_cache;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_net::*;
+old_names!(in_net);

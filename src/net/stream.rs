@@ -8,9 +8,7 @@ use std::time::Duration;
 use crate::model::Mono;
 use crate::sys::clock;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_net_stream::*;
+old_names!(in_net_stream);
 
 /// How long [`TimedStream::finish`] waits for the peer to close.
 const FINISH_TIMEOUT: Duration = Duration::from_millis(100);

@@ -31,10 +31,7 @@ impl Cache {
     /// Returns the cached result for the certificate chain with this `digest`. Returns `None` if
     /// there is none, or if the trust store has changed since it was cached.
     fn get(&self, sources: &CaSources, digest: &[u8; 32]) -> Option<CertPath> {
-        if self.sources != *sources {
-            return None;
-        }
-        self.paths.get(digest).copied()
+        self.paths.get(digest).copied().filter(|_| self.sources == *sources)
     }
 
     fn insert(&mut self, sources: CaSources, digest: [u8; 32], path: CertPath) {

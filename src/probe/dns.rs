@@ -34,11 +34,9 @@ struct Response {
 #[inline(never)]
 pub(super) fn run(request: ProbeRequest<'_>, check: &DnsCheck) -> Result<Sample, String> {
     let target = request.target;
-    datagram::run(
-        request,
-        &|| format!("query {} {} at {}", check.name, check.record_type, target.address),
-        &|attempts| ask_addresses(target, check, attempts),
-    )
+    let error_prefix =
+        || format!("query {} {} at {}", check.name, check.record_type, target.address);
+    datagram::run(request, &error_prefix, &|attempts| ask_addresses(target, check, attempts))
 }
 
 /// Queries the server's addresses in turn until one replies. Each address gets an equal share of

@@ -20,9 +20,7 @@ use crate::net::resolve::Resolver;
 use crate::sys::clock;
 use allowance::Allowance;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_probe::*;
+old_names!(in_probe);
 
 /// Everything that a check of any kind needs for one probe.
 #[derive(Clone, Copy)]

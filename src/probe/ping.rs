@@ -96,12 +96,9 @@ fn echoes(count: usize) -> Demand {
 fn take_finished(
     pending: &mut Vec<PendingEcho>,
 ) -> Option<(PendingEcho, Result<EchoOutcome, PingError>)> {
-    for index in 0..pending.len() {
-        if let Some(outcome) = pending[index].ping.poll() {
-            return Some((pending.remove(index), outcome));
-        }
-    }
-    None
+    let mut echoes = pending.iter_mut().enumerate();
+    let (index, outcome) = echoes.find_map(|(index, echo)| Some((index, echo.ping.poll()?)))?;
+    Some((pending.remove(index), outcome))
 }
 
 /// Converts the outcome of one echo request into a `Finding`, which holds the round-trip time or

@@ -100,10 +100,8 @@ impl KnownManagers {
         let file = StateFile::new(dir.join("managers.json"), "a list of managers");
         let saved = file.load::<Vec<KnownManager>>()?;
         let is_new = saved.is_none() && run == 1;
-        let was_lost = match &saved {
-            Some(list) => list.iter().any(|manager| manager.since_run == 0),
-            None => !is_new,
-        };
+        let is_any_lost = |list: &Vec<KnownManager>| list.iter().any(|it| it.since_run == 0);
+        let was_lost = saved.as_ref().map_or(!is_new, is_any_lost);
         let managers = KnownManagers {
             file,
             since: if was_lost { 0 } else { run },
@@ -308,9 +306,7 @@ impl KnownManagers {
                 if range.first > 1 {
                     ranges.push(InFlight { acknowledged: range.first - 1, sent: range.first - 1 });
                 }
-                if let Some(cursor) = manager.cursors.get(&range.epoch) {
-                    ranges.push(cursor.in_flight);
-                }
+                ranges.extend(manager.cursors.get(&range.epoch).map(|cursor| cursor.in_flight));
             }
         }
         ranges
@@ -327,12 +323,9 @@ impl KnownManagers {
     /// at which a run continues under a new epoch ID, because the agent's VM was restored from a
     /// snapshot.
     pub fn parts(&self, serial: u64, runs: Vec<RunPart>) -> Vec<RunPart> {
-        match self.in_session(serial) {
-            Some(known) if !known.forks.is_empty() => {
-                runs.into_iter().flat_map(|run| known.parts(run)).collect()
-            }
-            _ => runs,
-        }
+        let forked = self.in_session(serial).filter(|known| !known.forks.is_empty());
+        let Some(known) = forked else { return runs };
+        runs.into_iter().flat_map(|run| known.parts(run)).collect()
     }
 
     /// Returns the forks recorded for the manager in session `serial`. A fork is a point at which a
@@ -433,12 +426,8 @@ impl KnownManagers {
     /// Fails unless exactly one manager matches. The error message is worded for the `--forget`
     /// option.
     pub fn find_id(&self, name: &Name) -> Result<Id> {
-        let matches: Vec<Id> = self
-            .known
-            .iter()
-            .filter(|manager| manager.name == *name || manager.id.to_string() == name.as_str())
-            .map(|manager| manager.id)
-            .collect();
+        let is_meant = |it: &&KnownManager| it.name == *name || it.id.to_string() == name.as_str();
+        let matches: Vec<Id> = self.known.iter().filter(is_meant).map(|it| it.id).collect();
         let reason = match matches[..] {
             [id] => return Ok(id),
             [] if self.known.is_empty() => "no such manager; none is known".to_string(),

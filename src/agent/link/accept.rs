@@ -34,12 +34,9 @@ pub fn serve(
     let Some(permit) = limiter.admit(&stream, peer) else {
         return;
     };
-    let handshake = channel::accept_handshake(
-        stream,
-        &agent.me(),
-        |open: &Open| handshake::select_key(agent.keys.as_deref(), open),
-        |hello: &Hello, key: Option<&Key>, _: &_| admit(agent, hello, key, Some(peer.ip())),
-    );
+    let select_key = |open: &Open| handshake::select_key(agent.keys.as_deref(), open);
+    let admit = |hello: &Hello, key: Option<&Key>, _: &_| admit(agent, hello, key, Some(peer.ip()));
+    let handshake = channel::accept_handshake(stream, &agent.me(), select_key, admit);
     match handshake {
         Ok((channel, session)) => {
             permit.record_authenticated(channel.key.is_some());

@@ -143,21 +143,14 @@ impl Expectation {
 
     /// Returns whether `response` matches, or `None` if that depends on data not yet received.
     pub fn evaluate(&self, response: &[u8]) -> Option<bool> {
-        let matched = self
-            .texts
-            .iter()
-            .filter(|text| {
-                self.occurs(text, response) || self.occurs(&unescape(text, false), response)
-            })
-            .count();
+        let occurs = |text: &[u8]| self.occurs(text, response);
+        let is_met = |text: &&Word| occurs(text) || occurs(&unescape(text, false));
+        let matched = self.texts.iter().filter(is_met).count();
         if matched == self.texts.len() || (matched > 0 && !self.all) {
             return Some(true);
         }
 
-        let is_partial_match = self
-            .texts
-            .iter()
-            .any(|text| !self.occurs(text, response) && text.starts_with(response));
+        let is_partial_match = self.texts.iter().any(|it| !occurs(it) && it.starts_with(response));
         if self.at_start && !is_partial_match { Some(false) } else { None }
     }
 
@@ -228,10 +221,7 @@ fn find_service(name: &str) -> Option<&'static str> {
 
 /// Decodes the escape sequences in a field of [`SERVICES`]. Returns `None` if the field is empty.
 fn decode_field(field: &str) -> Option<Word> {
-    if field.is_empty() {
-        return None;
-    }
-    Some(unescape(field.as_bytes(), true).leak())
+    (!field.is_empty()).then(|| &*unescape(field.as_bytes(), true).leak())
 }
 
 /// Creates a check with a service's default settings. `service` is the service's `|`-separated
@@ -350,23 +340,16 @@ fn parse_leading_seconds(text: &str) -> Duration {
 }
 
 fn parse_state(text: &str) -> Result<PluginState, &'static str> {
-    if text.starts_with("ok") {
-        Ok(PluginState::Ok)
-    } else if text.starts_with("warn") {
-        Ok(PluginState::Warning)
-    } else if text.starts_with("crit") {
-        Ok(PluginState::Critical)
-    } else {
-        Err("expected ok, warn or crit")
-    }
+    let states =
+        [("ok", PluginState::Ok), ("warn", PluginState::Warning), ("crit", PluginState::Critical)];
+    let found = states.into_iter().find(|(prefix, _)| text.starts_with(prefix));
+    found.map(|(_, state)| state).ok_or("expected ok, warn or crit")
 }
 
 fn parse_days(text: &str) -> Result<(u64, u64), &'static str> {
     let (warning, critical) = text.split_once(',').unwrap_or((text, "0"));
-    match (parse_integer(warning), parse_integer(critical)) {
-        (Some(warning), Some(critical)) => Ok((warning.into(), critical.into())),
-        _ => Err("expected DAYS or DAYS,DAYS such as 30,7"),
-    }
+    let days = |text| parse_integer(text).map(u64::from);
+    days(warning).zip(days(critical)).ok_or("expected DAYS or DAYS,DAYS such as 30,7")
 }
 
 /// Decodes `\r`, `\n`, `\t`, `\\` and `\xHH`. A backslash before any other character is dropped if

@@ -58,10 +58,8 @@ fn read_options(location: &str, plugin: &str) -> Result<Vec<Word>, String> {
     } else if !env_file.is_empty() {
         &env_file
     } else {
-        FILES
-            .lines()
-            .find(|file| Path::new(file).exists())
-            .ok_or("--extra-opts: no INI file found in the default locations")?
+        let found = FILES.lines().find(|file| Path::new(file).exists());
+        found.ok_or("--extra-opts: no INI file found in the default locations")?
     };
 
     let bytes = files::read_bounded(Path::new(file), FILE_BYTES_MAX);

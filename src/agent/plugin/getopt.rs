@@ -43,9 +43,7 @@ pub fn split(opts: &[Opt], words: Vec<Word>) -> Result<CommandLine, String> {
             parse_short(opts, &word[1..], &mut rest, &mut parsed)?;
         }
     }
-    if let Some(word) = next_positional(&mut rest) {
-        parsed.word = Some(word);
-    }
+    parsed.word = next_positional(&mut rest).or(parsed.word);
     Ok(parsed)
 }
 

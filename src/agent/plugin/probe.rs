@@ -118,9 +118,7 @@ impl Probe<'_> {
             let (tls, handshake) = client.connection.start_tls(name, false);
             if let Some(tls) = &tls {
                 self.trace(format_args!("{} with {}", tls.version, tls.cipher));
-                if let Some(trust) =
-                    tls.certificate.as_ref().and_then(|certificate| certificate.trust)
-                {
+                if let Some(Certificate { trust: Some(trust), .. }) = &tls.certificate {
                     self.trace(format_args!("its certificate {}", trust.description()));
                 }
             }

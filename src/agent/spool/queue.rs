@@ -180,24 +180,15 @@ impl Queue {
     /// Returns the number of queued lines up to and including sequence number `last`, and their
     /// total size in bytes.
     fn lines_through(&self, last: u64) -> (usize, usize) {
-        let mut count = 0;
-        let mut bytes = 0;
-        for line in self.lines.split_inclusive('\n').take_while(|line| span_of(line).seq <= last) {
-            count += 1;
-            bytes += line.len();
-        }
-        (count, bytes)
+        let lines = self.lines.split_inclusive('\n').take_while(|line| span_of(line).seq <= last);
+        lines.fold((0, 0), |(count, bytes), line| (count + 1, bytes + line.len()))
     }
 
     /// Writes a gap record in place of the records that were dropped while the queue was full.
     fn end_overflow(&mut self) {
         if let Some((span, at)) = self.overflow.take() {
-            self.write(
-                span,
-                at,
-                &Body::Gap { first: span.first, why: GapReason::Disk },
-                clock::mono(),
-            );
+            let gap = Body::Gap { first: span.first, why: GapReason::Disk };
+            self.write(span, at, &gap, clock::mono());
         }
     }
 }

@@ -12,9 +12,7 @@ pub mod table;
 
 use std::borrow::{Borrow, Cow};
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_base_text::*;
+old_names!(in_base_text);
 
 /// Maximum length in bytes of a word for which [`closest_match`] suggests a correction.
 const HINT_LEN_MAX: usize = 40;

@@ -50,9 +50,7 @@ fn render<const N: usize>(
     width: usize,
 ) -> String {
     let mut lines = vec![titles.map(str::to_string)];
-    for row in rows {
-        lines.push(row.each_ref().map(|cell| text::escape(cell).into_owned()));
-    }
+    lines.extend(rows.iter().map(|row| row.each_ref().map(|it| text::escape(it).into_owned())));
     let widths = |index: usize| lines.iter().map(move |line| text::display_width(&line[index]));
 
     let mut columns = Vec::new();

@@ -17,9 +17,8 @@ impl Zone {
     pub(crate) fn portable_rules(&self) -> Option<String> {
         let rules = self.rules.as_ref()?;
         let mut transitions = vec![(0, self.era_at(SINCE_S).offset)];
-        for (from_s, offset) in rules.transitions.iter().filter(|(from_s, _)| *from_s > SINCE_S) {
-            transitions.push((*from_s, offset));
-        }
+        let later = rules.transitions.iter().filter(|(from_s, _)| *from_s > SINCE_S);
+        transitions.extend(later.map(|(from_s, offset)| (*from_s, offset)));
 
         let mut text = String::new();
         if let Some(rule) = &rules.footer {

@@ -104,9 +104,6 @@ fn take<'f>(rest: &mut &'f [u8], count: usize, item_len: usize) -> Option<&'f [u
 
 /// Reads a big-endian two's complement integer of one to eight bytes.
 fn read_signed(bytes: &[u8]) -> i64 {
-    let mut value = i64::from(bytes[0] as i8);
-    for byte in &bytes[1..] {
-        value = (value << 8) | i64::from(*byte);
-    }
-    value
+    let first = i64::from(bytes[0] as i8);
+    bytes[1..].iter().fold(first, |value, byte| (value << 8) | i64::from(*byte))
 }

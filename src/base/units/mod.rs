@@ -212,12 +212,9 @@ fn parse_bytes(text: &str) -> Option<u64> {
 
 /// Formats a size in the largest unit that divides it exactly: `64KiB`, `1025B`, `0B`.
 pub fn format_size(bytes: u64) -> String {
-    for (unit, unit_bytes) in SIZE_UNITS {
-        if bytes > 0 && bytes % unit_bytes == 0 {
-            return format!("{}{unit}", bytes / unit_bytes);
-        }
-    }
-    "0B".to_string()
+    let exact = SIZE_UNITS.into_iter().find(|(_, size)| bytes > 0 && bytes % size == 0);
+    let (unit, unit_bytes) = exact.unwrap_or(("B", 1));
+    format!("{}{unit}", bytes / unit_bytes)
 }
 
 /// Formats an RFC 3339 timestamp in UTC with milliseconds: `2026-11-24T20:01:02.345Z`.

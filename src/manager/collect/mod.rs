@@ -3,6 +3,4 @@
 pub mod link;
 pub mod retention;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_manager_collect::*;
+old_names!(in_manager_collect);

@@ -25,9 +25,7 @@ use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::clock;
 use crate::sys::files;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_manager_command_alert::*;
+old_names!(in_manager_command_alert);
 
 const WARNING: &str = "warning: ";
 

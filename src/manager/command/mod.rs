@@ -42,9 +42,7 @@ use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::{environment, files};
 use editor::FleetEditor;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_manager_command::*;
+old_names!(in_manager_command);
 
 /// Runs a command and returns the text to print on stdout.
 pub type Command = fn(&Args) -> Result<String, EarlyExit>;

@@ -23,9 +23,7 @@ use crate::sys::clock;
 use crate::sys::files::FileOperation;
 use crate::sys::files::zoneinfo::ZoneLoader;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_manager_command_rehearse::*;
+old_names!(in_manager_command_rehearse);
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager rehearse",
@@ -79,10 +77,9 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         None => fleet_file::read(&path)?.zone_of(None),
     };
     let (since, until) = period(args, clock::wall(), &zone)?;
-    let file = match args.positionals().first() {
-        Some(name) => Some((name.clone(), fleet_file::read(Path::new(name))?.to_json())),
-        None => None,
-    };
+    let read =
+        |name: &String| fleet_file::read(name.as_ref()).map(|it| (name.clone(), it.to_json()));
+    let file = args.positionals().first().map(read).transpose()?;
     let request = RehearsalRequest {
         since,
         until,

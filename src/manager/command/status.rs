@@ -35,9 +35,7 @@ use crate::model::{Name, Wall};
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::{files, terminal};
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_manager_command_status::*;
+old_names!(in_manager_command_status);
 
 /// Maximum number of past outages shown for one target.
 const OUTAGES_MAX: usize = 10;

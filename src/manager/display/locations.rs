@@ -16,9 +16,7 @@ use crate::manager::evaluate::certificate::describe;
 use crate::model::wording::{Diagnosis, NO_DATA, Problem, Reason, SiteProblem, Status};
 use crate::model::{Name, Trust, Wall};
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_manager_display_locations::*;
+old_names!(in_manager_display_locations);
 
 /// Maximum number of locations that a message lists by name.
 const NAMED_MAX: usize = 2;
@@ -167,10 +165,9 @@ impl<'s> LocationMatrix<'s> {
                 fault: diagnose(target, &probers).map(|it| it.to_string()).unwrap_or_default(),
             });
         }
-        let locations = agents
-            .iter()
-            .map(|agent| LocationColumn { name: agent.name.to_string(), is_lost: agent.is_lost })
-            .collect();
+        let column =
+            |it: &AgentStatus| LocationColumn { name: it.name.to_string(), is_lost: it.is_lost };
+        let locations = agents.iter().map(column).collect();
         LocationMatrix { locations, rows }.filled(cells, max_columns)
     }
 

@@ -623,10 +623,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
                 .retain(|(outage, target)| (Reverse(outage.from), *target) > (Reverse(from), name));
         }
         down_spans.truncate(limit);
-        down_spans
-            .into_iter()
-            .map(|(outage, target)| self.describe_outage(outage, target, window, selection))
-            .collect()
+        let describe = |(outage, target)| self.describe_outage(outage, target, window, selection);
+        down_spans.into_iter().map(describe).collect()
     }
 
     /// Returns the time from which the timelines of the selected targets are complete, if one of
@@ -658,11 +656,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             (removed_at < window.until).then_some(removed_at)
         });
         let span = Span { from, until: until.unwrap_or(window.until) };
-        let agents: Vec<Name> = self
-            .agents_of(target)
-            .filter(|agent| self.saw_down(target, agent, span))
-            .cloned()
-            .collect();
+        let observers = self.agents_of(target).filter(|agent| self.saw_down(target, agent, span));
+        let agents: Vec<Name> = observers.cloned().collect();
 
         let rows = agents.iter().flat_map(|agent| self.rows_of(target, agent));
         let selected = self.selected_spans(target, selection);

@@ -25,9 +25,7 @@ use crate::sys::journal::{
 };
 use crate::sys::log;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_manager_store_history::*;
+old_names!(in_manager_store_history);
 
 /// Maximum size of a segment.
 pub const SEGMENT_BYTES_MAX: u64 = 4 * 1024 * 1024;

@@ -10,6 +10,4 @@ pub mod replay;
 pub mod run_log;
 pub mod tail;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_manager_store::*;
+old_names!(in_manager_store);

@@ -23,9 +23,7 @@ use crate::sys::journal::{
 };
 use crate::sys::threads::STACK_BYTES;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_manager_store_replay::*;
+old_names!(in_manager_store_replay);
 
 /// Number of records per batch from the read-ahead thread.
 const BATCH_RECORDS: usize = 1024;
@@ -302,10 +300,7 @@ fn segment_end(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<Wal
     let record = Record::parse(&last_line(&dir.join(&segment.name)).ok()??).ok()?;
     // Ignore the timestamp of a marker for lost records, because it may have been written long
     // after those records.
-    if is_gap(&record) {
-        return None;
-    }
-    Some(clocks.manager_time(segment.epoch, record.seq, record.at))
+    (!is_gap(&record)).then(|| clocks.manager_time(segment.epoch, record.seq, record.at))
 }
 
 /// Returns the time from which all results are stored in full. Earlier results have been

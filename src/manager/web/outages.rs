@@ -120,14 +120,8 @@ pub fn feed(view: &View) -> Result {
     outages.truncate(ENTRIES_MAX);
     let public_name = |name: &Name| view.public_name(name.as_str()).unwrap_or(name).clone();
     let title_of = |name: &Name| view.title_of(name).to_string();
-    let feed = feed_xml(
-        view.manager_id,
-        view.title(),
-        &outages,
-        public_name,
-        title_of,
-        view.manager_started,
-    );
+    let started = view.manager_started;
+    let feed = feed_xml(view.manager_id, view.title(), &outages, public_name, title_of, started);
     Ok(Reply::new(ATOM, feed))
 }
 

@@ -85,10 +85,8 @@ impl Query {
             return true;
         }
 
-        let mut names = [view.display_name(target)]
-            .into_iter()
-            .chain(view.group(target))
-            .chain(view.tags(target));
+        let labels = view.group(target).into_iter().chain(view.tags(target));
+        let mut names = [view.display_name(target)].into_iter().chain(labels);
         names.any(|name| self.matches_text(name.as_str()))
             || self.matches_text(view.title_of(view.display_name(target)))
             || view.group(target).is_some_and(|group| self.matches_text(&view.group_heading(group)))

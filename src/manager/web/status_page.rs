@@ -433,10 +433,7 @@ fn matrix_cell(cell: Option<&Cell>) -> Html {
     let Some(cell) = cell else {
         return html!("<td></td>");
     };
-    let text = match cell.us {
-        Some(us) => format!("{} ms", format_ms(Some(us))),
-        None => cell.text.clone(),
-    };
+    let text = cell.us.map_or(cell.text.clone(), |us| format!("{} ms", format_ms(Some(us))));
     html!("<td class=\"{}\">{}</td>", cell.class, text)
 }
 

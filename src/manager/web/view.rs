@@ -206,10 +206,7 @@ impl View {
     /// Returns the heading of a group's targets. The public gets the group's name, because its title
     /// may identify a customer.
     pub(super) fn group_heading(&self, group: &Name) -> String {
-        match &self.operator {
-            Some(operator) => operator.fleet.title_of(group),
-            None => group.to_string(),
-        }
+        self.operator.as_ref().map_or_else(|| group.to_string(), |it| it.fleet.title_of(group))
     }
 
     pub fn tags(&self, target: &ListedTarget) -> &[Name] {

@@ -67,12 +67,8 @@ fn zone_keys(keys: &mut Keys<'_, '_>, zone: &mut Option<Zone>) {
     let parse =
         |text: &str| Zone::from_portable_rules(&name, text).ok_or(format!("expected {expected}"));
     keys.require(&["zone_rules"]);
-    keys.key::<Zone, _>(
-        "zone_rules",
-        zone,
-        |cx| cx.string(expected, parse),
-        |zone| quote(&zone.portable_rules().unwrap_or_default()),
-    );
+    let write = |zone: &Zone| quote(&zone.portable_rules().unwrap_or_default());
+    keys.key("zone_rules", zone, |cx| cx.string(expected, parse), write);
     keys.always(REQUIRED_KEYS);
 }
 

@@ -10,12 +10,8 @@ impl Keys<'_, '_> {
     /// variables.
     pub(crate) fn headers(&mut self, name: &'static str, slot: &mut Vec<HeaderTemplate>) {
         let hides_secrets = self.hides_secrets();
-        self.key(
-            name,
-            slot,
-            |cx| read_headers(cx, HEADERS_MAX, HeaderTemplate::new),
-            |headers| write_templates(headers, hides_secrets),
-        );
+        let write = |headers: &Vec<HeaderTemplate>| write_templates(headers, hides_secrets);
+        self.key(name, slot, |cx| read_headers(cx, HEADERS_MAX, HeaderTemplate::new), write);
     }
 }
 

@@ -37,9 +37,7 @@ pub use probe_modules::{
 pub use schema::{Entry, settings};
 pub use script::{Exchange, RawStep, script_json};
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_model_config::*;
+old_names!(in_model_config);
 
 pub const AGENTS_MAX: usize = 1_000;
 /// Maximum number of targets, both per fleet and per agent.

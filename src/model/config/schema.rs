@@ -194,23 +194,15 @@ impl<'v> Keys<'_, 'v> {
         slot: &mut impl KeyField<UrlTemplate<T>>,
     ) {
         let hides_secrets = self.hides_secrets;
-        self.key(
-            name,
-            slot,
-            |cx| read_secret(cx, "expected a URL in quotes"),
-            |url: &UrlTemplate<T>| write_secret(Written::Url, url.source(), hides_secrets),
-        );
+        let write = |url: &UrlTemplate<T>| write_secret(Written::Url, url.source(), hides_secrets);
+        self.key(name, slot, |cx| read_secret(cx, "expected a URL in quotes"), write);
     }
 
     /// Parses or serializes a password that may refer to environment variables.
     pub(crate) fn password(&mut self, name: &'static str, slot: &mut Option<Template>) {
         let hides_secrets = self.hides_secrets;
-        self.key(
-            name,
-            slot,
-            |cx| read_secret(cx, "expected text in quotes"),
-            |text: &Template| write_secret(Written::Password, text.source(), hides_secrets),
-        );
+        let write = |text: &Template| write_secret(Written::Password, text.source(), hides_secrets);
+        self.key(name, slot, |cx| read_secret(cx, "expected text in quotes"), write);
     }
 
     /// Parses or serializes the `comment` key, which is preserved but has no effect.
@@ -253,12 +245,8 @@ impl<'v> Keys<'_, 'v> {
         slot: &mut impl KeyField<T>,
         range: RangeInclusive<T>,
     ) {
-        self.key(
-            name,
-            slot,
-            |cx| cx.or_report(integer_in_range(cx.value.u64(), range)),
-            T::to_string,
-        );
+        let check = |number| integer_in_range(number, range);
+        self.key(name, slot, |cx| cx.or_report(check(cx.value.u64())), T::to_string);
     }
 
     /// Parses or serializes a duration that is written with a unit, such as `"10s"`.
@@ -269,12 +257,8 @@ impl<'v> Keys<'_, 'v> {
         range: RangeInclusive<Duration>,
     ) {
         let expected = "a duration such as \"10s\"";
-        self.key(
-            name,
-            slot,
-            |cx| cx.string(expected, |text| duration_in_range(parse_duration(text)?, range)),
-            |value| quote(&format_duration(*value)),
-        );
+        let parse = |text: &str| duration_in_range(parse_duration(text)?, range);
+        self.key(name, slot, |cx| cx.string(expected, parse), |it| quote(&format_duration(*it)));
     }
 
     /// Parses or serializes a duration that is written as a number of milliseconds, as in the wire

@@ -52,12 +52,8 @@ impl Exchange {
         keys.describe("start with TLS, or upgrade with STARTTLS");
         keys.key("tls", &mut self.tls, read_tls, write_tls);
         keys.describe("the host name for TLS and HTTP; by default the one in `address`");
-        keys.validated_string(
-            "server_name",
-            &mut self.server_name,
-            HOST_EXPECTED,
-            check_server_name,
-        );
+        let server_name = &mut self.server_name;
+        keys.validated_string("server_name", server_name, HOST_EXPECTED, check_server_name);
         keys.describe("the effect of a bad certificate: a warning or a failed probe; `trusted` also verifies the issuer");
         keys.text("cert", &mut self.cert, CERT_EXPECTED);
         keys.describe("the reply to expect: a preset, or a list of steps");

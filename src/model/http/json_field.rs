@@ -26,12 +26,9 @@ pub(crate) fn find_field<'a>(value: Value<'a>, path: &str) -> Option<Value<'a>> 
     if let Some(found) = child(value, path) {
         return Some(found);
     }
-    for (dot, _) in path.rmatch_indices('.') {
-        if let Some(parent) = child(value, &path[..dot]) {
-            return find_field(parent, &path[dot + 1..]);
-        }
-    }
-    None
+    let mut dots = path.rmatch_indices('.').map(|(dot, _)| dot);
+    let (parent, dot) = dots.find_map(|dot| Some((child(value, &path[..dot])?, dot)))?;
+    find_field(parent, &path[dot + 1..])
 }
 
 fn child<'a>(value: Value<'a>, key: &str) -> Option<Value<'a>> {

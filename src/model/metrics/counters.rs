@@ -87,15 +87,11 @@ impl Tally {
     /// Returns the metrics for failures, skipped probes, retransmissions and the time of the latest
     /// probe. The histogram, summaries and TLS metrics are written separately.
     fn metrics(&self) -> Vec<Metric<'_>> {
-        let failures = FailureKind::ALL
-            .iter()
-            .zip(self.failures)
-            .map(|(kind, count)| (Some(("reason", kind.as_str())), count as f64));
-        let skipped = SkipReason::ALL
-            .iter()
-            .zip(self.skipped)
-            .filter(|(_, count)| *count > 0)
-            .map(|(reason, count)| (Some(("reason", reason.as_str())), count as f64));
+        let sample = |reason, count: u64| (Some(("reason", reason)), count as f64);
+        let failures = FailureKind::ALL.iter().zip(self.failures);
+        let failures = failures.map(|(kind, count)| sample(kind.as_str(), count));
+        let skipped = SkipReason::ALL.iter().zip(self.skipped).filter(|(_, count)| *count > 0);
+        let skipped = skipped.map(|(reason, count)| sample(reason.as_str(), count));
         let latest_seconds = if self.last_ms > 0 { Some(self.last_ms as f64 / 1e3) } else { None };
         let retransmits_header = "tcpmon_probe_retransmits counter Connections that took a second or more, which suggests a lost SYN, and ping or DNS requests that were lost before one was answered.";
         let latest_header = "tcpmon_probe_last_timestamp_seconds gauge Start time of the latest probe, by the agent's clock.";

@@ -360,10 +360,7 @@ pub fn checksum_of(line: &[u8], seq: u64) -> Option<String> {
         return None;
     }
     let is_replacement = line.starts_with(format!("{{\"seq\":{seq},\"first\":").as_bytes());
-    if is_replacement {
-        return None;
-    }
-    Some(extract_checksum(line))
+    (!is_replacement).then(|| extract_checksum(line))
 }
 
 /// Extracts the checksum from a verified line.

@@ -129,9 +129,7 @@ pub fn escape(bytes: &[u8]) -> String {
 }
 
 fn push_hex(text: &mut String, bytes: &[u8]) {
-    for byte in bytes {
-        text.push_str(&format!("\\x{byte:02x}"));
-    }
+    text.extend(bytes.iter().map(|byte| format!("\\x{byte:02x}")));
 }
 
 #[cfg(test)]

@@ -166,10 +166,8 @@ impl<const N: usize> Bars<N> {
     /// are zero.
     fn until(&self, series: Series, now: Wall) -> impl Iterator<Item = [u32; N]> {
         let bars = self.decode();
-        series.numbers(now).map(move |number| match self.number.checked_sub(number) {
-            Some(age) => bars.get(age as usize).copied().unwrap_or([0; N]),
-            None => [0; N],
-        })
+        let bar = move |number| bars.get(self.number.checked_sub(number)? as usize).copied();
+        series.numbers(now).map(move |number| bar(number).unwrap_or([0; N]))
     }
 }
 
@@ -285,10 +283,7 @@ impl Charts {
         let chart = Series::CHARTS.iter().position(|chart| *chart == series).unwrap_or_default();
         let latencies = &self.latencies[chart];
         let medians = Bars { newest: latencies.median(), ..latencies.medians.clone() };
-        medians
-            .until(series, now)
-            .map(|[bucket]| if bucket > 0 { bucket_midpoint(bucket as u16) } else { 0 })
-            .collect()
+        medians.until(series, now).map(|[bucket]| bucket_midpoint(bucket as u16)).collect()
     }
 
     /// Returns the probe counts of each hour or day, oldest first.

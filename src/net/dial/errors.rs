@@ -99,12 +99,8 @@ impl ErrorClass {
     }
 
     fn of_code(platform: Platform, code: i32) -> ErrorClass {
-        for (class, codes) in ERRORS {
-            if code != NA && codes[platform as usize] == code {
-                return *class;
-            }
-        }
-        Inconclusive
+        let found = ERRORS.iter().find(|(_, codes)| code != NA && codes[platform as usize] == code);
+        found.map_or(Inconclusive, |(class, _)| *class)
     }
 
     /// Returns the failure kind that a probe result records for this class of error.

@@ -208,10 +208,7 @@ fn choose_outcome(
 
     let delay = elapsed.saturating_sub(attempt.took);
     let was_delayed = attempt.result.is_ok() && delay >= REPORTED_DELAY_MIN;
-    let slow = match slowest_addr {
-        Some(addr) if was_delayed && addr != attempt.addr => Some((addr, delay)),
-        _ => None,
-    };
+    let slow = slowest_addr.filter(|addr| was_delayed && *addr != attempt.addr).zip(Some(delay));
 
     for surplus in attempts {
         if let Ok(stream) = surplus.result {

@@ -21,9 +21,7 @@ use errors::ErrorClass;
 use happy_eyeballs::Attempt;
 pub use happy_eyeballs::CloseSurplus;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_net_dial::*;
+old_names!(in_net_dial);
 
 /// The pause before each retry.
 pub const RETRY_PAUSE: Duration = Duration::from_millis(100);
@@ -244,20 +242,15 @@ fn try_addresses(
 
     let outcome = happy_eyeballs::race(addrs, deadline, connect, close_surplus);
     progress.tries += outcome.tries;
-    progress.slow = None;
-    if let Some((addr, delay)) = outcome.slow {
-        progress.slow = Some(addr);
-        progress.paused += delay;
-    }
+    progress.slow = outcome.slow.map(|(addr, _)| addr);
+    progress.paused += outcome.slow.map_or(Duration::ZERO, |(_, delay)| delay);
     Some(outcome.attempt)
 }
 
 /// Makes one connection attempt.
 fn connect(addr: &SocketAddr, timeout: Duration) -> io::Result<TcpStream> {
-    let stream = match TcpStream::connect_timeout(addr, timeout) {
-        Ok(stream) => stream,
-        Err(error) => return Err(disambiguate(error, addr)),
-    };
+    let connected = TcpStream::connect_timeout(addr, timeout);
+    let stream = connected.map_err(|error| disambiguate(error, addr))?;
     // Treat a socket that connected to itself as refused. This can happen if nothing is listening
     // and the system picks the destination port as the source port (simultaneous open, RFC 9293,
     // section 3.5).

@@ -64,12 +64,9 @@ impl Query {
     ///
     /// Returns `None` if a label is empty, or if a label or the whole name is too long.
     pub(crate) fn new(id: u16, name: &str, record_type: RecordType) -> Option<Query> {
-        let mut bytes = Vec::new();
         // The header ends with four counts: one question, and no answer, authority or additional
         // records.
-        for field in [id, FLAG_RECURSION_DESIRED, 1, 0, 0, 0] {
-            bytes.extend(field.to_be_bytes());
-        }
+        let mut bytes = [id, FLAG_RECURSION_DESIRED, 1, 0, 0, 0].map(u16::to_be_bytes).concat();
 
         // Encode each label of the name. The root name `.` has none.
         for label in name.strip_suffix('.').unwrap_or(name).split('.').filter(|_| name != ".") {
@@ -113,10 +110,7 @@ impl Query {
             1 => self.is_repeated_in(body),
             _ => false,
         };
-        if !matches_question {
-            return None;
-        }
-        Some(Reply { code, answer_count: read_u16(header, 6), is_truncated })
+        matches_question.then(|| Reply { code, answer_count: read_u16(header, 6), is_truncated })
     }
 
     /// Returns the records in `message` that answer this query, or `None` if the answer section is

@@ -25,8 +25,7 @@ impl UdpClient {
     }
 
     pub(crate) fn send(&self, query: &Query) -> io::Result<()> {
-        self.0.send(query.as_bytes())?;
-        Ok(())
+        self.0.send(query.as_bytes()).map(drop)
     }
 
     /// Returns the next datagram, or `None` if there is none before `deadline`.

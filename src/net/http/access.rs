@@ -49,10 +49,8 @@ impl Access {
         let Some(listen) = args.parsed("--http", listen::parse_address)? else {
             let dependent =
                 ["--http-token-file", "--http-public"].iter().find(|name| args.flag(name));
-            return match dependent {
-                Some(option) => Err(EarlyExit::Usage(format!("{option}: requires --http"))),
-                None => Ok(None),
-            };
+            let Some(option) = dependent else { return Ok(None) };
+            return Err(EarlyExit::Usage(format!("{option}: requires --http")));
         };
         if !listen.ip().is_loopback() && token_file.is_none() && !is_public {
             return Err(EarlyExit::Usage(format!(

@@ -59,9 +59,7 @@ impl ClientRequest<'_> {
 
         let mut bytes = head.into_bytes();
         if !self.cookies.is_empty() {
-            bytes.extend_from_slice(b"Cookie: ");
-            bytes.extend_from_slice(self.cookies);
-            bytes.extend_from_slice(b"\r\n");
+            bytes.extend([b"Cookie: ", self.cookies, b"\r\n"].concat());
         }
         bytes.extend_from_slice(b"\r\n");
 

@@ -97,10 +97,8 @@ impl Headers {
     /// Returns the values of all well-formed headers with this name, ignoring case.
     pub(crate) fn values<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a [u8]> {
         let candidates = self.lines().filter(|line| line.get(name.len()) == Some(&b':'));
-        candidates
-            .filter_map(parse_header)
-            .filter(|header| header.name.eq_ignore_ascii_case(name.as_bytes()))
-            .map(|header| header.value)
+        let is_named = |header: &Header<'_>| header.name.eq_ignore_ascii_case(name.as_bytes());
+        candidates.filter_map(parse_header).filter(is_named).map(|header| header.value)
     }
 
     /// Returns the value of the first header with this name.

@@ -199,9 +199,8 @@ impl CachedName {
         let Some(since) = self.unanswered_since else { return false };
         let stale_at = since.after(STALE_AFTER);
         let still_failed = self.was_looked_up_since(stale_at);
-        let still_hangs = self
-            .pending_since
-            .is_some_and(|requested| now.since(requested.max(stale_at)) >= HANGING_AFTER);
+        let waited = self.pending_since.map(|requested| now.since(requested.max(stale_at)));
+        let still_hangs = waited.is_some_and(|waited| waited >= HANGING_AFTER);
         self.has_addrs() && (still_failed || still_hangs)
     }
 
@@ -270,12 +269,8 @@ impl CachedName {
             Some((DnsAnswer::Addrs(ips), _)) => {
                 let mut addrs: Vec<SocketAddr> =
                     ips.iter().map(|ip| SocketAddr::new(*ip, port)).collect();
-                addrs.sort_by_key(|addr| {
-                    self.preferred
-                        .iter()
-                        .position(|preferred| preferred == addr)
-                        .unwrap_or(ADDRS_MAX)
-                });
+                let rank = |addr: &SocketAddr| self.preferred.iter().position(|it| it == addr);
+                addrs.sort_by_key(|addr| rank(addr).unwrap_or(ADDRS_MAX));
                 Ok(addrs)
             }
             Some((DnsAnswer::Negative(text), first_given))
@@ -331,21 +326,13 @@ pub(super) fn is_negative_answer(error: &io::Error) -> bool {
 /// answer, such as "there is no such name". Returns `Err` with the reason if no name server
 /// answered.
 fn interpret_error(error: &io::Error) -> Result<&'static str, String> {
-    for (code, answer) in NEGATIVE_CODES {
-        if error.raw_os_error() == Some(code) {
-            return Ok(answer);
-        }
-    }
-
     let message = error.to_string();
     let text = message.strip_prefix(STD_PREFIX).unwrap_or(&message);
-    for (negative_text, answer) in NEGATIVE_TEXTS {
-        if text.eq_ignore_ascii_case(negative_text) {
-            return Ok(answer);
-        }
-    }
+    let by_code = NEGATIVE_CODES.iter().find(|(code, _)| error.raw_os_error() == Some(*code));
+    let by_text = NEGATIVE_TEXTS.iter().find(|(known, _)| text.eq_ignore_ascii_case(known));
+    let negative = by_code.map(|(_, answer)| *answer).or(by_text.map(|(_, answer)| *answer));
     let rejection = [SHORT_NAME_REJECTED, LOCAL_NAME_REJECTED].into_iter().find(|own| *own == text);
-    rejection.ok_or_else(|| format!("{NO_ANSWER}: {}", tidy_os_message(text)))
+    negative.or(rejection).ok_or_else(|| format!("{NO_ANSWER}: {}", tidy_os_message(text)))
 }
 
 #[cfg(test)]

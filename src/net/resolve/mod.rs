@@ -159,8 +159,7 @@ impl Resolver {
 
     /// Returns whether the latest lookup of `address` has ended with an answer of any kind.
     pub(crate) fn is_answered(&self, address: &HostPort) -> bool {
-        let Some(host) = dns_name(address) else { return false };
-        lock(&self.0.state).names.get(host).is_some_and(CachedName::is_answered)
+        self.is_cached_and(address, CachedName::is_answered)
     }
 
     /// Waits until a fresh DNS lookup finishes or the deadline `until` passes. Returns `true` if
@@ -205,15 +204,16 @@ impl Resolver {
     /// Returns whether the cached IP addresses for `address` have gone stale because lookups keep
     /// failing. Returns `false` if none are cached.
     pub(crate) fn is_stale(&self, address: &HostPort) -> bool {
-        let Some(host) = dns_name(address) else { return false };
-        let state = lock(&self.0.state);
-        state.names.get(host).is_some_and(|entry| entry.is_stale(clock::mono()))
+        self.is_cached_and(address, |entry| entry.is_stale(clock::mono()))
     }
 
     /// Returns whether `address` has cached addresses, but its latest lookup is pending or has failed.
     pub(crate) fn is_unconfirmed(&self, address: &HostPort) -> bool {
-        let Some(host) = dns_name(address) else { return false };
-        lock(&self.0.state).names.get(host).is_some_and(CachedName::is_unconfirmed)
+        self.is_cached_and(address, CachedName::is_unconfirmed)
+    }
+
+    fn is_cached_and(&self, address: &HostPort, test: fn(&CachedName) -> bool) -> bool {
+        dns_name(address).is_some_and(|host| lock(&self.0.state).names.get(host).is_some_and(test))
     }
 
     /// Repeats the lookup of `address` in the background, if the latest one failed.

@@ -182,13 +182,10 @@ impl Client<'_> {
     }
 
     fn cipher_suites(&self) -> Vec<u16> {
-        let mut codes = Vec::new();
-        for (code, _, cipher) in CIPHERS {
-            if cipher.is_some() || self.offer == Offer::Full {
-                codes.push(code);
-            }
-        }
-        if self.offer == Offer::Full {
+        let is_full = self.offer == Offer::Full;
+        let offered = CIPHERS.iter().filter(|(_, _, cipher)| cipher.is_some() || is_full);
+        let mut codes: Vec<u16> = offered.map(|(code, ..)| *code).collect();
+        if is_full {
             codes.extend(RARE_CIPHERS.concat());
         }
         codes
@@ -372,9 +369,7 @@ impl<'a> ServerHello<'a> {
         if let Some((_, name, cipher)) = CIPHERS.iter().find(|(code, ..)| *code == chosen) {
             return Some((name.to_string(), *cipher));
         }
-        if RARE_CIPHERS.iter().any(|family| family.contains(&chosen)) {
-            return Some((format!("0x{chosen:04X}"), None));
-        }
-        None
+        let is_rare = RARE_CIPHERS.iter().any(|family| family.contains(&chosen));
+        is_rare.then(|| (format!("0x{chosen:04X}"), None))
     }
 }

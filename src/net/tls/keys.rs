@@ -136,11 +136,8 @@ impl TrafficKeys {
         let (sequence, nonce) = self.next_nonce();
         if self.is_tls12() {
             let mut text = content.to_vec();
-            let tag = self.encrypt(
-                &nonce,
-                &tls12_additional_data(&sequence, [kind, 3, 3], text.len()),
-                &mut text,
-            );
+            let header = tls12_additional_data(&sequence, [kind, 3, 3], text.len());
+            let tag = self.encrypt(&nonce, &header, &mut text);
             let explicit_nonce = &sequence[..self.explicit_nonce_len()];
             return frame_record([kind, 3, 3], &[explicit_nonce, &text, &tag].concat());
         }

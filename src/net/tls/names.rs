@@ -36,20 +36,13 @@ fn format_name(name: &[u8]) -> String {
     // Each number is the last component of an attribute's OID, which starts with 2.5.4.
     let keys =
         [(5, "SERIALNUMBER"), (3, "CN"), (11, "OU"), (10, "O"), (7, "L"), (8, "ST"), (6, "C")];
-    let mut parts = Vec::new();
-    for (oid_arc, key) in keys {
-        let mut values = Vec::new();
-        for (oid, (_, value)) in attributes(name) {
-            if *oid == [0x55, 4, oid_arc] {
-                let escaped = String::from_utf8_lossy(value).replace(',', "\\,");
-                values.push(format!("{key}={escaped}"));
-            }
-        }
-        if !values.is_empty() {
-            parts.push(values.join("+"));
-        }
-    }
-    parts.join(",")
+    let parts = keys.map(|(oid_arc, key)| {
+        let values = attributes(name).filter(|(oid, _)| **oid == [0x55, 4, oid_arc]);
+        let texts =
+            values.map(|(_, (_, value))| String::from_utf8_lossy(value).replace(',', "\\,"));
+        texts.map(|text| format!("{key}={text}")).collect::<Vec<_>>().join("+")
+    });
+    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(",")
 }
 
 /// Returns every name in a certificate, with its GeneralName tag.

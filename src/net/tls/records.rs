@@ -92,11 +92,10 @@ impl RecordLayer {
     /// Switches to new keys. Fails if a handshake message would span the key change.
     pub fn change_keys(&mut self, keys: TrafficKeys) -> io::Result<()> {
         self.keys = Some(keys);
-        if self.messages.is_empty() {
-            Ok(())
-        } else {
-            Err(protocol_error("TLS message across a key change"))
+        if !self.messages.is_empty() {
+            return Err(protocol_error("TLS message across a key change"));
         }
+        Ok(())
     }
 
     pub fn update_keys(&mut self) -> io::Result<()> {

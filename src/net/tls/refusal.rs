@@ -57,10 +57,8 @@ impl Error for Alert {}
 
 impl From<Alert> for io::Error {
     fn from(alert: Alert) -> io::Error {
-        match alert.mismatch_name() {
-            Some(_) => io::Error::new(ErrorKind::Unsupported, alert),
-            None => io::Error::new(ErrorKind::InvalidData, alert),
-        }
+        let kind = alert.mismatch_name().map_or(ErrorKind::InvalidData, |_| ErrorKind::Unsupported);
+        io::Error::new(kind, alert)
     }
 }
 

@@ -84,14 +84,9 @@ fn parse_cookie(header: &str, url: &HttpUrl) -> Option<Cookie> {
 
 /// Returns the value of the last attribute with this name.
 fn attribute<'a>(header: &'a str, name: &str) -> Option<&'a str> {
-    let mut found = None;
-    for attribute in header.split(';').skip(1) {
-        let (key, value) = attribute.split_once('=').unwrap_or((attribute, ""));
-        if key.trim().eq_ignore_ascii_case(name) {
-            found = Some(value.trim());
-        }
-    }
-    found
+    let pairs = header.split(';').skip(1).map(|text| text.split_once('=').unwrap_or((text, "")));
+    let (_, value) = pairs.filter(|(key, _)| key.trim().eq_ignore_ascii_case(name)).last()?;
+    Some(value.trim())
 }
 
 /// Returns whether the header deletes its cookie.

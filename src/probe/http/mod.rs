@@ -93,10 +93,8 @@ pub(crate) fn probe_once(
 /// Returns the probe result for an HTTP check that is disabled for the given reason.
 fn disabled(request: ProbeRequest<'_>, reason: &str) -> Sample {
     let mut sample = start_sample(request.target, request.due);
-    sample.failure = Some(Failure {
-        why: FailureKind::Local,
-        text: format!("disabled by the manager: {reason}"),
-    });
+    let text = format!("disabled by the manager: {reason}");
+    sample.failure = Some(Failure { why: FailureKind::Local, text });
     // Report a DNS duration of zero rather than `None`. Managers interpret a `Local` failure that
     // has no DNS duration as "no name server responded".
     sample.phases.dns = Some(0);

@@ -121,10 +121,8 @@ impl<'a> Navigation<'a> {
         // If the URL's host and port match the check's `Host` header, connect to the target's own
         // address instead. Servers copy that header into their redirects, even if they don't listen
         // on the port that it names.
-        let is_announced = self
-            .check
-            .header("host")
-            .is_some_and(|announced| announced.eq_ignore_ascii_case(&url.authority()));
+        let announced = self.check.header("host");
+        let is_announced = announced.is_some_and(|it| it.eq_ignore_ascii_case(&url.authority()));
         if is_announced && url.is_secure == self.start.is_secure {
             return target_address.clone();
         }
@@ -427,10 +425,8 @@ fn page(url: &HttpUrl) -> String {
 
 /// Returns the host in the value of a `Host` header.
 fn without_port(authority: &str) -> &str {
-    match authority.strip_prefix('[') {
-        Some(bracketed) => bracketed.split(']').next().unwrap_or_default(),
-        None => authority.split(':').next().unwrap_or_default(),
-    }
+    let (rest, end) = authority.strip_prefix('[').map_or((authority, ':'), |rest| (rest, ']'));
+    rest.split(end).next().unwrap_or_default()
 }
 
 /// Normalizes a host for comparison.

@@ -179,9 +179,7 @@ impl Schedule {
 
         // Emit the events for removed targets before those for added ones, so that a renamed target
         // never appears under both names at once.
-        for slot in old_slots.drain(..).flatten() {
-            self.events.push_back(Event::Ended(slot.target));
-        }
+        self.events.extend(old_slots.drain(..).flatten().map(|slot| Event::Ended(slot.target)));
         memory::release(old_slots);
         let spread = (FIRST_APART * added.len() as u32).clamp(FIRST_WITHIN_MIN, FIRST_PROBE_WITHIN);
         let free_slots = self.slots.iter_mut().filter(|slot| slot.is_none());
@@ -202,9 +200,7 @@ impl Schedule {
 
         for (index, slot) in self.slots.iter().enumerate() {
             let Some(slot) = slot else { continue };
-            if let Some(at) = slot.due {
-                due.push(Reverse((at, index)));
-            }
+            due.extend(slot.due.map(|at| Reverse((at, index))));
             if let Some(PortLoad { id, .. }) = slot.port {
                 let load = loads.entry(id).or_insert(PortLoad { id, ..PortLoad::default() });
                 load.add_target(slot.target.interval);
@@ -224,9 +220,7 @@ impl Schedule {
 
     /// Returns the index of the slot that holds the target with this name.
     pub(crate) fn find(&self, name: &Name) -> Option<usize> {
-        self.slots
-            .iter()
-            .position(|slot| slot.as_ref().is_some_and(|slot| slot.target.name == *name))
+        self.targets().position(|target| target.is_some_and(|target| target.name == *name))
     }
 
     /// Returns the target at each index, or `None` for an empty slot.
@@ -440,15 +434,11 @@ impl Schedule {
 impl Slot {
     /// Schedules a new target, with its first probe at most `spread` from now.
     fn new(target: Arc<Target>, spread: Duration, now: Mono) -> Slot {
-        let is_loopback = target.address.is_loopback();
-
         // Don't track a rate limit for loopback targets, because firewalls don't limit a host's
         // connections to itself.
-        let port = if target.kind.uses_tcp() && !is_loopback {
-            Some(PortLoad { id: host_no(&target.address), ..PortLoad::default() })
-        } else {
-            None
-        };
+        let is_limited = target.kind.uses_tcp() && !target.address.is_loopback();
+        let port =
+            is_limited.then(|| PortLoad { id: host_no(&target.address), ..PortLoad::default() });
         let hash = name_hash(&target.name);
         Slot {
             phase: now.after(offset(hash, target.interval)),

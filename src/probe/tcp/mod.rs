@@ -30,6 +30,7 @@ use crate::net::stream::TimedStream;
 use crate::net::tls::Offer;
 use crate::probe::tcp::script_runner::{RunnerStep, ScriptRunner, with_address};
 use crate::sys::clock;
+use open_connection::close_unused;
 
 /// The connect timeout for a target that runs a script and uses the default `SCRIPT_TIMEOUT`. It is
 /// shorter than `SCRIPT_TIMEOUT`, so that an unreachable host is detected sooner.
@@ -196,25 +197,16 @@ impl Probe<'_> {
     /// Connects and runs the target's script. `offer` selects the cipher suites for any TLS
     /// handshake.
     fn attempt(&self, retries: u32, offer: Offer) -> Probed {
-        let target = self.target;
+        let Probe { resolver, reach, target, .. } = *self;
         let mut sample = start_sample(target, self.due);
         let began = clock::mono();
         let deadline = self.started.after(target.timeout);
         let connect_deadline = began.after(connect_timeout(target)).min(deadline);
 
         let endpoint = (&target.address, target.family);
-        let mut dialled = dial(
-            self.resolver,
-            self.reach,
-            endpoint,
-            connect_deadline,
-            retries,
-            open_connection::close_unused,
-        );
-        if dialled.exhausted {
-            if let Err(failure) = &dialled.outcome {
-                return Err(failure.text.clone());
-            }
+        let mut dialled = dial(resolver, reach, endpoint, connect_deadline, retries, close_unused);
+        if let (true, Err(failure)) = (dialled.exhausted, &dialled.outcome) {
+            return Err(failure.text.clone());
         }
 
         if target.want == Want::Closed {
@@ -268,10 +260,9 @@ fn check(
     let address = &target.address;
     let failure = match target.want {
         Want::Open if target.script.steps.is_empty() => None,
-        Want::Open => match run_script(&mut connection, target, deadline, sample) {
-            Ok(()) => None,
-            Err(failure) => Some(with_address(address, failure)),
-        },
+        Want::Open => run_script(&mut connection, target, deadline, sample)
+            .err()
+            .map(|failure| with_address(address, failure)),
         want => {
             let text = format!("connect to {address}: open, expected {want}");
             Some(Failure { why: FailureKind::Mismatch, text })
@@ -282,16 +273,11 @@ fn check(
 
 /// Returns whether this connect failure counts as success, because the port should be closed.
 fn is_expected(want: Want, kind: FailureKind) -> bool {
+    use FailureKind::{Refused, Reset, Timeout, Unreachable};
     match want {
         Want::Open => false,
-        Want::Refused => kind == FailureKind::Refused,
-        Want::Closed => matches!(
-            kind,
-            FailureKind::Refused
-                | FailureKind::Timeout
-                | FailureKind::Unreachable
-                | FailureKind::Reset
-        ),
+        Want::Refused => kind == Refused,
+        Want::Closed => matches!(kind, Refused | Timeout | Unreachable | Reset),
     }
 }
 

@@ -82,13 +82,12 @@ impl OpenConnection {
         addr: SocketAddr,
         connect_time: Duration,
     ) -> OpenConnection {
-        let stage = CloseStage::Goodbye;
         OpenConnection {
             connection: Box::new(connection),
             addr,
             connect_time,
             greeting_deadline: None,
-            stage,
+            stage: CloseStage::Goodbye,
             drained: 0,
             drain_limit: DRAIN_BYTES_MAX,
         }
@@ -182,13 +181,9 @@ impl OpenConnection {
             return self.discard_input();
         }
 
-        let mut awaits_greeting = false;
-        if let Some(greeting_deadline) = self.greeting_deadline {
-            if graceful_close.has_no_traffic() && clock::mono() < greeting_deadline {
-                awaits_greeting = true;
-                stream.deadline = deadline.min(greeting_deadline);
-            }
-        }
+        let is_awaited = |until: &Mono| graceful_close.has_no_traffic() && clock::mono() < *until;
+        let greeting_deadline = self.greeting_deadline.filter(is_awaited);
+        stream.deadline = greeting_deadline.map_or(deadline, |until| deadline.min(until));
         match graceful_close.next_step() {
             CloseStep::Send(bytes) => {
                 // Extend the deadline, which may have passed by now, because this is the only
@@ -196,7 +191,7 @@ impl OpenConnection {
                 stream.deadline = clock::mono().after(CLOSE_WAIT);
                 self.connection.send(&bytes)
             }
-            CloseStep::Close if !awaits_greeting => {
+            CloseStep::Close if greeting_deadline.is_none() => {
                 self.stage = CloseStage::Drain;
                 self.connection.shutdown()
             }

@@ -331,10 +331,8 @@ mod unix {
             }
             let (owner_dir, metadata) =
                 find_controlling_user(&dir, remaining.last().unwrap_or(&".".into()))?;
-            let rest = dir
-                .strip_prefix(&owner_dir)
-                .ok()?
-                .join(remaining.iter().rev().collect::<PathBuf>());
+            let remaining: PathBuf = remaining.iter().rev().collect();
+            let rest = dir.strip_prefix(&owner_dir).ok()?.join(remaining);
             let rest = if rest.as_os_str().is_empty() { ".".into() } else { rest };
             // Never run with root's group, which could grant more access than the user has. Use the
             // user ID as the group ID instead.

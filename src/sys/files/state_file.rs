@@ -166,10 +166,7 @@ impl StateFile {
     pub fn load_with_spare<T: Field>(&self) -> Result<Option<T>> {
         let spare = read_bounded(&self.spare_path(), self.bytes_max).unwrap_or_default();
         let line = spare.split(|byte| *byte == b'\n').next().unwrap_or_default();
-        match parse_json(line) {
-            Ok(value) => Ok(Some(value)),
-            Err(_) => self.load(),
-        }
+        parse_json(line).map(Some).or_else(|_| self.load())
     }
 
     fn spare_path(&self) -> PathBuf {

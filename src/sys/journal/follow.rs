@@ -10,6 +10,7 @@ use crate::model::{Epoch, Name, Wall};
 use crate::sys::files;
 use crate::sys::journal::index::Index;
 use crate::sys::journal::segment::{Item, Scanner, gap_line};
+use crate::sys::threads::lock;
 
 /// A read cursor over the journal records of one epoch.
 #[derive(Debug)]
@@ -65,7 +66,7 @@ impl Follower {
                     }
                 }
                 Ok(Item::End) => {
-                    let mut locked_index = index.lock().expect("journal index lock poisoned");
+                    let mut locked_index = lock(index);
                     if *opened_at_seq == self.next {
                         // The segment file ended before the first record that we expected to read,
                         // so it may have been truncated. Correct the segment's last sequence number
@@ -144,7 +145,7 @@ impl Follower {
         now: Wall,
         out: &mut Vec<u8>,
     ) -> Result<bool> {
-        let mut locked_index = index.lock().expect("journal index lock poisoned");
+        let mut locked_index = lock(index);
         let (path, preceding_seq, scanner) = loop {
             let Some(segment) = locked_index.locate(self.epoch, self.next) else {
                 return Ok(false);
@@ -154,12 +155,8 @@ impl Follower {
             // Open the file while holding the lock, so that no other thread deletes it first.
             match Scanner::open(&path, self.next.max(preceding_seq + 1)) {
                 Ok(scanner) => break (path, preceding_seq, scanner),
-                Err(error) => {
-                    if files::exists(&path) {
-                        return Err(error);
-                    }
-                    locked_index.forget(&path);
-                }
+                Err(error) if files::exists(&path) => return Err(error),
+                Err(_) => locked_index.forget(&path),
             }
         };
         let is_oldest =

@@ -168,9 +168,8 @@ impl Index {
                 let reaches_furthest = epoch_index.is_none_or(|e| e.last() <= segment.last);
                 let epoch = segment.base.epoch;
                 index.add(segment);
-                match index.epoch_mut(epoch) {
-                    Some(epoch_index) if reaches_furthest => epoch_index.totals = totals,
-                    _ => {}
+                if let Some(epoch_index) = index.epoch_mut(epoch).filter(|_| reaches_furthest) {
+                    epoch_index.totals = totals;
                 }
             }
         }
@@ -282,11 +281,8 @@ impl Index {
     /// contains it, returns the first segment after `seq` or, failing that, the newest segment.
     pub fn locate(&self, epoch: Epoch, seq: u64) -> Option<&Segment> {
         let segments = &self.epoch(epoch)?.segments;
-        segments
-            .iter()
-            .rfind(|s| s.base.last < seq && seq <= s.last)
-            .or_else(|| segments.iter().find(|s| s.base.last >= seq))
-            .or_else(|| segments.last())
+        let containing = segments.iter().rfind(|s| s.base.last < seq && seq <= s.last);
+        containing.or_else(|| segments.iter().find(|s| s.base.last >= seq)).or(segments.last())
     }
 
     /// Deletes the segment files of `epoch` that end at or before sequence number `through`. The
@@ -311,15 +307,10 @@ impl Index {
     /// Returns the oldest segment file that has not been compacted, ignoring the newest segment of
     /// the agent's current run (`live`).
     pub fn oldest_uncompacted(&self, live: Option<Epoch>) -> Option<&Segment> {
-        for epoch in self.epochs() {
+        self.epochs().find_map(|epoch| {
             let closed_count = epoch.segments.len() - usize::from(live == Some(epoch.epoch));
-            if let Some(segment) =
-                epoch.segments[..closed_count].iter().find(|segment| !segment.base.thinned)
-            {
-                return Some(segment);
-            }
-        }
-        None
+            epoch.segments[..closed_count].iter().find(|segment| !segment.base.thinned)
+        })
     }
 
     /// Returns whether uncompacted segments account for more than half of the disk usage.
@@ -415,12 +406,9 @@ fn read_segment(
     let first = header_from_name.last + 1;
     let mut scanner = Scanner::open(path, first)?;
     let metadata = disk::metadata(path).context(|| format!("stat {}", path.display()))?;
+    let SegmentHeader { epoch, last, .. } = header_from_name;
     let base = match scanner.base() {
-        Some(base)
-            if base.epoch == header_from_name.epoch && base.last == header_from_name.last =>
-        {
-            base
-        }
+        Some(base) if base.epoch == epoch && base.last == last => base,
         _ => {
             scanner = Scanner::open(path, first)?;
             if matches!(scanner.item()?, Item::End) {

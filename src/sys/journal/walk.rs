@@ -63,12 +63,8 @@ pub fn walk(
         };
         scanner.reader = scanner.reader.with_large_buffer();
         scanner.for_each(|span, line| {
-            each(match line {
-                Some(line) => {
-                    Item::Line(SeqSpan { first: span.first.max(walked.next), ..span }, line)
-                }
-                None => Item::Hole(span),
-            });
+            let unseen = SeqSpan { first: span.first.max(walked.next), ..span };
+            each(line.map_or(Item::Hole(span), |line| Item::Line(unseen, line)));
             walked.next = span.seq + 1;
         })?;
         walked.repeated += scanner.repeated.saturating_sub(overlap);

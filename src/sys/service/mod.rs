@@ -109,10 +109,8 @@ impl Service {
 
     /// Returns the value of an option that is part of the service's definition, such as `--config`.
     pub(crate) fn fixed_option(&self, name: &str) -> Option<&str> {
-        self.definition
-            .lines()
-            .rfind(|line| !line.starts_with('#') && line.contains(name))
-            .and_then(|line| option_value(line, name))
+        let is_setting = |line: &&str| !line.starts_with('#') && line.contains(name);
+        option_value(self.definition.lines().rfind(is_setting)?, name)
     }
 
     pub(crate) fn is_active(&self) -> bool {

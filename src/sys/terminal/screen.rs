@@ -54,12 +54,9 @@ impl<W: Write> Screen<W> {
         if previous.len() != self.shown.len() {
             return self.write(&format!("{HIDE}{}{SHOW}", frame.replace('\n', "\x1b[E")));
         }
-        let mut changes = String::new();
-        for (index, line) in self.shown.iter().enumerate() {
-            if *line != previous[index] {
-                changes += &format!("\x1b[{};1H{line}", index + 1);
-            }
-        }
+        let changed = self.shown.iter().enumerate().filter(|(index, it)| **it != previous[*index]);
+        let changes: String =
+            changed.map(|(index, it)| format!("\x1b[{};1H{it}", index + 1)).collect();
         if changes.is_empty() { Ok(()) } else { self.write(&format!("{SAVE}{changes}{RESTORE}")) }
     }
 

@@ -199,12 +199,10 @@ impl Sender {
     /// have arrived. The manager replies even if a failing disk prevents it from acknowledging
     /// those records.
     fn window_probe(&self, now: Mono) -> Option<Cursor> {
-        if !lock(&self.session.shared).flow.start_probe(now) {
-            return None;
-        }
+        let has_started = lock(&self.session.shared).flow.start_probe(now);
         // Request the checksum of record 0. That record doesn't exist, so the manager can reply
         // without a lookup.
-        Some((self.session.epoch(), 0).into())
+        has_started.then(|| (self.session.epoch(), 0).into())
     }
 
     /// Returns when to call [`Sender::fill`] again if no notification arrives first.

@@ -32,10 +32,8 @@ pub(super) fn find_program(name: &str) -> Option<&'static Program> {
 
 /// Fails with the right command if `word` is one that people commonly try instead.
 pub(super) fn refuse_synonym(word: &str) -> Result<()> {
-    match synonym_hint(word) {
-        Some(hint) => Err(Error::new(format!("unknown command {word}: {hint}"))),
-        None => Ok(()),
-    }
+    let Some(hint) = synonym_hint(word) else { return Ok(()) };
+    Err(Error::new(format!("unknown command {word}: {hint}")))
 }
 
 pub(super) fn find_edit_command(name: &str) -> Option<EditCommand> {

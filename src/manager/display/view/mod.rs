@@ -193,9 +193,7 @@ fn notes_and_events(snapshot: &Snapshot, max_lines: usize) -> Vec<StyledLine> {
     let mut lines: Vec<StyledLine> = notes.into_iter().map(|note| vec![(note, YELLOW)]).collect();
 
     let skipped = snapshot.events.len().saturating_sub(max_lines - lines.len());
-    for event in &snapshot.events[skipped..] {
-        lines.push(event_line(event, &snapshot.zone));
-    }
+    lines.extend(snapshot.events[skipped..].iter().map(|it| event_line(it, &snapshot.zone)));
     lines
 }
 

@@ -113,10 +113,8 @@ impl<'w> Accountant<'w> {
         let excluding = scoped.maintenance.iter().filter(|period| period.window.exclude);
         let excluded_in_advance = excluding
             .filter_map(|period| period.span.overlap(Span { from: period.entered, ..Span::ALL }));
-        let excluded_afterwards = scoped
-            .excluded
-            .intersection(periods)
-            .without(&Spans::new(excluded_in_advance.collect()));
+        let in_advance = Spans::new(excluded_in_advance.collect());
+        let excluded_afterwards = scoped.excluded.intersection(periods).without(&in_advance);
         stats.excluded_afterwards_ms += excluded_afterwards.total_ms();
         stats
     }
@@ -166,6 +164,8 @@ impl<'w> Accountant<'w> {
         let Scope { catalogue, window, .. } = &self.past.scope;
         let margin = self.margin(target);
         let undelivered = self.undelivered(target, existed);
+        let unknown = Some(State::Unknown);
+        let stale = Some(State::Stale);
         if catalogue.predates_terms(window.until) {
             // A period that ended under 0.3.0 keeps the causes that this release gave it.
             let pending = widened(&undelivered, margin);
@@ -173,11 +173,7 @@ impl<'w> Accountant<'w> {
         } else if catalogue.get(target).is_some_and(|known| !known.used_network_at(window.until)) {
             // A heartbeat's state is unknown while it waits for a check-in, whatever happens next.
             let always = Spans::new(vec![Span::ALL]);
-            explanations.push(explanation(
-                UnobservedCause::Uncheckable,
-                always,
-                Some(State::Unknown),
-            ));
+            explanations.push(explanation(UnobservedCause::Uncheckable, always, unknown));
         }
         explanations.extend([
             explanation(UnobservedCause::History, self.missing_history(target), None),
@@ -189,7 +185,7 @@ impl<'w> Accountant<'w> {
             explanation(
                 UnobservedCause::Line,
                 unexplained_outages.clone().without(&stopped),
-                Some(State::Unknown),
+                unknown,
             ),
         ]);
         // Extend each outage at the agent's location by a margin. An outage leaves a gap in the
@@ -205,16 +201,8 @@ impl<'w> Accountant<'w> {
             .map(|span| Span { until: span.until.after(RETURNS_WITHIN + margin), ..span });
         explanations.extend([
             explanation(UnobservedCause::Agent, stopped.clone(), None),
-            explanation(
-                UnobservedCause::Line,
-                Spans::new(returning.collect()),
-                Some(State::Unknown),
-            ),
-            explanation(
-                UnobservedCause::Agent,
-                widened(&unexplained_outages, margin),
-                Some(State::Stale),
-            ),
+            explanation(UnobservedCause::Line, Spans::new(returning.collect()), unknown),
+            explanation(UnobservedCause::Agent, widened(&unexplained_outages, margin), stale),
             explanation(UnobservedCause::Agent, widened(&stopped, margin), Some(State::Stale)),
         ]);
         explanations

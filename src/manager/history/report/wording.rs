@@ -70,10 +70,9 @@ impl Report {
 
     /// Formats a site's packet loss as its page does, or returns `None` if it is unknown.
     pub(super) fn describe_site_loss(&self, site: &SiteReport) -> Option<String> {
-        match &site.quality {
-            Some(quality) => describe_loss(quality),
-            None => self.loss_at(&site.name).short_percent(),
-        }
+        site.quality
+            .as_ref()
+            .map_or_else(|| self.loss_at(&site.name).short_percent(), describe_loss)
     }
 
     /// Returns the caveats that apply to the report's statistics, as unescaped sentences.

@@ -602,10 +602,8 @@ impl AgentState {
     ) -> Option<BootTime> {
         let first = boot.first()?;
         let last = boot.last()?;
-        let earliest_ms = earlier
-            .iter()
-            .filter_map(|set| set.last_record_ms(set.booted_ms()?))
-            .fold(signed(NEVER_SET.0), i64::max);
+        let last_records = earlier.iter().filter_map(|set| set.last_record_ms(set.booted_ms()?));
+        let earliest_ms = last_records.fold(signed(NEVER_SET.0), i64::max);
 
         for ahead_ms in [0, next_ahead_ms] {
             let ms = last.base_ms.saturating_sub(ahead_ms);

@@ -84,12 +84,8 @@ pub(super) fn login_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
         },
     );
     keys.describe("the password of `user`");
-    keys.key(
-        "password",
-        &mut preset.http.password,
-        |cx| cx.secret(parse_password),
-        |password: &Template| write_secret(Written::Password, password.source(), hides_secrets),
-    );
+    let write = |it: &Template| write_secret(Written::Password, it.source(), hides_secrets);
+    keys.key("password", &mut preset.http.password, |cx| cx.secret(parse_password), write);
 }
 
 fn check_user(text: &str) -> Result<String, String> {
@@ -290,12 +286,8 @@ pub(super) fn http_key(keys: &mut Keys<'_, '_>, kind: &mut CheckKind) {
         CheckKind::Http(check) => Some(Arc::clone(check)),
         _ => None,
     };
-    keys.key(
-        "http",
-        &mut check,
-        |cx| Some(Arc::new(cx.entry())),
-        |check: &Arc<HttpCheck>| to_json_line(&**check),
-    );
+    let write = |check: &Arc<HttpCheck>| to_json_line(&**check);
+    keys.key("http", &mut check, |cx| Some(Arc::new(cx.entry())), write);
     if let Some(check) = check {
         *kind = CheckKind::Http(check);
     }
@@ -350,12 +342,8 @@ pub(super) fn without_secrets(target: &Target) -> Option<Target> {
 fn request_body_key(keys: &mut Keys<'_, '_>, slot: &mut Option<Secret>) {
     // Treat the request body as a secret, because it often contains a login.
     let hides_secrets = keys.hides_secrets();
-    keys.key(
-        "request_body",
-        slot,
-        |cx| cx.secret(parse_request_body),
-        |body: &Secret| write_secret(Written::Body, body.expose(), hides_secrets),
-    );
+    let write = |body: &Secret| write_secret(Written::Body, body.expose(), hides_secrets);
+    keys.key("request_body", slot, |cx| cx.secret(parse_request_body), write);
 }
 
 fn content_keys(

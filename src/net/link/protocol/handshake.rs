@@ -52,11 +52,7 @@ impl Refusal {
     /// Creates a handshake failure whose reason is only logged. The peer receives
     /// [`AUTHENTICATION_FAILED`].
     pub fn unauthenticated(text: impl Into<String>) -> Refusal {
-        Refusal {
-            text: text.into(),
-            reply: Some(AUTHENTICATION_FAILED.to_string()),
-            kind: ErrorKind::Other,
-        }
+        Refusal { reply: Some(AUTHENTICATION_FAILED.to_string()), ..Refusal::without_reply(text) }
     }
 
     /// Creates a handshake failure that is not reported to the peer.
@@ -266,10 +262,7 @@ pub fn select_key(keys: Option<&[Key]>, theirs: &Open) -> Result<Option<Key>, Re
     match (keys, theirs.key) {
         (None, None) => Ok(None),
         (None, Some(_)) => Err(Refusal::unauthenticated("has a key, but this side has none")),
-        (Some(_), None) => {
-            let text = "has no key, but this side has one";
-            Err(Refusal::unauthenticated(text))
-        }
+        (Some(_), None) => Err(Refusal::unauthenticated("has no key, but this side has one")),
         (Some(keys), Some(id)) => match keys.iter().find(|key| key.id() == id) {
             Some(key) => Ok(Some(key.clone())),
             None => {

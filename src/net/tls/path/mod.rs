@@ -48,9 +48,7 @@ impl<'a> Chain<'a> {
         let mut list = Bytes(body.length_prefixed(3)?);
         let mut certificates = vec![X509::read(next_entry(&mut list, is_tls13)?)?];
         while let Some(der) = next_entry(&mut list, is_tls13) {
-            if let Some(certificate) = X509::read(der) {
-                certificates.push(certificate);
-            }
+            certificates.extend(X509::read(der));
         }
         Some(Chain(certificates))
     }

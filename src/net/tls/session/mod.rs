@@ -182,10 +182,9 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
         self.transcript = [hash, first, hello].concat();
         let second = self.message()?;
         if server_hello(&second)?.is_retry() {
-            Err(protocol_error("a second HelloRetryRequest"))
-        } else {
-            Ok(second)
+            return Err(protocol_error("a second HelloRetryRequest"));
         }
+        Ok(second)
     }
 
     /// Reads the server's messages up to Finished. Returns the bytes to send in reply: an empty
@@ -215,15 +214,13 @@ impl<S: Read + Write> Handshake<'_, '_, S> {
                         "the server did not prove that it has its certificate's private key",
                     ));
                 }
-                FINISHED
-                    if constant_time_eq(
-                        &received[4..],
-                        &keys.finished(&self.transcript[..transcript_len]),
-                    ) =>
-                {
+                FINISHED => {
+                    let expected = keys.finished(&self.transcript[..transcript_len]);
+                    if !constant_time_eq(&received[4..], &expected) {
+                        return Err(protocol_error("the handshake was modified in transit"));
+                    }
                     return Ok(reply);
                 }
-                FINISHED => return Err(protocol_error("the handshake was modified in transit")),
                 _ => {}
             }
         }

@@ -147,14 +147,11 @@ fn has_prefix(name: &str, prefixes: &str) -> bool {
 
 /// Encodes text as Latin-1, or returns `None` if it contains characters outside that set.
 pub(super) fn encode_latin1(text: &str) -> Option<Vec<u8>> {
-    let mut bytes = Vec::new();
-    for character in text.chars() {
-        match WINDOWS_1252.chars().position(|other| other == character) {
-            Some(index) => bytes.push(0x80 + index as u8),
-            None => bytes.push(u8::try_from(character).ok()?),
-        }
-    }
-    Some(bytes)
+    let encode = |character| match WINDOWS_1252.chars().position(|other| other == character) {
+        Some(index) => Some(0x80 + index as u8),
+        None => u8::try_from(character).ok(),
+    };
+    text.chars().map(encode).collect()
 }
 
 pub(super) fn decode_latin1(bytes: &[u8]) -> String {

@@ -169,10 +169,8 @@ pub(super) fn examine<S: BufRead>(
     if charset.is_none() && utf8.is_some_and(|utf8| !utf8.is_valid()) {
         return Err(unknown("it isn't UTF-8, and declares no character set"));
     }
-    match required.iter().chain(&forbidden).find_map(|search| search.doubt(charset)) {
-        Some(charset) => Err(unreadable(check, charset)),
-        None => Ok(()),
-    }
+    let doubt = required.iter().chain(&forbidden).find_map(|search| search.doubt(charset));
+    doubt.map_or(Ok(()), |charset| Err(unreadable(check, charset)))
 }
 
 fn require_uncompressed(check: &HttpCheck, headers: &Headers) -> Result<(), ContentError> {

@@ -179,9 +179,8 @@ impl<'s> ScriptRunner<'s> {
     fn wait_or_fail(&self, expect: &Expect, now: Mono) -> Result<Mono, Failure> {
         let response = &self.response;
         if response.len() >= RESPONSE_BYTES_MAX {
-            return Err(
-                self.mismatch(expect, &format!("got {RESPONSE_BYTES_MAX} bytes without it"))
-            );
+            let outcome = format!("got {RESPONSE_BYTES_MAX} bytes without it");
+            return Err(self.mismatch(expect, &outcome));
         }
 
         let may_still_match = response.is_empty()
@@ -205,11 +204,8 @@ impl<'s> ScriptRunner<'s> {
 
         let waited = format_duration(self.deadline.since(self.step_started));
         if response.is_empty() {
-            return Err(unmet(
-                expect,
-                FailureKind::Timeout,
-                &format!("got nothing within {waited}"),
-            ));
+            let outcome = format!("got nothing within {waited}");
+            return Err(unmet(expect, FailureKind::Timeout, &outcome));
         }
         Err(self.mismatch(expect, &format!("got {} within {waited}", excerpt(&self.redacted(0)))))
     }
@@ -285,12 +281,9 @@ fn http_status(response: &[u8]) -> Option<&[u8]> {
 /// Formats the expected HTTP statuses, such as `2xx or 3xx`. Returns `None` if the step expects
 /// anything other than status lines.
 fn expected_statuses(expect: &Expect) -> Option<String> {
-    let mut codes = Vec::new();
-    for pattern in &expect.start {
-        if let Some(digits) = pattern.strip_prefix(b"HTTP/1.1 ") {
-            codes.push(format!("{:x<3}", String::from_utf8_lossy(digits.trim_ascii())));
-        }
-    }
+    let digits = expect.start.iter().filter_map(|pattern| pattern.strip_prefix(b"HTTP/1.1 "));
+    let code = |digits: &[u8]| format!("{:x<3}", String::from_utf8_lossy(digits.trim_ascii()));
+    let codes: Vec<String> = digits.map(code).collect();
     // Return `None` unless the step expects only status lines. The HTTP preset generates exactly
     // two patterns per status code (HTTP/1.1 and HTTP/1.0), so any other count means that the step
     // expects something else too.
@@ -314,15 +307,12 @@ pub fn quoted(bytes: &[u8], max_len: usize) -> String {
 
 /// Formats a step's expected patterns for an error message.
 fn describe_patterns(expect: &Expect) -> String {
-    let mut texts = Vec::new();
-    for text in expect.anywhere.iter().chain(&expect.start) {
-        // Skip duplicates. A pattern that may match at the start of any line is stored twice: in
-        // `start`, and with a leading newline in `anywhere`.
-        let is_repeated = expect.start.iter().any(|start| text.strip_prefix(b"\n") == Some(start));
-        if !is_repeated {
-            texts.push(excerpt(text));
-        }
-    }
+    // Skip duplicates. A pattern that may match at the start of any line is stored twice: in
+    // `start`, and with a leading newline in `anywhere`.
+    let is_repeated =
+        |text: &[u8]| expect.start.iter().any(|it| text.strip_prefix(b"\n") == Some(it));
+    let patterns = expect.anywhere.iter().chain(&expect.start).filter(|text| !is_repeated(text));
+    let texts: Vec<String> = patterns.map(|text| excerpt(text)).collect();
     truncate(&texts.join(" or "), 2 * SHOWN_BYTES_MAX).to_string()
 }
 

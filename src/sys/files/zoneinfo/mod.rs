@@ -74,10 +74,7 @@ fn built_in_zone(name: &str) -> Option<Zone> {
 /// Returns this machine's zone, under a name that [`ZoneLoader::load`] accepts, or `None` if the
 /// zone can't be determined. The `TZ` variable takes precedence over the system's setting.
 pub(crate) fn machine_zone() -> Option<Zone> {
-    match std::env::var("TZ") {
-        Ok(setting) => zone_from_setting(&setting),
-        Err(_) => system_zone(),
-    }
+    std::env::var("TZ").map_or_else(|_| system_zone(), |setting| zone_from_setting(&setting))
 }
 
 /// Interprets a value of the `TZ` variable: a zone's name, the path of its file, or a POSIX rule.

@@ -323,10 +323,8 @@ impl Matcher {
 
     /// Like [`Matcher::collect_assignments`], but doesn't go through the edits of a name twice.
     fn assignments(&self, name: &Name) -> Arc<[Assignment]> {
-        match self.slot(name) {
-            Some(slot) => Arc::clone(&slot.assignments),
-            None => self.collect_assignments(name),
-        }
+        let known = self.slot(name).map(|slot| Arc::clone(&slot.assignments));
+        known.unwrap_or_else(|| self.collect_assignments(name))
     }
 
     /// Collects the periods in which any target called `name` was assigned to this agent,

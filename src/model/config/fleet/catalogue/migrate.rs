@@ -381,9 +381,8 @@ impl<'f> FleetState<'f> {
     /// Returns the changes that would turn an empty fleet into this one.
     fn into_changes(self) -> Vec<Change> {
         let mut changes = vec![Change::Defaults(Arc::new(self.defaults))];
-        for group in self.fleet.groups.iter().filter(|group| !group.agents.is_empty()) {
-            changes.push(Change::Group(group.name.clone(), group.agents.clone()));
-        }
+        let groups = self.fleet.groups.iter().filter(|group| !group.agents.is_empty());
+        changes.extend(groups.map(|group| Change::Group(group.name.clone(), group.agents.clone())));
         for (name, anchors) in &self.anchors {
             changes.push(self.agent_change(name.clone(), anchors.clone()));
         }

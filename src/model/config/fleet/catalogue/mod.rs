@@ -474,11 +474,9 @@ impl Catalogue {
                 continue;
             }
             let from = self.forgotten_names.get(group).copied().unwrap_or_default();
-            for (era, agents) in eras(Some(members)) {
-                if agents.contains(agent) {
-                    spans.extend(era.overlap(Span { from, until: NEVER }));
-                }
-            }
+            let with_agent = eras(Some(members)).filter(|(_, agents)| agents.contains(agent));
+            spans
+                .extend(with_agent.filter_map(|(era, _)| era.overlap(Span { from, until: NEVER })));
         }
         Spans::new(spans)
     }

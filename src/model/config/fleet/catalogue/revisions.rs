@@ -110,11 +110,8 @@ impl Catalogue {
         let mut unvisited: Vec<&TargetId> = Vec::new();
         let agents = targets.iter().flat_map(|target| self.candidate_agents(target));
         for agent in agents.collect::<BTreeSet<_>>() {
-            for (span, membership) in self.presence(agent) {
-                if span.overlap(period).is_some() {
-                    unvisited.extend(&membership.anchors);
-                }
-            }
+            let present = self.presence(agent).filter(|(span, _)| span.overlap(period).is_some());
+            unvisited.extend(present.flat_map(|(_, membership)| &membership.anchors));
         }
         unvisited.extend(targets.iter().map(|target| &target.id));
 
@@ -123,11 +120,8 @@ impl Catalogue {
             let Some(target) = self.by_id(*id).filter(|target| upstream.insert(target.id)) else {
                 continue;
             };
-            for (era, version) in target.eras() {
-                if era.overlap(period).is_some() {
-                    unvisited.extend(&version.state.traits.depends_on);
-                }
-            }
+            let eras = target.eras().filter(|(era, _)| era.overlap(period).is_some());
+            unvisited.extend(eras.flat_map(|(_, version)| &version.state.traits.depends_on));
         }
         upstream
     }

@@ -37,10 +37,8 @@ impl Catalogue {
         let identities = self.identify(fleet);
         let mut ids = Ids::with_capacity(fleet.targets.len());
         for (target, existing) in fleet.targets.iter().zip(&identities.known) {
-            let id = match existing {
-                Some(existing) => existing.id,
-                None => TargetId::derive(&target.name, self.next_stamp(now)),
-            };
+            let new_id = || TargetId::derive(&target.name, self.next_stamp(now));
+            let id = existing.map_or_else(new_id, |existing| existing.id);
             ids.insert(&target.name, id);
         }
 
@@ -158,14 +156,10 @@ impl Catalogue {
         ids: &Ids<'_>,
         changes: &mut Vec<Change>,
     ) {
-        for existing in self.targets.iter().filter(|existing| existing.is_listed()) {
-            if !identities.taken.contains(&existing.id) {
-                changes.push(Change::Removed(existing.id));
-            }
-        }
-        for &(earlier, into) in &identities.merges {
-            changes.push(Change::Merged { earlier, into });
-        }
+        let listed = self.targets.iter().filter(|it| it.is_listed()).map(|it| it.id);
+        changes.extend(listed.filter(|id| !identities.taken.contains(id)).map(Change::Removed));
+        let merges = identities.merges.iter();
+        changes.extend(merges.map(|&(earlier, into)| Change::Merged { earlier, into }));
 
         let mut interner = TraitsInterner::default();
         for (target, existing) in fleet.targets.iter().zip(&identities.known) {
@@ -203,9 +197,8 @@ impl Catalogue {
                 changes.push(Change::Agent(agent.name.clone(), membership));
             }
         }
-        for name in self.agents.keys().filter(|name| unmatched.contains_key(name)) {
-            changes.push(Change::AgentLeft(name.clone()));
-        }
+        let gone = self.agents.keys().filter(|name| unmatched.contains_key(name));
+        changes.extend(gone.cloned().map(Change::AgentLeft));
     }
 
     /// Returns the agents that are in the fleet now.

@@ -77,11 +77,9 @@ impl Fleet {
     /// Returns the selector and the written settings of each entry of `section` in `indices`.
     pub(crate) fn listed_settings(&self, section: Section, indices: Vec<usize>) -> Listing {
         let names = self.names(section);
-        let entry = |index: usize| Selector::new(section, &names[index]);
-        indices
-            .into_iter()
-            .map(|index| (entry(index), self.written_settings(section, index)))
-            .collect()
+        let selector = |index: usize| Selector::new(section, &names[index]);
+        let entry = |index| (selector(index), self.written_settings(section, index));
+        indices.into_iter().map(entry).collect()
     }
 
     /// Returns each entry that `selector` matches, with its [settings](Fleet::written_settings).
