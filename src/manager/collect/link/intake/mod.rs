@@ -199,7 +199,9 @@ impl Intake {
             )));
         }
         self.batch.push(record);
-        self.lines.push_str(&String::from_utf8_lossy(line));
+        // `from_utf8` is several times as fast as the lossy conversion.
+        self.lines +=
+            &std::str::from_utf8(line).map_or_else(|_| String::from_utf8_lossy(line), From::from);
         self.lines.push('\n');
         Ok(())
     }

@@ -4,7 +4,7 @@ use std::collections::{HashMap, VecDeque};
 use std::fmt::Write;
 use std::net::SocketAddr;
 
-use crate::base::json::{self, Field, Value};
+use crate::base::json::{self, Field, Value, read_member};
 use crate::model::record::{Body, Record};
 use crate::model::{Name, Phases, Sample, Wall};
 
@@ -19,6 +19,8 @@ pub(super) const LABELS_MAX: usize = 2_000;
 /// The number of values in a row before its phases: the label, the time and the duration.
 const FIXED_COLUMNS: usize = 3;
 const PHASE_COLUMNS: usize = 6;
+/// Enough for most results, so that a line needn't grow while it is written.
+const USUAL_LINE_BYTES: usize = 256;
 
 /// A target, and the address that answered if the target has a host name.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -166,9 +168,12 @@ pub(super) struct ResultsReader {
 impl ResultsReader {
     /// Appends the records in `message` to `out`, without newlines.
     pub fn read(&mut self, message: &Value<'_>, out: &mut VecDeque<String>) -> Result<(), String> {
-        let first_seq: u64 = message.field("seq")?;
-        let mut at: Wall = message.field("at")?;
-        let rows = message.get("rows").and_then(Value::array).unwrap_or_default();
+        // Each lookup in a `Value` would scan all the rows again.
+        let members = message.object().unwrap_or_default();
+        let first_seq: u64 = read_member(&members, "seq")?;
+        let mut at: Wall = read_member(&members, "at")?;
+        let rows = members.iter().rfind(|member| member.key == "rows");
+        let rows = rows.and_then(|member| member.value.array()).unwrap_or_default();
         if !(1..=ROWS_MAX).contains(&rows.len()) {
             return Err(format!("expected 1 to {ROWS_MAX} rows"));
         }
@@ -176,7 +181,7 @@ impl ResultsReader {
             let row = self.read_row(values, first_seq.saturating_add(index), at);
             let row = row.map_err(|text| format!("row {index}: {text}"))?;
             at = row.at;
-            let mut line = String::new();
+            let mut line = String::with_capacity(USUAL_LINE_BYTES);
             row.record().write(&mut line);
             out.push_back(super::without_newline(line));
         }
@@ -184,7 +189,8 @@ impl ResultsReader {
     }
 
     fn read_row(&mut self, row: Value<'_>, seq: u64, previous_at: Wall) -> Result<Row, String> {
-        let values = row.array().unwrap_or_default();
+        let mut values = Vec::with_capacity(FIXED_COLUMNS + PHASE_COLUMNS);
+        row.each_item(|value| values.push(value));
         let columns = values.split_first_chunk::<FIXED_COLUMNS>();
         let Some(([label, offset_ms, us], given)) =
             columns.filter(|(_, phases)| phases.len() <= PHASE_COLUMNS)
