@@ -79,6 +79,8 @@ MEMORY = $(shell grep -q ' /dev/shm [^ ]* [^ ]*noexec' /proc/mounts 2>/dev/null 
 TESTS = $(if $(MEMORY),TMPDIR=$(MEMORY)) RUST_TEST_THREADS=8 $(CARGO) test
 LIBRARY_TESTS = $(TESTS) --profile unit --lib
 PROGRAM_TESTS = $(TESTS) --profile quick --test it
+# The examples in the library's docs use the build that the programs' tests have made.
+EXAMPLE_TESTS = $(TESTS) --profile quick --doc
 
 # The programs' tests mostly wait, so the library's tests are built meanwhile. Unlike a background job, a pipeline ends
 # with Ctrl-C. It ignores a failure of that build, which the next command then reports. Each part runs even if an
@@ -88,6 +90,7 @@ test: ## runs all tests that need only Rust; ARGS= selects some
 	failed=; \
 	nice $(CARGO) test --profile unit --lib --no-run --quiet | $(PROGRAM_TESTS) -- $(ARGS) || failed=', programs'; \
 	$(LIBRARY_TESTS) -- $(ARGS) || failed="$$failed, library"; \
+	$(if $(ARGS),:,$(EXAMPLE_TESTS)) || failed="$$failed, examples"; \
 	$(if $(ARGS),:,$(MAKE_COMMAND) --no-print-directory crypto) || failed="$$failed, cryptography"; \
 	[ -z "$$failed" ] || { echo "These tests failed: $${failed#, }" >&2; exit 1; }
 

@@ -185,10 +185,16 @@ fn a_first_try_uses_the_quick_build_and_prints_no_commands() {
 #[cfg(target_os = "linux")]
 #[test]
 fn make_test_runs_every_part_and_names_those_that_failed() {
-    for (failing, part) in [("", None), ("--test", Some("programs")), ("--lib", Some("library"))] {
+    for (failing, part) in [
+        ("", None),
+        ("--test", Some("programs")),
+        ("--lib", Some("library")),
+        ("--doc", Some("examples")),
+    ] {
         let done = make(&["test"], failing);
         done.stdout_has("ran test --profile quick --test it --\n")
             .stdout_has("ran test --profile unit --lib --\n")
+            .stdout_has("ran test --profile quick --doc\n")
             .stdout_has("crypto\n");
         match part {
             None => done.code(0),
