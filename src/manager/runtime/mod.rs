@@ -57,6 +57,24 @@ struct FleetFile {
 }
 
 /// A running manager. It dereferences to the state that is shared with its worker threads.
+///
+/// # Lock order
+///
+/// A thread that holds several mutexes of this type, of [`Shared`] or of a [`Link`] takes them in
+/// this order. Those that are held while waiting for the disk come before those that every record
+/// or request needs.
+///
+/// 1. `loading`, then `file`: a fleet file is applied before another one is read or saved.
+/// 2. `evaluation` or `places`, never both. A fleet is applied under `file`, and excludes rounds.
+/// 3. `muting`, `heartbeat_secrets` or `retaining`, each for one change on disk.
+/// 4. A history's slot, then its link's `saving`, then its `inner`: records are acknowledged with
+///    their history locked, and a link's state is saved by one thread at a time.
+/// 5. `events_saved` or `noticed`, which say how much of the board has been handled.
+/// 6. `board`. A link reads it while holding `inner`, so release it before using a link. Also
+///    release it before [`Shared::notice`] and [`Shared::report_failure`], which lock it.
+/// 7. A receiver's state, because receivers observe the locked board.
+/// 8. The others, which guard a single value. Only `built_in` is held while taking another of
+///    them, `http_address`.
 pub struct Core {
     shared: Arc<Shared>,
     /// The lock on the data directory, until [`Core::watch_data_dir`] takes it over.
