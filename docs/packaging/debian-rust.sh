@@ -2,7 +2,8 @@
 # project root. It sets $cache to target/cross; the compiler is $cache/rustc. The standard library is included as source
 # and prebuilt for the host, arm64 and armhf.
 cache=$PWD/target/cross
-version=1.85.0+dfsg3-1~deb12u3
+# Any revision will do, because the mirrors keep only the latest ones.
+version=1.85
 mkdir -p "$cache/debs" "$cache/lists/partial" "$cache/archives/partial"
 
 # apt ARG...: runs apt-get for three architectures, using private package lists instead of the system's.
@@ -16,12 +17,13 @@ if [ ! -x "$cache/rustc" ] || [ ! -d "$cache/debian/usr/lib/rustlib/src/rust/lib
     echo "cross: fetching Debian's Rust $version" >&2
     # If one list fails to download, the packages may still be available.
     apt update >/dev/null 2>&1 || :
-    (cd "$cache/debs" && apt download rustc-web=$version libstd-rust-web-1.85=$version libstd-rust-web-dev=$version \
-        libstd-rust-web-dev:arm64=$version libstd-rust-web-dev:armhf=$version rust-web-src=$version libllvm19 libz3-4 2>/dev/null)
+    (cd "$cache/debs" && apt download "rustc-web=$version.*" "libstd-rust-web-$version" "libstd-rust-web-dev=$version.*" \
+        "libstd-rust-web-dev:arm64=$version.*" "libstd-rust-web-dev:armhf=$version.*" "rust-web-src=$version.*" \
+        libllvm19 libz3-4 2>/dev/null)
     for package in "$cache"/debs/*.deb; do dpkg -x "$package" "$cache/debian"; done
     rm -rf "$cache/debs" "$cache/lists" "$cache/archives"
     mkdir -p "$cache/debian/usr/lib/rustlib/src"
-    ln -sfn "../../../src/rustc-${version%%+*}" "$cache/debian/usr/lib/rustlib/src/rust"
+    ln -sfn "../../../src/$(basename "$cache/debian/usr/src/rustc-$version".*)" "$cache/debian/usr/lib/rustlib/src/rust"
     cat >"$cache/rustc.new" <<END
 #!/bin/sh
 LD_LIBRARY_PATH=$cache/debian/usr/lib/x86_64-linux-gnu exec $cache/debian/usr/bin/rustc "\$@"

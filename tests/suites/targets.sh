@@ -1,6 +1,6 @@
 #!/bin/sh
-# Type-checks the source for Windows, macOS and FreeBSD, and with the oldest supported Rust
-# For: src Cargo.toml
+# Type-checks the source for Windows, macOS and FreeBSD, and with its tests for the oldest supported Rust
+# For: src tests/it Cargo.toml
 # It uses rustup where that can install the target or toolchain, and otherwise Debian's Rust, which is the oldest
 # supported version and includes the source of std. It fails if neither is available.
 set -eu
@@ -19,14 +19,14 @@ check() {
     what=$1
     shift
     output=$("$@" -q --lib --bins --message-format short 2>&1) || { echo "$output"; exit 1; }
-    if echo "$output" | grep '^src.*warning'; then exit 1; fi
+    if echo "$output" | grep -E '^(src|tests).*warning'; then exit 1; fi
     echo "ok: $what"
 }
 
 if timeout 600 rustup toolchain install --no-self-update --profile minimal "$oldest" >/dev/null 2>&1; then
-    check "Rust $oldest" rustup run "$oldest" cargo check
+    check "Rust $oldest" rustup run "$oldest" cargo check --tests
 elif has_debian_rust; then
-    check "$("$debian" --version)" env RUSTC="$debian" cargo check
+    check "$("$debian" --version)" env RUSTC="$debian" cargo check --tests
 else
     echo "Rust $oldest can't be installed" && exit 1
 fi
