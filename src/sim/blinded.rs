@@ -131,7 +131,7 @@ fn assert_all_explained(fleet: &Fleet, seed: u64) {
 
 fn seeds(default: u64) -> std::ops::Range<u64> {
     let first = super::setting("TCPMON_SEED", 1);
-    first..first + super::setting("TCPMON_BLINDED", default)
+    first..first + super::scaled(default, 10 * default)
 }
 
 #[test]

@@ -366,7 +366,7 @@ fn an_outage_that_an_edit_interrupts_is_announced_as_one() {
 #[test]
 fn no_edit_changes_what_was_announced() {
     let from = super::setting("TCPMON_SEED", 1);
-    for seed in from..from + super::setting("TCPMON_EDITED", 3) {
+    for seed in from..from + super::setting("TCPMON_SEEDS", super::scaled(3, 1000)) {
         if let Err(violation) = run_seed(seed) {
             panic!("seed {seed}: {violation}");
         }

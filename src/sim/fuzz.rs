@@ -8,7 +8,7 @@ use std::io::{Cursor, Write};
 use std::net::Ipv4Addr;
 use std::path::Path;
 
-use super::setting;
+use super::{scaled, setting};
 use crate::base::json;
 use crate::base::units::AddressFilter;
 use crate::manager::command::add;
@@ -25,8 +25,8 @@ use crate::sys::files::{self, disk, simulated};
 use crate::sys::journal::{Depth, Index, list_segments, walk};
 use crate::sys::line_reader::{LineEnd, LineReader};
 
-/// The default number of inputs of each kind.
-const CASES: u64 = 6_000;
+/// The default number of inputs of each kind. The 32-bit tests run in a slow emulator.
+const CASES: u64 = if cfg!(target_pointer_width = "32") { 2_000 } else { 6_000 };
 
 /// Returns the example messages and records from the protocol's documentation.
 fn protocol_lines() -> Vec<Vec<u8>> {
@@ -79,7 +79,7 @@ fn mutated(dice: &mut SeededRng, golden: &[Vec<u8>]) -> Vec<u8> {
 pub fn fuzz(what: &str, golden: &[Vec<u8>], mut check: impl FnMut(&[u8])) {
     assert!(!golden.is_empty(), "{what}: no sample inputs");
     let seed = setting("TCPMON_SEED", 1);
-    let cases = setting("TCPMON_CASES", CASES);
+    let cases = scaled(CASES, 5_000_000);
     let mut dice = SeededRng::new(seed);
     for case in 0..cases {
         let input = mutated(&mut dice, golden);

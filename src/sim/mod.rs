@@ -27,6 +27,7 @@ mod rollback;
 mod topology;
 mod wire;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::sys::clock::{self, simulated as time};
@@ -75,8 +76,15 @@ pub fn setting(name: &str, default: u64) -> u64 {
     }
 }
 
-/// Runs `count` seeds on all processors, and stops at the first violation.
+/// Returns the size of a test: `TCPMON_SCALE` percent of `long`, but at least `short`.
+pub fn scaled(short: u64, long: u64) -> u64 {
+    short.max(long * setting("TCPMON_SCALE", 0) / 100)
+}
+
+/// Runs `count` seeds on all processors, and prints each violation as it is found.
 fn seeds(from: u64, count: u64, duration: Duration) -> Outcome {
+    // The `bugs` suite only needs one seed that finds its bug.
+    let needs_only_one = std::env::var_os("TCPMON_BUG").is_some();
     let next = std::sync::atomic::AtomicU64::new(from);
     let outcome = std::sync::Mutex::new(Outcome::default());
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
@@ -85,7 +93,8 @@ fn seeds(from: u64, count: u64, duration: Duration) -> Outcome {
             scope.spawn(|| {
                 loop {
                     let seed = next.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
-                    if seed >= from + count || outcome.lock().unwrap().failed.is_some() {
+                    let has_failed = !outcome.lock().unwrap().failed.is_empty();
+                    if seed >= from + count || (needs_only_one && has_failed) {
                         return;
                     }
                     let config = RunConfig { seed, duration };
@@ -107,8 +116,8 @@ struct Outcome {
     runs: u64,
     records: u64,
     faults: u64,
-    /// The first seed with a violation, and the violation.
-    failed: Option<(u64, Violation)>,
+    /// The seeds with a violation.
+    failed: BTreeSet<u64>,
 }
 
 impl Outcome {
@@ -120,7 +129,8 @@ impl Outcome {
                 self.faults += run.faults;
             }
             Err(violation) => {
-                self.failed.get_or_insert((seed, violation));
+                println!("seed {seed}: {violation}");
+                self.failed.insert(seed);
             }
         }
     }
@@ -129,16 +139,14 @@ impl Outcome {
 #[test]
 fn whatever_fails_records_are_kept_and_alerts_are_right() {
     let from = setting("TCPMON_SEED", 1);
-    let count = setting("TCPMON_SEEDS", 10);
+    let count = setting("TCPMON_SEEDS", scaled(10, 3000));
     let minutes = setting("TCPMON_MINUTES", 10);
     let outcome = seeds(from, count, Duration::from_secs(60 * minutes));
-    if let Some((seed, violation)) = outcome.failed {
-        panic!("seed {seed}: {violation}");
-    }
     println!(
         "{} runs of {minutes} simulated minutes: {} records, {} faults",
         outcome.runs, outcome.records, outcome.faults
     );
+    assert!(outcome.failed.is_empty(), "these seeds failed: {:?}", outcome.failed);
 }
 
 #[test]

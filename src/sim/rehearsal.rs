@@ -59,7 +59,7 @@ fn changes(messages: &[Notification]) -> Vec<(Subject, EventKind, Wall)> {
 
 #[test]
 fn a_rehearsal_reproduces_what_was_sent() {
-    for seed in 1..=super::setting("TCPMON_REHEARSALS", 2) {
+    for seed in 1..=super::scaled(2, 20) {
         let [sent, rehearsed] = sent_and_rehearsed(seed, Duration::from_secs(1_000));
         assert!(sent.len() > 5, "seed {seed}: {sent:#?}");
         let [sent, rehearsed] = [changes(&sent), changes(&rehearsed)];

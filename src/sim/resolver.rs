@@ -5,7 +5,7 @@ use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::setting;
+use super::{scaled, setting};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::row::{RowRecord, RowTimeline};
 use crate::model::maintenance::Span;
@@ -130,7 +130,7 @@ impl World {
 
 #[test]
 fn a_resolver_causes_no_outage_and_hides_none() {
-    for seed in 1..=setting("TCPMON_SEEDS", 200) {
+    for seed in 1..=setting("TCPMON_SEEDS", scaled(200, 10_000)) {
         let mut dice = SeededRng::new(seed);
         let window = Span { from: Wall(0), until: Wall(u64::MAX) };
         let rules = Rules { interval: INTERVAL, ..Rules::default() };

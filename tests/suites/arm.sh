@@ -93,7 +93,7 @@ built=$(sh docs/packaging/cross.sh armhf static)
 past_2038 "$built"
 # Only these modules depend on the word size. The others are skipped because emulation is slow.
 # The tests are optimised for size, because a static program with over 16 MiB of code crashes in glibc's startup code.
-CARGO_PROFILE_TEST_OPT_LEVEL=z CARGO_PROFILE_TEST_CODEGEN_UNITS=16 CARGO_PROFILE_TEST_DEBUG=false TCPMON_CASES=2000 \
+CARGO_PROFILE_TEST_OPT_LEVEL=z CARGO_PROFILE_TEST_CODEGEN_UNITS=16 CARGO_PROFILE_TEST_DEBUG=false \
     sh tests/filters.sh run sh docs/packaging/cross.sh armhf static test --lib -- \
     crc32:: crypto:: files:: journal:: json:: model:: protocol:: record:: schedule:: spool:: stats:: tls:: units:: \
     --skip spool::tests::short_runs_cost --skip spool::tests::when_sums_are_not_enough --skip compact::tests::whatever_is_thinned \

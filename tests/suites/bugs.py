@@ -15,11 +15,11 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 COPY = ROOT / "target" / "bugs"
 
-# The test function of each simulation, and the variable that sets its number of seeds.
+# The test function of each simulation.
 TESTS = {
-    "fleet": ("whatever_fails_records_are_kept_and_alerts_are_right", "TCPMON_SEEDS"),
-    "operator": ("no_edit_changes_what_was_announced", "TCPMON_EDITED"),
-    "spool": ("files_that_are_joined_lose_and_double_nothing", "TCPMON_JOINED"),
+    "fleet": "whatever_fails_records_are_kept_and_alerts_are_right",
+    "operator": "no_edit_changes_what_was_announced",
+    "spool": "files_that_are_joined_lose_and_double_nothing",
 }
 MAX_SEEDS = 1000
 
@@ -106,8 +106,8 @@ def build():
 
 def simulate(executable, test, bug_name, first_seed, seeds):
     """Runs a simulation. Returns the failing seed and the first line of its message, or None if all seeds pass."""
-    function, seeds_variable = TESTS[test]
-    env = {**os.environ, "TCPMON_BUG": bug_name, "TCPMON_SEED": str(first_seed), seeds_variable: str(seeds)}
+    function = TESTS[test]
+    env = {**os.environ, "TCPMON_BUG": bug_name, "TCPMON_SEED": str(first_seed), "TCPMON_SEEDS": str(seeds)}
     result = subprocess.run([executable, function], env=env, stdout=subprocess.PIPE, text=True)
     if "running 1 test\n" not in result.stdout:
         sys.exit(f"there is not exactly one test called {function}")

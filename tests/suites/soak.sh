@@ -4,5 +4,5 @@
 set -eu
 
 cd "$(dirname "$0")/../.."
-TCPMON_LONG=1 TCPMON_SOAK_S=${SOAK_S:-7200} TCPMON_FAULT_S=20 TCPMON_SEED=${SEED:-1} \
+TCPMON_SCALE=100 TCPMON_SOAK_S=${SOAK_S:-7200} TCPMON_SEED=${SEED:-1} \
     sh tests/filters.sh run cargo test --profile torture --test it -- --nocapture soak::

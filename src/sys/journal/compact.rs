@@ -307,7 +307,7 @@ fn is_after_pause(results: &[(Wall, u64)], next: Wall) -> bool {
 mod tests {
     use super::*;
     use crate::model::{Epoch, Failure, FailureKind, Id, Phases};
-    use crate::sim::setting;
+    use crate::sim::scaled;
     use crate::sys::clock::simulated::SeededRng;
     use crate::sys::journal::{Appender, Depth, Follower, Index, SegmentHeader, Totals};
     use std::path::Path;
@@ -531,7 +531,7 @@ mod tests {
     /// the figures of all others.
     #[test]
     fn whatever_is_thinned_adds_up_to_the_same_totals() {
-        for seed in 0..setting("TCPMON_THINNED", 60) {
+        for seed in 0..scaled(60, 20_000) {
             let mut dice = SeededRng::new(seed);
             let mut at = 1_000_000;
             let count = 200 + dice.below(400);

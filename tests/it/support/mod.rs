@@ -76,7 +76,7 @@ fn failed_program() -> Option<String> {
 
 /// Returns whether the `torture` suite is running, which enables the long variants of tests.
 pub fn is_long() -> bool {
-    std::env::var_os("TCPMON_LONG").is_some()
+    std::env::var_os("TCPMON_SCALE").is_some()
 }
 
 /// `long` in the suite `torture`, else `short`.

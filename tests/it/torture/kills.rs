@@ -1,15 +1,14 @@
 //! Kills an agent and its manager at random moments while they start, probe, send, store, rotate
-//! files and apply configurations. `TCPMON_KILLS` sets the number of kills and `TCPMON_SEED` their
-//! timing.
+//! files and apply configurations. `TCPMON_SEED` sets the timing of the kills.
 
 use std::collections::BTreeSet;
 
 use super::{Dice, setting, some_time, spooled};
-use crate::support::{Running, Site, own_loopback, until};
+use crate::support::{Running, Site, long, own_loopback, until};
 
 #[test]
 fn programs_killed_at_any_moment_lose_no_written_records() {
-    let kills = setting("TCPMON_KILLS", 24);
+    let kills = long(300, 24);
     let seed = setting("TCPMON_SEED", 0x7c9);
     println!("seed {seed}, {kills} kills");
     let mut dice = Dice::new(seed);

@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 
 use super::{Dice, setting, wait_until};
 use crate::support::{
-    Link, Proxy, Running, Site, Way, has_more_than_zero, is_long, own_loopback, program, run, until,
+    Link, Proxy, Running, Site, Way, has_more_than_zero, is_long, long, own_loopback, program, run,
+    until,
 };
 
 /// A change of a target's state is announced within this time. The target is probed every five
@@ -42,7 +43,7 @@ fn current_states_pass_a_slow_link_before_backlog_and_configuration() {
     if !is_long() {
         return;
     }
-    let targets = setting("TCPMON_SLOW_TARGETS", 300) as usize;
+    let targets = 20_000;
     let site = Site::new(20);
     let own = format!("{}:0", own_loopback());
     let (mut server, odd) = one_server(&own);
@@ -124,9 +125,9 @@ const DOWN_BYTES: u64 = 2600;
 /// manager does not wait longer and longer before it dials again.
 #[test]
 fn a_session_cut_at_any_byte_loses_no_records() {
-    // The number of bytes from one cut to the next. The long form of this test sets 1.
-    let stride = setting("TCPMON_STRIDE", 700);
-    let count = setting("TCPMON_LINKS", 4) as usize;
+    // The number of bytes from one cut to the next.
+    let stride = long(1, 700);
+    let count = long(64, 4);
     let first = Dice::new(setting("TCPMON_SEED", 1)).below(stride);
     let up = (first..UP_BYTES).step_by(stride as usize).map(|at| (Way::Up, at));
     let down = (first..DOWN_BYTES).step_by(stride as usize).map(|at| (Way::Down, at));

@@ -9,7 +9,7 @@ use tcpmon::model::Wall;
 use tcpmon::model::record::{Body, Record};
 use tcpmon::net::link::protocol::Message;
 
-use super::{setting, wait_until};
+use super::wait_until;
 use crate::support::{
     Peer, Running, Site, is_long, long, own_loopback, program, take_turn_at_high_load, until,
 };
@@ -28,8 +28,8 @@ fn silent_targets_cause_almost_no_skipped_ticks() {
         return;
     }
     // The number of targets. Half of them each keep a worker busy until the probe times out.
-    let crowd = setting("TCPMON_CROWD", 400) as usize;
-    let seconds = setting("TCPMON_CROWD_S", 6);
+    let crowd = 50_000_usize;
+    let seconds = 120_u64;
     let interval_ms = crowd as u64 * 1000 / 400;
     let timeout_ms = (interval_ms * 3 / 10).min(1000);
     let site = Site::new(20);
@@ -118,7 +118,7 @@ fn a_manager_that_does_not_read_does_not_delay_others() {
 fn many_agents_connect_at_once() {
     // All agents have one address, as behind NAT. Half of them dial in, the manager dials the
     // others.
-    let count = setting("TCPMON_AGENTS", 8) as usize;
+    let count = long(500, 8_usize);
     let site = Site::new(1);
     let listen = format!("{}:0", own_loopback());
     site.keygen(&["--out", "master.key"]);

@@ -31,7 +31,7 @@ fn an_agent_on_a_disk_of_a_megabyte_keeps_each_outage_of_a_week() {
 #[test]
 fn files_that_are_joined_lose_and_double_nothing() {
     let from = setting("TCPMON_SEED", 0);
-    for seed in from..from + setting("TCPMON_JOINED", 10) {
+    for seed in from..from + setting("TCPMON_SEEDS", crate::sim::scaled(10, 100)) {
         let problems = lost_when_joined(seed);
         assert!(problems.is_empty(), "seed {seed}: {problems:?}");
     }

@@ -9,7 +9,7 @@ use crate::manager::store::agent_state::history_dir;
 use crate::manager::store::replay::replay_period;
 use crate::model::record::GapReason;
 use crate::model::{Failure, FailureKind, PathEvidence, PathFault, PathState};
-use crate::sim::setting;
+use crate::sim::scaled;
 use crate::sys::clock::simulated::SeededRng;
 
 const BERLIN: &str = "CET-1CEST,M3.5.0,M10.5.0/3";
@@ -364,7 +364,7 @@ fn the_parts_add_up_to_the_period_and_two_halves_to_the_whole() {
     let maintenance = format!(
         r#","maintenance":[{{"targets":["nas"],"weekly":"Sun 01:40-03:10","zone":"{BERLIN}","exclude":true}}]"#
     );
-    for seed in 0..setting("TCPMON_REPORTS", 12) {
+    for seed in 0..scaled(12, 120) {
         let mut rng = SeededRng::new(seed);
         let data = tempfile::tempdir().unwrap();
         // The clocks change at 01:00 UTC on these days. The period includes local midnight too.

@@ -7,7 +7,7 @@ use super::*;
 use crate::base::units::{format_utc, parse_utc};
 use crate::manager::history::report::ledger::TimeTotals;
 use crate::model::maintenance::Pattern;
-use crate::sim::setting;
+use crate::sim::{scaled, setting};
 use crate::sys::clock::simulated::SeededRng;
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -277,7 +277,7 @@ fn an_edit_leaves_a_closed_month_alone_or_is_listed_as_a_revision() {
     let start = parse_utc("2026-10-30T12:00Z").unwrap();
     let mut revised_count = 0;
     let first = setting("TCPMON_SEED", 0);
-    for seed in first..first + setting("TCPMON_REPORTS", 12) {
+    for seed in first..first + scaled(12, 120) {
         let dir = tempfile::tempdir().unwrap();
         let data = dir.path();
         let mut operator = Operator::new(seed);

@@ -20,7 +20,7 @@ const FLEET: &str = r#"{"agents":[{"name":"attic","address":"h:1","anchors":["ga
                {"name":"hut","address":"i:1","agents":["cellar"],"depends_on":["far"]}]}"#;
 
 fn rounds() -> usize {
-    crate::sim::setting("TCPMON_ROUNDS", 6) as usize
+    crate::sim::scaled(6, 1000) as usize
 }
 
 /// What breaks, and from which second until which. The name of an agent means its uplink, and with
