@@ -28,9 +28,7 @@ use crate::sys::files::{
     self, Account, FileOperation, KeyFile, KeyHolder, OthersAccess, Owner, StateFile,
 };
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_manager_fleet_file::*;
+old_names!(in_manager_fleet_file);
 
 /// Reads the fleet file as its owner. Returns `None` if the file does not exist.
 pub const READ: FileOperation = FileOperation("@read", |path, _| {

@@ -36,9 +36,7 @@ use crate::sys::files::{self, StateFile};
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{Pool, STACK_BYTES, lock};
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_manager_shared::*;
+old_names!(in_manager_shared);
 
 /// Minimum history limit in bytes. A smaller value would delete nearly everything, and most likely
 /// means that the unit was left out.

@@ -28,9 +28,7 @@ use crate::model::stats::Spans;
 use crate::model::{Name, TargetAddress, Wall};
 use crate::sys::files::StateFile;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_manager_silences::*;
+old_names!(in_manager_silences);
 
 /// The maximum number of stored silences. At the limit, the oldest expired one is deleted.
 pub const SILENCES_MAX: usize = 1_000;

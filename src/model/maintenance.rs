@@ -178,10 +178,7 @@ impl Weekly {
         let monday = (at.0.saturating_sub(MONDAY_MS + 4 * DAY_MS)) / WEEK_MS * WEEK_MS + MONDAY_MS;
         // `monday` is less than 11 days before `at`, so searching three weeks from it is enough to
         // find the next occurrence.
-        for day in 0..21 {
-            if self.days >> (day % 7) & 1 == 0 {
-                continue;
-            }
+        for day in (0..21).filter(|day| self.days >> (day % 7) & 1 == 1) {
             let from = monday + day * DAY_MS + from_ms;
             let local = Span { from: Wall(from), until: Wall(from + duration_ms) };
             let span = zone.map_or(local, |zone| zone.span(local));

@@ -50,9 +50,7 @@ pub use sample::{Failure, FailureKind, Phases, Sample};
 pub(crate) use sample::{FailureDetail, INITIAL_RTO_US, Measurement};
 pub use target::{ProbeSettings, Recheck, SettingsInterner, Target, Want};
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_model::*;
+old_names!(in_model);
 
 /// Maximum length of a target, agent or manager name, in bytes.
 pub const NAME_LEN_MAX: usize = 128;

@@ -11,9 +11,7 @@ pub mod receiver;
 pub mod rehearse;
 mod saved;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_manager_alerts::*;
+old_names!(in_manager_alerts);
 
 #[cfg(test)]
 mod tests;

@@ -85,9 +85,7 @@ use titles::{Names, Titles};
 use unassigned::Unassigned;
 use zones::Zones;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_manager_board::*;
+old_names!(in_manager_board);
 
 /// How far a stored record may be ahead of the clock and count as current, as happens on a host that
 /// resumes from its last saved time. A later one is from before the clock was set back.
@@ -443,6 +441,17 @@ impl Board {
         }
     }
 
+    /// Evaluates whatever has changed or is due. Each step reads what the earlier ones have decided:
+    ///
+    /// 1. The sites' faults, then the rows' timelines, because a fault sets aside the failed probes
+    ///    of its agent.
+    /// 2. The doubts, which are settled by what the timelines of other agents show. A new verdict
+    ///    changes the faults, so step 1 is repeated.
+    /// 3. The agents and the mutes, then the sites, which announce only what an agent's own
+    ///    condition hasn't said, and decide how long its targets' alerts are held back.
+    /// 4. After a restart, the outages that the last run may have missed. This needs complete
+    ///    timelines, and must precede the first evaluation of a target.
+    /// 5. The targets, whose alerts depend on all of the above.
     fn run_round(&mut self, now: Wall, muted: &Muted<'_>) {
         self.has_unsaved_times |= self.agents.record_running(now);
         let mut targets = self.targets.take_due(now);

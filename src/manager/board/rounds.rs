@@ -13,9 +13,7 @@ use super::{Board, BoardView};
 use crate::manager::silences::Muted;
 use crate::model::Wall;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_manager_board_rounds::*;
+old_names!(in_manager_board_rounds);
 
 /// Minimum time between evaluation rounds.
 pub const MIN_ROUND_INTERVAL: Duration = Duration::from_millis(100);

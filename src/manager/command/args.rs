@@ -18,9 +18,7 @@ use crate::sys::cli::{Args, EarlyExit};
 use crate::sys::clock;
 use crate::sys::files::{self, Owner};
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_manager_command_args::*;
+old_names!(in_manager_command_args);
 
 /// How old the marker of a missing fleet file must be to count. The manager takes up to two more
 /// seconds to notice.

@@ -29,6 +29,4 @@ pub(crate) mod site;
 pub mod suppression;
 pub mod timeline;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_manager_evaluate::*;
+old_names!(in_manager_evaluate);

@@ -15,9 +15,7 @@ use crate::model::line::LineEvidence;
 use crate::model::stats::Ratio;
 use crate::model::{INITIAL_RTO_US, Measurement};
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_packet_loss::*;
+old_names!(in_packet_loss);
 
 /// The number of recent connections or requests from which packet loss is estimated.
 const WINDOW_LEN: u32 = u128::BITS;

@@ -245,10 +245,8 @@ fn parse_head(request_line: &[u8], raw_headers: &Headers) -> Result<Request, Rep
         }
         None => target,
     };
-    let path = match percent_decode(path) {
-        Some(path) if path.starts_with('/') => path,
-        _ => return Err(bad_request("expected a path")),
-    };
+    let path = percent_decode(path).filter(|path| path.starts_with('/'));
+    let path = path.ok_or_else(|| bad_request("expected a path"))?;
     pairs.extend(query_pairs(query).ok_or_else(|| bad_request("expected a query"))?);
 
     for header in raw_headers.iter() {
@@ -265,10 +263,8 @@ fn parse_head(request_line: &[u8], raw_headers: &Headers) -> Result<Request, Rep
 /// Splits an HTTP URL without a query into its authority and its path.
 fn split_absolute_url(target: &str) -> Option<(&str, &str)> {
     let (scheme, rest) = target.split_once("://")?;
-    if !scheme.eq_ignore_ascii_case("http") && !scheme.eq_ignore_ascii_case("https") {
-        return None;
-    }
-    Some(rest.find('/').map_or((rest, "/"), |slash| rest.split_at(slash)))
+    let is_http = scheme.eq_ignore_ascii_case("http") || scheme.eq_ignore_ascii_case("https");
+    is_http.then(|| rest.find('/').map_or((rest, "/"), |slash| rest.split_at(slash)))
 }
 
 impl Request {
@@ -278,10 +274,8 @@ impl Request {
     ///
     /// Returns the error response to send.
     pub fn parse(mut head: &[u8]) -> Result<Request, Reply> {
-        match read_head(&mut head) {
-            Ok(head) => Ok(head.request),
-            Err(reply) => Err(reply.unwrap_or_else(|| bad_request("expected a complete request"))),
-        }
+        let request = read_head(&mut head).map(|head| head.request);
+        request.map_err(|reply| reply.unwrap_or_else(|| bad_request("expected a complete request")))
     }
 
     /// Returns the value of a header. `name` must be lowercase.

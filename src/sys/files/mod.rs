@@ -38,9 +38,7 @@ pub(crate) mod zoneinfo;
 
 use disk::FileMode;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_sys_files::*;
+old_names!(in_sys_files);
 
 /// Maximum size of an identity file.
 const ID_BYTES_MAX: usize = 128;

@@ -24,9 +24,7 @@ use crate::model::{ByName, Name, Wall};
 
 use arrivals::{Arrival, Arrivals, LinkChange};
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_manager_alerts_rehearse::*;
+old_names!(in_manager_alerts_rehearse);
 
 /// An outage that was reported in a notification. If its end was not reported, the span ends at
 /// [`Wall::LAST`].

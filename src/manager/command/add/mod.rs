@@ -25,9 +25,7 @@ pub use rows::{AddOutcome, add_rows};
 pub(super) use typed::is_setting;
 pub use typed::parse_typed_targets;
 
-#[cfg(not(test))]
-#[doc(hidden)]
-pub use crate::compat::in_manager_command_add::*;
+old_names!(in_manager_command_add);
 
 /// Maximum number of names that a message lists.
 const LISTED_NAMES_MAX: usize = 8;

@@ -267,16 +267,9 @@ impl Offer {
             let text = remaining.take()?;
             let (part, rest) = text.split_at(truncate(text, CONFIG_PART_BYTES).len());
             let more = !rest.is_empty();
-            if more {
-                remaining = Some(rest);
-            }
-            Some(Message::Config(Offer {
-                revision: revision.clone(),
-                take_over,
-                more,
-                leaves,
-                text: part.to_string(),
-            }))
+            remaining = more.then_some(rest);
+            let revision = revision.clone();
+            Some(Message::Config(Offer { revision, take_over, more, leaves, text: part.into() }))
         })
     }
 }
