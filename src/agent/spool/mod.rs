@@ -35,7 +35,7 @@ use crate::net::link::protocol::EpochRange;
 use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::journal::{
-    Appender, Depth, Follower, InFlight, Index, SegmentHeader, SyncJob, gap_of,
+    Appender, Depth, Follower, InFlight, Index, SegmentHeader, SyncJob, gap_of, list_segments,
 };
 use crate::sys::log;
 use crate::sys::notifier::Notifier;
@@ -133,6 +133,10 @@ impl Spool {
         let mut runs = RunLog::open(data, limits.segment_bytes / TWO_RECORDS_BYTES)?;
         for stored in index.epochs() {
             runs.record_last_seq(stored.epoch, stored.order, stored.last());
+        }
+        // A file that was emptied or zeroed held at least the record that it is named after.
+        for file in list_segments(dir)? {
+            runs.record_last_seq(file.epoch, file.order, file.first);
         }
         let order = index.next_order().max(runs.next_order());
         let header = SegmentHeader::new(agent, Epoch(clock::random()), order);

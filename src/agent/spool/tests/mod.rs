@@ -739,6 +739,22 @@ fn the_last_number_of_a_run_is_known_without_its_files() {
 }
 
 #[test]
+fn a_zeroed_file_leaves_a_gap_even_if_no_last_number_was_saved() {
+    for length in [0, 4096] {
+        let mut rig = Rig::new(64 << 20);
+        let dir = Path::new(DIR);
+        rig.push(10);
+        rig.pass(50 * MS);
+        let file = dir.join("spool").join(&list_segments(&dir.join("spool")).unwrap()[0].name);
+        files::replace(&file, &vec![0; length]).unwrap();
+        files::replace(&dir.join("runs.json"), b"[]").unwrap();
+        restart(&mut rig, 64 << 20);
+        let got = read(&rig.spool, rig.spool.ranges()[0], 0);
+        assert_eq!(got.iter().filter_map(|record| record.body.gap_reason()).count(), 1, "{length}");
+    }
+}
+
+#[test]
 fn the_list_of_runs_is_rewritten_only_while_a_manager_lacks_records() {
     let rig = Rig::new(64 << 20);
     let saves = |is_delivered: bool| {
