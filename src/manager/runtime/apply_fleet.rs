@@ -193,6 +193,8 @@ impl Core {
         }
         let mut board = self.board();
         board.restore_verdicts(agent, &state.verdicts);
+        let was_away = state.is_away() && state.away.last().is_some_and(|away| !away.since_start);
+        board.restore_contact(agent, state.last_contact(), was_away);
         for row_state in &state.states {
             board.restore_row(agent, row_state, state.saved);
         }
