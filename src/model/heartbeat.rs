@@ -10,6 +10,7 @@ use std::time::Duration;
 use super::Wall;
 use super::cron::Cron;
 use crate::base::crypto::sha256;
+use crate::base::json::{object_fields, text_fields};
 use crate::base::text::hex;
 use crate::base::time_zone::Zone;
 use crate::base::units::{Host, HostPort, format_duration};
@@ -126,6 +127,16 @@ impl JobRun {
     }
 }
 
+/// The latest check-in of a heartbeat that a manager has from an agent, on the agent's clock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct KnownCheckIn {
+    pub secret_hash: SecretHash,
+    pub at: Wall,
+    pub failed: bool,
+}
+
+object_fields!(KnownCheckIn: secret_hash, at, failed or false);
+
 impl Timing {
     /// Returns when the check-in after the one at `last` is due, not counting the grace time.
     pub fn next_due(&self, last: Wall) -> Option<Wall> {
@@ -173,6 +184,8 @@ pub(crate) struct CheckInSettings<'k> {
 /// leaks nothing about the secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct SecretHash([u8; 16]);
+
+text_fields!(SecretHash);
 
 impl SecretHash {
     pub(crate) fn of(secret: &str) -> SecretHash {

@@ -19,7 +19,7 @@ struct Url {
 impl Url {
     /// Extracts the URL from the `curl` command in a program's output.
     fn find(text: &str) -> Option<Url> {
-        let (_, rest) = text.split_once("curl -fsS http://")?;
+        let (_, rest) = text.split_once("curl -fsS --retry 5 --retry-connrefused http://")?;
         let (url, _) = rest.split_once("/$?")?;
         let (server, path) = url.split_at(url.find('/')?);
         Some(Url { server: server.parse().ok()?, path: path.to_string() })
@@ -227,7 +227,8 @@ fn a_call_that_was_due_while_the_manager_was_stopped_is_no_outage() {
     wait_for_state(&site, "backup", "up");
     manager.kill();
 
-    // Move the last call into the distant past.
+    // Move the last call into the distant past, and make the manager forget it.
+    fs::remove_file(site.path("manager/agents/local.json")).unwrap();
     for file in files_in(&site.path("manager/local/heartbeats")) {
         fs::write(file, r#"{"origin":"success","phase":"early","since":1}"#).unwrap();
     }
@@ -268,6 +269,41 @@ fn an_agent_receives_calls_while_the_manager_is_stopped() {
     let secret = till.path.strip_prefix("/beat/").unwrap();
     let configuration = fs::read_to_string(site.path("shop/config.jsonl")).unwrap();
     assert!(!configuration.contains(secret), "{configuration}");
+}
+
+#[test]
+fn an_agent_that_is_restored_from_a_backup_keeps_the_newest_check_in() {
+    let site = Site::new(1);
+    let start = || {
+        let args = ["--listen", "127.0.0.1:0", "--name", "shop", "--http", "127.0.0.1:0"];
+        let mut agent = site.agent_with("shop", &args);
+        let address = agent.listening();
+        let target = r#"{"name":"till","heartbeat":"1d","agents":["shop"]}"#;
+        let entry = format!(r#"{{"name":"shop","address":"{address}"}}"#);
+        write_fleet(&site, &format!(r#"{{"agents":[{entry}],"targets":[{target}]}}"#));
+        agent
+    };
+    let mut agent = start();
+    let mut manager = serve(&site, &[]);
+    let url = Url::of(&site, "till");
+    url.call("");
+    wait_for_state(&site, "till", "up");
+    let (file, backup) = until("the saved check-in", || {
+        let mut files = files_in(&site.path("shop/heartbeats")).into_iter();
+        let file = files.find(|file| file.extension().is_some_and(|ending| ending == "json"))?;
+        let text = fs::read_to_string(&file).ok().filter(|text| text.contains("success"))?;
+        Some((file, text))
+    });
+    url.call("/1");
+    manager.stderr.line("till down from shop: the job reported exit code 1");
+    let state = site.path("manager/agents/shop.json");
+    until("the failure", || fs::read_to_string(&state).ok()?.contains("\"failed\"").then_some(()));
+
+    agent.kill();
+    fs::write(file, backup).unwrap();
+    let _agent = start();
+    wait_for_output(&site, &["status", "till"], "the job reported a failure");
+    assert_eq!(manager.stderr.seen().matches("till up from shop after").count(), 0);
 }
 
 #[test]

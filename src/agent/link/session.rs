@@ -147,7 +147,20 @@ impl Session {
             self.agent.prober.record_contact(ip, Contact::ManagerMessage);
         }
         // A blank line is a keepalive.
-        if line.is_empty() { Ok(()) } else { self.handle_message(Message::parse(line)?) }
+        if line.is_empty() {
+            return Ok(());
+        }
+        let message = Message::parse(line)?;
+        match message {
+            _ if self.rights < Rights::Own => {}
+            Message::Beat { .. } => {
+                self.agent.prober.heartbeats.adopt(&Message::parse_check_ins(line)?)
+            }
+            // A manager sends its check-ins before this message.
+            Message::Resume(_) => self.agent.prober.heartbeats.confirm(),
+            _ => {}
+        }
+        self.handle_message(message)
     }
 
     /// Returns why the session ended: "replaced by a newer connection" if that is the case, and

@@ -460,7 +460,9 @@ impl Prober {
             }
             record_connect_outcome(&mut pool, job, &mut sample, now);
             pool.schedule.finish(job, sample.ok(), now);
-            self.record_or_defer(&mut pool, job, sample, now);
+            if !self.heartbeats.is_provisional(&job.target) {
+                self.record_or_defer(&mut pool, job, sample, now);
+            }
             self.update_staleness(&mut pool, &job.target.name, &job.target.address);
         }
         self.record_events(&mut pool);

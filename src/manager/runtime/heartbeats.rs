@@ -141,6 +141,9 @@ impl Core {
 /// The options with which a program accepts check-ins from other hosts.
 const SHARED_HTTP: &str = "--http 0.0.0.0:65430 --http-token-file FILE";
 
+/// The command for a check-in, which outlasts a restart of the receiver.
+const CURL: &str = "curl -fsS --retry 5 --retry-connrefused";
+
 /// The process that receives a job's check-ins, with its `--http` address if it has one.
 enum Receiver {
     Manager(Option<SocketAddr>),
@@ -161,7 +164,7 @@ fn describe_url(name: &Name, path: &str, receiver: &Receiver, page_url: Option<S
             let url = format!("http://{}{path}", listen::advertised_host(*address));
             let alternative = match page_url.filter(|page_url| *page_url != url) {
                 Some(page_url) => {
-                    format!("\nor, through the page's address, with curl -fsS {page_url}/$?")
+                    format!("\nor, through the page's address, with {CURL} {page_url}/$?")
                 }
                 None if address.ip().is_loopback() && container::is_inside() => {
                     "\nfor a job on another host, run tcpmon-manager up --share".to_string()
@@ -173,11 +176,11 @@ fn describe_url(name: &Name, path: &str, receiver: &Receiver, page_url: Option<S
                 None => container::unknown_host_warning()
                     .map_or(String::new(), |warning| format!("\n{warning}")),
             };
-            format!("{name}: end the job with curl -fsS {url}/$?{alternative}")
+            format!("{name}: end the job with {CURL} {url}/$?{alternative}")
         }
         Receiver::Agent(_, Some(address)) => {
             let address = listen::advertised_address(*address);
-            format!("{name}: end the job with curl -fsS http://{address}{path}/$?")
+            format!("{name}: end the job with {CURL} http://{address}{path}/$?")
         }
         Receiver::Manager(None) => {
             format!("{name} has no URL yet: restart the manager with {SHARED_HTTP}")
@@ -191,7 +194,7 @@ fn describe_url(name: &Name, path: &str, receiver: &Receiver, page_url: Option<S
             format!("{name} has no URL yet: upgrade agent {agent}, and give it {SHARED_HTTP}")
         }
         Receiver::DisconnectedAgent(agent) => format!(
-            "{name}: end the job with curl -fsS http://ADDRESS{path}/$? \
+            "{name}: end the job with {CURL} http://ADDRESS{path}/$? \
              (ADDRESS is the --http of agent {agent}, with which there is no contact)"
         ),
     }

@@ -10,6 +10,7 @@ use crate::base::error::Result;
 use crate::base::json::object_fields;
 use crate::manager::board::RowState;
 use crate::manager::evaluate::site::{Absence, ONGOING, RESTART_MAX, SiteContext, Verdict};
+use crate::model::heartbeat::KnownCheckIn;
 use crate::model::maintenance::Span;
 use crate::model::{Epoch, Id, Name, Wall};
 use crate::net::link::protocol::EpochRange;
@@ -18,7 +19,7 @@ use crate::sys::log;
 
 object_fields!(AgentState: id, saved, clock_offset_ms, announced_epochs, states, clock_sets,
     boots, compared_up_ms, otherwise_ms, away or Vec::new(), verdicts or Vec::new(),
-    evaluated_until, has_backlog or false, stored_steps or Vec::new(); has_compared);
+    check_ins or Vec::new(),    evaluated_until, has_backlog or false, stored_steps or Vec::new(); has_compared);
 
 /// Maximum number of brief disconnections kept per agent. The oldest are dropped first.
 const BRIEF_AWAY_MAX: usize = 100;
@@ -116,6 +117,8 @@ pub struct AgentState {
     pub away: Vec<Disconnection>,
     /// What the manager has decided about the agent's latest doubts, oldest first.
     pub(crate) verdicts: Vec<Verdict>,
+    /// The latest check-in of each heartbeat, for an agent that is restored from a backup.
+    pub(crate) check_ins: Vec<KnownCheckIn>,
     /// The time up to which the agent's results had all arrived and been searched for outages.
     pub(crate) evaluated_until: Option<Wall>,
     /// Whether the history may hold later results that have not been searched yet.
@@ -263,6 +266,7 @@ pub fn history_dir(data: &Path, id: Id) -> PathBuf {
 mod tests {
     use super::*;
     use crate::manager::evaluate::health::State;
+    use crate::model::heartbeat::SecretHash;
 
     #[test]
     fn a_state_reads_back_as_written() {
@@ -295,6 +299,11 @@ mod tests {
                 is_settled: Some(true),
             }],
             verdicts: vec![Verdict { since: Wall(8), line: true, is_shared: true, is_loss: true }],
+            check_ins: vec![KnownCheckIn {
+                secret_hash: SecretHash::of("a"),
+                at: Wall(3),
+                failed: true,
+            }],
             evaluated_until: Some(Wall(1)),
             has_backlog: true,
             stored_steps: vec![(Epoch(1), 3)],

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use super::{ProbeRequest, start_sample};
 use crate::base::error::Result;
-use crate::model::heartbeat::{JobRun, SecretHash};
+use crate::model::heartbeat::{JobRun, KnownCheckIn, SecretHash};
 use crate::model::{Failure, FailureKind, Mono, Name, QuickHash, Sample, Target};
 use crate::sys::clock;
 use crate::sys::files::{self, StateFile};
@@ -127,6 +127,31 @@ impl Inbox {
         let entry = table.entries.get_mut(&hash)?;
         entry.tracker.receive(check_in, now);
         Some(Receipt { target: entry.target.clone(), has_news: entry.tracker.has_news() })
+    }
+
+    /// Replaces each restored state that is older than the check-in that a manager knows.
+    pub fn adopt(&self, check_ins: &[KnownCheckIn]) {
+        let mut table = lock(&self.table);
+        for known in check_ins {
+            let now = table.now();
+            if let Some(entry) = table.entries.get_mut(&known.secret_hash) {
+                entry.tracker.adopt(JobRun { at: known.at, has_failed: known.failed }, now);
+            }
+        }
+    }
+
+    /// Records that a manager has no further check-ins that could replace a restored state.
+    pub fn confirm(&self) {
+        lock(&self.table).entries.values_mut().for_each(|entry| entry.tracker.confirm());
+    }
+
+    /// Returns whether `target` is a heartbeat whose latest poll must not be recorded, because its
+    /// state may come from an old backup.
+    pub fn is_provisional(&self, target: &Target) -> bool {
+        let Some(hash) = target.kind.timing().and_then(|timing| timing.secret_hash()) else {
+            return false;
+        };
+        lock(&self.table).entries.get(&hash).is_some_and(|entry| entry.tracker.is_provisional())
     }
 
     /// Returns the latest check-in of a heartbeat, if it is known.

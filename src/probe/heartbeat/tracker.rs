@@ -14,11 +14,14 @@
 //!
 //! A missing check-in is only the job's fault if this process could have received it. The tracker
 //! is polled regularly, and assumes that the process was listening between any two closely spaced
-//! polls. If it was not listening at the due time or at the deadline, the state becomes unknown
-//! once the deadline passes. The job then gets another period and grace time in which to check in.
+//! polls. If it was not listening at the due time, at the deadline or for most of the time in between,
+//! the state becomes unknown at the deadline. The job then gets another period and grace time.
 //! Unless a check-in began the wait, the job may be due at any time in the period.
 //! A cron job checks in whenever it finishes, so the process must also have been listening between
 //! those two times, apart from a quick restart.
+//!
+//! A saved state may come from an old backup, so it is *provisional* until a manager has sent the
+//! latest check-in that it knows. The newer of the two counts.
 
 use std::time::Duration;
 
@@ -28,7 +31,7 @@ use crate::base::units::format_duration;
 use crate::model::heartbeat::{
     CronHeartbeat, EARLY_MAX, Heartbeat, JobRun, RECORD_INTERVAL, Timing, WAITING,
 };
-use crate::model::{Failure, FailureKind, Mono, Wall};
+use crate::model::{Failure, FailureKind, Mono, Wall, millis};
 
 /// The longest expected time between two polls. A longer gap means that the process was stopped or
 /// its host was suspended. The limit allows for one skipped poll on a busy host.
@@ -36,6 +39,9 @@ const POLL_GAP_MAX: Duration = Duration::from_secs(RECORD_INTERVAL.as_secs() * 5
 /// The largest wall clock adjustment that is ignored. After a larger one, the tracker corrects its
 /// saved timestamp of when it began waiting for the job's next check-in.
 const CLOCK_ERROR_MAX: Duration = Duration::from_secs(2);
+/// How long a restored state waits for a manager, which dials the agent at least this often.
+const PROVISIONAL_MAX: Duration = Duration::from_secs(20);
+const PROVISIONAL_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How often the tracker saves that it is listening, while a cron job's check-in is due.
 const LISTENING_SAVED_EVERY: Duration = Duration::from_secs(30);
@@ -106,11 +112,13 @@ pub(super) struct SavedState {
     status: Option<String>,
     /// With a cron schedule, the earliest start for which the job has not checked in.
     due: Option<Wall>,
-    /// A recent time since that start at which this process was still listening.
+    /// A recent time at which this process was still listening for a check-in that is due.
     listening_at: Option<Wall>,
+    /// For how much of the grace time it was not listening.
+    unheard_ms: u64,
 }
 
-object_fields!(SavedState: origin, phase, since, exit_code, status, due, listening_at);
+object_fields!(SavedState: origin, phase, since, exit_code, status, due, listening_at, unheard_ms or 0);
 
 /// Tracks the check-ins of one heartbeat target.
 #[derive(Debug)]
@@ -123,6 +131,10 @@ pub(super) struct Tracker {
     /// Whether the current wait for a check-in began before the agent restarted. If so, its length
     /// must be measured with the wall clock.
     is_restored: bool,
+    /// The start of the wait in the restored state, until a check-in replaces that state.
+    restored_since: Option<Wall>,
+    /// When the restored state ceases to be provisional. Only a poll clears this.
+    provisional_until: Option<Mono>,
     /// When this process was last known to be running, or `None` right after a restart.
     polled_at: Option<Moment>,
     /// Whether the job has signalled a failure that `poll` has not returned yet.
@@ -143,10 +155,13 @@ impl Tracker {
             status: None,
             due: None,
             listening_at: None,
+            unheard_ms: 0,
         };
         let mut tracker = Tracker {
             timing,
             is_restored: saved.is_some(),
+            restored_since: saved.as_ref().map(|saved| saved.since),
+            provisional_until: saved.is_some().then(|| now.steady.after(PROVISIONAL_MAX)),
             polled_at: saved.is_none().then_some(now),
             state: saved.unwrap_or(initial),
             steady_since: now.steady,
@@ -168,7 +183,31 @@ impl Tracker {
             Origin::Failure => true,
             Origin::Created | Origin::Unobserved => return None,
         };
-        Some(JobRun { at: self.state.since, has_failed })
+        (!self.is_provisional()).then_some(JobRun { at: self.state.since, has_failed })
+    }
+
+    /// Replaces the restored state if `run` is newer, unless the job has checked in since the start.
+    pub fn adopt(&mut self, run: JobRun, now: Moment) {
+        if self.restored_since.is_none_or(|since| run.at <= since) {
+            return;
+        }
+        let origin = if run.has_failed { Origin::Failure } else { Origin::Success };
+        self.start_period(origin, Moment { wall: run.at, ..now });
+        self.state.exit_code = None;
+        self.state.status = None;
+        self.restored_since = Some(run.at);
+        self.is_restored = true;
+        self.polled_at = None;
+    }
+
+    /// Makes the next poll's result count.
+    pub fn confirm(&mut self) {
+        self.provisional_until = self.provisional_until.and(Some(Mono(0)));
+    }
+
+    /// Returns whether the state was provisional at the latest poll.
+    pub fn is_provisional(&self) -> bool {
+        self.provisional_until.is_some()
     }
 
     /// Applies a new period, schedule or grace time. The next poll uses the new settings to decide
@@ -197,6 +236,8 @@ impl Tracker {
             CheckIn::Status(status) => (None, Some(status)),
         };
         self.start_period(if is_success { Origin::Success } else { Origin::Failure }, now);
+        self.restored_since = None;
+        self.confirm();
         self.has_unreported_failure |= !is_success;
         self.has_news |= !was_up || !is_success;
     }
@@ -210,6 +251,7 @@ impl Tracker {
             Timing::Cron(cron) => self.advance_cron(&cron, has_listener, now),
         }
         self.polled_at = Some(now);
+        self.provisional_until.take_if(|until| *until <= now.steady);
         self.has_news = false;
         if std::mem::take(&mut self.has_unreported_failure) {
             // If the job reported a failure and then a success between two polls, return the
@@ -239,6 +281,9 @@ impl Tracker {
     pub fn next_change_in(&self, now: Moment) -> Option<Duration> {
         if self.has_news {
             return Some(Duration::ZERO);
+        }
+        if self.is_provisional() {
+            return Some(PROVISIONAL_POLL_INTERVAL);
         }
         if self.is_down() {
             return None;
@@ -276,13 +321,14 @@ impl Tracker {
         self.is_restored = false;
         self.polled_at = Some(now);
         self.state.listening_at = None;
+        self.state.unheard_ms = 0;
         if let Timing::Cron(cron) = &self.timing {
             self.state.due = cron.next_start(self.covered_until());
         }
     }
 
     /// Updates how overdue the job's check-in is at `now`. A check-in counts as missed only if this
-    /// process was listening both when the check-in became due and when its final deadline passed.
+    /// process was listening when it became due, at its deadline, and for most of the time in between.
     /// If it was not, the wait for a check-in starts over at that deadline.
     fn advance_period(&mut self, heartbeat: Heartbeat, has_listener: bool, now: Moment) {
         let age = self.age(now);
@@ -301,12 +347,31 @@ impl Tracker {
                 self.state.phase = Phase::Late;
             }
         }
+        if self.state.phase == Phase::Late {
+            self.follow_grace(heartbeat.effective_grace(), was_listening, now);
+        }
         if age < heartbeat.time_limit() {
             self.follow_wall_clock(age, now);
         } else if self.state.phase == Phase::Late && was_listening {
             self.state.phase = Phase::Missed;
         } else {
             self.start_period(Origin::Unobserved, now);
+        }
+    }
+
+    /// Excuses an overdue check-in once this process has not been listening for most of the `grace`.
+    fn follow_grace(&mut self, grace: Duration, was_listening: bool, now: Moment) {
+        let gap = self.state.listening_at.map(|at| now.wall.since(at));
+        if !was_listening {
+            let gap_ms = millis(gap.unwrap_or_default());
+            self.state.unheard_ms = self.state.unheard_ms.saturating_add(gap_ms);
+        }
+        // Each new value is written to disk.
+        if !was_listening || gap.is_none_or(|gap| gap >= grace / 8) {
+            self.state.listening_at = Some(now.wall);
+        }
+        if self.state.unheard_ms > millis(grace / 2) {
+            self.state.phase = Phase::Excused;
         }
     }
 
@@ -537,6 +602,10 @@ mod tests {
                         self.pass(time);
                         self.restart();
                     }
+                    "knows+" | "knows-" => {
+                        let run = JobRun { at: START.after(time), has_failed: verb == "knows-" };
+                        self.tracker.adopt(run, self.now);
+                    }
                     "ok" => self.tracker.receive(CheckIn::Success, self.now),
                     "fail" => self.tracker.receive(CheckIn::Failure(Some(-3)), self.now),
                     "start" => self.tracker.receive(CheckIn::Start, self.now),
@@ -629,6 +698,53 @@ mod tests {
             ("ok, sleep 5h, run 1h", "up@0s unknown@5h"),
             ("deaf, run 9h", "unknown@1h10m"),
         ]);
+    }
+
+    #[test]
+    fn a_call_is_not_missed_if_nothing_listened_for_most_of_the_grace() {
+        check(&[
+            ("ok, run 61m, off 6m, run 2h", "up@0s unknown@1h10m missed@2h20m"),
+            ("ok, run 61m, sleep 6m, run 1h", "up@0s unknown@1h10m"),
+            ("ok, run 61m, off 3m, run 1m, off 3m, run 1h", "up@0s unknown@1h10m"),
+            ("ok, run 61m, off 6m, run 1m, ok, run 2h", "up@0s missed@2h18m"),
+            ("ok, run 65m, off 3m, run 1h", "up@0s missed@1h10m"),
+        ]);
+    }
+
+    /// The manager knows of a success (`knows+`) or a failure at that time of the script.
+    #[test]
+    fn the_newer_of_a_restored_check_in_and_the_managers_counts() {
+        check(&[
+            ("ok, off 10m, knows- 5m, run 2h", "up@0s failed@10m"),
+            ("fail, off 10m, knows+ 5m, run 2h", "failed@0s up@10m missed@1h15m"),
+            ("ok, off 5h, knows+ 270m, run 1h", "up@0s unknown@5h up@5h missed@5h40m"),
+            ("ok, off 5h, knows+ 1h, run 1m", "up@0s unknown@5h"),
+            ("run 5m, fail, off 1m, knows+ 1m", "failed@5m"),
+            ("fail, off 1m, knows+ 0s", "failed@0s"),
+            // A check-in since the start wins, even if the clock was set back.
+            ("ok, off 1m, fail, knows+ 9h", "up@0s failed@1m"),
+            ("ok, knows- 9h", "up@0s"),
+        ]);
+        check_cron(&[("ok, off 3h, knows+ 1h, run 2d", "up@0s unknown@3h up@3h")]);
+    }
+
+    #[test]
+    fn a_restored_state_is_provisional_until_a_manager_or_the_job_confirms_it_or_none_connects() {
+        let confirm: fn(&mut Process) = |process| process.tracker.confirm();
+        for (step, expected) in [
+            (confirm, false),
+            (|process| process.tracker.receive(CheckIn::Success, process.now), false),
+            (|process| process.tracker.receive(CheckIn::Start, process.now), true),
+            (|process| process.pass(PROVISIONAL_MAX), false),
+        ] {
+            let mut process = Process::start("1h", "10m");
+            assert!(!process.tracker.is_provisional());
+            process.restart();
+            step(&mut process);
+            assert!(process.tracker.is_provisional());
+            process.poll();
+            assert_eq!(process.tracker.is_provisional(), expected);
+        }
     }
 
     #[test]

@@ -6,14 +6,16 @@
 //! offer therefore gets a counter above all earlier ones. Every answer, even one to a superseded
 //! offer, tells the manager which revision the agent now has.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Inner, LEAVE_TIMEOUT, Link, NEVER, STACK_BYTES, lock, next_keepalive, only_reads};
 use crate::base::memory;
 use crate::model::config::{self, Capabilities, Limitations};
+use crate::model::heartbeat::{KnownCheckIn, SecretHash};
 use crate::model::line::{LineSettings, LossThreshold};
+use crate::model::record::Body;
 use crate::model::{ContentHash, Mono, Name, Revision, Target, micros};
 use crate::net::link::protocol::{self, Message, Offer, Status};
 use crate::sys::clock;
@@ -31,6 +33,7 @@ pub(super) struct AgentConfig {
     assigned: Arc<[Target]>,
     /// The assigned targets, rewritten to use only the features that the agent supports.
     adapted: Arc<[Target]>,
+    heartbeats: HashMap<Name, SecretHash>,
     pub(super) hash: ContentHash,
     pub(super) limitations: Arc<Limitations>,
 }
@@ -41,7 +44,11 @@ impl AgentConfig {
         let text = config::agent_config_json(&adapted);
         let hash = protocol::content_hash(&text);
         memory::release(text.into_bytes());
-        AgentConfig { assigned, adapted, hash, limitations: Arc::new(limitations) }
+        let heartbeats = adapted
+            .iter()
+            .filter_map(|target| Some((target.name.clone(), target.kind.timing()?.secret_hash()?)))
+            .collect();
+        AgentConfig { assigned, adapted, heartbeats, hash, limitations: Arc::new(limitations) }
     }
 }
 
@@ -168,6 +175,10 @@ impl Link {
     pub(super) fn take_outgoing(&self, keepalive_at: &mut Mono) -> String {
         let mut messages: Vec<Message> = lock(&self.inner).outbox.drain(..).collect();
         let mut out = String::new();
+        if self.with(|inner| std::mem::take(&mut inner.are_check_ins_due)) {
+            let now = self.manager.now();
+            out = Message::check_in_lines(&lock(&self.inner).state.check_ins, now);
+        }
         if std::mem::take(&mut lock(&self.inner).owes_blank) {
             *keepalive_at = next_keepalive().after(KEEPALIVE_SLACK);
             out.push('\n');
@@ -299,7 +310,22 @@ impl Inner {
         }
     }
 
+    /// Keeps the check-in in a record, if it has one. A change of outcome is saved promptly.
+    pub(super) fn remember_check_in(&mut self, body: &Body) {
+        let (Body::CheckIn { target, run, .. }, Some(config)) = (body, &self.wanted) else {
+            return;
+        };
+        let Some(&secret_hash) = config.heartbeats.get(target) else { return };
+        let check_ins = &mut self.state.check_ins;
+        let index = check_ins.iter().position(|known| known.secret_hash == secret_hash);
+        let previous = index.map(|index| check_ins.swap_remove(index));
+        check_ins.push(KnownCheckIn { secret_hash, at: run.at, failed: run.has_failed });
+        self.is_save_due |= previous.is_none_or(|previous| previous.failed != run.has_failed);
+    }
+
     fn set_config(&mut self, config: AgentConfig) {
+        let hashes: BTreeSet<&SecretHash> = config.heartbeats.values().collect();
+        self.state.check_ins.retain(|known| hashes.contains(&known.secret_hash));
         if self.wanted.as_ref().is_none_or(|previous| previous.hash != config.hash) {
             self.shown.rejected = None;
             self.offer_at = Mono(0); // Due immediately.

@@ -93,6 +93,8 @@ struct Inner {
     slow_limits: Vec<(Name, Duration)>,
     /// Whether the agent has yet to get [`Message::SlowLimits`].
     are_slow_limits_due: bool,
+    /// Whether the agent has yet to get the latest check-ins in this session.
+    are_check_ins_due: bool,
     /// When [`Link::request_results`] may send the next request.
     request_at: Mono,
     /// Whether the agent has sent a blank keepalive that is yet to be answered.
@@ -402,6 +404,7 @@ impl Link {
         inner.sessions += 1;
         inner.outbox.clear();
         inner.owes_blank = false;
+        inner.are_check_ins_due = true;
         inner.are_slow_limits_due |= !inner.slow_limits.is_empty();
         drop(inner);
         self.publish();

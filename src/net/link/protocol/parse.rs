@@ -8,12 +8,15 @@ use crate::base::json::{
     self, Field, Member, Members, Object, Value, at_most, has_key, object, read_member, string,
 };
 use crate::base::text::truncate;
+use crate::model::heartbeat::KnownCheckIn;
 use crate::model::key::decode_secret;
 use crate::model::record::SEQ_MAX;
-use crate::model::{FailureKind, TEXT_LEN_MAX};
+use crate::model::{FailureKind, TEXT_LEN_MAX, Wall};
 
 /// Maximum number of bytes of an unknown message name to quote in an error.
 const NAME_SHOWN_MAX: usize = 64;
+/// Maximum number of check-ins in one keepalive, so that it fits in a line.
+const CHECK_INS_MAX: usize = 100;
 
 impl Message {
     /// Parses one line, and checks every value against its limit.
@@ -24,6 +27,22 @@ impl Message {
         let message =
             Message::read_tagged(&name, &members).map_err(|text| format!("{name}: {text}"))?;
         message.ok_or_else(|| format!("unknown message {:?}", truncate(&name, NAME_SHOWN_MAX)))
+    }
+
+    /// Returns the keepalives with which a manager sends the latest check-ins that it knows.
+    pub(crate) fn check_in_lines(check_ins: &[KnownCheckIn], at: Wall) -> String {
+        let line = |part: &[KnownCheckIn]| {
+            json::document(|o| {
+                o.str("msg", "beat").field("at", &at).field("check_ins", &part.to_vec());
+            })
+        };
+        check_ins.chunks(CHECK_INS_MAX).map(line).collect()
+    }
+
+    /// Returns the check-ins in the line of a manager's keepalive.
+    pub(crate) fn parse_check_ins(line: &[u8]) -> Result<Vec<KnownCheckIn>, String> {
+        let value = json::parse(line).map_err(|error| format!("not JSON: {error}"))?;
+        Ok(value.field::<Option<_>>("check_ins")?.unwrap_or_default())
     }
 }
 

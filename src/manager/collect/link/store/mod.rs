@@ -150,12 +150,12 @@ impl Store {
         work(history.ok_or_else(|| Error::new("no history is open"))?)
     }
 
-    /// Appends records of `epoch` and their serialized lines to the history.
+    /// Appends records of `epoch` and their serialized lines to the history, and keeps their check-ins.
     ///
     /// If the records show that the agent's clock was set, the agent's state is saved first,
     /// because readers of the history need that state to correct the timestamps.
     ///
-    /// Does nothing if the disk is failing or the link has been stopped. A failed write is not
+    /// Writes nothing if the disk is failing or the link has been stopped. A failed write is not
     /// returned as an error, but suspends storage for the rest of the session.
     pub fn write(
         &self,
@@ -164,6 +164,7 @@ impl Store {
         lines: &str,
         was_clock_set: bool,
     ) -> Result<()> {
+        self.link.with(|inner| records.iter().for_each(|of| inner.remember_check_in(&of.body)));
         if self.retry_at().is_some() || self.link.is_stopped() {
             return Ok(());
         }
