@@ -76,7 +76,7 @@ fleet "" >"$dir/$site.json"
 serve "$host"
 office=${pids##* }
 wait_for 10 "the targets to be up" all_are up
-wait_for 10 "the reference points" test -s "$dir/$site/local/route.json"
+wait_for 10 "the reference points" grep -qs outer_ttl "$dir/$site/local/line.json"
 wait_for 10 "the provider's address" has_recorded '"provider":"100.64.0.1"'
 wait_for 20 "the line's latency" has_recorded '"quality":{[^}]*"p50_us"'
 

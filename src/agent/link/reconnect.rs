@@ -27,6 +27,7 @@ const EARLY_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// Starts a thread that maintains a session with the manager at `address`.
 pub fn start(agent: &Arc<Agent>, resolver: Resolver, address: HostPort) -> Result<()> {
+    agent.prober.recall_manager(&address);
     let agent = Arc::clone(agent);
     threads::start("reconnect", STACK_BYTES, move || reconnect_loop(&agent, &resolver, &address))
         .map(drop)

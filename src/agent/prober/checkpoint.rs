@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::{PoolState, Prober, lock};
 use crate::base::json::object_fields;
+use crate::base::units::HostPort;
 use crate::model::{Mono, Wall};
 use crate::probe::path::Checkpoint;
 use crate::probe::schedule::host_no;
@@ -62,6 +63,11 @@ fn file(dir: &Path) -> StateFile {
 pub(super) fn load(dir: &Path) -> (Checkpoint, PathClock) {
     let saved = file(dir).load().inspect_err(|error| log::line(error)).unwrap_or_default();
     let SavedLine { mut checkpoint, at, boot } = saved.unwrap_or_default();
+    if at.is_none() {
+        // Release 0.5 kept the route in a file of its own.
+        let route = StateFile::new(dir.join("route.json"), "a route").read();
+        checkpoint.add_route(route.unwrap_or_default());
+    }
     // After a reboot, the wall clock may just have resumed where it had stopped.
     let at = at.filter(|at| *at <= clock::wall() && boot == Some(files::boot_id()));
     let resumed_at = checkpoint.resume_after(at.map(|at| clock::wall().since(at)));
@@ -76,7 +82,17 @@ impl Prober {
         pool.path.restore(checkpoint, self.path_clock.now());
         for (index, target) in pool.schedule.targets().enumerate() {
             let Some(address) = target.map(|target| &target.address) else { continue };
-            pool.path.restore_target(index, host_no(&address.host), address.port);
+            if let Some(ip) = pool.path.restore_target(index, host_no(&address.host), address.port)
+            {
+                self.resolver.remember(address, ip);
+            }
+        }
+    }
+
+    /// Does the same for the name of the manager at `address`.
+    pub(crate) fn recall_manager(&self, address: &HostPort) {
+        if let Some(ip) = lock(&self.pool).path.manager_address(address.port) {
+            self.resolver.remember(address, ip);
         }
     }
 

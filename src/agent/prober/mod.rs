@@ -40,7 +40,6 @@ use crate::sys::log::{self, LogLimit};
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{self, lock};
 use checkpoint::{PathClock, SavedLine};
-use reference_pings::RouteFile;
 use unresponsive::{PendingFile, record_connect_outcome};
 
 /// How long a worker may remain unneeded before it exits.
@@ -75,7 +74,6 @@ pub struct Prober {
     pending_file: Mutex<PendingFile>,
     /// Wakes an idle worker.
     wake: Condvar,
-    route_file: Mutex<RouteFile>,
     path_clock: PathClock,
     /// Wakes the thread that monitors the agent's LAN and internet connection.
     path_wake: Notifier,
@@ -216,9 +214,8 @@ impl Prober {
         recorder: Arc<Recorder>,
     ) -> Result<Arc<Prober>> {
         let pending_file = Mutex::new(PendingFile::restore(&recorder));
-        let route_file = RouteFile::load(&recorder.spool.data);
         let (restored, path_clock) = checkpoint::load(&recorder.spool.data);
-        let path = PathMonitor::new(reach.clone(), listen::is_local_address, route_file.saved);
+        let path = PathMonitor::new(reach.clone(), listen::is_local_address);
         let mut pool = PoolState { path, restored: Some(restored), ..PoolState::default() };
         pool.refresh_own_addresses(clock::mono());
         let prober = Arc::new(Prober {
@@ -229,7 +226,6 @@ impl Prober {
             pool: Mutex::new(pool),
             pending_file,
             wake: Condvar::new(),
-            route_file: Mutex::new(route_file),
             path_clock,
             path_wake: Notifier::default(),
             #[cfg(test)]

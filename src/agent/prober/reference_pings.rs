@@ -1,7 +1,6 @@
 //! The `path` thread, which sends the agent's own pings and runs the timers of
 //! [`crate::probe::path`].
 
-use std::path::Path;
 use std::sync::{Arc, Once};
 
 use super::{Prober, SLEEP_MAX, lock};
@@ -10,34 +9,9 @@ use crate::model::FailureKind;
 use crate::model::line::HOPS_MAX;
 use crate::net::ping::{self, EchoOutcome, EchoRequest, PingError};
 use crate::net::{dial, listen};
-use crate::probe::path::{HopPing, HopReply, Route};
-use crate::sys::files::StateFile;
+use crate::probe::path::{HopPing, HopReply};
 use crate::sys::threads::{self, STACK_BYTES};
 use crate::sys::{clock, log};
-
-/// The file with the route to the internet, which the agent needs if it starts during an outage.
-pub(super) struct RouteFile {
-    file: StateFile,
-    /// The file's content, or `None` if there is no file.
-    pub saved: Option<Route>,
-}
-
-impl RouteFile {
-    /// Loads the file in `dir`. An unusable file is logged and ignored.
-    pub fn load(dir: &Path) -> RouteFile {
-        let file = StateFile::new(dir.join("route.json"), "a route");
-        let saved = file.load().inspect_err(|error| log::line(error)).unwrap_or_default();
-        RouteFile { file, saved }
-    }
-
-    /// Saves `route` if it has changed. If saving fails, the next call tries again.
-    fn update(&mut self, route: Option<Route>) {
-        let save = || route.map_or_else(|| self.file.remove(), |route| self.file.save(&route));
-        if route != self.saved && save().is_ok() {
-            self.saved = route;
-        }
-    }
-}
 
 impl Prober {
     /// The `path` thread's main loop. Runs the network monitor's timers, and sends each router ping
@@ -68,9 +42,6 @@ impl Prober {
     /// Runs the network monitor's timers, and returns the router pings that are due. The outcome of
     /// each must be passed to [`Prober::handle_ping`].
     pub(crate) fn advance_path(&self) -> Vec<HopPing> {
-        let route = lock(&self.pool).path.route();
-        lock(&self.route_file).update(route);
-
         let mut pool = lock(&self.pool);
         let now = clock::mono();
         pool.refresh_own_addresses(now);

@@ -133,6 +133,11 @@ pub struct CachedName {
 }
 
 impl CachedName {
+    /// Adds an address from an earlier run. It is as old as can be, so callers first wait for a lookup.
+    pub(super) fn remember(&mut self, ip: IpAddr) {
+        self.answer.get_or_insert((DnsAnswer::Addrs(vec![ip]), Mono(0)));
+    }
+
     /// Returns whether a lookup has finished at or after `since`.
     pub fn was_looked_up_since(&self, since: Mono) -> bool {
         self.finished_at.is_some_and(|at| at >= since)

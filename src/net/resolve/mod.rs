@@ -145,6 +145,13 @@ impl Resolver {
         }
     }
 
+    /// Uses `ip` for `address` until a lookup is answered, unless one has been already.
+    pub(crate) fn remember(&self, address: &HostPort, ip: IpAddr) {
+        if let Some(host) = dns_name(address) {
+            lock(&self.0.state).entry(host).remember(ip);
+        }
+    }
+
     /// Waits briefly for a new lookup of `address`, in case it has moved since it was cached. Does
     /// nothing while its lookups fail.
     pub(crate) fn refresh(&self, address: &HostPort) {

@@ -1,6 +1,6 @@
 //! The one thing that the monitor saves about the line, so that a restart changes no verdict.
 //!
-//! A [`Checkpoint`] always has the line's settings and far ends. While something is wrong, it also has
+//! A [`Checkpoint`] always has the line's settings, routes and far ends. While something is wrong, it also has
 //! the state and the evidence for it, with their times. After a short stop, the monitor's clock
 //! continues from there, and so does the monitor. After any other stop, the checkpoint only says which
 //! hosts to test.
@@ -12,7 +12,7 @@ use super::far_ends::{Answers, FarEnd};
 use super::meter::Degradation;
 use super::peers::{Contact, Dialled};
 use super::provider::Provider;
-use super::reference::Misses;
+use super::reference::{Misses, Route};
 use super::state::{Fault, LINE, Part, Phase};
 use super::{Action, Findings, PathMonitor};
 use crate::base::json::{Field, Value, object_fields};
@@ -44,12 +44,13 @@ pub(crate) struct Checkpoint {
     settles_doubts: bool,
     /// Only for release 0.5, which takes a file without this key for damaged.
     is_degraded: bool,
+    routes: Vec<Route>,
     far_ends: Vec<FarEnd>,
     trouble: Option<Trouble>,
 }
 
 object_fields!(Checkpoint: threshold, addresses, settles_doubts or false, is_degraded,
-    far_ends <= FAR_ENDS_MAX or Vec::<FarEnd>::new(), trouble);
+    routes or Vec::<Route>::new(), far_ends <= FAR_ENDS_MAX or Vec::<FarEnd>::new(), trouble);
 
 /// What is wrong with the LAN or the line, or suspected to be.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -85,6 +86,10 @@ impl Field for Mono {
 }
 
 impl Checkpoint {
+    pub fn add_route(&mut self, route: Option<Route>) {
+        self.routes.extend(route);
+    }
+
     /// Prepares for a restart at which the checkpoint has this `age`, or `None` if the clocks can't be
     /// trusted. Returns the time from which the monitor's clock has to continue, if its state does.
     pub fn resume_after(&mut self, age: Option<Duration>) -> Option<Mono> {
@@ -120,6 +125,7 @@ impl<T> PathMonitor<T> {
         self.summary.addresses = addresses;
         self.addresses.provider = Provider::new(addresses.provider);
         let evidence = &mut self.evidence;
+        checkpoint.routes.iter().for_each(|route| evidence.restore_route(*route));
         for manager in checkpoint.far_ends.iter().filter(|end| end.is_manager()) {
             evidence.far_ends.restore(None, *manager);
             // This makes the manager known, without a claim that it responds or has stopped.
@@ -186,7 +192,8 @@ impl<T> PathMonitor<T> {
         let addresses = self.summary.addresses;
         let saved = &saver.saved;
         let is_outdated = (saved.threshold, saved.settles_doubts, saved.addresses)
-            != (threshold, settles_doubts, addresses);
+            != (threshold, settles_doubts, addresses)
+            || !self.evidence.routes().eq(saved.routes.iter().copied());
         if !is_due && !is_outdated {
             return;
         }
@@ -197,8 +204,16 @@ impl<T> PathMonitor<T> {
         if trouble.is_none() {
             far_ends.iter_mut().for_each(FarEnd::forget_history);
         }
-        let checkpoint =
-            Checkpoint { threshold, addresses, settles_doubts, is_degraded, far_ends, trouble };
+        let routes = self.evidence.routes().collect();
+        let checkpoint = Checkpoint {
+            threshold,
+            addresses,
+            settles_doubts,
+            is_degraded,
+            routes,
+            far_ends,
+            trouble,
+        };
         self.saver.compared_at = now;
         self.saver.due = is_troubled.then(|| now.after(RENEWAL_INTERVAL));
         if is_outdated || self.saver.is_worth_saving(&checkpoint, now) {

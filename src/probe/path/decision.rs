@@ -1,5 +1,4 @@
-//! Decides whether the LAN and the line work. All rules are here, and nothing else changes the
-//! [`State`].
+//! Decides whether the LAN and the line work. Nothing else changes the [`State`].
 //!
 //! [`next_state`] is the entry point. Failures begin in a periodic review, which applies the tables
 //! [`decide_lan`] and [`decide_line`]. They end as soon as an [`Answer`] arrives that reaches far
@@ -231,6 +230,7 @@ fn review_line(family: Family, state: &State, evidence: &Evidence, now: Mono) ->
     }
     let Some(inquiry) = Inquiry::open(family, state, evidence, now) else { return next };
     let doubt = match decide_line(&inquiry.facts) {
+        // A doubt remains even so, because only an answer shows that the lost far ends are back.
         LineVerdict::Works => return next,
         LineVerdict::Wait(awaited) => {
             next.awaited = Some(awaited);

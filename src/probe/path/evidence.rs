@@ -48,7 +48,7 @@ pub(super) enum Reach {
 #[derive(Debug)]
 pub(super) struct Evidence {
     /// The addresses that may be pinged.
-    pub reach: AddressFilter,
+    pub allowed: AddressFilter,
     is_own_address: fn(IpAddr) -> bool,
     pub position: HostPosition,
     pub settings: LineSettings,
@@ -78,21 +78,16 @@ pub(super) struct Evidence {
 }
 
 impl Evidence {
-    pub fn new(
-        reach: AddressFilter,
-        is_own_address: fn(IpAddr) -> bool,
-        saved: Option<Route>,
-    ) -> Evidence {
-        let main_side = saved.map_or(0, |route| route.is_ipv6.into());
+    pub fn new(allowed: AddressFilter, is_own_address: fn(IpAddr) -> bool) -> Evidence {
         Evidence {
-            reach,
+            allowed,
             is_own_address,
             position: HostPosition::default(),
             settings: LineSettings::default(),
             peers: Peers::default(),
             far_ends: FarEnds::default(),
-            routers: [0, 1].map(|side| ReferencePoints::new(saved.filter(|_| side == main_side))),
-            main_side,
+            routers: [ReferencePoints::new(), ReferencePoints::new()],
+            main_side: 0,
             meter: LineMeter::default(),
             lan_answered: None,
             line_answered: None,
@@ -134,12 +129,23 @@ impl Evidence {
 
     /// Returns whether `address` is outside the LAN, and may be pinged.
     pub fn may_trace(&self, address: Address) -> bool {
-        self.is_outside_lan(address) && self.reach.denial_reason(address.ip).is_none()
+        self.is_outside_lan(address) && self.allowed.denial_reason(address.ip).is_none()
     }
 
     /// Returns whether `address` is public, and may be pinged.
     pub fn may_ping(&self, address: Address) -> bool {
         address.scope == AddressScope::Public && self.may_trace(address)
+    }
+
+    /// Returns the known routes, with that of the regular pings last.
+    pub fn routes(&self) -> impl Iterator<Item = Route> {
+        [1 - self.main_side, self.main_side].into_iter().filter_map(|side| self.routers[side].route)
+    }
+
+    pub fn restore_route(&mut self, mut route: Route) {
+        route.gateway.take_if(|ip| self.allowed.denial_reason(*ip).is_some());
+        self.main_side = route.is_ipv6.into();
+        self.routers[self.main_side].restore(route);
     }
 
     pub fn references(&self) -> &ReferencePoints {
@@ -215,7 +221,7 @@ impl Evidence {
             self.far_ends.remove_target(probe.target);
             return None;
         };
-        let is_back = self.far_ends.record_success(probe, ip).is_some();
+        let is_back = self.far_ends.record_success(probe, ip);
         Some(match probe.is_datagram {
             _ if is_back => Reach::FarEnd,
             true => Reach::Datagram,
@@ -301,6 +307,10 @@ impl Evidence {
             self.main_side = side;
         }
         if !has_replied {
+            let outer = &self.routers[side].outer;
+            if outer.misses > 1 {
+                self.far_ends.record_router_missed(outer.first_miss);
+            }
             self.has_news = true;
             return None;
         }
@@ -371,7 +381,7 @@ impl Evidence {
     }
 
     fn vpn_server(&self) -> Option<IpAddr> {
-        self.position.vpn_server.filter(|ip| self.reach.denial_reason(*ip).is_none())
+        self.position.vpn_server.filter(|ip| self.allowed.denial_reason(*ip).is_none())
     }
 
     /// Forgets the hosts that are no longer targets or managers, and picks new destinations for the

@@ -236,9 +236,9 @@ impl FarEnds {
         }
     }
 
-    /// Records a probe of the public address `ip` that succeeded. Returns when the target had
-    /// stopped, if it was failing.
-    pub fn record_success(&mut self, probe: &Observation, ip: IpAddr) -> Option<Mono> {
+    /// Records a probe of the public address `ip` that succeeded. Returns whether the target had been
+    /// failing.
+    pub fn record_success(&mut self, probe: &Observation, ip: IpAddr) -> bool {
         let answers = &mut self.answers[side_of(ip)];
         if probe.is_datagram {
             answers.datagram = answers.datagram.max(Some(probe.started));
@@ -257,7 +257,7 @@ impl FarEnds {
                 other.fail(probe.started, false);
             }
         }
-        previous?.stopped_at
+        previous.is_some_and(|previous| previous.stopped_at.is_some())
     }
 
     /// Records a probe that failed. `ip` is the public address that it tried, if any.
@@ -316,6 +316,16 @@ impl FarEnds {
     pub fn record_manager_missed(&mut self, ip: IpAddr, sent: Mono, is_refused: bool) {
         if sent >= self.forgiven_at[side_of(ip)] {
             self.manager(ip).end.fail(sent, is_refused);
+        }
+    }
+
+    /// Records that the ISP's router has been missing pings `since` some time. A manager that would
+    /// have to dial this agent, and hasn't since a restart, can't show a failure in any other way.
+    pub fn record_router_missed(&mut self, since: Mono) {
+        for manager in
+            self.managers.iter_mut().filter(|it| it.end.port == 0 && it.heard_at.is_none())
+        {
+            manager.end.stopped_at.get_or_insert(since);
         }
     }
 

@@ -80,7 +80,7 @@ impl<T> PathMonitor<T> {
                 if self.addresses.provider.record_reply(router) {
                     // On another line, the ISP's first router may be nearer.
                     routers.request_search();
-                } else if self.addresses.provider.is_in_doubt() {
+                } else if self.addresses.provider.is_undecided() {
                     routers.bring_forward(now);
                 }
             }

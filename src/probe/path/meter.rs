@@ -32,10 +32,10 @@ const RECOVERY: Duration = Duration::from_secs(300);
 const WINDOWS: [Duration; 5] =
     [Duration::from_secs(30), MINUTE, Duration::from_secs(120), RECOVERY, Duration::from_secs(600)];
 
-/// The share of the threshold from which the loss is in doubt.
-const DOUBT_SHARE: f64 = 0.7;
-/// How long a doubt lasts at least. A few good pings are likely even on a lossy line.
-const DOUBT_MIN: Duration = Duration::from_secs(12);
+/// The share of the threshold from which loss is suspected.
+const SUSPICION_SHARE: f64 = 0.7;
+/// How long a suspicion lasts at least. A few good pings are likely even on a lossy line.
+const SUSPICION_MIN: Duration = Duration::from_secs(12);
 /// The [evidence](Count::evidence_above) needed that the pooled loss is above half the threshold.
 const POOLED_EVIDENCE_MIN: f64 = 10.0;
 /// The evidence needed that a pinged point's loss is above a fifth of the threshold.
@@ -59,9 +59,9 @@ const TELLING_SENT_MIN: u64 = 20;
 /// For how long a stray loss makes the line a suspect for the failure of a target.
 const STRAY_LOSS_WITHIN: Duration = Duration::from_secs(30);
 
-/// The time between extra pings while the loss is in doubt.
+/// The time between extra pings while loss is suspected.
 const FAST_PACE: Duration = Duration::from_secs(1);
-/// The time between extra pings while the line is degraded, or if the doubt is chronic.
+/// The time between extra pings while the line is degraded, or if the suspicion is chronic.
 const SLOW_PACE: Duration = Duration::from_secs(5);
 /// If no probe has measured any host for this long, one is pinged.
 const IDLE_PACE: Duration = Duration::from_secs(20);
@@ -240,11 +240,11 @@ pub(super) struct LineMeter {
     spares_pings: bool,
     /// Each point's losses in the last two minutes.
     recent_losses: [u64; POINTS],
-    is_in_doubt: bool,
-    /// When the latest doubt began.
-    doubted_at: Mono,
-    /// Whether at least two points have lost packets in the window that caused the doubt.
-    is_doubt_shared: bool,
+    is_suspicious: bool,
+    /// When the latest suspicion began.
+    suspected_at: Mono,
+    /// Whether at least two points have lost packets in the window that caused the suspicion.
+    is_suspicion_shared: bool,
     pub degradation: Option<Degradation>,
 
     /// When the current period began and when it ends, or `None` if there is nothing to measure.
@@ -271,7 +271,7 @@ impl LineMeter {
     /// Returns whether the line seems to be losing packets, so that a few unanswered ones in a row
     /// are no sign of a failure.
     pub fn is_lossy(&self) -> bool {
-        self.is_degraded() || self.is_doubt_shared
+        self.is_degraded() || self.is_suspicion_shared
     }
 
     /// Returns whether a point other than the host `except` has lost a packet shortly before `at`
@@ -288,8 +288,8 @@ impl LineMeter {
     /// Returns whether an extra ping of a router with this `purpose` is sent with each round.
     pub fn wants_router_ping(&self, purpose: Purpose) -> bool {
         match purpose {
-            Purpose::ExtraGateway => self.is_in_doubt,
-            _ => (self.is_in_doubt || self.is_degraded()) && !self.is_worse[ROUTER],
+            Purpose::ExtraGateway => self.is_suspicious,
+            _ => (self.is_suspicious || self.is_degraded()) && !self.is_worse[ROUTER],
         }
     }
 
@@ -314,10 +314,10 @@ impl LineMeter {
     }
 
     fn extra_pace(&self, now: Mono) -> Option<Duration> {
-        if self.is_in_doubt && self.fast_paid_until.since(now) < FAST_CREDIT {
+        if self.is_suspicious && self.fast_paid_until.since(now) < FAST_CREDIT {
             return Some(FAST_PACE);
         }
-        (self.is_in_doubt || self.is_degraded()).then_some(SLOW_PACE)
+        (self.is_suspicious || self.is_degraded()).then_some(SLOW_PACE)
     }
 
     fn hosts(&self) -> impl Iterator<Item = (usize, &Host)> {
@@ -440,7 +440,7 @@ impl LineMeter {
     /// Measures a connection to a manager.
     pub fn record_connection(&mut self, ping: &HopPing, packet: FirstPacket) {
         if let Some(point) = self.point_of(ping.destination) {
-            let kind = Kind { is_echo: false, is_extra: self.is_in_doubt };
+            let kind = Kind { is_echo: false, is_extra: self.is_suspicious };
             self.record_packet(point, packet, ping.sent, kind);
         }
     }
@@ -600,9 +600,9 @@ impl LineMeter {
         let was_degraded = self.is_degraded();
         let has_recent_loss = self.lost_at.is_some_and(|at| now.since(at) <= RECOVERY);
         let is_selective = self.spares_pings || self.is_worse.contains(&true);
-        let is_eventful = has_recent_loss || was_degraded || self.is_in_doubt || is_selective;
+        let is_eventful = has_recent_loss || was_degraded || self.is_suspicious || is_selective;
         let is_urgent =
-            self.is_in_doubt || self.lost_at.is_some_and(|at| now.since(at) < 2 * SLOW_PACE);
+            self.is_suspicious || self.lost_at.is_some_and(|at| now.since(at) < 2 * SLOW_PACE);
         let pace = if is_urgent { FAST_PACE } else { SLOW_PACE };
         if is_eventful && now.since(self.assessed_at) >= pace {
             self.assess(now);
@@ -636,8 +636,8 @@ impl LineMeter {
         let threshold = self.threshold.per_mille as f64 / 1000.0;
         let mut windows = WINDOWS.iter().filter(|_| !self.is_degraded());
         let place = windows.find_map(|window| self.locate_loss(&common, *window, threshold, now));
-        let was_in_doubt = std::mem::take(&mut self.is_in_doubt);
-        self.is_doubt_shared = false;
+        let was_suspicious = std::mem::take(&mut self.is_suspicious);
+        self.is_suspicion_shared = false;
         if self.threshold.per_mille == 0 {
             self.degradation = None;
             return;
@@ -663,15 +663,15 @@ impl LineMeter {
                 // A clean router would drown out the few pings of a manager.
                 let first = if self.has_only_managers() { ROUTER + 1 } else { ROUTER };
                 let rate = Count::sum(&counts).rate().max(Count::sum(&counts[first..]).rate());
-                if rate >= threshold * DOUBT_SHARE {
-                    self.is_in_doubt = true;
-                    self.is_doubt_shared |= counts.iter().filter(|n| n.lost > 0).count() >= 2;
+                if rate >= threshold * SUSPICION_SHARE {
+                    self.is_suspicious = true;
+                    self.is_suspicion_shared |= counts.iter().filter(|n| n.lost > 0).count() >= 2;
                 }
             }
-            if was_in_doubt {
-                self.is_in_doubt |= now.since(self.doubted_at) < DOUBT_MIN;
+            if was_suspicious {
+                self.is_suspicious |= now.since(self.suspected_at) < SUSPICION_MIN;
             } else {
-                self.doubted_at = now;
+                self.suspected_at = now;
             }
         }
     }
@@ -693,7 +693,7 @@ impl LineMeter {
         // The routers get more packets than the hosts before the loss begins, so leave those out.
         let lossy_for = now.since(common.onset(threshold / 2.0)?).min(window);
         let at_hosts = Count::sum(&common.within(lossy_for, now)[ROUTER + 1..]);
-        let is_overdue = self.is_in_doubt && now.since(self.doubted_at) >= PLACING_MAX;
+        let is_overdue = self.is_suspicious && now.since(self.suspected_at) >= PLACING_MAX;
         let is_shared_by = |router: &Router, log: &PacketLog| {
             router.shares(log.count(ROUTER, lossy_for, now), at_hosts, is_overdue, now)
         };
@@ -749,7 +749,7 @@ impl LineMeter {
         self.hosts().all(|(_, host)| host.is_manager)
     }
 
-    /// Returns whether a point gets extra pings while the loss is in doubt.
+    /// Returns whether a point gets extra pings while loss is suspected.
     fn is_pinged(&self, point: usize, now: Mono) -> bool {
         let answers = match &self.hosts[point] {
             Some(host) => host.missed_echoes < OUTAGE_RUN_MIN && !self.spares_pings,
@@ -769,7 +769,7 @@ impl LineMeter {
         let common = self.log.common(now);
         let Count { sent, lost } = common.unreported(self.is_degraded());
         let recent = common.within(RECOVERY, now);
-        let is_router_suspect = self.is_in_doubt
+        let is_router_suspect = self.is_suspicious
             && recent[ROUTER].rate() > LIMITED_LOSS_MIN
             && !self.router.is_unlimited(now);
         let measured = self.hosts().filter(|(point, _)| recent[*point].sent > 0);

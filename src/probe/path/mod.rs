@@ -6,14 +6,15 @@
 //! 1. Each probe, ping and exchange with a manager updates the [`evidence`]. The LAN is judged by its
 //!    [`peers`], and the line by its [far ends](far_ends). Two [routers](mod@reference) only show where
 //!    it fails.
-//! 2. [`decision::next_state`] derives the next [`state`] from the evidence. It has all the rules.
+//! 2. [`decision::next_state`] derives the next [`state`] from the evidence. It has the decision tables.
 //! 3. [`actions`] follow from the change of state, and [`held`] releases the results of unanswered
 //!    probes once the state shows who is to blame.
 //!
 //! A [`checkpoint`] carries the state across a restart.
 //!
-//! The agent attributes a failure to its own network (*excuses* it) only if a router confirms that.
-//! Otherwise it reports a [`Doubt`], which the manager settles by comparing places.
+//! The agent attributes a failure to its own network (*excuses* it) if the failure is in its LAN, or
+//! if the ISP's router has stopped too. Otherwise it reports a [`Doubt`], which the manager settles by
+//! comparing places.
 //!
 //! The same responses describe the [line](mod@line) further: its quality, its addresses, and where
 //! the path ends. This module does no I/O and takes the time as an argument.
@@ -54,7 +55,7 @@ use line::AddressTracker;
 pub(crate) use meter::{FirstPacket, Quality};
 use peers::{Address, Period, TargetPeer};
 pub(crate) use peers::{Contact, Dialled, Response};
-pub(crate) use reference::{HopPing, HopReply, Route};
+pub(crate) use reference::{HopPing, HopReply};
 use reference::{Purpose, ReferencePoints};
 pub(crate) use state::Fault;
 use state::{LINE, Part, State};
@@ -219,20 +220,15 @@ pub(crate) struct PathMonitor<T> {
 
 impl<T> Default for PathMonitor<T> {
     fn default() -> PathMonitor<T> {
-        PathMonitor::new(AddressFilter::default(), |_| false, None)
+        PathMonitor::new(AddressFilter::default(), |_| false)
     }
 }
 
 impl<T> PathMonitor<T> {
-    /// Creates a monitor without targets. `saved` is the route to the internet that was discovered
-    /// before the agent restarted, if any.
-    pub fn new(
-        reach: AddressFilter,
-        is_own_address: fn(IpAddr) -> bool,
-        saved: Option<Route>,
-    ) -> PathMonitor<T> {
+    /// Creates a monitor without targets.
+    pub fn new(reach: AddressFilter, is_own_address: fn(IpAddr) -> bool) -> PathMonitor<T> {
         PathMonitor {
-            evidence: Evidence::new(reach, is_own_address, saved),
+            evidence: Evidence::new(reach, is_own_address),
             state: State::default(),
             review: Throttled::default(),
             held: HeldQueues::new(),
@@ -249,12 +245,6 @@ impl<T> PathMonitor<T> {
 
     pub fn summary(&self) -> PathSummary {
         self.summary
-    }
-
-    /// Returns the hop count of the ISP's router and whether the gateway replies to pings, so that
-    /// they can be saved across restarts.
-    pub fn route(&self) -> Option<Route> {
-        self.evidence.references().route
     }
 
     /// Returns whether a fault of the agent's own network explains why no manager is connected.
@@ -350,7 +340,7 @@ impl<T> PathMonitor<T> {
         self.evidence.choose_destinations(&self.state);
         let mut pings = Vec::new();
         for routers in &mut self.evidence.routers {
-            pings.extend(routers.take_due(&self.evidence.reach, now));
+            pings.extend(routers.take_due(&self.evidence.allowed, now));
         }
         pings.extend(self.tracer.take_ping(now));
         pings.extend(self.take_tests(now));

@@ -25,7 +25,7 @@ impl Provider {
     }
 
     /// Returns whether more replies are needed to tell if the router has changed.
-    pub fn is_in_doubt(&self) -> bool {
+    pub fn is_undecided(&self) -> bool {
         !self.strangers.is_empty()
     }
 

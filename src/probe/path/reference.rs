@@ -52,17 +52,19 @@ const TTL_MAX: u64 = 8;
 const SEARCH_DELAY_MIN: Duration = Duration::from_secs(10);
 const SEARCH_DELAY_MAX: Duration = Duration::from_secs(3600);
 
-/// The number of hops to the ISP's router, and whether the gateway replies to pings. This is saved
-/// so that an agent that restarts during an outage can still ping both routers.
+/// How the routers are reached. This is saved so that an agent that restarts during an outage can
+/// still ping both.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Route {
     pub outer_ttl: u64,
     /// Whether the route has a gateway that replies to pings.
     pub has_gateway: bool,
     pub is_ipv6: bool,
+    /// The address at which the gateway has last answered pings, if it ever has.
+    pub gateway: Option<IpAddr>,
 }
 
-object_fields!(Route: outer_ttl <= TTL_MAX, has_gateway, is_ipv6);
+object_fields!(Route: outer_ttl <= TTL_MAX, has_gateway, is_ipv6, gateway);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
@@ -295,16 +297,17 @@ pub(super) struct ReferencePoints {
 }
 
 impl ReferencePoints {
-    /// Creates the state without a ping destination. `saved` is the route that was discovered
-    /// before the agent restarted, if any. A search for the routers is due immediately in either
-    /// case.
-    pub fn new(saved: Option<Route>) -> ReferencePoints {
-        ReferencePoints {
-            route: saved.filter(|route| route.outer_ttl > 0),
-            period: PERIOD_MAX,
-            search_at: Some(Mono(0)),
-            ..ReferencePoints::default()
-        }
+    /// Creates the state without a route or a ping destination. A search for the routers is due at once.
+    pub fn new() -> ReferencePoints {
+        let search_at = Some(Mono(0));
+        ReferencePoints { period: PERIOD_MAX, search_at, ..ReferencePoints::default() }
+    }
+
+    /// Uses the `route` from before a restart until a search has found the current one.
+    pub fn restore(&mut self, route: Route) {
+        self.route = Some(route).filter(|route| route.outer_ttl > 0);
+        self.gateway.router = route.gateway;
+        self.gateway_echoes_at = route.gateway;
     }
 
     /// Sets the time between router pings to `interval`, the shortest probe interval of any target,
@@ -556,6 +559,9 @@ impl ReferencePoints {
             Purpose::GatewayTrial => {
                 let has_replied = matches!(reply, HopReply::Echo(_));
                 self.gateway_echoes_at = has_replied.then_some(ping.destination);
+                if let Some(route) = &mut self.route {
+                    route.gateway = self.gateway_echoes_at.or(route.gateway);
+                }
                 has_replied
             }
             Purpose::Outer => self.record_outer(ping, reply),
@@ -622,8 +628,8 @@ impl ReferencePoints {
     fn record_outer(&mut self, ping: &HopPing, reply: HopReply) -> bool {
         let router = match reply {
             HopReply::TimeExceeded(router) => router,
-            // Count "unreachable" from the ISP's router as a reply: the ISP has no route to this
-            // destination, but the internet connection works.
+            // Count "unreachable" from the ISP's router as a reply: the router is up, although it
+            // has no route to this destination.
             HopReply::Unreachable(router) if self.outer.router == Some(router) => router,
             HopReply::Unreachable(_) | HopReply::Lost => {
                 self.outer.record_miss(ping.sent);
@@ -708,6 +714,7 @@ impl ReferencePoints {
             outer_ttl: ping.ttl.into(),
             has_gateway: gateway.is_some(),
             is_ipv6: ping.destination.is_ipv6(),
+            gateway: self.gateway_echoes_at,
         });
         self.destination = Some(ping.destination);
         if let Some(router) = gateway {

@@ -242,7 +242,7 @@ fn an_address_is_abandoned_by_a_fallback_and_returns_with_a_ping() {
     let moved = |has_fallen_back| {
         let mut ends = far_ends(".1:22");
         let probe = Observation { has_fallen_back, ..observation(0, v6, true, at(100)) };
-        assert_eq!(ends.record_success(&probe, v6), None);
+        assert!(!ends.record_success(&probe, v6));
         ends
     };
     assert!(!moved(false).has_failure(Family::Any));

@@ -14,6 +14,7 @@ use super::decision::{LanVerdict, LineVerdict, decide_lan, decide_line};
 use super::evidence::CONFIRMATION_TIMEOUT;
 use super::facts::{Context, LanFacts, LineFacts, Reference, Tally};
 use super::far_ends::FarEnds;
+use super::reference::Route;
 use super::state::Phase;
 use super::*;
 use crate::model::PathEvidence;
@@ -251,7 +252,8 @@ impl Scenario {
     /// Runs for 400 seconds. Unanswered probes take 900 ms.
     fn run(&self) -> Outcome {
         let count = self.targets.len();
-        let mut monitor = PathMonitor::new(self.reach.clone(), |_| false, self.saved);
+        let mut monitor = PathMonitor::new(self.reach.clone(), |_| false);
+        self.saved.inspect(|route| monitor.evidence.restore_route(*route));
         monitor.set_position(&[], self.position.clone());
         monitor.set_shortest_interval(Duration::from_secs(self.interval_s));
         for index in 0..count {
@@ -313,7 +315,7 @@ impl Scenario {
                 }
             }
         }
-        outcome.route = monitor.route();
+        outcome.route = monitor.evidence.references().route;
         outcome
     }
 }
@@ -745,7 +747,7 @@ fn pings_follow_the_shortest_interval_within_limits() {
 
 #[test]
 fn pings_only_go_towards_allowed_public_addresses_of_targets_and_managers() {
-    let saved = Some(Route { outer_ttl: 2, has_gateway: true, is_ipv6: false });
+    let saved = Some(Route { outer_ttl: 2, has_gateway: true, is_ipv6: false, gateway: None });
     let manager = Some((ip(WEB), Contact::ManagerMessage));
     let reach = AddressFilter::parse(["192.168.0.0/16"].into_iter(), [].into_iter()).unwrap();
     for scenario in [
@@ -765,8 +767,9 @@ fn pings_only_go_towards_allowed_public_addresses_of_targets_and_managers() {
 
 #[test]
 fn pings_stop_when_the_last_public_target_is_removed() {
-    let saved = Some(Route { outer_ttl: 2, has_gateway: true, is_ipv6: false });
-    let mut monitor = PathMonitor::new(AddressFilter::default(), |_| false, saved);
+    let saved = Some(Route { outer_ttl: 2, has_gateway: true, is_ipv6: false, gateway: None });
+    let mut monitor = PathMonitor::default();
+    saved.inspect(|route| monitor.evidence.restore_route(*route));
     monitor.reset_target(0, true);
     let probe = observation(0, ip(WEB), true, Mono(S));
     monitor.record_result(probe, (), Mono(S));
@@ -777,7 +780,7 @@ fn pings_stop_when_the_last_public_target_is_removed() {
 
 #[test]
 fn a_saved_route_covers_an_agent_that_starts_during_a_cut() {
-    let saved = Some(Route { outer_ttl: 2, has_gateway: true, is_ipv6: false });
+    let saved = Some(Route { outer_ttl: 2, has_gateway: true, is_ipv6: false, gateway: None });
     let outcome = Scenario { saved, line_down: 0..100, ..Scenario::new(&[NAS, WEB]) }.run();
     assert_eq!(outcome.blame(), "+o");
     outcome.assert_faults(None, Some((Provider, 0..100)));

@@ -43,7 +43,7 @@ fn search(
 
 /// Returns routers that were found in second 0, and are pinged every ten seconds.
 fn found() -> ReferencePoints {
-    let mut routers = ReferencePoints::new(None);
+    let mut routers = ReferencePoints::new();
     search(&mut routers, 0, home_routers);
     routers
 }
@@ -57,7 +57,7 @@ fn except(purpose: Purpose, reply: HopReply) -> impl Fn(&HopPing) -> HopReply {
 fn a_search_tries_each_hop_twice_and_ends_at_the_destination() {
     for (reply, pings) in [(Lost, 16), (TimeExceeded(ip("10.0.0.1")), 8), (ECHO, 1), (Unusable, 1)]
     {
-        let mut routers = ReferencePoints::new(None);
+        let mut routers = ReferencePoints::new();
         assert!(!routers.has_given_up() && !routers.is_learning());
         assert_eq!(search(&mut routers, 0, |_| reply), pings, "{reply:?}");
         assert!(routers.has_given_up());
@@ -70,7 +70,7 @@ fn a_search_tries_each_hop_twice_and_ends_at_the_destination() {
 #[test]
 fn a_search_waits_longer_for_a_retry_and_on_a_slow_line() {
     for (is_slow, expected) in [(false, [1, 2]), (true, [5, 5])] {
-        let mut routers = ReferencePoints::new(None);
+        let mut routers = ReferencePoints::new();
         routers.is_slow = is_slow;
         routers.start_search(ip(WEB), at(0));
         assert!(routers.is_learning());
@@ -85,7 +85,7 @@ fn a_search_waits_longer_for_a_retry_and_on_a_slow_line() {
 
 #[test]
 fn failed_searches_back_off_and_prefer_another_destination() {
-    let mut routers = ReferencePoints::new(None);
+    let mut routers = ReferencePoints::new();
     let first_wanted = |routers: &ReferencePoints, address| {
         (1_000..).find(|second| routers.wants_search(ip(address), at(*second))).unwrap() - 1_000
     };
@@ -106,7 +106,7 @@ fn failed_searches_back_off_and_prefer_another_destination() {
 #[test]
 fn a_reply_to_an_abandoned_search_is_ignored() {
     for (destination, is_in_flight) in [(WEB, false), (ISP, true)] {
-        let mut routers = ReferencePoints::new(None);
+        let mut routers = ReferencePoints::new();
         routers.start_search(ip(WEB), at(0));
         let old = HopPing { ttl: 2, ..take(&mut routers, 0)[0] };
         routers.retain_search(|_| false);
@@ -124,13 +124,16 @@ fn only_the_first_hop_of_a_host_behind_a_router_is_a_gateway() {
     for (is_router, silent_ttl, has_gateway) in
         [(false, 2, true), (false, 1, false), (true, 2, false)]
     {
-        let mut routers = ReferencePoints::new(None);
+        let mut routers = ReferencePoints::new();
         routers.set_router(is_router);
         search(&mut routers, 0, |ping| match ping.ttl {
             ttl if ttl == silent_ttl => Lost,
             ttl => TimeExceeded(ip(if ttl < 3 { GATEWAY } else { ISP })),
         });
-        assert_eq!(routers.route, Some(Route { outer_ttl: 3, has_gateway, is_ipv6: false }));
+        assert_eq!(
+            routers.route,
+            Some(Route { outer_ttl: 3, has_gateway, is_ipv6: false, gateway: None })
+        );
         assert_eq!(routers.gateway_state(at(0)), if has_gateway { Answers } else { Missing });
         assert_eq!(routers.extra_pings(at(5)).len(), 1 + usize::from(has_gateway));
 

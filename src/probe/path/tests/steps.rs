@@ -2,10 +2,11 @@
 
 use super::*;
 
-const ROUTE: Route = Route { outer_ttl: 2, has_gateway: true, is_ipv6: false };
+const ROUTE: Route = Route { outer_ttl: 2, has_gateway: true, is_ipv6: false, gateway: None };
 
 fn monitor(targets: usize, saved: Option<Route>) -> PathMonitor<usize> {
-    let mut monitor = PathMonitor::new(AddressFilter::default(), |_| false, saved);
+    let mut monitor = PathMonitor::default();
+    saved.inspect(|route| monitor.evidence.restore_route(*route));
     for target in 0..targets {
         monitor.reset_target(target, true);
     }

@@ -241,8 +241,7 @@ impl Run<'_> {
     /// Starts the agent, from its last checkpoint if it has run before.
     fn start(&mut self, now: Mono) {
         let line = self.line;
-        let route = self.log.outcome.route;
-        let mut monitor = PathMonitor::new(AddressFilter::default(), |_| false, route);
+        let mut monitor = PathMonitor::default();
         let lans = ["192.168.1.0/24", "2001:db8:1:1::/64"].map(|lan| lan.parse().unwrap()).into();
         let position = HostPosition { lans, is_router: line.is_router, ..HostPosition::default() };
         monitor.set_position(&[ip("192.168.1.5")], position);
@@ -347,7 +346,6 @@ impl Run<'_> {
                 self.events.push((now.after(delay), Event::Keepalive));
             }
             Event::Stop(until) => {
-                self.log.outcome.route = self.monitor.route();
                 self.monitor = PathMonitor::default();
                 self.heard_at = Mono(0);
                 self.events.retain(|(_, event)| matches!(event, Event::Stop(_)));

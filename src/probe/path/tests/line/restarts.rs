@@ -74,6 +74,28 @@ fn after_a_long_stop_or_a_reboot_a_failure_has_to_be_found_again() {
 }
 
 #[test]
+fn a_gateway_that_drops_what_it_cannot_route_is_not_blamed_after_a_restart() {
+    let quirk = |ping: &HopPing, reply| match ping.sent.0 / S {
+        100..300 if ping.ttl == 1 => HopReply::Lost,
+        _ => reply,
+    };
+    for reboots in [false, true] {
+        let line = Line { quirk, reboots, length_s: 400, ..Line::new(&[host(WEB, 443)]) };
+        let log =
+            Line { cuts: std::iter::once(100..300).collect(), ..line }.stopped(150..152).run(1);
+        assert_eq!(log.outcome.faults(|findings| findings.lan), []);
+    }
+}
+
+#[test]
+fn a_cut_is_found_after_a_restart_even_if_only_a_manager_that_dials_lies_beyond_it() {
+    for reboots in [false, true] {
+        let line = Line { manager_port: None, reboots, cuts: vec![FAULT], ..branch(&[]) };
+        line.stopped(101..103).run(1).outcome.assert_faults(None, Some((Provider, FAULT)));
+    }
+}
+
+#[test]
 fn hosts_that_died_one_after_another_have_not_stopped_together_after_a_restart() {
     let mut line = Line { length_s: 500, ..Line::new(&THREE_NETWORKS.map(|ip| host(ip, 22))) };
     for (host, second) in line.hosts.iter_mut().zip([50, 150, 250]) {
