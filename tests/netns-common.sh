@@ -60,7 +60,7 @@ start() {
     shift 2
     # The suite may read this file before the program starts.
     : >"$dir/$name.out"
-    ip netns exec "$space" "$@" >"$dir/$name.out" 2>"$dir/$name.log" &
+    ip netns exec "$space" sh tests/host-kind.sh machine "$@" >"$dir/$name.out" 2>"$dir/$name.log" &
     pids="$pids $!"
 }
 

@@ -5,7 +5,7 @@ Six sites suffer the same three faults at the same time. Each has a network and 
     nas, pi -- router (NAT) -- line -- provider -- backbone -- web, manager
 
 The agent runs on the pi or on the router, and has iputils, BusyBox or no ping at all. It probes the NAS and a website, which the
-manager probes too.
+manager probes too. With BusyBox, it takes its host for a container.
 """
 
 import json
@@ -148,7 +148,8 @@ class Site:
                    "--flush", "1s", "--listen", f"{MANAGER}:65434")
         wait_for(60, "the manager", lambda: self.manager("status", "--json"))
         invitation = re.search(r"tcpmon:[^'\s]+", self.manager("invite", "branch", "--public-address", f"{MANAGER}:65434"))[0]
-        self.start(self.host, *with_tools(self.tools), f"{PROGRAMS}/tcpmon-agent", "join", invitation, "--data", f"{self.dir}/agent")
+        kind = "container" if self.tools == "busybox" else "machine"
+        self.start(self.host, "sh", "tests/host-kind.sh", kind, *with_tools(self.tools), f"{PROGRAMS}/tcpmon-agent", "join", invitation, "--data", f"{self.dir}/agent")
         wait_for(60, "the agent to join", self.line)
         self.manager("add", f"nas={NAS}:80", f"web={WEB}:80")
         self.manager("set", "nas", "agents=branch")
