@@ -20,6 +20,7 @@ TESTS = {
     "fleet": "whatever_fails_records_are_kept_and_alerts_are_right",
     "operator": "no_edit_changes_what_was_announced",
     "spool": "files_that_are_joined_lose_and_double_nothing",
+    "topology": "every_fault_is_reported_at_the_right_object",
 }
 MAX_SEEDS = 1000
 

@@ -12,29 +12,39 @@
 
 mod alerts;
 mod check;
+mod restarts;
 mod site;
 mod world;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::setting;
+use super::{scaled, setting};
 use crate::sys::clock::simulated::{self as time, SeededRng};
 use crate::sys::files::simulated as disk;
 use site::{Outcome, Site};
 use world::World;
 
-/// Runs one sequence of faults, and returns what the report gets wrong.
+/// Runs one sequence of faults twice, the second time with restarts, and returns what a report gets wrong.
 fn run(seed: u64) -> Result<(), String> {
-    let _time = time::start(seed);
-    let _disk = disk::start();
-    let world = World::random(&mut SeededRng::new(seed));
-    let Outcome { report, alerts } = Site::new(&world, seed).run();
-    check::compare(&world, &report)
-        .and_then(|()| alerts::compare(&world, &report, &alerts))
-        .map_err(|problem| {
-            let seen = check::describe(&report) + &alerts::describe(&alerts);
-            format!("seed {seed}: {problem}\n{world}{seen}")
-        })
+    let [(plain_world, plain), (world, twin)] = [false, true].map(|has_restarts| {
+        let _time = time::start(seed);
+        let _disk = disk::start();
+        let mut dice = SeededRng::new(seed);
+        let mut world = World::random(&mut dice);
+        if has_restarts {
+            world.add_restarts(&mut dice);
+        }
+        let outcome = Site::new(&world, seed).run();
+        (world, outcome)
+    });
+    let describe = |run: &Outcome| check::describe(&run.report) + &alerts::describe(&run.alerts);
+    check::compare(&plain_world, &plain.report)
+        .and_then(|()| alerts::compare(&plain_world, &plain.report, &plain.alerts))
+        .map_err(|problem| format!("seed {seed}: {problem}\n{plain_world}{}", describe(&plain)))?;
+    restarts::compare(&world, &plain.report, &twin.report).map_err(|problem| {
+        let [plain, twin] = [&plain, &twin].map(describe);
+        format!("seed {seed}: {problem}\n{world}{plain}  with the restarts:\n{twin}")
+    })
 }
 
 /// Runs seeds until `next` reaches `end`, and returns the failures.
@@ -46,6 +56,10 @@ fn run_until(next: &AtomicU64, end: u64) -> Vec<String> {
             return failures;
         }
         failures.extend(run(seed).err());
+        // The `bugs` suite only needs one seed that finds its bug.
+        if !failures.is_empty() && std::env::var_os("TCPMON_BUG").is_some() {
+            next.store(end, Ordering::Relaxed);
+        }
     }
 }
 
@@ -61,7 +75,7 @@ fn rare_sequences_are_reported_rightly() {
 #[test]
 fn every_fault_is_reported_at_the_right_object() {
     let first = setting("TCPMON_SEED", 1);
-    let count = setting("TCPMON_TOPOLOGIES", 12);
+    let count = setting("TCPMON_SEEDS", scaled(12, 3000));
     let next = AtomicU64::new(first);
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let failures: Vec<String> = std::thread::scope(|scope| {

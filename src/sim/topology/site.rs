@@ -51,6 +51,7 @@ struct Station<'w> {
     world: &'w World,
     /// Whether the agent is at another place, whose line and power never fail.
     is_witness: bool,
+    has_power: bool,
     agent: Host<SimAgent>,
     agent_side: Option<Side<SimSession>>,
     manager_side: Option<Side<SimLink>>,
@@ -159,6 +160,7 @@ impl<'w> Station<'w> {
         Station {
             world,
             is_witness: name == "witness",
+            has_power: false,
             agent: Host::new(name),
             agent_side: None,
             manager_side: None,
@@ -200,12 +202,18 @@ impl<'w> Station<'w> {
     /// Starts and stops the agent as the world demands.
     fn switch_agent(&mut self, now: Mono, dice: &mut SeededRng) {
         let is_dark = self.world.is_down(Object::Power, now) && !self.is_witness;
-        if is_dark && self.agent.program.is_some() {
+        let is_stopped = is_dark || (self.world.is_restarting(false, now) && !self.is_witness);
+        if is_dark && self.has_power {
+            self.agent.cut_power(now, dice);
+        } else if !is_dark && !self.has_power {
+            self.agent.boot.1 = now;
+        }
+        self.has_power = !is_dark;
+        if is_stopped {
+            self.agent.kill(now);
             self.agent_side = None;
             self.to_manager.clear();
-            self.agent.cut_power(now, dice);
-        } else if !is_dark && self.agent.program.is_none() {
-            self.agent.boot.1 = now;
+        } else if self.agent.program.is_none() {
             self.agent.enter();
             let agent = SimAgent::start(&self.agent.dir, &self.agent.name, SPOOL_BYTES);
             self.agent.program.insert(agent.unwrap()).times_connects = true;
@@ -269,6 +277,13 @@ impl<'w> Station<'w> {
         let is_usable = self.reaches_manager(false, now);
         if let Some(side) = self.manager_side.take_if(|side| side.silent_at() <= now) {
             side.session.end("silent");
+        }
+        // The kernel closes the connection of a process that was killed.
+        if let Some(side) = self
+            .manager_side
+            .take_if(|_| is_usable && self.agent.program.is_none() && self.has_power)
+        {
+            side.session.end("closed");
         }
         let Some(side) = &mut self.manager_side else {
             return;

@@ -89,6 +89,14 @@ pub struct Fault {
     pub until: Mono,
 }
 
+/// A short stop of the site's agent or of the manager.
+#[derive(Debug, Clone, Copy)]
+pub struct Restart {
+    pub is_manager: bool,
+    pub from: Mono,
+    pub until: Mono,
+}
+
 #[derive(Debug, Clone)]
 pub struct Server {
     pub name: String,
@@ -122,6 +130,7 @@ pub struct World {
     /// When the router uses its backup line.
     pub backup: Option<Range<Mono>>,
     pub faults: Vec<Fault>,
+    pub restarts: Vec<Restart>,
     /// Decides which packets are lost.
     dice: Cell<u64>,
     /// The numbers of packets for far ends that were exposed to the loss, and that it has hit.
@@ -233,9 +242,55 @@ impl World {
             backup: (dice.once_in(4) && manager != Ipv6 && (hosters > 0 || is_public))
                 .then_some(backup),
             faults,
+            restarts: Vec::new(),
             dice: Cell::new(dice.next_u64()),
             exposed: Cell::default(),
         }
+    }
+
+    /// Returns an office with default settings, a till, a printer and two websites.
+    pub fn office(faults: Vec<Fault>) -> World {
+        let server = |name: &str, ip: [u8; 4], port, object| Server {
+            name: name.into(),
+            ip: ip.into(),
+            port,
+            object,
+        };
+        World {
+            servers: vec![
+                server("till", [192, 168, 77, 10], 80, Object::Device(0)),
+                server("printer", [192, 168, 77, 11], 80, Object::Device(1)),
+                server("shop", [192, 0, 2, 10], 443, Object::Hoster(0)),
+                server("crm", [198, 18, 0, 10], 443, Object::Hoster(1)),
+            ],
+            hosters: 2,
+            interval_s: 10,
+            manager: ManagerAt::Ipv4,
+            has_witness: false,
+            loss: None,
+            is_slow: false,
+            backup: None,
+            faults,
+            ..World::random(&mut SeededRng::new(1))
+        }
+    }
+
+    /// Adds one or two restarts each of the agent and the manager, at any time at which faults may last.
+    pub fn add_restarts(&mut self, dice: &mut SeededRng) {
+        for is_manager in [false, true] {
+            for _ in 0..1 + dice.below(2) {
+                let from =
+                    second(FAULTS_BEGIN_S.start).after(Duration::from_millis(dice.below(420_000)));
+                let until = from.after(Duration::from_millis(500 + dice.below(4_500)));
+                self.restarts.push(Restart { is_manager, from, until });
+            }
+        }
+    }
+
+    /// Returns whether the manager, or else the site's agent, is being restarted at `at`.
+    pub fn is_restarting(&self, is_manager: bool, at: Mono) -> bool {
+        let mut restarts = self.restarts.iter().filter(|it| it.is_manager == is_manager);
+        restarts.any(|restart| (restart.from..restart.until).contains(&at))
     }
 
     /// Returns the manager's address, or `None` if it is on the agent's host.
@@ -266,7 +321,8 @@ impl World {
     pub fn down_at(&self, at: Mono) -> impl Iterator<Item = Object> {
         let active =
             self.faults.iter().filter(move |fault| (fault.from..fault.until).contains(&at));
-        active.map(|fault| fault.object)
+        let restart = self.is_restarting(true, at).then_some(Object::Manager);
+        active.map(|fault| fault.object).chain(restart)
     }
 
     pub fn is_down(&self, object: Object, at: Mono) -> bool {
@@ -281,7 +337,8 @@ impl World {
     /// Returns the first time after `now` at which a fault begins or ends.
     pub fn next_change(&self, now: Mono) -> Option<Mono> {
         let edges = self.faults.iter().flat_map(|fault| [fault.from, fault.until]);
-        edges.filter(|edge| *edge > now).min()
+        let restarts = self.restarts.iter().flat_map(|restart| [restart.from, restart.until]);
+        edges.chain(restarts).filter(|edge| *edge > now).min()
     }
 
     /// Returns when the loss begins, and where the agent must place it. The place is `None` if a single
@@ -465,6 +522,11 @@ impl fmt::Display for World {
                 from.0 as f64 / 1e6,
                 until.0 as f64 / 1e6
             )?;
+        }
+        for Restart { is_manager, from, until } in &self.restarts {
+            let program = if *is_manager { "manager" } else { "agent" };
+            let [from, until] = [from, until].map(|at| at.0 as f64 / 1e6);
+            writeln!(f, "  restart: {program} {from:.1}..{until:.1}")?;
         }
         Ok(())
     }

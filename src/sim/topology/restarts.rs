@@ -1,0 +1,46 @@
+//! Compares a run with its twin, in which the agent and the manager restart at random times.
+
+use std::time::Duration;
+
+use super::check::{Checked, REPORTED_FROM, wall};
+use super::world::{END_S, Object, World, second};
+use crate::manager::history::report::Report;
+use crate::model::maintenance::Span;
+
+/// Checks that each long fault has the same culprits in both reports, and for about as long. `world` has
+/// the restarts.
+pub fn compare(world: &World, plain: &Report, restarted: &Report) -> Checked {
+    let stops: Duration = world.restarts.iter().map(|stop| stop.until.since(stop.from)).sum();
+    let tolerance = stops + 2 * Duration::from_secs(world.interval_s);
+    let [plain, restarted] = [plain, restarted].map(outages);
+    let faults = world.faults.iter().filter(|fault| fault.object != Object::Manager);
+    for fault in faults.filter(|fault| fault.until.since(fault.from) >= REPORTED_FROM) {
+        let span = Span { from: wall(fault.from), until: wall(fault.until) };
+        for (culprit, _) in plain.iter().chain(&restarted) {
+            let [before, after] = [&plain, &restarted].map(|it| length(it, culprit, span));
+            // Whatever is blamed for less than half of the time belongs to another fault.
+            let is_culprit = before.max(after) >= fault.until.since(fault.from) / 2;
+            if is_culprit && before.abs_diff(after) > tolerance {
+                let object = fault.object;
+                return Err(format!("{culprit} has {after:?} of {object:?} instead of {before:?}"));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Lists the outages with their culprits: the cause for the site, or else the target.
+fn outages(report: &Report) -> Vec<(String, Span)> {
+    let of_site = report.sites[0].outages.iter().map(|it| (it.cause.to_string(), it.span()));
+    let of_targets = report.outages.iter().map(|outage| {
+        let until = outage.until.unwrap_or(wall(second(END_S)));
+        (outage.target.to_string(), Span { from: outage.from, until })
+    });
+    of_site.chain(of_targets).collect()
+}
+
+/// Returns for how long `culprit` is blamed during a `fault`.
+fn length(outages: &[(String, Span)], culprit: &str, fault: Span) -> Duration {
+    let spans = outages.iter().filter(|(name, _)| name == culprit);
+    spans.filter_map(|(_, span)| span.overlap(fault)).map(|it| it.until.since(it.from)).sum()
+}
