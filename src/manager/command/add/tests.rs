@@ -930,6 +930,8 @@ fn a_list_without_ports_is_pinged() {
         "Role,Host,IP,Type\nStorage,nas,10.0.0.7,DHCP\nOffice,printer,h.lan,static\nSpare,,NEW_IP,",
         "Rack,IP,Description\nA,10.0.0.7,nas\nA,h.lan,printer",
         "nas=10.0.0.7\nprinter=h.lan",
+        "nas:10.0.0.7\nprinter: h.lan",
+        "| Name | Address |\n|-|-|\n| nas | 10.0.0.7 |\n| printer | h.lan |\n\n| VLAN | Use |\n|-|-|\n| 1 | lab |",
         "Ours:\n- nas: 10.0.0.7 (two disks)\n- printer - h.lan",
         "10.0.0.7;nas;old\nh.lan;printer;new",
         "02:00:00:00:00:07;10.0.0.7;nas;1800000000\nprinter h.lan",
@@ -970,6 +972,7 @@ fn nothing_is_pinged_beside_a_port_or_without_a_host() {
         "Shopping for the week\nmilk\nbread",
         "please restart 10.0.0.7 today",
         "user=admin\npassword=hunter2",
+        "nas,admin,my.secret",
     ] {
         assert!(imported(list, None).is_err(), "{list}");
     }

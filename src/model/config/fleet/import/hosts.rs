@@ -3,7 +3,7 @@
 //! Without a port to go by, a line has to be read more freely: it is a host with a name in front of
 //! it or behind it. That covers `nas=10.0.0.7`, hosts files, dnsmasq's leases and simple inventories.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use super::columns::{Columns, NO_DEVICES, PROSE};
 use super::heading::{Role, is_login};
@@ -27,7 +27,10 @@ pub(super) fn parse_line(line: &str, columns: &mut Columns) -> Vec<Service> {
         columns.note(PROSE, &excerpt(line));
         return Vec::new();
     }
-    let text = MARKS.iter().fold(line.to_string(), |text, mark| text.replace(mark, "\t"));
+    let mut text = MARKS.iter().fold(line.to_string(), |text, mark| text.replace(mark, "\t"));
+    if line.split_once(':').is_some_and(|(_, host)| host.parse::<Ipv4Addr>().is_ok()) {
+        text = text.replacen(':', "\t", 1);
+    }
     let words = text.split(SEPARATORS).flat_map(str::split_whitespace);
     let words: Vec<&str> = words.map(trim_markup).collect();
     let is_port = |pair: &[&str]| Role::of(pair[0]) == Role::Port && pair[1].parse::<u16>().is_ok();
@@ -73,7 +76,9 @@ fn find_host<'a>(words: &[&'a str], line: &str) -> Option<&'a str> {
     };
     let is_named_host = |&(index, word): &(usize, &&str)| {
         let is_host = is_domain(word) || *word == "localhost" || is_short_name(index);
-        is_host && is_host_name(word) && !(index > 0 && is_login(words[index - 1]))
+        // A later cell may be a password.
+        let is_early = line.split([',', ';']).take(2).any(|cell| cell.contains(*word));
+        is_host && is_early && is_host_name(word) && !(index > 0 && is_login(words[index - 1]))
     };
     let address = words.iter().find(|word| is_address(word) || resembles_ip(word));
     address.or_else(|| Some(words.iter().enumerate().find(is_named_host)?.1)).copied()

@@ -232,18 +232,26 @@ fn parse_table(lines: &[&str], columns: &mut Columns) -> Vec<Service> {
     let mut table: Option<Table> = None;
     let mut section = Vec::new();
     let mut is_in_table = false;
-    for &line in lines {
+    let mut is_other_table = false;
+    for (index, &line) in lines.iter().enumerate() {
         if is_divider(line) {
             is_in_table &= line.contains(['-', '=']);
         } else if let Some(next) = Table::start(line, is_in_table) {
             services.extend(parse_section(std::mem::take(&mut section), true, columns));
             table = Some(next);
             is_in_table = true;
+            is_other_table = false;
         } else if let Some(table) = table.as_ref().filter(|table| table.is_misaligned(line)) {
             let reason = Err(SkipReason::Unparsable(MISALIGNED.to_string()));
             services.extend(line.lines().map(|row| Service::new(table.label(row), reason.clone())));
         } else {
-            let cells = table.as_ref().and_then(|table| table.split_row(line));
+            // Without ports, the rows of a table with unknown headings could pass for hosts.
+            let is_underlined =
+                lines.get(index + 1).is_some_and(|it| it.contains('-') && is_divider(it));
+            is_other_table |=
+                columns.is_portless && !is_in_table && is_underlined && line.contains('|');
+            let cells =
+                table.as_ref().filter(|_| !is_other_table).and_then(|it| it.split_row(line));
             is_in_table = cells.is_some();
             section.push((line, cells));
         }

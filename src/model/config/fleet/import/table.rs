@@ -27,8 +27,11 @@ impl<'a> Table<'a> {
         let separator = detect_separator(line);
         // Jira and Confluence double the separators of a header row.
         let step = if line.starts_with("||") && line.ends_with("||") { 2 } else { 1 };
-        let headings: Vec<_> =
-            split_cells(line, separator, COLUMNS_MAX).into_iter().step_by(step).collect();
+        let headings: Vec<_> = split_cells(line, separator, COLUMNS_MAX + 1)
+            .into_iter()
+            .step_by(step)
+            .take(COLUMNS_MAX)
+            .collect();
         // A heading such as `host.name` has one dot at most.
         let is_domain = |text: &str| text.matches('.').count() > 1 && is_host_name(text);
         let mut texts = headings.iter().map(|heading| trim_markup(heading));
