@@ -30,8 +30,8 @@ pub const CLOCK_STEP_MIN: Duration = Duration::from_millis(500);
 /// urgently, because they may decide whether the target is declared up or down.
 const UNSETTLED_RESULTS: u8 = 8;
 /// How often to repeat a target's TLS details and its `note` in the records if they haven't
-/// changed. The `note` is a caveat, such as a redirect that was not followed. The interval must be
-/// under an hour, because a manager reads one hour of history at startup.
+/// changed, and likewise a failure of the name servers. The interval must be under an hour,
+/// because a manager reads one hour of history at startup.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
 
 /// How long name resolution must keep failing before it is reported.
@@ -75,6 +75,8 @@ struct LatestResults {
     unresolved: HashMap<Name, Mono>,
     /// The targets that are probed at cached addresses because lookups keep failing.
     stale: BTreeSet<Name>,
+    /// Since when lookups have been failing, if that is in the records.
+    lookups_failed_at: Option<Mono>,
     /// Each target's last recorded note (a caveat about a successful probe), and when it was
     /// recorded.
     notes: HashMap<Name, (String, Mono)>,
@@ -83,8 +85,9 @@ struct LatestResults {
     /// The last recorded difference between the wall clock and the monotonic clock, in
     /// microseconds.
     wall_offset: Option<i128>,
-    /// The last recorded state of the LAN and the line.
+    /// The last recorded state of the LAN and the line, and when it was recorded.
     path: PathState,
+    path_recorded_at: Mono,
     unchecked_log: LogLimit,
     routine: Routine,
 }
@@ -171,6 +174,7 @@ impl Recorder {
             table.rows.remove(target);
             table.unresolved.remove(target);
             table.stale.remove(target);
+            self.record_lookups(&mut table, None);
         }
         self.spool.push(at, body);
     }
@@ -182,9 +186,12 @@ impl Recorder {
         self.record_clock_if_stepped(&mut table, sample.at, started);
         let has_host_name = target.address.literal().is_none() && !target.kind.is_heartbeat();
         if sample.is_unresolved() && has_host_name {
-            table.unresolved.entry(target.name.clone()).or_insert(started);
+            let since = *table.unresolved.entry(target.name.clone()).or_insert(started);
+            let is_persistent = clock::mono().since(since) >= UNRESOLVED_AFTER;
+            self.record_lookups(&mut table, is_persistent.then_some(since));
         } else if !table.unresolved.is_empty() {
             table.unresolved.remove(&target.name);
+            self.record_lookups(&mut table, None);
         }
         table.log_if_newly_unchecked(&sample, started);
 
@@ -307,13 +314,30 @@ impl Recorder {
 
     /// Records the state of the LAN and the internet connection.
     pub(crate) fn record_path(&self, path: PathState) {
-        let mut table = lock(&self.table);
+        self.write_path(&mut lock(&self.table), path);
+    }
+
+    fn write_path(&self, table: &mut LatestResults, mut path: PathState) {
         let wall = clock::wall();
         let mono = clock::mono();
-        self.record_clock_if_stepped(&mut table, wall, mono);
+        self.record_clock_if_stepped(table, wall, mono);
         let HostUptime { boot, up_ms } = uptime_at(mono);
+        path.unresolved = table.lookups_failed_at.map(|since| wall.before(mono.since(since)));
         self.spool.push(wall, &Body::Path { boot, up_ms, path });
         table.path = PathState { overruled: false, ..path };
+        table.path_recorded_at = mono;
+    }
+
+    /// Records that the name servers have failed, still do, or work again. `failing_since` is set if
+    /// the lookups of some target have just been found to keep failing.
+    fn record_lookups(&self, table: &mut LatestResults, failing_since: Option<Mono>) {
+        let is_failing = !table.unresolved.is_empty() || !table.stale.is_empty();
+        let since = table.lookups_failed_at.or(failing_since).filter(|_| is_failing);
+        let is_due =
+            since.is_some() && clock::mono().since(table.path_recorded_at) >= REPEAT_INTERVAL;
+        if std::mem::replace(&mut table.lookups_failed_at, since) != since || is_due {
+            self.write_path(table, table.path);
+        }
     }
 
     pub(crate) fn record_line(&self, evidence: LineEvidence) {
@@ -364,12 +388,14 @@ impl Recorder {
     /// Records whether the latest probe of `target` used cached addresses because DNS lookups are
     /// failing.
     pub(crate) fn set_stale(&self, target: &Name, is_stale: bool) {
-        let stale = &mut lock(&self.table).stale;
+        let mut table = lock(&self.table);
         if is_stale {
-            stale.insert(target.clone());
+            table.stale.insert(target.clone());
         } else {
-            stale.remove(target);
+            table.stale.remove(target);
         }
+        let since = Mono(clock::mono().0.saturating_sub(micros(UNRESOLVED_AFTER)));
+        self.record_lookups(&mut table, is_stale.then_some(since));
     }
 
     /// Returns the targets that are probed at cached addresses because DNS lookups are failing. The
@@ -380,7 +406,9 @@ impl Recorder {
 
     /// Records that a name server has responded for `target` since its latest probe.
     pub(super) fn clear_unresolved(&self, target: &Name) {
-        lock(&self.table).unresolved.remove(target);
+        let mut table = lock(&self.table);
+        table.unresolved.remove(target);
+        self.record_lookups(&mut table, None);
     }
 
     /// Returns the number of targets whose host names don't resolve. Targets that are still probed

@@ -113,6 +113,9 @@ pub struct PathState {
     pub(crate) doubt: Option<Doubt>,
     /// The state of the router, during any fault or doubt. Agents up to 0.5 don't report it.
     pub(crate) router: Option<Router>,
+    /// Since when no name server has responded. Only records have this.
+    pub(crate) unresolved: Option<Wall>,
 }
 
-object_fields!(PathState: lan, line, guessing or false, overruled or false, doubt, router);
+object_fields!(PathState: lan, line, guessing or false, overruled or false, doubt, router,
+    unresolved);

@@ -145,10 +145,17 @@ fn stale_addresses_are_noticed_between_probes() {
     let job = prober.take().unwrap();
     prober.handle_result(&job, sample(&target.name, Duration::from_secs(3), None, Duration::ZERO));
 
+    let mut follower = crate::sys::journal::Follower::new(recorder.spool.epoch, 1);
+    let mut new_records = || {
+        let mut lines = Vec::new();
+        recorder.spool.read(&mut follower, recorder.spool.last(), usize::MAX, &mut lines).unwrap();
+        String::from_utf8(lines).unwrap()
+    };
     for is_stale in [false, false, false, true] {
         simulated::set_mono(clock::mono().after(Duration::from_secs(10)));
         prober.recheck_names();
         assert_eq!(recorder.stale_targets().is_empty(), !is_stale);
+        assert_eq!(new_records().contains(r#""path":{"unresolved":"#), is_stale);
         assert!(resolver.answer(host, Err(io::Error::other("SERVFAIL"))), "no retry");
     }
 
@@ -157,6 +164,7 @@ fn stale_addresses_are_noticed_between_probes() {
     resolver.answer(host, Ok(addrs));
     prober.recheck_names();
     assert!(recorder.stale_targets().is_empty());
+    assert!(new_records().contains(r#""path":{}"#));
     assert!(lock(&prober.pool).unconfirmed.is_empty());
 }
 

@@ -333,6 +333,7 @@ fn path_state(findings: Findings, clock: PathClock) -> PathState {
         overruled: findings.is_overruled,
         doubt: findings.doubt.map(|doubt| doubt.starting_at(clock.wall(doubt.since))),
         router: findings.router.map(|it| Router { state: it.state, since: clock.wall(it.since) }),
+        unresolved: None,
     }
 }
 

@@ -9,7 +9,7 @@ use crate::base::time_zone::Zone;
 use crate::manager::board::rounds::Rounds;
 use crate::manager::board::{Board, LinkState, Origin, SavedAnnouncements};
 use crate::manager::silences::Muted;
-use crate::model::alert::AlertEvent;
+use crate::model::alert::{AlertEvent, Condition};
 use crate::model::config::{Fleet, FleetGroup, KeyRule, Selection, parse_fleet};
 use crate::model::line::{Hop, LineAddresses, LineEvidence, LineQuality, LineStatus, Trace};
 use crate::model::record::{Body, Record};
@@ -401,6 +401,42 @@ fn a_flapping_line_is_announced_once_and_a_lasting_outage_again() {
         world.cut(0, last_cut);
         assert_starts(&world.finish(), expected);
     }
+}
+
+#[test]
+fn a_flapping_line_that_dies_is_announced_within_two_minutes() {
+    let mut world = World::new(&["branch"], "");
+    for _ in 0..4 {
+        world.cut(0, 25);
+        world.run(85);
+    }
+    let died_at = world.second;
+    world.cut(0, 300);
+    let [(_, flapping), (second, dead)] = &world.told[..] else { panic!("{:#?}", world.told) };
+    assert_eq!([flapping.is.condition, dead.is.condition], [Condition::Flapping, Condition::Away]);
+    assert!(second - died_at <= 120, "{}", second - died_at);
+}
+
+#[test]
+fn three_short_drops_cause_four_messages() {
+    let mut world = World::new(&["branch"], "");
+    for _ in 0..3 {
+        world.cut(0, 50);
+        world.run(65);
+    }
+    let told: Vec<String> = world.told.iter().map(|(_, event)| event.text.clone()).collect();
+    let away = "no contact with agent branch";
+    assert_starts(&told, &[away, "the line of branch was down", away, "branch is flapping"]);
+}
+
+#[test]
+fn a_site_is_not_said_to_be_back_once_it_has_missed_a_keepalive() {
+    let mut world = World::new(&["branch"], "");
+    world.cut(0, 50);
+    world.run(5);
+    world.cut(0, 50);
+    let recovery = "the line of branch was down for 1m40s in 2 outages";
+    assert_starts(&world.finish(), &["no contact with agent branch", recovery]);
 }
 
 #[test]

@@ -42,6 +42,7 @@ pub(crate) struct SavedSite {
     /// The time up to which the agent's records had been searched for finished periods.
     pub reviewed_until: Option<Wall>,
     pub flapping_since: Option<Wall>,
+    pub vanished_at: Option<Wall>,
     pub degraded_since: Option<Wall>,
     pub backup_since: Option<Wall>,
     /// The most recent finished periods of each kind.
@@ -72,8 +73,8 @@ times!(FinishedOutage: from, until; no);
 
 object_fields!(SavedAnnouncements: events, targets, outages, ended, uplink_down, named_at, gaps, sites,
     stops);
-object_fields!(SavedSite: agent, evaluated, reviewed_until, flapping_since, degraded_since, backup_since,
-    outages or Vec::new(), degraded or Vec::new(), backup or Vec::new());
+object_fields!(SavedSite: agent, evaluated, reviewed_until, flapping_since, vanished_at, degraded_since,
+    backup_since, outages or Vec::new(), degraded or Vec::new(), backup or Vec::new());
 object_fields!(TargetState: target, condition, since);
 object_fields!(FinishedOutage: no, from, until);
 

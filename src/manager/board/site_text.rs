@@ -38,7 +38,7 @@ pub(super) fn describe_recovery(
     let outages = board.agents.site_timeline(agent).outages_within(change.previous_span());
     let causes = describe_outages(site, &outages)?;
     let downtime: Duration = outages.iter().map(SiteOutage::length).sum();
-    let has_one_cause = outages.iter().all(|outage| outage.cause == outages[0].cause);
+    let has_one_cause = outages.iter().all(|outage| outage.is_like(&outages[0]));
     let mut text = format!("{causes}; agent {name} {state}");
     if change.is.is_fine() && (!has_one_cause || change.counted() > downtime + LENGTH_TOLERANCE) {
         text += &format!(" after {}", format_incident_length(change.counted()));
@@ -51,10 +51,10 @@ pub(super) fn describe_recovery(
 fn describe_outages(site: &str, outages: &[SiteOutage]) -> Option<String> {
     let mut texts = Vec::new();
     for (index, first) in outages.iter().enumerate() {
-        if outages[..index].iter().any(|earlier| earlier.cause == first.cause) {
+        if outages[..index].iter().any(|earlier| earlier.is_like(first)) {
             continue;
         }
-        let alike = outages.iter().filter(|outage| outage.cause == first.cause);
+        let alike = outages.iter().filter(|outage| outage.is_like(first));
         let mut length = format_incident_length(alike.clone().map(SiteOutage::length).sum());
         if let count @ 2.. = alike.count() {
             length += &format!(" in {count} outages");
@@ -63,6 +63,9 @@ fn describe_outages(site: &str, outages: &[SiteOutage]) -> Option<String> {
             SiteCause::Host => format!("{site} lost power or rebooted, and was down for {length}"),
             SiteCause::Agent => format!("the agent at {site} was stopped for {length}"),
             SiteCause::Lan => format!("the LAN of {site} was down for {length}"),
+            SiteCause::Line if first.is_router_down() => {
+                format!("the router of {site} was down for {length}")
+            }
             SiteCause::Line => format!("the line of {site} was down for {length}"),
             SiteCause::Unknown => format!("{site} was down for {length}, for an unknown reason"),
         };
@@ -133,8 +136,10 @@ pub(super) fn describe_flapping(
     change: &Change,
     now: Wall,
 ) -> String {
-    let name = &board.agents[agent].name;
-    let is_back = change.was.condition.is_site_outage() && !is_down(&board.agents[agent], now);
+    let live = &board.agents[agent];
+    let name = &live.name;
+    let is_back =
+        change.was.condition.is_site_outage() && !is_down(live, now) && !live.is_overdue(now);
     match describe_outages_since(board, agent, site, change.is.since) {
         Some(causes) if is_back => format!(
             "{site} is flapping: {causes}; agent {name} is back, but further short outages are not \

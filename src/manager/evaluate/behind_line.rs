@@ -16,6 +16,7 @@ use super::suppression::Suppression;
 use super::timeline::{StateChange, Timeline};
 use crate::base::units::{AddressScope, Cidr, Family};
 use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
 use crate::model::{Rules, Versioned, Wall};
 
 /// How long a target may take to return after the line, for example while a tunnel reconnects.
@@ -26,12 +27,16 @@ const PING_INTERVAL_MAX: Duration = Duration::from_secs(10);
 const START_TOLERANCE: Duration = Duration::from_secs(2);
 /// The time that the agent needs to confirm a cut, in addition to three rounds of pings.
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(5);
+/// How long before and after a cut the agent may excuse failures, in addition to one probe interval.
+const EXCUSED_WITHIN: Duration = Duration::from_secs(30);
 
 /// The faults that an agent has measured in its own network. The lists are sorted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct NetworkFaults {
     pub cuts: Vec<Cut>,
     pub lan: Vec<Suppression>,
+    /// The outages of the LAN and the line, which a target's own outage may [span](span_cuts).
+    pub interruptions: Spans,
     /// The outages of the line, or of one family, during which the agent excused nothing by itself.
     pub doubts: Vec<(Family, Suppression)>,
     /// The agent's current LANs, which will apply to its next cut.
@@ -186,6 +191,33 @@ pub(super) fn excuse(
     Some(Excused { changes, until })
 }
 
+/// Returns the changes of `timeline`, in which a target that was down before and after one of `cuts`
+/// is down during it too. Returns `None` if there is no such cut.
+pub(super) fn span_cuts(
+    timeline: &Timeline,
+    rules: &Versioned<Rules>,
+    cuts: &Spans,
+) -> Option<Vec<StateChange>> {
+    let mut changes = timeline.changes.to_vec();
+    let mut last_down: Option<usize> = None;
+    for (index, &(until, state)) in timeline.changes.iter().enumerate() {
+        let Some(is_responding) = state.is_responding() else { continue };
+        let previous = std::mem::replace(&mut last_down, (!is_responding).then_some(index));
+        let Some(previous) = previous.filter(|_| !is_responding) else { continue };
+        let gap = Span { from: changes[previous + 1].0, until };
+        let margin = EXCUSED_WITHIN + rules.at(gap.from).interval;
+        let widen =
+            |cut: Span| Span { from: cut.from.before(margin), until: cut.until.after(margin) };
+        if Spans::new(cuts.within(gap).map(widen).collect()).covers(gap) {
+            let unknown =
+                changes[previous..index].iter_mut().filter(|(_, it)| *it == State::Unknown);
+            unknown.for_each(|(_, state)| *state = State::Down);
+        }
+    }
+    changes.dedup_by_key(|(_, state)| *state);
+    (changes != *timeline.changes).then_some(changes)
+}
+
 /// Returns the end of the last period before `at` in which the target responded.
 fn up_until(timeline: &Timeline, at: Wall) -> Wall {
     let earlier = timeline.periods().take_while(|(span, _)| span.from < at);
@@ -338,6 +370,29 @@ mod tests {
             let changes = excuse(&timeline, &target, &cuts, at(1000))
                 .map_or(timeline.changes.to_vec(), |excused| excused.changes);
             assert_eq!(changes.iter().any(|(_, state)| *state == State::Down), counts, "{what}");
+        }
+    }
+
+    /// Each letter is ten seconds, and the line is down from second 40 to 100.
+    #[test]
+    fn an_outage_includes_a_cut_only_if_the_target_is_down_on_both_sides() {
+        use crate::manager::evaluate::timeline::tests::{changes, text};
+        for (seen, expected) in [
+            ("uddd???????dddu", "udddddddddddddu"),
+            ("uddd??..???dddu", "uddddd..ddddddu"),
+            ("uddd???????uddu", "uddd???????uddu"),
+            ("uddu???????dddu", "uddu???????dddu"),
+            ("uddd???????????ddu", "uddd???????????ddu"),
+            ("udddddddddddd??ddu", "udddddddddddd??ddu"),
+        ] {
+            let scaled = changes(seen).into_iter().map(|(step, state)| (at(10 * step.0), state));
+            let timeline =
+                Timeline { changes: Vec::from_iter(scaled).into(), ..Timeline::default() };
+            let cuts = Spans::new(vec![Span { from: at(40), until: at(100) }]);
+            let found = span_cuts(&timeline, &Versioned::default(), &cuts);
+            let mut found = found.unwrap_or(timeline.changes.to_vec());
+            found.iter_mut().for_each(|(at, _)| at.0 /= 10_000);
+            assert_eq!(text(&found, seen.len() as u64), expected);
         }
     }
 

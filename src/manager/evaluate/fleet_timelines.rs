@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::behind_line::{Candidate, NetworkFaults, excuse};
+use super::behind_line::{Candidate, NetworkFaults, excuse, span_cuts};
 use super::health::State;
 use super::layout::{AgentNo, FleetLayout, RowNo, TargetLayout, TargetNo};
 use super::quorum::target_state;
@@ -260,27 +260,35 @@ impl FleetTimelines {
         // of the LAN must be applied here.
         let mut lan_faults = self.faults[agent].lan.clone();
         lan_faults.retain(|fault| target.rules.at(fault.span.from).needs_line == Some(false));
-        let lan = (&lan_faults, State::Unknown);
         let NetworkFaults { doubts, lans, .. } = &self.faults[agent];
         let candidate = self.candidate(target, row);
         let doubts = doubts
             .iter()
             .filter(|(family, doubt)| candidate.is_far(*family, lans.as_ref(), doubt.span.from));
         let doubts: Vec<Suppression> = doubts.map(|(_, doubt)| *doubt).collect();
-        let line = (&doubts, State::Unknown);
 
-        let uplink = target.uses_network.then_some((&self.uplinks[agent], State::Unknown));
-        let parents = parents.iter().map(|outages| (outages, State::Unreachable));
-        for (causes, replacement) in uplink.into_iter().chain([lan, line]).chain(parents) {
-            if causes.is_empty() {
-                continue;
+        let mut suppress = |timeline: &mut Timeline, causes: &[Suppression], replacement| {
+            if !causes.is_empty() {
+                let (changes, deadline) =
+                    suppressed(timeline, &target.rules, causes, now, replacement);
+                recheck_at = recheck_at.into_iter().chain(deadline).min();
+                timeline.changes = changes.into();
             }
-            let timeline = self.row(row);
-            let (changes, deadline) = suppressed(timeline, &target.rules, causes, now, replacement);
-            recheck_at = recheck_at.into_iter().chain(deadline).min();
-            let timeline = Timeline { changes: changes.into(), ..timeline.clone() };
-            self.suppressed[row] = Some(timeline.into());
+        };
+        let mut timeline = self.row(row).clone();
+        let uplink = target.uses_network.then_some(&self.uplinks[agent]);
+        for causes in uplink.into_iter().chain([&lan_faults, &doubts]) {
+            suppress(&mut timeline, causes, State::Unknown);
         }
+        if let Some(changes) =
+            span_cuts(&timeline, &target.rules, &self.faults[agent].interruptions)
+        {
+            timeline.changes = changes.into();
+        }
+        for outages in parents {
+            suppress(&mut timeline, outages, State::Unreachable);
+        }
+        self.suppressed[row] = (timeline != self.measured[row]).then(|| timeline.into());
         recheck_at
     }
 

@@ -1,5 +1,5 @@
 //! Lists what happened at a site: its outages, the periods in which its line was degraded or
-//! replaced by the backup line, and the changes of its addresses.
+//! replaced by the backup line, the failures of its name servers, and the changes of its addresses.
 //!
 //! The terminal, the site's page and the report all show these lists.
 
@@ -27,6 +27,8 @@ pub(crate) enum IncidentKind {
     /// This part of the path lost this share of its packets.
     Degraded(LossPlace, Ratio),
     Backup,
+    /// No name server responded.
+    Unresolved,
 }
 
 impl IncidentKind {
@@ -37,11 +39,13 @@ impl IncidentKind {
                 SiteCause::Host => "host off",
                 SiteCause::Agent => "agent stopped",
                 SiteCause::Lan => "LAN down",
+                SiteCause::Line if outage.is_router_down() => "router down",
                 SiteCause::Line => "line down",
                 SiteCause::Unknown => "no contact",
             },
             IncidentKind::Degraded(place, _) => place.label(),
             IncidentKind::Backup => "on the backup line",
+            IncidentKind::Unresolved => "name lookups failed",
         }
     }
 }
@@ -77,6 +81,7 @@ impl SiteIncident<'_> {
                 evidence.extend(loss.short_percent().map(|share| format!("{share} packet loss")));
             }
             IncidentKind::Backup => {}
+            IncidentKind::Unresolved => evidence.push("no name server responded".to_string()),
         }
         if evidence.is_empty() {
             return label.to_string();
@@ -141,6 +146,9 @@ impl SiteReport {
             incidents.push(SiteIncident { trace: self.trace(span), ..period(kind, span, end) });
         }
         incidents.extend(self.backup.iter().map(|span| period(IncidentKind::Backup, *span, end)));
+        for &span in &self.unresolved {
+            incidents.push(period(IncidentKind::Unresolved, span, end));
+        }
         incidents.sort_by_key(|incident| incident.from);
         incidents
     }
@@ -280,6 +288,7 @@ mod tests {
             until: Wall(until),
             cause: SiteCause::Line,
             evidence: None,
+            router: None,
         };
         let site = site(&SiteTimeline {
             outages: vec![outage(100_000, 145_000), outage(300_000, 345_000)],

@@ -46,6 +46,8 @@ pub(crate) struct SiteReport {
     pub degraded: Vec<Span>,
     /// The periods on the backup line, in the same form as `degraded`.
     pub backup: Vec<Span>,
+    /// The periods in which no name server responded, in the same form.
+    pub unresolved: Vec<Span>,
     losses: Vec<PeriodLoss>,
     traces: Vec<DatedTrace>,
     /// The quality of the line, or `None` if the agent is too old to measure it.
@@ -69,6 +71,7 @@ impl SiteReport {
                 .any(|outage| outage.from < window.until && window.until < outage.until),
             degraded: clip(&timeline.degraded, window),
             backup: clip(&timeline.backup, window),
+            unresolved: clip(&timeline.unresolved, window),
             losses: timeline.losses.clone(),
             traces: timeline.traces.clone(),
             quality: None,
@@ -88,6 +91,7 @@ impl SiteReport {
             is_down: self.is_down,
             degraded: self.degraded,
             backup: self.backup,
+            unresolved: self.unresolved,
             losses: self.losses,
             traces: Vec::new(),
             quality: self.quality,
@@ -136,6 +140,9 @@ impl SiteReport {
             write_trace(o, self.trace(*span));
         });
         o.objects("backup", &self.backup, |o, span| write_period(o, *span));
+        if !self.unresolved.is_empty() {
+            o.objects("unresolved", &self.unresolved, |o, span| write_period(o, *span));
+        }
     }
 }
 
@@ -218,13 +225,14 @@ struct SavedLine {
     id: Id,
     degraded: Vec<(Wall, Wall)>,
     backup: Vec<(Wall, Wall)>,
+    unresolved: Vec<(Wall, Wall)>,
     losses: Vec<PeriodLoss>,
     traces: Vec<DatedTrace>,
 }
 
 object_fields!(SavedSites: sites, until; lines);
 object_fields!(SavedSite: id, running, outages);
-object_fields!(SavedLine: id, degraded, backup, losses, traces);
+object_fields!(SavedLine: id, degraded, backup, unresolved or Vec::new(), losses, traces);
 
 fn sites_file(data: &Path) -> StateFile {
     StateFile::new(data.join("sites.json"), "the outages of sites")
@@ -256,6 +264,7 @@ impl SavedSites {
                 id,
                 degraded: to_saved(&timeline.degraded, kept),
                 backup: to_saved(&timeline.backup, kept),
+                unresolved: to_saved(&timeline.unresolved, kept),
                 losses,
                 traces,
             });
@@ -294,6 +303,7 @@ impl SavedSites {
             outages: site.outages.clone(),
             degraded: from_saved(&line.degraded),
             backup: from_saved(&line.backup),
+            unresolved: from_saved(&line.unresolved),
             losses: line.losses,
             traces: line.traces,
         };

@@ -44,7 +44,7 @@ pub fn render(
         match kind {
             IncidentKind::Outage(_) => outage_bands += band("down"),
             IncidentKind::Backup => backup_bands += band("muted"),
-            IncidentKind::Degraded(..) => {}
+            IncidentKind::Degraded(..) | IncidentKind::Unresolved => {}
         }
     }
 

@@ -126,7 +126,9 @@ fn incident_list(
     for incident in incidents.iter().rev().take(INCIDENTS_MAX) {
         let class = match incident.kind {
             IncidentKind::Outage(_) => StateClass::Down,
-            IncidentKind::Degraded(..) | IncidentKind::Backup => StateClass::Slow,
+            IncidentKind::Degraded(..) | IncidentKind::Backup | IncidentKind::Unresolved => {
+                StateClass::Slow
+            }
         };
         let start = element("a class=\"i\"", time_element(incident.from, view.now, &view.zone));
         let mut length = format_spaced_length(millis(incident.length));

@@ -113,6 +113,7 @@ fn every_body() -> Vec<Body> {
                     state: crate::model::RouterState::Down,
                     since: Wall(5),
                 }),
+                unresolved: Some(Wall(2)),
             },
         },
         Body::Began {

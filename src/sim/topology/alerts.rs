@@ -19,7 +19,8 @@ const INCIDENT_GAP: Duration = Duration::from_secs(120);
 const GROUP_WAIT: Duration = Duration::from_secs(30);
 
 pub fn compare(world: &World, report: &Report, alerts: &[(Mono, AlertEvent)]) -> Checked {
-    for outage in report.outages.iter().filter(|outage| !is_power_cut(world, span_of(outage))) {
+    for outage in report.outages.iter().filter(|outage| !is_startup(world, report, span_of(outage)))
+    {
         check_announced(outage, alerts.iter().map(|(_, event)| event), GROUP_WAIT)?;
     }
     check_targets(world, alerts)?;
@@ -40,12 +41,16 @@ pub fn compare(world: &World, report: &Report, alerts: &[(Mono, AlertEvent)]) ->
     }
 }
 
-/// Returns whether a target's outage during `span` is the time in which it starts after a power
-/// cut, which the message about the site covers.
-fn is_power_cut(world: &World, span: Span) -> bool {
-    world.faults.iter().filter(|fault| fault.object == Object::Power).any(|cut| {
-        span.from.after(GROUP_WAIT) >= wall(cut.from)
-            && (wall(cut.until)..wall(cut.until.after(INCIDENT_GAP))).contains(&span.until)
+/// Returns whether a target's outage during `span` is the time in which it starts after a power cut
+/// or a reboot of the switch or the router, which the message about the site covers.
+fn is_startup(world: &World, report: &Report, span: Span) -> bool {
+    world.faults.iter().filter(|fault| fault.object <= Object::Router).any(|restart| {
+        // The site's outage includes a line that is slow to return.
+        let mut outages = report.sites[0].outages.iter();
+        let outage = outages.rfind(|it| it.is_restart() && it.from < wall(restart.until));
+        let until = outage.map(|it| it.until).unwrap_or_default().max(wall(restart.until));
+        span.from.after(GROUP_WAIT) >= wall(restart.from)
+            && (wall(restart.from)..until.after(INCIDENT_GAP)).contains(&span.until)
     })
 }
 

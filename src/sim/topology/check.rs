@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use super::world::{END_S, Fault, Hop, ManagerAt, Object, Server, World, second};
-use crate::manager::evaluate::site::SiteCause;
+use crate::manager::evaluate::site::{SIGNIFICANT, STARTS_WITHIN, SiteCause};
 use crate::manager::history::report::Report;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
@@ -261,6 +261,7 @@ fn is_right(
         matches!(server.object, Object::Device(_)) && !world.is_down(server.object, at)
     });
     match world.obstacle(server.object, at).unwrap() {
+        object if object <= Object::Firewall && may_be_startup(world, object, at, cause) => true,
         Object::Power => cause == Some(SiteCause::Host),
         Object::Switch => cause == Some(SiteCause::Lan),
         Object::Router if has_live_device => cause == Some(SiteCause::Line),
@@ -277,6 +278,39 @@ fn is_right(
         Object::Provider | Object::Firewall => is_down || cause == Some(SiteCause::Line),
         _ => is_down || (is_ambiguous(world, at) && cause == Some(SiteCause::Line)),
     }
+}
+
+/// Returns whether the fault of `object` at `at` may be reported with `cause`, because it was present
+/// when the power, the switch or the router returned, and ended within two minutes.
+fn may_be_startup(world: &World, object: Object, at: Mono, cause: Option<SiteCause>) -> bool {
+    let mut faults = world.faults.iter();
+    let fault = faults.find(|it| it.object == object && (it.from..it.until).contains(&at));
+    world.faults.iter().any(|restart| {
+        let restart_cause = match restart.object {
+            Object::Power => SiteCause::Host,
+            Object::Switch | Object::Router => SiteCause::Lan,
+            _ => return false,
+        };
+        let started_at = started_at(world, restart);
+        cause == Some(restart_cause)
+            && restart.until <= at
+            && fault.is_some_and(|fault| {
+                fault.from <= started_at.after(STARTS_WITHIN)
+                    && fault.until <= started_at.after(STARTS_WITHIN + EDGE)
+                    && (object <= Object::Router
+                        || restart.from.since(fault.from) <= SIGNIFICANT + EDGE)
+            })
+    })
+}
+
+/// Returns when the switch and the router were back after `restart`, if that was in time.
+fn started_at(world: &World, restart: &Fault) -> Mono {
+    let later = world.faults.iter().filter(|it| {
+        (restart.object..=Object::Router).contains(&it.object)
+            && it.from <= restart.until.after(SIGNIFICANT + EDGE)
+            && it.until <= restart.until.after(STARTS_WITHIN + EDGE)
+    });
+    later.map(|it| it.until).fold(restart.until, Mono::max)
 }
 
 /// Returns whether no fault begins or ends close to `at`.

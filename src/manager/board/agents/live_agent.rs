@@ -20,7 +20,10 @@ use crate::model::config::{AgentNames, BUILT_IN, Catalogue, FleetAgent, Matcher}
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record, SkipReason};
 use crate::model::{Epoch, Name, Versioned, Wall};
-use crate::net::link::protocol::TargetNow;
+use crate::net::link::protocol::{KEEPALIVE_INTERVAL_S, TargetNow};
+
+/// An agent that has sent nothing for this long has missed a keepalive.
+const OVERDUE_AFTER: Duration = Duration::from_secs(KEEPALIVE_INTERVAL_S + 3);
 
 /// The state of an agent, excluding its results for individual targets.
 #[derive(Debug, Default)]
@@ -252,9 +255,16 @@ impl LiveAgent {
             Some(since) if is_held || announced.condition != Condition::Trouble => {
                 Some(Condition::Flapping.since(since))
             }
+            _ if announced.is_fine() && self.site.is_recovery_held => None,
             _ if announced.is_fine() => Some(self.site.stable(announced)),
             _ => (!is_held).then_some(announced),
         }
+    }
+
+    /// Returns whether the agent counts as connected, but has missed a keepalive.
+    pub fn is_overdue(&self, now: Wall) -> bool {
+        let Some(link) = self.connected_link() else { return false };
+        link.last_seen.is_some_and(|at| now.since(at.max(link.since)) >= OVERDUE_AFTER)
     }
 
     /// Returns whether the agent's only problem is that no name server responds.

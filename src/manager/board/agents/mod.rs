@@ -21,7 +21,7 @@ use super::saved::SavedSite;
 use crate::manager::evaluate::layout::{AgentNo, IndexRange, RowNo};
 use crate::manager::evaluate::site::{CurrentLine, Guess, SiteTimeline, Verdict, is_guess};
 use crate::manager::silences::Muted;
-use crate::model::alert::{Change, Condition};
+use crate::model::alert::{Change, Condition, TimedCondition};
 use crate::model::config::{BUILT_IN, Catalogue, Fleet};
 use crate::model::maintenance::Span;
 use crate::model::record::Record;
@@ -309,6 +309,7 @@ impl Agents {
         self.sites.own = own.unwrap_or_default();
         let reconnected_at = built_in.map(|own| self[own].resumed_at);
         let resumed_at = self.sites.woke_at().max(reconnected_at.unwrap_or_default());
+        let own_timeline = built_in.map(|own| self.sites.timeline(own));
         let mut changes = Vec::new();
         for &index in &self.active {
             let agent = &mut self.agents[index];
@@ -316,7 +317,8 @@ impl Agents {
             changes.extend(alerts.evaluate(&self.sites.current(agent, index, now), next_no, now));
             self.last_period_nos[index] = alerts.last_period_no();
             agent.site = alerts;
-            agent.held_until = holds::held_until(agent, &self.sites.own, resumed_at, now);
+            agent.held_until =
+                holds::held_until(agent, &self.sites.own, own_timeline, resumed_at, now);
         }
         changes
     }
@@ -369,7 +371,17 @@ impl Agents {
         let is_undecided = agent.awaits_results(rows, now)
             || self.sites.view(&self.agents, rows).awaits_cause(index, now)
             || (!self.is_rehearsal && self.awaits_witness(agent, now));
-        if is_undecided { None } else { self.agents[index].announce(&self.sites.stops, now) }
+        if is_undecided {
+            return None;
+        }
+        let change = self.agents[index].announce(&self.sites.stops, now)?;
+        let TimedCondition { condition, since } = change.is;
+        if condition == Condition::Away
+            && holds::have_all_vanished(&self.agents, &self.sites, &self.agents[index], since)
+        {
+            self.agents[index].site.vanished_at = Some(since);
+        }
+        Some(change)
     }
 
     /// Returns whether the agent has only guessed that it has lost its network, and another agent's
@@ -558,7 +570,7 @@ mod tests {
             agents.set_link(&rows, shop, LinkState { last_seen: Some(at(10)), ..link(false, 40) });
             agents.announce(&rows, shop, at(40));
             let own = holds::own_site(&agents.agents, &rows, home, at(second));
-            let held_until = holds::held_until(&agents[shop], &own, at(0), at(second));
+            let held_until = holds::held_until(&agents[shop], &own, None, at(0), at(second));
             assert_eq!(held_until, expected, "{address} {results} {second}");
         }
     }

@@ -21,7 +21,7 @@ use crate::manager::evaluate::behind_line::Lans;
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
     Absence, Comparison, CurrentLine, Disconnection, DoubtedPeriod, LineLink, LineState, ONGOING,
-    OtherAgent, OwnSite, RESTART_MAX, RowHistory, SIGNIFICANT, SiteCause, SiteContext, SiteOutage,
+    OtherAgent, OwnSite, RESTART_MAX, RowHistory, SIGNIFICANT, SiteContext, SiteOutage,
     SiteRecords, SiteTimeline, describe_evidence, network_faults,
 };
 use crate::model::alert::Condition;
@@ -234,6 +234,7 @@ impl Sites {
             recorded_until: site.records.recorded_until(),
             is_degraded: line.state == LineState::Degraded,
             is_on_main_line: agent.main_line.now.is_empty() || line.is_backup == Some(false),
+            is_overdue: agent.is_overdue(now),
             is_muted: agent.muted.is_some(),
             outage_after: agent.outage_after,
         }
@@ -289,6 +290,12 @@ impl Sites {
     /// Records that an agent has disconnected, and was last heard from at `last_contact`.
     pub fn begin_absence(&mut self, index: AgentNo, last_contact: Wall) {
         self.sites[index].lost_at.get_or_insert(last_contact);
+    }
+
+    /// Returns the last contact before an agent's latest disconnection, which may have ended.
+    pub fn last_lost_at(&self, index: AgentNo) -> Option<Wall> {
+        let site = &self.sites[index];
+        site.lost_at.or(site.absences.last().map(|absence| absence.span.from))
     }
 
     /// Records that another machine has taken over an agent's name.
@@ -511,21 +518,20 @@ pub(in crate::manager::board) fn describe_path_fault(agent: &LiveAgent) -> Optio
     let measured = path.lan.or(path.line).map(|fault| (Family::Any, fault.evidence));
     let (family, evidence) =
         measured.or(doubted).filter(|(_, seen)| *seen != PathEvidence::Guess)?;
+    let router = path.router.map(|router| router.state);
     let part = match family {
         _ if path.lan.is_some() => "LAN".to_string(),
         Family::Any => "line".to_string(),
         family => format!("IPv{family}"),
     };
-    Some(format!("its {part} is down ({})", describe_evidence(evidence)))
+    Some(format!("its {part} is down ({})", describe_evidence(evidence, router)))
 }
 
 /// Describes each distinct cause among `outages`, in the order in which they first occurred.
 fn describe_causes(outages: &[SiteOutage]) -> Option<String> {
-    let mut causes: Vec<SiteCause> = Vec::new();
     let mut texts = Vec::new();
-    for outage in outages {
-        if !causes.contains(&outage.cause) {
-            causes.push(outage.cause);
+    for (index, outage) in outages.iter().enumerate() {
+        if !outages[..index].iter().any(|earlier| earlier.is_like(outage)) {
             texts.push(outage.describe());
         }
     }

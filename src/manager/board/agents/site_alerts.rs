@@ -10,14 +10,18 @@ use crate::manager::board::announced::Announced;
 use crate::manager::board::outages::FinishedOutages;
 use crate::manager::board::saved::{FinishedOutage, SavedSite};
 use crate::manager::evaluate::site::{
-    ONGOING, SIGNIFICANT, SiteCause, SiteTimeline, downtime_timeline,
+    ONGOING, SIGNIFICANT, STARTS_WITHIN, SiteCause, SiteOutage, SiteTimeline, downtime_timeline,
 };
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::maintenance::Span;
 use crate::model::{Epoch, Name, Wall};
 
-/// How long routers, name servers and devices may take to return after an outage of their site.
-const SETTLES_WITHIN: Duration = Duration::from_secs(120);
+/// If a site fails again this soon after an outage, its recovery has to last [`RECOVERY_MIN`].
+const RELAPSE_WITHIN: Duration = Duration::from_secs(600);
+const RECOVERY_MIN: Duration = Duration::from_secs(90);
+/// An outage of this length ends the flapping. With the default `group_wait`, it is then announced
+/// within two minutes.
+const FLAP_MAX: Duration = Duration::from_secs(80);
 
 /// The subjects of a site, in the order of [`SiteAlerts::finished`].
 const SUBJECTS: [fn(Name) -> Subject; 3] = [Subject::Agent, Subject::Line, Subject::Backup];
@@ -36,6 +40,8 @@ pub(super) struct SiteNow<'a> {
     pub is_degraded: bool,
     /// Whether the site is known to be on its main line, or has no other.
     pub is_on_main_line: bool,
+    /// Whether the agent counts as connected, but has missed a keepalive.
+    pub is_overdue: bool,
     pub is_muted: bool,
     pub outage_after: Duration,
 }
@@ -55,15 +61,20 @@ pub(in crate::manager::board) struct SiteAlerts {
     pub flapping_since: Option<Wall>,
     pub line: Announced,
     pub backup: Announced,
-    /// The end of the site's latest outage, and the latest time in which its host was off.
+    /// The end of the site's latest outage.
     recovered_at: Option<Wall>,
-    power_cut: Option<Span>,
+    /// The finished outages of the host and the router, oldest first.
+    restarts: Vec<SiteOutage>,
+    /// The last contact before the latest disconnection that all remote places shared.
+    pub vanished_at: Option<Wall>,
+    /// Whether it is too early to tell receivers that the site is back.
+    pub is_recovery_held: bool,
     /// Whether a finished outage is waiting to see if another one continues it.
     has_pending: bool,
 }
 
 times!(SiteAlerts: known_from, reviewed_until, finished, logged, flapping_since, line, backup,
-    recovered_at, power_cut; has_pending);
+    recovered_at, restarts, vanished_at; is_recovery_held, has_pending);
 
 impl SiteAlerts {
     /// Compares the site with what has been announced, and returns the changes for the event log.
@@ -78,8 +89,9 @@ impl SiteAlerts {
         let incidents = site.timeline.incidents();
         let mut ended = incidents.iter().filter(|span| span.until < ONGOING);
         self.recovered_at = ended.next_back().map(|span| span.until);
-        let mut outages = site.timeline.outages.iter();
-        self.power_cut = outages.rfind(|outage| outage.cause == SiteCause::Host).map(|o| o.span());
+        self.restarts.clone_from(&site.timeline.outages);
+        self.restarts.retain(|outage| outage.is_restart() && outage.until < ONGOING);
+        self.is_recovery_held = site.is_overdue || is_relapse(&incidents, site.outage_after, now);
         let ongoing = site.announced.0.filter(|timed| timed.condition.is_site_outage());
         match (ongoing, &mut self.logged) {
             (Some(timed), logged) => *logged = Some(Span { from: timed.since, until: ONGOING }),
@@ -122,7 +134,10 @@ impl SiteAlerts {
             // A cut that was too brief for a message would then hide the whole outage.
             let is_logged = self.logged.is_some_and(|logged| logged.overlap(span).is_some());
             let is_brief = span.until.since(span.from) < SIGNIFICANT;
-            let has_just_booted = self.power_cut.is_some_and(|cut| cut.until == span.until)
+            let has_just_booted = self
+                .restarts
+                .last()
+                .is_some_and(|last| last.cause == SiteCause::Host && last.until == span.until)
                 && now.since(span.until) <= SIGNIFICANT * 2;
             if has_just_booted && (is_brief || !is_logged) {
                 self.has_pending = true;
@@ -176,7 +191,8 @@ impl SiteAlerts {
         changes.extend(self.backup.update(Subject::Backup(site.name.clone()), backup));
     }
 
-    /// Updates whether the site is flapping. An `ongoing` outage prolongs that, but doesn't start it.
+    /// Updates whether the site is flapping. An `ongoing` outage prolongs that unless it lasts, but
+    /// doesn't start it.
     fn update_flapping(
         &mut self,
         site: &SiteNow<'_>,
@@ -195,7 +211,9 @@ impl SiteAlerts {
             }
         }
         let subject = Subject::Agent(site.name.clone());
-        match (self.flapping_since, downtime_timeline(&incidents).flapping(now)) {
+        let is_lasting = ongoing.is_some_and(|outage| now.since(outage.since) >= FLAP_MAX);
+        let flapping = downtime_timeline(&incidents).flapping(now).filter(|_| !is_lasting);
+        match (self.flapping_since, flapping) {
             (None, Some(since)) => {
                 self.flapping_since = Some(since);
                 Some(Change::new(subject, announced, Condition::Flapping.since(since)))
@@ -217,26 +235,33 @@ impl SiteAlerts {
 
     /// Returns the time until which the site may still be recovering from its last outage.
     pub fn settles_at(&self) -> Option<Wall> {
-        self.recovered_at.map(|at| at.after(SETTLES_WITHIN))
+        self.recovered_at.map(|at| at.after(STARTS_WITHIN))
     }
 
-    /// Returns the time until which the site's devices may still be starting after a power cut.
+    /// Returns the time until which the site's devices may still be starting after a power cut or a
+    /// reboot of the router.
     pub fn starts_up_until(&self) -> Option<Wall> {
-        self.power_cut.map(|cut| cut.until.after(SETTLES_WITHIN))
+        self.restarts.last().map(|restart| restart.until.after(STARTS_WITHIN))
     }
 
-    /// Returns whether the site's last power cut explains a failure during `span`: it began with the
-    /// cut or the agent's first probes after it, and has not outlasted the time for starting up.
-    pub fn is_power_cut(&self, span: Span) -> bool {
-        self.power_cut.is_some_and(|cut| {
-            (cut.from.before(SIGNIFICANT)..=cut.until.after(SIGNIFICANT)).contains(&span.from)
-                && (cut.until..cut.until.after(SETTLES_WITHIN)).contains(&span.until)
+    /// Returns whether a power cut or a reboot of the router explains a failure during `span`: it began
+    /// with that or the first probes after it, and has not outlasted the time for starting up.
+    ///
+    /// A router explains only the failures of what `was_cut_off` by it.
+    pub fn is_startup(&self, span: Span, was_cut_off: bool) -> bool {
+        self.restarts.iter().any(|&SiteOutage { from, until, cause, .. }| {
+            (was_cut_off || cause == SiteCause::Host)
+                && (from.before(SIGNIFICANT)..=until.after(SIGNIFICANT)).contains(&span.from)
+                && (from..until.after(STARTS_WITHIN)).contains(&span.until)
         })
     }
 
     /// Returns whether the site's announcements can change without any new input.
     pub(super) fn is_unsettled(&self) -> bool {
-        self.known_from.is_none() || self.has_pending || self.flapping_since.is_some()
+        self.known_from.is_none()
+            || self.has_pending
+            || self.is_recovery_held
+            || self.flapping_since.is_some()
     }
 
     /// Returns the highest sequence number of a finished period, or 0 if there is none.
@@ -262,6 +287,7 @@ impl SiteAlerts {
             evaluated,
             reviewed_until: self.known_from.map(|from| from.max(self.reviewed_until)),
             flapping_since: self.flapping_since,
+            vanished_at: self.vanished_at,
             degraded_since: self.line.since(Condition::Slow),
             backup_since: self.backup.since(Condition::Partly),
             outages,
@@ -273,6 +299,7 @@ impl SiteAlerts {
     pub(super) fn restore(&mut self, saved: &SavedSite) {
         self.known_from = saved.reviewed_until;
         self.flapping_since = saved.flapping_since;
+        self.vanished_at = saved.vanished_at;
         self.line = Announced(saved.degraded_since.map(|since| Condition::Slow.since(since)));
         self.backup = Announced(saved.backup_since.map(|since| Condition::Partly.since(since)));
         let lists = [&saved.outages, &saved.degraded, &saved.backup];
@@ -282,6 +309,16 @@ impl SiteAlerts {
             }
         }
     }
+}
+
+/// Returns whether the last of `incidents` has only just ended, and had followed soon after one that
+/// was long enough to be announced.
+fn is_relapse(incidents: &[Span], outage_after: Duration, now: Wall) -> bool {
+    let Some((last, earlier)) = incidents.split_last() else { return false };
+    let mut recent = earlier.iter().filter(|span| last.from.since(span.until) <= RELAPSE_WITHIN);
+    last.until < ONGOING
+        && now.since(last.until) < RECOVERY_MIN
+        && recent.any(|span| span.until.since(span.from) > SIGNIFICANT.max(outage_after))
 }
 
 /// Returns `problem` if the last of `periods` is ongoing, and a healthy condition otherwise.

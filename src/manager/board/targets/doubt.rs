@@ -45,15 +45,19 @@ impl Evidence<'_> {
             || (held_for < DOUBT_MAX && self.certain_state(target) != State::Down)
     }
 
-    /// Returns whether a power cut explains an outage during `span`, because it hit every site that
-    /// probes the target. The site's alert then covers the devices that are slower to start, but
-    /// no heartbeat, which is only down if its job has failed or missed its turn.
+    /// Returns whether a power cut or a router's reboot explains an outage during `span`, because it
+    /// hit every site that probes the target. The site's alert then covers the devices that are slower
+    /// to start, but no heartbeat, which is only down if its job has failed or missed its turn.
     pub(super) fn is_power_cut(&self, target: TargetNo, span: Span) -> bool {
         if self.rows.target_config(target).kind.is_heartbeat() {
             return false;
         }
         let layout = self.rows.layout();
-        layout.rows_of(target).all(|row| self.agents[layout.agents[row]].site.is_power_cut(span))
+        layout.rows_of(target).all(|row| {
+            let before = self.rows.timelines().row(row).at(span.from.offset_by(-1));
+            let was_cut_off = before == Some(State::Unknown);
+            self.agents[layout.agents[row]].site.is_startup(span, was_cut_off)
+        })
     }
 
     /// Returns whether a manager that started at `started_at` is still waiting for some agent's

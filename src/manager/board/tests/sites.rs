@@ -10,6 +10,7 @@ use crate::model::{Doubt, Id, PathEvidence, PathFault, PathState};
 const MANAGER: &str = "192.168.1.5";
 const GUESSING: Option<PathState> = Some(PathState {
     router: None,
+    unresolved: None,
     lan: None,
     line: None,
     guessing: true,

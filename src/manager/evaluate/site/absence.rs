@@ -138,6 +138,18 @@ pub(crate) struct Away {
     pub is_apart: bool,
 }
 
+impl Away {
+    /// Returns whether the agent stopped responding. One that closed its connection was reachable.
+    pub fn has_timed_out(self) -> bool {
+        self.noticed_at.since(self.since) > CONTACT_SPACING
+    }
+
+    /// Returns whether an agent whose last message arrived at `other` stopped at the same moment.
+    pub fn coincides_with(self, other: Wall) -> bool {
+        other.since(self.since).max(self.since.since(other)) <= CONTACT_SPACING
+    }
+}
+
 /// What is known about the manager's own ability to reach its agents.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct OwnSite {
@@ -159,11 +171,9 @@ impl OwnSite {
 
     /// Returns the time until which such an outage may still come to light, if it may at all.
     pub fn may_explain_until(&self, away: Away) -> Option<Wall> {
-        let Away { since, noticed_at, .. } = away;
+        let since = away.since;
         let is_unconfirmed = self.confirmed_at.is_some_and(|at| at < since.after(CONTACT_SPACING));
-        // An agent that closed its connection itself was still reachable.
-        let has_timed_out = noticed_at.since(since) > CONTACT_SPACING;
-        (is_unconfirmed && has_timed_out && self.is_needed_by(away))
+        (is_unconfirmed && away.has_timed_out() && self.is_needed_by(away))
             .then(|| since.after(OwnSite::DETECTED_WITHIN))
     }
 

@@ -19,7 +19,7 @@
 //! nearest to the agent wins, since it hides the others.
 //!
 //! The timeline also lists the periods in which the [`line`](mod@line) was degraded or replaced by
-//! the backup line. Alerts, `status`, the page and reports all read it.
+//! the backup line, and those in which no name server responded. Alerts, `status`, the page and reports all read it.
 //!
 //! The manager judges a site nowhere else. The board only collects the evidence for these modules,
 //! and announces their verdicts:
@@ -27,6 +27,7 @@
 //! | module | question |
 //! |---|---|
 //! | [`records`] | which outages do the agent's records show? |
+//! | [`startup`] | which of them belong to a power cut or a router's reboot? |
 //! | [`line`](mod@line) | what is the state of the line now? |
 //! | [`absence`] | was a disconnection the fault of the site or of the manager? |
 //! | [`comparison`] | was the line down when the agent lost its far ends? |
@@ -38,6 +39,7 @@ mod comparison;
 mod guess;
 mod line;
 mod records;
+mod startup;
 pub mod unclassified;
 
 use std::time::Duration;
@@ -49,7 +51,7 @@ use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::timeline::Timeline;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
-use crate::model::{PathEvidence, Versioned, Wall};
+use crate::model::{PathEvidence, RouterState, Versioned, Wall};
 
 pub(crate) use absence::{Away, Disconnection, OtherAgent, OwnSite, RowHistory};
 pub(crate) use comparison::{Comparison, DoubtedPeriod, LostTarget, Presence, Testimony, Verdict};
@@ -58,7 +60,9 @@ pub(crate) use line::{
     Anchors, CurrentLine, DatedTrace, LineLink, LineState, PeriodLoss, QualitySummary,
     describe_trace, offline_since, trace_during,
 };
+use records::Recorded;
 pub(crate) use records::{SiteRecords, network_faults};
+pub(crate) use startup::STARTS_WITHIN;
 
 /// The sentinel end time of an outage that is still in progress.
 pub(crate) const ONGOING: Wall = Wall(u64::MAX);
@@ -91,15 +95,18 @@ pub(crate) struct SiteOutage {
     /// The end of the outage, or [`ONGOING`].
     pub until: Wall,
     pub cause: SiteCause,
-    /// How the agent determined that its LAN or internet connection was down.
+    /// How the agent determined that its LAN or internet connection was down. An outage of the host has
+    /// the evidence of any such fault that belongs to it.
     pub evidence: Option<PathEvidence>,
     /// The IP family that failed while the other worked, or `Any`.
     pub family: Family,
+    /// The router's state during an outage of the LAN or the line, if the agent recorded it.
+    pub router: Option<RouterState>,
 }
 
-times!(SiteOutage: from, until; cause, evidence, family);
+times!(SiteOutage: from, until; cause, evidence, family, router);
 
-object_fields!(SiteOutage: from, until, cause, evidence, family or Family::Any);
+object_fields!(SiteOutage: from, until, cause, evidence, family or Family::Any, router);
 
 impl SiteOutage {
     pub fn new(span: Span, cause: SiteCause) -> SiteOutage {
@@ -109,7 +116,27 @@ impl SiteOutage {
             cause,
             evidence: None,
             family: Family::Any,
+            router: None,
         }
+    }
+
+    pub fn is_of_network(&self) -> bool {
+        matches!(self.cause, SiteCause::Lan | SiteCause::Line)
+    }
+
+    /// Returns whether the line was down because the site's router was, while the LAN worked.
+    pub fn is_router_down(&self) -> bool {
+        self.cause == SiteCause::Line && self.router == Some(RouterState::Down)
+    }
+
+    /// Returns whether the host or the router was off, so that the site has to start up afterwards.
+    pub fn is_restart(&self) -> bool {
+        self.cause == SiteCause::Host || self.router == Some(RouterState::Down)
+    }
+
+    /// Returns whether both outages have the same culprit.
+    pub fn is_like(&self, other: &SiteOutage) -> bool {
+        self.cause == other.cause && self.is_router_down() == other.is_router_down()
     }
 
     pub fn span(&self) -> Span {
@@ -133,6 +160,7 @@ impl SiteOutage {
             SiteCause::Host => "its host was off or rebooted",
             SiteCause::Agent => "the agent was stopped while its host kept running",
             SiteCause::Lan => "its LAN was down",
+            SiteCause::Line if self.is_router_down() => "its router was down",
             SiteCause::Line => "its line was down",
             SiteCause::Unknown => "the cause is unknown",
         };
@@ -144,7 +172,11 @@ impl SiteOutage {
 
     /// Describes what the agent observed, if it found its LAN or internet connection down.
     pub fn describe_evidence(&self) -> Option<String> {
-        let observed = describe_evidence(self.evidence?);
+        if self.is_router_down() {
+            return Some("it did not answer, but other devices did".to_string());
+        }
+        let evidence = self.evidence.filter(|_| self.cause != SiteCause::Host)?;
+        let observed = describe_evidence(evidence, self.router);
         Some(match self.family {
             Family::Any => observed.to_string(),
             family => format!("only IPv{family}: {observed}"),
@@ -153,9 +185,15 @@ impl SiteOutage {
 }
 
 /// Describes what an agent observed when it concluded that its LAN or internet connection was down.
-pub(crate) fn describe_evidence(evidence: PathEvidence) -> &'static str {
+pub(crate) fn describe_evidence(
+    evidence: PathEvidence,
+    router: Option<RouterState>,
+) -> &'static str {
     match evidence {
         PathEvidence::Gateway => "the router did not answer",
+        PathEvidence::Provider if router.is_some_and(|state| state != RouterState::Up) => {
+            "the provider did not answer"
+        }
         PathEvidence::Provider => "the router answered, the provider did not",
         PathEvidence::Networks => "hosts in several networks stopped answering",
         PathEvidence::Guess => "presumably, because several hosts stopped answering at once",
@@ -236,6 +274,8 @@ pub(crate) struct SiteTimeline {
     pub losses: Vec<PeriodLoss>,
     /// The periods on the backup line, sorted and disjoint.
     pub backup: Vec<Span>,
+    /// The periods in which no name server responded although the site was up, sorted and disjoint.
+    pub unresolved: Vec<Span>,
     /// The traces that were made because the line failed or degraded.
     pub traces: Vec<DatedTrace>,
 }
@@ -244,7 +284,7 @@ impl SiteTimeline {
     /// Builds the availability timeline of an agent's location as of `now`. `histories` holds the
     /// records of each machine that has used the agent's name.
     pub fn new(histories: &[&SiteRecords], context: &SiteContext, now: Wall) -> SiteTimeline {
-        let SiteTimeline { running, mut outages, .. } =
+        let Recorded { running, mut outages, routers, unresolved } =
             records::run_timeline(histories, context, now);
 
         // Discard outages that the agent only inferred from unresponsive hosts, if it had anchors
@@ -278,13 +318,17 @@ impl SiteTimeline {
             }
         }
 
+        let outages = startup::split_by_router(&resolve_overlaps(outages), &routers);
+        let outages = absorb_short(startup::join_startups(outages));
+
         let lines = histories.iter().map(|records| &records.line);
         let degraded = lines.clone().flat_map(|line| line.degraded(now)).filter(|span| {
             !context.verdicts.iter().any(|of| of.is_shared && of.concerns(span.from, true))
         });
         SiteTimeline {
             running,
-            outages: absorb_short(resolve_overlaps(outages)),
+            unresolved: startup::name_server_failures(unresolved, &outages, now),
+            outages,
             degraded: Spans::new(degraded.collect()).into(),
             losses: lines.clone().flat_map(|line| line.losses.iter().copied()).collect(),
             backup: line::backup_periods(lines.clone(), &context.main_line),
@@ -293,20 +337,19 @@ impl SiteTimeline {
     }
 
     /// Returns the periods in which the site was down for any reason, oldest first.
-    ///
-    /// An outage that begins soon after the host has booted belongs to the same incident, because
-    /// routers start more slowly after a power cut.
     pub fn incidents(&self) -> Vec<Span> {
-        let mut incidents: Vec<Span> = Vec::new();
-        let mut max_gap = Duration::ZERO;
-        for outage in &self.outages {
-            match incidents.last_mut() {
-                Some(last) if outage.from.since(last.until) <= max_gap => last.until = outage.until,
-                _ => incidents.push(outage.span()),
-            }
-            max_gap = if outage.cause == SiteCause::Host { SIGNIFICANT } else { Duration::ZERO };
-        }
-        incidents
+        let series = self.outages.chunk_by(startup::continues);
+        series.map(|all| Span { from: all[0].from, until: all[all.len() - 1].until }).collect()
+    }
+
+    /// Returns when the line returned from the interruption that can have ended a connection which
+    /// last worked at `away_since`. This timeline must be that of the built-in agent.
+    pub fn line_returned_at(&self, away_since: Wall) -> Option<Wall> {
+        let incident = self.incidents().into_iter().find(|span| away_since < span.until)?;
+        let outages = self.outages_within(incident);
+        let is_cause = absence::is_caused_by(away_since, incident.from)
+            && outages.iter().any(|outage| outage.is_of_network() || outage.evidence.is_some());
+        (is_cause && incident.until < ONGOING).then_some(incident.until)
     }
 
     /// Removes the outages that only show that the manager was stopped or asleep. This timeline must
@@ -326,9 +369,7 @@ impl SiteTimeline {
     /// Returns when the LAN or the internet connection went down, or `None` if neither is down now.
     pub fn offline_since(&self) -> Option<Wall> {
         let last = self.outages.last()?;
-        let is_offline =
-            last.until == ONGOING && matches!(last.cause, SiteCause::Lan | SiteCause::Line);
-        is_offline.then_some(last.from)
+        (last.until == ONGOING && last.is_of_network()).then_some(last.from)
     }
 
     /// Returns the parts of the outages that lie within `span`, oldest first.
@@ -346,6 +387,7 @@ impl SiteTimeline {
             degraded: restrict(self.degraded),
             losses: self.losses.into_iter().filter(|loss| periods.covers(loss.span())).collect(),
             backup: restrict(self.backup),
+            unresolved: restrict(self.unresolved),
             traces: self.traces.into_iter().filter(|trace| periods.contains(trace.at)).collect(),
         }
     }
@@ -373,6 +415,7 @@ impl SiteTimeline {
             degraded: splice(&self.degraded, &later.degraded),
             losses: losses.copied().collect(),
             backup: splice(&self.backup, &later.backup),
+            unresolved: splice(&self.unresolved, &later.unresolved),
             traces: traces.cloned().collect(),
         }
     }
@@ -412,10 +455,11 @@ fn resolve_overlaps(mut outages: Vec<SiteOutage>) -> Vec<SiteOutage> {
 /// Merges consecutive outages that overlap or touch, if they have the same cause.
 fn merge_same_cause(outages: &mut Vec<SiteOutage>) {
     outages.dedup_by(|next, previous| {
-        let is_joined = next.cause == previous.cause && next.from <= previous.until;
+        let is_joined = next.is_like(previous) && next.from <= previous.until;
         if is_joined {
             previous.until = previous.until.max(next.until);
             previous.evidence = previous.evidence.or(next.evidence);
+            previous.router = previous.router.or(next.router);
             previous.family =
                 if previous.family == next.family { next.family } else { Family::Any };
         }

@@ -8,9 +8,10 @@
 use std::time::Duration;
 
 use super::line::LineRecords;
+use super::startup::RouterPeriod;
 use super::{
-    DoubtedPeriod, ONGOING, RESTART_MAX, SIGNIFICANT, SiteCause, SiteContext, SiteOutage,
-    SiteTimeline, Verdict, subtract,
+    DoubtedPeriod, ONGOING, RESTART_MAX, SIGNIFICANT, SiteCause, SiteContext, SiteOutage, Verdict,
+    subtract,
 };
 use crate::manager::evaluate::behind_line::{Cut, NetworkFaults};
 use crate::manager::evaluate::suppression::Suppression;
@@ -39,6 +40,9 @@ pub(crate) struct SiteRecords {
     outages: Vec<SiteOutage>,
     /// The doubts that have ended.
     doubts: Vec<DoubtedPeriod>,
+    /// The finished periods in each state of the router, and those without a name server.
+    routers: Vec<RouterPeriod>,
+    unresolved: Vec<Span>,
     /// The periods for which the agent's records were lost.
     lost: Vec<Span>,
     /// Each run whose first records are lost, paired with the last earlier run that has records.
@@ -49,7 +53,17 @@ pub(crate) struct SiteRecords {
     pub line: LineRecords,
 }
 
-times!(SiteRecords: runs, outages, doubts, lost, excused, line; predecessors, is_replaced);
+times!(SiteRecords: runs, outages, doubts, routers, unresolved, lost, excused, line; predecessors,
+    is_replaced);
+
+/// What the records of a site's agents show. Only `running` is sorted and disjoint.
+pub(super) struct Recorded {
+    pub running: Vec<Span>,
+    pub outages: Vec<SiteOutage>,
+    pub routers: Vec<RouterPeriod>,
+    /// The periods in which no name server responded.
+    pub unresolved: Vec<Span>,
+}
 
 /// What is known about one run of the agent process, from start to exit.
 #[derive(Debug, Clone, Default)]
@@ -77,10 +91,12 @@ struct Run {
     lan: Option<SiteOutage>,
     line: Option<SiteOutage>,
     doubt: Option<DoubtedPeriod>,
+    router: Option<RouterPeriod>,
+    unresolved_since: Option<Wall>,
 }
 
-times!(Run: first, last, boot, lan, line, doubt; epoch, has_start, is_replacement, has_results,
-    has_line_evidence, resumed, lost_count);
+times!(Run: first, last, boot, lan, line, doubt, router, unresolved_since; epoch, has_start,
+    is_replacement, has_results, has_line_evidence, resumed, lost_count);
 
 /// The shortest probe interval among an agent's targets, and the number of targets that use it.
 #[derive(Debug, Clone, Copy)]
@@ -184,6 +200,16 @@ impl SiteRecords {
                 }
                 run.apply_path(path, at, offset_ms, &mut self.outages);
                 self.doubts.extend(run.apply_doubt(path.doubt, at, offset_ms));
+                self.routers.extend(RouterPeriod::follow(
+                    &mut run.router,
+                    path.router,
+                    at,
+                    offset_ms,
+                ));
+                let since = path.unresolved.map(|since| since.offset_by(offset_ms).min(at));
+                let ended = run.unresolved_since.take_if(|_| since.is_none());
+                self.unresolved.extend(ended.map(|from| Span { from, until: at }));
+                run.unresolved_since = run.unresolved_since.or(since);
             }
             Body::Skip { why: SkipReason::Stall, .. }
                 if !follows_loss && pause.until.since(pause.from) >= SIGNIFICANT =>
@@ -273,6 +299,8 @@ impl SiteRecords {
         keep_latest(&mut self.runs, limit);
         keep_latest(&mut self.outages, limit);
         keep_latest(&mut self.doubts, limit);
+        keep_latest(&mut self.routers, limit.saturating_mul(2));
+        keep_latest(&mut self.unresolved, limit);
         keep_latest(&mut self.lost, limit);
         keep_latest(&mut self.excused, limit);
         self.line.keep_latest(limit);
@@ -429,13 +457,12 @@ fn runs_by_machine<'r>(histories: &[&'r SiteRecords]) -> Vec<(usize, &'r Run)> {
     runs
 }
 
-/// Returns the periods in which the agent was running, and the outages found in its records. The
-/// outages are unsorted and may overlap.
+/// Returns the periods in which the agent was running, and the faults found in its records.
 pub(super) fn run_timeline(
     histories: &[&SiteRecords],
     context: &SiteContext,
     now: Wall,
-) -> SiteTimeline {
+) -> Recorded {
     let runs = runs_by_machine(histories);
     let lost = histories.iter().flat_map(|records| &records.lost);
     let lost = Vec::from(Spans::new(lost.copied().collect()));
@@ -446,6 +473,10 @@ pub(super) fn run_timeline(
         histories.iter().flat_map(|records| &records.outages).copied().collect();
     let doubts = histories.iter().flat_map(|records| &records.doubts);
     outages.extend(doubts.filter_map(|period| confirmed_outage(period, context)));
+    let mut routers: Vec<RouterPeriod> =
+        histories.iter().flat_map(|records| &records.routers).copied().collect();
+    let mut unresolved: Vec<Span> =
+        histories.iter().flat_map(|records| &records.unresolved).copied().collect();
     for (index, (machine, run)) in runs.iter().enumerate() {
         let mut end = run.last;
         let mut fault_end = run.last;
@@ -472,12 +503,14 @@ pub(super) fn run_timeline(
         for fault in run.lan.iter().chain(&run.line).chain(&doubted) {
             unfinished.push(SiteOutage { until: fault_end, ..*fault });
         }
+        routers.extend(run.router.map(|period| period.ending_at(fault_end)));
+        unresolved.extend(run.unresolved_since.map(|from| Span { from, until: fault_end }));
     }
     outages.extend(&unfinished);
     let bridges: Vec<SiteOutage> =
         unfinished.iter().filter_map(|fault| bridge_restart(fault, &outages)).collect();
     outages.extend(bridges);
-    SiteTimeline { running: Spans::new(running).into(), outages, ..SiteTimeline::default() }
+    Recorded { running: Spans::new(running).into(), outages, routers, unresolved }
 }
 
 /// Returns the outage of the line that a doubt has turned out to be, if it has.
@@ -504,7 +537,7 @@ pub(crate) fn network_faults(
     // A cut of two places excuses the same targets as one of this line alone.
     let verdicts = context.verdicts.iter().map(|of| Verdict { is_shared: false, ..*of }).collect();
     let context = SiteContext { verdicts, unsettled: context.unsettled, ..SiteContext::default() };
-    let outages = run_timeline(histories, &context, now).outages;
+    let Recorded { outages, routers, .. } = run_timeline(histories, &context, now);
     let periods = |cause: SiteCause| {
         let matching = outages.iter().filter(|outage| outage.cause == cause);
         Spans::new(matching.map(SiteOutage::span).collect())
@@ -522,6 +555,11 @@ pub(crate) fn network_faults(
             faults.cuts.push(Cut { span, lans, is_start_hidden: !line.contains(span.from) });
         }
     }
+    // Agents that don't record their router's state keep their verdicts here too.
+    let watched = Spans::new(routers.iter().map(|period| period.span).collect());
+    let mut interruptions: Vec<Span> = line.iter().chain(lan.iter()).collect();
+    interruptions.retain(|span| watched.within(*span).next().is_some());
+    faults.interruptions = Spans::new(interruptions);
     let suppression =
         |span: Span| Suppression { last_answer: span.from.before(CLOCK_TOLERANCE), span };
     faults.lan = lan.iter().map(suppression).collect();

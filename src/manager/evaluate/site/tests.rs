@@ -3,7 +3,7 @@
 use super::*;
 use crate::model::line::{LineAddresses, LineEvidence};
 use crate::model::record::{Body, GapReason, Record, SkipReason, TargetSummary};
-use crate::model::{Epoch, Name, PathFault, PathState, Phases, Sample};
+use crate::model::{Epoch, Name, PathFault, PathState, Phases, Router, Sample};
 
 const ZERO: u64 = 1_000_000_000;
 
@@ -82,6 +82,38 @@ impl Script {
         let lan = lan.map(|since| self.fault(since, PathEvidence::Gateway));
         let line = line.map(|since| self.fault(since, PathEvidence::Provider));
         self.state(second, PathState { lan, line, ..PathState::default() })
+    }
+
+    /// Plays the states of an agent that watches its router. Each begins at its second: the LAN is down
+    /// (`lan`), only the router is (`router`), the line is behind a router that answers (`line`) or
+    /// can't be pinged (`blind`), no name server responds (`dns`), all works (`up`), or the host has
+    /// booted (`boot`). The agent records a fault ten seconds after its start.
+    fn play(&mut self, steps: &str) {
+        let mut line_since = None;
+        for step in steps.split(", ") {
+            let (second, word) = step.split_once(' ').unwrap();
+            let second: u64 = second.parse().unwrap();
+            let mut path = PathState::default();
+            let state = match word {
+                "lan" | "router" => Some(RouterState::Down),
+                "line" => Some(RouterState::Up),
+                "blind" => Some(RouterState::Unknown),
+                _ => None,
+            };
+            path.router = state.map(|state| Router { state, since: at(second) });
+            match word {
+                "lan" => path.lan = Some(self.fault(second, PathEvidence::Gateway)),
+                "router" | "line" | "blind" => line_since = line_since.or(Some(second)),
+                "dns" => path.unresolved = Some(at(second)),
+                _ => line_since = None,
+            }
+            path.line = line_since.map(|since| self.fault(since, PathEvidence::Provider));
+            match word {
+                "boot" => self.start(second, &second.to_string(), 15),
+                "lan" | "router" | "dns" => self.state(second + 10, path),
+                _ => self.state(second, path),
+            };
+        }
     }
 
     fn guess(&mut self, second: u64) -> &mut Script {
@@ -451,5 +483,85 @@ fn only_an_outage_soon_after_a_boot_continues_the_incident() {
         script.path(cut_at, None, Some(cut_at)).probe(cut_at, 400).path(400, None, None);
         let timeline = script.probe(400, 500).timeline(500);
         assert_eq!(timeline.incidents().len(), expected, "{}", outages(&timeline));
+    }
+}
+
+/// Returns the timeline after [`Script::play`], in a run that has probed from second 0 to 100.
+fn played(steps: &str) -> SiteTimeline {
+    let mut script = Script::default();
+    script.start(0, "a", 500).probe(0, 100).play(steps);
+    script.timeline(2_000)
+}
+
+#[test]
+fn what_starts_within_two_minutes_belongs_to_the_power_cut_or_the_reboot() {
+    for (what, steps, expected) in [
+        ("a router reboots", "110 lan, 160 line, 220 up", "lan 110-220"),
+        ("the line is missed late", "110 lan, 160 up, 170 line, 280 up", "lan 110-280"),
+        ("its switch returns first", "110 lan, 150 router, 190 line, 300 up", "lan 110-300"),
+        ("the LAN outlives it", "110 router, 160 line, 220 up", "line 110-220"),
+        ("the line stays dead", "110 lan, 160 line, 281 up", "lan 110-160, line 160-281"),
+        ("it is still dead", "110 lan, 160 line", "lan 110-160, line 160-"),
+        ("it fails afterwards", "110 lan, 160 up, 180 line, 240 up", "lan 110-160, line 180-240"),
+        ("it fails just before", "110 line, 135 lan, 200 line, 260 up", "lan 110-260"),
+        (
+            "it had failed earlier",
+            "110 line, 141 lan, 200 line, 260 up",
+            "line 110-141, lan 141-200, line 200-260",
+        ),
+        ("a second reboot in time", "110 lan, 160 line, 190 lan, 240 line, 270 up", "lan 110-270"),
+        (
+            "a second reboot gives no more time",
+            "110 lan, 160 line, 200 lan, 250 line, 300 up",
+            "lan 110-160, line 160-200, lan 200-250, line 250-300",
+        ),
+        ("a power cut", "150 boot, 155 lan, 200 line, 300 up", "host 110-300"),
+        ("a brief one", "125 boot, 125 line, 200 up", "host 110-200"),
+        ("and a dead line", "150 boot, 155 lan, 200 line, 400 up", "host 110-200, line 200-400"),
+        ("and a dead switch", "150 boot, 150 lan, 400 line, 450 up", "host 110-150, lan 150-450"),
+        ("the agent has a battery", "110 lan, 400 boot, 400 line, 460 up", "host 110-460"),
+    ] {
+        assert_eq!(outages(&played(steps)), expected, "{what}");
+    }
+}
+
+#[test]
+fn the_outages_of_an_agent_that_does_not_record_its_router_are_not_joined() {
+    check(&[(
+        "a router reboots",
+        |s| _ = s.path(130, Some(110), None).path(160, None, Some(160)).path(220, None, None),
+        "lan 110-160, line 160-220",
+    )]);
+}
+
+#[test]
+fn the_router_is_said_to_have_answered_only_while_it_did() {
+    let answered = "its line was down (the router answered, the provider did not)";
+    let dead = "its router was down (it did not answer, but other devices did)";
+    for (steps, expected) in [
+        ("110 line, 200 up", &[answered][..]),
+        ("110 blind, 200 up", &["its line was down (the provider did not answer)"]),
+        ("110 blind, 120 line, 200 up", &[answered]),
+        ("110 line, 135 router, 260 up", &[dead]),
+        ("110 line, 170 router, 260 up", &[answered, dead]),
+        ("110 router, 170 line, 400 up", &[dead, answered]),
+        ("150 boot, 150 line, 200 up", &["its host was off or rebooted"]),
+    ] {
+        let found: Vec<String> = played(steps).outages.iter().map(SiteOutage::describe).collect();
+        assert_eq!(found, expected, "{steps}");
+    }
+}
+
+#[test]
+fn a_failure_of_the_name_servers_is_listed_unless_an_outage_explains_it() {
+    for (what, steps, expected) in [
+        ("by itself", "110 dns, 260 up", vec![span(110, 260)]),
+        ("it goes on", "110 dns", vec![Span { from: at(110), until: ONGOING }]),
+        ("with a restart", "110 dns, 125 boot, 130 dns, 400 up", vec![span(110, 400)]),
+        ("just before a cut", "110 dns, 130 lan, 200 up", vec![]),
+        ("while starting up", "200 boot, 200 dns, 300 up", vec![]),
+        ("for longer", "200 boot, 200 dns, 400 up", vec![span(200, 400)]),
+    ] {
+        assert_eq!(played(steps).unresolved, expected, "{what}");
     }
 }

@@ -81,6 +81,7 @@ impl Report {
                 IncidentKind::Outage(outage) => outage.cause.as_str(),
                 IncidentKind::Degraded(..) => "degraded",
                 IncidentKind::Backup => "backup",
+                IncidentKind::Unresolved => "unresolved",
             };
             o.field("site", &site.name)
                 .field("from", &incident.from)

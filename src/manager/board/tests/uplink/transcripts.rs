@@ -24,7 +24,7 @@ use crate::manager::alerts::receiver::{Receiver, ReceiverState};
 use crate::manager::evaluate::site::LineState;
 use crate::model::config::edit::Setting;
 use crate::model::line::{LineAddresses, LineEvidence, LineQuality, LineStatus, LossPlace};
-use crate::model::{Doubt, PathEvidence, PathFault, PathState};
+use crate::model::{Doubt, PathEvidence, PathFault, PathState, Router, RouterState};
 
 const FLEET: &str = r#"{"local":true,"defaults":{"interval":"10s","slow":"200ms"},
     "agents":[{"name":"cabin","dials_in":true,"note":"key under the mat","main_line":["198.51.100.0/24"]},
@@ -222,7 +222,10 @@ impl Site {
                 })
             });
         let doubt = doubt.filter(|_| lan.or(line).is_none());
-        PathState { router: None, lan, line, guessing, overruled: false, doubt }
+        let state = if lan.is_some() { RouterState::Down } else { RouterState::Up };
+        let since = lan.or(line).map(|fault| fault.since).or(doubt.map(|doubt| doubt.since));
+        let router = since.map(|since| Router { state, since });
+        PathState { lan, line, guessing, doubt, router, ..PathState::default() }
     }
 
     fn measure_line(&mut self, script: &Script, second: u64) {
@@ -543,6 +546,13 @@ fn what_is_slow_to_start_after_a_power_cut_belongs_to_it() {
             "cabin off 100-200, cabin nodns 200-280, cabin full 200-280",
             "set agent:cabin anchors=www 0, cabin off 100-200, www@cabin down 200-290",
             "set agent:cabin anchors=www 0, cabin off 100-200, www@cabin down 240-400",
+            "cabin off 100-150, cabin lan 150-190, cabin cut 190-240, cam down 100-340",
+            "cabin off 100-150, cabin lan 150-190, cabin cut 190-400",
+            "cabin lan 100-150, cabin cut 150-210, cam down 100-300",
+            "cabin lan 100-150, cabin cut 150-210, cam down 100-500",
+            "cabin lan 100-150, cam down 170-230",
+            "cabin cut 100-160, cabin lan 160-210, cabin cut 210-260",
+            "cabin lan 100-160, cam down 40-220",
         ],
     );
 }
@@ -555,6 +565,9 @@ fn a_site_that_keeps_failing_is_flapping() {
         &[
             &format!("{cuts}, shop full 500-560, manager stopped 600-620, end 1500"),
             &format!("{cuts}, shop cut 500-1300"),
+            "shop cut 100-150, shop cut 300-350",
+            "shop cut 100-150, shop cut 760-810",
+            "shop cut 100-124, shop cut 300-350",
         ],
     );
 }
@@ -603,6 +616,14 @@ fn the_managers_own_trouble_is_not_blamed_on_the_sites() {
             "local cut 100-300, shop off 150-500",
             "shop off 60-400, local cut 200-300",
             "cabin unlinked 100-300, depot unlinked 100-300, shop unlinked 100-300",
+            "cabin unlinked 100-200, depot unlinked 100-220, shop off 100-500",
+            "cabin unlinked 100-260, depot unlinked 100-260, shop cut 100-200, manager stopped 140-142",
+            "cabin unlinked 100-200, depot unlinked 100-200, shop unlinked 100-200, manager stopped 124-126",
+            "depot off 20-500, cabin unlinked 100-200, shop unlinked 100-200",
+            "cabin stopped 100-200, depot stopped 100-200, shop stopped 100-200",
+            "local cut 100-116, cabin unlinked 100-240, shop off 100-500",
+            "local cut 100-116, shop off 140-300",
+            "manager stopped 100-102, cabin unlinked 100-300, depot unlinked 100-300, shop unlinked 100-300",
             "manager stopped 100-300",
             "manager asleep 100-300",
             "manager asleep 100-300, shop cut 200-320",

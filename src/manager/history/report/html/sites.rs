@@ -112,11 +112,14 @@ fn plain_label(kind: IncidentKind) -> &'static str {
             SiteCause::Host => "monitoring device off",
             SiteCause::Agent => "monitoring not running",
             SiteCause::Lan => "local network down",
+            SiteCause::Line if outage.is_router_down() => kind.label(),
             SiteCause::Line => "internet line down",
             SiteCause::Unknown => "no contact with the site",
         },
         IncidentKind::Degraded(LossPlace::Line, _) => "internet line unstable",
-        IncidentKind::Degraded(..) | IncidentKind::Backup => kind.label(),
+        IncidentKind::Degraded(..) | IncidentKind::Backup | IncidentKind::Unresolved => {
+            kind.label()
+        }
     }
 }
 
@@ -127,7 +130,7 @@ fn site_row(site: &SiteReport, incidents: &[SiteIncident<'_>], loss: Option<Stri
         match incident.kind {
             IncidentKind::Degraded(..) => degraded_ms += millis(incident.length),
             IncidentKind::Backup => backup_ms += millis(incident.length),
-            IncidentKind::Outage(_) => {}
+            IncidentKind::Outage(_) | IncidentKind::Unresolved => {}
         }
     }
     let outages = match site.outages.len() {

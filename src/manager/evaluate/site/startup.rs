@@ -1,0 +1,168 @@
+//! Makes one outage of a power cut or a router's reboot, and of the time that the network then takes
+//! to start.
+//!
+//! The parts of a network return one after the other: the agent's host, the switch, the router, and
+//! finally the line. The agent records each as a fault of its own, and the last would be blamed on the
+//! provider.
+//!
+//! These rules need the state of the router, which agents up to 0.5 don't record. Their outages
+//! therefore stay as they were first reported.
+
+use std::time::Duration;
+
+use super::{ONGOING, SIGNIFICANT, SiteCause, SiteOutage, subtract};
+use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
+use crate::model::{PathEvidence, Router, RouterState, Wall};
+
+/// How long routers, lines, name servers and devices may take to return after an outage of their site.
+pub(crate) const STARTS_WITHIN: Duration = Duration::from_secs(120);
+/// How long after the router's return the agent may first miss the line.
+const LINE_MISSED_WITHIN: Duration = Duration::from_secs(15);
+
+/// A part of a fault or doubt in which the site's router had one state.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct RouterPeriod {
+    pub span: Span,
+    state: RouterState,
+}
+
+times!(RouterPeriod: span; state);
+
+impl RouterPeriod {
+    /// Updates the `ongoing` period from what the agent recorded at `at`, and returns it if it has
+    /// ended. `offset_ms` converts the agent's times to the manager's clock.
+    pub fn follow(
+        ongoing: &mut Option<RouterPeriod>,
+        router: Option<Router>,
+        at: Wall,
+        offset_ms: i64,
+    ) -> Option<RouterPeriod> {
+        let state = router.map(|router| router.state);
+        let ended = ongoing.take_if(|period| Some(period.state) != state);
+        if let Some(Router { state, since }) = router {
+            let span = Span { from: since.offset_by(offset_ms).min(at), until: ONGOING };
+            ongoing.get_or_insert(RouterPeriod { span, state });
+        }
+        ended.map(|period| period.ending_at(at))
+    }
+
+    pub fn ending_at(self, until: Wall) -> RouterPeriod {
+        RouterPeriod { span: Span { until, ..self.span }, ..self }
+    }
+}
+
+/// Adds the router's state to the outages of the LAN and the line. The time in which the router was
+/// down is split off from an outage of the line.
+pub(super) fn split_by_router(outages: &[SiteOutage], routers: &[RouterPeriod]) -> Vec<SiteOutage> {
+    let [up, down, unknown] =
+        [RouterState::Up, RouterState::Down, RouterState::Unknown].map(|state| {
+            let matching = routers.iter().filter(|period| period.state == state);
+            Spans::new(matching.map(|period| period.span).collect())
+        });
+    let mut parts = Vec::new();
+    for &outage in outages {
+        let overlaps = |periods: &Spans| periods.within(outage.span()).next().is_some();
+        let state = if overlaps(&up) { RouterState::Up } else { RouterState::Unknown };
+        if !outage.is_of_network() || ![&up, &down, &unknown].into_iter().any(overlaps) {
+            parts.push(outage);
+        } else if outage.cause == SiteCause::Lan {
+            parts.push(SiteOutage { router: Some(RouterState::Down), ..outage });
+        } else {
+            let dead: Vec<Span> = down.within(outage.span()).collect();
+            let evidence = Some(PathEvidence::Gateway);
+            let of_router = SiteOutage { router: Some(RouterState::Down), evidence, ..outage };
+            parts.extend(dead.iter().filter_map(|span| of_router.within(*span)));
+
+            let evidence = match outage.evidence {
+                Some(PathEvidence::Gateway) => Some(PathEvidence::Provider),
+                other => other,
+            };
+            let of_line = SiteOutage { router: Some(state), evidence, ..outage };
+            let rest = subtract(outage.span(), &dead);
+            parts.extend(rest.into_iter().filter_map(|span| of_line.within(span)));
+        }
+    }
+    parts.sort_by_key(|outage| outage.from);
+    parts
+}
+
+/// Returns whether the fault `next` was already present when the outage `previous` ended.
+pub(super) fn continues(previous: &SiteOutage, next: &SiteOutage) -> bool {
+    let gap_max = match next.cause {
+        _ if previous.cause == SiteCause::Host => SIGNIFICANT,
+        SiteCause::Line if previous.is_restart() => LINE_MISSED_WITHIN,
+        _ => Duration::ZERO,
+    };
+    next.from.since(previous.until) <= gap_max
+}
+
+/// Extends each outage of the host or the router by the faults that end in time to be its startup.
+pub(super) fn join_startups(mut outages: Vec<SiteOutage>) -> Vec<SiteOutage> {
+    // First the router, which starts after the host and the switch.
+    outages.dedup_by(|next, previous| {
+        let is_startup = previous.is_restart()
+            && next.router == Some(RouterState::Down)
+            && previous.cause < next.cause
+            && continues(previous, next)
+            && next.until <= previous.until.after(STARTS_WITHIN);
+        if is_startup {
+            extend(previous, next);
+        }
+        is_startup
+    });
+    outages.chunk_by(continues).flat_map(join_line).collect()
+}
+
+/// Joins the line's outage to the first restart in an uninterrupted `series`, if the line failed with
+/// that and returned in time. Later restarts give it no more time.
+fn join_line(series: &[SiteOutage]) -> Vec<SiteOutage> {
+    let mut joined = series.to_vec();
+    let mut pairs = series.windows(2);
+    let Some(index) = pairs.position(|pair| pair[0].is_restart() && !pair[1].is_restart()) else {
+        return joined;
+    };
+    let restart = &series[index];
+    let last = &series[series.len() - 1];
+    let had_failed = series[..index].iter().any(|earlier| {
+        earlier.is_of_network() && !earlier.is_restart() && earlier.length() > SIGNIFICANT
+    });
+    let is_startup = series[index + 1..]
+        .iter()
+        .all(|later| later.router.is_some() || later.cause == restart.cause);
+    if is_startup && !had_failed && last.until <= restart.until.after(STARTS_WITHIN) {
+        extend(&mut joined[index], last);
+        joined.truncate(index + 1);
+    }
+    joined
+}
+
+fn extend(outage: &mut SiteOutage, startup: &SiteOutage) {
+    outage.until = startup.until;
+    outage.evidence = outage.evidence.or(startup.evidence);
+}
+
+/// Returns the parts of `unresolved`, in which no name server responded, that `outages` don't explain.
+pub(super) fn name_server_failures(
+    mut unresolved: Vec<Span>,
+    outages: &[SiteOutage],
+    now: Wall,
+) -> Vec<Span> {
+    // A restarted agent takes a moment to find that its lookups still fail.
+    unresolved.sort_unstable();
+    unresolved.dedup_by(|next, previous| {
+        let is_joined = next.from.since(previous.until) < SIGNIFICANT;
+        if is_joined {
+            previous.until = previous.until.max(next.until);
+        }
+        is_joined
+    });
+    let down: Vec<Span> = outages.iter().map(SiteOutage::span).collect();
+    let explained = down.iter().map(|span| Span {
+        from: span.from.before(SIGNIFICANT),
+        until: span.until.after(STARTS_WITHIN),
+    });
+    let explained = Spans::new(explained.collect());
+    let parts = unresolved.into_iter().flat_map(|span| subtract(span, &down));
+    parts.filter(|part| !explained.covers(Span { until: part.until.min(now), ..*part })).collect()
+}
