@@ -35,6 +35,8 @@ impl Networks<'_> {
                         .into_iter()
                         .flatten()
                         .any(|lan| row.resolved.is_some_and(|ip| lan.contains(ip)));
+                let why = row.last.as_ref().and_then(|last| last.why);
+                seen.is_refused = why == Some(FailureKind::Refused);
                 seen.has_succeeded = row.last_success_at.is_some();
             }
         }

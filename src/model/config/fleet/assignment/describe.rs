@@ -103,12 +103,16 @@ fn unanswered_warning(
     target: &FleetTarget,
     sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
 ) -> Option<String> {
-    let mut outcomes = fleet.agents.iter().map(|agent| sighting(target, &agent.name).outcome);
+    let sightings = fleet.agents.iter().map(|agent| sighting(target, &agent.name));
+    let unanswered: Vec<Sighting> =
+        sightings.filter(|seen| seen.outcome == Outcome::Unanswered).collect();
+    let is_refused = unanswered.iter().any(|seen| seen.is_refused);
+    let finding = if is_refused { "refuses connections" } else { "has never answered" };
     let has_other_sites = fleet.all_agents().any(|agent| !target.probed_by(&agent.name));
-    (has_other_sites && outcomes.any(|outcome| outcome == Outcome::Unanswered)).then(|| {
+    (has_other_sites && !unanswered.is_empty()).then(|| {
         format!(
-            "{name}: {} has never answered in the manager's network; if the device is at another \
-             site, add it with --group SITE, or run: {}",
+            "{name}: {} {finding} in the manager's network; if the device is at another site, add \
+             it with --group SITE, or run: {}",
             target.address.host,
             hint::manager(&format!("set {} group=SITE", target.name)),
             name = target.name
@@ -255,7 +259,9 @@ impl Placement {
                 let how = if self.rivals.is_empty() { "only" } else { "first" };
                 format!("{subject} has answered {how} in the network of {holders}")
             }
-            Stage::Unanswered => format!("{subject} has answered none of them yet"),
+            Stage::Unanswered => {
+                format!("{subject} has answered none of them yet, or only refused them")
+            }
             _ => format!(
                 "{subject} has not answered yet; once it does, only the agents in its network keep probing it"
             ),

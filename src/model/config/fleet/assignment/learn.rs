@@ -67,6 +67,8 @@ pub(crate) struct Sighting {
     pub scope: Option<AddressScope>,
     /// Whether the target's host name last resolved to an address in the manager's LAN.
     pub resolves_to_lan: bool,
+    /// Whether the latest probe was refused.
+    pub is_refused: bool,
     /// Whether any recent probe has succeeded.
     pub has_succeeded: bool,
     /// Whether the agent's key was revoked, so that it is only a placeholder in the fleet.

@@ -76,7 +76,7 @@ impl Play {
     }
 
     /// Gives each agent of [`ALL`] an outcome, and returns who probes afterwards: `+` answered,
-    /// `x` unanswered, `p` answered at a public address, `n` no such name, `!` could not probe,
+    /// `x` unanswered, `c` refused, `p` answered at a public address, `n` no such name, `!` could not probe,
     /// `.` no result yet, `-` offline, `r` revoked. A trailing `?` marks a trial.
     fn see(&mut self, outcomes: &str) -> String {
         self.outcomes = ALL.split(' ').zip(outcomes.chars()).collect();
@@ -97,7 +97,7 @@ impl Play {
         let (outcome, scope) = match letter {
             _ if !is_probing => (Outcome::Untried, None),
             '+' => (Outcome::Answered, Some(AddressScope::Private)),
-            'x' => (Outcome::Unanswered, Some(AddressScope::Private)),
+            'x' | 'c' => (Outcome::Unanswered, Some(AddressScope::Private)),
             'p' => (Outcome::Answered, Some(AddressScope::Public)),
             'n' => (Outcome::Unresolved, None),
             '!' => (Outcome::Inconclusive, None),
@@ -116,6 +116,7 @@ impl Play {
             resolves_to_lan,
             has_succeeded,
             is_revoked,
+            is_refused: letter == 'c',
         }
     }
 
@@ -208,6 +209,17 @@ fn an_address_in_the_managers_lan_stays_there_even_if_it_never_answers() {
     let mut play = Play::new(r#""nas 192.168.2.10:445""#);
     assert_eq!(play.enter_lan(), "attic cabin porch local?");
     assert_eq!(play.see("x+x.x"), "cabin porch");
+}
+
+#[test]
+fn a_refusal_is_not_called_a_missing_answer() {
+    for (outcomes, expected) in [("x+++x", "has never answered"), ("c+++c", "refuses connections")]
+    {
+        let mut play = Play::new(NAS);
+        play.enter_lan();
+        play.see(outcomes);
+        assert!(play.warnings().contains(expected), "{}", play.warnings());
+    }
 }
 
 #[test]
