@@ -196,7 +196,7 @@ hook() {
 hook hook-good 22900 'delivered in'
 hook hook-old 22901 'its certificate has expired'
 hook hook-self 22902 'its certificate is self-signed'
-hook hook-foreign 22903 'does not know the CA'
+hook hook-foreign 22903 'does not know the CA; SSL_CERT_FILE replaces'
 [ "$(cd "$dir" && echo *.got)" = hook-good.got ] || { failed=1 && echo "tls: a message has left too early" >&2; }
 # KEEP=DIR keeps the files of this run there.
 [ -z "${KEEP:-}" ] || cp -r "$dir" "$KEEP"

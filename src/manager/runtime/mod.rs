@@ -266,6 +266,7 @@ impl Core {
         let is_saving = is_retaining || round == 1;
         for link in self.all_links() {
             link.check_key();
+            link.check_clone();
             if link.update_absences() || is_saving {
                 self.report_if_failed(link.save_if_changed());
             }

@@ -19,7 +19,8 @@ use crate::sys::log;
 
 object_fields!(AgentState: id, saved, clock_offset_ms, announced_epochs, states, clock_sets,
     boots, compared_up_ms, otherwise_ms, away or Vec::new(), verdicts or Vec::new(),
-    check_ins or Vec::new(),    evaluated_until, has_backlog or false, stored_steps or Vec::new(); has_compared);
+    check_ins or Vec::new(), evaluated_until, has_backlog or false, is_cloned or false,
+    stored_steps or Vec::new(); has_compared);
 
 /// Maximum number of brief disconnections kept per agent. The oldest are dropped first.
 const BRIEF_AWAY_MAX: usize = 100;
@@ -89,6 +90,8 @@ object_fields!(ClockSetting: epoch, seq, boot, base_ms, up_ms, ahead_ms, is_esti
 /// The contents of an agent's state file.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct AgentState {
+    /// Whether a second process keeps trying to connect as this agent.
+    pub(crate) is_cloned: bool,
     /// The agent's id, as given in its first `hello` message.
     pub id: Option<Id>,
     pub saved: Wall,

@@ -120,3 +120,31 @@ fn a_site_shows_its_worst_problem_and_when_that_began() {
         assert_eq!(agent.site_problem(), expected, "{agent:?}");
     }
 }
+
+#[test]
+fn a_target_fails_with_its_site_and_recovers_on_its_own() {
+    let mut play = Play::new(&["a"], &["printer", "till"], MAJORITY);
+    let subjects = [
+        Subject::Agent(name("a")),
+        Subject::Target(name("printer")),
+        Subject::Target(name("till")),
+    ];
+    let failing = |play: &Play| subjects.each_ref().map(|it| play.board.is_failing(it).unwrap());
+    play.rows(10, "a", "++ x+ x+ x+");
+    assert_eq!(failing(&play), [false, true, false]);
+    // The till's last result is still recent.
+    play.link("a", 41, false);
+    assert_eq!(failing(&play), [true, true, true]);
+    play.link("a", 42, true);
+    play.rows(50, "a", "x+ x+ x+ x+");
+    assert_eq!(failing(&play), [false, true, false]);
+}
+
+#[test]
+fn a_clone_is_announced_with_the_remedy() {
+    let mut play = Play::new(&["a"], &["till"], MAJORITY);
+    play.board.set_link(&name("a"), LinkState { is_cloned: true, ..linked(0) }, at(10));
+    let announced = play.announced().concat();
+    assert!(announced.starts_with("agent a runs on two machines"), "{announced}");
+    assert!(announced.ends_with("invite it under a new name"), "{announced}");
+}

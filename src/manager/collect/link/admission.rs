@@ -7,6 +7,35 @@ use crate::manager::store::invitations;
 /// Why the connection of a revoked agent was ended or refused.
 pub(super) const REVOKED: &str = "its key was revoked";
 
+/// How long one process must keep another out to count as a clone. The session of a process that
+/// has been restarted times out sooner.
+const CLONED_AFTER: Duration = Duration::from_secs(2 * IDLE_TIMEOUT_S);
+/// How long a clone must stay away to count as gone. It would retry many times within that time.
+const CLONE_GONE_AFTER: Duration = Duration::from_secs(180);
+
+/// A series of refusals in favour of the same process.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Rivalry {
+    /// The instance that is connected, or `None` if nobody has been refused yet.
+    holder: Option<Id>,
+    since: Mono,
+    latest: Mono,
+}
+
+impl Rivalry {
+    /// Returns the series that includes a refusal in favour of `holder` at `now`.
+    fn after_refusal(previous: Option<Rivalry>, holder: Id, now: Mono) -> Rivalry {
+        let holder = Some(holder);
+        let ongoing =
+            previous.filter(|it| it.holder == holder && now.since(it.latest) < CLONED_AFTER);
+        Rivalry { holder, since: ongoing.map_or(now, |it| it.since), latest: now }
+    }
+
+    fn proves_clone(self) -> bool {
+        self.latest.since(self.since) >= CLONED_AFTER
+    }
+}
+
 impl Link {
     /// Rereads the key file and returns its keys that are not revoked, or `None` if no key file is
     /// configured for this agent.
@@ -52,12 +81,32 @@ impl Link {
         }
     }
 
+    /// Updates whether the agent has a clone. A verdict from before the manager's start stands until
+    /// the clone has had time to connect again.
+    pub(crate) fn check_clone(&self) {
+        let now = clock::mono();
+        let mut inner = lock(&self.inner);
+        let was_cloned = inner.state.is_cloned;
+        let rivalry =
+            *inner.rivalry.get_or_insert(Rivalry { holder: None, since: now, latest: now });
+        inner.state.is_cloned =
+            (was_cloned || rivalry.proves_clone()) && now.since(rivalry.latest) < CLONE_GONE_AFTER;
+        if inner.state.is_cloned != was_cloned {
+            inner.unsaved = true;
+            inner.is_save_due = true;
+            drop(inner);
+            self.publish();
+        }
+    }
+
     /// Refuses a connection if a different process is already connected as the same agent.
     pub fn check_instance(&self, theirs: &Hello) -> std::result::Result<(), Refusal> {
-        let inner = lock(&self.inner);
+        let mut inner = lock(&self.inner);
         let Some(session) = &inner.session else { return Ok(()) };
         let idle = clock::mono().since(session.last_keepalive);
         if session.instance != theirs.instance && idle.as_secs() < IDLE_TIMEOUT_S {
+            let rivalry = Rivalry::after_refusal(inner.rivalry, session.instance, clock::mono());
+            inner.rivalry = Some(rivalry);
             return Err(Refusal::with_reply("another process of that name is connected".into()));
         }
         Ok(())
@@ -88,7 +137,7 @@ impl Link {
         let other = self.manager.board().agent_name_by_id(id).cloned();
         if let Some(other) = other.filter(|other| *other != self.name) {
             return Err(Error::new(format!(
-                "agent {other} has the same id, {id}: one agent under two names, or a copied data directory"
+                "agent {other} has the same id, {id}: one agent under two names, or a copied data directory; remove one name, or delete the copy"
             )));
         }
         let mut inner = lock(&self.inner);
@@ -101,5 +150,28 @@ impl Link {
         }
         inner.new_id_at = Some(now);
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_process_that_keeps_another_out_for_a_minute_has_a_clone() {
+        for (refusals, expected) in [
+            (&[(1, 0), (1, 20), (1, 40), (1, 60)][..], true),
+            // After a power cut, the old session lasts until it times out.
+            (&[(1, 0), (1, 10), (1, 29)], false),
+            (&[(1, 0), (1, 29), (2, 50), (2, 79)], false),
+            (&[(1, 0), (1, 3_600)], false),
+        ] {
+            let mut rivalry = None;
+            for &(holder, second) in refusals {
+                let now = Mono(0).after(Duration::from_secs(second));
+                rivalry = Some(Rivalry::after_refusal(rivalry, Id(holder), now));
+            }
+            assert_eq!(rivalry.unwrap().proves_clone(), expected, "{refusals:?}");
+        }
     }
 }

@@ -119,6 +119,8 @@ struct Inner {
     /// The number of sessions so far, which also serves as the ID of the current session.
     sessions: u64,
     session: Option<ActiveSession>,
+    /// The recent refusals of other processes that connect as this agent.
+    rivalry: Option<admission::Rivalry>,
     /// When the agent's ID last changed.
     new_id_at: Option<Mono>,
     /// An incoming connection that the link's thread has not picked up yet.
@@ -560,6 +562,7 @@ impl Inner {
         };
         board::LinkState {
             id: self.state.id,
+            is_cloned: self.state.is_cloned,
             clock_offset_ms: self.state.clock_offset_ms,
             held: self.state.announced_count(),
             revision: applied.map(|applied| applied.counter.to_string()).unwrap_or_default(),
