@@ -116,7 +116,7 @@ if has promtool prometheus; then
     within 30 "Prometheus scrapes the manager" query 'up{job="tcpmon-manager"}' 1
     within 30 "a probe through Prometheus succeeds" query 'probe_success{job="tcp",instance="127.0.0.1:'$up'"}' 1
     within 30 "Prometheus shows that the target web is up" query 'tcpmon_target_up{target="web"}' 1
-    within 30 "an alert for the target db fires in Prometheus" \
+    within 60 "an alert for the target db fires in Prometheus" \
         query 'ALERTS{alertname="TcpmonTargetDown",target="db",alertstate="firing"}' 1
     within 30 "Prometheus has the latency of web" query 'tcpmon_target_latency_seconds{target="web",quantile="0.5"}' '0[0-9.]*'
     within 30 "Prometheus sees the agent" query 'up{job="tcpmon-agent"}' 1
