@@ -277,6 +277,7 @@ mod tests {
         std::fs::create_dir(dir.path().join("agents")).unwrap();
         let name: Name = "attic".parse().unwrap();
         let full = AgentState {
+            is_cloned: true,
             id: Some(Id(7)),
             saved: Wall(2),
             clock_offset_ms: Some(-2500),
