@@ -341,9 +341,7 @@ impl Shared {
         }
         drop(board);
         if !notices.is_empty() {
-            if let Err(error) = self.replace_silences(silences, notices) {
-                self.report_failure(error.to_string());
-            }
+            self.report_if_failed(self.replace_silences(silences, notices));
         }
     }
 

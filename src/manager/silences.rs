@@ -124,13 +124,10 @@ impl Muted<'_> {
         let historical_context = self.others.filter(|_| at != self.now);
         let catalogued = historical_context.and_then(|(_, fleet)| fleet.catalogue.listed(target.0));
         let historical = catalogued.map_or(target, |catalogued| catalogued.name_and_group_at(at));
-        for &(cause, patterns) in active {
-            let name_and_group = if cause == Cause::Silence { target } else { historical };
-            if any_matches(patterns, name_and_group) {
-                return Some(cause);
-            }
-        }
-        None
+        let found = active.iter().find(|(cause, patterns)| {
+            any_matches(patterns, if *cause == Cause::Silence { target } else { historical })
+        });
+        found.map(|(cause, _)| *cause)
     }
 
     /// Returns the maintenance periods within `window` that are excluded from the target's uptime.
@@ -159,11 +156,8 @@ impl Muted<'_> {
         let Some(catalogue) = fleet.map(Fleet::catalogue) else { return Vec::new() };
         let Some(target) = catalogue.listed(target.0) else { return Vec::new() };
         let periods = catalogue.maintenance_of(target, window, EXCLUDED_MAX);
-        periods
-            .iter()
-            .filter(|period| is_wanted(&period.window))
-            .map(|period| period.span)
-            .collect()
+        let wanted = periods.iter().filter(|period| is_wanted(&period.window));
+        wanted.map(|period| period.span).collect()
     }
 
     /// Returns why `group` is currently muted, or `None` if it is not. Callers use this to mute the
@@ -437,9 +431,8 @@ impl Silences {
         let mut lifted = Vec::new();
         for silence in self.silences.iter_mut().filter(|silence| !silence.is_over(now)) {
             let pattern = &silence.targets[0];
-            if requested
-                .is_none_or(|all| all.iter().any(|request| selects(request, pattern, &silenced)))
-            {
+            let is_selected = |request| selects(request, pattern, &silenced);
+            if requested.is_none_or(|all| all.iter().any(is_selected)) {
                 lifted.push(pattern.clone());
                 silence.period.until = now.max(silence.from);
             }

@@ -245,9 +245,7 @@ impl Running {
             lock(&self.receiver).handle_save_failure(manager.now());
             manager.record_storage_error();
         }
-        if let Err(error) = result {
-            manager.report_failure(error.to_string());
-        }
+        manager.report_if_failed(result.map(drop));
     }
 }
 

@@ -149,7 +149,7 @@ impl<'a> BlindSpots<'a> {
             },
             since,
             due,
-            fine_at: row.usable_at.max(row.started_at).max(unmuted_at),
+            fine_at: row.usable_at.max(row.started_at).max(unmuted_at.unwrap_or_default()),
             is_explained: self.agents[self.rows.layout().agents[index]]
                 .explains(cause, &row.target.name),
         }
@@ -199,13 +199,9 @@ impl<'a> BlindSpots<'a> {
             Visibility::Removed
         } else if target.muted.is_some() {
             Visibility::Muted
-        } else if self.rows.is_reported(index)
-            && target.lost_at.is_none()
-            && target.visible_at > Wall(0)
-        {
-            Visibility::Visible(target.visible_at)
         } else {
-            Visibility::Lost
+            let is_known = self.rows.is_reported(index) && target.lost_at.is_none();
+            target.visible_at.filter(|_| is_known).map_or(Visibility::Lost, Visibility::Visible)
         }
     }
 
@@ -230,7 +226,7 @@ impl<'a> BlindSpots<'a> {
         }
         let mut notes: HashMap<&Name, Vec<String>> = HashMap::new();
         for agent in self.agents.iter() {
-            let is_connected = agent.link.as_ref().is_some_and(|link| link.connected);
+            let is_connected = agent.connected_link().is_some();
             if is_connected && agent.announced.is(Condition::Away) && !agent.has_delivered {
                 notes.insert(&agent.name, vec![NOT_DELIVERING.to_string()]);
             }

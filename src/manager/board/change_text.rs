@@ -13,7 +13,7 @@ use super::agents::{MAX_LISTED_NAMES, describe_path_fault};
 use super::blind_spots::NOT_DELIVERING;
 use super::rows::{latest_failure, latest_result};
 use super::shared_agent::{VisibleTrouble, visible_trouble};
-use super::site_text;
+use super::site_text::SiteText;
 use super::subject::SubjectIndex;
 use super::targets::describe_partial_outage;
 use super::titles::Names;
@@ -46,6 +46,7 @@ pub(super) fn describe_change(
     let is_export = matches!(change.subject, Subject::Export(_));
     let is_fleet_file = matches!(change.subject, Subject::FleetFile(_));
     let zone = zone_of(board, &change.subject, audience);
+    let site = |agent| SiteText { board, agent, change, names, now };
     match subject {
         None if is_fleet_file && change.is_recovery() => {
             format!("manager {name} has loaded its fleet file")
@@ -70,14 +71,12 @@ pub(super) fn describe_change(
             format!("{name} was paused, and is not checked until it is resumed")
         }
         None => format!("{name} was removed from the fleet"),
-        Some(SubjectIndex::Agent(agent)) if change.is_past() => {
-            site_text::describe_past(board, agent, name, change, zone)
-        }
+        Some(SubjectIndex::Agent(agent)) if change.is_past() => site(agent).describe_past(zone),
         Some(SubjectIndex::Agent(agent)) if !matches!(change.subject, Subject::Agent(_)) => {
-            site_text::describe_line(board, agent, name, change, now)
+            site(agent).describe_line()
         }
         Some(_) if change.is_past() => describe_past_outage(name, change, zone),
-        Some(SubjectIndex::Agent(agent)) => describe_agent(board, agent, change, names, now),
+        Some(SubjectIndex::Agent(agent)) => describe_agent(site(agent)),
         Some(SubjectIndex::Certificate(target)) => {
             let status =
                 board.rows.certificate(target).map(|certificate| describe(certificate, now, zone));
@@ -176,17 +175,11 @@ fn describe_target(
 
 /// Describes a change in an agent's condition, such as a disconnection or a recovery, including
 /// the cause if it is known.
-fn describe_agent(
-    board: &Board,
-    agent: AgentNo,
-    change: &Change,
-    names: Names<'_>,
-    now: Wall,
-) -> String {
+fn describe_agent(site: SiteText<'_>) -> String {
+    let SiteText { board, agent, change, names, .. } = site;
     let Change { was, is, .. } = change;
     let audience = names.audience;
     let name = &board.agents[agent].name;
-    let site = names.site(name.as_str());
     let prefix = names.site_title(name.as_str()).map(|title| format!("{title}: "));
     let prefix = prefix.unwrap_or_default();
     let link = board.agents[agent].link.as_ref();
@@ -211,21 +204,15 @@ fn describe_agent(
             return with_cause(&format!("{prefix}no contact with agent {name}"), error);
         }
         (Condition::UplinkDown, _) => describe_uplink_down(board, agent, names),
-        (Condition::Flapping, _) => {
-            return site_text::describe_flapping(board, agent, site, change, now);
-        }
-        (Condition::Trouble, _) => {
-            match visible_trouble(&board.agents, &board.rows, name, audience) {
-                VisibleTrouble::All => {
-                    link.and_then(|link| link.problems().next()).unwrap_or_default()
-                }
-                VisibleTrouble::Restricted(problem) => problem,
-                VisibleTrouble::Unaffected => "has a problem with other targets".to_string(),
-            }
-        }
+        (Condition::Flapping, _) => return site.describe_flapping(),
+        (Condition::Trouble, _) => match visible_trouble(board, name, audience) {
+            VisibleTrouble::All => link.and_then(|link| link.problems().next()).unwrap_or_default(),
+            VisibleTrouble::Restricted(problem) => problem,
+            VisibleTrouble::Unaffected => "has a problem with other targets".to_string(),
+        },
         (_, Condition::UplinkDown) => format!("has its {network} again{suffix}"),
         (_, Condition::Trouble) => format!("works again{suffix}"),
-        (_, Condition::Flapping) => match site_text::describe_stable(board, agent, site, change) {
+        (_, Condition::Flapping) => match site.describe_stable() {
             Some(text) => return text,
             None => format!("is stable again{suffix}"),
         },
@@ -237,7 +224,7 @@ fn describe_agent(
             (_, Condition::UplinkDown) => format!("has its {network} again"),
             _ => "is back".to_string(),
         };
-        if let Some(text) = site_text::describe_recovery(board, agent, site, change, &state) {
+        if let Some(text) = site.describe_recovery(&state) {
             return text;
         }
     }

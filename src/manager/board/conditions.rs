@@ -10,7 +10,7 @@ use super::blind_spots::{BlindSpot, Visibility};
 use super::change_text::{describe_change, describe_time};
 use super::rows::latest_failure;
 use super::shared_agent::{VisibleTrouble, visible_problem, visible_trouble};
-use super::site_text;
+use super::site_text::SiteText;
 use super::subject::SubjectIndex;
 use super::titles::Names;
 use crate::manager::evaluate::health::State;
@@ -91,23 +91,11 @@ impl BoardView<'_> {
     /// Returns the manager's name if the manager is healthy, meaning that it is receiving usable
     /// results and storing them.
     fn alive(&self) -> Option<&Name> {
-        if self.board.results.is_flowing(self.now) {
-            self.board.storing_manager.as_ref()
-        } else {
-            None
-        }
+        self.board.storing_manager.as_ref().filter(|_| self.board.results.is_flowing(self.now))
     }
 
-    /// Returns the last announced condition of `subject`. Returns `None` if the subject is muted,
-    /// or if no current results confirm the condition, as is the case right after a restart.
-    fn condition(&self, subject: SubjectIndex) -> Option<TimedCondition> {
-        if subject.target().is_some_and(|target| self.board.targets[target].muted.is_some()) {
-            return None;
-        }
-        self.confirmed_condition(subject)
-    }
-
-    /// Like [`Self::condition`], but also for a target that is muted.
+    /// Returns the last announced condition of `subject`, even if it is a muted target. Returns
+    /// `None` if no current results confirm the condition, as is the case right after a restart.
     fn confirmed_condition(&self, subject: SubjectIndex) -> Option<TimedCondition> {
         let Board { rows, targets, .. } = self.board;
         match subject {
@@ -162,12 +150,8 @@ impl BoardView<'_> {
     /// Returns whether the subject's target is still in the fleet, possibly under another name, but
     /// outside `audience`.
     fn has_left(&self, subject: &Subject, audience: &Selection) -> bool {
-        let (Subject::Target(name) | Subject::Certificate(name) | Subject::Locations(name)) =
-            subject
-        else {
-            return false;
-        };
-        let target = self.board.catalogue.holder(name, Wall::LAST);
+        let target = self.board.catalogue.holder(subject.name(), Wall::LAST);
+        let target = target.filter(|_| subject.names_target());
         target.is_some_and(|target| target.is_listed() && !audience.has_target(&target.label))
     }
 
@@ -176,9 +160,8 @@ impl BoardView<'_> {
     fn url_of(&self, subject: &Subject, audience: &Selection) -> Option<String> {
         let root = self.board.page_url.as_ref()?;
         let name = subject.name();
-        let is_site = subject.is_site() || matches!(subject, Subject::Coverage(_));
         let target = self.board.find_subject(subject).and_then(SubjectIndex::target);
-        Some(if is_site && self.has_agent(name) && audience.has_agent(name) {
+        Some(if subject.names_agent() && self.has_agent(name) && audience.has_agent(name) {
             format!("{root}site/{name}")
         } else if target.is_some() && audience.has_target(name) {
             format!("{root}target/{name}")
@@ -202,7 +185,7 @@ impl BoardView<'_> {
         let Board { rows, agents, .. } = self.board;
         match (self.board.find_subject(&change.subject)?, change.is.condition) {
             (SubjectIndex::Agent(agent), Condition::Trouble) => {
-                visible_problem(agents, rows, agent, audience)
+                visible_problem(self.board, agent, audience)
             }
             (SubjectIndex::Agent(agent), Condition::Slow) => {
                 match agents.line(agent, self.now).place {
@@ -272,6 +255,8 @@ impl Board {
 
 impl AlertSource for BoardView<'_> {
     fn fact(&self, subject: &Subject) -> Option<TimedCondition> {
+        let is_unassigned = |name| self.board.unassigned.get(name).is_some();
+        let is_muted = |target: TargetNo| self.board.targets[target].muted.is_some();
         match self.board.find_subject(subject) {
             Some(index) if index.target().is_some_and(|no| self.board.rows.is_paused(no)) => {
                 Some(Condition::Gone.since(self.now))
@@ -282,16 +267,13 @@ impl AlertSource for BoardView<'_> {
                 let announced = if is_line { agent.site.line } else { agent.site.backup };
                 announced.0.filter(|_| agent.muted.is_none())
             }
-            Some(index) => self.condition(index),
+            Some(index) if index.target().is_some_and(is_muted) => None,
+            Some(index) => self.confirmed_condition(index),
             None => match subject {
                 Subject::Manager(_) => self.alive().map(|_| Condition::Alive.since(self.now)),
                 _ if self.board.receivers.contains_key(subject) => self.board.receivers[subject].0,
                 // A target that no agent probes is still in the fleet.
-                Subject::Target(name) | Subject::Certificate(name) | Subject::Locations(name)
-                    if self.board.unassigned.get(name).is_some() =>
-                {
-                    None
-                }
+                _ if subject.names_target() && is_unassigned(subject.name()) => None,
                 _ => Some(Condition::Gone.since(self.now)),
             },
         }
@@ -406,14 +388,14 @@ impl AlertSource for BoardView<'_> {
     }
 
     fn visible_trouble(&self, agent: &Name, selection: &Selection) -> VisibleTrouble {
-        visible_trouble(&self.board.agents, &self.board.rows, agent, selection)
+        visible_trouble(self.board, agent, selection)
     }
 
     fn site_details(&self, change: &Change, selection: &Selection) -> Vec<String> {
         let mut details = Vec::new();
         if let Some(SubjectIndex::Agent(agent)) = self.board.find_subject(&change.subject) {
             let names = Names { audience: selection, titles: Some(&self.board.titles) };
-            details = site_text::details(self.board, agent, change, names, self.now);
+            details = SiteText { board: self.board, agent, change, names, now: self.now }.details();
         }
         details.extend(describe_time(self.board, change, selection, self.now));
         details

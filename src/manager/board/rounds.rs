@@ -64,13 +64,9 @@ impl Rounds {
         has_events
     }
 
-    /// Records that the round at `now` was left out on purpose, so that the gap is not mistaken for
-    /// sleep.
-    pub(crate) fn skip_round(&mut self, board: &mut Board, now: Wall) {
-        self.detect_sleep(board, now);
-    }
-
-    fn detect_sleep(&mut self, board: &mut Board, now: Wall) {
+    /// Tells the board if the manager has been asleep since the previous round. Also call this for a
+    /// round that is left out on purpose, so that the gap is not mistaken for sleep.
+    pub(crate) fn detect_sleep(&mut self, board: &mut Board, now: Wall) {
         if self.previous.replace(now).is_some_and(|at| now.since(at) >= PAUSE_MIN) {
             board.wake(now);
         }

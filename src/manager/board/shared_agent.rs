@@ -5,8 +5,8 @@
 //! addresses. A receiver that covers only some of the agent's targets must not see the other
 //! targets, and doesn't need to know about problems that affect only them.
 
-use super::agents::{Agents, LinkState};
-use super::rows::Rows;
+use super::Board;
+use super::agents::LinkState;
 use crate::base::units::Host;
 use crate::manager::evaluate::layout::AgentNo;
 use crate::model::config::Selection;
@@ -29,49 +29,37 @@ pub enum VisibleTrouble {
 /// Returns which of the problems of the agent `name` may be shown to a receiver that is
 /// subscribed to the targets in `selection`. A restricted description covers only the most
 /// severe problem that concerns those targets.
-pub(super) fn visible_trouble(
-    agents: &Agents,
-    rows: &Rows,
-    name: &Name,
-    selection: &Selection,
-) -> VisibleTrouble {
-    let Some(agent) = agents.find(name) else { return VisibleTrouble::All };
-    let Some(link) = &agents[agent].link else {
-        return VisibleTrouble::All;
-    };
-    let targets = rows.of_agent(agent).map(|row| &rows[row].target);
-    let (selected, others): (Vec<&Target>, Vec<&Target>) =
-        targets.partition(|target| selection.has_target(&target.name));
-    // The agent may still list a target that was taken away from it.
-    if others.is_empty() && link.stale.iter().all(|target| selection.has_target(target)) {
-        return VisibleTrouble::All;
-    }
-    match restrict_link(link, &selected, selection).problems().next() {
-        Some(problem) => VisibleTrouble::Restricted(problem),
-        None => VisibleTrouble::Unaffected,
+pub(super) fn visible_trouble(board: &Board, name: &Name, selection: &Selection) -> VisibleTrouble {
+    match board.agents.find(name).and_then(|agent| restricted_link(board, agent, selection)) {
+        Some(link) => {
+            link.problems().next().map_or(VisibleTrouble::Unaffected, VisibleTrouble::Restricted)
+        }
+        None => VisibleTrouble::All,
     }
 }
 
 /// Returns the most severe of an agent's problems that concerns the targets in `selection`.
 pub(super) fn visible_problem(
-    agents: &Agents,
-    rows: &Rows,
+    board: &Board,
     agent: AgentNo,
     selection: &Selection,
 ) -> Option<Problem> {
-    let link = agents[agent].link.as_ref()?;
-    if visible_trouble(agents, rows, &agents[agent].name, selection) == VisibleTrouble::All {
-        return link.problem();
-    }
-    let targets = rows.of_agent(agent).map(|row| &rows[row].target);
-    let selected: Vec<&Target> =
-        targets.filter(|target| selection.has_target(&target.name)).collect();
-    restrict_link(link, &selected, selection).problem()
+    let restricted = restricted_link(board, agent, selection);
+    restricted.as_ref().or(board.agents[agent].link.as_ref())?.problem()
 }
 
-/// Returns a copy of an agent's connection state (`link`), restricted to the problems that concern
-/// the `selected` targets.
-fn restrict_link(link: &LinkState, selected: &[&Target], selection: &Selection) -> LinkState {
+/// Returns a copy of an agent's connection state that has only the problems of the targets in
+/// `selection`, or `None` if there is nothing to hide.
+fn restricted_link(board: &Board, agent: AgentNo, selection: &Selection) -> Option<LinkState> {
+    let link = board.agents[agent].link.as_ref()?;
+    let targets = board.rows.of_agent(agent).map(|row| &board.rows[row].target);
+    let (selected, others): (Vec<&Target>, Vec<&Target>) =
+        targets.partition(|target| selection.has_target(&target.name));
+    // The agent may still list a target that was taken away from it.
+    if others.is_empty() && link.stale.iter().all(|target| selection.has_target(target)) {
+        return None;
+    }
+
     let mut restricted = link.clone();
     // Hide the reason why the agent rejected its configuration, because that text can include the
     // addresses of targets that are not selected.
@@ -92,5 +80,5 @@ fn restrict_link(link: &LinkState, selected: &[&Target], selection: &Selection) 
     if let Some(limitations) = &mut restricted.limitations {
         *limitations = limitations.only_of(|target| selection.has_target(target)).into();
     }
-    restricted
+    Some(restricted)
 }

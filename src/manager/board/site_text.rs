@@ -1,6 +1,4 @@
 //! Describes the outages of a site and the state of its line, for the event log and for alerts.
-//!
-//! The parameter `site` is what the reader calls the site: its title, or else its agent's name.
 
 use std::time::Duration;
 
@@ -12,7 +10,7 @@ use crate::base::time_zone::Zone;
 use crate::base::units::format_incident_length;
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
-    LineState, SiteCause, SiteOutage, describe_trace, trace_during,
+    LineState, SiteCause, SiteOutage, SiteTimeline, describe_trace, trace_during,
 };
 use crate::model::Wall;
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
@@ -25,25 +23,215 @@ const OVERDUE_AFTER: Duration = Duration::from_secs(20);
 /// A recovery states its total duration only if that differs from the downtime by more than this.
 const LENGTH_TOLERANCE: Duration = Duration::from_secs(5);
 
-/// Describes a change that ends an outage of a site, beginning with its cause and length. `state`
-/// is what is true of the agent now, such as `is back`. Returns `None` if no outage is known.
-pub(super) fn describe_recovery(
-    board: &Board,
-    agent: AgentNo,
-    site: &str,
-    change: &Change,
-    state: &str,
-) -> Option<String> {
-    let name = &board.agents[agent].name;
-    let outages = board.agents.site_timeline(agent).outages_within(change.previous_span());
-    let causes = describe_outages(site, &outages)?;
-    let downtime: Duration = outages.iter().map(SiteOutage::length).sum();
-    let has_one_cause = outages.iter().all(|outage| outage.is_like(&outages[0]));
-    let mut text = format!("{causes}; agent {name} {state}");
-    if change.is.is_fine() && (!has_one_cause || change.counted() > downtime + LENGTH_TOLERANCE) {
-        text += &format!(" after {}", format_incident_length(change.counted()));
+/// A change that concerns a site, and what is needed to put it into words.
+#[derive(Clone, Copy)]
+pub(super) struct SiteText<'a> {
+    pub board: &'a Board,
+    pub agent: AgentNo,
+    pub change: &'a Change,
+    pub names: Names<'a>,
+    pub now: Wall,
+}
+
+impl SiteText<'_> {
+    /// Returns what the reader calls the site: its title, or else its agent's name.
+    fn site(&self) -> &str {
+        self.names.site(self.live().name.as_str())
     }
-    Some(text)
+
+    fn live(&self) -> &LiveAgent {
+        &self.board.agents[self.agent]
+    }
+
+    fn timeline(&self) -> &SiteTimeline {
+        self.board.agents.site_timeline(self.agent)
+    }
+
+    /// Describes a change that ends an outage of a site, beginning with its cause and length. `state`
+    /// is what is true of the agent now, such as `is back`. Returns `None` if no outage is known.
+    pub fn describe_recovery(&self, state: &str) -> Option<String> {
+        let change = self.change;
+        let outages = self.timeline().outages_within(change.previous_span());
+        let causes = describe_outages(self.site(), &outages)?;
+        let downtime: Duration = outages.iter().map(SiteOutage::length).sum();
+        let has_one_cause = outages.iter().all(|outage| outage.is_like(&outages[0]));
+        let mut text = format!("{causes}; agent {} {state}", self.live().name);
+        if change.is.is_fine() && (!has_one_cause || change.counted() > downtime + LENGTH_TOLERANCE)
+        {
+            text += &format!(" after {}", format_incident_length(change.counted()));
+        }
+        Some(text)
+    }
+    /// Describes an outage, degraded period or backup period that was over before it was announced.
+    pub fn describe_past(&self, zone: &Zone) -> String {
+        let (site, change) = (self.site(), self.change);
+        let length = format_incident_length(change.counted());
+        let text = match change.subject {
+            Subject::Line(_) => {
+                let loss = self.timeline().losses.iter().rfind(|loss| loss.from < change.is.since);
+                let part = loss.map(|loss| loss.place).unwrap_or_default().describe(site);
+                format!("the {part} was degraded for {length}")
+            }
+            Subject::Backup(_) => format!("{site} was on its backup line for {length}"),
+            _ => {
+                let outages = self.timeline().outages_within(change.previous_span());
+                describe_outages(site, &outages).unwrap_or(format!("{site} was down for {length}"))
+            }
+        };
+        format!(
+            "{text}, from {}",
+            zone.local(change.was.since).through(zone.local(change.is.since))
+        )
+    }
+
+    /// Describes the start or the end of a degraded period or a backup period.
+    pub fn describe_line(&self) -> String {
+        let (site, change) = (self.site(), self.change);
+        let length = change.lasted().map(format_incident_length);
+        let suffix = length.map_or(String::new(), |length| format!(" after {length}"));
+        let line = self.board.agents.line(self.agent, self.now);
+        let loss = line.quality.loss().short_percent().filter(|_| !line.is_recovering);
+        let part = line.place.describe(site);
+        match (&change.subject, change.is.is_fine()) {
+            (Subject::Backup(_), false) => format!("{site} is on its backup line"),
+            (Subject::Backup(_), true) => format!("{site} is back on its main line{suffix}"),
+            (_, true) => format!("the {part} is no longer degraded{suffix}"),
+            (_, false) => match loss {
+                Some(loss) => format!("the {part} is degraded: {loss} packet loss"),
+                None => format!("the {part} is degraded"),
+            },
+        }
+    }
+
+    /// Describes a site that keeps going down. If this takes the place of a recovery, it also says that
+    /// the site is back.
+    pub fn describe_flapping(&self) -> String {
+        let SiteText { change, now, .. } = *self;
+        let (site, live) = (self.site(), self.live());
+        let name = &live.name;
+        let is_back =
+            change.was.condition.is_site_outage() && !is_down(live, now) && !live.is_overdue(now);
+        match self.describe_outages_since(change.is.since) {
+            Some(causes) if is_back => format!(
+                "{site} is flapping: {causes}; agent {name} is back, but further short outages are \
+                 not reported"
+            ),
+            Some(causes) => {
+                format!("{site} is flapping: {causes}; further short outages are not reported")
+            }
+            None => format!("{site} is flapping: its outages are not reported one by one"),
+        }
+    }
+
+    /// Describes the end of flapping, beginning with the number and total length of the outages.
+    pub fn describe_stable(&self) -> Option<String> {
+        let name = &self.live().name;
+        let causes = self.describe_outages_since(self.change.was.since)?;
+        let length = format_incident_length(self.change.counted());
+        Some(format!("{causes}; agent {name} is stable again after {length} flapping"))
+    }
+
+    /// Describes the outages since the time `since` that have ended.
+    fn describe_outages_since(&self, since: Wall) -> Option<String> {
+        let mut outages = self.timeline().outages_within(Span { from: since, ..Span::ALL });
+        outages.retain(|outage| outage.until < Span::ALL.until);
+        describe_outages(self.site(), &outages)
+    }
+
+    /// Returns what an alert adds to the description: the site's addresses, traces and note, and the
+    /// state of the other sites of its audience. The event log has none of these.
+    pub fn details(&self) -> Vec<String> {
+        let change = self.change;
+        let mut details = Vec::new();
+        let Change { was, is, .. } = change;
+        if change.is_recovery() {
+            let traces = self.timeline().traces.iter();
+            if was.condition.is_site_outage()
+                || (change.is_past() && matches!(change.subject, Subject::Agent(_)))
+            {
+                details.extend(describe_trace(trace_during(traces, change.previous_span())));
+            }
+            return details;
+        }
+        if was.condition == is.condition || is.condition == Condition::Trouble {
+            return details;
+        }
+
+        let line = self.board.agents.line(self.agent, self.now);
+        let mut addresses = Vec::new();
+        addresses.extend(line.public_address.map(|ip| format!("public address {ip}")));
+        addresses.extend(line.provider.map(|ip| format!("provider's router {ip}")));
+        let is_degraded = matches!(change.subject, Subject::Line(_));
+        if is_degraded && line.place == LossPlace::Lan {
+            details.push("the packets are lost between the agent and its router".to_string());
+        } else if is_degraded && line.place == LossPlace::ManagerPath {
+            details.extend(self.describe_shared_loss());
+        } else if !addresses.is_empty() {
+            let prefix = if is.condition == Condition::Away { "last " } else { "" };
+            details.push(format!("{prefix}{}", addresses.join(", ")));
+        }
+        if is.condition == Condition::Away {
+            details.extend(self.describe_other_sites(is.since));
+        }
+        details.extend(self.live().note.as_ref().map(|note| format!("note: {note}")));
+        details
+    }
+
+    /// Points to the manager's own line, if the path to the manager is degraded from another place too.
+    fn describe_shared_loss(&self) -> Option<String> {
+        let SiteText { board, names, now, .. } = *self;
+        let others = board.agents.all().filter(|other| {
+            let line = board.agents.line(*other, now);
+            let other = &board.agents[*other];
+            (line.state, line.place) == (LineState::Degraded, LossPlace::ManagerPath)
+                && other.is_apart_from(self.live())
+                && names.audience.has_agent(&other.name)
+        });
+        let sites = names.sites(others.map(|other| &board.agents[other].name));
+        let list = format_list(&sites, MAX_LISTED_NAMES);
+        (!sites.is_empty())
+            .then(|| format!("so is the path from {list}, so check the manager's own line"))
+    }
+
+    /// Describes the other sites, for an alert about one that has had no contact `since` that time.
+    fn describe_other_sites(&self, since: Wall) -> Vec<String> {
+        let SiteText { board, agent, names, now, .. } = *self;
+        let others = board.agents.all().filter(|other| *other != agent);
+        let (down, fine): (Vec<&LiveAgent>, Vec<&LiveAgent>) = others
+            .map(|other| &board.agents[other])
+            .filter(|other| {
+                other.name.as_str() != BUILT_IN && names.audience.has_agent(&other.name)
+            })
+            .partition(|other| is_down(other, now));
+        let list = |is_listed: &dyn Fn(&LiveAgent) -> bool| {
+            let listed = down.iter().filter(|site| is_listed(site));
+            let sites = names.sites(listed.map(|site| &site.name));
+            (!sites.is_empty()).then(|| format_list(&sites, MAX_LISTED_NAMES))
+        };
+
+        if fine.is_empty() && !is_own_line_up(board, now) {
+            let failed_with_it = |other: &LiveAgent| {
+                other.announced.problem().is_none_or(|it| since < it.since.after(AWAY_AFTER))
+            };
+            if let Some(sites) = list(&failed_with_it) {
+                let advice = "so check the manager's own line";
+                return vec![format!("no other site is reachable either ({sites}), {advice}")];
+            }
+        }
+        // A site that receivers can already see failing has an event of its own.
+        let unreported = list(&|other| {
+            other.muted.is_none() && other.alert_condition().is_none_or(TimedCondition::is_fine)
+        });
+        let mut texts = Vec::from_iter(unreported.map(|sites| format!("also down: {sites}")));
+        match (down.len(), fine.len()) {
+            (_, 0) => {}
+            (0, 1) => texts.push("the other site is fine".to_string()),
+            (0, count) => texts.push(format!("the other {count} sites are fine")),
+            (_, 1) => texts.push("1 other site is fine".to_string()),
+            (_, count) => texts.push(format!("{count} other sites are fine")),
+        }
+        texts
+    }
 }
 
 /// Describes each distinct cause among `outages` with its length, in the order in which they first
@@ -75,213 +263,6 @@ fn describe_outages(site: &str, outages: &[SiteOutage]) -> Option<String> {
         texts.push(text);
     }
     (!texts.is_empty()).then(|| texts.join(", then "))
-}
-
-/// Describes an outage, degraded period or backup period that was over before it was announced.
-pub(super) fn describe_past(
-    board: &Board,
-    agent: AgentNo,
-    site: &str,
-    change: &Change,
-    zone: &Zone,
-) -> String {
-    let length = format_incident_length(change.counted());
-    let text = match change.subject {
-        Subject::Line(_) => {
-            let mut losses = board.agents.site_timeline(agent).losses.iter();
-            let loss = losses.rfind(|loss| loss.from < change.is.since);
-            let part = loss.map(|loss| loss.place).unwrap_or_default().describe(site);
-            format!("the {part} was degraded for {length}")
-        }
-        Subject::Backup(_) => format!("{site} was on its backup line for {length}"),
-        _ => {
-            let outages = board.agents.site_timeline(agent).outages_within(change.previous_span());
-            describe_outages(site, &outages).unwrap_or(format!("{site} was down for {length}"))
-        }
-    };
-    format!("{text}, from {}", zone.local(change.was.since).through(zone.local(change.is.since)))
-}
-
-/// Describes the start or the end of a degraded period or a backup period.
-pub(super) fn describe_line(
-    board: &Board,
-    agent: AgentNo,
-    site: &str,
-    change: &Change,
-    now: Wall,
-) -> String {
-    let suffix = match change.lasted() {
-        Some(length) => format!(" after {}", format_incident_length(length)),
-        None => String::new(),
-    };
-    let line = board.agents.line(agent, now);
-    let part = line.place.describe(site);
-    match (&change.subject, change.is.is_fine()) {
-        (Subject::Backup(_), false) => format!("{site} is on its backup line"),
-        (Subject::Backup(_), true) => format!("{site} is back on its main line{suffix}"),
-        (_, true) => format!("the {part} is no longer degraded{suffix}"),
-        (_, false) => match line.quality.loss().short_percent().filter(|_| !line.is_recovering) {
-            Some(loss) => format!("the {part} is degraded: {loss} packet loss"),
-            None => format!("the {part} is degraded"),
-        },
-    }
-}
-
-/// Describes a site that keeps going down. If this takes the place of a recovery, it also says that
-/// the site is back.
-pub(super) fn describe_flapping(
-    board: &Board,
-    agent: AgentNo,
-    site: &str,
-    change: &Change,
-    now: Wall,
-) -> String {
-    let live = &board.agents[agent];
-    let name = &live.name;
-    let is_back =
-        change.was.condition.is_site_outage() && !is_down(live, now) && !live.is_overdue(now);
-    match describe_outages_since(board, agent, site, change.is.since) {
-        Some(causes) if is_back => format!(
-            "{site} is flapping: {causes}; agent {name} is back, but further short outages are not \
-             reported"
-        ),
-        Some(causes) => {
-            format!("{site} is flapping: {causes}; further short outages are not reported")
-        }
-        None => format!("{site} is flapping: its outages are not reported one by one"),
-    }
-}
-
-/// Describes the end of flapping, beginning with the number and total length of the outages.
-pub(super) fn describe_stable(
-    board: &Board,
-    agent: AgentNo,
-    site: &str,
-    change: &Change,
-) -> Option<String> {
-    let name = &board.agents[agent].name;
-    let causes = describe_outages_since(board, agent, site, change.was.since)?;
-    let length = format_incident_length(change.counted());
-    Some(format!("{causes}; agent {name} is stable again after {length} flapping"))
-}
-
-/// Describes the outages since the time `since` that have ended.
-fn describe_outages_since(
-    board: &Board,
-    agent: AgentNo,
-    site: &str,
-    since: Wall,
-) -> Option<String> {
-    let mut outages =
-        board.agents.site_timeline(agent).outages_within(Span { from: since, ..Span::ALL });
-    outages.retain(|outage| outage.until < Span::ALL.until);
-    describe_outages(site, &outages)
-}
-
-/// Returns what an alert adds to the description of `change`: the site's addresses, traces and note,
-/// and the state of the other sites of its audience. The event log has none of these.
-pub(super) fn details(
-    board: &Board,
-    agent: AgentNo,
-    change: &Change,
-    names: Names<'_>,
-    now: Wall,
-) -> Vec<String> {
-    let mut details = Vec::new();
-    let Change { was, is, .. } = change;
-    if change.is_recovery() {
-        let traces = board.agents.site_timeline(agent).traces.iter();
-        if was.condition.is_site_outage()
-            || (change.is_past() && matches!(change.subject, Subject::Agent(_)))
-        {
-            details.extend(describe_trace(trace_during(traces, change.previous_span())));
-        }
-        return details;
-    }
-    if was.condition == is.condition || is.condition == Condition::Trouble {
-        return details;
-    }
-
-    let line = board.agents.line(agent, now);
-    let mut addresses = Vec::new();
-    addresses.extend(line.public_address.map(|ip| format!("public address {ip}")));
-    addresses.extend(line.provider.map(|ip| format!("provider's router {ip}")));
-    let is_degraded = matches!(change.subject, Subject::Line(_));
-    if is_degraded && line.place == LossPlace::Lan {
-        details.push("the packets are lost between the agent and its router".to_string());
-    } else if is_degraded && line.place == LossPlace::ManagerPath {
-        details.extend(describe_shared_loss(board, agent, names, now));
-    } else if !addresses.is_empty() {
-        let prefix = if is.condition == Condition::Away { "last " } else { "" };
-        details.push(format!("{prefix}{}", addresses.join(", ")));
-    }
-    if is.condition == Condition::Away {
-        details.extend(describe_other_sites(board, agent, is.since, names, now));
-    }
-    details.extend(board.agents[agent].note.as_ref().map(|note| format!("note: {note}")));
-    details
-}
-
-/// Points to the manager's own line, if the path to the manager is degraded from another place too.
-fn describe_shared_loss(
-    board: &Board,
-    agent: AgentNo,
-    names: Names<'_>,
-    now: Wall,
-) -> Option<String> {
-    let others = board.agents.all().filter(|other| {
-        let line = board.agents.line(*other, now);
-        let other = &board.agents[*other];
-        (line.state, line.place) == (LineState::Degraded, LossPlace::ManagerPath)
-            && other.is_apart_from(&board.agents[agent])
-            && names.audience.has_agent(&other.name)
-    });
-    let sites = names.sites(others.map(|other| &board.agents[other].name));
-    let list = format_list(&sites, MAX_LISTED_NAMES);
-    (!sites.is_empty())
-        .then(|| format!("so is the path from {list}, so check the manager's own line"))
-}
-
-/// Describes the other sites, for an alert about one that has had no contact `since` that time.
-fn describe_other_sites(
-    board: &Board,
-    agent: AgentNo,
-    since: Wall,
-    names: Names<'_>,
-    now: Wall,
-) -> Vec<String> {
-    let others = board.agents.all().filter(|other| *other != agent);
-    let (down, fine): (Vec<&LiveAgent>, Vec<&LiveAgent>) = others
-        .map(|other| &board.agents[other])
-        .filter(|other| other.name.as_str() != BUILT_IN && names.audience.has_agent(&other.name))
-        .partition(|other| is_down(other, now));
-    let list = |is_listed: &dyn Fn(&LiveAgent) -> bool| {
-        let sites = names.sites(down.iter().filter(|site| is_listed(site)).map(|site| &site.name));
-        (!sites.is_empty()).then(|| format_list(&sites, MAX_LISTED_NAMES))
-    };
-
-    if fine.is_empty() && !is_own_line_up(board, now) {
-        let failed_with_it = |other: &LiveAgent| {
-            other.announced.problem().is_none_or(|problem| since < problem.since.after(AWAY_AFTER))
-        };
-        if let Some(sites) = list(&failed_with_it) {
-            let advice = "so check the manager's own line";
-            return vec![format!("no other site is reachable either ({sites}), {advice}")];
-        }
-    }
-    // A site that receivers can already see failing has an event of its own.
-    let unreported = list(&|other| {
-        other.muted.is_none() && other.alert_condition().is_none_or(TimedCondition::is_fine)
-    });
-    let mut texts = Vec::from_iter(unreported.map(|sites| format!("also down: {sites}")));
-    match (down.len(), fine.len()) {
-        (_, 0) => {}
-        (0, 1) => texts.push("the other site is fine".to_string()),
-        (0, count) => texts.push(format!("the other {count} sites are fine")),
-        (_, 1) => texts.push("1 other site is fine".to_string()),
-        (_, count) => texts.push(format!("{count} other sites are fine")),
-    }
-    texts
 }
 
 /// Returns whether the built-in agent has evidence that the manager's own line works.

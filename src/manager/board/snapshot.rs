@@ -386,39 +386,31 @@ pub(super) fn row_status(
 
 /// Returns a target's status, combined across all its agents.
 pub(super) fn overall(board: &Board, target: TargetNo, now: Wall) -> OverallStatus {
-    let timeline = board.rows.timelines().target(target);
+    let rows = &board.rows;
+    let live = &board.targets[target];
+    let timelines = rows.timelines();
+    let timeline = timelines.target(target);
     let state = timeline.state();
+    let rows_in = |state: State| {
+        rows.layout().rows_of(target).filter(move |row| timelines.row(*row).state() == state)
+    };
     let since = match timeline.latest() {
         Some((latest, since)) if latest == state => Some(since),
-        _ => board
-            .rows
-            .layout()
-            .rows_of(target)
-            .filter(|row| board.rows.timelines().row(*row).state() == state)
-            .filter_map(|row| board.rows[row].since(state, board.rows.timelines().row(row)))
-            .max(),
+        _ => rows_in(state).filter_map(|row| rows[row].since(state, timelines.row(row))).max(),
     };
-    let has_down_row = board
-        .rows
-        .layout()
-        .rows_of(target)
-        .any(|row| board.rows.timelines().row(row).state() == State::Down);
+    let has_down_row = rows_in(State::Down).next().is_some();
+    let partial_outage = live.partial_outage.confirmed(rows, target);
+
     OverallStatus {
         state,
         since,
         flapping: timeline.flapping(now).is_some(),
-        muted: board.targets[target].muted,
-        is_waiting: board.rows.is_waiting(target),
-        has_other_certificate: board.targets[target]
-            .partial_outage
-            .has_other_certificate(&board.rows, target),
+        muted: live.muted,
+        is_waiting: rows.is_waiting(target),
+        has_other_certificate: live.partial_outage.has_other_certificate(rows, target),
         is_partly_down: state.is_responding() == Some(true) && has_down_row,
-        cert_due: board.targets[target].certificate.problem().is_some(),
-        partial_outage_since: board.targets[target]
-            .partial_outage
-            .confirmed(&board.rows, target)
-            .filter(|timed| !timed.is_fine())
-            .map(|timed| timed.since),
+        cert_due: live.certificate.problem().is_some(),
+        partial_outage_since: partial_outage.filter(|it| !it.is_fine()).map(|it| it.since),
     }
 }
 

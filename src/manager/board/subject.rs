@@ -20,23 +20,14 @@ impl SubjectIndex {
     /// Resolves a subject's name to an index. Returns `None` if it is not a target or agent in the
     /// fleet.
     pub fn find(subject: &Subject, rows: &Rows, agents: &Agents) -> Option<SubjectIndex> {
-        Some(match subject {
-            Subject::Target(name) => SubjectIndex::Target(rows.layout().target_index(name)?),
-            Subject::Certificate(name) => {
-                SubjectIndex::Certificate(rows.layout().target_index(name)?)
-            }
-            Subject::Agent(name) | Subject::Line(name) | Subject::Backup(name) => {
-                SubjectIndex::Agent(agents.find(name)?)
-            }
-            Subject::Locations(name) => {
-                SubjectIndex::PartialOutage(rows.layout().target_index(name)?)
-            }
-            Subject::Manager(_)
-            | Subject::Receiver(_)
-            | Subject::Export(_)
-            | Subject::FleetFile(_)
-            | Subject::Coverage(_) => return None,
-        })
+        let target = || rows.layout().target_index(subject.name());
+        match subject {
+            Subject::Target(_) => target().map(SubjectIndex::Target),
+            Subject::Certificate(_) => target().map(SubjectIndex::Certificate),
+            Subject::Locations(_) => target().map(SubjectIndex::PartialOutage),
+            _ if subject.is_site() => agents.find(subject.name()).map(SubjectIndex::Agent),
+            _ => None,
+        }
     }
 
     /// Returns the target that this subject refers to, or `None` if the subject is an agent.

@@ -48,17 +48,12 @@ impl<'a> Names<'a> {
     /// Returns the title of the target or site that `subject` is about. A target that has left the
     /// audience has none, because its title may be another customer's by now.
     pub fn title(self, subject: &Subject) -> Option<&'a str> {
-        match subject {
-            Subject::Target(name) | Subject::Certificate(name) | Subject::Locations(name) => {
-                let title = self.titles?.targets.get(name)?;
-                self.audience.has_target(name).then_some(title)
-            }
-            Subject::Agent(name)
-            | Subject::Line(name)
-            | Subject::Backup(name)
-            | Subject::Coverage(name) => self.site_title(name.as_str()),
-            _ => None,
+        let name = subject.name();
+        if subject.names_agent() {
+            return self.site_title(name.as_str());
         }
+        let title = self.titles?.targets.get(name)?;
+        (subject.names_target() && self.audience.has_target(name)).then_some(title)
     }
 
     /// Returns the title of an agent's group, if the audience selects exactly one of its groups.

@@ -106,10 +106,8 @@ impl FleetLayout {
         let mut agents: HashMap<&Name, AgentNo> = agent_names.zip((0..).map(AgentNo)).collect();
         let mut layout = FleetLayout::default();
         for (target, agent) in rows {
-            layout.add_row(
-                catalogue.get(target).expect("the catalogue has every row's target"),
-                period.until,
-            );
+            let target = catalogue.get(target).expect("the catalogue has every row's target");
+            layout.add_row(target, period.until);
             // An agent that has left the fleet gets the next unused index.
             let next_no = AgentNo(agents.len());
             layout.agents.push(*agents.entry(agent).or_insert(next_no));
@@ -167,34 +165,24 @@ impl FleetLayout {
     /// Adds the dependencies between targets that applied at any time during `period`. Current
     /// dependencies take precedence over former ones, so that the graph stays acyclic.
     fn add_dependencies(&mut self, catalogue: &Catalogue, period: Span) {
-        let mut current = Vec::new();
-        let mut former = Vec::new();
+        let mut edges = Vec::new();
         for entry in catalogue.targets() {
             let Some(target) = self.target_nos.get(&entry.label) else { continue };
             for (parent, span) in catalogue.dependencies(entry) {
-                if span.overlap(period).is_none() {
-                    continue;
-                }
-                let list = if span.until == Span::ALL.until { &mut current } else { &mut former };
-                list.extend(self.target_index(parent).map(|parent| (*target, parent, span)));
+                let parent = self.target_index(parent).filter(|_| span.overlap(period).is_some());
+                edges.extend(parent.map(|parent| (*target, parent, span)));
             }
         }
 
-        for (target, parent, span) in current {
-            self.add_dependency(target, parent, span);
-        }
-        for (target, parent, span) in former {
-            // This dependency has since been removed from the fleet file. Add it only if it doesn't
-            // form a cycle with the dependencies added so far.
-            if !self.depends_on(parent, target) {
-                self.add_dependency(target, parent, span);
+        let is_former = |span: &Span| span.until != Span::ALL.until;
+        edges.sort_by_key(|(.., span)| is_former(span));
+        for (target, parent, span) in edges {
+            // Skip a former dependency that would form a cycle with those added so far.
+            if !is_former(&span) || !self.depends_on(parent, target) {
+                self.targets[target].parents.push((parent, span));
+                self.targets[parent].children.push(target);
             }
         }
-    }
-
-    fn add_dependency(&mut self, target: TargetNo, parent: TargetNo, span: Span) {
-        self.targets[target].parents.push((parent, span));
-        self.targets[parent].children.push(target);
     }
 
     /// Returns whether `target` is `other` or depends on it, directly or transitively.

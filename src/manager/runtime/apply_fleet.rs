@@ -20,55 +20,37 @@ use crate::sys::files::{self, KeyFile};
 
 type Links = BTreeMap<Name, Arc<Link>>;
 
-/// A fleet for which every step that can fail has succeeded.
-struct PreparedFleet {
-    fleet: Fleet,
-    links: Links,
-}
-
-/// A fleet that has become the current one, so that any thread started for it sees it.
-struct InstalledFleet {
-    fleet: Arc<Fleet>,
-    links: Links,
-}
-
 impl Core {
     /// Applies `fleet` to the board, the agents, the exports and the receivers. The caller must
     /// hold the lock on [`Core::file`].
-    pub(super) fn apply(self: &Arc<Core>, fleet: Fleet) -> Result<()> {
-        let prepared = self.prepare(fleet)?;
-        let _evaluation = lock(&self.evaluation);
-        let installed = self.install(prepared);
-        self.configure_workers(&installed);
-
-        // Evaluate the targets now, so that the next query already sees their states.
-        let silences = self.silences();
-        let now = self.now();
-        self.board().settle(now, &silences.muted(&installed.fleet, now));
-        self.notifier.notify();
-        Ok(())
-    }
-
-    fn prepare(self: &Arc<Core>, mut fleet: Fleet) -> Result<PreparedFleet> {
+    pub(super) fn apply(self: &Arc<Core>, mut fleet: Fleet) -> Result<()> {
         fleet.set_invited(|agent| invitations::is_invited(self.data(), agent));
         self.assign_targets(&mut fleet);
         fleet.update_catalogue(self.now());
         let links = self.links_for(&fleet)?;
-        Ok(PreparedFleet { fleet, links })
-    }
 
-    /// Updates the state that depends on the fleet, and makes the fleet the current one.
-    fn install(&self, PreparedFleet { fleet, links }: PreparedFleet) -> InstalledFleet {
+        // Nothing can fail from here on.
+        let _evaluation = lock(&self.evaluation);
         self.board().set_fleet(&fleet, self.now());
         self.replace_links(&fleet, &links);
         self.apply_renames(&fleet.catalogue);
         self.assign_heartbeat_secrets(&fleet);
+
+        // Make the fleet the current one first, so that any thread started for it sees it.
         self.set_fleet(fleet);
-        InstalledFleet { fleet: self.fleet(), links }
+        let fleet = self.fleet();
+        self.configure_workers(&fleet, &links);
+
+        // Evaluate the targets now, so that the next query already sees their states.
+        let silences = self.silences();
+        let now = self.now();
+        self.board().settle(now, &silences.muted(&fleet, now));
+        self.notifier.notify();
+        Ok(())
     }
 
     /// Configures the agents, the exports and the receivers.
-    fn configure_workers(self: &Arc<Core>, InstalledFleet { fleet, links }: &InstalledFleet) {
+    fn configure_workers(self: &Arc<Core>, fleet: &Fleet, links: &Links) {
         let targets_by_agent = fleet.targets_by_agent();
         for agent in &fleet.agents {
             let Some(link) = links.get(&agent.name) else { continue };
@@ -104,18 +86,12 @@ impl Core {
         let existing = lock(&self.links).clone();
         let mut links = Links::new();
         for agent in &fleet.agents {
-            match self.link_for(fleet, agent, existing.get(&agent.name)) {
-                Ok(link) => {
-                    links.insert(agent.name.clone(), link);
-                }
-                Err(error) => {
-                    // On failure, stop the connection handlers that this call has already started.
-                    for link in links_not_in(&links, &existing) {
-                        link.stop();
-                    }
-                    return Err(error);
-                }
-            }
+            let link =
+                self.link_for(fleet, agent, existing.get(&agent.name)).inspect_err(|_| {
+                    // Stop the connection handlers that this call has already started.
+                    links_not_in(&links, &existing).for_each(|link| link.stop());
+                })?;
+            links.insert(agent.name.clone(), link);
         }
         Ok(links)
     }

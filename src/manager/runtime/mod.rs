@@ -361,7 +361,7 @@ impl Core {
         self.watch_clock();
         let now = self.now();
         let Ok(_evaluation) = self.evaluation.try_lock() else {
-            return rounds.skip_round(&mut self.board(), now);
+            return rounds.detect_sleep(&mut self.board(), now);
         };
         let fleet = self.fleet();
         let silences = self.silences();

@@ -343,6 +343,16 @@ impl Subject {
         matches!(self, Subject::Agent(_) | Subject::Line(_) | Subject::Backup(_))
     }
 
+    /// Returns whether the subject's name is that of a target.
+    pub(crate) fn names_target(&self) -> bool {
+        matches!(self, Subject::Target(_) | Subject::Certificate(_) | Subject::Locations(_))
+    }
+
+    /// Returns whether the subject's name is that of an agent.
+    pub(crate) fn names_agent(&self) -> bool {
+        self.is_site() || matches!(self, Subject::Coverage(_))
+    }
+
     /// Applies `rename` to the subject's name if the subject refers to a target. Other subjects are
     /// returned unchanged.
     pub fn renamed(self, rename: impl Fn(&Name) -> Name) -> Subject {

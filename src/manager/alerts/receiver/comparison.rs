@@ -173,9 +173,7 @@ impl Receiver {
     ) -> Option<TimedCondition> {
         let condition = match current.condition {
             _ if !self.concerns(subject) => Condition::Gone,
-            _ if self.visible_trouble(source, subject, current) == VisibleTrouble::Unaffected => {
-                Condition::Fine
-            }
+            Condition::Trouble if self.is_unaffected(source, subject) => Condition::Fine,
             Condition::Slow if !subject.is_site() && !self.wants(EventKind::Slow) => {
                 Condition::Fine
             }
@@ -189,20 +187,10 @@ impl Receiver {
         Some(condition.since(current.since))
     }
 
-    /// If `subject` is an agent with a problem, returns the details of that problem that this
-    /// receiver is allowed to see.
-    fn visible_trouble(
-        &self,
-        source: &impl AlertSource,
-        subject: &Subject,
-        is: TimedCondition,
-    ) -> VisibleTrouble {
-        match subject {
-            Subject::Agent(agent) if is.condition == Condition::Trouble => {
-                source.visible_trouble(agent, &self.part)
-            }
-            _ => VisibleTrouble::All,
-        }
+    /// Returns whether `subject` is an agent whose problems concern only other receivers' targets.
+    fn is_unaffected(&self, source: &impl AlertSource, subject: &Subject) -> bool {
+        let Subject::Agent(agent) = subject else { return false };
+        source.visible_trouble(agent, &self.part) == VisibleTrouble::Unaffected
     }
 
     /// Returns the outages that have ended but have not been reported to this receiver yet.
@@ -329,13 +317,11 @@ impl Receiver {
         wanted.truncate(self.events_max());
         let mut events: Vec<AlertEvent> =
             wanted.into_iter().map(|change| source.event_for(change, &self.part)).collect();
-        let mut finished_outages: Vec<AlertEvent> = finished_outages
-            .into_iter()
-            .map(|outage| source.event_for(outage.change, &self.part))
-            .collect();
-        let all_outages = finished_outages.clone();
-        finished_outages.retain(|outage| self.needs_own_entry(outage, &all_outages, &events));
-        events.extend(finished_outages);
+        let for_audience = |outage: AlertEvent| source.event_for(outage.change, &self.part);
+        let all_outages: Vec<AlertEvent> = finished_outages.into_iter().map(for_audience).collect();
+        let mut own_entries = all_outages.clone();
+        own_entries.retain(|outage| self.needs_own_entry(outage, &all_outages, &events));
+        events.extend(own_entries);
         for event in &mut events {
             let has_ended = event.was.condition == Condition::Down && event.is.is_fine();
             if has_ended && !event.is_past() && self.is_unheard(event) {
@@ -375,12 +361,9 @@ impl Receiver {
         let Some(notified) = self.state.notified.get(&outage.subject) else { return true };
         // If the receiver was told that the latest outage began, it will get a normal recovery
         // event. In that case, don't add a separate entry for that outage or for any earlier one.
-        let last = finished_outages
-            .iter()
-            .rfind(|other| other.subject == outage.subject)
-            .unwrap_or(outage);
+        let last = finished_outages.iter().rfind(|other| other.subject == outage.subject);
         let knows_outage = notified.condition == Condition::Down && !notified.unsure;
-        !knows_outage || notified.at < last.began()
+        !knows_outage || notified.at < last.unwrap_or(outage).began()
     }
 
     /// Returns whether the problem that `change` ends may be news to the person who reads it.

@@ -46,14 +46,10 @@ impl Routing {
     }
 
     fn labels(&self, subject: &Subject, manager: &Name) -> Labels {
+        let name = subject.name();
         let (group, tags) = match subject {
-            Subject::Target(name) | Subject::Certificate(name) | Subject::Locations(name) => {
-                self.targets.get(name).cloned().unwrap_or_default()
-            }
-            Subject::Agent(name)
-            | Subject::Line(name)
-            | Subject::Backup(name)
-            | Subject::Coverage(name) => (self.agents.get(name).cloned(), Vec::new()),
+            _ if subject.names_target() => self.targets.get(name).cloned().unwrap_or_default(),
+            _ if subject.names_agent() => (self.agents.get(name).cloned(), Vec::new()),
             _ => (None, Vec::new()),
         };
         Labels { group, tags, ..Labels::plain(subject, manager) }

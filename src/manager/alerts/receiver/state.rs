@@ -199,7 +199,7 @@ impl ReceiverState {
     /// If a subject was last reported as down, an event about a finished outage counts as the
     /// subject's recovery. This rule does not apply to services that track incidents, such as
     /// PagerDuty.
-    fn reported(&self, rule: &AlertRule, message: &Notification) -> Vec<(Subject, Notified)> {
+    fn reported(&self, rule: &AlertRule, message: &Notification) -> BTreeMap<Subject, Notified> {
         let mut reported = BTreeMap::new();
         // An event about a past outage counts as a recovery, except for incident services such as
         // PagerDuty. Those services are never sent such events, so their incident stays open until
@@ -212,12 +212,10 @@ impl ReceiverState {
         let current_events = message.events.iter().filter(|event| !event.is_past());
         for event in past_outages.chain(current_events) {
             let thread = self.thread_after(rule, message, &event.subject);
-            reported.insert(
-                event.subject.clone(),
-                Notified { thread, ..Notified::new(event.is, message.at) },
-            );
+            let notified = Notified { thread, ..Notified::new(event.is, message.at) };
+            reported.insert(event.subject.clone(), notified);
         }
-        reported.into_iter().collect()
+        reported
     }
 
     /// Returns the ID of the e-mail thread in which to send further alerts about `subject` after
@@ -370,11 +368,7 @@ fn rename_keys<T>(
     map: BTreeMap<Subject, T>,
     rename: impl Fn(&Name) -> Name,
 ) -> BTreeMap<Subject, T> {
-    let mut renamed = BTreeMap::new();
-    for (subject, value) in map {
-        renamed.insert(subject.renamed(&rename), value);
-    }
-    renamed
+    map.into_iter().map(|(subject, value)| (subject.renamed(&rename), value)).collect()
 }
 
 /// Returns whether a site in this condition is down, flapping, degraded or on its backup line.

@@ -112,16 +112,11 @@ fn link_changes_within(histories: &[AgentHistory], span: Span) -> Vec<LinkChange
     all.sort_by(|a, b| (a.at, &a.agent).cmp(&(b.at, &b.agent)));
     let within = all.split_off(all.partition_point(|change| change.at < span.from));
 
-    let mut initial_states = BTreeMap::new();
+    let mut initial = BTreeMap::new();
     for change in all {
-        initial_states.insert(change.agent, change.state);
+        initial.insert(change.agent.clone(), LinkChange { at: span.from, ..change });
     }
-
-    let mut changes = Vec::new();
-    for (agent, state) in initial_states {
-        changes.push(LinkChange { at: span.from, agent, state });
-    }
-    changes.extend(within);
+    let mut changes: Vec<LinkChange> = initial.into_values().chain(within).collect();
     // Remove duplicates. They occur if several machines have used the same agent name, because each
     // of their histories lists the same connection changes.
     changes.dedup();
@@ -151,10 +146,8 @@ impl AgentHistory {
     /// Estimates when the manager received a record that was ready to be sent at `ready_at`.
     fn arrival_time(&self, ready_at: Wall) -> Wall {
         let begun = self.disconnections.partition_point(|period| period.heard <= ready_at);
-        match self.disconnections[..begun].last().and_then(|period| period.until) {
-            Some(reconnected_at) => ready_at.max(reconnected_at),
-            None => ready_at,
-        }
+        let reconnected_at = self.disconnections[..begun].last().and_then(|period| period.until);
+        reconnected_at.map_or(ready_at, |at| at.max(ready_at))
     }
 
     /// Streams the records that were created within `span`, reading ahead on a thread in `scope`.
@@ -163,12 +156,8 @@ impl AgentHistory {
         scope: &'s Scope<'s, '_>,
         span: Span,
     ) -> Result<impl Iterator<Item = Result<Arrival>>> {
-        let records = replay::read_ahead(
-            scope,
-            &self.dir,
-            &self.clocks,
-            Span { from: span.from, ..Span::ALL },
-        )?;
+        let period = Span { from: span.from, ..Span::ALL };
+        let records = replay::read_ahead(scope, &self.dir, &self.clocks, period)?;
         let mut latest_arrival = span.from;
         Ok(records.filter_map(move |entry| {
             let (epoch, record) = match entry {

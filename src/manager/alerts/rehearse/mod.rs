@@ -93,16 +93,12 @@ pub fn run(data: &Path, current: &Fleet, candidate: &Fleet, window: Span) -> Res
 
         let names: BTreeSet<Name> =
             baseline.sent.keys().chain(trial.sent.keys()).cloned().collect();
-        let mut receivers = Vec::new();
-        for receiver in names {
-            let current_messages = baseline.sent.remove(&receiver);
-            let candidate_messages = trial.sent.remove(&receiver);
-            receivers.push(ReceiverComparison {
-                receiver,
-                current: current_messages,
-                candidate: candidate_messages,
-            });
-        }
+        let compare = |receiver: Name| ReceiverComparison {
+            current: baseline.sent.remove(&receiver),
+            candidate: trial.sent.remove(&receiver),
+            receiver,
+        };
+        let receivers = names.into_iter().map(compare).collect();
         Ok(Rehearsal { window, first_arrival: baseline.first_arrival, receivers })
     })
 }
@@ -152,16 +148,11 @@ fn reported_outages(messages: &[Notification]) -> Vec<ReportedOutage> {
         let Subject::Target(target) = &event.subject else {
             continue;
         };
-        let was_down = event.was.condition == Condition::Down;
         let is_down = event.is.condition == Condition::Down;
-        if !was_down && !is_down {
-            continue;
-        }
-
-        let span = if is_down {
-            Span { from: event.is.since, until: Wall::LAST }
-        } else {
-            Span { from: event.began(), until: event.is.since }
+        let span = match event.was.condition {
+            _ if is_down => Span { from: event.is.since, until: Wall::LAST },
+            Condition::Down => Span { from: event.began(), until: event.is.since },
+            _ => continue,
         };
         let latest = latest_indexes.get(target).map(|index: &usize| &mut outages[*index]);
         match latest.filter(|outage| outage.span.until == Wall::LAST) {

@@ -137,8 +137,5 @@ impl ReceiverComparison {
 /// Formats the number of messages sent to a receiver. `None` means that the receiver doesn't exist
 /// under the alert rules being replayed, and is shown as a dash.
 fn count_text(count: Option<u64>) -> String {
-    match count {
-        Some(count) => count.to_string(),
-        None => "-".to_string(),
-    }
+    count.map_or("-".to_string(), |count| count.to_string())
 }

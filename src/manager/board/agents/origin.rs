@@ -1,7 +1,7 @@
 //! Determines which network an agent is in, and whether two agents are at different locations. This
 //! is based on the IP addresses at both ends of each agent's connection to the manager.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpStream};
+use std::net::{IpAddr, TcpStream};
 
 use crate::base::units::{AddressScope, Cidr};
 use crate::model::config::Location;
@@ -112,10 +112,7 @@ impl Origin {
 
 /// Returns the typical subnet of an address: a /24 for IPv4, and a /64 for IPv6.
 fn subnet(ip: IpAddr) -> IpAddr {
-    match ip {
-        IpAddr::V4(ip) => Ipv4Addr::from_bits(ip.to_bits() >> 8 << 8).into(),
-        IpAddr::V6(ip) => Ipv6Addr::from_bits(ip.to_bits() >> 64 << 64).into(),
-    }
+    Cidr::typical_subnet(ip).address()
 }
 
 #[cfg(test)]

@@ -314,20 +314,16 @@ impl Rows {
 
     /// Returns the agent-target pairs of `target` whose results are consistent with `condition`.
     pub fn agreeing(&self, target: TargetNo, condition: Condition) -> Vec<&LiveRow> {
-        let mut rows = Vec::new();
-        for row in self.layout.rows_of(target) {
-            let timeline = self.timelines.row(row);
-            let agrees = match condition {
+        let agrees = |row: &RowNo| {
+            let timeline = self.timelines.row(*row);
+            match condition {
                 Condition::Flapping => timeline.changes.len() > 1,
                 Condition::Down => timeline.state() == State::Down,
                 Condition::Slow => timeline.state() == State::Slow,
                 _ => timeline.state().is_responding() == Some(true),
-            };
-            if agrees {
-                rows.push(&self.rows[row]);
             }
-        }
-        rows
+        };
+        self.layout.rows_of(target).filter(agrees).map(|row| &self.rows[row]).collect()
     }
 }
 

@@ -108,12 +108,9 @@ impl Evidence<'_> {
     /// Returns whether an agent has yet to send its first report on the target, on one of its
     /// dependencies, or on a target that tests the agent's uplink.
     fn waits_for_report(&self, target: TargetNo, now: Wall) -> bool {
-        let rows = self.rows.layout().rows_of(target);
-        let parents = self
-            .rows
-            .layout()
-            .parents(target)
-            .flat_map(|parent| self.rows.layout().rows_of(parent));
+        let layout = self.rows.layout();
+        let rows = layout.rows_of(target);
+        let parents = layout.parents(target).flat_map(|parent| layout.rows_of(parent));
         let anchors = rows.clone().flat_map(|row| self.anchors_for(row));
         rows.chain(parents).chain(anchors.copied()).any(|row| self.awaits_first_report(row, now))
     }

@@ -64,16 +64,12 @@ impl Gaps {
         Spans::new(self.0.clone()).overlap_ms(span.from, span.until)
     }
 
-    /// Begins a gap that lasts until the target's next result.
-    pub fn open(&mut self, from: Wall) {
-        self.0.push(Span { from, ..Span::ALL });
-    }
-
     pub fn spans(&self) -> &[Span] {
         &self.0
     }
 
-    pub fn restore(&mut self, gap: Span) {
+    /// Adds a gap. One without an end lasts until the target's next result.
+    pub fn push(&mut self, gap: Span) {
         self.0.push(gap);
     }
 }

@@ -37,13 +37,13 @@ pub(in crate::manager::board) struct LiveTarget {
     pub certificate: Announced,
     pub partial_outage: PartialOutage,
     pub muted: Option<Cause>,
-    /// When the target was last unmuted. Zero means never.
-    pub unmuted_at: Wall,
+    /// When the target was last unmuted.
+    pub unmuted_at: Option<Wall>,
     /// When the target became stale or unknown. `None` in any other state, and for a heartbeat that
     /// is still waiting for its first check-in.
     pub lost_at: Option<Wall>,
-    /// When the target's state last became known. Zero means never.
-    pub visible_at: Wall,
+    /// When the target's state last became known.
+    pub visible_at: Option<Wall>,
     /// When the announcement of the current outage was first delayed to wait for more evidence.
     pub(super) held_since: Option<Wall>,
     pub(super) outages: FinishedOutages,
@@ -107,7 +107,7 @@ impl LiveTarget {
         if rows.is_paused(target) {
             let has_new_gaps = self.announced.is(Condition::Down);
             if has_new_gaps {
-                self.gaps.open(now);
+                self.gaps.push(Span { from: now, ..Span::ALL });
             }
             self.close_problems(now);
             return Evaluation { has_new_gaps, ..Evaluation::default() };
@@ -152,14 +152,11 @@ impl LiveTarget {
         changes.iter_mut().for_each(|change| self.extend_across_pauses(change));
 
         let certificate = self.certificate_condition(rows, target, now);
-        changes
-            .extend(self.certificate.update(Subject::Certificate(self.name.clone()), certificate));
+        let subject = Subject::Certificate(self.name.clone());
+        changes.extend(self.certificate.update(subject, certificate));
         let (partial_outage, partial_outage_at) = self.partial_outage.evaluate(rows, target, now);
-        changes.extend(
-            self.partial_outage
-                .announced
-                .update(Subject::Locations(self.name.clone()), partial_outage),
-        );
+        let subject = Subject::Locations(self.name.clone());
+        changes.extend(self.partial_outage.announced.update(subject, partial_outage));
 
         let warning_days = rows.rules(target).cert_days;
         let warning_at =
@@ -276,15 +273,11 @@ impl LiveTarget {
             }
             _ => false,
         };
-        self.set_muted(cause.or(awaits_turn.then_some(Cause::Maintenance)), now);
-        awaits_turn
-    }
-
-    fn set_muted(&mut self, cause: Option<Cause>, now: Wall) {
-        if self.muted.is_some() && cause.is_none() {
-            self.unmuted_at = now;
+        let cause = cause.or(awaits_turn.then_some(Cause::Maintenance));
+        if std::mem::replace(&mut self.muted, cause).is_some() && cause.is_none() {
+            self.unmuted_at = Some(now);
         }
-        self.muted = cause;
+        awaits_turn
     }
 
     /// Records when the target's state becomes stale or unknown, and when it becomes known again.
@@ -292,8 +285,8 @@ impl LiveTarget {
         let state = rows.timelines().target(target).state();
         if matches!(state, State::Stale | State::Unknown) && !rows.is_waiting(target) {
             self.lost_at.get_or_insert(now);
-        } else if self.lost_at.take().is_some() || self.visible_at == Wall(0) {
-            self.visible_at = now;
+        } else if self.lost_at.take().is_some() || self.visible_at.is_none() {
+            self.visible_at = Some(now);
         }
     }
 

@@ -117,7 +117,7 @@ impl Targets {
         }
         for (name, (from, until)) in saved.gaps.iter().flatten() {
             if let Some(target) = rows.layout().target_index(&rename(name)) {
-                self.targets[target].gaps.restore(Span { from: *from, until: *until });
+                self.targets[target].gaps.push(Span { from: *from, until: *until });
             }
         }
         for (name, outage) in &saved.outages {
