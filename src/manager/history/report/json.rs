@@ -70,6 +70,7 @@ impl Report {
     /// Writes what only the provider's report has: the site's note, its addresses, and all its
     /// incidents in one list, newest first.
     fn write_line_details(&self, o: &mut Object<'_>, site: &SiteReport) {
+        o.f64("line_uptime", self.site_uptime(site).share().fraction());
         o.or_null("note", site.note.clone());
         o.objects("addresses", site.address_changes(), |o, change| {
             o.field("from", &change.at)

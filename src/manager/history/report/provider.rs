@@ -10,9 +10,11 @@ use super::ledger::LISTED_MIN_MS;
 use super::wording::sender_lines;
 use super::{Audience, ProbeCounts, Report, ReportRequest};
 use crate::base::error::Result;
-use crate::manager::evaluate::site::SiteContext;
+use crate::base::units::millis;
+use crate::manager::evaluate::site::{SiteCause, SiteContext};
 use crate::manager::history::scope::Scope;
 use crate::manager::history::sites::SiteReport;
+use crate::manager::history::uptime::{DownSpan, Uptime};
 use crate::manager::history::window::HistoryWindow;
 use crate::model::Name;
 use crate::model::config::{Fleet, Selection};
@@ -46,6 +48,25 @@ pub(super) fn build(
         has_lost_results: Spans::new(lost).overlap_ms(window.from, window.until) >= LISTED_MIN_MS,
         ..Report::empty(request)
     })
+}
+
+impl Report {
+    /// Returns the uptime and the outages of `site`. For its provider, they are those of the line alone,
+    /// which was not observed during other outages.
+    pub(super) fn site_uptime(&self, site: &SiteReport) -> Uptime {
+        let mut uptime = Uptime { known_ms: site.uptime.known_ms, ..Uptime::default() };
+        for outage in &site.outages {
+            let ms = millis(outage.length());
+            let is_line = outage.cause == SiteCause::Line && !outage.is_router_down();
+            if self.is_for_provider() && !is_line {
+                uptime.known_ms -= ms;
+            } else {
+                uptime.down_ms += ms;
+                uptime.outages.push(DownSpan { from: outage.from, until: site.end_of(outage), ms });
+            }
+        }
+        uptime
+    }
 }
 
 /// Returns the history of one agent's site in `window`, which ends now. `connections` has what the

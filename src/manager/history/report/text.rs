@@ -7,7 +7,6 @@ use super::goal::{Verdict, uptime_digits};
 use super::ledger::LISTED_MIN_MS;
 use super::lists::Entry;
 use super::part::Row;
-use super::wording::span_ms;
 use super::{Audience, Report, ReportStats, UnobservedRule};
 use crate::base::text::table::fitted_table;
 use crate::base::text::{escape, wrap_sentences};
@@ -256,12 +255,13 @@ impl Report {
     fn site_table(&self, width: usize) -> String {
         let mut rows = Vec::new();
         for site in &self.sites {
-            let longest_ms = site.outages.iter().map(|outage| span_ms(outage.span())).max();
+            let uptime = self.site_uptime(site);
+            let longest_ms = uptime.outages.iter().map(|outage| outage.ms).max();
             let latency = site.quality.and_then(|quality| quality.latency());
             rows.push([
                 site.name.to_string(),
-                percent_text(site.uptime.share(), None),
-                format_count(site.outages.len() as u64),
+                percent_text(uptime.share(), None),
+                format_count(uptime.outages.len() as u64),
                 or_dash(longest_ms.map(format_length)),
                 or_dash(latency.map(|latency| format_latency(latency.p50_us))),
                 or_dash(latency.and_then(|latency| latency.jitter_us).map(format_latency)),

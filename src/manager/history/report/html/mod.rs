@@ -69,8 +69,8 @@ impl Report {
     fn describe_method(&self) -> &'static str {
         match self.request.unobserved {
             _ if self.is_for_provider() => {
-                "The line was measured from inside the site. Uptime is the share of the measured \
-                 time without an outage, whatever its cause."
+                "The line was measured from inside the site. Uptime is the share of the observed \
+                 time in which it worked. It was not observed during the site's other outages."
             }
             UnobservedRule::Ignore => {
                 "Uptime is the share of the observed time in which a target was up. Excluded \

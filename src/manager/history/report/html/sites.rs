@@ -10,6 +10,7 @@ use crate::manager::history::report::lists::Entry;
 use crate::manager::history::report::{Audience, Report};
 use crate::manager::history::site_incidents::{IncidentKind, SiteIncident, address_text};
 use crate::manager::history::sites::SiteReport;
+use crate::manager::history::uptime::Uptime;
 use crate::model::line::LossPlace;
 
 impl Report {
@@ -22,7 +23,12 @@ impl Report {
             let incidents = site.incidents(self.until);
             let is_measured = site.quality.is_some_and(|quality| quality.latency().is_some());
             if is_measured || !incidents.is_empty() || self.audience != Audience::Operator {
-                rows += site_row(site, &incidents, self.describe_site_loss(site));
+                rows += site_row(
+                    site,
+                    &self.site_uptime(site),
+                    &incidents,
+                    self.describe_site_loss(site),
+                );
             }
             if !incidents.is_empty() || self.is_for_provider() {
                 sections += self.site_html(site, &incidents);
@@ -123,7 +129,12 @@ fn plain_label(kind: IncidentKind) -> &'static str {
     }
 }
 
-fn site_row(site: &SiteReport, incidents: &[SiteIncident<'_>], loss: Option<String>) -> Html {
+fn site_row(
+    site: &SiteReport,
+    uptime: &Uptime,
+    incidents: &[SiteIncident<'_>],
+    loss: Option<String>,
+) -> Html {
     let mut degraded_ms = 0;
     let mut backup_ms = 0;
     for incident in incidents {
@@ -133,15 +144,15 @@ fn site_row(site: &SiteReport, incidents: &[SiteIncident<'_>], loss: Option<Stri
             IncidentKind::Outage(_) | IncidentKind::Unresolved => {}
         }
     }
-    let outages = match site.outages.len() {
+    let outages = match uptime.outages.len() {
         0 => dash(),
         count => Html::text(format_count(count as u64)),
     };
     let latency = site.quality.and_then(|quality| quality.latency());
     let cells = [
-        percent_html(site.uptime.share(), None),
+        percent_html(uptime.share(), None),
         outages,
-        length_or(site.uptime.down_ms, dash()),
+        length_or(uptime.down_ms, dash()),
         length_or(degraded_ms, dash()),
         length_or(backup_ms, dash()),
         latency.map_or_else(dash, |latency| Html::text(format_latency(latency.p50_us))),

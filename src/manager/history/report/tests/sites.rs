@@ -371,6 +371,25 @@ fn the_providers_report_has_one_line_and_no_target_in_any_format() {
 }
 
 #[test]
+fn the_providers_uptime_leaves_out_the_outages_that_are_not_the_lines() {
+    let data = tempfile::tempdir().unwrap();
+    troubled_history(data.path(), 1 << 20);
+    let fleet = Arc::new(fleet());
+    let window = Span { from: ago(1_000 * S), until: NOW };
+    let request = ReportRequest::new(window, NOW, fleet.zone_of(None));
+    let subject = Subject::parse(&["agent:attic".to_string()], &fleet).unwrap();
+    let report =
+        subject.report(data.path(), &fleet, request, Format::Text, |_| Vec::new()).unwrap();
+
+    // The line was down for 100 of the 850 seconds in which the host was on.
+    let json = report.json();
+    assert!(json.contains(r#""line_uptime":0.88"#) && json.contains(r#""uptime":0.75"#), "{json}");
+    for text in [report.text(), report.render(Format::Html)] {
+        assert!(text.contains("88.23") && !text.contains("75.00"), "{text}");
+    }
+}
+
+#[test]
 fn an_outage_keeps_its_trace_unless_its_agent_is_hidden() {
     let data = tempfile::tempdir().unwrap();
     let mut writing = boot(data.path(), 1, 1_000, ONE_SEGMENT);
