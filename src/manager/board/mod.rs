@@ -162,7 +162,7 @@ impl Board {
         saved.uplink_down.extend(self.agents.uplink_outages());
         if self.saved_state.is_none() {
             saved.sites = Some(self.agents.saved_sites()).filter(|sites| !sites.is_empty());
-            saved.stops = saved.sites.as_ref().map(|_| self.agents.stops().clone());
+            saved.stops = saved.sites.as_ref().map(|_| self.agents.stops().save());
         }
         saved
     }

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use super::agents::Stops;
 use super::event::Event;
 use crate::base::json::object_fields;
 use crate::model::alert::Condition;
@@ -30,7 +29,14 @@ pub struct SavedAnnouncements {
     /// from uptime.
     pub gaps: Option<Vec<(Name, (Wall, Wall))>>,
     pub(crate) sites: Option<Vec<SavedSite>>,
-    pub(crate) stops: Option<Stops>,
+    pub(crate) stops: Option<SavedStops>,
+}
+
+/// The start and end of each stop of the manager, and the time until which it has run since.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct SavedStops {
+    pub periods: Vec<(Wall, Wall)>,
+    pub running_at: Wall,
 }
 
 /// What has been announced about a site.
@@ -75,6 +81,7 @@ object_fields!(SavedAnnouncements: events, targets, outages, ended, uplink_down,
     stops);
 object_fields!(SavedSite: agent, evaluated, reviewed_until, flapping_since, vanished_at, degraded_since,
     backup_since, outages or Vec::new(), degraded or Vec::new(), backup or Vec::new());
+object_fields!(SavedStops: periods, running_at);
 object_fields!(TargetState: target, condition, since);
 object_fields!(FinishedOutage: no, from, until);
 

@@ -17,9 +17,11 @@ use std::sync::Arc;
 
 use super::announced::Announced;
 use super::rows::Rows;
-use super::saved::SavedSite;
+use super::saved::{SavedSite, SavedStops};
 use crate::manager::evaluate::layout::{AgentNo, IndexRange, RowNo};
-use crate::manager::evaluate::site::{CurrentLine, Guess, SiteTimeline, Verdict, is_guess};
+use crate::manager::evaluate::site::{
+    CurrentLine, Guess, SIGNIFICANT, SiteTimeline, Verdict, is_guess,
+};
 use crate::manager::silences::Muted;
 use crate::model::alert::{Change, Condition, TimedCondition};
 use crate::model::config::{BUILT_IN, Catalogue, Fleet};
@@ -34,7 +36,7 @@ pub(super) use live_agent::LiveAgent;
 pub(crate) use origin::Origin;
 use site::Sites;
 pub(super) use site::{describe_path_fault, has_caught_up};
-pub(super) use stops::Stops;
+use stops::Stops;
 
 /// The agents of the fleet.
 #[derive(Debug, Default)]
@@ -84,11 +86,9 @@ impl Agents {
         self.last_period_nos = vec![u64::MAX; self.agents.len()];
     }
 
-    /// Records that the manager has started. `stops` are those that it had saved.
-    pub fn start(&mut self, stops: Stops, now: Wall) {
-        self.sites.stops = stops;
-        self.sites.stops.resume(now);
-        self.sites.stops.started_at = now;
+    /// Records that the manager has started.
+    pub fn start(&mut self, saved: SavedStops, now: Wall) {
+        self.sites.stops = Stops::start(saved, now);
     }
 
     pub fn stops(&self) -> &Stops {
@@ -107,7 +107,10 @@ impl Agents {
         let Some(at) = last_contact.filter(|_| self.stops().is_starting()) else { return };
         self.agents[agent].earlier_contact = Some(at.min(self.stops().started_at));
         self.sites.stops.shorten_last(at);
-        if was_away {
+        // The manager may have been about to notice. An older time is no sign of that, because the
+        // last contact with a connected agent is saved only now and then.
+        let is_recent = self.stops().started_at.since(at) <= SIGNIFICANT * 3 / 2;
+        if (was_away || is_recent) && self.agents[agent].name.as_str() != BUILT_IN {
             self.sites.begin_absence(agent, at);
         }
     }

@@ -466,7 +466,7 @@ impl SitesView<'_> {
             }),
             has_routers: path.is_some_and(|path| !path.guessing),
             is_outside: agent.origin().is_some_and(Origin::is_outside),
-            was_stopped: self.sites.woke_at > span.from || self.sites.stops.cover_most(span),
+            was_stopped: self.sites.woke_at > span.from || self.sites.stops.explain(span),
             own_site,
             others,
         }

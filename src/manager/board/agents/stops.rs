@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use super::link_state::{AWAY_AFTER, LinkState};
-use crate::base::json::object_fields;
+use crate::manager::board::saved::SavedStops;
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::Wall;
 use crate::model::maintenance::Span;
@@ -18,7 +18,7 @@ const RECONNECTS_WITHIN: Duration = Duration::from_secs(20);
 const UNRESPONSIVE_AFTER: Duration = Duration::from_secs(15);
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Stops {
+pub(in crate::manager::board) struct Stops {
     /// The start and end of each stop, oldest first. The first begins at zero.
     periods: Vec<(Wall, Wall)>,
     /// The latest time at which the manager is known to have been running.
@@ -29,9 +29,17 @@ pub(crate) struct Stops {
 
 times!(Stops: periods, running_at, started_at, saved_at);
 
-object_fields!(Stops: periods, running_at; started_at, saved_at);
-
 impl Stops {
+    pub fn start(SavedStops { periods, running_at }: SavedStops, now: Wall) -> Stops {
+        let mut stops = Stops { periods, running_at, started_at: now, saved_at: Wall(0) };
+        stops.resume(now);
+        stops
+    }
+
+    pub fn save(&self) -> SavedStops {
+        SavedStops { periods: self.periods.clone(), running_at: self.running_at }
+    }
+
     /// Records that the manager has started or woken up.
     pub fn resume(&mut self, now: Wall) {
         self.periods.push((self.running_at.min(now), now));
@@ -74,6 +82,13 @@ impl Stops {
         self.within(span) > span.until.min(self.running_at).since(span.from) / 2
     }
 
+    /// Returns whether a stop explains a disconnection during `span`, given the time to reconnect.
+    pub fn explain(&self, span: Span) -> bool {
+        let stopped = self.within(span);
+        self.cover_most(span)
+            || (!stopped.is_zero() && span.until.since(span.from) < stopped + AWAY_AFTER)
+    }
+
     /// Returns since when the disconnected agent of `link` counts as away, or `None` while it may
     /// still be connecting for the first time.
     pub fn away_since(&self, link: &LinkState, now: Wall) -> Option<Wall> {
@@ -98,12 +113,10 @@ mod tests {
 
     /// Returns the stops of a manager that first started at second 0, and was stopped in `periods`.
     fn stopped(periods: &[(u64, u64)]) -> Stops {
-        let mut stops = Stops::default();
-        stops.resume(at(0));
+        let mut stops = Stops::start(SavedStops::default(), at(0));
         for &(from, until) in periods {
             stops.advance(std::iter::empty(), at(from));
-            stops.resume(at(until));
-            stops.started_at = at(until);
+            stops = Stops::start(stops.save(), at(until));
         }
         stops
     }

@@ -601,6 +601,38 @@ fn a_ping_target_that_answers_is_not_among_the_lost_far_ends() {
 }
 
 #[test]
+fn a_quick_restart_of_the_manager_does_not_explain_a_long_absence() {
+    for (what, stop, was_away, is_outage) in [
+        ("during the absence", (200, 202), true, true),
+        ("before it was noticed", (120, 122), false, true),
+        ("a long stop", (135, 280), true, false),
+        ("the last contact was not saved", (280, 282), false, false),
+    ] {
+        let mut play = lost_branch(&["a"], "10.0.0.7");
+        play.stop_between(stop.0, stop.1);
+        play.board.restore_contact(&name("a"), Some(at(100)), was_away);
+        play.link("a", stop.1, false);
+        play.regain("a", E, 18, GUESSING);
+        for second in (110..290).step_by(10) {
+            play.deliver(E, second, answer(second), 290);
+        }
+        let expected = is_outage.then_some(Span { from: at(100), until: at(290) });
+        assert_eq!(play.board.take_unexplained_absence(&name("a")), expected, "{what}");
+    }
+}
+
+#[test]
+fn a_restart_of_the_agent_does_not_explain_the_absence_that_follows_it() {
+    for (started, expected) in [(160, SiteCause::Unknown), (275, SiteCause::Agent)] {
+        let mut play = lost_branch(&["a"], "10.0.0.7");
+        play.regain("a", Epoch(2), 2, GUESSING);
+        play.deliver(Epoch(2), started, Body::Start { version: String::new() }, 290);
+        play.deliver(Epoch(2), started, Body::Clock { boot: "one".into(), up_ms: 0 }, 290);
+        assert_eq!(play.causes("a"), [expected], "{started}");
+    }
+}
+
+#[test]
 fn the_time_away_counts_from_the_last_contact_before_a_restart() {
     let mut play = lost_branch(&["a"], "10.0.0.7");
     play.stop_between(1000, 1002);

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use super::{SIGNIFICANT, SiteTimeline};
+use super::{SIGNIFICANT, SiteCause, SiteOutage, SiteTimeline};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::timeline::Timeline;
 use crate::model::Wall;
@@ -27,7 +27,7 @@ pub(crate) struct Disconnection<'a> {
     pub has_routers: bool,
     /// Whether the agent connects from outside the manager's network.
     pub is_outside: bool,
-    /// Whether the manager's host was asleep, or the manager was stopped for most of the time.
+    /// Whether the manager's host was asleep, or a stop of the manager explains the disconnection.
     pub was_stopped: bool,
     /// The timeline of the built-in agent's site, which is the manager's.
     pub own_site: Option<SiteTimeline>,
@@ -57,7 +57,11 @@ impl Disconnection<'_> {
     /// that its line worked, or that the manager itself was suspended or offline.
     pub fn is_unexplained(&self) -> bool {
         let Span { from, until } = self.span;
-        if until.since(from) < SIGNIFICANT || !self.site.outages_within(self.span).is_empty() {
+        // A restart of the agent explains only its own time.
+        let outages = self.site.outages_within(self.span);
+        let stopped: Duration = outages.iter().map(SiteOutage::length).sum();
+        let has_fault = outages.iter().any(|outage| outage.cause != SiteCause::Agent);
+        if has_fault || until.since(from) < stopped + SIGNIFICANT {
             return false;
         }
         // Treat a gap in the results as a pause in probing only if no records were lost. Otherwise,

@@ -382,7 +382,8 @@ impl Run {
         // reconnect until its next run, use the time of the disconnection as the stop time.
         let absences = &context.absences;
         let index = absences.partition_point(|absence| absence.span.from < next.first);
-        if let Some(absence) = absences[..index].last().filter(|absence| absence.follows_contact) {
+        let absence = absences[..index].last();
+        if let Some(absence) = absence.filter(|of| of.follows_contact && !of.is_unexplained) {
             let saw_end = absence.span.from.after(CLOCK_TOLERANCE) >= self.last;
             let saw_start = absence.span.until >= next.first.before(CLOCK_TOLERANCE);
             if saw_end && saw_start && self.lost_count == 0 {
