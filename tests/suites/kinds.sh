@@ -185,7 +185,7 @@ cat >"$dir/fleet.json" <<END
                { "name": "punctual", $cron, "agents": ["site"] }, { "name": "forgotten", $cron, "agents": ["site"] } ] }
 END
 serve heartbeats
-expect job unknown "curl -fsS http://127.0.0.1:8080"
+expect job unknown "curl -fsS --retry 5 --retry-connrefused http://127.0.0.1:8080"
 url_of() { status "$1" | grep -o 'http://[^ ]*/beat/[0-9a-f]*'; }
 job=$(url_of job) punctual=$(url_of punctual)
 call() { ip netns exec "$near" "$@" >/dev/null || die "refused: $*"; }
