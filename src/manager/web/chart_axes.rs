@@ -69,13 +69,8 @@ impl TimeAxis {
         }
         // Make the band at least 1/600 of the chart's width: about two pixels, or one on a phone.
         let width = (right - left).max(self.width as f64 / 600.0);
-        html!(
-            "<rect class=\"{}\" x=\"{}\" width=\"{}\" height=\"{}\"/>",
-            class,
-            format_args!("{left:.2}"),
-            format_args!("{width:.2}"),
-            height
-        )
+        let [x, width] = [left, width].map(|number| format!("{number:.2}"));
+        html!("<rect class=\"{}\" x=\"{}\" width=\"{}\" height=\"{}\"/>", class, x, width, height)
     }
 
     /// Draws the labels at round local times, with their baseline at `y`.

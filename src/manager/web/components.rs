@@ -42,8 +42,8 @@ pub fn list_item(class: StateClass, subject: Html, time: Html, text: impl ToHtml
     html!("<li class=\"{}\">{}{}<span>{}</span></li>", class, subject, time, text)
 }
 
-pub fn target_link(view: &View, target: &Name) -> Html {
-    html!("<a class=\"i\" href=\"target/{}\">{}</a>", target, view.title_of(target))
+pub fn target_link(view: &View, target: &Name, css_class: &str) -> Html {
+    html!("<a class=\"{}\" href=\"target/{}\">{}</a>", css_class, target, view.title_of(target))
 }
 
 /// Formats a link from the status page to the page of an agent's site.

@@ -63,8 +63,8 @@ fn item(view: &View, ended: &Ended<'_>) -> Html {
     }
 
     let name = change.subject.name();
-    let link =
-        if change.subject.is_site() { site_link(name, "i", name) } else { target_link(view, name) };
+    let is_site = change.subject.is_site();
+    let link = if is_site { site_link(name, "i", name) } else { target_link(view, name, "i") };
     let is_outage =
         matches!(change.subject, Subject::Target(_)) && change.was.condition == Condition::Down;
     if is_outage && view.operator.is_some() {

@@ -61,15 +61,8 @@ impl Query {
         let current = if is_current { html!(" aria-current=\"true\"") } else { html!("") };
         let search = percent_encode(&self.search);
         let state = self.state.map_or("", StateClass::as_str);
-        html!(
-            "<a href=\"?by={}&amp;page={}&amp;state={}&amp;q={}\"{}>{}</a>",
-            by,
-            page,
-            state,
-            search,
-            current,
-            text
-        )
+        let query = format!("by={by}&page={page}&state={state}&q={search}");
+        html!("<a href=\"?{}\"{}>{}</a>", query, current, text)
     }
 
     pub fn has_filter(&self) -> bool {

@@ -382,13 +382,8 @@ fn has_lost_agents(view: &View, target: &ListedTarget) -> bool {
 fn problem_names(view: &View, problems: &[&ListedTarget]) -> Html {
     let mut links = Vec::new();
     for target in problems.iter().take(PROBLEM_NAMES_MAX) {
-        let name = view.display_name(target);
-        links.push(html!(
-            "<a class=\"i {}\" href=\"target/{}\">{}</a>",
-            target.class(),
-            name,
-            view.title_of(name)
-        ));
+        let css_class = format!("i {}", target.class());
+        links.push(target_link(view, view.display_name(target), &css_class));
     }
     if problems.len() > PROBLEM_NAMES_MAX {
         links.push(html!("and {} more", problems.len() - PROBLEM_NAMES_MAX));
@@ -414,19 +409,12 @@ fn matrix_table(view: &View, matrix: &LocationMatrix<'_>) -> Html {
 }
 
 fn matrix_row(view: &View, row: &MatrixRow<'_>) -> Html {
-    let name = target_link(view, row.target);
-    let class = row.class;
+    let name = target_link(view, row.target, "i");
     let cells: Html = row.cells.iter().map(|cell| matrix_cell(cell.as_ref())).collect();
     let duration = row.since.map(|since| format_elapsed(view.now.since(since))).unwrap_or_default();
     let fault = if view.agents.is_empty() { "" } else { &row.fault };
-    html!(
-        "<tr class=\"{}\"><th scope=\"row\">{}</th>{}<td>{}</td><td>{}</td></tr>",
-        class,
-        name,
-        cells,
-        duration,
-        fault
-    )
+    let cells = cells + element("td", duration) + element("td", fault);
+    html!("<tr class=\"{}\"><th scope=\"row\">{}</th>{}</tr>", row.class, name, cells)
 }
 
 fn matrix_cell(cell: Option<&Cell>) -> Html {
@@ -554,14 +542,8 @@ fn add_table<'r>(
         if let Some(address) = address.take_if(|_| shows_address_below(status)) {
             keywords += &format!(" {address}");
         }
-        let address = address.unwrap_or_default();
-        let heading = html!(
-            "<a href=\"target/{}\" data-t=\"{}\">{}</a><small>{}</small>",
-            name,
-            keywords,
-            title,
-            address
-        );
+        let link = html!("<a href=\"target/{}\" data-t=\"{}\">{}</a>", name, keywords, title);
+        let heading = link + element("small", address.unwrap_or_default());
         let cells = [heading, table.detail_line(status)];
         table.add_row(page, &format!("t-{name}"), cells, status, None);
     }

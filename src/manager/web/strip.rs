@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::base::html::{Html, html};
+use crate::base::keyword::words;
 use crate::base::units::pluralize;
 use crate::manager::board::{OverallStatus, State};
 use crate::manager::history::trends::Bar;
@@ -57,18 +58,20 @@ impl Scale {
     }
 }
 
-/// The appearance of one bar. The variants are in the order in which they are drawn.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum BarStyle {
-    /// The target was down for at least a tenth of the bar's period.
-    Down,
-    /// The bar's whole period is before the start of the recorded history.
-    Empty,
-    Maintenance,
-    /// Some probes failed during the bar's period.
-    Partial,
-    Up,
-    NoData,
+words! {
+    /// The appearance of one bar, and its CSS class, which the page's script also uses to choose a
+    /// tooltip. The variants are in the order in which they are drawn.
+    enum BarStyle {
+        /// The target was down for at least a tenth of the bar's period.
+        Down = "d",
+        /// The bar's whole period is before the start of the recorded history.
+        Empty = "e",
+        Maintenance = "m",
+        /// Some probes failed during the bar's period.
+        Partial = "p",
+        Up = "u",
+        NoData = "x",
+    }
 }
 
 impl BarStyle {
@@ -79,18 +82,6 @@ impl BarStyle {
             (known, down) if down > 0 && down * 10 >= known => BarStyle::Down,
             (_, 0) if probes.lost == 0 => BarStyle::Up,
             _ => BarStyle::Partial,
-        }
-    }
-
-    /// Returns the bar's CSS class. The page's script also uses it to choose a tooltip.
-    fn css_class(self) -> char {
-        match self {
-            BarStyle::Down => 'd',
-            BarStyle::Empty => 'e',
-            BarStyle::Maintenance => 'm',
-            BarStyle::Partial => 'p',
-            BarStyle::Up => 'u',
-            BarStyle::NoData => 'x',
         }
     }
 }
@@ -198,7 +189,7 @@ fn paths(styles: &[BarStyle], pitch: usize, dashes: &'static str) -> Html {
     let mut content = Html::default();
     for (style, data) in paths {
         let dashes = Html::literal(dashes);
-        content += html!("<path class=\"{}\"{} d=\"{}\"/>", style.css_class(), dashes, data);
+        content += html!("<path class=\"{}\"{} d=\"{}\"/>", style, dashes, data);
     }
     content
 }

@@ -48,12 +48,8 @@ impl<T> PathMonitor<T> {
                 (Phase::Suspected(fault), Phase::Works) if part == LINE && cue != Cue::Review => {
                     self.evidence.far_ends.record_interruption(Some(fault.since));
                 }
-                (Phase::Blocked(fault) | Phase::Down(fault), Phase::Works) => {
-                    self.clean_up(part, old[part].phase, fault.since, now);
-                    has_recovered = true;
-                }
-                (Phase::Doubted(doubt), Phase::Works) => {
-                    self.clean_up(part, old[part].phase, doubt.since, now);
+                (from @ (Phase::Doubted(_) | Phase::Blocked(_) | Phase::Down(_)), Phase::Works) => {
+                    self.clean_up(part, from, now);
                     has_recovered = true;
                 }
                 (from, to @ (Phase::Doubted(_) | Phase::Blocked(_))) if from != to => {
@@ -79,8 +75,9 @@ impl<T> PathMonitor<T> {
         }
     }
 
-    /// Discards the failures and lost packets that `part` has caused in a `phase` from `since` on.
-    fn clean_up(&mut self, part: Part, phase: Phase, since: Mono, now: Mono) {
+    /// Discards the failures and lost packets that `part` has caused in a `phase` that has just ended.
+    fn clean_up(&mut self, part: Part, phase: Phase, now: Mono) {
+        let Some(since) = phase.since() else { return };
         let evidence = &mut self.evidence;
         match part {
             Part::Line(family) if !matches!(phase, Phase::Down(_)) => {

@@ -45,11 +45,12 @@ pub(super) enum Reach {
     FarEnd,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Evidence {
     /// The addresses that may be pinged.
     pub allowed: AddressFilter,
-    is_own_address: fn(IpAddr) -> bool,
+    /// Recognises the addresses of this host. Without it, only loopback addresses count as such.
+    is_own_address: Option<fn(IpAddr) -> bool>,
     pub position: HostPosition,
     pub settings: LineSettings,
 
@@ -79,30 +80,15 @@ pub(super) struct Evidence {
 
 impl Evidence {
     pub fn new(allowed: AddressFilter, is_own_address: fn(IpAddr) -> bool) -> Evidence {
-        Evidence {
-            allowed,
-            is_own_address,
-            position: HostPosition::default(),
-            settings: LineSettings::default(),
-            peers: Peers::default(),
-            far_ends: FarEnds::default(),
-            routers: [ReferencePoints::new(), ReferencePoints::new()],
-            main_side: 0,
-            meter: LineMeter::default(),
-            lan_answered: None,
-            line_answered: None,
-            overruled_until: None,
-            has_news: false,
-            census: Census::default(),
-            held: Vec::new(),
-            is_out_of_time: false,
-        }
+        let routers = [ReferencePoints::new(), ReferencePoints::new()];
+        Evidence { allowed, is_own_address: Some(is_own_address), routers, ..Evidence::default() }
     }
 
     /// Classifies `ip`. A public address counts as private if it is on this side of the line, and a
     /// container on this host counts as the host itself.
     pub fn classify(&self, ip: IpAddr) -> Address {
-        let scope = match AddressScope::classify(ip, self.is_own_address) {
+        let is_own = |ip| self.is_own_address.is_some_and(|is_own| is_own(ip));
+        let scope = match AddressScope::classify(ip, is_own) {
             _ if self.position.guests.iter().any(|guests| guests.contains(ip)) => AddressScope::Own,
             AddressScope::Public if self.is_near(ip) => AddressScope::Private,
             scope => scope,
@@ -415,7 +401,7 @@ impl Evidence {
             self.main_side = other_side;
         }
         for (side, family) in FAMILIES.into_iter().enumerate() {
-            self.routers[side].set_standby(side != self.main_side && !state.needs_routers(family));
+            self.routers[side].is_standby = side != self.main_side && !state.needs_routers(family);
         }
     }
 

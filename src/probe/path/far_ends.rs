@@ -509,12 +509,10 @@ impl FarEnds {
 
     /// Returns whether any far end in `family` is failing.
     pub fn has_failure(&self, family: Family) -> bool {
-        self.target_ends(family).any(|(_, end)| end.stopped_at.is_some())
-            || self.public_managers(family).any(|manager| manager.end.stopped_at.is_some())
-            || self
-                .agents
-                .iter()
-                .any(|agent| family.includes(agent.ip) && agent.stopped_at.is_some())
+        let targets = self.target_ends(family).map(|(_, end)| end);
+        let managers = self.public_managers(family).map(|manager| &manager.end);
+        let agents = self.agents.iter().filter(|agent| family.includes(agent.ip));
+        targets.chain(managers).chain(agents).any(|end| end.stopped_at.is_some())
     }
 
     /// Returns when the first target that has addresses only in `family` began to fail, among those

@@ -93,12 +93,9 @@ impl<T> PathMonitor<T> {
 
     /// Requests a trace for a fault or degradation of the line that has just begun.
     pub(super) fn trace_line(&mut self) {
-        let mut addresses =
-            self.evidence.peers.addresses().filter(|address| self.evidence.may_ping(*address));
-        let destination =
-            self.evidence.references().destination.or_else(|| Some(addresses.next()?.ip));
-        drop(addresses);
-        if let Some(destination) = destination {
+        let evidence = &self.evidence;
+        let peer = evidence.peers.addresses().find(|address| evidence.may_ping(*address));
+        if let Some(destination) = evidence.references().destination.or(peer.map(|peer| peer.ip)) {
             self.tracer.request(Subject::Line, destination);
         }
     }

@@ -39,7 +39,7 @@ const RUNS_BY_CHANCE_MAX: f64 = 0.05;
 const MINUTE_US: u64 = 60_000_000;
 
 /// What kind of packet was sent, and why.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Kind {
     /// Whether it was a ping that the agent sent to a host, rather than a probe or a connection.
     pub is_echo: bool,
@@ -51,7 +51,7 @@ impl Kind {
     pub const REGULAR: Kind = Kind { is_echo: false, is_extra: false };
 }
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 struct Packet {
     sent: Mono,
     point: u8,
@@ -128,14 +128,7 @@ impl PacketLog {
             self.packets.pop_front();
         }
         let index = self.packets.partition_point(|packet| packet.sent <= sent);
-        let packet = Packet {
-            sent,
-            point: point as u8,
-            is_lost,
-            kind,
-            is_reported: false,
-            is_deferred: false,
-        };
+        let packet = Packet { sent, point: point as u8, is_lost, kind, ..Packet::default() };
         self.packets.insert(index, packet);
     }
 

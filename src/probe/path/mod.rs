@@ -401,15 +401,10 @@ impl<T> PathMonitor<T> {
         self.evidence.has_news |= self.state.is_undecided();
         self.follow_answer(answer, now);
         let routers = &self.evidence.routers[side_of(ping.destination)];
-        match ping.purpose {
-            Purpose::Outer if routers.outer.misses == MISSES_BEFORE_CROSS_CHECK => {
-                self.tests.wants_line_check = true;
-            }
-            Purpose::Gateway if routers.gateway.misses == MISSES_BEFORE_CROSS_CHECK => {
-                self.tests.wants_lan_check = true;
-            }
-            _ => {}
-        }
+        self.tests.wants_line_check |=
+            ping.purpose == Purpose::Outer && routers.outer.misses == MISSES_BEFORE_CROSS_CHECK;
+        self.tests.wants_lan_check |=
+            ping.purpose == Purpose::Gateway && routers.gateway.misses == MISSES_BEFORE_CROSS_CHECK;
         self.measure_router(ping, reply, now);
     }
 

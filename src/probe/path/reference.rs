@@ -282,7 +282,7 @@ pub(super) struct ReferencePoints {
     /// Whether this host is the site's router.
     is_router: bool,
     /// Whether the other family's routers watch the line, so that these are rarely pinged.
-    is_standby: bool,
+    pub is_standby: bool,
     last_round: Option<Mono>,
     next_round: Mono,
     /// The earliest time at which another round of pings may be sent ahead of schedule.
@@ -316,10 +316,6 @@ impl ReferencePoints {
         self.period = interval.clamp(PERIOD_MIN, PERIOD_MAX);
         self.next_round =
             self.next_round.min(self.last_round.unwrap_or_default().after(self.period));
-    }
-
-    pub fn set_standby(&mut self, is_standby: bool) {
-        self.is_standby = is_standby;
     }
 
     /// Sets whether this host is the site's router. A change moves the ISP's router.
@@ -505,13 +501,9 @@ impl ReferencePoints {
         if let Some(search) = &mut self.search {
             if search.due.take_if(|due| *due <= now).is_some() {
                 let timeout = if search.is_retry { TIMEOUT_MAX } else { PERIOD_MIN };
-                pings.push(HopPing {
-                    destination: search.destination,
-                    ttl: search.ttl as u8,
-                    timeout: if self.is_slow { PATIENT_TIMEOUT } else { timeout },
-                    sent: now,
-                    purpose: Purpose::Search,
-                });
+                let timeout = if self.is_slow { PATIENT_TIMEOUT } else { timeout };
+                let direct = HopPing::direct(search.destination, Purpose::Search, now);
+                pings.push(HopPing { ttl: search.ttl as u8, timeout, ..direct });
             }
         }
 
@@ -585,30 +577,26 @@ impl ReferencePoints {
             return false;
         };
         let is_direct = ping.ttl == ECHO_TTL;
-        match reply {
-            HopReply::Echo(_) if is_direct => {
-                route.has_gateway = true;
-                self.gateway.record_reply(ping.destination, ping.sent);
-                return true;
-            }
+        let router = match reply {
+            HopReply::Echo(_) if is_direct => Some(ping.destination),
             // The address is no longer the gateway's, for example because this host has moved.
             HopReply::TimeExceeded(_) | HopReply::Unreachable(_) if is_direct => {
                 self.gateway_echoes_at = None;
                 return true;
             }
-            HopReply::TimeExceeded(router) => {
-                route.has_gateway = true;
-                self.gateway.record_reply(router, ping.sent);
-                return true;
-            }
+            HopReply::TimeExceeded(router) => Some(router),
             // Count "unreachable" as proof that the gateway is up. Many routers send this reply
             // while the internet connection is down, because they have deleted their default route.
-            HopReply::Unreachable(router) if route.has_gateway => {
-                self.gateway.record_reply(router, ping.sent);
-                return true;
-            }
-            HopReply::Lost => self.gateway.record_miss(ping.sent),
-            _ => {}
+            HopReply::Unreachable(router) if route.has_gateway => Some(router),
+            _ => None,
+        };
+        if let Some(router) = router {
+            route.has_gateway = true;
+            self.gateway.record_reply(router, ping.sent);
+            return true;
+        }
+        if reply == HopReply::Lost {
+            self.gateway.record_miss(ping.sent);
         }
         if is_direct && self.gateway.contradictions > 0 {
             self.gateway_echoes_at = None;

@@ -95,13 +95,8 @@ impl Tracer {
         self.running.take_if(|running| running.path.subjects.is_empty());
         let running = self.running.as_mut()?;
         running.due = None;
-        Some(HopPing {
-            destination: running.path.destination,
-            ttl: running.ttl as u8,
-            timeout: TIMEOUT,
-            sent: now,
-            purpose: Purpose::Trace,
-        })
+        let direct = HopPing::direct(running.path.destination, Purpose::Trace, now);
+        Some(HopPing { ttl: running.ttl as u8, timeout: TIMEOUT, ..direct })
     }
 
     fn start(&mut self, now: Mono) {

@@ -296,11 +296,9 @@ pub(super) fn describe_new_targets(
 }
 
 fn index_target(index: &mut TargetIndex, target: &FleetTarget, position: usize) {
-    let mut keys = vec![target.name.to_string(), address_key(&target.full_address(), None)];
-    if let Some(group) = &target.group {
-        keys.push(address_key(&target.full_address(), Some(group)));
-    }
-    for key in keys {
+    let address = target.full_address();
+    let in_group = target.group.as_ref().map(|group| address_key(&address, Some(group)));
+    for key in [target.name.to_string(), address_key(&address, None)].into_iter().chain(in_group) {
         index.entry(key).or_default().push(position);
     }
 }

@@ -338,7 +338,7 @@ fn early_and_extra_pings_respect_a_routers_rate_limit() {
 #[test]
 fn routers_on_standby_are_pinged_rarely_until_one_is_missed() {
     let mut routers = found();
-    routers.set_standby(true);
+    routers.is_standby = true;
     assert_eq!(routers.next_at(), Some(at(1_800)));
     round(&mut routers, 1_800, |_| Lost);
     assert_eq!(routers.next_at(), Some(at(1_810)));
