@@ -45,14 +45,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::base::units::Cidr;
 use crate::manager::clock_step::{ClockStep, Times};
 use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
 use crate::manager::evaluate::site::SiteTimeline;
 use crate::manager::evaluate::site::Verdict;
 use crate::manager::silences::{Cause, Muted};
 use crate::model::alert::{Change, Subject};
-use crate::model::config::{Catalogue, Fleet, FleetTarget, Selection, Sighting};
+use crate::model::config::{Catalogue, Fleet, Selection};
 use crate::model::maintenance::{Pattern, Span};
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Id, Name, Wall};
@@ -69,7 +68,6 @@ pub use change_text::{describe_observers, describe_slow_criteria};
 pub use conditions::{AlertSource, BoardView};
 pub use event::Event;
 use event::EventLog;
-use networks::Networks;
 use result_flow::ResultFlow;
 pub use rows::RowState;
 use rows::Rows;
@@ -662,21 +660,6 @@ impl Board {
     /// Returns the retained events with a sequence number greater than `since_no`, oldest first.
     pub fn events_after(&self, since_no: u64) -> Vec<Arc<Event>> {
         self.events.after(since_no)
-    }
-
-    /// Returns what `agent` has seen of `target`. `lans` are the manager's LANs, if they are known.
-    pub(crate) fn sighting(
-        &self,
-        target: &FleetTarget,
-        agent: &Name,
-        lans: Option<&[Cidr]>,
-    ) -> Sighting {
-        Networks { rows: &self.rows, agents: &self.agents }.sighting(target, agent, lans)
-    }
-
-    /// Returns a number that changes when a [`Board::sighting`] of a private address does.
-    pub(crate) fn answers_digest(&self) -> u64 {
-        Networks { rows: &self.rows, agents: &self.agents }.digest()
     }
 
     fn blind_spots(&self) -> BlindSpots<'_> {

@@ -5,20 +5,20 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::IpAddr;
 
 use super::Board;
-use super::agents::{Agents, LiveAgent};
-use super::rows::{LiveRow, Rows};
+use super::agents::LiveAgent;
+use super::rows::LiveRow;
 use crate::base::units::{AddressScope, Cidr};
 use crate::model::config::{FleetTarget, Location, Outcome, Sighting};
 use crate::model::{FailureKind, Name};
 
-/// The rows, together with the networks of their agents.
-pub(super) struct Networks<'a> {
-    pub rows: &'a Rows,
-    pub agents: &'a Agents,
-}
-
-impl Networks<'_> {
-    pub fn sighting(&self, target: &FleetTarget, agent: &Name, lans: Option<&[Cidr]>) -> Sighting {
+impl Board {
+    /// Returns what `agent` has seen of `target`. `lans` are the manager's LANs, if they are known.
+    pub(crate) fn sighting(
+        &self,
+        target: &FleetTarget,
+        agent: &Name,
+        lans: Option<&[Cidr]>,
+    ) -> Sighting {
         let Some(index) = self.agents.find(agent) else { return Sighting::default() };
         let live = &self.agents[index];
         let is_connected = live.connected_link().is_some();
@@ -30,11 +30,9 @@ impl Networks<'_> {
             if live.address_of(&target.name) == Some(&target.address) {
                 seen.outcome = latest_outcome(row);
                 seen.scope = row.scope().filter(|_| seen.outcome != Outcome::Untried);
+                let is_in_lan = |ip| lans.into_iter().flatten().any(|lan| lan.contains(ip));
                 seen.resolves_to_lan = seen.scope == Some(AddressScope::Private)
-                    && lans
-                        .into_iter()
-                        .flatten()
-                        .any(|lan| row.resolved.is_some_and(|ip| lan.contains(ip)));
+                    && row.resolved.is_some_and(is_in_lan);
                 let why = row.last.as_ref().and_then(|last| last.why);
                 seen.is_refused = why == Some(FailureKind::Refused);
                 seen.has_succeeded = row.last_success_at.is_some();
@@ -43,7 +41,8 @@ impl Networks<'_> {
         seen
     }
 
-    pub fn digest(&self) -> u64 {
+    /// Returns a number that changes when a [`Board::sighting`] of a private address does.
+    pub(crate) fn answers_digest(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
         for agent in self.agents.iter() {
             (agent.origin(), agent.connected_link().is_some(), is_revoked(agent)).hash(&mut hasher);
@@ -56,9 +55,7 @@ impl Networks<'_> {
         }
         hasher.finish()
     }
-}
 
-impl Board {
     /// Returns where `agent` is, if that is known. `lans` are the manager's LANs.
     pub(crate) fn location(&self, agent: &Name, lans: Option<&[Cidr]>) -> Option<Location> {
         location(&self.agents[self.agents.find(agent)?], lans)

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::event::Event;
 use crate::base::json::object_fields;
 use crate::model::alert::Condition;
+use crate::model::maintenance::Span;
 use crate::model::{Epoch, Name, Wall};
 
 /// The recent events, and the last announced state of each target or uplink that has a problem.
@@ -73,6 +74,13 @@ pub struct FinishedOutage {
     pub no: u64,
     pub from: Wall,
     pub until: Wall,
+}
+
+impl FinishedOutage {
+    /// Creates an entry for `span`. Without a sequence number, it triggers no notification.
+    pub(super) fn new(no: Option<u64>, Span { from, until }: Span) -> FinishedOutage {
+        FinishedOutage { no: no.unwrap_or(0), from, until }
+    }
 }
 
 times!(FinishedOutage: from, until; no);

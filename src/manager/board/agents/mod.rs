@@ -311,7 +311,7 @@ impl Agents {
         let own = built_in.map(|own| holds::own_site(&self.agents, rows, own, now));
         self.sites.own = own.unwrap_or_default();
         let reconnected_at = built_in.map(|own| self[own].resumed_at);
-        let resumed_at = self.sites.woke_at().max(reconnected_at.unwrap_or_default());
+        let resumed_at = self.sites.woke_at.max(reconnected_at).unwrap_or_default();
         let own_timeline = built_in.map(|own| self.sites.timeline(own));
         let mut changes = Vec::new();
         for &index in &self.active {

@@ -79,8 +79,8 @@ times!(LiveSite: records, doubts, absences, lost_at, unsaved; timeline, built_at
 pub(super) struct Sites {
     /// In the order of the agents.
     sites: Vec<LiveSite>,
-    /// When the manager's host last woke from sleep. Zero means never.
-    woke_at: Wall,
+    /// When the manager's host last woke from sleep.
+    pub woke_at: Option<Wall>,
     pub stops: Stops,
     /// The manager's own site, as of the last evaluation.
     pub own: OwnSite,
@@ -268,10 +268,6 @@ impl Sites {
         Some(self.sites[index].records.recorded_until()).filter(|at| *at > Wall(0))
     }
 
-    pub fn woke_at(&self) -> Wall {
-        self.woke_at
-    }
-
     /// Updates a site from one of its agent's records. `at` is the record's time on the manager's
     /// clock.
     pub fn apply_record(&mut self, index: AgentNo, epoch: Epoch, record: &Record, at: Wall) {
@@ -304,7 +300,7 @@ impl Sites {
     }
 
     pub fn wake(&mut self, now: Wall) {
-        self.woke_at = now;
+        self.woke_at = Some(now);
         self.stops.resume(now);
     }
 
@@ -350,7 +346,8 @@ impl Sites {
         if agent.announced.is(Condition::Away) || length < RESTART_MAX {
             return None;
         }
-        let causes = describe_causes(&self.view(agents, rows).site_outages(index, span, now))?;
+        let timeline = self.view(agents, rows).site_timeline(index, now);
+        let causes = describe_causes(&timeline.outages_within(span))?;
         Some(format!("agent {} has caught up: {causes}", agent.name))
     }
 
@@ -466,15 +463,10 @@ impl SitesView<'_> {
             }),
             has_routers: path.is_some_and(|path| !path.guessing),
             is_outside: agent.origin().is_some_and(Origin::is_outside),
-            was_stopped: self.sites.woke_at > span.from || self.sites.stops.explain(span),
+            was_stopped: self.sites.woke_at > Some(span.from) || self.sites.stops.explain(span),
             own_site,
             others,
         }
-    }
-
-    /// Returns the periods within `span` in which an agent, its host or its network was down.
-    fn site_outages(&self, index: AgentNo, span: Span, now: Wall) -> Vec<SiteOutage> {
-        self.site_timeline(index, now).outages_within(span)
     }
 
     fn site_timeline(&self, index: AgentNo, now: Wall) -> SiteTimeline {

@@ -146,8 +146,8 @@ impl SiteAlerts {
             let is_quiet = site.is_muted
                 || span.until.since(span.from) < site.outage_after
                 || downtime_timeline(incidents).flapped_before(span.from);
-            let no = if is_quiet { 0 } else { next_no() };
-            self.finished[0].push(FinishedOutage { no, from: span.from, until: span.until });
+            let no = (!is_quiet).then(&mut *next_no);
+            self.finished[0].push(FinishedOutage::new(no, span));
             if !is_quiet && !is_logged {
                 changes.push(Change::past_period(Subject::Agent(site.name.clone()), span));
             }
@@ -168,12 +168,8 @@ impl SiteAlerts {
                 if !self.is_new(index, &span) {
                     continue;
                 }
-                let no = if site.is_muted { 0 } else { next_no() };
-                self.finished[index].push(FinishedOutage {
-                    no,
-                    from: span.from,
-                    until: span.until,
-                });
+                let no = (!site.is_muted).then(&mut *next_no);
+                self.finished[index].push(FinishedOutage::new(no, span));
                 if announced.problem().is_none_or(|problem| problem.since >= span.until) {
                     changes.push(Change::past_period(SUBJECTS[index](site.name.clone()), span));
                 }

@@ -202,7 +202,7 @@ impl LiveTarget {
     fn record_announced_outage(&mut self, until: Wall) {
         let Some(from) = self.announced.since(Condition::Down) else { return };
         if from <= until && !self.outages.contains(&Span { from, until }) {
-            self.outages.push(FinishedOutage { no: 0, from, until });
+            self.outages.push(FinishedOutage::new(None, Span { from, until }));
         }
     }
 
@@ -383,7 +383,7 @@ impl LiveTarget {
     }
 
     /// Records a finished outage, and returns a change for it if it was never announced. A muted or
-    /// suppressed outage gets the sequence number 0, so that no receiver is notified of it.
+    /// suppressed outage gets no sequence number, so that no receiver is notified of it.
     fn record_outage(
         &mut self,
         target: TargetNo,
@@ -391,7 +391,7 @@ impl LiveTarget {
         round: Round<'_>,
         last_outage_no: &mut u64,
     ) -> Option<Change> {
-        let Span { from, until } = outage;
+        let until = outage.until;
         let rows = round.evidence.rows;
         // Use the target's mute state at the end of the outage, because that is when the
         // notification would have been sent.
@@ -403,12 +403,12 @@ impl LiveTarget {
         let is_power_cut = !was_announced && round.evidence.is_power_cut(target, outage);
         if is_muted || is_power_cut || self.is_suppressed(rows.timelines().target(target), &outage)
         {
-            self.outages.push(FinishedOutage { no: 0, from, until });
+            self.outages.push(FinishedOutage::new(None, outage));
             return None;
         }
 
         *last_outage_no += 1;
-        let finished = FinishedOutage { no: *last_outage_no, from, until };
+        let finished = FinishedOutage::new(Some(*last_outage_no), outage);
         self.outages.push(finished);
         if was_announced { None } else { Some(self.outage_change(&finished)) }
     }
