@@ -198,8 +198,16 @@ impl AgentState {
     /// Marks the disconnections that overlap `span` as having no known cause. For lack of another
     /// explanation, they then count as outages of the agent's site.
     pub(crate) fn mark_unexplained(&mut self, span: Span) {
-        for away in &mut self.away {
-            away.unexplained |= away.span().overlap(span).is_some();
+        // After a restart, the manager may have recorded the disconnection late or not at all.
+        if !self.is_away() && self.away.iter().all(|away| away.span().overlap(span).is_none()) {
+            self.record_disconnect(span.from, span.from, "");
+            self.record_reconnect(span.until);
+        }
+        for away in self.away.iter_mut().filter(|away| away.span().overlap(span).is_some()) {
+            away.unexplained = true;
+            if away.since_start {
+                away.heard = away.heard.min(span.from);
+            }
         }
     }
 
@@ -328,6 +336,20 @@ mod tests {
         }
         let other: Name = "other".parse().unwrap();
         assert_eq!(AgentState::load(dir.path(), &other).unwrap(), AgentState::default());
+    }
+
+    #[test]
+    fn an_unexplained_absence_is_stored_in_full_even_if_it_began_before_a_restart() {
+        let span = Span { from: Wall(10), until: Wall(90) };
+        let mut late = AgentState::default();
+        late.record_disconnect(Wall(30), Wall(80), "");
+        late.record_reconnect(span.until);
+        late.away[0].since_start = true;
+        for mut state in [AgentState::default(), late] {
+            state.mark_unexplained(span);
+            let stored: Vec<_> = state.away.iter().map(|of| (of.span(), of.unexplained)).collect();
+            assert_eq!(stored, [(span, true)]);
+        }
     }
 
     #[test]

@@ -42,6 +42,12 @@ impl Link {
             inner.is_save_due = true;
         }
 
+        // Save the last contact with an unresponsive agent, in case the manager restarts before the
+        // connection times out.
+        let unsaved = inner.shown.last_seen.filter(|at| Some(*at) > inner.state.evaluated_until);
+        inner.is_save_due |=
+            inner.shown.connected && unsaved.is_some_and(|at| now.since(at) >= SIGNIFICANT / 2);
+
         inner.unsaved |= inner.is_save_due;
         inner.is_save_due
     }
