@@ -435,6 +435,9 @@ fn a_site_is_not_said_to_be_back_once_it_has_missed_a_keepalive() {
     world.cut(0, 50);
     world.run(5);
     world.cut(0, 50);
+    // The first recovery was never announced, so the second is not held.
+    world.run(40);
+    assert_eq!(world.told.len(), 2);
     let recovery = "the line of branch was down for 1m40s in 2 outages";
     assert_starts(&world.finish(), &["no contact with agent branch", recovery]);
 }

@@ -307,14 +307,17 @@ impl SiteAlerts {
     }
 }
 
-/// Returns whether the last of `incidents` has only just ended, and had followed soon after one that
-/// was long enough to be announced.
+/// Returns whether the last of `incidents` has only just ended, and had followed soon after an outage
+/// and a recovery that were both long enough to be announced.
 fn is_relapse(incidents: &[Span], outage_after: Duration, now: Wall) -> bool {
-    let Some((last, earlier)) = incidents.split_last() else { return false };
-    let mut recent = earlier.iter().filter(|span| last.from.since(span.until) <= RELAPSE_WITHIN);
+    let Some(last) = incidents.last() else { return false };
     last.until < ONGOING
         && now.since(last.until) < RECOVERY_MIN
-        && recent.any(|span| span.until.since(span.from) > SIGNIFICANT.max(outage_after))
+        && incidents.iter().zip(&incidents[1..]).any(|(outage, next)| {
+            outage.until.since(outage.from) > SIGNIFICANT.max(outage_after)
+                && next.from.since(outage.until) > SIGNIFICANT
+                && last.from.since(outage.until) <= RELAPSE_WITHIN
+        })
 }
 
 /// Returns `problem` if the last of `periods` is ongoing, and a healthy condition otherwise.
