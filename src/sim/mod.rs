@@ -9,6 +9,26 @@
 //!
 //! The files in `fakes/` replace the clock, the disk and the programs' threads. They need private
 //! access to the module that they stand in for, so that module includes each one as `simulated`.
+//!
+//! # Exemptions
+//!
+//! [`check`] lists the exemptions for a fleet. The other simulations have these:
+//!
+//! - `fleet_edits`: An outage in a report need not have been announced if it is shorter than
+//!   `group_wait`, or its target was muted or withdrawn. An announced outage may be missing from a
+//!   report if its target ever had a dependency, or after an anchor was set, or if it touches
+//!   excluded maintenance or a period with late results. In runs with offline agents, the two need
+//!   only overlap. Result counts are not compared for withdrawn targets, or once maintenance is
+//!   excluded. Devices are muted, and edited only while all managers run.
+//! - `blinded`: Intervals are at most 20 s, and `group_wait` is 10 s. A flapping target need not be
+//!   reported as recovered.
+//! - `topology`: A target's outage need not be announced if it is shorter than `group_wait`, or the
+//!   target was starting after a power cut. A fault may be reported at the nearer object that hid
+//!   it. Its times may be off by 20 s, or by one ping and one probe interval after the site
+//!   recovers. Faults that look the same from every place may be confused, such as a cut beyond the
+//!   routers and the failure of all hosters when there is no witness.
+//! - `resolver`: Nothing is required while the agent has no address for the name and the resolver
+//!   doesn't respond in time.
 
 mod announced;
 mod blinded;

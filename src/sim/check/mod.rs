@@ -10,6 +10,65 @@
 //! At the end of a run, each history covers every sequence number exactly once, either with the
 //! line that the agent sent or with a gap. This includes records that a manager had before it was
 //! restored from a backup.
+//!
+//! # Exemptions
+//!
+//! The following is not checked. Each exemption covers only the records or subjects that its fault
+//! can affect, and a clock step excuses no alert.
+//!
+//! - After a manager stops while its disk fails, or within 10 s of the repair (longer while the
+//!   disk is slow): the last reported state of the subjects of alerts sent during the failure, each
+//!   until its next alert. Those alerts may also be repeated.
+//! - After a delivery gets no response, or a manager stops: whether the next alert on the subjects
+//!   of that message repeats it. Without a response, also their reported state until then, if they
+//!   were ever paused or removed.
+//! - After a delivery fails: whether the next alert on its subjects starts from the last confirmed
+//!   state or from that of a failed message.
+//! - After an agent loses its network before anything has answered it, or for under 10 s without
+//!   missing a router's ping: whether a target was really down, if its outage begins within about a
+//!   minute of a lost probe.
+//! - After a target is paused or removed: how soon its results are shown, while the board has none
+//!   for it.
+//! - After an edit makes an agent record results that it was holding back: whether those are stored
+//!   once, and whether the board shows that target's earlier results instead.
+//! - After a manager stops while its clock is wrong: results from before the fleet next recovers
+//!   may keep that error, but no other.
+//! - After a manager is restored: gaps in place of earlier records, whether those return under
+//!   their epoch or a fork of it, and alerts sent since the backup.
+//! - After a manager loses a history file: that run's records, from the file's first until 30 s
+//!   after the loss, and the audit's count of its missing records.
+//! - After an agent loses power, or is killed while its disk fails: its records of the last 30 s,
+//!   or from 30 s before a recent start or disk fault. After a power cut, also the last records of
+//!   killed runs, which the simulated disk never writes by itself.
+//! - After an agent is restored: its records since the backup.
+//! - After an agent's spool file is damaged: that run's records, from the file's first until 30 s
+//!   after the damage.
+//! - After an agent is restored with its memory: that run's `vanished` gaps, and two versions of
+//!   its records if the manager can't compare them.
+//! - After the rest of a run is sent as a new run: its results may be stored twice if they can't be
+//!   compared, and after a memory snapshot they may then be missing.
+//! - After an agent is killed: its results of the last second.
+//! - After a manager has acknowledged records: whether the agent later reports them as `deleted` or
+//!   as `vanished`.
+//! - After an agent stops while its disk fails, or within 10 s of the repair, and records a missed
+//!   heartbeat within 30 s: whether that heartbeat was really down, until the fleet next recovers.
+//! - After an agent's disk is full: summaries of its records until 30 s after the repair, provided
+//!   that they account for the missing results.
+//! - After a run starts with a small spool or history limit: summaries and deletions, provided that
+//!   they account for the missing results of their run.
+//! - After a gap in a history: the times of the following results, until the next clock record.
+//!   Estimated times before it may be off by a later clock step in that run.
+//! - After a boot from which the manager got no keepalive, got one only before a restore, or had no
+//!   10 s with a working disk to save before it stopped: the times of its results. If the host had
+//!   no clock, they may be off by 200 s. If the manager missed the next boot too, or a restore of
+//!   the agent erased it, they may be off by the time until it next saw one, plus the error of a
+//!   missed boot's clock.
+//!
+//! The checks never cover the hostile agent's history, the alert state of a flapping target or of
+//! one whose dependency is down, or delays on a link that is slow or has been up for less than 30
+//! s. Acknowledgements may also be late while a manager's disk is slow or failing, or while it
+//! fetches earlier runs. Three combinations of faults are never injected: a stop after a failed
+//! fsync, a broken disk in a manager with a small history limit, and two agents without a network.
 
 mod alerts;
 mod end;
