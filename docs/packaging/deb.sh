@@ -42,7 +42,7 @@ Priority: optional
 Installed-Size: $(du -ks "$dir" | cut -f1)
 Depends: libc6 (>= 2.36), libgcc-s1
 Recommends: ca-certificates, iputils-ping, tzdata
-Description: distributed TCP monitor that never loses a result
+Description: network monitor for one home or many sites
  Agents check TCP, ping and DNS from several places, and write every result to
  their own disk. A manager configures the agents, collects their results,
  sends alerts, and shows what is up, down or slow, since when and why.
