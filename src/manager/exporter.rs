@@ -31,10 +31,9 @@ use crate::model::{Id, Name, NameInterner, Wall};
 use crate::net::backoff::backoff_delay;
 use crate::net::delivery::Route;
 use crate::net::http::{DeliveryError, Dialer, PermanentStatuses, Post, Retry};
-use crate::sys::clock;
-use crate::sys::environment;
 use crate::sys::files::{self, StateFile};
 use crate::sys::threads::{self, STACK_BYTES, lock};
+use crate::sys::{clock, environment};
 
 /// How often the histories are checked for new results.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -156,8 +155,10 @@ impl Exports {
 }
 
 /// The working state of an export thread: its read position and the batch being sent.
+#[derive(Default)]
 struct Outbox {
-    tail: Tail,
+    /// The read position, or `None` before the histories are first read.
+    tail: Option<Tail>,
     names: NameInterner,
     clocks: ClocksCache,
     /// For each agent's history, the state needed to map its records to targets.
@@ -170,9 +171,9 @@ struct Outbox {
     /// The number of records that turned out to be deleted or unreadable while the batch was
     /// collected.
     missed: u64,
-    /// The maximum request size in bytes. It is halved whenever the server rejects a request as too
-    /// large.
-    part_bytes: usize,
+    /// The maximum request size in bytes, if there is one. It is halved whenever the server rejects
+    /// a request as too large.
+    part_bytes: Option<usize>,
     /// The number of results in the batch that were rejected permanently, and the latest reason.
     refused: Option<(u64, Error)>,
 }
@@ -181,25 +182,20 @@ impl Export {
     fn load(manager: &Shared, rule: &ExportRule) -> Result<Arc<Export>> {
         files::ensure_dir(&manager.data().join("exports"))?;
         let progress = progress_file(manager.data(), &rule.name).load()?.unwrap_or_default();
-        Ok(Arc::new(Export {
-            rule: rule.clone(),
-            progress: Mutex::new(progress),
-            stopped: Mutex::default(),
-        }))
+        let progress = Mutex::new(progress);
+        Ok(Arc::new(Export { rule: rule.clone(), progress, stopped: Mutex::default() }))
     }
 
     fn start(self: &Arc<Export>, manager: &Arc<Shared>) -> Result<()> {
         let running = Arc::clone(self);
         let manager = Arc::clone(manager);
-        threads::start(&format!("export-{}", self.rule.name), STACK_BYTES, move || {
-            running.run(&manager)
-        })?;
-        Ok(())
+        let name = format!("export-{}", self.rule.name);
+        threads::start(&name, STACK_BYTES, move || running.run(&manager)).map(drop)
     }
 
     /// Runs the export's thread until the export is changed or removed from the fleet file.
     fn run(&self, manager: &Shared) {
-        let mut outbox = None;
+        let mut outbox = Outbox::default();
         let mut failures = 0u32;
         let mut save_at = clock::mono();
         while !*lock(&self.stopped) {
@@ -226,15 +222,7 @@ impl Export {
 
     /// Retries the pending batch, or else collects and sends the next one. Returns whether there
     /// may be more to send.
-    fn send_batch(
-        &self,
-        manager: &Shared,
-        outbox: &mut Option<Outbox>,
-    ) -> Result<bool, DeliveryError> {
-        let outbox = match outbox {
-            Some(outbox) => outbox,
-            None => outbox.insert(self.open_outbox(manager)?),
-        };
+    fn send_batch(&self, manager: &Shared, outbox: &mut Outbox) -> Result<bool, DeliveryError> {
         // If the outbox still holds results, their delivery failed. Retry them instead of reading a
         // new batch.
         let has_more = outbox.results > 0 || self.collect(manager, outbox)?;
@@ -243,32 +231,23 @@ impl Export {
         Ok(has_more)
     }
 
-    /// Creates an outbox that resumes reading the agents' histories at the saved position. If no
+    /// Creates a reader that resumes reading the agents' histories at the saved position. If no
     /// position was saved, reading starts as far back as the export's `since` setting, or at the
     /// next new record if `since` is unset.
-    fn open_outbox(&self, manager: &Shared) -> Result<Outbox> {
+    fn open_tail(&self, manager: &Shared) -> Result<Tail> {
         let since = self.rule.since.map_or(Wall::LAST, |since| manager.now().before(since));
         let saved = lock(&self.progress).places.clone();
-        let start = match saved {
-            Some(saved) => saved,
-            None => positions(manager.data(), since)?,
-        };
-        Ok(Outbox {
-            tail: Tail::new(manager.data(), start),
-            names: NameInterner::default(),
-            clocks: ClocksCache::default(),
-            matchers: HashMap::new(),
-            text: String::new(),
-            results: 0,
-            missed: 0,
-            part_bytes: usize::MAX,
-            refused: None,
-        })
+        let start = saved.map_or_else(|| positions(manager.data(), since), Ok)?;
+        Ok(Tail::new(manager.data(), start))
     }
 
     /// Reads the next batch into the outbox. Returns whether there may be more records.
     fn collect(&self, manager: &Shared, outbox: &mut Outbox) -> Result<bool> {
         let Outbox { tail, names, clocks, matchers, text, results, missed, .. } = outbox;
+        let tail = match tail {
+            Some(tail) => tail,
+            None => tail.insert(self.open_tail(manager)?),
+        };
         let fleet = manager.fleet();
         // If the export selects only whole groups, hide the agents outside those groups.
         let has_only_groups = self.rule.targets.iter().all(Pattern::is_group);
@@ -324,7 +303,7 @@ impl Export {
         let mut headers = vec![("Content-Type", "text/plain; charset=utf-8")];
         headers.extend(authorization.as_ref().map(|value| ("Authorization", value.expose())));
         while !outbox.text.is_empty() {
-            let part = whole_lines(&outbox.text, outbox.part_bytes);
+            let part = whole_lines(&outbox.text, outbox.part_bytes.unwrap_or(usize::MAX));
             let len = part.len();
             let line_count = part.lines().count();
             let post = Post::new(&endpoint.url, &headers, part.as_bytes(), *timeout, REFUSALS);
@@ -333,7 +312,7 @@ impl Export {
                 .map_err(|failed| failed.reworded(|text| url.conceal(text, environment)));
             match outcome {
                 Err(DeliveryError { retry: Retry::Shorter, .. }) if line_count > 1 => {
-                    outbox.part_bytes = len / 2;
+                    outbox.part_bytes = Some(len / 2);
                     continue;
                 }
                 Err(DeliveryError { error, retry: Retry::Shorter | Retry::SkipMessage }) => {
@@ -358,7 +337,7 @@ impl Export {
         let now = manager.now();
         let mut progress = lock(&self.progress);
         let was_failing = progress.failing.take();
-        progress.places = Some(outbox.tail.positions.clone());
+        progress.places = outbox.tail.as_ref().map(|tail| tail.positions.clone());
         progress.missed += missed;
         progress.refused += refused;
         progress.delivered += delivered;
@@ -439,7 +418,7 @@ mod tests {
         /// Returns the lines that the export `name` has yet to send.
         pub(crate) fn unsent(&self, manager: &Shared, name: &Name) -> String {
             let export = Arc::clone(&lock(&self.running)[name]);
-            let mut outbox = export.open_outbox(manager).unwrap();
+            let mut outbox = Outbox::default();
             while export.collect(manager, &mut outbox).unwrap() {}
             outbox.text
         }

@@ -5,16 +5,13 @@
 
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf, absolute};
-use std::slice::from_mut;
 use std::sync::Arc;
 
 use crate::base::error::{Context, Error, Result};
-use crate::base::hint;
-use crate::base::memory;
 use crate::base::secret::Secrecy;
-use crate::base::text;
 use crate::base::time_zone::Zone;
 use crate::base::units::format_size;
+use crate::base::{hint, memory, text};
 use crate::manager::pins;
 use crate::model::Wall;
 use crate::model::config::edit::describe_problem;
@@ -130,10 +127,7 @@ pub(crate) fn find_problems(
         check_key_files(&fleet, &mut problems);
     }
     load_zones(&mut fleet, &mut problems);
-    if !problems.is_empty() {
-        return Err(locate_problems(bytes, problems));
-    }
-    Ok(fleet)
+    if problems.is_empty() { Ok(fleet) } else { Err(locate_problems(bytes, problems)) }
 }
 
 /// Combines the problems of a fleet file into an error with one line per problem.
@@ -432,9 +426,7 @@ pub fn attach_catalogue(fleet: &mut Fleet, data: &Path, now: Wall) -> Result<Cat
         let mut loader = ZoneLoader::default();
         // Ignore errors. If the time zone file of a maintenance window no longer exists, the window
         // is interpreted in UTC.
-        let load_zone = |window: &mut Maintenance| {
-            load_window_zones(from_mut(window), &mut loader, &mut Problems::default());
-        };
+        let load_zone = |window: &mut Maintenance| _ = load_window_zone(window, &mut loader);
         catalogue = if catalogue.is_empty() {
             Catalogue::migrate(&edits, applied, now, load_zone)
         } else {
@@ -633,7 +625,11 @@ fn load_zones(fleet: &mut Fleet, problems: &mut Problems) {
         let Some(cron) = target.kind.cron_mut() else { continue };
         load_zone(&mut cron.zone, &format!("targets[{index}].zone"), &mut loader, problems);
     }
-    load_window_zones(&mut fleet.maintenance, &mut loader, problems);
+    for (index, window) in fleet.maintenance.iter_mut().enumerate() {
+        if let Err(error) = load_window_zone(window, &mut loader) {
+            problems.report(format_args!("maintenance[{index}].zone"), || error.to_string());
+        }
+    }
 }
 
 fn load_zone(zone: &mut Option<Zone>, key: &str, loader: &mut ZoneLoader, problems: &mut Problems) {
@@ -644,21 +640,12 @@ fn load_zone(zone: &mut Option<Zone>, key: &str, loader: &mut ZoneLoader, proble
     }
 }
 
-/// Loads the time zones of `windows`, adding failures to `problems`.
-fn load_window_zones(
-    windows: &mut [Maintenance],
-    loader: &mut ZoneLoader,
-    problems: &mut Problems,
-) {
-    for (index, window) in windows.iter_mut().enumerate() {
-        let (Some(name), None) = (&window.zone, &window.clock) else { continue };
-        match loader.load(name) {
-            Ok(zone) => window.clock = Some(zone),
-            Err(error) => {
-                problems.report(format_args!("maintenance[{index}].zone"), || error.to_string());
-            }
-        }
+/// Loads the time zone that `window` names, unless it is loaded already.
+fn load_window_zone(window: &mut Maintenance, loader: &mut ZoneLoader) -> Result<()> {
+    if let (Some(name), None) = (&window.zone, &window.clock) {
+        window.clock = Some(loader.load(name)?);
     }
+    Ok(())
 }
 
 #[cfg(test)]

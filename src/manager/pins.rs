@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use crate::base::error::Result;
 use crate::base::json::{self, Field};
 use crate::base::units::Cidr;
 use crate::model::config::{FLEET_BYTES_MAX, Fleet, Placements};
@@ -11,12 +10,6 @@ use crate::sys::files::StateFile;
 
 pub(crate) fn file(data: &Path) -> StateFile {
     StateFile::new(data.join("pinned.json"), "a list of pinned targets").with_limit(FLEET_BYTES_MAX)
-}
-
-/// Reads the saved placements. If the file is missing or damaged, [`Placements::adopt`] recovers
-/// each target's agents from the catalogue.
-pub(crate) fn load(data: &Path) -> Result<Placements> {
-    Ok(file(data).load()?.unwrap_or_default())
 }
 
 /// Assigns the targets of `fleet` as the manager that uses `data` does, without writing anything.

@@ -21,7 +21,7 @@ use crate::manager::store::history::History;
 use crate::model::budget::Cost;
 use crate::model::config::{self, Catalogue, Fleet, KeyRule};
 use crate::model::key::Identity;
-use crate::sys::budget;
+use crate::sys::{boot_time, budget, clock};
 
 use crate::model::{Id, Mono, Name, Wall};
 use crate::net::http::access::Access;
@@ -29,8 +29,6 @@ use crate::net::link::channel::{self, Channel, LocalEndpoint};
 use crate::net::link::protocol::{self, Message, Role};
 use crate::net::resolve::Resolver;
 use crate::net::stream::TimedStream;
-use crate::sys::boot_time;
-use crate::sys::clock;
 use crate::sys::clock::steady::{Reading, SteadyClock};
 use crate::sys::files::{self, StateFile};
 use crate::sys::notifier::Notifier;
@@ -234,12 +232,9 @@ impl Shared {
         let message = Message::parse(channel.reader.line()).ok()?;
         let Message::Beat { status: Some(status), .. } = message else { return None };
         let empty_config_hash = protocol::content_hash(&config::agent_config_json(&[]));
-        if status.revision.is_some_and(|active| {
-            active.owner != self.identity.id && active.hash != empty_config_hash
-        }) {
-            return None;
-        }
-        Some(format!("agent {} {address}", channel.peer.name))
+        let revision = status.revision.filter(|active| active.hash != empty_config_hash);
+        let is_free = revision.is_none_or(|active| active.owner == self.identity.id);
+        is_free.then(|| format!("agent {} {address}", channel.peer.name))
     }
 
     /// Returns the manager's time, which does not jump when the host's clock is stepped.

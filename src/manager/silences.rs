@@ -325,12 +325,9 @@ impl Silences {
                 }
             }
             if self.silences.len() == SILENCES_MAX {
-                let Some(expired) = self.silences.iter().position(|old| old.is_over(now)) else {
-                    return Err(Error::new(format!(
-                        "there can be at most {SILENCES_MAX} silences"
-                    )));
-                };
-                self.silences.remove(expired);
+                let expired = self.silences.iter().position(|old| old.is_over(now));
+                let too_many = || format!("there can be at most {SILENCES_MAX} silences");
+                self.silences.remove(expired.ok_or_else(too_many)?);
             }
             let period = MutePeriod { targets: vec![pattern.clone()], ..new.clone() };
             let has_members = new.until_up.is_some() && pattern.as_str().parse::<Name>().is_err();

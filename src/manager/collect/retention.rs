@@ -21,11 +21,9 @@ use crate::manager::store::history::{History, SEGMENT_BYTES_MAX};
 use crate::manager::store::tail::exported;
 use crate::manager::store::{replay, run_log};
 use crate::model::{Id, Name};
-use crate::sys::clock;
-use crate::sys::files;
 use crate::sys::journal::{InFlight, compact};
-use crate::sys::log;
 use crate::sys::threads::lock;
+use crate::sys::{clock, files, log};
 
 /// Each agent gets a share of the history size limit, which is split into about this many segment
 /// files. Only whole segments can be deleted, so each should be a small part of the share.
@@ -61,15 +59,11 @@ impl Shared {
         *open = None;
         files::check_dir_identity(self.data(), self.identity.id)?;
         let mut history = History::open(self.data(), id, name)?;
-        history.segment_bytes = self.segment_bytes();
+        let share = self.history_limit / self.fleet().agents.len().max(1) as u64;
+        history.segment_bytes =
+            (share / SEGMENTS_PER_SHARE).clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX);
         *open = Some(history);
         Ok(())
-    }
-
-    /// Returns the size in bytes at which a new segment is started.
-    fn segment_bytes(&self) -> u64 {
-        let share = self.history_limit / self.fleet().agents.len().max(1) as u64;
-        (share / SEGMENTS_PER_SHARE).clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX)
     }
 
     /// Saves the last stored sequence number of every agent run. Saving is slow, so this locks only
@@ -143,10 +137,7 @@ impl Shared {
         let usages = self.usages()?;
         let total: u64 = usages.values().map(|usage| usage.bytes).sum();
         let largest = usages.into_iter().max_by_key(|(_, usage)| usage.bytes);
-        let Some((owner, mut usage)) = largest else { return Ok(false) };
-        if total <= limit {
-            return Ok(false);
-        }
+        let Some((owner, mut usage)) = largest.filter(|_| total > limit) else { return Ok(false) };
 
         if usage.histories.len() > 1 {
             // Shrink the oldest history first. An agent has several histories if its machine was

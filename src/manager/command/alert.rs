@@ -22,8 +22,7 @@ use crate::net::delivery::{Attempt, Receipt, deliver};
 use crate::net::http::DeliveryError;
 use crate::net::resolve::Resolver;
 use crate::sys::cli::{Args, EarlyExit, Program};
-use crate::sys::clock;
-use crate::sys::files;
+use crate::sys::{clock, files};
 
 old_names!(in_manager_command_alert);
 

@@ -159,11 +159,9 @@ pub fn fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
 pub fn running_fleet_path(args: &Args) -> Option<PathBuf> {
     let path = last_fleet_path(args).filter(|path| path.is_file())?;
     let data = data_dir(args).ok()?;
-    match control_client::send_request(&data, &["status", "--check"]) {
-        Ok(None) => None,
-        // Assume that a manager that fails to respond is still running.
-        Ok(Some(_)) | Err(_) => Some(path),
-    }
+    // Assume that a manager that fails to respond is still running.
+    let is_stopped = control_client::send_request(&data, &["status", "--check"]) == Ok(None);
+    (!is_stopped).then_some(path)
 }
 
 /// Fails if a command would edit the running manager's fleet file, but that file is missing.

@@ -99,64 +99,17 @@ pub fn run(data: &Path) -> Result<Audit> {
     for (name, id, _) in replay::histories(data)? {
         let state = states.iter().find(|(_, state)| state.id == Some(id));
         let announced = state.map_or(&[][..], |(_, state)| &state.announced_epochs);
-        audit_agent(data, name, id, announced, &mut audit)?;
+        audit.add(data, name, id, announced)?;
     }
     // Include known agents that have no history directory.
     for (name, state) in states {
         let Some(id) = state.id else { continue };
         if audit.agents.iter().all(|agent| agent.id != id) {
-            audit_agent(data, name, id, &state.announced_epochs, &mut audit)?;
+            audit.add(data, name, id, &state.announced_epochs)?;
         }
     }
     audit.agents.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(audit)
-}
-
-/// Audits one agent, and adds the result to `audit`.
-///
-/// The agent's history files are compared with the saved list of its runs, and with the ranges of
-/// records that it last reported having (`announced`).
-fn audit_agent(
-    data: &Path,
-    name: Name,
-    id: Id,
-    announced: &[EpochRange],
-    audit: &mut Audit,
-) -> Result<()> {
-    // Read the list of agent runs both before and after the scan. A running manager may append or
-    // delete records during the scan, and those must not be reported as lost. The first read shows
-    // where each run ends, and the second shows which records were deleted.
-    let run_log_path = run_log::path(data, id);
-    let (runs_before, is_run_log_intact) = Runs::read(&run_log_path)?;
-    let mut scans = scan_history(&agent_state::history_dir(data, id))?;
-    let (runs_after, _) = Runs::read(&run_log_path)?;
-    if !is_run_log_intact && !scans.is_empty() {
-        audit.unlisted.push(run_log_path);
-    }
-
-    // Add an empty scan for each epoch that should have files but has none, so that its records are
-    // reported as missing. Skip epochs that were deliberately deleted while the scan was running.
-    let mut seen: HashSet<Epoch> = scans.iter().map(|scan| scan.epoch).collect();
-    let listed = runs_before.oldest_first().into_iter().filter(|run| runs_after.contains(run.run));
-    let listed = listed.map(|run| (run.run, run.order));
-    // An epoch that only the agent knows about gets the order `u64::MAX`, so that it sorts last.
-    for (epoch, order) in listed.chain(announced.iter().map(|range| (range.epoch, u64::MAX))) {
-        if seen.insert(epoch) {
-            scans.push(EpochScan::empty(epoch, order, runs_after.get(epoch).deleted.last));
-        }
-    }
-    scans.sort_by_key(|scan| scan.order);
-
-    let mut epochs = Vec::new();
-    for scan in scans {
-        let deleted = runs_after.get(scan.epoch).deleted;
-        let run = KnownRun { deleted, ..runs_before.get(scan.epoch) };
-        let range = announced.iter().find(|range| range.epoch == scan.epoch);
-        epochs.push(scan.compare(&run, is_run_log_intact, range.map_or(0, |range| range.last)));
-        audit.damage.extend(scan.walked.damage);
-    }
-    audit.agents.push(AgentAudit { name, id, epochs });
-    Ok(())
 }
 
 /// Scans every epoch in a history directory. Starts over if the retention policy deletes a file
@@ -262,6 +215,50 @@ impl AgentAudit {
 }
 
 impl Audit {
+    /// Audits one agent, and adds the result.
+    ///
+    /// The agent's history files are compared with the saved list of its runs, and with the ranges
+    /// of records that it last reported having (`announced`).
+    fn add(&mut self, data: &Path, name: Name, id: Id, announced: &[EpochRange]) -> Result<()> {
+        // Read the list of agent runs both before and after the scan. A running manager may append
+        // or delete records during the scan, and those must not be reported as lost. The first read
+        // shows where each run ends, and the second shows which records were deleted.
+        let run_log_path = run_log::path(data, id);
+        let (runs_before, is_run_log_intact) = Runs::read(&run_log_path)?;
+        let mut scans = scan_history(&agent_state::history_dir(data, id))?;
+        let (runs_after, _) = Runs::read(&run_log_path)?;
+        if !is_run_log_intact && !scans.is_empty() {
+            self.unlisted.push(run_log_path);
+        }
+
+        // Add an empty scan for each epoch that should have files but has none, so that its records
+        // are reported as missing. Skip epochs that were deliberately deleted while the scan was
+        // running.
+        let mut seen: HashSet<Epoch> = scans.iter().map(|scan| scan.epoch).collect();
+        let listed =
+            runs_before.oldest_first().into_iter().filter(|run| runs_after.contains(run.run));
+        let listed = listed.map(|run| (run.run, run.order));
+        // An epoch that only the agent knows about gets the order `u64::MAX`, so that it sorts
+        // last.
+        for (epoch, order) in listed.chain(announced.iter().map(|range| (range.epoch, u64::MAX))) {
+            if seen.insert(epoch) {
+                scans.push(EpochScan::empty(epoch, order, runs_after.get(epoch).deleted.last));
+            }
+        }
+        scans.sort_by_key(|scan| scan.order);
+
+        let mut epochs = Vec::new();
+        for scan in scans {
+            let deleted = runs_after.get(scan.epoch).deleted;
+            let run = KnownRun { deleted, ..runs_before.get(scan.epoch) };
+            let range = announced.iter().find(|range| range.epoch == scan.epoch);
+            epochs.push(scan.compare(&run, is_run_log_intact, range.map_or(0, |range| range.last)));
+            self.damage.extend(scan.walked.damage);
+        }
+        self.agents.push(AgentAudit { name, id, epochs });
+        Ok(())
+    }
+
     /// Returns whether no record is missing or duplicated.
     pub fn ok(&self) -> bool {
         self.epochs().all(|epoch| epoch.missing == 0 && epoch.duplicate == 0)
@@ -275,13 +272,10 @@ impl Audit {
     pub fn json(&self) -> String {
         let unlisted: Vec<String> =
             self.unlisted.iter().map(|path| path.display().to_string()).collect();
-        document(|object| {
-            object
-                .objects("agents", &self.agents, write_agent)
-                .objects("damage", &self.damage, |object, damage| {
-                    object
-                        .str("file", &damage.path.display().to_string())
-                        .u64("lines", damage.lines);
+        document(|o| {
+            o.objects("agents", &self.agents, write_agent)
+                .objects("damage", &self.damage, |o, damage| {
+                    o.str("file", &damage.path.display().to_string()).u64("lines", damage.lines);
                 })
                 .field("unlisted", &unlisted)
                 .field("ok", &self.ok());

@@ -9,9 +9,8 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use crate::base::error::{Error, ErrorKind, Result};
-use crate::base::hint;
 use crate::base::json::Field;
-use crate::base::text;
+use crate::base::{hint, text};
 use crate::manager::fleet_file::{READ, absolute_path};
 use crate::model::config::{KeyRule, WrittenSecrets, parse_fleet};
 use crate::model::maintenance::AGENT;
@@ -79,12 +78,9 @@ pub fn send_request(data: &Path, words: &[&str]) -> Result<Option<String>> {
     };
     let Some(response) = response else { return Ok(None) };
 
-    let response = String::from_utf8_lossy(&response);
-    if words.first() == Some(&FRAME) {
-        Ok(Some(text::sanitize_frame(&response)))
-    } else {
-        Ok(Some(text::escape_lines(&response)))
-    }
+    let is_frame = words.first() == Some(&FRAME);
+    let sanitize = if is_frame { text::sanitize_frame } else { text::escape_lines };
+    Ok(Some(sanitize(&String::from_utf8_lossy(&response))))
 }
 
 /// Waits for the response to a request for as long as the manager responds to others.

@@ -5,7 +5,6 @@
 //! the manager's process.
 
 use std::ffi::OsString;
-use std::path::Path;
 use std::sync::Arc;
 
 use crate::base::error::{Context, Error, Result};
@@ -14,7 +13,7 @@ use crate::model::Name;
 
 use crate::manager::command::control_client::{
     FORGET, FRAME, FREE_AGENT, HAS_DATA, HEARTBEAT_URLS, INVITE, LOAD, NEVER_UP, REVOKE, SUMMARY,
-    TOKEN_FILE, send_request_or_fail,
+    TOKEN_FILE,
 };
 use crate::manager::command::remove::{self, forget};
 use crate::manager::command::{alert, invite, reload, report, shared_page, silence, status};
@@ -32,10 +31,8 @@ const CONCURRENT_REQUESTS_MAX: usize = 4;
 /// Starts serving the control socket. A failure is reported as a notice and isn't fatal.
 pub fn listen(core: &Arc<Core>) {
     let shared = Arc::clone(core);
-    let result = control_socket::serve(core.data(), CONCURRENT_REQUESTS_MAX, move |line: &str| {
-        handle_line(&shared, line)
-    });
-    if let Err(error) = result {
+    let handle = move |line: &str| handle_line(&shared, line);
+    if let Err(error) = control_socket::serve(core.data(), CONCURRENT_REQUESTS_MAX, handle) {
         core.notice(format!("{error}; other commands can't reach this manager"));
     }
 }
@@ -50,11 +47,11 @@ fn handle_line(core: &Arc<Core>, line: &str) -> Result<String> {
 
 /// Carries out a control request, and returns the text of the response. The first of `words` names
 /// the request, and the rest are its arguments.
-fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String> {
+pub(super) fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String> {
     match words {
         [LOAD] => reload::handle_load(core),
         [SUMMARY] => Ok(status::summary(core)),
-        [report::UNFINISHED_MINUTES] => Ok(report::handle_unfinished_minutes(core)),
+        [report::UNFINISHED_MINUTES] => Ok(core.unfinished_minutes().json()),
         [FRAME, parameters @ ..] => render_frame(core, parameters),
         [FREE_AGENT, address] => Ok(core.free_agent(address.parse()?).unwrap_or_default()),
         [HEARTBEAT_URLS, names @ ..] => {
@@ -104,16 +101,4 @@ fn parse_args(program: &'static Program, words: &[&str]) -> Result<Args> {
         EarlyExit::Usage(message) => Error::new(message),
         _ => Error::new("--help and --version are not available over the control socket"),
     })
-}
-
-/// Returns a function that sends requests to a manager: directly to `core` if there is one, and
-/// otherwise to the control socket in `data`.
-pub fn request_sender<'a>(
-    core: Option<&'a Arc<Core>>,
-    data: &'a Path,
-) -> impl Fn(&[&str]) -> Result<String> + 'a {
-    move |words| match core {
-        Some(core) => handle_request(core, words),
-        None => send_request_or_fail(data, words),
-    }
 }

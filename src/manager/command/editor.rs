@@ -5,10 +5,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::base::error::{Error, ErrorKind, Result};
-use crate::base::hint;
 use crate::base::json::{self, Object};
-use crate::base::text;
 use crate::base::time_zone::Zone;
+use crate::base::{hint, text};
 use crate::manager::command::args::{self, fleet_path};
 use crate::manager::command::control_client::{self, FLEET_FILE, LOAD, SERVICE_FLEET_FILE};
 use crate::manager::command::live::AskManager;
@@ -189,15 +188,6 @@ impl FleetEditor<'_> {
             (Caller::CommandLine { service_hint }, None) => {
                 format!("{path}: saved; no manager is running with this file{service_hint}\n")
             }
-        }
-    }
-
-    /// Like [`FleetEditor::describe_saving`], but empty on the command line, for a command whose own
-    /// output names the file.
-    pub(super) fn describe_in_menu(&self, is_changed: bool) -> String {
-        match self.caller {
-            Caller::Menu { .. } => self.describe_saving(is_changed),
-            Caller::CommandLine { .. } => String::new(),
         }
     }
 

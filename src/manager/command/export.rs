@@ -59,11 +59,8 @@ pub(in crate::manager) fn write_records(
     let selected: Vec<_> =
         catalogue.targets().filter(|target| !selection.spans_of(target).is_empty()).collect();
     for (agent, id, dir) in replay::histories(data)? {
-        let is_agent_selected = selection.has_agent(&agent)
-            || selected
-                .iter()
-                .any(|target| catalogue.shows_agent(selection, target, &agent, window));
-        if !is_agent_selected {
+        let shows_agent = |target| catalogue.shows_agent(selection, target, &agent, window);
+        if !selection.has_agent(&agent) && !selected.iter().copied().any(shows_agent) {
             continue;
         }
         let mut matcher = HistoryMatcher::new(&dir, &agent, &catalogue);

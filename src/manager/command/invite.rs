@@ -23,9 +23,8 @@ use crate::model::invitation::Invitation;
 use crate::model::maintenance::AGENT;
 use crate::net::listen;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
-use crate::sys::clock;
-use crate::sys::container;
 use crate::sys::files::{self, FileOperation};
+use crate::sys::{clock, container};
 
 pub const INVITE: Program = Program {
     name: "tcpmon-manager invite",
@@ -79,12 +78,12 @@ pub fn invite(args: &Args) -> Result<String, EarlyExit> {
     let mut request = vec![control_client::INVITE, name.as_str()];
     request.extend(address.as_deref());
     let invitation = control_client::send_request_or_fail(&data, &request)?;
-    let text = add_invited_agent(&data, &fleet_path(args)?, &name, group.as_ref(), &invitation)?;
+    add_invited_agent(&data, &fleet_path(args)?, &name, group.as_ref())?;
     if let Some(warning) = container::unknown_host_warning().filter(|_| address.is_none()) {
         let _ = writeln!(io::stderr(), "{warning}\nthen invite {name} again");
     }
     if !args.flag("--json") {
-        return Ok(text);
+        return Ok(describe_joining(&name, &invitation));
     }
     Ok(json::document(|o| {
         // A new invitation is a change even if the fleet file has the agent already.
@@ -100,14 +99,8 @@ fn join_command(invitation: &str) -> String {
     format!("tcpmon-agent join '{invitation}'")
 }
 
-/// Adds an invited agent to the fleet file, and returns the command to run on the agent's host.
-fn add_invited_agent(
-    data: &Path,
-    path: &Path,
-    name: &Name,
-    group: Option<&Name>,
-    invitation: &str,
-) -> Result<String> {
+/// Adds an invited agent to the fleet file, and has the manager load it.
+fn add_invited_agent(data: &Path, path: &Path, name: &Name, group: Option<&Name>) -> Result<()> {
     let (warning, _) = fleet_file::revise(path, Some(data), KeyRule::Waived, |fleet| {
         let warning = group.and_then(|group| fleet.new_group_warning(group));
         match fleet.agents.iter_mut().find(|agent| agent.name == *name) {
@@ -124,10 +117,14 @@ fn add_invited_agent(
         // Scripts run the standard output as a command.
         let _ = writeln!(io::stderr(), "{warning}");
     }
+    Ok(())
+}
 
+/// Returns the command to run on the invited agent's host, with instructions on a terminal.
+fn describe_joining(name: &Name, invitation: &str) -> String {
     let join = join_command(invitation);
     if !io::stdout().is_terminal() {
-        return Ok(join + "\n");
+        return join + "\n";
     }
     let hint = public_address_hint(invitation).unwrap_or_default();
     let mut in_container = String::new();
@@ -135,14 +132,14 @@ fn add_invited_agent(
         in_container =
             format!("Or, in a container:\n\n{}\n\n", container::agent_command(invitation));
     }
-    Ok(format!(
+    format!(
         "Install tcpmon on {name}, and run this there:\n\n\
          sudo tcpmon-agent up '{invitation}'\n\n\
          {in_container}\
          Or, to run the agent in a terminal instead of as a service:\n\n\
          {join}\n\n\
          The invitation works once, within a day.\n{hint}"
-    ))
+    )
 }
 
 /// Returns a hint for the user if the manager's address in the invitation is unreachable from other
@@ -214,10 +211,8 @@ pub fn revoke(args: &Args) -> Result<String, EarlyExit> {
     let fleet = fleet_file::read(&path);
     // The built-in agent has no key, so revoking it just removes it from the fleet. Try that on a
     // copy of the fleet first, so that any error is reported before anything has changed.
-    if name.as_str() == BUILT_IN {
-        if let Ok(fleet) = &fleet {
-            fleet.clone().remove_agent(&name).map_err(Error::new)?;
-        }
+    if let (BUILT_IN, Ok(fleet)) = (name.as_str(), &fleet) {
+        fleet.clone().remove_agent(&name).map_err(Error::new)?;
     }
 
     if control_client::send_request(&data, &[control_client::REVOKE, name.as_str()])?.is_none() {

@@ -5,8 +5,7 @@
 use std::path::Path;
 
 use crate::base::error::{Error, Result};
-use crate::base::hint;
-use crate::base::text;
+use crate::base::{hint, text};
 use crate::model::Name;
 use crate::model::key::{self, Key, Rights};
 use crate::sys::cli::{Args, EarlyExit, Program};

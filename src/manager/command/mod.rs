@@ -37,9 +37,8 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use crate::base::text;
-use crate::sys::child_process;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
-use crate::sys::{environment, files};
+use crate::sys::{child_process, environment, files};
 use editor::FleetEditor;
 
 old_names!(in_manager_command);

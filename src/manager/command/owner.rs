@@ -26,10 +26,7 @@ pub const DELEGATED_OPERATIONS: &[FileOperation] = &[
 ];
 
 /// Runs `command` as the owner of the data directory, re-executing the program if necessary.
-pub fn run_as_owner(
-    args: &Args,
-    command: fn(&Args) -> Result<String, EarlyExit>,
-) -> Result<String, EarlyExit> {
+pub fn run_as_owner(args: &Args, command: super::Command) -> Result<String, EarlyExit> {
     let Some(owner) = Owner::controlling(&args::data_dir(args)?) else {
         return command(args);
     };

@@ -53,6 +53,7 @@ const MENU_PERIOD: Duration = Duration::from_secs(7 * 86_400);
 ///
 /// A fleet file that is used for comparison is passed as text rather than by path. The replay runs
 /// as the data directory's owner, who may not be able to read root's files.
+#[derive(Default)]
 struct RehearsalRequest {
     since: Wall,
     until: Wall,
@@ -99,11 +100,9 @@ pub fn rehearse_edits(data: &Path, before: Option<&Fleet>, path: &Path) -> Resul
     let request = RehearsalRequest {
         since: until.before(MENU_PERIOD),
         until,
-        zone: None,
-        json: false,
         path: absolute_path(path).display().to_string(),
         before: before.map(Fleet::to_json),
-        file: None,
+        ..RehearsalRequest::default()
     };
     request.execute_as_owner(data)
 }
@@ -149,11 +148,7 @@ impl RehearsalRequest {
 
     /// Parses `text` as a fleet file, or returns a copy of `default` if there is no text.
     fn parse_or(&self, text: Option<&str>, default: &Fleet) -> Result<Fleet> {
-        match text {
-            Some(text) => {
-                fleet_file::parse_and_check(text.as_bytes(), Path::new(&self.path), KeyRule::Waived)
-            }
-            None => Ok(default.clone()),
-        }
+        let Some(text) = text else { return Ok(default.clone()) };
+        fleet_file::parse_and_check(text.as_bytes(), Path::new(&self.path), KeyRule::Waived)
     }
 }

@@ -10,7 +10,6 @@ use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, SINCE, UNTIL};
 use crate::manager::command::control_client::send_request;
 use crate::manager::command::zone::{ZONE, requested_zone};
 use crate::manager::history::report::{Format, Report, ReportRequest, Subject};
-use crate::manager::runtime::Core;
 use crate::manager::store::invitations;
 use crate::model::Name;
 use crate::model::config::{Fleet, PATTERNS_MAX};
@@ -102,11 +101,6 @@ fn load_fleet(data: &Path, path: &Path) -> error::Result<Fleet> {
     })
 }
 
-/// Handles [`UNFINISHED_MINUTES`] in the running manager.
-pub(super) fn handle_unfinished_minutes(core: &Core) -> String {
-    core.unfinished_minutes().json()
-}
-
 /// Returns whether the report extends to the present, and has a site whose line can be measured.
 fn needs_unfinished_minutes(report: &Report) -> bool {
     let mut addresses = report.sites.iter().filter_map(|site| site.addresses.last());
@@ -151,13 +145,10 @@ fn requested_period(
 ) -> Result<ReportRequest, EarlyExit> {
     let now = clock::wall();
     let own_zone = requested_zone(args)?;
-    let has_own_zone = own_zone.is_some();
-    let zone = own_zone.unwrap_or_else(|| fleet.zone_for(patterns));
-    let month = args.parsed("--month", |text| {
-        if has_own_zone {
-            return ReportRequest::for_month(text, now, &zone);
-        }
-        ReportRequest::for_month_of(text, now, fleet, patterns)
+    let zone = own_zone.clone().unwrap_or_else(|| fleet.zone_for(patterns));
+    let month = args.parsed("--month", |text| match &own_zone {
+        Some(zone) => ReportRequest::for_month(text, now, zone),
+        None => ReportRequest::for_month_of(text, now, fleet, patterns),
     })?;
     let Some(month) = month else {
         let (from, until) = args::period(args, now, &zone)?;

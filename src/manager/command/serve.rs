@@ -17,8 +17,7 @@ use crate::manager::command::menu::{Console, Menu};
 use crate::manager::command::{control_client, control_server, shared_page, status};
 use crate::manager::history::pruning::prune_catalogue;
 use crate::manager::history::trends;
-use crate::manager::runtime::Core;
-use crate::manager::runtime::accept_agents;
+use crate::manager::runtime::{Core, accept_agents};
 use crate::manager::shared::{HISTORY_LIMIT_MIN, ManagerOptions};
 use crate::manager::web;
 use crate::model::Name;
@@ -26,12 +25,10 @@ use crate::model::config::{FleetAgent, KeyRule};
 use crate::net::http::access::Access;
 use crate::net::listen;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
-use crate::sys::clock;
-use crate::sys::container;
 use crate::sys::files::zoneinfo::machine_zone;
 use crate::sys::files::{self, Owner};
-use crate::sys::log;
 use crate::sys::terminal::lines;
+use crate::sys::{clock, container, log};
 
 /// Maximum value of `--flush`. Agents have to keep their results until the manager flushes them.
 const FLUSH_MAX: Duration = Duration::from_secs(3600);
@@ -124,11 +121,7 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
     if let Some(core) = &core {
         core.set_http_address(access.as_ref().map(|access| access.listen));
         if files::exists(&path) {
-            if let Err(error) = core.load_at_startup(&path) {
-                for line in error.to_string().lines() {
-                    core.notice(line.to_string());
-                }
-            }
+            core.load_at_startup(&path).unwrap_or_else(|error| core.notice_lines(&error));
         }
         start_listeners(core, access)?;
     } else if access.is_some() || args.flag("--listen") {
@@ -142,17 +135,16 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
         ));
     }
 
-    let send = control_server::request_sender(core.as_ref(), &data);
     let awaited = RefCell::new(Vec::new());
-    let ask = |words: &[&str]| match (&core, words) {
-        (Some(core), [control_client::SUMMARY]) => {
+    let ask = |words: &[&str]| {
+        let Some(core) = &core else { return control_client::send_request_or_fail(&data, words) };
+        if words == [control_client::SUMMARY] {
             let agents = core.fleet().agents.clone();
             if awaited.replace(agents.clone()) != agents {
                 wait_for_agents(core);
             }
-            send(words)
         }
-        _ => send(words),
+        control_server::handle_request(core, words)
     };
     let menu = Menu {
         path,

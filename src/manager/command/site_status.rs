@@ -78,11 +78,9 @@ pub(super) fn unknown_agent(snapshot: &Snapshot, name: &str) -> Error {
 fn disconnection_table(spans: &[Span], zone: &Zone, columns: usize) -> String {
     let mut rows = Vec::new();
     for span in spans.iter().rev().take(LISTED_MAX) {
-        rows.push([
-            zone.local(span.from).to_string(),
-            format_incident_length(span.until.since(span.from)),
-            "the agent found no fault at its site".to_string(),
-        ]);
+        let lasted = format_incident_length(span.until.since(span.from));
+        let note = "the agent found no fault at its site";
+        rows.push([zone.local(span.from).to_string(), lasted, note.to_string()]);
     }
     fitted_table(["NO CONTACT", "LASTED", "NOTE"], rows, &[], columns)
 }

@@ -25,9 +25,8 @@ use crate::manager::history::past_outages;
 use crate::manager::runtime::Core;
 use crate::manager::{fleet_file, silences};
 use crate::model::alert::{Condition, Subject};
-use crate::model::config::FleetAgent;
 use crate::model::config::edit::Section;
-use crate::model::config::{Fleet, FleetTarget, settings};
+use crate::model::config::{Fleet, FleetAgent, FleetTarget, settings};
 use crate::model::heartbeat::JobRun;
 use crate::model::maintenance::{AGENT, Span};
 use crate::model::wording::RunResult;
@@ -281,10 +280,8 @@ fn target_details(
 ) -> String {
     let mut failures = Vec::new();
     for row in target.rows.iter().filter(|row| row.why.is_some() && !target.is_waiting) {
-        let duration = match row.since {
-            Some(since) if row.state == State::Down => format_age(snapshot.now.since(since)),
-            _ => "-".to_string(),
-        };
+        let since = row.since.filter(|_| row.state == State::Down);
+        let duration = since.map_or("-".to_string(), |since| format_age(snapshot.now.since(since)));
         failures.push([row.agent.to_string(), duration, row.text.to_string()]);
     }
 

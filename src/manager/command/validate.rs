@@ -3,10 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use crate::base::hint;
-use crate::base::json;
 use crate::base::text::encoding;
 use crate::base::units::pluralize;
+use crate::base::{hint, json};
 use crate::manager::command::args::{DATA, INSECURE, data_dir, key_rule, startup_fleet_path};
 use crate::manager::command::control_client::{TOKEN_FILE, send_request};
 use crate::manager::command::tokens;

@@ -10,8 +10,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::base::error::Result;
-use crate::base::hint;
-use crate::base::text;
+use crate::base::{hint, text};
 use crate::manager::command::args::{self, DATA};
 use crate::manager::command::control_client::FLEET_FILE;
 use crate::manager::command::zone::{ZONE, requested_zone};
@@ -55,7 +54,8 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         Some(dir) => dir.path.clone(),
         None => args::data_dir(args)?,
     };
-    control_client::send_request_or_fail(&data, &[control_client::SUMMARY])?;
+    let ask = |words: &[&str]| control_client::send_request_or_fail(&data, words);
+    ask(&[control_client::SUMMARY])?;
 
     if !io::stdout().is_terminal() {
         if Owner::controlling(&data).is_some() {
@@ -65,7 +65,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         return Ok(String::new());
     }
 
-    live::run(&control_server::request_sender(None, &data), &lines(io::stdin())?, zone.as_ref());
+    live::run(&ask, &lines(io::stdin())?, zone.as_ref());
     if temporary.is_none() {
         return Ok(String::new());
     }

@@ -67,9 +67,8 @@ pub(crate) fn line_facts(agent: &AgentStatus) -> Vec<(&'static str, String)> {
     if line.state == LineState::Degraded && line.place != LossPlace::Line {
         facts.push(("Packet loss", format!("in the {}", line.place.describe(agent.name.as_str()))));
     }
-    for (label, address) in
-        [("Public address", line.public_address), ("Provider's router", line.provider)]
-    {
+    let addresses = [("Public address", line.public_address), ("Provider's router", line.provider)];
+    for (label, address) in addresses {
         facts.push((label, address.map_or("unknown".to_string(), |address| address.to_string())));
     }
     facts.extend(agent.note.clone().map(|note| ("Note", note)));

@@ -328,13 +328,11 @@ pub(crate) fn remarks(
         if target.cert_due && !target.text.contains(&warning) {
             remarks.push(warning);
         }
-        if let Some(trust) = certificate.trust {
-            // Mention an untrusted certificate only if there is no error, because an error would
-            // already report it.
-            if target.text.is_empty() && trust != Trust::Trusted && !trust.is_inconclusive() {
-                remarks.push(format!("certificate {}", trust.description()));
-            }
-        }
+        // Mention an untrusted certificate only if there is no error, because an error would
+        // already report it.
+        let trust = certificate.trust.filter(|_| target.text.is_empty());
+        let distrust = trust.filter(|trust| *trust != Trust::Trusted && !trust.is_inconclusive());
+        remarks.extend(distrust.map(|trust| format!("certificate {}", trust.description())));
     }
     remarks
 }

@@ -221,12 +221,10 @@ fn row_updater<'w, C: ResultAccumulator>(
             row.record_cause(failure, scope.changes_max / CHANGES_PER_CAUSE);
             row.resolved = sample.addr.as_ref().map(|addr| addr.ip()).or(row.resolved);
         }
-        if let Some(tls) = &sample.tls {
-            // Ignore certificates that were seen after the end of the period, so that renewing a
-            // certificate doesn't change the report for a past period.
-            if at < scope.window.until {
-                row.certificate = tls.certificate.clone().map(Box::new);
-            }
+        // Ignore certificates that were seen after the end of the period, so that renewing a
+        // certificate doesn't change the report for a past period.
+        if let Some(tls) = sample.tls.as_ref().filter(|_| at < scope.window.until) {
+            row.certificate = tls.certificate.clone().map(Box::new);
         }
     }
 }
@@ -324,10 +322,8 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         // the time of the latest probe. The cause can change if, for example, the agent's network
         // recovers while the target keeps failing.
         let at = if outage_causes.peek().is_some() { self.timeline.last } else { Some(since) };
-        if let Some(at) = at {
-            if outage_causes.all(|(_, cause)| cause.why != failure.why) {
-                self.causes.push((at, failure.clone()));
-            }
+        if outage_causes.all(|(_, cause)| cause.why != failure.why) {
+            self.causes.extend(at.map(|at| (at, failure.clone())));
         }
         keep_latest(&mut self.causes, max_causes);
     }

@@ -131,11 +131,8 @@ impl Scope {
 
     /// Returns the period whose stored records must be replayed.
     pub(super) fn replayed(&self) -> Span {
-        if self.skips_later_records {
-            self.read
-        } else {
-            Span { from: self.read.from, ..Span::ALL }
-        }
+        let until = if self.skips_later_records { self.read.until } else { Span::ALL.until };
+        Span { until, ..self.read }
     }
 }
 
@@ -156,10 +153,7 @@ impl ScopeTarget {
                 target.label
             )));
         }
-        Ok(ScopeTarget {
-            host: host_id(target, window.until),
-            maintenance,
-            excluded: Spans::new(excluded),
-        })
+        let host = host_id(target, window.until);
+        Ok(ScopeTarget { host, maintenance, excluded: Spans::new(excluded) })
     }
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use super::sites::SiteReport;
 use crate::base::text::table::fitted_table;
+use crate::base::text::with_cause;
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_count, format_length, millis};
 use crate::manager::evaluate::site::{ONGOING, SiteCause, SiteOutage, describe_trace};
@@ -83,10 +84,7 @@ impl SiteIncident<'_> {
             IncidentKind::Backup => {}
             IncidentKind::Unresolved => evidence.push("no name server responded".to_string()),
         }
-        if evidence.is_empty() {
-            return label.to_string();
-        }
-        format!("{label}: {}", evidence.join("; "))
+        with_cause(label, &evidence.join("; "))
     }
 
     /// Lists the hops that replied, as in `path: 1 192.168.1.1, 2 198.51.100.1`. Returns `None` if
@@ -127,18 +125,14 @@ impl SiteReport {
     pub fn incidents(&self, end: Wall) -> Vec<SiteIncident<'_>> {
         let mut incidents = Vec::new();
         for outage in &self.outages {
+            // A trace from just before a host went off says nothing about that outage.
+            let was_off = matches!(outage.cause, SiteCause::Host | SiteCause::Agent);
             incidents.push(SiteIncident {
                 kind: IncidentKind::Outage(*outage),
                 from: outage.from,
                 until: self.end_of(outage),
-                length: outage.until.since(outage.from),
-                // A trace from just before a host went off says nothing about that outage.
-                trace: match outage.cause {
-                    SiteCause::Host | SiteCause::Agent => &[],
-                    SiteCause::Lan | SiteCause::Line | SiteCause::Unknown => {
-                        self.trace(outage.span())
-                    }
-                },
+                length: outage.length(),
+                trace: if was_off { &[] } else { self.trace(outage.span()) },
             });
         }
         for &span in &self.degraded {
@@ -146,9 +140,8 @@ impl SiteReport {
             incidents.push(SiteIncident { trace: self.trace(span), ..period(kind, span, end) });
         }
         incidents.extend(self.backup.iter().map(|span| period(IncidentKind::Backup, *span, end)));
-        for &span in &self.unresolved {
-            incidents.push(period(IncidentKind::Unresolved, span, end));
-        }
+        let unresolved = self.unresolved.iter();
+        incidents.extend(unresolved.map(|span| period(IncidentKind::Unresolved, *span, end)));
         incidents.sort_by_key(|incident| incident.from);
         incidents
     }
@@ -224,15 +217,10 @@ pub(crate) fn incident_table(
 ) -> String {
     let mut rows = Vec::new();
     for incident in incidents {
-        let began = zone.local(incident.from);
+        let began = zone.local(incident.from).to_string();
         let ended =
             incident.until.map_or(no_end.to_string(), |until| zone.local(until).to_string());
-        rows.push([
-            began.to_string(),
-            ended,
-            format_length(millis(incident.length)),
-            incident.describe(),
-        ]);
+        rows.push([began, ended, format_length(millis(incident.length)), incident.describe()]);
         rows.extend(incident.describe_path().map(|path| ["", "", "", &path].map(String::from)));
     }
     fitted_table(["BEGAN", "ENDED", "LASTED", "WHAT"], rows, &[], width)
@@ -252,11 +240,8 @@ pub(crate) fn address_table(
     }
     let mut rows = Vec::new();
     for change in changes.iter().rev().take(count_max) {
-        rows.push([
-            zone.local(change.at).to_string(),
-            address_text(change.public),
-            address_text(change.provider),
-        ]);
+        let [public, provider] = [change.public, change.provider].map(address_text);
+        rows.push([zone.local(change.at).to_string(), public, provider]);
     }
     fitted_table(["SINCE", "PUBLIC ADDRESS", "PROVIDER'S ROUTER"], rows, &[], width)
 }

@@ -30,7 +30,7 @@ const SAVED_TRACES_MAX: usize = 200;
 const SAVED_FOR: Duration = Duration::from_secs(366 * 86_400);
 
 /// The availability of one site (an agent's location) within a period.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct SiteReport {
     /// The name of the agent at this location.
     pub name: Name,
@@ -74,9 +74,7 @@ impl SiteReport {
             unresolved: clip(&timeline.unresolved, window),
             losses: timeline.losses.clone(),
             traces: timeline.traces.clone(),
-            quality: None,
-            addresses: Vec::new(),
-            note: None,
+            ..SiteReport::default()
         }
     }
 

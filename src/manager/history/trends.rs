@@ -25,13 +25,12 @@ use crate::manager::store::tail::{Positions, RunId, Tail, positions};
 use crate::model::config::{Fleet, Matcher, Selection};
 use crate::model::maintenance::Span;
 use crate::model::metrics::Tally;
-use crate::model::record::{Body, Record, SeqSpan};
+use crate::model::record::{Body, Record};
 use crate::model::stats::charts::{Charts, Probes, Series};
 use crate::model::{Mono, Name, NameInterner, Wall, millis};
-use crate::sys::clock;
 use crate::sys::files::StateFile;
-use crate::sys::log;
 use crate::sys::threads::{self, STACK_BYTES};
+use crate::sys::{clock, log};
 
 /// How long after startup to wait before the first replay of the stored records, so that agents
 /// have time to deliver their backlogs.
@@ -52,6 +51,11 @@ const RECORDS_PER_POLL: usize = 5 * RECORDS_PER_EPOCH;
 const DAY: Duration = Duration::from_secs(86_400);
 /// The windows for which uptime is shown, as a label and a length in days.
 pub const WINDOWS: [(&str, u32); 3] = [("24h", 1), ("7d", 7), ("30d", 30)];
+
+/// Returns the period of `days` days that ends at `now`.
+pub(crate) fn last_days(days: u32, now: Wall) -> Span {
+    Span { from: now.before(DAY * days), until: now }
+}
 
 /// One bar of a chart: a target's uptime and probe counts for an hour or a day.
 #[derive(Debug, Clone, Default)]
@@ -206,8 +210,7 @@ impl Trends {
 /// Spawns the thread that saves the archive. It also feeds `trends`, if the manager has any.
 pub(crate) fn start(core: &Arc<Core>, trends: Option<Arc<Trends>>) -> Result<()> {
     let core = Arc::clone(core);
-    threads::start("trends", STACK_BYTES, move || run(&core, trends.as_deref()))?;
-    Ok(())
+    threads::start("trends", STACK_BYTES, move || run(&core, trends.as_deref())).map(drop)
 }
 
 fn run(core: &Core, trends: Option<&Trends>) {
@@ -285,14 +288,18 @@ impl HistoryReader {
         let scope = Scope::new(window, &fleet, CHANGES_MAX)?;
         // The replay skips all records before `scope.read.from`. Initialize the read positions to
         // that time, so that the skipped records count as already read.
-        let mut progress = ReplayProgress {
-            last: positions(core.data(), scope.read.from)?,
-            ..ReplayProgress::default()
-        };
+        let mut read = positions(core.data(), scope.read.from)?;
+        let mut previous_run = None;
+        let mut missing = 0;
         let counted = trends.lock_data().counters.counted.clone();
         let mut history =
             HistoryWindow::read(core.data(), &fleet, scope, now, |matcher, agent, run, record| {
-                progress.advance(run, record.span());
+                let last = read.insert(run, record.seq).unwrap_or_default();
+                // Count skipped sequence numbers as missing records, but only within one agent run.
+                // Any records before a run's first stored record were deleted on purpose.
+                if previous_run.replace(run) == Some(run) {
+                    missing += record.span().first.saturating_sub(last + 1);
+                }
                 if counted.get(&run).is_none_or(|last| record.seq > *last) {
                     trends.lock_data().counters.count_record(agent, run, record, matcher);
                 }
@@ -300,10 +307,10 @@ impl HistoryReader {
         history.update_timelines(now);
         let mut trend_data = trends.lock_data();
         trend_data.past = history;
-        trend_data.missing = progress.missing;
+        trend_data.missing = missing;
         trend_data.is_complete = true;
-        trend_data.counters.counted.clone_from(&progress.last);
-        self.tail = Some(Tail::new(core.data(), progress.last));
+        trend_data.counters.counted.clone_from(&read);
+        self.tail = Some(Tail::new(core.data(), read));
         Ok(())
     }
 
@@ -323,32 +330,9 @@ impl HistoryReader {
             let matcher = past.apply((entry.agent, entry.id), clocks, entry.epoch, &record, now);
             counters.count_record(entry.agent, (entry.id, entry.epoch), &record, matcher);
             count += 1;
-            if count < RECORDS_PER_POLL {
-                ControlFlow::Continue(())
-            } else {
-                ControlFlow::Break(())
-            }
+            let is_done = count >= RECORDS_PER_POLL;
+            if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })
-    }
-}
-
-/// Tracks the read position in each agent run during a replay, and counts missing records.
-#[derive(Default)]
-struct ReplayProgress {
-    last: Positions,
-    /// The agent run to which the previous record belonged.
-    run: Option<RunId>,
-    missing: u64,
-}
-
-impl ReplayProgress {
-    fn advance(&mut self, run: RunId, span: SeqSpan) {
-        let last = self.last.insert(run, span.seq).unwrap_or_default();
-        // Count skipped sequence numbers as missing records, but only within one agent run. Any
-        // records before a run's first stored record were deleted on purpose.
-        if self.run.replace(run) == Some(run) {
-            self.missing += span.first.saturating_sub(last + 1);
-        }
     }
 }
 
@@ -398,10 +382,9 @@ impl HistoryWindow<Charts> {
         let counted = (first_index..).zip(self.probes(target, agent, by, now, selection));
         for (bar, (index, probes)) in bars.iter_mut().zip(counted) {
             bar.probes = probes;
-            if probes.probes == 0 && bar.uptime.known_ms == 0 {
-                if let Some(saved) = daily_counts.get(&index) {
-                    *bar = Bar::estimated(*saved);
-                }
+            let is_empty = probes.probes == 0 && bar.uptime.known_ms == 0;
+            if let Some(saved) = daily_counts.get(&index).filter(|_| is_empty) {
+                *bar = Bar::estimated(*saved);
             }
         }
         bars
@@ -438,7 +421,7 @@ impl HistoryWindow<Charts> {
         now: Wall,
         selection: &Selection,
     ) -> Uptime {
-        self.uptime(target, agent, Span { from: now.before(DAY * days), until: now }, selection)
+        self.uptime(target, agent, last_days(days, now), selection)
     }
 
     /// Returns the earliest time at which the target had a known state (up, slow or down).
@@ -481,39 +464,23 @@ impl Counters {
     /// Adds a record to the metric counters, and marks it as the last record counted for `run`.
     fn count_record(&mut self, agent: &Name, run: RunId, record: &Record, matcher: &Matcher) {
         self.counted.insert(run, record.seq);
+        let mut update = |name: &Name, add: &dyn Fn(&mut Tally)| {
+            // The record has the name that the target had at the time.
+            if let Some(target) = matcher.target(name, record.at) {
+                let key = (agent.clone(), target.label.clone());
+                add(Arc::make_mut(self.rows.entry(key).or_default()));
+            }
+        };
         match &record.body {
-            Body::Result(sample) => {
-                if let Some(tally) = self.tally(agent, &sample.target, record.at, matcher) {
-                    tally.add(sample);
-                }
-            }
-            Body::Skip { target, count, why } => {
-                if let Some(tally) = self.tally(agent, target, record.at, matcher) {
-                    tally.skip(*count, *why);
-                }
-            }
+            Body::Result(sample) => update(&sample.target, &|tally| tally.add(sample)),
+            Body::Skip { target, count, why } => update(target, &|tally| tally.skip(*count, *why)),
             Body::Summary { of: summaries, .. } => {
                 for summary in summaries {
-                    if let Some(tally) = self.tally(agent, &summary.target, record.at, matcher) {
-                        tally.add_summary(summary);
-                    }
+                    update(&summary.target, &|tally| tally.add_summary(summary));
                 }
             }
             _ => {}
         }
-    }
-
-    /// Returns the counters for an agent-target pair, creating them if necessary. `target` is the
-    /// name that the target had at time `at`. Returns `None` if no target had that name.
-    fn tally(
-        &mut self,
-        agent: &Name,
-        target: &Name,
-        at: Wall,
-        matcher: &Matcher,
-    ) -> Option<&mut Tally> {
-        let name = &matcher.target(target, at)?.label;
-        Some(Arc::make_mut(self.rows.entry((agent.clone(), name.clone())).or_default()))
     }
 }
 

@@ -7,7 +7,7 @@
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -67,15 +67,8 @@ impl Outage {
     /// Returns the outage under the name `target`, without its cause and its agents.
     pub(crate) fn anonymous(&self, target: &Name) -> Outage {
         let Outage { from, until, ms, .. } = *self;
-        Outage {
-            target: target.clone(),
-            from,
-            until,
-            ms,
-            cause: None,
-            agents: Vec::new(),
-            traces: Vec::new(),
-        }
+        let target = target.clone();
+        Outage { target, from, until, ms, cause: None, agents: Vec::new(), traces: Vec::new() }
     }
 
     /// Returns the hops that replied on the way to the target, or none if it wasn't traced.
@@ -249,9 +242,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let mut changed = self.take_changed_rows(now);
         let replays = self.replays.values().flat_map(BTreeMap::values);
         let row_count = replays.map(|agent_replay| agent_replay.rows.len()).sum();
-        let has_new_rows = self.listed_row_count != Some(row_count);
+        let has_new_rows = self.listed_row_count.replace(row_count) != Some(row_count);
         if has_new_rows {
-            self.listed_row_count = Some(row_count);
             self.rebuild_rows();
             // Treat every agent-target pair as changed, because the rebuild has reset all evaluated
             // timelines.
@@ -336,7 +328,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             let targets = replays.values().flat_map(|agent_replay| agent_replay.rows.keys());
             targets.map(|target| RowName { target: target.clone(), agent: agent.clone() })
         });
-        let mut rows: Vec<RowName> = recorded.collect();
+        let mut rows: BTreeSet<RowName> = recorded.collect();
         let catalogue = &self.scope.catalogue;
         for target in self.scope.known_targets() {
             for agent in catalogue.candidate_agents(target) {
@@ -345,14 +337,11 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
                     && self.scope.has_agent(agent)
                     && self.assigned(target, agent).within(self.scope.window).next().is_some()
                 {
-                    rows.push(RowName { target: target.label.clone(), agent: agent.clone() });
+                    rows.insert(RowName { target: target.label.clone(), agent: agent.clone() });
                 }
             }
         }
-        self.rows = rows;
-        self.rows.sort();
-        self.rows.dedup();
-        self.rows.shrink_to_fit();
+        self.rows = Vec::from_iter(rows);
         let rows = self.rows.iter().map(|row| (&row.target, &row.agent));
         self.layout = FleetLayout::new(&self.fleet, catalogue, self.scope.read, rows);
         self.timelines = FleetTimelines::new(&self.layout);
@@ -506,11 +495,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         window: Span,
         selection: &Selection,
     ) -> Uptime {
-        let changes = self.changes(target, agent, window.from, selection);
-        match self.scope.targets.get(target) {
-            Some(scoped) => Uptime::new(window, &scoped.excluded, &changes),
-            None => Uptime::default(),
-        }
+        let Some(scoped) = self.scope.targets.get(target) else { return Uptime::default() };
+        Uptime::new(window, &scoped.excluded, &self.changes(target, agent, window.from, selection))
     }
 
     /// Returns all of a target's outages as measured by `agent`. This includes outages caused by a

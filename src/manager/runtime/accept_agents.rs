@@ -111,8 +111,7 @@ fn redeem_invitation(
 /// Returns the invitation key that the agent presents, provided that the key is valid and the agent
 /// is in the fleet file.
 fn find_invitation(core: &Core, name: &Name, open: &Open) -> Option<Key> {
-    let fleet = core.fleet();
-    fleet.invited.iter().chain(&fleet.agents).find(|agent| agent.name == *name)?;
+    core.fleet().all_agents().find(|agent| agent.name == *name)?;
     invitations::find(core.data(), name, open.key?, clock::wall())
 }
 

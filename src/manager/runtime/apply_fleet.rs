@@ -11,8 +11,7 @@ use crate::manager::collect::link::Link;
 use crate::manager::fleet_file;
 use crate::manager::store::agent_state::AgentState;
 use crate::manager::store::clock_correction::Clocks;
-use crate::manager::store::invitations;
-use crate::manager::store::replay;
+use crate::manager::store::{invitations, replay};
 use crate::model::config::{Contact, Fleet, FleetAgent};
 use crate::model::maintenance::Span;
 use crate::model::{Id, Name, Wall};
@@ -59,8 +58,7 @@ impl Core {
             let slow_limits = targets.iter().filter_map(|target| {
                 fleet.rules_of(target).slow.map(|limit| (target.name.clone(), limit))
             });
-            link.set_slow_limits(slow_limits.collect());
-            link.set_loss_threshold(agent.loss_threshold());
+            link.set_thresholds(agent.loss_threshold(), slow_limits.collect());
         }
         for outcome in
             [self.receivers.set_rules(self, fleet), self.exports.set_rules(self, &fleet.export)]
@@ -86,34 +84,26 @@ impl Core {
         let existing = lock(&self.links).clone();
         let mut links = Links::new();
         for agent in &fleet.agents {
-            let link =
-                self.link_for(fleet, agent, existing.get(&agent.name)).inspect_err(|_| {
-                    // Stop the connection handlers that this call has already started.
-                    links_not_in(&links, &existing).for_each(|link| link.stop());
-                })?;
+            let link = self.link_for(fleet, agent).inspect_err(|_| {
+                // Stop the connection handlers that this call has already started.
+                links_not_in(&links, &existing).for_each(|link| link.stop());
+            })?;
             links.insert(agent.name.clone(), link);
         }
         Ok(links)
     }
 
-    /// Returns the `existing` connection handler if the agent's address and key file are unchanged,
+    /// Returns the existing connection handler if the agent's address and key file are unchanged,
     /// and otherwise starts a new one.
-    fn link_for(
-        self: &Arc<Core>,
-        fleet: &Fleet,
-        agent: &FleetAgent,
-        existing: Option<&Arc<Link>>,
-    ) -> Result<Arc<Link>> {
+    fn link_for(self: &Arc<Core>, fleet: &Fleet, agent: &FleetAgent) -> Result<Arc<Link>> {
         let name = &agent.name;
         if let Some(notice) = invitations::replace_damaged_key(self.data(), agent)? {
             self.notice(notice);
         }
         let key_file = invitations::open_keys(self.data(), fleet, agent)?;
 
-        let state = match existing {
-            Some(link) if is_reusable(link, agent, key_file.as_ref()) => {
-                return Ok(Arc::clone(link));
-            }
+        let state = match self.link_named(name) {
+            Some(link) if is_reusable(&link, agent, key_file.as_ref()) => return Ok(link),
             Some(link) => link.state(),
             None => AgentState::load_own(self.data(), name)?.unwrap_or_default(),
         };
@@ -204,10 +194,7 @@ impl Core {
             return Ok(());
         };
         let last = fleet_file::load_copy(self.data(), path, self.options.key_rule, self.now());
-        let fleet = match last {
-            Some(fleet) if files::exists(path) => fleet,
-            _ => return Err(error),
-        };
+        let Some(fleet) = last.filter(|_| files::exists(path)) else { return Err(error) };
 
         // Record the rejection before the receivers start, or they would report that it is over.
         let now = self.now();
@@ -269,9 +256,12 @@ impl Core {
 
     fn log_rejection(&self, subject: &str, error: &Error) {
         self.notice(format!("{subject}: not loaded; the previous configuration stays active"));
-        for line in error.to_string().lines() {
-            self.notice(line.to_string());
-        }
+        self.notice_lines(error);
+    }
+
+    /// Logs each line of `error` as a notice.
+    pub(crate) fn notice_lines(&self, error: &Error) {
+        error.to_string().lines().for_each(|line| self.notice(line.to_string()));
     }
 }
 

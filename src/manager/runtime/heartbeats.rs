@@ -1,7 +1,6 @@
 //! The manager's handling of heartbeat checks. The manager issues their URLs, and forwards the
 //! check-ins that arrive at its `--http` address to its built-in agent.
 
-use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
@@ -15,9 +14,7 @@ use crate::model::{Name, Target};
 use crate::net::http::reply::Reply;
 use crate::net::http::request::Request;
 use crate::net::listen;
-use crate::sys::clock;
-use crate::sys::container;
-use crate::sys::environment;
+use crate::sys::{clock, container, environment};
 
 /// How long a check-in request waits for the built-in agent to start or to apply a new
 /// configuration.
@@ -59,12 +56,10 @@ impl Core {
     /// housekeeping round retries it.
     pub(super) fn save_heartbeat_secrets(&self) {
         let mut current = lock(&self.heartbeat_secrets);
-        if current.is_saved {
-            return;
-        }
-        match current.secrets.save(self.data()) {
-            Ok(()) => current.is_saved = true,
-            Err(error) => self.report_failure(error.to_string()),
+        if !current.is_saved {
+            let saved = current.secrets.save(self.data());
+            current.is_saved = saved.is_ok();
+            self.report_if_failed(saved);
         }
     }
 
@@ -88,10 +83,7 @@ impl Core {
         if let Some(link) = self.link_named(&FleetAgent::built_in().name) {
             link.wait_until_configured(clock::mono().after(CONFIGURED_WITHIN));
         }
-        match self.heartbeat_route() {
-            Some(route) => route.answer(request),
-            None => HeartbeatRoute::not_found(),
-        }
+        self.heartbeat_route().map_or_else(HeartbeatRoute::not_found, |route| route.answer(request))
     }
 
     fn is_for_paused_heartbeat(&self, request: &Request) -> bool {
@@ -115,25 +107,56 @@ impl Core {
         let secret = lock(&self.heartbeat_secrets).secrets.get(name)?.to_string();
         let fleet = self.fleet();
         let target = fleet.target(name)?;
-        let mut agents = fleet.agents.iter().chain(&fleet.invited);
-        let receiver = match agents.find(|agent| target.probed_by(&agent.name)) {
-            Some(agent) if !agent.is_built_in() => self.agent_receiver(&agent.name, name),
-            _ => Receiver::Manager(self.http_address()),
-        };
         let path = format!("{PATH_PREFIX}{secret}");
-        Some(describe_url(name, &path, &receiver, fleet.page.link_to(&path[1..])))
+        Some(match fleet.all_agents().find(|agent| target.probed_by(&agent.name)) {
+            Some(agent) if !agent.is_built_in() => {
+                self.describe_agent_url(name, &path, &agent.name)
+            }
+            _ => self.describe_manager_url(name, &path, fleet.page.link_to(&path[1..])),
+        })
     }
 
-    fn agent_receiver(&self, agent: &Name, target: &Name) -> Receiver {
+    /// Shows how the job of the heartbeat `name` checks in with this manager, or explains why it
+    /// can't yet. `page_url` is the URL of `path` below the fleet's `page.url`.
+    fn describe_manager_url(&self, name: &Name, path: &str, page_url: Option<String>) -> String {
+        let Some(address) = self.http_address() else {
+            return format!("{name} has no URL yet: restart the manager with {SHARED_HTTP}");
+        };
+        let url = format!("http://{}{path}", listen::advertised_host(address));
+        let alternative = match page_url.filter(|page_url| *page_url != url) {
+            Some(page_url) => {
+                format!("\nor, through the page's address, with {CURL} {page_url}/$?")
+            }
+            None if address.ip().is_loopback() && container::is_inside() => {
+                "\nfor a job on another host, run tcpmon-manager up --share".to_string()
+            }
+            None if address.ip().is_loopback() => format!(
+                "\nfor a job on another host, run sudo tcpmon-manager up --share, or restart the manager with --http 0.0.0.0:{} --http-token-file FILE",
+                address.port()
+            ),
+            None => container::unknown_host_warning()
+                .map_or(String::new(), |warning| format!("\n{warning}")),
+        };
+        format!("{name}: end the job with {CURL} {url}/$?{alternative}")
+    }
+
+    /// Like [`Core::describe_manager_url`], for a job that checks in with `agent`.
+    fn describe_agent_url(&self, name: &Name, path: &str, agent: &Name) -> String {
         let state = self.link_named(agent).map(|link| link.shown()).unwrap_or_default();
-        let name = agent.clone();
-        if state.limitations.is_some_and(|limitations| limitations.withholds(target)) {
-            return Receiver::OlderAgent(name);
-        }
-        match state.http {
-            Some(address) => Receiver::Agent(name, Some(address)),
-            None if state.connected => Receiver::Agent(name, None),
-            None => Receiver::DisconnectedAgent(name),
+        match state.http.map(listen::advertised_address) {
+            _ if state.limitations.is_some_and(|limitations| limitations.withholds(name)) => {
+                format!("{name} has no URL yet: upgrade agent {agent}, and give it {SHARED_HTTP}")
+            }
+            Some(address) => format!("{name}: end the job with {CURL} http://{address}{path}/$?"),
+            None if state.connected => format!(
+                "{name} has no URL yet: restart agent {agent} with {SHARED_HTTP}, or run sudo tcpmon-agent up --share there"
+            ),
+            // The agent has not connected since the manager started, so it may or may not serve
+            // HTTP.
+            None => format!(
+                "{name}: end the job with {CURL} http://ADDRESS{path}/$? \
+                 (ADDRESS is the --http of agent {agent}, with which there is no contact)"
+            ),
         }
     }
 }
@@ -143,59 +166,3 @@ const SHARED_HTTP: &str = "--http 0.0.0.0:65430 --http-token-file FILE";
 
 /// The command for a check-in, which outlasts a restart of the receiver.
 const CURL: &str = "curl -fsS --retry 5 --retry-connrefused";
-
-/// The process that receives a job's check-ins, with its `--http` address if it has one.
-enum Receiver {
-    Manager(Option<SocketAddr>),
-    Agent(Name, Option<SocketAddr>),
-    /// An agent whose version is too old to support heartbeat checks.
-    OlderAgent(Name),
-    /// An agent that has not connected since the manager started, so it is unknown whether it
-    /// serves HTTP.
-    DisconnectedAgent(Name),
-}
-
-/// Returns a message that shows how a job calls the URL of the heartbeat check `name`, or that
-/// explains what to do if `receiver` can't accept check-ins yet. `page_url` is the URL of `path`
-/// below the fleet's `page.url`.
-fn describe_url(name: &Name, path: &str, receiver: &Receiver, page_url: Option<String>) -> String {
-    match receiver {
-        Receiver::Manager(Some(address)) => {
-            let url = format!("http://{}{path}", listen::advertised_host(*address));
-            let alternative = match page_url.filter(|page_url| *page_url != url) {
-                Some(page_url) => {
-                    format!("\nor, through the page's address, with {CURL} {page_url}/$?")
-                }
-                None if address.ip().is_loopback() && container::is_inside() => {
-                    "\nfor a job on another host, run tcpmon-manager up --share".to_string()
-                }
-                None if address.ip().is_loopback() => format!(
-                    "\nfor a job on another host, run sudo tcpmon-manager up --share, or restart the manager with --http 0.0.0.0:{} --http-token-file FILE",
-                    address.port()
-                ),
-                None => container::unknown_host_warning()
-                    .map_or(String::new(), |warning| format!("\n{warning}")),
-            };
-            format!("{name}: end the job with {CURL} {url}/$?{alternative}")
-        }
-        Receiver::Agent(_, Some(address)) => {
-            let address = listen::advertised_address(*address);
-            format!("{name}: end the job with {CURL} http://{address}{path}/$?")
-        }
-        Receiver::Manager(None) => {
-            format!("{name} has no URL yet: restart the manager with {SHARED_HTTP}")
-        }
-        Receiver::Agent(agent, None) => {
-            format!(
-                "{name} has no URL yet: restart agent {agent} with {SHARED_HTTP}, or run sudo tcpmon-agent up --share there"
-            )
-        }
-        Receiver::OlderAgent(agent) => {
-            format!("{name} has no URL yet: upgrade agent {agent}, and give it {SHARED_HTTP}")
-        }
-        Receiver::DisconnectedAgent(agent) => format!(
-            "{name}: end the job with {CURL} http://ADDRESS{path}/$? \
-             (ADDRESS is the --http of agent {agent}, with which there is no contact)"
-        ),
-    }
-}

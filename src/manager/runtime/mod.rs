@@ -395,8 +395,8 @@ impl Core {
     /// the new time has proved stable. It then adopts the new time and shifts all timestamps in
     /// memory to match.
     fn watch_clock(&self) {
-        let change = lock(&self.time).update(read_clocks());
-        if let Some(ClockChange::Set(by_ms)) = change {
+        let Some(change) = lock(&self.time).update(read_clocks()) else { return };
+        if let ClockChange::Set(by_ms) = change {
             let step = ClockStep::new(by_ms, self.board().started_at);
             self.board().shift_times(by_ms);
             self.receivers.follow_clock_step(step);
@@ -406,9 +406,7 @@ impl Core {
             }
             self.retroactive_corrections.fetch_add(1, Ordering::Relaxed);
         }
-        if let Some(change) = change {
-            self.notice(change.to_string());
-        }
+        self.notice(change.to_string());
     }
 }
 

@@ -11,7 +11,7 @@ use crate::base::memory;
 use crate::base::units::{AddressFilter, AddressScope};
 use crate::manager::pins;
 use crate::model::budget::Cost;
-use crate::model::config::{Fleet, FleetTarget, Location, Outcome, Placements, Sighting};
+use crate::model::config::{Fleet, FleetTarget, Location, Outcome, Placements};
 use crate::model::{Name, Target};
 use crate::probe::allowance::Allowance;
 use crate::probe::heartbeat::Inbox;
@@ -41,8 +41,10 @@ pub(super) struct Places {
 }
 
 impl Places {
+    /// Reads the saved placements. If the file is missing or damaged, [`Placements::adopt`]
+    /// recovers each target's agents from the catalogue.
     pub(super) fn load(data: &Path) -> Result<Places> {
-        Ok(Places { placements: pins::load(data)?, ..Places::default() })
+        Ok(Places { placements: pins::file(data).load()?.unwrap_or_default(), ..Places::default() })
     }
 }
 
@@ -100,13 +102,10 @@ impl Core {
         let location = |agent: &Name| board.location(agent, lans.as_deref());
         let has_moved = places.placements.locate(&fleet, lans.as_deref(), &location);
         let learned = places.placements.learn(&fleet, &|target, agent| {
-            let seen = board.sighting(target, agent, lans.as_deref());
+            let mut seen = board.sighting(target, agent, lans.as_deref());
             if seen.location == Some(Location::Home) && answered_here.contains(&target.name) {
-                return Sighting {
-                    outcome: Outcome::Answered,
-                    scope: Some(AddressScope::Private),
-                    ..seen
-                };
+                seen.outcome = Outcome::Answered;
+                seen.scope = Some(AddressScope::Private);
             }
             seen
         });

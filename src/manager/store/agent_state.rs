@@ -186,13 +186,9 @@ impl AgentState {
             is_unexplained: away.unexplained,
         });
         let connected_at = if self.is_away() { None } else { Some(now) };
+        let absences = absences.collect();
         let verdicts = self.verdicts.clone();
-        SiteContext {
-            absences: absences.collect(),
-            verdicts,
-            connected_at,
-            ..SiteContext::default()
-        }
+        SiteContext { absences, verdicts, connected_at, ..SiteContext::default() }
     }
 
     /// Marks the disconnections that overlap `span` as having no known cause. For lack of another

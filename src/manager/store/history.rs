@@ -17,13 +17,12 @@ use crate::manager::store::run_log::{self, Mark, Runs};
 use crate::model::record::{self, Body, GapReason, Record, SeqSpan};
 use crate::model::{Epoch, Id, NAME_LEN_MAX, Name, Wall};
 use crate::net::link::protocol::EpochRange;
-use crate::sys::clock;
 use crate::sys::files::{self, StateFile};
 use crate::sys::journal::{
     Appender, Depth, EpochIndex, InFlight, Index, Segment, SegmentHeader, SyncJob, SyncTrust,
     list_segments, shrink,
 };
-use crate::sys::log;
+use crate::sys::{clock, log};
 
 old_names!(in_manager_store_history);
 

@@ -12,8 +12,7 @@ use std::path::{Path, PathBuf};
 
 use crate::base::error::{Context, Result};
 use crate::base::json::{self, Field, object_fields};
-use crate::model::record;
-use crate::model::{Epoch, Id};
+use crate::model::{Epoch, Id, record};
 use crate::sys::files::{self, StateFile, disk};
 use crate::sys::journal::{Index, SegmentHeader, SyncTrust, Totals};
 use crate::sys::log;

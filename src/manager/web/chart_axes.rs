@@ -91,16 +91,11 @@ impl TimeAxis {
                 // `to_utc` returns the first occurrence.
                 continue;
             }
-            let x = (at.0 - self.from.0) as f64 * 100.0 / span_ms as f64;
+            let x = format!("{:.1}", (at.0 - self.from.0) as f64 * 100.0 / span_ms as f64);
             // Mark every second label, so that the style sheet can hide it on narrow screens.
             let class = if index % 2 == 1 { html!(" class=\"o\"") } else { html!("") };
-            out += html!(
-                "<text{} x=\"{}%\" y=\"{}\" text-anchor=\"middle\">{}</text>",
-                class,
-                format_args!("{x:.1}"),
-                y,
-                format(zone.local(at))
-            );
+            let position = html!("x=\"{}%\" y=\"{}\" text-anchor=\"middle\"", x, y);
+            out += html!("<text{} {}>{}</text>", class, position, format(zone.local(at)));
         }
         out
     }

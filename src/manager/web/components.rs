@@ -9,9 +9,7 @@ use super::strip::{Scale, run_strip, time_strip};
 use crate::base::html::{Html, ToHtml, element, html};
 use crate::base::text::truncate;
 use crate::base::time_zone::Zone;
-use crate::manager::board::{
-    RowStatus, State, TargetStatus, describe_observers, describe_slow_criteria,
-};
+use crate::manager::board::{State, TargetStatus, describe_observers, describe_slow_criteria};
 use crate::manager::display::locations::{
     StateClass, class, current_latency, reason, remarks, strip_connect_prefix,
 };
@@ -233,9 +231,10 @@ impl UptimeSummary {
         UptimeSummary { since: view.history_start(target), day, month }
     }
 
-    pub fn sum(parts: impl Iterator<Item = UptimeSummary>) -> UptimeSummary {
+    /// Returns the combined uptime of `targets`.
+    pub fn sum<'n>(view: &View, targets: impl Iterator<Item = &'n Name>) -> UptimeSummary {
         let mut sum = UptimeSummary::default();
-        for part in parts {
+        for part in targets.map(|target| UptimeSummary::new(view, target, None)) {
             sum.since = sum.since.into_iter().chain(part.since).min();
             sum.day.merge(&part.day);
             sum.month.merge(&part.month);
@@ -323,12 +322,8 @@ impl<'v> Table<'v> {
         [day, format_uptime(&summary.month)]
     }
 
-    /// Draws the combined uptime bars of several targets.
-    pub fn combined_strip<'n>(
-        &self,
-        summary: &UptimeSummary,
-        targets: impl Iterator<Item = &'n Name>,
-    ) -> Html {
+    /// Draws the combined uptime bars of several targets, whose history begins at `since`.
+    pub fn combined_strip(&self, targets: &[&Name], since: Option<Wall>) -> Html {
         let mut totals = vec![Bar::default(); self.scale.size().1];
         for target in targets {
             for (total, bar) in totals.iter_mut().zip(self.view.bars(target, None, self.scale)) {
@@ -336,7 +331,7 @@ impl<'v> Table<'v> {
             }
         }
         let now = self.view.now;
-        time_strip(&totals, self.scale, summary.since.unwrap_or(now), None, now)
+        time_strip(&totals, self.scale, since.unwrap_or(now), None, now)
     }
 
     /// Draws a target's bars, overall or as `agent` saw it.
@@ -349,7 +344,7 @@ impl<'v> Table<'v> {
         time_strip(&bars, self.scale, since.unwrap_or(view.now), Some(&status.overall), view.now)
     }
 
-    /// Adds a table row for a target. If `agent_row` is set, the row shows only that agent's
+    /// Adds a table row for a target. If `agent` is set, the row shows only that agent's
     /// results. `heading` is the content of the first cell, and `detail` the line below the row.
     pub fn add_row(
         &self,
@@ -357,9 +352,8 @@ impl<'v> Table<'v> {
         id: &str,
         [heading, detail]: [Html; 2],
         status: &TargetStatus<'_>,
-        agent_row: Option<&RowStatus>,
+        agent: Option<&Name>,
     ) {
-        let agent = agent_row.map(|row| &row.agent);
         let summary = UptimeSummary::new(self.view, status.name, agent);
         let [day, month] = self.uptime_cells(&summary);
         let current_us = current_latency(status);
@@ -409,13 +403,8 @@ fn silence_link(status: &TargetStatus<'_>) -> Option<Html> {
         _ => return None,
     };
     let name = status.name;
-    Some(html!(
-        "<a href=\"target/{}#s\" data-target=\"{}\" data-for=\"{}\">{}</a> <small></small>",
-        name,
-        name,
-        duration,
-        label
-    ))
+    let data = html!("data-target=\"{}\" data-for=\"{}\"", name, duration);
+    Some(html!("<a href=\"target/{}#s\" {}>{}</a> <small></small>", name, data, label))
 }
 
 #[cfg(test)]

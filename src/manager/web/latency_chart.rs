@@ -140,15 +140,15 @@ fn line_labels(rows: &[&RowStatus], lines: &[Vec<u64>], axis: &LatencyAxis) -> H
     for label in labels {
         let y = label.y.max(min_y);
         min_y = y + LABEL_SPACING;
-        let colour = label.line_index % COLOURS;
-        out += html!(
-            "<text class=\"a{}\" x=\"100%\" dx=\"8\" y=\"{}\">{}</text>",
-            colour,
-            y,
-            label.text
-        );
+        out += line_label(label.line_index, y, &label.text);
     }
     out
+}
+
+/// Formats the label at the right end of a plotted line, in the colour of that line.
+pub fn line_label(line_index: usize, y: u64, text: &str) -> Html {
+    let colour = line_index % COLOURS;
+    html!("<text class=\"a{}\" x=\"100%\" dx=\"8\" y=\"{}\">{}</text>", colour, y, text)
 }
 
 #[cfg(test)]

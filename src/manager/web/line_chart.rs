@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use super::chart_axes::{HEIGHT, LatencyAxis, TimeAxis};
 use super::components::{describe_latencies, format_ms};
+use super::latency_chart::line_label;
 use crate::base::html::{Html, html};
 use crate::base::time_zone::Zone;
 use crate::manager::evaluate::site::QualitySummary;
@@ -35,7 +36,7 @@ pub fn render(
     let latencies: Vec<Option<LineLatency>> = buckets.iter().map(QualitySummary::latency).collect();
     let axis = LatencyAxis::new(highest_latency(&latencies));
     let loss_scale = loss_scale(buckets);
-    let unconfirmed_loss = loss_bars(buckets, loss_scale, QualitySummary::is_unconfirmed);
+    let (loss, unconfirmed_loss) = loss_bars(buckets, loss_scale);
 
     let mut outage_bands = Html::default();
     let mut backup_bands = Html::default();
@@ -65,11 +66,8 @@ pub fn render(
 
     let mut labels = time_axis.labels(zone, TIME_LABELS_Y);
     if let Some(last) = latencies.iter().flatten().next_back() {
-        labels += html!(
-            "<text class=\"a0\" x=\"100%\" dx=\"8\" y=\"{}\">{} ms</text>",
-            axis.y(last.p50_us) + 4,
-            format_ms(Some(last.p50_us))
-        );
+        let text = format!("{} ms", format_ms(Some(last.p50_us)));
+        labels += line_label(0, axis.y(last.p50_us) + 4, &text);
     }
     let total_loss: Ratio = buckets.iter().map(QualitySummary::loss).sum();
     let chart = html!(
@@ -86,7 +84,7 @@ pub fn render(
         low = axis.label(1, ""),
         middle = axis.label(2, ""),
         high = axis.label(3, " ms"),
-        loss = loss_bars(buckets, loss_scale, |bucket| !bucket.is_unconfirmed()),
+        loss = loss,
         unconfirmed_loss = unconfirmed_loss,
         loss_top = LOSS_TOP,
         loss_bottom = LOSS_BOTTOM,
@@ -110,22 +108,18 @@ fn loss_scale(buckets: &[QualitySummary]) -> u64 {
     LOSS_SCALES.into_iter().find(|percent| Some(percent * 100) >= highest).unwrap_or(100)
 }
 
-/// Builds an SVG path with a bar for each selected bucket that lost packets.
-fn loss_bars(
-    buckets: &[QualitySummary],
-    scale_percent: u64,
-    is_selected: impl Fn(&QualitySummary) -> bool,
-) -> String {
-    let mut data = String::new();
-    for (x, bucket) in buckets.iter().enumerate() {
-        let loss = bucket.loss();
-        if loss.0 > 0 && is_selected(bucket) {
-            let height = loss.hundredths().unwrap_or_default() * (LOSS_BOTTOM - LOSS_TOP)
-                / (scale_percent * 100);
-            data += &column(x, LOSS_BOTTOM - height.max(LOSS_HEIGHT_MIN)..LOSS_BOTTOM);
-        }
+/// Builds two SVG paths, of confirmed and of unconfirmed loss, with a bar for each bucket that lost
+/// packets.
+fn loss_bars(buckets: &[QualitySummary], scale_percent: u64) -> (String, String) {
+    let mut confirmed = String::new();
+    let mut unconfirmed = String::new();
+    for (x, bucket) in buckets.iter().enumerate().filter(|(_, bucket)| bucket.loss().0 > 0) {
+        let hundredths = bucket.loss().hundredths().unwrap_or_default();
+        let height = hundredths * (LOSS_BOTTOM - LOSS_TOP) / (scale_percent * 100);
+        let data = if bucket.is_unconfirmed() { &mut unconfirmed } else { &mut confirmed };
+        *data += &column(x, LOSS_BOTTOM - height.max(LOSS_HEIGHT_MIN)..LOSS_BOTTOM);
     }
-    data
+    (confirmed, unconfirmed)
 }
 
 /// Builds an SVG path that fills a range of y coordinates in each measured bucket.
@@ -190,10 +184,7 @@ mod tests {
         let buckets = [bucket(0, 100, false), bucket(1, 1000, false), bucket(25, 100, true)];
         assert_eq!(loss_scale(&buckets[..2]), 10);
         assert_eq!(loss_scale(&buckets), 30);
-        assert_eq!(
-            loss_bars(&buckets, 50, |bucket| !bucket.is_unconfirmed()),
-            "M0.5 254h1V256h-1z"
-        );
-        assert_eq!(loss_bars(&buckets, 50, QualitySummary::is_unconfirmed), "M1.5 232h1V256h-1z");
+        assert_eq!(loss_bars(&buckets, 50).0, "M0.5 254h1V256h-1z");
+        assert_eq!(loss_bars(&buckets, 50).1, "M1.5 232h1V256h-1z");
     }
 }

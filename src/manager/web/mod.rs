@@ -116,13 +116,10 @@ const ROUTES: &[(&str, Handler)] = &[
 ];
 
 /// The result of a handler. The error is the HTTP error response.
-type Result<T = Reply> = std::result::Result<T, Reply>;
+type Result<T = Reply, E = Reply> = std::result::Result<T, E>;
 
 /// Starts the HTTP server, and returns the bound address.
-pub(in crate::manager) fn start(
-    core: &Arc<Core>,
-    access: Arc<Access>,
-) -> error::Result<SocketAddr> {
+pub(super) fn start(core: &Arc<Core>, access: Arc<Access>) -> error::Result<SocketAddr> {
     let trends = Trends::start(core)?;
     let served = Arc::clone(core);
     let server = Box::new(move |access| serve(&served, Arc::clone(&trends), access));
@@ -217,7 +214,7 @@ impl Web {
 
 /// Returns the page for a query, from the view's cache if possible.
 fn cached_page(view: &View, query: &Query) -> Result<Arc<Page>> {
-    if let Some(page) = view.cached_pages().get(query) {
+    if let Some(page) = lock(&view.pages).get(query) {
         return Ok(Arc::clone(page));
     }
     let page = Arc::new(match &query.topic {
@@ -225,7 +222,7 @@ fn cached_page(view: &View, query: &Query) -> Result<Arc<Page>> {
         Topic::Target(name) => target_page::render(view, query, name)?,
         Topic::Site(name) => site_page::render(view, query, name)?,
     });
-    let mut cache = view.cached_pages();
+    let mut cache = lock(&view.pages);
     if cache.len() < PAGES_MAX {
         cache.insert(query.clone(), Arc::clone(&page));
     }

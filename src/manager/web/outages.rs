@@ -136,12 +136,10 @@ fn feed_xml(
     since: Wall,
 ) -> String {
     let updated = outages.iter().map(last_changed).max().unwrap_or(since);
-    let entries: Html = outages
-        .iter()
-        .map(|outage| {
-            entry_xml(manager, outage, &public_name(&outage.target), &title_of(&outage.target))
-        })
-        .collect();
+    let mut entries = Html::default();
+    for outage @ Outage { target, .. } in outages {
+        entries += entry_xml(manager, outage, &public_name(target), &title_of(target));
+    }
     html!(
         include_str!("feed.xml"),
         id = uuid_urn(&manager.to_string()),

@@ -61,11 +61,8 @@ impl DisplayNames {
         let catalogue = Arc::clone(&fleet.catalogue);
         DisplayNames::build(fleet, |target| {
             let manager = manager?;
-            if reveals_address(target, &catalogue) {
-                Some(pseudonym(&target.name, manager))
-            } else {
-                Some(target.name.clone())
-            }
+            let is_revealing = reveals_address(target, &catalogue);
+            Some(if is_revealing { pseudonym(&target.name, manager) } else { target.name.clone() })
         })
     }
 
@@ -121,8 +118,7 @@ impl DisplayNames {
             public_targets,
             public_names,
             fleet_names,
-            total_uptime: Mutex::default(),
-            public_uptime: Mutex::default(),
+            ..DisplayNames::default()
         }
     }
 

@@ -32,7 +32,7 @@ pub fn page(view: &View, request: &Request) -> Result {
     };
 
     let period = requested_period(view, request, &selected)?;
-    let report = build(view, request, period, &selected, format)?;
+    let report = view.report(with_unobserved_rule(period, request)?, &selected, format)?;
 
     Ok(match format {
         Format::Html => html_reply(report.html(navigation(&report, request))),
@@ -52,21 +52,13 @@ pub fn api(view: &View, request: &Request) -> Result {
         let window = requested_window(view, request, SINCE_DEFAULT, &Zone::default())?;
         ReportRequest::new(window, view.now, selected.zone.clone())
     };
-    Ok(Reply::new(JSON, build(view, request, period, &selected, Format::Json)?.json()))
+    let report = view.report(with_unobserved_rule(period, request)?, &selected, Format::Json)?;
+    Ok(Reply::new(JSON, report.json()))
 }
 
-/// Builds the report for `period`, with the request's rule for unobserved time.
-fn build(
-    view: &View,
-    request: &Request,
-    mut period: ReportRequest,
-    selected: &Selected,
-    format: Format,
-) -> Result<Report> {
-    if let Some(rule) = keyword(request, "unobserved")? {
-        period.unobserved = rule;
-    }
-    view.report(period, selected, format)
+/// Adds the request's rule for unobserved time to `period`.
+fn with_unobserved_rule(period: ReportRequest, request: &Request) -> Result<ReportRequest> {
+    Ok(ReportRequest { unobserved: keyword(request, "unobserved")?.unwrap_or_default(), ..period })
 }
 
 /// Returns a report request for the period given by `month`, or by `since` and `until`.

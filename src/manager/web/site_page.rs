@@ -19,10 +19,8 @@ use crate::manager::display::locations::StateClass;
 use crate::manager::evaluate::site::LineState;
 use crate::manager::history::site_incidents::{IncidentKind, SiteIncident, address_text};
 use crate::manager::history::sites::SiteReport;
-use crate::model::maintenance::Span;
 use crate::model::wording::SiteProblem;
 
-const DAY: Duration = Duration::from_secs(86_400);
 /// The number of days that the page covers.
 const DAYS: u32 = 30;
 const INCIDENTS_MAX: usize = 20;
@@ -36,7 +34,7 @@ const ADDRESSES_MAX: usize = 10;
 pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let agent =
         view.agents.iter().find(|agent| agent.name.as_str() == name).ok_or_else(not_found)?;
-    let site = last_days(view, agent, DAYS)?;
+    let site = view.site(agent, DAYS)?;
     let incidents = site.incidents(view.now);
     let since = site.since.unwrap_or(view.now);
     let age = view.now.since(since);
@@ -62,11 +60,6 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let facts = definitions(line_facts(agent));
     page.add_live_element("d", "q", "section", &[("dl", facts + address_history(view, &site))]);
     Ok(page)
-}
-
-fn last_days(view: &View, agent: &AgentStatus, days: u32) -> Result<SiteReport> {
-    view.site(agent, Span { from: view.now.before(DAY * days), until: view.now })
-        .ok_or_else(not_found)
 }
 
 /// Adds the banner with the state of the line, how long it has lasted, and the agent's problems.
@@ -95,7 +88,7 @@ fn add_verdict(page: &mut Page, view: &View, agent: &AgentStatus) {
 
 fn statistics(view: &View, agent: &AgentStatus, age: Duration) -> [Html; 5] {
     let [day, week, month] = uptime_tiles(age, |title, days| {
-        let uptime = last_days(view, agent, days).map(|site| site.uptime).unwrap_or_default();
+        let uptime = view.site(agent, days).map(|site| site.uptime).unwrap_or_default();
         let downtime = match uptime.down_ms {
             0 => String::new(),
             ms => format!("{} down", format_spaced_length(ms)),
@@ -124,12 +117,8 @@ fn incident_list(
 ) -> Html {
     let mut items = Html::default();
     for incident in incidents.iter().rev().take(INCIDENTS_MAX) {
-        let class = match incident.kind {
-            IncidentKind::Outage(_) => StateClass::Down,
-            IncidentKind::Degraded(..) | IncidentKind::Backup | IncidentKind::Unresolved => {
-                StateClass::Slow
-            }
-        };
+        let is_outage = matches!(incident.kind, IncidentKind::Outage(_));
+        let class = if is_outage { StateClass::Down } else { StateClass::Slow };
         let start = element("a class=\"i\"", time_element(incident.from, view.now, &view.zone));
         let mut length = format_spaced_length(millis(incident.length));
         if incident.until.is_none() {

@@ -87,18 +87,15 @@ pub fn render(view: &View, query: &Query) -> Page {
         if table.age < HOUR && view.agents.len() < 2 {
             page.html += next_steps(operator.fleet.alerts.is_empty());
         }
-        let content = agent_list(view, &sites) + failing_receivers(&operator.receivers());
+        let content = agent_list(view, &sites) + failing_receivers(&operator.core.receivers.all());
         page.add_live_element("a", "q", "section", &[("div", content)]);
         sites::add_outages(&mut page, view, &sites);
     }
 
     let has_site_outages = sites.iter().any(|site| !site.outages.is_empty());
-    let if_empty = if has_site_outages {
-        "No other outage has ended yet."
-    } else {
-        "No outage has ended yet."
-    };
-    let events = list_or_message("inc", events::recent(view, &sites), if_empty);
+    let outage = if has_site_outages { "other outage" } else { "outage" };
+    let if_empty = format!("No {outage} has ended yet.");
+    let events = list_or_message("inc", events::recent(view, &sites), &if_empty);
     let children = [("h2", html!("Recent events")), ("section", events)];
     page.add_live_element("e", "q", "section", &children);
     page
@@ -225,14 +222,13 @@ fn headline(view: &View, worst: StateClass, count: usize) -> (StateClass, Html) 
     let is_partial = targets_in(view, worst).any(|target| target.overall.is_partly_down);
     let (colour, state) = match worst {
         StateClass::Up if is_partial => (StateClass::Slow, "up, but not from every location"),
-        StateClass::Muted => (worst, class_label(worst, targets_in(view, worst))),
         StateClass::Slow
             if targets_in(view, worst).any(|target| target.overall.state != State::Slow) =>
         {
             (StateClass::Slow, "slow or flapping")
         }
         StateClass::Unreachable => (StateClass::Slow, class_label(worst, targets_in(view, worst))),
-        _ => (worst, worst.as_str()),
+        _ => (worst, class_label(worst, targets_in(view, worst))),
     };
 
     let state = predicate(state, count);
@@ -249,14 +245,10 @@ fn headline(view: &View, worst: StateClass, count: usize) -> (StateClass, Html) 
 
 /// Formats a link that shows only the targets in `class`.
 fn filter_link(query: &Query, class: StateClass, css_class: &str, text: impl ToHtml) -> Html {
-    html!(
-        "<a class=\"{css_class}\" href=\"?state={class}\" data-is=\"{class}\"{current}>{text}</a>",
-        css_class = css_class,
-        class = class,
-        current =
-            Html::literal(if query.state == Some(class) { " aria-current=\"true\"" } else { "" }),
-        text = text,
-    )
+    let current =
+        if query.state == Some(class) { html!(" aria-current=\"true\"") } else { html!("") };
+    let filter = html!("href=\"?state={}\" data-is=\"{}\"", class, class);
+    html!("<a class=\"{}\" {}{}>{}</a>", css_class, filter, current, text)
 }
 
 /// Returns the problem of a site that explains why results are missing, such as `AGENT has lost its
@@ -325,11 +317,8 @@ fn from_locations(view: &View) -> String {
     let is_working = |agent: &&AgentStatus| agent.is_connected() && agent.uplink_down.is_none();
     let working = view.agents.iter().filter(is_working).count();
     let locations = pluralize(view.agents.len(), "location");
-    if working < view.agents.len() {
-        format!(" from {working} of {locations}")
-    } else {
-        format!(" from {locations}")
-    }
+    let share = if working < view.agents.len() { format!("{working} of ") } else { String::new() };
+    format!(" from {share}{locations}")
 }
 
 /// Formats the line below the headline while nothing has a problem.
@@ -596,9 +585,9 @@ fn add_group_heading(page: &mut Page, table: &Table<'_>, query: &Query, group: &
     let heading = html!("<h3>{}</h3>{}<small>{}</small>", title, state, others);
 
     let names = members.iter().map(|target| view.display_name(target));
-    let uptime = UptimeSummary::sum(names.clone().map(|name| UptimeSummary::new(view, name, None)));
+    let uptime = UptimeSummary::sum(view, names.clone());
     let [day, month] = table.uptime_cells(&uptime);
-    let strip = table.combined_strip(&uptime, names);
+    let strip = table.combined_strip(&Vec::from_iter(names), uptime.since);
     let cells = [("span", heading), ("span", day), ("span", month), ("span class=\"g\"", strip)];
     let class = failure.map_or("", StateClass::as_str);
     page.add_live_element(&format!("g-{name}"), class, "summary", &cells);
@@ -684,15 +673,13 @@ fn agent_item(agent: &AgentStatus, sites: &[SiteReport], now: Wall) -> Html {
     }
     notes.extend(sites::statistics(agent, sites));
     let link = html!("<a href=\"site/{}\">{}</a>", agent.name, agent.name);
-    if notes.is_empty() {
-        return html!("<span class=\"i {}\">{}</span>", class, link);
-    }
-    html!("<span class=\"i {}\">{} <small>{}</small></span>", class, link, Html::join(notes, ", "))
+    let notes = (!notes.is_empty()).then(|| html!(" <small>{}</small>", Html::join(notes, ", ")));
+    html!("<span class=\"i {}\">{}{}</span>", class, link, notes.unwrap_or_default())
 }
 
 /// Tells the operator that the fleet file is rejected, if it is, with its first problem.
 fn rejection_notice(view: &View) -> Html {
-    let rejection = view.operator.as_ref().and_then(|operator| operator.rejection());
+    let rejection = view.operator.as_ref().and_then(|operator| operator.core.rejection());
     let Some((_, problems)) = rejection else { return Html::default() };
     html!(
         "<p class=\"i slow\">The fleet file is rejected, so the previous configuration stays active. <small>{}</small></p>",
@@ -705,13 +692,11 @@ pub fn failing_receivers(receivers: &[Receiver]) -> Html {
     let mut out = Html::default();
     for receiver in receivers {
         let failure = receiver.failure().map(|(_, reason)| reason.clone());
-        if let Some(reason) =
-            failure.or(receiver.refused_recipients().first().map(ToString::to_string))
-        {
-            let name = &receiver.rule.name;
-            let reason = truncate(&reason, TEXT_LEN_MAX);
-            out += html!("<span class=\"i slow\">alert {} <small>{}</small></span>", name, reason);
-        }
+        let refusal = receiver.refused_recipients().first().map(ToString::to_string);
+        let Some(reason) = failure.or(refusal) else { continue };
+        let name = &receiver.rule.name;
+        let reason = truncate(&reason, TEXT_LEN_MAX);
+        out += html!("<span class=\"i slow\">alert {} <small>{}</small></span>", name, reason);
     }
     out
 }

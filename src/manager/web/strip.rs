@@ -118,11 +118,8 @@ pub fn time_strip(
     }
     // The style sheet has the dash pattern of hourly and daily bars.
     let dashes = if matches!(scale, Scale::Recent(_)) { " stroke-dasharray=\"11 1\"" } else { "" };
-    html!(
-        "<svg role=\"img\" aria-label=\"{}\">{}</svg>",
-        label,
-        paths(&styles, WIDTH / count, dashes)
-    )
+    let paths = paths(&styles, WIDTH / count, dashes);
+    html!("<svg role=\"img\" aria-label=\"{}\">{}</svg>", label, paths)
 }
 
 /// Makes the newest bars agree with the live state, which the stored history lags behind.

@@ -57,7 +57,7 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     }
 
     if !view.agents.is_empty() {
-        add_agent_table(&mut page, view, &status, &uptime);
+        add_agent_table(&mut page, &Table::new(view, Series::Hours, &uptime), &status);
     }
 
     let items =
@@ -81,12 +81,10 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
 /// has been loaded.
 fn recent_outages(view: &View, status: &TargetStatus<'_>) -> Vec<Outage> {
     let mut outages = outages::recent(view, Some(status.name)).unwrap_or_default();
-    if status.state != State::Down {
-        // The list of outages can lag behind the target's state, so mark the latest outage as ended
-        // if the target has just recovered.
-        if let Some(latest) = outages.first_mut() {
-            latest.until.get_or_insert(status.since.unwrap_or(view.now));
-        }
+    // The list of outages can lag behind the target's state, so mark the latest outage as ended if
+    // the target has just recovered.
+    if let Some(latest) = outages.first_mut().filter(|_| status.state != State::Down) {
+        latest.until.get_or_insert(status.since.unwrap_or(view.now));
     }
     outages
 }
@@ -190,13 +188,8 @@ fn uptime_tile(view: &View, target: &Name, title: &str, days: u32, age: Duration
 }
 
 /// Adds a table with each agent's view of the target.
-fn add_agent_table(
-    page: &mut Page,
-    view: &View,
-    status: &TargetStatus<'_>,
-    uptime: &UptimeSummary,
-) {
-    let table = Table::new(view, Series::Hours, uptime);
+fn add_agent_table(page: &mut Page, table: &Table<'_>, status: &TargetStatus<'_>) {
+    let view = table.view;
     let bars = if view.runs(status).is_some() {
         html!("a bar for each run")
     } else {
@@ -211,7 +204,7 @@ fn add_agent_table(
         let detail =
             if status.rows.len() > 1 { notes_html(view, &agent_status) } else { Html::default() };
         let cells = [Html::text(&row.agent), detail];
-        table.add_row(page, &format!("a-{index}"), cells, &agent_status, Some(row));
+        table.add_row(page, &format!("a-{index}"), cells, &agent_status, Some(&row.agent));
     }
     page.html += html!("</table></div>");
 }

@@ -6,7 +6,7 @@
 //! except that a group's report includes its own sites.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 
 use super::components::UptimeSummary;
 use super::page::Page;
@@ -16,14 +16,13 @@ use super::strip::Scale;
 use super::{Result, Web, bad_request, history_unread, not_found};
 use crate::base::time_zone::Zone;
 use crate::base::units::format_duration;
-use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{AgentStatus, OverallStatus, RowStatus, State, TargetStatus};
 use crate::manager::display::locations::{StateClass, class};
 use crate::manager::evaluate::site::QualitySummary;
 use crate::manager::history::report::{Format, Report, ReportRequest, Subject};
 use crate::manager::history::runs::{TOLERANCE, latest_runs};
 use crate::manager::history::sites::SiteReport;
-use crate::manager::history::trends::{Bar, Trends};
+use crate::manager::history::trends::{Bar, Trends, last_days};
 use crate::manager::history::uptime::{DownSpan, Uptime};
 use crate::manager::history::window::Outage;
 use crate::manager::runtime::Core;
@@ -62,7 +61,7 @@ pub struct View {
     trends: Arc<Trends>,
     reading: Arc<Mutex<()>>,
     /// Rendered pages, cached by query.
-    pages: Mutex<HashMap<Query, Arc<Page>>>,
+    pub pages: Mutex<HashMap<Query, Arc<Page>>>,
 }
 
 /// Unfiltered access to the manager.
@@ -70,7 +69,7 @@ pub struct OperatorView {
     pub fleet: Arc<Fleet>,
     /// Whether the operator has a token with which to create silences.
     pub can_silence: bool,
-    core: Arc<Core>,
+    pub core: Arc<Core>,
 }
 
 /// A target that is visible in a [`View`].
@@ -91,15 +90,6 @@ impl ListedTarget {
 }
 
 impl OperatorView {
-    pub fn receivers(&self) -> Vec<Receiver> {
-        self.core.receivers.all()
-    }
-
-    /// If the fleet file is rejected, returns since when, and its problems, one per line.
-    pub fn rejection(&self) -> Option<(Wall, String)> {
-        self.core.rejection()
-    }
-
     /// Returns a target's entry in the fleet file.
     pub fn config(&self, target: &ListedTarget) -> &FleetTarget {
         &self.fleet.targets[target.position.index]
@@ -170,10 +160,6 @@ impl View {
             reading: Arc::clone(&web.reading),
             pages: Mutex::default(),
         }
-    }
-
-    pub fn cached_pages(&self) -> MutexGuard<'_, HashMap<Query, Arc<Page>>> {
-        lock(&self.pages)
     }
 
     pub fn title(&self) -> &str {
@@ -301,10 +287,8 @@ impl View {
         let names = &self.names;
         let cache =
             if self.operator.is_some() { &names.total_uptime } else { &names.public_uptime };
-        lock(cache).get(|| {
-            let names = self.targets.iter().map(|target| self.display_name(target));
-            UptimeSummary::sum(names.map(|name| UptimeSummary::new(self, name, None)))
-        })
+        let targets = self.targets.iter().map(|target| self.display_name(target));
+        lock(cache).get(|| UptimeSummary::sum(self, targets))
     }
 
     /// Returns when the visible part of a target's history begins.
@@ -407,15 +391,12 @@ impl View {
         if !trend_data.is_complete {
             return Err(history_unread());
         }
-        let mut outages = trend_data.past.outages(window, &self.part, |name| {
-            if selected.is_some_and(|selected| selected != name) {
-                return false;
-            }
-            match self.operator {
-                Some(_) => self.find_by_display_name(name.as_str()).is_some(),
-                None => self.names.public_names.contains_key(name),
-            }
-        });
+        let is_visible = |name: &Name| match self.operator {
+            Some(_) => self.find_by_display_name(name.as_str()).is_some(),
+            None => self.names.public_names.contains_key(name),
+        };
+        let is_shown = |name: &Name| selected.is_none_or(|only| only == name) && is_visible(name);
+        let mut outages = trend_data.past.outages(window, &self.part, is_shown);
         if self.operator.is_none() {
             for outage in &mut outages {
                 *outage = outage.anonymous(self.shown_name(&outage.target));
@@ -432,11 +413,12 @@ impl View {
         }
     }
 
-    /// Returns the history of one visible site within `window`.
-    pub fn site(&self, agent: &AgentStatus, window: Span) -> Option<SiteReport> {
-        self.operator.as_ref()?;
+    /// Returns the history of a site in the last `days` days. Fails with status 404 if the audience
+    /// may not see sites.
+    pub fn site(&self, agent: &AgentStatus, days: u32) -> Result<SiteReport> {
+        self.operator.as_ref().ok_or_else(not_found)?;
         let past = &self.trends.lock_data().past;
-        Some(past.site_report(&agent.name, window, &Selection::default(), self.now))
+        Ok(past.site_report(&agent.name, last_days(days, self.now), &self.part, self.now))
     }
 
     /// Returns the quality of a visible site's line in each time bucket of `range`.
@@ -476,11 +458,7 @@ impl View {
 
     /// Returns a request for the report on the month that `text` names. The error describes the
     /// expected text.
-    pub fn month(
-        &self,
-        text: &str,
-        selected: &Selected,
-    ) -> std::result::Result<ReportRequest, String> {
+    pub fn month(&self, text: &str, selected: &Selected) -> Result<ReportRequest, String> {
         ReportRequest::for_month_of(text, self.now, &self.core.fleet(), &selected.subject.patterns)
     }
 

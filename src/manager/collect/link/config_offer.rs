@@ -18,8 +18,7 @@ use crate::model::line::{LineSettings, LossThreshold};
 use crate::model::record::Body;
 use crate::model::{ContentHash, Mono, Name, Revision, Target, micros};
 use crate::net::link::protocol::{self, Message, Offer, Status};
-use crate::sys::clock;
-use crate::sys::threads;
+use crate::sys::{clock, threads};
 
 /// The pause before a configuration that the agent rejected is sent again.
 const OFFER_AGAIN: Duration = Duration::from_secs(120);
@@ -75,16 +74,12 @@ impl Link {
         self.publish();
     }
 
-    /// Sets the loss at which the agent's line is degraded. The agent gets it in reply to its next
-    /// keepalive.
-    pub(crate) fn set_loss_threshold(&self, threshold: LossThreshold) {
-        lock(&self.inner).loss_threshold = threshold;
-    }
-
-    /// Sets the latencies above which the agent's targets are slow. The agent needs them to tell
-    /// which successes are not routine.
-    pub(crate) fn set_slow_limits(&self, limits: Vec<(Name, Duration)>) {
+    /// Sets the loss at which the agent's line is degraded, and the latencies above which its
+    /// targets are slow. The agent gets the former in reply to its next keepalive, and needs the
+    /// latter to tell which successes are not routine.
+    pub(crate) fn set_thresholds(&self, loss: LossThreshold, limits: Vec<(Name, Duration)>) {
         let mut inner = lock(&self.inner);
+        inner.loss_threshold = loss;
         inner.are_slow_limits_due |= inner.slow_limits != limits;
         inner.slow_limits = limits;
         drop(inner);

@@ -352,14 +352,12 @@ impl Link {
     fn record_disconnect(&self, reason: &str) -> (bool, String) {
         let mut inner = lock(&self.inner);
         let was_connected = std::mem::take(&mut inner.shown.connected);
-        if was_connected {
-            inner.shown.since = self.manager.now();
-        }
         let is_leaving = std::mem::take(&mut inner.is_leaving);
         let session = inner.session.take();
         let reason = session.and_then(|session| session.end_reason).unwrap_or(reason.to_string());
         if was_connected {
             let now = self.manager.now();
+            inner.shown.since = now;
             let last_seen = inner.shown.last_seen.unwrap_or(now);
             inner.state.record_disconnect(last_seen, now, &reason);
             inner.is_save_due = true;
@@ -556,10 +554,7 @@ impl Inner {
     /// Returns the state of the connection, for evaluation and display.
     fn link_state(&self) -> board::LinkState {
         let applied = self.applied.as_ref();
-        let limitations = match &self.wanted {
-            Some(config) if self.shown.connected => Some(Arc::clone(&config.limitations)),
-            _ => None,
-        };
+        let config = self.wanted.as_ref().filter(|_| self.shown.connected);
         board::LinkState {
             id: self.state.id,
             is_cloned: self.state.is_cloned,
@@ -567,7 +562,7 @@ impl Inner {
             held: self.state.announced_count(),
             revision: applied.map(|applied| applied.counter.to_string()).unwrap_or_default(),
             pending: !self.reads_only && self.is_config_pending(),
-            limitations,
+            limitations: config.map(|config| Arc::clone(&config.limitations)),
             ..self.shown.clone()
         }
     }

@@ -146,7 +146,7 @@ impl Menu<'_> {
         let changed_alert = after.alerts.iter().find(|rule| !before.alerts.contains(rule));
         screen.original.get_or_insert(before);
         if let Some(rule) = changed_alert.filter(|_| offers_test) {
-            self.offer_test(console, screen, rule.name.as_str())?;
+            screen.typed_ahead = self.offer_test(console, rule.name.as_str())?;
         }
         Ok(if is_edit { Redraw::Yes } else { Redraw::No })
     }
@@ -210,7 +210,7 @@ impl Menu<'_> {
         receiver: &NewMailReceiver,
     ) -> io::Result<()> {
         let add = |password: Option<&str>| {
-            self.set(&receiver.entry(), &self.mail_settings(receiver, password)?)
+            self.set(&receiver.entry(), &receiver.complete(&self.editor(), password)?)
         };
         let Some(prompt) = receiver.password_prompt() else {
             return console.print_outcome(add(None));
@@ -224,21 +224,16 @@ impl Menu<'_> {
         console.print_lines(outcome?.unwrap_or_default().lines())
     }
 
-    fn offer_test(
-        &self,
-        console: &mut Console<'_>,
-        screen: &mut Screen,
-        name: &str,
-    ) -> io::Result<()> {
+    /// Offers to send a test message. Returns the line that the user typed if it is not an answer.
+    fn offer_test(&self, console: &mut Console<'_>, name: &str) -> io::Result<Option<String>> {
         let prompt = format!("Send a test message to {name}? [Y/n] ");
-        let Some(answer) = console.prompt(&prompt, HELP, |text| Ok(text.to_string()))? else {
-            return Ok(());
-        };
+        let answer = console.prompt(&prompt, HELP, |text| Ok(text.to_string()))?;
+        let Some(answer) = answer else { return Ok(None) };
         match &*answer.to_lowercase() {
             "" | "y" | "yes" => console.print_outcome((self.ask)(&["alert", "test", name]))?,
             "n" | "no" => {}
-            _ => screen.typed_ahead = Some(answer),
+            _ => return Ok(Some(answer)),
         }
-        Ok(())
+        Ok(None)
     }
 }

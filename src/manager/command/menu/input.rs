@@ -85,7 +85,7 @@ impl View<'_> {
             }
             _ => {}
         }
-        if let Some(request) = self.parse_short_form(line, &words)? {
+        if let Some(request) = self.parse_short_form(&words)? {
             return Ok(request);
         }
         if find_program(first).is_some() {
@@ -128,8 +128,8 @@ impl View<'_> {
         }
     }
 
-    fn parse_short_form(&self, line: &str, words: &[&str]) -> Result<Option<Request>> {
-        if let Some(receiver) = NewMailReceiver::parse(line) {
+    fn parse_short_form(&self, words: &[&str]) -> Result<Option<Request>> {
+        if let Some(receiver) = NewMailReceiver::parse(words) {
             self.require_unused(Section::Alert, words[1])?;
             return Ok(Some(Request::AddMailReceiver(Box::new(receiver?))));
         }

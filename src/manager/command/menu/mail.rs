@@ -2,9 +2,9 @@
 //!
 //! Other users can often read the fleet file, so a typed password is saved in a private file.
 
-use super::Menu;
 use crate::base::error::{Error, Result};
 use crate::base::secret::{Credentials, Secret, Template, split_login, split_user_info};
+use crate::manager::command::editor::FleetEditor;
 use crate::manager::command::secret_file;
 use crate::model::Name;
 use crate::model::alert::{Mailbox, SmtpUrl, UrlTemplate};
@@ -24,9 +24,8 @@ pub(super) struct NewMailReceiver {
 
 impl NewMailReceiver {
     /// Parses `alert NAME URL ADDRESS...`. Returns `None` unless the URL is that of a mail server.
-    pub(super) fn parse(command: &str) -> Option<Result<NewMailReceiver>> {
-        let words: Vec<&str> = command.split_whitespace().collect();
-        let ["alert", name, url, ref addresses @ ..] = words[..] else { return None };
+    pub(super) fn parse(words: &[&str]) -> Option<Result<NewMailReceiver>> {
+        let ["alert", name, url, addresses @ ..] = words else { return None };
         let (scheme, _) = url.split_once("://")?;
         let is_mail = matches!(&*scheme.to_ascii_lowercase(), "smtp" | "smtps");
         is_mail.then(|| NewMailReceiver::new(name, url, &addresses.join(",")))
@@ -67,24 +66,12 @@ impl NewMailReceiver {
     pub(super) fn entry(&self) -> Selector {
         Selector::new(Section::Alert, self.name.as_str())
     }
-}
 
-fn remove_password(url: &str) -> String {
-    let Some(parts) = split_user_info(url) else { return url.to_string() };
-    let user = split_login(parts.user_info).map_or(parts.user_info, |(user, _)| user);
-    format!("{}{user}@{}", parts.before, parts.after)
-}
-
-impl Menu<'_> {
     /// Saves the receiver's password, and returns all of the receiver's settings. `typed` is the
     /// password that the user entered at the prompt, if there was a prompt.
-    pub(super) fn mail_settings(
-        &self,
-        receiver: &NewMailReceiver,
-        typed: Option<&str>,
-    ) -> Result<Vec<Setting>> {
-        let mut settings = receiver.settings.clone();
-        let Some(login) = &receiver.login else { return Ok(settings) };
+    pub fn complete(&self, editor: &FleetEditor<'_>, typed: Option<&str>) -> Result<Vec<Setting>> {
+        let mut settings = self.settings.clone();
+        let Some(login) = &self.login else { return Ok(settings) };
         let password = typed.unwrap_or(login.password.expose());
         // A reference such as `${VARIABLE}` reveals no secret, so it can go into the fleet file.
         settings.push(match password.parse::<Template>() {
@@ -92,11 +79,16 @@ impl Menu<'_> {
                 Setting::new("password", password)
             }
             _ => {
-                let name = receiver.name.as_str();
-                let file = secret_file::save(&self.editor(), name, "password", password)?;
+                let file = secret_file::save(editor, self.name.as_str(), "password", password)?;
                 Setting::new("password_file", &file)
             }
         });
         Ok(settings)
     }
+}
+
+fn remove_password(url: &str) -> String {
+    let Some(parts) = split_user_info(url) else { return url.to_string() };
+    let user = split_login(parts.user_info).map_or(parts.user_info, |(user, _)| user);
+    format!("{}{user}@{}", parts.before, parts.after)
 }

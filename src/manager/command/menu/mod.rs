@@ -228,7 +228,7 @@ impl Menu<'_> {
             return console.print_line(UNSAVED);
         }
 
-        self.adopt_waiting_agent(console, path)?;
+        console.print_lines(self.adopt_waiting_agent(path))?;
         console.print_line(&format!("Saved {}.", path.display()))?;
         core.load(path).or_else(|error| console.print_error(&error))?;
         let targets = fleet_file::read(path).map(|fleet| fleet.targets).unwrap_or_default();

@@ -50,21 +50,14 @@ impl Menu<'_> {
     }
 
     /// Makes the new fleet at `path` use the waiting agent, if there is one, instead of the built-in one.
-    pub(super) fn adopt_waiting_agent(
-        &self,
-        console: &mut Console<'_>,
-        path: &Path,
-    ) -> io::Result<()> {
-        let fleet = fleet_file::read(path).unwrap_or_default();
-        let Some(name) = self.find_waiting_agent(&fleet) else { return Ok(()) };
+    /// Returns the line that tells the user about it.
+    pub(super) fn adopt_waiting_agent(&self, path: &Path) -> Option<String> {
+        let name = self.find_waiting_agent(&fleet_file::read(path).unwrap_or_default())?;
         let adopted = fleet_file::change(path, self.key_rule, |fleet| {
             fleet.agents.retain(|agent| !agent.is_built_in());
             add_line(fleet, &format!("agent {name} {AGENT_LISTENS_ON}"))
         });
-        match adopted {
-            Ok(_) => console.print_line(&format!("{} It will probe these targets.", found(&name))),
-            Err(_) => Ok(()),
-        }
+        adopted.is_ok().then(|| format!("{} It will probe these targets.", found(&name)))
     }
 
     /// Offers to add the waiting agent, if there is one, to the loaded fleet. A script doesn't

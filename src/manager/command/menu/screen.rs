@@ -85,21 +85,14 @@ fn list_row(fleet: &Fleet, number: usize, entry: &Selector, index: usize) -> [St
 
 /// Splits `rows` into pages. The keys that are set or common come first.
 pub(super) fn settings_pages(section: Section, rows: &[SettingRow]) -> Vec<Vec<SettingRow>> {
-    let mut first = Vec::new();
-    let mut rest = Vec::new();
     // A common key must not push a key that is set off the first page.
     let mut spare_rows = PAGE_ROWS.saturating_sub(rows.iter().filter(|row| row.is_set).count());
-    for row in rows.iter().cloned() {
+    let (first, rest): (Vec<_>, Vec<_>) = rows.iter().cloned().partition(|row| {
         let is_common = rows.len() <= PAGE_ROWS || common_keys(section).contains(&row.key.as_str());
-        if row.is_set {
-            first.push(row);
-        } else if is_common && spare_rows > 0 {
-            spare_rows -= 1;
-            first.push(row);
-        } else {
-            rest.push(row);
-        }
-    }
+        let takes_spare_row = !row.is_set && is_common && spare_rows > 0;
+        spare_rows -= usize::from(takes_spare_row);
+        row.is_set || takes_spare_row
+    });
     first.chunks(PAGE_ROWS).chain(rest.chunks(PAGE_ROWS)).map(<[SettingRow]>::to_vec).collect()
 }
 

@@ -40,7 +40,7 @@ fn run_menu(
     found: &str,
     console: &mut Console<'_>,
 ) -> io::Result<()> {
-    let ask = control_server::request_sender(Some(core), core.data());
+    let ask = |words: &[&str]| control_server::handle_request(core, words);
     let state = |words: &[&str]| match words {
         // The built-in agent may be connected by then or not.
         [control_client::SUMMARY] => Ok(ask(words)?.replace("(1 connected)", "(0 connected)")),

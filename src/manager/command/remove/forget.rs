@@ -62,12 +62,9 @@ pub(super) fn remove_with_data(args: &Args, editor: &FleetEditor<'_>) -> Result<
     // The copy from an earlier removal may name what is now forgotten.
     fleet_file::discard_previous(&data)?;
     let removal = &edited.output;
-    let outcome =
-        send_request_or_fail(&data, &removal.request(selectors, &has_data)).map_err(|error| {
-            Error::new(format!(
-                "{error}\nthe targets were removed; to forget their data, run this command again"
-            ))
-        })?;
+    let hint = "the targets were removed; to forget their data, run this command again";
+    let outcome = send_request_or_fail(&data, &removal.request(selectors, &has_data))
+        .map_err(|error| Error::new(format!("{error}\n{hint}")))?;
 
     if args.flag("--json") {
         let messages: Vec<String> = outcome.lines().map(|line| line.trim().to_string()).collect();
@@ -156,7 +153,7 @@ fn selects_directly(selector: &str, target: &FleetTarget) -> bool {
 /// Handles a [`HAS_DATA`] request. Returns the `selectors` for which there is recorded history, one
 /// per line. A selector has history if it matches a removed target, or a group that has ever
 /// contained a target.
-pub(in crate::manager::command) fn handle_has_data(core: &Core, selectors: &[&str]) -> String {
+pub(crate) fn handle_has_data(core: &Core, selectors: &[&str]) -> String {
     let mut matching = selectors.to_vec();
     matching.retain(|text| text.parse().is_ok_and(|pattern| core.has_data_for(&pattern)));
     matching.join("\n")
@@ -164,10 +161,7 @@ pub(in crate::manager::command) fn handle_has_data(core: &Core, selectors: &[&st
 
 /// Handles a [`FORGET`] request, which asks the running manager to hide the recorded data of
 /// removed targets. The response says what was hidden and deleted, and what stays on disk.
-pub(in crate::manager::command) fn handle_forget(
-    core: &Arc<Core>,
-    words: &[&str],
-) -> Result<String> {
+pub(crate) fn handle_forget(core: &Arc<Core>, words: &[&str]) -> Result<String> {
     let mut words = words.iter();
     let patterns = words.by_ref().take_while(|word| **word != SEPARATOR);
     let patterns: Vec<Pattern> =
@@ -199,23 +193,20 @@ pub(in crate::manager::command) fn handle_forget(
         _ => old.label.to_string(),
     };
     let hidden: Vec<String> = hidden.iter().map(label).collect();
-    let hidden: Vec<&str> = hidden.iter().map(String::as_str).collect();
-    // An agent has one history for each machine that it has run on.
-    for agents in [&mut deleted, &mut kept] {
-        agents.sort_unstable();
-        agents.dedup();
-    }
+    // An agent has one history for each machine that it has run on. They are sorted by its name.
+    deleted.dedup();
+    kept.dedup();
     Ok(describe_outcome(core.data(), &hidden, &deleted, &kept))
 }
 
 /// Says which targets' results were `hidden`, which agents' histories were `deleted`, and which
 /// were `kept` although they contain hidden results.
-fn describe_outcome(data: &Path, hidden: &[&str], deleted: &[&str], kept: &[&str]) -> String {
+fn describe_outcome(data: &Path, hidden: &[String], deleted: &[&str], kept: &[&str]) -> String {
     let list = |names: &[&str]| format_list(names, LISTED_NAMES_MAX);
     let mut text = String::new();
     if !hidden.is_empty() {
-        text +=
-            &format!("hidden from reports, pages and exports: the results of {}\n", list(hidden));
+        let hidden = format_list(hidden, LISTED_NAMES_MAX);
+        text += &format!("hidden from reports, pages and exports: the results of {hidden}\n");
     }
     if !deleted.is_empty() {
         text += &format!("deleted from disk: the history of {}\n", list(deleted));

@@ -13,7 +13,7 @@ use crate::base::text::format_list;
 use crate::base::units::pluralize;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
 use crate::manager::command::control_client::{NEVER_UP, restore_command};
-use crate::manager::command::editor::{FleetEditor, JSON, heartbeat_names};
+use crate::manager::command::editor::{Caller, FleetEditor, JSON, heartbeat_names};
 use crate::manager::evaluate::health::State;
 use crate::manager::fleet_file::{self, absolute_path};
 use crate::manager::runtime::Core;
@@ -95,7 +95,11 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
         text +=
             "to remove the group itself, with its agents, alerts and history, add --with-data\n";
     }
-    Ok(text + &editor.describe_in_menu(edited.is_changed))
+    // On the command line, it is enough that the text names the file.
+    if matches!(editor.caller, Caller::Menu { .. }) {
+        text += &editor.describe_saving(edited.is_changed);
+    }
+    Ok(text)
 }
 
 /// Handles [`NEVER_UP`] in the running manager. It lists the targets that have been down since

@@ -3,10 +3,9 @@
 use std::collections::HashSet;
 
 use crate::base::error::Result;
-use crate::base::hint;
-use crate::base::text;
 use crate::base::time_zone::Zone;
 use crate::base::units::{AddressScope, Host};
+use crate::base::{hint, text};
 use crate::manager::command::add::{AddOutcome, add_typed};
 use crate::manager::command::control_client::LOAD;
 use crate::manager::command::editor::{FleetEditor, heartbeat_names};

@@ -70,14 +70,13 @@ pub(super) fn command(args: &Args) -> Result<String, EarlyExit> {
         Ok(Some(token_file)) => !request.is_shared || !token_file.is_empty(),
         _ => false,
     };
-    match present {
-        Ok(_) => {}
-        // The manager carries on with the last valid version of the file.
-        Err(error) if request.is_empty() => {
-            plan.carry_out(&is_ready)?;
-            return Ok(text::escape_lines(&format!("warning: {error}\n")));
+    if let Err(error) = present {
+        if !request.is_empty() {
+            return Err(error.into());
         }
-        Err(error) => return Err(error.into()),
+        // The manager carries on with the last valid version of the file.
+        plan.carry_out(&is_ready)?;
+        return Ok(text::escape_lines(&format!("warning: {error}\n")));
     }
 
     // Edit the file before the first start, so that the example leaves no trace in the history.

@@ -212,11 +212,9 @@ fn agent_notes(snapshot: &Snapshot, max_lines: usize) -> Vec<String> {
     }
 
     if lines.len() > max_lines {
-        let omitted = lines.len() + 1 - max_lines;
+        text::limit_lines(&mut lines, max_lines.saturating_sub(1), |n| format!("and {n} more"));
+        // There may be no space even for the count.
         lines.truncate(max_lines);
-        if let Some(last) = lines.last_mut() {
-            *last = format!("and {omitted} more");
-        }
     }
     lines
 }

@@ -47,160 +47,172 @@ pub(super) fn lines(
     columns: usize,
     overflow: Overflow,
 ) -> Vec<StyledLine> {
-    let mut lines = vec![StyledLine::new(); targets.len() + 1];
-    add_status_columns(&mut lines, targets, columns, snapshot.now);
+    let lines = vec![StyledLine::new(); targets.len() + 1];
+    let mut table = Table { snapshot, targets, columns, lines };
+    table.add_status_columns();
     if columns >= STATISTICS_MIN {
-        add_statistics_columns(&mut lines, targets);
+        table.add_statistics_columns();
     }
-    let matrix = add_location_columns(&mut lines, snapshot, targets, columns);
-    with_notes(lines, notes(snapshot, targets, &matrix), columns, overflow)
+    let matrix = table.add_location_columns();
+    let notes = table.notes(&matrix);
+    table.with_notes(notes, overflow)
 }
 
-/// Appends each target's name and state and, on a wide terminal, its address and latency.
-fn add_status_columns(
-    lines: &mut [StyledLine],
-    targets: &[TargetStatus<'_>],
+/// A table that is built from left to right.
+struct Table<'s> {
+    snapshot: &'s Snapshot,
+    targets: &'s [TargetStatus<'s>],
+    /// The width of the terminal.
     columns: usize,
-    now: Wall,
-) {
-    let is_wide = columns >= WIDE;
-    add_target_column(lines, "TARGET", targets, |target| {
-        shortened(target.name.as_str(), columns / 3)
-    });
-    if is_wide {
-        add_target_column(lines, "ADDRESS", targets, |target| target.address.to_string());
+    /// The header, followed by a line for each target.
+    lines: Vec<StyledLine>,
+}
+
+impl<'s> Table<'s> {
+    /// Appends each target's name and state and, on a wide terminal, its address and latency.
+    fn add_status_columns(&mut self) {
+        let columns = self.columns;
+        let now = self.snapshot.now;
+        let is_wide = columns >= WIDE;
+        self.add("TARGET", |target| shortened(target.name.as_str(), columns / 3));
+        if is_wide {
+            self.add("ADDRESS", |target| target.address.to_string());
+        }
+        self.add("STATE", |target| format!("{:8}", state_label(target)));
+        self.add_figure(" FOR", |target| target.since.map(|at| format_age(now.since(at))));
+        if is_wide {
+            self.add_figure(" LAST", |target| {
+                current_latency(target).or(target.last_us).map(format_latency)
+            });
+            self.add("AGENTS", |target| {
+                let agreeing = target.rows.iter().filter(|row| row.state == target.state).count();
+                format!("{agreeing}/{}", target.rows.len())
+            });
+        }
+        if self.targets.iter().any(|target| certificate_label(target, is_wide, now).is_some()) {
+            self.add("CERT", |target| certificate_label(target, is_wide, now).unwrap_or_default());
+        }
     }
-    add_target_column(lines, "STATE", targets, |target| format!("{:8}", state_label(target)));
-    add_target_column(lines, " FOR", targets, |target| {
-        right_aligned(target.since.map(|at| format_age(now.since(at))), 4)
-    });
-    if is_wide {
-        add_target_column(lines, " LAST", targets, |target| {
-            right_aligned(current_latency(target).or(target.last_us).map(format_latency), 5)
-        });
-        add_target_column(lines, "AGENTS", targets, |target| {
-            let agreeing = target.rows.iter().filter(|row| row.state == target.state).count();
-            format!("{agreeing}/{}", target.rows.len())
-        });
+
+    fn add_statistics_columns(&mut self) {
+        self.add_figure("  P95", |target| target.latest.p95_us.map(format_latency));
+        self.add_figure("FAIL", |target| target.latest.failed.short_percent());
+        self.add_figure("LOSS", |target| target.loss.short_percent());
     }
-    if targets.iter().any(|target| certificate_label(target, is_wide, now).is_some()) {
-        add_target_column(lines, "CERT", targets, |target| {
-            certificate_label(target, is_wide, now).unwrap_or_default()
-        });
+
+    /// Appends as many location columns as fit beside the reasons of failures, and at least one.
+    fn add_location_columns(&mut self) -> LocationMatrix<'s> {
+        let Table { snapshot, targets, columns, .. } = *self;
+        let longest_reason = targets.iter().filter_map(reason).map(|text| text::width(&text)).max();
+        // One more character is for the ellipsis that replaces further notes.
+        let reserved =
+            longest_reason.map_or(0, |width| width + 1).clamp(NOTES_RESERVED, REASON_RESERVED_MAX);
+        // Each column is counted with a trailing `GAP` below, but the last column doesn't need one.
+        // Add one `GAP` to the available width to compensate.
+        let available = columns.saturating_add(GAP).saturating_sub(width(&self.lines[0]));
+        let fit_with_notes = available.saturating_sub(reserved + GAP) / (LOCATION_WIDTH + GAP);
+        let fit_without_notes = available / (LOCATION_WIDTH + GAP);
+        // Show two location columns if they fit, even if that leaves no room for the notes. Two are
+        // enough to show the most unusual location in one column and all other locations in the
+        // other.
+        let count = fit_with_notes.max(fit_without_notes.clamp(1, 2));
+        // A pipe has no width, and a column for each of many sites would grow with their square.
+        let cells: usize = targets.iter().map(|target| target.rows.len()).sum();
+        let half_filled = 2 * cells / targets.len().max(1);
+        let count = count.min(half_filled.max(SPARSE_LOCATIONS_MAX));
+
+        let matrix = LocationMatrix::within(targets, &snapshot.agents, count);
+        for (index, location) in matrix.locations.iter().enumerate() {
+            let cells = matrix.rows.iter().map(|row| location_cell(row.cells[index].as_ref()));
+            self.add_column(&location.name, cells.collect());
+        }
+        matrix
+    }
+
+    /// Returns each target's notes, the reason first. They repeat neither a cell of the same line,
+    /// nor what an earlier line says about an agent.
+    fn notes(&self, matrix: &LocationMatrix<'_>) -> Vec<String> {
+        let Table { snapshot, targets, .. } = *self;
+        let index = AgentIndex::new(&snapshot.agents);
+        let mut said = HashSet::new();
+        let mut all = Vec::new();
+        for (target, row) in targets.iter().zip(&matrix.rows) {
+            let mut notes = Vec::from_iter(reason(target));
+            notes.retain(|reason| row.cells.iter().flatten().all(|cell| cell.text != *reason));
+            let agents = index.of(target);
+            notes.extend(remarks(target, &agents, snapshot.now, &snapshot.zone));
+            let missing = describe_missing_agents(target, &agents);
+            notes.extend(missing.filter(|missing| said.insert(missing.clone())));
+            let muted = target.muted.filter(|_| !target.is_paused());
+            notes.extend(muted.map(|cause| cause.to_string()));
+            all.push(text::escape(&notes.join(", ")).into_owned());
+        }
+        all
+    }
+
+    /// Appends each target's notes to its line as far as there is space.
+    fn with_notes(self, notes: Vec<String>, overflow: Overflow) -> Vec<StyledLine> {
+        let Table { mut lines, columns, .. } = self;
+        let available = columns.saturating_sub(width(&lines[0]));
+        if available >= NOTES_RESERVED {
+            lines[0].push(("WHY".to_string(), PLAIN));
+        }
+        if available == 0 {
+            for (last, _) in lines.iter_mut().filter_map(|line| line.last_mut()) {
+                last.truncate(last.trim_end().len());
+            }
+        }
+
+        let mut out = vec![lines.remove(0)];
+        for (mut line, note) in lines.into_iter().zip(&notes) {
+            let (first, mut rest) = match overflow {
+                Overflow::Cut => (note.as_str(), ""),
+                Overflow::Wrap if available < NOTES_RESERVED => ("", note.as_str()),
+                Overflow::Wrap => split_line(note, available),
+            };
+            if available > NOTE_MIN {
+                line.push((first.to_string(), PLAIN));
+            }
+            out.push(line);
+            while !rest.is_empty() {
+                let (part, later) = split_line(rest, columns.saturating_sub(GAP).max(1));
+                out.push(vec![(format!("{:GAP$}{part}", ""), PLAIN)]);
+                rest = later;
+            }
+        }
+        out
+    }
+
+    /// Appends a column with a cell per target, in the colour of the target's state.
+    fn add(&mut self, title: &str, cell_text: impl Fn(&TargetStatus<'_>) -> String) {
+        let cells = self.targets.iter().map(|target| (cell_text(target), style(class(target))));
+        self.add_column(title, cells.collect());
+    }
+
+    /// Like [`Table::add`], but aligns each value with the end of the title. A missing value is
+    /// shown as `-`.
+    fn add_figure(&mut self, title: &str, value: impl Fn(&TargetStatus<'_>) -> Option<String>) {
+        let width = title.len();
+        self.add(title, |target| format!("{:>width$}", value(target).as_deref().unwrap_or("-")));
+    }
+
+    /// Appends a column that is as wide as its widest cell.
+    fn add_column(&mut self, title: &str, cells: Vec<(String, Style)>) {
+        let cells = [(title.to_string(), PLAIN)].into_iter().chain(cells);
+        let cells: Vec<_> =
+            cells.map(|(text, style)| (text::escape(&text).into_owned(), style)).collect();
+        let column_width = cells.iter().map(|(text, _)| text::width(text)).max().unwrap_or(0);
+        for (line, (text, style)) in self.lines.iter_mut().zip(cells) {
+            line.push((format!("{text:column_width$}{:GAP$}", ""), style));
+        }
     }
 }
 
 /// Summarizes a target's certificate. On a narrow terminal, a certificate is only shown if it needs
 /// attention.
 fn certificate_label(target: &TargetStatus<'_>, is_wide: bool, now: Wall) -> Option<String> {
-    if !is_wide && !target.cert_due {
-        return None;
-    }
-    Some(short_status(target.certificate?, now))
-}
-
-fn add_statistics_columns(lines: &mut [StyledLine], targets: &[TargetStatus<'_>]) {
-    add_target_column(lines, "  P95", targets, |target| {
-        right_aligned(target.latest.p95_us.map(format_latency), 5)
-    });
-    add_target_column(lines, "FAIL", targets, |target| {
-        right_aligned(target.latest.failed.short_percent(), 4)
-    });
-    add_target_column(lines, "LOSS", targets, |target| {
-        right_aligned(target.loss.short_percent(), 4)
-    });
-}
-
-/// Appends as many location columns as fit beside the reasons of failures, and at least one.
-fn add_location_columns<'s>(
-    lines: &mut [StyledLine],
-    snapshot: &Snapshot,
-    targets: &[TargetStatus<'s>],
-    columns: usize,
-) -> LocationMatrix<'s> {
-    let longest_reason = targets.iter().filter_map(reason).map(|text| text::width(&text)).max();
-    // One more character is for the ellipsis that replaces further notes.
-    let reserved =
-        longest_reason.map_or(0, |width| width + 1).clamp(NOTES_RESERVED, REASON_RESERVED_MAX);
-    // Each column is counted with a trailing `GAP` below, but the last column doesn't need one. Add
-    // one `GAP` to the available width to compensate.
-    let available = columns.saturating_add(GAP).saturating_sub(width(&lines[0]));
-    let fit_with_notes = available.saturating_sub(reserved + GAP) / (LOCATION_WIDTH + GAP);
-    let fit_without_notes = available / (LOCATION_WIDTH + GAP);
-    // Show two location columns if they fit, even if that leaves no room for the notes. Two are
-    // enough to show the most unusual location in one column and all other locations in the other.
-    let count = fit_with_notes.max(fit_without_notes.clamp(1, 2));
-    // A pipe has no width, and a column for each of many sites would grow with their square.
-    let cells: usize = targets.iter().map(|target| target.rows.len()).sum();
-    let half_filled = 2 * cells / targets.len().max(1);
-    let count = count.min(half_filled.max(SPARSE_LOCATIONS_MAX));
-
-    let matrix = LocationMatrix::within(targets, &snapshot.agents, count);
-    for (index, location) in matrix.locations.iter().enumerate() {
-        let cells = matrix.rows.iter().map(|row| location_cell(row.cells[index].as_ref()));
-        add_column(lines, &location.name, cells.collect());
-    }
-    matrix
-}
-
-/// Returns each target's notes, the reason first. They repeat neither a cell of the same line, nor
-/// what an earlier line says about an agent.
-fn notes(
-    snapshot: &Snapshot,
-    targets: &[TargetStatus<'_>],
-    matrix: &LocationMatrix<'_>,
-) -> Vec<String> {
-    let index = AgentIndex::new(&snapshot.agents);
-    let mut said = HashSet::new();
-    let mut all = Vec::new();
-    for (target, row) in targets.iter().zip(&matrix.rows) {
-        let mut notes = Vec::from_iter(reason(target));
-        notes.retain(|reason| row.cells.iter().flatten().all(|cell| cell.text != *reason));
-        let agents = index.of(target);
-        notes.extend(remarks(target, &agents, snapshot.now, &snapshot.zone));
-        let missing = describe_missing_agents(target, &agents);
-        notes.extend(missing.filter(|missing| said.insert(missing.clone())));
-        notes.extend(target.muted.filter(|_| !target.is_paused()).map(|cause| cause.to_string()));
-        all.push(text::escape(&notes.join(", ")).into_owned());
-    }
-    all
-}
-
-/// Appends each target's notes to its line as far as there is space.
-fn with_notes(
-    mut lines: Vec<StyledLine>,
-    notes: Vec<String>,
-    columns: usize,
-    overflow: Overflow,
-) -> Vec<StyledLine> {
-    let available = columns.saturating_sub(width(&lines[0]));
-    if available >= NOTES_RESERVED {
-        lines[0].push(("WHY".to_string(), PLAIN));
-    }
-    if available == 0 {
-        for (last, _) in lines.iter_mut().filter_map(|line| line.last_mut()) {
-            last.truncate(last.trim_end().len());
-        }
-    }
-
-    let mut out = vec![lines.remove(0)];
-    for (mut line, note) in lines.into_iter().zip(&notes) {
-        let (first, mut rest) = match overflow {
-            Overflow::Cut => (note.as_str(), ""),
-            Overflow::Wrap if available < NOTES_RESERVED => ("", note.as_str()),
-            Overflow::Wrap => split_line(note, available),
-        };
-        if available > NOTE_MIN {
-            line.push((first.to_string(), PLAIN));
-        }
-        out.push(line);
-        while !rest.is_empty() {
-            let (part, later) = split_line(rest, columns.saturating_sub(GAP).max(1));
-            out.push(vec![(format!("{:GAP$}{part}", ""), PLAIN)]);
-            rest = later;
-        }
-    }
-    out
+    let certificate = target.certificate.filter(|_| is_wide || target.cert_due)?;
+    Some(short_status(certificate, now))
 }
 
 /// Splits `text` after at most `columns` characters, at a space if there is one.
@@ -209,28 +221,6 @@ fn split_line(text: &str, columns: usize) -> (&str, &str) {
     let space = if next == ' ' { Some(limit) } else { text[..limit].rfind(' ') };
     let (first, rest) = text.split_at(space.unwrap_or(limit));
     (first, rest.trim_start())
-}
-
-/// Appends a column with a cell per target, in the colour of the target's state.
-fn add_target_column(
-    lines: &mut [StyledLine],
-    title: &str,
-    targets: &[TargetStatus<'_>],
-    cell_text: impl Fn(&TargetStatus<'_>) -> String,
-) {
-    let cells = targets.iter().map(|target| (cell_text(target), style(class(target))));
-    add_column(lines, title, cells.collect());
-}
-
-/// Appends a column that is as wide as its widest cell.
-fn add_column(lines: &mut [StyledLine], title: &str, cells: Vec<(String, Style)>) {
-    let cells = [(title.to_string(), PLAIN)].into_iter().chain(cells);
-    let cells: Vec<_> =
-        cells.map(|(text, style)| (text::escape(&text).into_owned(), style)).collect();
-    let column_width = cells.iter().map(|(text, _)| text::width(text)).max().unwrap_or(0);
-    for (line, (text, style)) in lines.iter_mut().zip(cells) {
-        line.push((format!("{text:column_width$}{:GAP$}", ""), style));
-    }
 }
 
 fn width(line: &StyledLine) -> usize {
@@ -246,11 +236,6 @@ fn location_cell(cell: Option<&Cell>) -> (String, Style) {
     (format!("{text:LOCATION_WIDTH$}"), style)
 }
 
-/// Pads a value on the left. A missing value is shown as `-`.
-fn right_aligned(value: Option<String>, width: usize) -> String {
-    format!("{:>width$}", value.as_deref().unwrap_or("-"))
-}
-
 /// Shortens a name to about `max_len` characters by replacing its middle with an ellipsis.
 fn shortened(name: &str, max_len: usize) -> String {
     let tail = max_len / 2;
@@ -263,11 +248,8 @@ fn shortened(name: &str, max_len: usize) -> String {
 /// Returns the name of the state, in parentheses if the target is muted but still probed.
 fn state_label(target: &TargetStatus<'_>) -> String {
     let word = target.status().as_str();
-    if target.muted.is_some() && !target.is_paused() {
-        format!("({word})")
-    } else {
-        word.to_string()
-    }
+    let is_muted = target.muted.is_some() && !target.is_paused();
+    if is_muted { format!("({word})") } else { word.to_string() }
 }
 
 fn style(class: StateClass) -> Style {

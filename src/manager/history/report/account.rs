@@ -2,19 +2,18 @@
 //! outages, maintenance, and the agents whose results are missing.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::comments::Comments;
 use super::ledger::{Explanation, LISTED_MIN_MS, Ledger, UnobservedCause};
-use super::{ProbeCounts, ReportStats, TargetReport};
+use super::{Replayed, ReportStats, TargetReport};
 use crate::manager::evaluate::behind_line::RETURNS_WITHIN;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::row::stale_after;
 use crate::manager::evaluate::site::{SIGNIFICANT, SiteCause, SiteTimeline};
 use crate::manager::evaluate::timeline::{StateChange, periods_in};
 use crate::manager::history::scope::Scope;
-use crate::manager::history::window::HistoryWindow;
 use crate::model::config::{MaintenancePeriod, Selection};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
@@ -26,7 +25,7 @@ use crate::model::{Failure, Name, Wall};
 pub(super) const STORED_WITHIN: Duration = Duration::from_secs(120);
 
 /// An agent that may still deliver results for the report's period.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct PendingAgent {
     pub name: Name,
     /// The time up to which the agent has delivered its records, or `None` if none of its records
@@ -65,65 +64,53 @@ pub(super) struct MaintenanceEntry {
 /// Computes the details of a report for the selected targets and period. Each target is identified
 /// by a name that is unique among all current and former targets.
 pub(super) struct Accountant<'w> {
-    past: &'w HistoryWindow<ProbeCounts>,
-    part: &'w Selection,
+    pub history: &'w Replayed,
+    pub selection: &'w Selection,
     /// The availability timeline of each agent's location, keyed by agent name.
     sites: BTreeMap<&'w Name, SiteTimeline>,
     comments: Comments<'w>,
 }
 
 impl<'w> Accountant<'w> {
-    pub fn new(
-        history: &'w HistoryWindow<ProbeCounts>,
-        selection: &'w Selection,
-        now: Wall,
-    ) -> Accountant<'w> {
+    pub fn new(history: &'w Replayed, selection: &'w Selection) -> Accountant<'w> {
         let mut sites = BTreeMap::new();
         for target in history.scope.targets.keys() {
             for agent in history.agents_of(target) {
-                sites.entry(agent).or_insert_with(|| history.site(agent, now));
+                sites.entry(agent).or_insert_with(|| history.site(agent, history.scope.read.until));
             }
         }
         let comments = Comments::new(&history.fleet);
-        Accountant { past: history, part: selection, sites, comments }
+        Accountant { history, selection, sites, comments }
     }
 
     /// Divides the time in which a target existed (the `existed` periods) into up, down, excluded
     /// and unobserved time.
     pub fn ledger(&self, target: &Name, existed: &Spans) -> Ledger {
-        let excluded = &self.past.scope.targets[target].excluded;
+        let excluded = &self.history.scope.targets[target].excluded;
         let changes = self.changes(target, None);
         Ledger::new(existed, excluded, &changes, &self.explanations(target, existed))
     }
 
     /// Adds a target's up, down, excluded and unobserved time within `periods` to `stats`.
-    pub fn with_time(
-        &self,
-        mut stats: ReportStats,
-        target: &TargetReport,
-        periods: &Spans,
-    ) -> ReportStats {
-        for span in periods.iter() {
-            stats.time.merge(&target.ledger.totals(span));
-        }
+    pub fn add_time(&self, stats: &mut ReportStats, target: &TargetReport, periods: &Spans) {
+        stats.time.merge(&target.ledger.totals(periods.iter()));
 
         // Compute how much time was excluded from the uptime calculation after the fact, by
         // maintenance windows that were added to the fleet file later.
-        let scoped = &self.past.scope.targets[&target.label];
+        let scoped = &self.history.scope.targets[&target.label];
         let excluding = scoped.maintenance.iter().filter(|period| period.window.exclude);
         let excluded_in_advance = excluding
             .filter_map(|period| period.span.overlap(Span { from: period.entered, ..Span::ALL }));
         let in_advance = Spans::new(excluded_in_advance.collect());
         let excluded_afterwards = scoped.excluded.intersection(periods).without(&in_advance);
         stats.excluded_afterwards_ms += excluded_afterwards.total_ms();
-        stats
     }
 
     /// Returns one entry for each occurrence of a maintenance window that applied to a target.
     pub fn maintenance(&self, target: &TargetReport) -> Vec<MaintenanceEntry> {
         let down = periods_in(&self.changes(&target.label, None), &[State::Down]);
         let mut entries = Vec::new();
-        let periods = &self.past.scope.targets[&target.label].maintenance;
+        let periods = &self.history.scope.targets[&target.label].maintenance;
         for (period, added) in added_parts(periods) {
             for span in target.existed.within(added) {
                 entries.push(MaintenanceEntry {
@@ -141,7 +128,7 @@ impl<'w> Accountant<'w> {
     }
 
     fn changes(&self, target: &Name, agent: Option<&Name>) -> Cow<'w, [StateChange]> {
-        self.past.changes(target, agent, self.past.scope.window.from, self.part)
+        self.history.changes(target, agent, self.history.scope.window.from, self.selection)
     }
 
     /// Returns the possible reasons why a target's state was unknown at times, the most certain
@@ -157,11 +144,11 @@ impl<'w> Accountant<'w> {
         let stopped = self.stopped_periods(target);
 
         let mut explanations =
-            vec![explanation(UnobservedCause::Paused, self.past.paused(target), None)];
+            vec![explanation(UnobservedCause::Paused, self.history.paused(target), None)];
         for (cause, periods) in &outages_by_cause {
             explanations.push(explanation(*cause, periods.clone(), None));
         }
-        let Scope { catalogue, window, .. } = &self.past.scope;
+        let Scope { catalogue, window, .. } = &self.history.scope;
         let margin = self.margin(target);
         let undelivered = self.undelivered(target, existed);
         let unknown = Some(State::Unknown);
@@ -175,6 +162,7 @@ impl<'w> Accountant<'w> {
             let always = Spans::new(vec![Span::ALL]);
             explanations.push(explanation(UnobservedCause::Uncheckable, always, unknown));
         }
+        let unexplained_while_running = unexplained_outages.clone().without(&stopped);
         explanations.extend([
             explanation(UnobservedCause::History, self.missing_history(target), None),
             explanation(UnobservedCause::Lost, self.never_delivered(target, existed), None),
@@ -182,11 +170,7 @@ impl<'w> Accountant<'w> {
             // During an outage of unknown cause at the agent's location, a running agent reports
             // inconclusive results because it suspects its own network. Attribute that unobserved
             // time to the agent's internet connection (`UnobservedCause::Line`).
-            explanation(
-                UnobservedCause::Line,
-                unexplained_outages.clone().without(&stopped),
-                unknown,
-            ),
+            explanation(UnobservedCause::Line, unexplained_while_running, unknown),
         ]);
         // Extend each outage at the agent's location by a margin. An outage leaves a gap in the
         // target's results that is longer than the outage itself, because the gap runs from the
@@ -212,8 +196,8 @@ impl<'w> Accountant<'w> {
     /// outage at the agent's location. The tolerance is how long the target can go without a new
     /// result before its state is considered out of date (stale).
     fn margin(&self, target: &Name) -> Duration {
-        let Span { from, until } = self.past.scope.window;
-        let rules = self.past.scope.catalogue.get(target).map(|known| &known.rules);
+        let Span { from, until } = self.history.scope.window;
+        let rules = self.history.scope.catalogue.get(target).map(|known| &known.rules);
         let interval = rules.map(|rules| rules.at(from).interval.max(rules.at(until).interval));
         stale_after(interval.unwrap_or_default())
     }
@@ -223,11 +207,11 @@ impl<'w> Accountant<'w> {
     /// included.
     fn site_outages(&self, target: &Name, causes: &[SiteCause]) -> Spans {
         let mut periods = Vec::new();
-        for agent in self.past.agents_of(target) {
+        for agent in self.history.agents_of(target) {
             let outages = self.sites[agent].outages.iter();
             let outages = outages.filter(|outage| causes.contains(&outage.cause));
             let outages = Spans::new(outages.map(|outage| outage.span()).collect());
-            periods.extend(outages.intersection(&self.past.expected_from(target, agent)).iter());
+            periods.extend(outages.intersection(&self.history.expected_from(target, agent)).iter());
         }
         Spans::new(periods)
     }
@@ -236,8 +220,8 @@ impl<'w> Accountant<'w> {
     fn stopped_periods(&self, target: &Name) -> Spans {
         let mut assigned = Vec::new();
         let mut running = Vec::new();
-        for agent in self.past.agents_of(target) {
-            let periods = self.past.expected_from(target, agent);
+        for agent in self.history.agents_of(target) {
+            let periods = self.history.expected_from(target, agent);
             let site_running = Spans::new(self.sites[agent].running.clone());
             running.extend(site_running.intersection(&periods).iter());
             assigned.extend(periods.iter());
@@ -248,7 +232,7 @@ impl<'w> Accountant<'w> {
     /// Extends periods in which an agent's records are missing to the gaps that they leave in the
     /// target's results, which last until its next probe. Time that has a result, or that belongs to
     /// another gap, keeps its own cause.
-    fn with_gaps(&self, target: &Name, mut missing: Spans) -> Spans {
+    fn with_gaps(&self, target: &Name, missing: Spans) -> Spans {
         if missing.is_empty() {
             return missing;
         }
@@ -259,20 +243,19 @@ impl<'w> Accountant<'w> {
         let with_results = periods_in(&changes[first..], &states);
         let mut gaps = Vec::from(Spans::new(vec![Span::ALL]).without(&with_results));
         gaps.retain(|gap| missing.within(*gap).next().is_some());
-        for span in widened(&missing, self.margin(target)).intersection(&Spans::new(gaps)).iter() {
-            missing.insert(span);
-        }
-        missing
+        let extended = widened(&missing, self.margin(target)).intersection(&Spans::new(gaps));
+        Spans::new(missing.iter().chain(extended.iter()).collect())
     }
 
     /// Returns the gaps that the `missing` records of each agent leave in the target's results, while
     /// that agent was to probe it.
     fn periods_of_agents(&self, target: &Name, missing: impl Fn(&Name) -> Vec<Span>) -> Spans {
         let mut union = Vec::new();
-        for agent in self.past.agents_of(target) {
+        for agent in self.history.agents_of(target) {
             let periods = self.with_gaps(target, Spans::new(missing(agent)));
             if !periods.is_empty() {
-                union.extend(periods.intersection(&self.past.expected_from(target, agent)).iter());
+                let expected = self.history.expected_from(target, agent);
+                union.extend(periods.intersection(&expected).iter());
             }
         }
         Spans::new(union)
@@ -281,8 +264,8 @@ impl<'w> Accountant<'w> {
     /// Returns the periods whose records were deleted by the manager or lost by an agent.
     fn missing_history(&self, target: &Name) -> Spans {
         self.periods_of_agents(target, |agent| {
-            let mut periods = self.past.lost_records(agent);
-            periods.extend(self.past.deleted_records(agent));
+            let mut periods = self.history.lost_records(agent);
+            periods.extend(self.history.deleted_records(agent));
             periods
         })
     }
@@ -291,13 +274,11 @@ impl<'w> Accountant<'w> {
     /// replaced or the agent was removed first.
     fn never_delivered(&self, target: &Name, existed: &Spans) -> Spans {
         self.periods_of_agents(target, |agent| {
-            let mut periods = self.past.handovers(agent);
-            if self.past.fleet.agent(agent).is_none() && !self.has_delivered(target, agent, existed)
-            {
-                periods.push(Span {
-                    from: self.delivered_until(agent).unwrap_or_default(),
-                    ..Span::ALL
-                });
+            let mut periods = self.history.handovers(agent);
+            let is_removed = self.history.fleet.agent(agent).is_none();
+            if is_removed && !self.has_delivered(target, agent, existed) {
+                let from = self.delivered_until(agent).unwrap_or_default();
+                periods.push(Span { from, ..Span::ALL });
             }
             periods
         })
@@ -317,13 +298,12 @@ impl<'w> Accountant<'w> {
             return 0;
         }
         let mut lost = Vec::from(self.never_delivered(label, &target.existed));
-        let dropped = |agent: &Name| dropped_records(self.past, agent, &self.sites[agent]);
+        let dropped = |agent: &Name| dropped_records(self.history, agent, &self.sites[agent]);
         lost.extend(self.periods_of_agents(label, dropped).iter());
         // Deleted records are no loss where the saved timeline stands in for them.
-        let saved = Spans::new(self.past.saved.saved_period(label).into_iter().collect());
-        let deleted =
-            self.periods_of_agents(label, |agent| Vec::from_iter(self.past.deleted_records(agent)));
-        lost.extend(deleted.without(&saved).iter());
+        let saved = Spans::new(self.history.saved.saved_period(label).into_iter().collect());
+        let deleted = |agent: &Name| Vec::from_iter(self.history.deleted_records(agent));
+        lost.extend(self.periods_of_agents(label, deleted).without(&saved).iter());
 
         let ms = Spans::new(lost).intersection(&unexplained).intersection(periods).total_ms();
         if ms < LISTED_MIN_MS { 0 } else { ms }
@@ -342,18 +322,15 @@ impl<'w> Accountant<'w> {
     pub fn all_pending_agents(&self, targets: &[TargetReport]) -> Vec<PendingAgent> {
         let pending =
             targets.iter().flat_map(|target| self.pending_agents(&target.label, &target.existed));
-        let mut pending: Vec<_> = pending.collect();
-        pending.sort_by(|a, b| a.name.cmp(&b.name));
-        pending.dedup();
-        pending
+        BTreeSet::from_iter(pending).into_iter().collect()
     }
 
     /// Returns the agents that may still deliver results for the target within `periods`.
     pub fn pending_agents(&self, target: &Name, periods: &Spans) -> Vec<PendingAgent> {
         let mut pending = Vec::new();
-        for agent in self.past.agents_of(target) {
-            if self.past.fleet.agent(agent).is_some() && !self.has_delivered(target, agent, periods)
-            {
+        for agent in self.history.agents_of(target) {
+            let is_in_fleet = self.history.fleet.agent(agent).is_some();
+            if is_in_fleet && !self.has_delivered(target, agent, periods) {
                 let delivered_until = self.delivered_until(agent);
                 pending.push(PendingAgent { name: agent.clone(), delivered_until });
             }
@@ -370,13 +347,13 @@ impl<'w> Accountant<'w> {
     /// Returns whether `agent` has delivered all of its results for the target within `periods`,
     /// which must lie within the report's period.
     fn has_delivered(&self, target: &Name, agent: &Name, periods: &Spans) -> bool {
-        let assigned = self.past.expected_from(target, agent).intersection(periods);
+        let assigned = self.history.expected_from(target, agent).intersection(periods);
         let Some(Span { until, .. }) = assigned.iter().next_back() else { return true };
         let delivered_until = self.delivered_until(agent);
-        let last_probe = self.past.rows_of(target, agent).filter_map(|row| row.last_probe());
+        let last_probe = self.history.rows_of(target, agent).filter_map(|row| row.last_probe());
         last_probe.max() >= Some(until)
             || delivered_until >= Some(until.after(STORED_WITHIN))
-            || (until < self.past.scope.window.until && delivered_until >= Some(until))
+            || (until < self.history.scope.window.until && delivered_until >= Some(until))
     }
 
     /// Returns the periods in which a target in `targets` was up overall, but down as seen by one
@@ -400,10 +377,10 @@ impl<'w> Accountant<'w> {
         let changes = self.changes(label, None);
         let up = periods_in(&changes, &[State::Up, State::Slow]);
         let down = periods_in(&changes, &[State::Down]);
-        let counted = target.existed.clone().without(&self.past.scope.targets[label].excluded);
+        let counted = target.existed.clone().without(&self.history.scope.targets[label].excluded);
 
         let mut outages = Vec::new();
-        let known = self.past.scope.catalogue.get(label);
+        let known = self.history.scope.catalogue.get(label);
         for span in failures.intersection(&up).iter() {
             if known.is_some_and(|known| known.is_on_trial_at(span.from)) {
                 continue;
@@ -416,7 +393,7 @@ impl<'w> Accountant<'w> {
             if adjoins_outage && span.until.since(span.from) <= self.margin(label) {
                 continue;
             }
-            let causes = self.past.rows_of(label, agent).flat_map(|row| &row.causes);
+            let causes = self.history.rows_of(label, agent).flat_map(|row| &row.causes);
             let cause = causes.filter(|(at, _)| *at <= span.from).max_by_key(|(at, _)| *at);
             for span in counted.within(span) {
                 outages.push(PartialOutage {
@@ -433,11 +410,7 @@ impl<'w> Accountant<'w> {
 
 /// Returns the periods whose records `agent` lost, apart from the last few before its host went off,
 /// which it had no time to sync.
-pub(super) fn dropped_records(
-    history: &HistoryWindow<ProbeCounts>,
-    agent: &Name,
-    site: &SiteTimeline,
-) -> Vec<Span> {
+pub(super) fn dropped_records(history: &Replayed, agent: &Name, site: &SiteTimeline) -> Vec<Span> {
     let mut dropped = history.lost_records(agent);
     dropped.retain(|lost| {
         !site.outages.iter().any(|outage| {

@@ -3,11 +3,10 @@
 
 use std::collections::HashMap;
 
-use super::account::{PendingAgent, STORED_WITHIN};
+use super::account::{Accountant, PendingAgent, STORED_WITHIN};
 use super::{Report, TargetReport};
 use crate::base::text::format_list;
-use crate::model::config::{Catalogue, RevisionKind, Selection};
-use crate::model::maintenance::Span;
+use crate::model::config::RevisionKind;
 use crate::model::{Name, Wall};
 
 /// Maximum number of agents listed by name in the note on missing results.
@@ -23,16 +22,12 @@ pub(super) struct Revision {
 }
 
 /// Returns the revisions of a report on `targets`, oldest first.
-pub(super) fn revisions(
-    catalogue: &Catalogue,
-    period: Span,
-    selection: &Selection,
-    targets: &[TargetReport],
-) -> Vec<Revision> {
+pub(super) fn revisions(accountant: &Accountant<'_>, targets: &[TargetReport]) -> Vec<Revision> {
+    let scope = &accountant.history.scope;
     let names: HashMap<&Name, &Name> =
         targets.iter().map(|target| (&target.label, &target.name)).collect();
     let mut revisions = Vec::new();
-    for ((at, kind), labels) in catalogue.revisions(period, selection) {
+    for ((at, kind), labels) in scope.catalogue.revisions(scope.window, accountant.selection) {
         let targets = labels.into_iter().filter_map(|label| names.get(label).copied().cloned());
         revisions.push(Revision { at, kind, targets: targets.collect() });
     }

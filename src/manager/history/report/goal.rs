@@ -9,22 +9,19 @@ use crate::model::{Goal, Name};
 const MILLION: u128 = 1_000_000;
 
 words! {
+    /// The variants are ordered from best to worst.
     pub enum Verdict {
         Met = "met",
-        Missed = "missed",
         /// Results are pending, lost ones could change the verdict, or the target was never observed.
         Undecided = "undecided",
+        Missed = "missed",
     }
 }
 
 impl Verdict {
     /// Returns the verdict on a set of targets, which meets its goal only if each of them does.
     pub fn of_all(verdicts: impl IntoIterator<Item = Verdict>) -> Option<Verdict> {
-        verdicts.into_iter().reduce(|a, b| match (a, b) {
-            (Verdict::Missed, _) | (_, Verdict::Missed) => Verdict::Missed,
-            (Verdict::Met, Verdict::Met) => Verdict::Met,
-            _ => Verdict::Undecided,
-        })
+        verdicts.into_iter().max()
     }
 
     pub fn is_met(self) -> Option<bool> {

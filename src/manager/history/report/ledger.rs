@@ -141,20 +141,22 @@ impl Ledger {
         ledger
     }
 
-    /// Returns how much time within `period` the target spent up, down, excluded from uptime, and
+    /// Returns how much time within `periods` the target spent up, down, excluded from uptime, and
     /// unobserved (in an unknown state).
-    pub fn totals(&self, period: Span) -> TimeTotals {
-        let first = self.0.partition_point(|(span, _)| span.until <= period.from);
+    pub fn totals(&self, periods: impl IntoIterator<Item = Span>) -> TimeTotals {
         let mut totals = TimeTotals::default();
-        for (span, time_use) in &self.0[first..] {
-            let Some(Span { from, until }) = span.overlap(period) else { break };
-            let total_ms = match time_use {
-                TimeUse::Up => &mut totals.up_ms,
-                TimeUse::Down => &mut totals.down_ms,
-                TimeUse::Excluded => &mut totals.excluded_ms,
-                TimeUse::Unobserved(_) => &mut totals.unobserved_ms,
-            };
-            *total_ms += until.0 - from.0;
+        for period in periods {
+            let first = self.0.partition_point(|(span, _)| span.until <= period.from);
+            for (span, time_use) in &self.0[first..] {
+                let Some(Span { from, until }) = span.overlap(period) else { break };
+                let total_ms = match time_use {
+                    TimeUse::Up => &mut totals.up_ms,
+                    TimeUse::Down => &mut totals.down_ms,
+                    TimeUse::Excluded => &mut totals.excluded_ms,
+                    TimeUse::Unobserved(_) => &mut totals.unobserved_ms,
+                };
+                *total_ms += until.0 - from.0;
+            }
         }
         totals
     }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::Report;
+use super::account::PartialOutage;
 use super::ledger::LISTED_MIN_MS;
-use super::wording::GroupsByMembers;
 use super::wording::span_ms;
 use crate::manager::display::locations::strip_connect_prefix;
 use crate::model::maintenance::Span;
@@ -31,26 +31,22 @@ pub(super) struct Entry<'r> {
 /// A shorter gap, such as the wait for a new target's first probe, is a minor entry.
 const MAJOR_GAP_MS: u64 = 60_000;
 
-impl Report {
-    fn entry<'r>(
-        &self,
-        groups: &GroupsByMembers<'_>,
-        span: Span,
-        names: Vec<&'r str>,
-        kind: String,
-    ) -> Entry<'r> {
+impl<'r> Entry<'r> {
+    fn new(span: Span, names: Vec<&'r str>, targets: String, kind: String) -> Entry<'r> {
         Entry {
             from: span.from,
             until: Ok(span.until),
             ms: span_ms(span),
-            targets: self.list_among(groups, &names),
             names,
+            targets,
             kind,
             details: String::new(),
             is_minor: false,
         }
     }
+}
 
+impl Report {
     /// Says what became of an incident that outlasted the period.
     pub(super) fn describe_no_end(&self) -> &'static str {
         if self.until < self.request.now { "continued into the next period" } else { "ongoing" }
@@ -58,30 +54,25 @@ impl Report {
 
     pub(super) fn outage_entries(&self) -> Vec<Entry<'_>> {
         let last_moment = Span { from: self.until.offset_by(-1), until: self.until };
-        let groups = self.groups_by_members();
         let mut entries = Vec::new();
         for part in self.outage_parts().into_iter().flatten() {
             let is_end_unknown = part.row.totals(last_moment).unobserved_ms > 0;
             let no_end = if is_end_unknown { "end not observed" } else { self.describe_no_end() };
             let span = Span { from: part.from, until: self.until };
             let cause = describe_failure(part.outage.cause.as_ref());
-            entries.push(Entry {
-                until: part.until.ok_or(no_end),
-                ms: part.ms,
-                targets: self.row_title(part.row),
-                ..self.entry(&groups, span, vec![part.row.target.name.as_str()], cause)
-            });
+            let names = vec![part.row.target.name.as_str()];
+            let entry = Entry::new(span, names, self.row_title(part.row), cause);
+            entries.push(Entry { until: part.until.ok_or(no_end), ms: part.ms, ..entry });
         }
         entries
     }
 
     pub(super) fn partial_outage_entries(&self) -> Vec<Entry<'_>> {
-        let groups = self.groups_by_members();
         let mut entries = Vec::new();
-        for outage in &self.partial_outages {
-            let kind =
-                format!("from {}: {}", outage.agent, describe_failure(outage.cause.as_ref()));
-            entries.push(self.entry(&groups, outage.span, vec![outage.target.as_str()], kind));
+        for PartialOutage { target, agent, span, cause } in &self.partial_outages {
+            let kind = format!("from {agent}: {}", describe_failure(cause.as_ref()));
+            let title = self.title_of(target.as_str()).to_string();
+            entries.push(Entry::new(*span, vec![target.as_str()], title, kind));
         }
         entries
     }
@@ -101,11 +92,12 @@ impl Report {
                 notes.push(format!("entered afterwards, on {entered}"));
             }
             let down = if window.down_ms > 0 { format_length(window.down_ms) } else { "no".into() };
-            let names = window.targets.iter().map(Name::as_str).collect();
+            let names: Vec<&str> = window.targets.iter().map(Name::as_str).collect();
+            let targets = self.list_among(&groups, &names);
             entries.push(Entry {
                 details: format!("; {down} downtime"),
                 is_minor: !window.exclude && window.down_ms == 0,
-                ..self.entry(&groups, window.span, names, notes.join("; "))
+                ..Entry::new(window.span, names, targets, notes.join("; "))
             });
         }
         entries
@@ -140,7 +132,8 @@ impl Report {
             for (span, mut names) in gaps {
                 names.sort_unstable();
                 names.dedup();
-                let entry = self.entry(&groups, span, names, cause.description().to_string());
+                let targets = self.list_among(&groups, &names);
+                let entry = Entry::new(span, names, targets, cause.description().to_string());
                 entries.push(Entry { is_minor: entry.ms < MAJOR_GAP_MS, ..entry });
             }
         }

@@ -58,6 +58,9 @@ pub const SINCE_DEFAULT: Duration = Duration::from_secs(24 * 3600);
 /// A target that is removed this soon after it was added was probably a mistake or a trial.
 const SHORT_LIFE: Duration = Duration::from_secs(3600);
 
+/// The evaluated history from which a report is built.
+type Replayed = HistoryWindow<ProbeCounts>;
+
 /// Who reads a report.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum Audience {
@@ -241,14 +244,13 @@ pub(crate) fn build(
     let window = request.period;
     let scope = Scope::new(window, fleet, usize::MAX)?.for_report(request.now);
     let scope = scope.narrowed(data, fleet, selection)?;
-    let evaluated_at = scope.read.until;
     let history = HistoryWindow::evaluate(data, fleet, scope)?;
-    let accountant = Accountant::new(&history, selection, evaluated_at);
+    let accountant = Accountant::new(&history, selection);
 
     let catalogue = &history.scope.catalogue;
     let listed = fleet.targets.iter().filter_map(|target| catalogue.listed(&target.name));
     let removed = catalogue.targets().filter(|target| !target.is_listed());
-    let report = |target| target_report(&history, &accountant, target, selection);
+    let report = |target| target_report(&accountant, target);
     let mut targets: Vec<TargetReport> = listed.chain(removed).filter_map(report).collect();
     make_names_unique(&mut targets);
     let parts = || targets.iter().flat_map(|target| &target.parts);
@@ -259,7 +261,7 @@ pub(crate) fn build(
 
     let agents = targets.iter().flat_map(|target| &target.agents);
     let agents: HashSet<&Name> = agents.map(|(agent, _)| agent).collect();
-    let mut sites = history.sites(window, selection, evaluated_at);
+    let mut sites = history.sites(window, selection, history.scope.read.until);
     sites.retain(|site| {
         // When selecting by group, use the agent's group membership during the report's period, not
         // its current one. An agent that is in the group now may have been at another customer's
@@ -284,12 +286,12 @@ pub(crate) fn build(
         groups,
         group_goals,
         tags: totals(tagged),
-        outages: list_outages(&history, &targets, selection),
+        outages: list_outages(&accountant, &targets),
         sites,
         deleted,
         partial_outages: accountant.all_partial_outages(&targets),
         maintenance: merge_maintenance(maintenance.collect()),
-        revisions: finality::revisions(catalogue, window, selection, &targets),
+        revisions: finality::revisions(&accountant, &targets),
         predates_upgrade: catalogue.predates_terms(window.until),
         pending,
         targets,
@@ -334,14 +336,10 @@ pub fn outages(data: &Path, fleet: &Arc<Fleet>, since: Wall, until: Wall) -> Res
     Ok(run(data, fleet, since, until)?.outages)
 }
 
-/// Returns the report for `target`, or `None` if `selection` did not include the target at any time
-/// in the report's period.
-fn target_report(
-    history: &HistoryWindow<ProbeCounts>,
-    accountant: &Accountant<'_>,
-    target: &CatalogueTarget,
-    selection: &Selection,
-) -> Option<TargetReport> {
+/// Returns the report for `target`, or `None` if the selection did not include the target at any
+/// time in the report's period.
+fn target_report(accountant: &Accountant<'_>, target: &CatalogueTarget) -> Option<TargetReport> {
+    let Accountant { history, selection, .. } = *accountant;
     let Scope { window, catalogue, targets, .. } = &history.scope;
     let label = &target.label;
 
@@ -362,7 +360,7 @@ fn target_report(
     // `end` is exclusive, so look up the group just before it.
     let group = target.group_at(end.before(Duration::from_millis(1)));
     let name = selection.former_name(target, group).unwrap_or(target.name());
-    let (all, mut agents) = statistics(history, label, selection);
+    let (mut all, mut agents) = statistics(history, label, selection);
     agents.retain(|(agent, _)| {
         let took_part = catalogue.predates(window.from)
             || !history.scheduled(label, Some(agent), selection).is_empty();
@@ -387,14 +385,15 @@ fn target_report(
         agents,
         parts: Vec::new(),
     };
-    report.all = accountant.with_time(all, &report, &report.existed);
-    report.parts = part::split(history, accountant, target, &report);
+    accountant.add_time(&mut all, &report, &report.existed);
+    report.all = all;
+    report.parts = part::split(accountant, target, &report);
     Some(report)
 }
 
 /// Returns a target's overall statistics, and those of each agent.
 fn statistics(
-    history: &HistoryWindow<ProbeCounts>,
+    history: &Replayed,
     target: &Name,
     selection: &Selection,
 ) -> (ReportStats, Vec<(Name, ReportStats)>) {
@@ -470,17 +469,13 @@ fn make_names_unique(targets: &mut [TargetReport]) {
 }
 
 /// Returns the outages of `targets`, using the target and agent names that the report shows.
-fn list_outages(
-    history: &HistoryWindow<ProbeCounts>,
-    targets: &[TargetReport],
-    selection: &Selection,
-) -> Vec<Outage> {
+fn list_outages(accountant: &Accountant<'_>, targets: &[TargetReport]) -> Vec<Outage> {
+    let Accountant { history, selection, .. } = *accountant;
     let by_label: HashMap<&Name, &TargetReport> =
         targets.iter().map(|target| (&target.label, target)).collect();
-    let mut outages =
-        history.newest_outages(usize::MAX, None, history.scope.window, selection, |label| {
-            by_label.contains_key(label)
-        });
+    let window = history.scope.window;
+    let is_shown = |label: &Name| by_label.contains_key(label);
+    let mut outages = history.newest_outages(usize::MAX, None, window, selection, is_shown);
     for outage in &mut outages {
         let target = by_label[&outage.target];
         outage.target = target.name.clone();

@@ -5,8 +5,8 @@ use std::collections::HashMap;
 
 use super::account::Accountant;
 use super::ledger::TimeTotals;
-use super::{ProbeCounts, Report, ReportStats, TargetReport, statistics};
-use crate::manager::history::window::{HistoryWindow, Outage};
+use super::{Report, ReportStats, TargetReport, statistics};
+use crate::manager::history::window::Outage;
 use crate::model::config::{CatalogueTarget, Selection};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
@@ -46,7 +46,6 @@ pub(super) struct OutagePart<'r> {
 
 /// Returns the parts of `target`. There is at least one, and the last is in `target.group`.
 pub(super) fn split(
-    history: &HistoryWindow<ProbeCounts>,
     accountant: &Accountant<'_>,
     known: &CatalogueTarget,
     target: &TargetReport,
@@ -60,6 +59,7 @@ pub(super) fn split(
     }
     groups.push(target.group.as_ref());
 
+    let history = accountant.history;
     let catalogue = &history.scope.catalogue;
     let window = history.scope.window;
     let mut parts = Vec::new();
@@ -69,8 +69,8 @@ pub(super) fn split(
         } else {
             let selection = Selection::default().within(group);
             let existed = history.existed(&target.label, &selection);
-            let (stats, _) = statistics(history, &target.label, &selection);
-            let stats = accountant.with_time(stats, target, &existed);
+            let (mut stats, _) = statistics(history, &target.label, &selection);
+            accountant.add_time(&mut stats, target, &existed);
             (existed, stats)
         };
         parts.push(TargetPart {
@@ -98,16 +98,33 @@ impl TargetReport {
     pub(super) fn has_moved(&self) -> bool {
         self.parts.len() > 1
     }
+
+    /// Divides an `outage` among the target's parts. `end` is the end of the report's period.
+    fn split_outage<'r>(&'r self, outage: &'r Outage, end: Wall) -> Vec<OutagePart<'r>> {
+        let Outage { from, until, ms, .. } = *outage;
+        if let [part] = &self.parts[..] {
+            return vec![OutagePart { outage, row: Row { target: self, part }, from, until, ms }];
+        }
+        let whole = Span { from, until: until.unwrap_or(end) };
+        let mut parts = Vec::new();
+        for row in self.rows() {
+            for span in row.part.existed.within(whole) {
+                let ms = row.totals(span).down_ms;
+                let until = if span.until == whole.until { until } else { Some(span.until) };
+                if ms > 0 {
+                    parts.push(OutagePart { outage, row, from: span.from, until, ms });
+                }
+            }
+        }
+        parts.sort_by_key(|part| part.from);
+        parts
+    }
 }
 
 impl Row<'_> {
     /// Returns how the row's time within `period` was spent.
     pub fn totals(self, period: Span) -> TimeTotals {
-        let mut totals = TimeTotals::default();
-        for span in self.part.existed.within(period) {
-            totals.merge(&self.target.ledger.totals(span));
-        }
-        totals
+        self.target.ledger.totals(self.part.existed.within(period))
     }
 }
 
@@ -122,30 +139,6 @@ impl Report {
         let targets: HashMap<&Name, &TargetReport> =
             self.targets.iter().map(|target| (&target.name, target)).collect();
         let outages = self.outages.iter();
-        outages.map(|outage| self.split_outage(outage, targets[&outage.target])).collect()
-    }
-
-    fn split_outage<'r>(
-        &self,
-        outage: &'r Outage,
-        target: &'r TargetReport,
-    ) -> Vec<OutagePart<'r>> {
-        let Outage { from, until, ms, .. } = *outage;
-        if let [part] = &target.parts[..] {
-            return vec![OutagePart { outage, row: Row { target, part }, from, until, ms }];
-        }
-        let whole = Span { from, until: until.unwrap_or(self.until) };
-        let mut parts = Vec::new();
-        for row in target.rows() {
-            for span in row.part.existed.within(whole) {
-                let ms = row.totals(span).down_ms;
-                let until = if span.until == whole.until { until } else { Some(span.until) };
-                if ms > 0 {
-                    parts.push(OutagePart { outage, row, from: span.from, until, ms });
-                }
-            }
-        }
-        parts.sort_by_key(|part| part.from);
-        parts
+        outages.map(|outage| targets[&outage.target].split_outage(outage, self.until)).collect()
     }
 }

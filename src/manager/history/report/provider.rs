@@ -8,14 +8,13 @@ use std::sync::Arc;
 use super::account::{PendingAgent, dropped_records};
 use super::ledger::LISTED_MIN_MS;
 use super::wording::sender_lines;
-use super::{Audience, ProbeCounts, Report, ReportRequest};
+use super::{Audience, Replayed, Report, ReportRequest};
 use crate::base::error::Result;
 use crate::base::units::millis;
 use crate::manager::evaluate::site::{SiteCause, SiteContext};
 use crate::manager::history::scope::Scope;
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::uptime::{DownSpan, Uptime};
-use crate::manager::history::window::HistoryWindow;
 use crate::model::Name;
 use crate::model::config::{Fleet, Selection};
 use crate::model::maintenance::Span;
@@ -84,15 +83,10 @@ pub(crate) fn site_history(
 }
 
 /// Reads the records that concern the site of `agent`, and not those of other sites.
-fn read_site(
-    data: &Path,
-    fleet: &Arc<Fleet>,
-    agent: &Name,
-    scope: Scope,
-) -> Result<HistoryWindow<ProbeCounts>> {
+fn read_site(data: &Path, fleet: &Arc<Fleet>, agent: &Name, scope: Scope) -> Result<Replayed> {
     // The built-in agent shows whether a disconnection was the fault of the manager's own line.
     let built_in =
         fleet.agents.iter().filter(|agent| agent.is_built_in()).map(|agent| agent.name.clone());
     let agents = Some(built_in.chain([agent.clone()]).collect());
-    HistoryWindow::evaluate(data, fleet, Scope { agents, ..scope })
+    Replayed::evaluate(data, fleet, Scope { agents, ..scope })
 }

@@ -256,13 +256,12 @@ impl Report {
         let mut rows = Vec::new();
         for site in &self.sites {
             let uptime = self.site_uptime(site);
-            let longest_ms = uptime.outages.iter().map(|outage| outage.ms).max();
             let latency = site.quality.and_then(|quality| quality.latency());
             rows.push([
                 site.name.to_string(),
                 percent_text(uptime.share(), None),
                 format_count(uptime.outages.len() as u64),
-                or_dash(longest_ms.map(format_length)),
+                or_dash(uptime.longest_ms().map(format_length)),
                 or_dash(latency.map(|latency| format_latency(latency.p50_us))),
                 or_dash(latency.and_then(|latency| latency.jitter_us).map(format_latency)),
                 or_dash(self.describe_site_loss(site)),

@@ -227,10 +227,7 @@ impl Intake {
             Clocks::new(&inner.state, inner.state.id.unwrap_or(Id(0)))
         });
         let now = self.link.manager.now();
-        let zone = self
-            .link
-            .awaits_backlog()
-            .then(|| self.link.manager.fleet().zone.clone().unwrap_or_default());
+        let zone = self.link.awaits_backlog().then(|| self.link.manager.fleet().zone_of(None));
         for record in &records {
             // Skip a resent record that was already evaluated, so that it doesn't count twice.
             if !self.link.advance_board_cursor(epoch, record.seq) {

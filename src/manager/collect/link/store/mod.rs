@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use super::{Inner, Link, lock};
+use super::{Link, lock};
 use crate::base::error::{Context, Error, Result};
 
 use crate::manager::shared::HistorySlot;
@@ -19,20 +19,12 @@ use crate::manager::store::history::History;
 use crate::model::record::Record;
 use crate::model::{Epoch, Id, Mono};
 use crate::net::link::protocol::{EpochRange, Message, Status};
-use crate::sys::clock;
-use crate::sys::files;
 use crate::sys::journal::SyncJob;
+use crate::sys::{clock, files};
 
 /// How often to attempt a test write after a disk failure, to detect when the disk has recovered.
 const TEST_WRITE_INTERVAL: Duration = Duration::from_secs(5);
 const TEST_WRITE_BYTES: usize = 64 * 1024;
-
-/// The ranges of records that an agent is known to have in its spool.
-pub(super) struct HeldRecords {
-    ranges: Vec<EpochRange>,
-    /// The number of the agent's records that the manager has not stored yet.
-    to_fetch: u64,
-}
 
 pub(super) struct Store {
     link: Arc<Link>,
@@ -59,8 +51,7 @@ impl Store {
             is_syncing: AtomicBool::default(),
         });
         store.run(|store| {
-            let opened = store.link.manager.open_history(store.id, &store.link.name);
-            if let Err(error) = opened {
+            if let Err(error) = store.link.manager.open_history(store.id, &store.link.name) {
                 store.handle_disk_error(&error);
             }
             Ok(())
@@ -133,10 +124,7 @@ impl Store {
         self.link.manager.handle_storage_error(&self.link.name, error);
         let zone = self.link.manager.fleet().zone_of(None);
         let since = zone.local(self.link.manager.now()).compact();
-        self.link.with(|inner| {
-            let unstored = &mut inner.shown.unstored;
-            unstored.get_or_insert_with(|| format!("since {since}: {error}"));
-        });
+        lock(&self.link.inner).shown.unstored.get_or_insert(format!("since {since}: {error}"));
         // Close the history. Try to save it first, even though the disk is failing.
         let history = lock(&self.history).take();
         if let Some(mut history) = history {
@@ -283,16 +271,11 @@ impl Store {
         continuing: Option<Epoch>,
         is_first: bool,
     ) -> Result<()> {
-        let held = self.account_for(status, continuing).unwrap_or_else(|error| {
+        if let Err(error) = self.account_for(status, continuing) {
             self.handle_disk_error(&error);
-            self.link.with(|inner| inner.last_account(status))
-        });
-        self.link.with(|inner| {
-            if inner.state.id == Some(self.id) {
-                inner.state.announced_epochs = held.ranges;
-                inner.shown.to_fetch = held.to_fetch;
-            }
-        });
+            let to_fetch = lock(&self.link.inner).shown.to_fetch;
+            self.set_held(merge_ranges(self.link.announced_epochs(), status), to_fetch);
+        }
         if !new_runs.is_empty() {
             self.resume(status, new_runs);
         }
@@ -306,23 +289,29 @@ impl Store {
         self.link.publish();
         Ok(())
     }
+
+    /// Records the `ranges` that the agent has in its spool, and the number of its records that the
+    /// manager has not stored yet.
+    fn set_held(&self, ranges: Vec<EpochRange>, to_fetch: u64) {
+        let mut inner = lock(&self.link.inner);
+        if inner.state.id == Some(self.id) {
+            inner.state.announced_epochs = ranges;
+            inner.shown.to_fetch = to_fetch;
+        }
+    }
 }
 
-impl Inner {
-    /// Returns the ranges of records that the agent holds according to `status`, merged with the
-    /// ranges that it reported earlier.
-    ///
-    /// This is used as a fallback if a disk error prevents comparing the reported ranges with the
-    /// stored history.
-    fn last_account(&self, status: &Status) -> HeldRecords {
-        let mut held = self.state.announced_epochs.clone();
-        let mut listed = status.epochs.clone();
-        for range in &mut listed {
-            let index = held.iter().position(|earlier| earlier.epoch == range.epoch);
-            let earlier_last = index.map_or(0, |index| held.remove(index).last);
-            range.last = range.last.max(earlier_last);
-        }
-        held.extend(listed);
-        HeldRecords { ranges: held, to_fetch: self.shown.to_fetch }
+/// Returns the ranges of records that the agent holds according to `status`, merged with the
+/// ranges that it reported earlier.
+///
+/// This is used as a fallback if a disk error prevents comparing the reported ranges with the
+/// stored history.
+fn merge_ranges(mut held: Vec<EpochRange>, status: &Status) -> Vec<EpochRange> {
+    let mut listed = status.epochs.clone();
+    for range in &mut listed {
+        let index = held.iter().position(|earlier| earlier.epoch == range.epoch);
+        let earlier_last = index.map_or(0, |index| held.remove(index).last);
+        range.last = range.last.max(earlier_last);
     }
+    [held, listed].concat()
 }

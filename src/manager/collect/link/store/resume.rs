@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use super::{HeldRecords, Store, lock};
+use super::{Store, lock};
 use crate::base::error::Result;
 use crate::manager::store::history::History;
 use crate::model::Epoch;
@@ -22,13 +22,9 @@ impl Store {
     /// The agent run identified by `continuing` is exempt, because the agent may still use that
     /// run's sequence numbers for new records.
     ///
-    /// Returns the ranges of records that the agent is believed to have, and the number of those
-    /// records that are still to be fetched.
-    pub(super) fn account_for(
-        &self,
-        status: &Status,
-        continuing: Option<Epoch>,
-    ) -> Result<HeldRecords> {
+    /// Then updates the ranges of records that the agent is believed to have, and the number of
+    /// those records that are still to be fetched.
+    pub(super) fn account_for(&self, status: &Status, continuing: Option<Epoch>) -> Result<()> {
         let mut announced = self.link.announced_epochs();
         let mut ranges = status.epochs.clone();
         let mut unlisted = Vec::new();
@@ -46,27 +42,23 @@ impl Store {
                 }
             }
             for earlier in announced {
-                let held = ranges.iter_mut().find(|held| held.epoch == earlier.epoch);
+                let EpochRange { epoch, last, .. } = earlier;
+                let held = ranges.iter_mut().find(|held| held.epoch == epoch);
                 let held_last = held.as_ref().map_or(0, |held| held.last);
-                let stored_last = history.cursor(earlier.epoch);
+                let stored_last = history.cursor(epoch);
                 let is_omitted = is_shortened && held.is_none();
-                if earlier.last <= held_last.max(stored_last) && !is_omitted {
+                if last <= held_last.max(stored_last) && !is_omitted {
                     continue;
                 }
                 match held {
                     Some(held) if stored_last < held_last || continuing == Some(held.epoch) => {
-                        held.last = earlier.last;
+                        held.last = last;
                     }
                     // The agent did not list this run, but its list of runs was truncated. It may
                     // still have the run's records, so don't mark them as lost.
                     None if status.more => unlisted.push(earlier),
                     _ => {
-                        history.append_gap(
-                            earlier.epoch,
-                            earlier.last,
-                            GapReason::Vanished,
-                            now,
-                        )?;
+                        history.append_gap(epoch, last, GapReason::Vanished, now)?;
                         history.store()?;
                         has_lost = true;
                     }
@@ -80,7 +72,8 @@ impl Store {
         let surplus = unlisted.len().saturating_sub(UNLISTED_MAX);
         let ranges = merge(&ranges, &unlisted[surplus..], &ranks, &status.forks);
         let to_fetch = self.with_history(|history| Ok(history.to_fetch(&ranges)))?;
-        Ok(HeldRecords { ranges, to_fetch })
+        self.set_held(ranges, to_fetch);
+        Ok(())
     }
 
     /// Tells the agent where to resume sending records. For each agent run in `new_runs`, the
@@ -169,10 +162,8 @@ fn resume_cursor(
         Some(request) if request.epoch == epoch => request.seq,
         _ => seq.min(range.last),
     };
-    if compared < range.first {
-        return Ok(Cursor { epoch, seq, record: None, c: None });
-    }
-    Ok(Cursor { epoch, seq, record: Some(compared), c: history.checksum(epoch, compared) })
+    let record = (compared >= range.first).then_some(compared);
+    Ok(Cursor { epoch, seq, record, c: record.and_then(|seq| history.checksum(epoch, seq)) })
 }
 
 #[cfg(test)]

@@ -79,11 +79,9 @@ impl Report {
         if !is_summarised {
             return list;
         }
-        html!(
-            "<p class=\"intro\">There were {}, so those that began on the same day share a row.</p>{}",
-            pluralize(entries.len(), noun),
-            list
-        )
+        let count = pluralize(entries.len(), noun);
+        let text = format!("There were {count}, so those that began on the same day share a row.");
+        intro(&text) + list
     }
 
     fn entry_row(&self, entry: &Entry<'_>) -> Html {
@@ -139,13 +137,8 @@ impl Report {
 
 fn row(times: Html, ms: u64, targets: &str, details: Html) -> Html {
     let targets = if targets.is_empty() { Html::default() } else { element("td", targets) };
-    html!(
-        "<tr>{}<td class=\"lasted\">{}</td>{}<td>{}</td></tr>\n",
-        times,
-        length_html(ms),
-        targets,
-        details
-    )
+    let length = element("td class=\"lasted\"", length_html(ms));
+    html!("<tr>{}{}{}<td>{}</td></tr>\n", times, length, targets, details)
 }
 
 /// Gives the number and the total length of up to `max` kinds of entry, the longest first. Each
@@ -162,13 +155,8 @@ pub(super) fn tally(entries: &[Entry<'_>], max: usize) -> Html {
 
     let mut parts = Vec::new();
     for &(kind, (count, ms)) in totals.iter().take(max) {
-        let times = format_times(count);
-        parts.push(html!(
-            "{} <span class=\"length\">({}, {})</span>",
-            kind,
-            times,
-            length_html(ms)
-        ));
+        let total = html!("({}, {})", format_times(count), length_html(ms));
+        parts.push(html!("{} {}", kind, element("span class=\"length\"", total)));
     }
     if totals.len() > max {
         parts.push(html!("and {} more", totals.len() - max));

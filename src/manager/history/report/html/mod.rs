@@ -147,10 +147,8 @@ impl Report {
         let exempt = self.rows().filter(|row| self.is_exempt(*row));
         let names = self.list_targets(exempt.map(|row| row.target.name.as_str()));
         if !names.is_empty() {
-            notes += html!(
-                "<li>Counted in the figures above, but not towards the goal: {}.</li>",
-                names
-            );
+            let text = format!("Counted in the figures above, but not towards the goal: {names}.");
+            notes += element("li", text);
         }
         for caveat in self.caveats() {
             notes += element("li", caveat);
@@ -188,12 +186,8 @@ fn intro(text: &str) -> Html {
 
 fn table(class: &str, titles: &[&str], rows: Html) -> Html {
     let head: Html = titles.iter().map(|title| element("th", title)).collect();
-    html!(
-        "<table class=\"{}\"><thead><tr>{}</tr></thead><tbody>\n{}</tbody></table>",
-        class,
-        head,
-        rows
-    )
+    let head = element("thead", element("tr", head));
+    html!("<table class=\"{}\">{}<tbody>\n{}</tbody></table>", class, head, rows)
 }
 
 fn section(title: &str, content: Html) -> Html {

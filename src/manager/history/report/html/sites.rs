@@ -10,7 +10,6 @@ use crate::manager::history::report::lists::Entry;
 use crate::manager::history::report::{Audience, Report};
 use crate::manager::history::site_incidents::{IncidentKind, SiteIncident, address_text};
 use crate::manager::history::sites::SiteReport;
-use crate::manager::history::uptime::Uptime;
 use crate::model::line::LossPlace;
 
 impl Report {
@@ -23,12 +22,7 @@ impl Report {
             let incidents = site.incidents(self.until);
             let is_measured = site.quality.is_some_and(|quality| quality.latency().is_some());
             if is_measured || !incidents.is_empty() || self.audience != Audience::Operator {
-                rows += site_row(
-                    site,
-                    &self.site_uptime(site),
-                    &incidents,
-                    self.describe_site_loss(site),
-                );
+                rows += self.site_row(site, &incidents);
             }
             if !incidents.is_empty() || self.is_for_provider() {
                 sections += self.site_html(site, &incidents);
@@ -54,6 +48,35 @@ impl Report {
         let text = "A site is down while its internet line, its local network or its monitoring is. \
              A target that could not be checked then counts as unobserved.";
         section("Sites", intro(text) + table) + sections
+    }
+
+    fn site_row(&self, site: &SiteReport, incidents: &[SiteIncident<'_>]) -> Html {
+        let uptime = self.site_uptime(site);
+        let mut degraded_ms = 0;
+        let mut backup_ms = 0;
+        for incident in incidents {
+            match incident.kind {
+                IncidentKind::Degraded(..) => degraded_ms += millis(incident.length),
+                IncidentKind::Backup => backup_ms += millis(incident.length),
+                IncidentKind::Outage(_) | IncidentKind::Unresolved => {}
+            }
+        }
+        let outages = match uptime.outages.len() {
+            0 => dash(),
+            count => Html::text(format_count(count as u64)),
+        };
+        let latency = site.quality.and_then(|quality| quality.latency());
+        let cells = [
+            percent_html(uptime.share(), None),
+            outages,
+            length_or(uptime.down_ms, dash()),
+            length_or(degraded_ms, dash()),
+            length_or(backup_ms, dash()),
+            latency.map_or_else(dash, |latency| Html::text(format_latency(latency.p50_us))),
+            self.describe_site_loss(site).map_or_else(dash, Html::text),
+        ];
+        let cells: Html = cells.into_iter().map(|cell| element("td", cell)).collect();
+        html!("<tr><th scope=\"row\">{}</th>{}</tr>\n", site.name, cells)
     }
 
     fn site_html(&self, site: &SiteReport, incidents: &[SiteIncident<'_>]) -> Html {
@@ -127,37 +150,4 @@ fn plain_label(kind: IncidentKind) -> &'static str {
             kind.label()
         }
     }
-}
-
-fn site_row(
-    site: &SiteReport,
-    uptime: &Uptime,
-    incidents: &[SiteIncident<'_>],
-    loss: Option<String>,
-) -> Html {
-    let mut degraded_ms = 0;
-    let mut backup_ms = 0;
-    for incident in incidents {
-        match incident.kind {
-            IncidentKind::Degraded(..) => degraded_ms += millis(incident.length),
-            IncidentKind::Backup => backup_ms += millis(incident.length),
-            IncidentKind::Outage(_) | IncidentKind::Unresolved => {}
-        }
-    }
-    let outages = match uptime.outages.len() {
-        0 => dash(),
-        count => Html::text(format_count(count as u64)),
-    };
-    let latency = site.quality.and_then(|quality| quality.latency());
-    let cells = [
-        percent_html(uptime.share(), None),
-        outages,
-        length_or(uptime.down_ms, dash()),
-        length_or(degraded_ms, dash()),
-        length_or(backup_ms, dash()),
-        latency.map_or_else(dash, |latency| Html::text(format_latency(latency.p50_us))),
-        loss.map_or_else(dash, Html::text),
-    ];
-    let cells: Html = cells.into_iter().map(|cell| element("td", cell)).collect();
-    html!("<tr><th scope=\"row\">{}</th>{}</tr>\n", site.name, cells)
 }

@@ -114,12 +114,8 @@ impl Calendar {
         let step = self.positions().div_ceil(2);
         let mut labels = Html::default();
         for (index, (date, _)) in self.days.iter().enumerate().step_by(step) {
-            let x = index as f64 * 100.0 / self.positions() as f64;
-            labels += html!(
-                "<text x=\"{}%\" y=\"11\">{}</text>",
-                format_args!("{x:.1}"),
-                date.day_and_month()
-            );
+            let x = format!("{:.1}", index as f64 * 100.0 / self.positions() as f64);
+            labels += html!("<text x=\"{}%\" y=\"11\">{}</text>", x, date.day_and_month());
         }
         html!("<svg role=\"img\" aria-label=\"Day by day\" class=\"axis\">{}</svg>", labels)
     }
