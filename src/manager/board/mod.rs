@@ -405,7 +405,7 @@ impl Board {
         /// A few results settle a question, and asking hundreds of sites would cost each of them traffic.
         const AGENTS_PER_TARGET_MAX: usize = 8;
         let layout = self.rows.layout();
-        let parents = self.targets.in_doubt().flat_map(|target| layout.parents(target));
+        let parents = self.targets.uncertain().flat_map(|target| layout.parents(target));
         let doubted =
             self.agents.in_doubt().into_iter().flat_map(|agent| self.rows.of_agent(agent));
         let targets = parents.chain(doubted.map(|row| layout.target_of(row)));

@@ -129,12 +129,12 @@ impl HostNetwork {
         let has_other_reason = |interface: &Interface| {
             interface.medium != Medium::Modem && !self.leads_to_devices(interface)
         };
-        let is_doubtful =
+        let is_ambiguous =
             self.is_container || !self.has_uplink() || self.interfaces.iter().any(has_other_reason);
         lan.networks.iter().any(|network| {
             // A laptop's cable and Wi-Fi lead to the same network.
             let is_separate = self.uplinks().all(|uplink| !uplink.networks.contains(network));
-            is_separate && !network.is_ipv6() && (!is_doubtful || is_gateway(network, source_for))
+            is_separate && !network.is_ipv6() && (!is_ambiguous || is_gateway(network, source_for))
         })
     }
 

@@ -14,7 +14,8 @@
 //!
 //! The agent attributes a failure to its own network (*excuses* it) if the failure is in its LAN, or
 //! if the ISP's router has stopped too. Otherwise it reports a [`Doubt`], which the manager settles by
-//! comparing places.
+//! comparing places. `agent::prober::unresponsive` stores each [`Action::Report`] as a record, from which
+//! `manager::evaluate::site` derives the outages of the site.
 //!
 //! The same responses describe the [line](mod@line) further: its quality, its addresses, and where
 //! the path ends. This module does no I/O and takes the time as an argument.

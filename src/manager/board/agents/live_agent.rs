@@ -13,7 +13,7 @@ use crate::manager::board::rows::{LiveRow, RowResult, Rows};
 use crate::manager::evaluate::blindness::Blindness;
 use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::manager::evaluate::record_router::RecordRouter;
-use crate::manager::evaluate::site::{Anchors, Away, Guess, offline_since};
+use crate::manager::evaluate::site::{Anchors, Away, Connectivity, Guess, offline_since};
 use crate::manager::silences::Cause;
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::config::{AgentNames, BUILT_IN, Catalogue, FleetAgent, Matcher};
@@ -192,7 +192,7 @@ impl LiveAgent {
 
     /// Updates the verdict on the agent's uplink from its anchors and what it has `reported`. See
     /// [`offline_since`].
-    pub(super) fn refresh_uplink(&mut self, rows: &Rows, reported: Option<Wall>) {
+    pub(super) fn refresh_uplink(&mut self, rows: &Rows, reported: Option<Connectivity>) {
         let anchors = &rows.layout().anchors[self.no];
         // Use the raw timelines, because `FleetTimelines::row` masks failures while the uplink is
         // down.

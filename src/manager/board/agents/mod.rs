@@ -252,14 +252,14 @@ impl Agents {
             self.sites.mark_dirty(index);
         }
         agent.link = Some(link);
-        agent.refresh_uplink(rows, self.sites.reported_offline(agent, index));
+        agent.refresh_uplink(rows, self.sites.connectivity(agent, index));
         notice
     }
 
     /// Updates an agent's uplink and site from the current timelines. Returns a line for the event
     /// log if that reveals the cause of a past disconnection.
     pub fn evaluate(&mut self, rows: &Rows, agent: AgentNo, now: Wall) -> Option<String> {
-        let reported = self.sites.reported_offline(&self.agents[agent], agent);
+        let reported = self.sites.connectivity(&self.agents[agent], agent);
         self.agents[agent].refresh_uplink(rows, reported);
         let notice = self.sites.review_absence(&self.agents, rows, agent, now);
         self.update_site(rows, agent, now);

@@ -20,9 +20,9 @@ use crate::manager::board::rows::Rows;
 use crate::manager::evaluate::behind_line::Lans;
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
-    Absence, Comparison, CurrentLine, Disconnection, DoubtedPeriod, LineLink, LineState, ONGOING,
-    OtherAgent, OwnSite, RESTART_MAX, RowHistory, SIGNIFICANT, SiteContext, SiteOutage,
-    SiteRecords, SiteTimeline, describe_evidence, network_faults,
+    Absence, Comparison, Connectivity, CurrentLine, Disconnection, DoubtedPeriod, LineLink,
+    LineState, ONGOING, OtherAgent, OwnSite, RESTART_MAX, RowHistory, SIGNIFICANT, SiteContext,
+    SiteOutage, SiteRecords, SiteTimeline, describe_evidence, network_faults,
 };
 use crate::model::alert::Condition;
 use crate::model::config::BUILT_IN;
@@ -169,17 +169,18 @@ impl Sites {
         has_changed
     }
 
-    /// Returns since when an agent has been without its network, in the form of [`LinkState::offline`].
+    /// Returns whether an agent has its network, or `None` if that is unknown.
     /// A doubt counts once it is confirmed, and changes nothing while it is pending.
-    pub fn reported_offline(&self, agent: &LiveAgent, index: AgentNo) -> Option<Wall> {
+    pub fn connectivity(&self, agent: &LiveAgent, index: AgentNo) -> Option<Connectivity> {
+        use Connectivity::{OfflineSince, Online};
         let link = agent.link.as_ref()?;
+        let reported = link.offline.map(Connectivity::from_wire);
         let doubt = link.path.and_then(|path| path.doubt);
-        let Some(doubt) = doubt.filter(|_| link.offline.is_none_or(|at| at == Wall(0))) else {
-            return link.offline;
-        };
+        let (Some(doubt), None | Some(Online)) = (doubt, reported) else { return reported };
         let site = &self.sites[index];
         let period = site.records.doubts().find(|period| period.started_at(doubt.since))?;
-        if period.verdict(&site.doubts.verdicts)? { Some(period.span.from) } else { Some(Wall(0)) }
+        let is_down = period.verdict(&site.doubts.verdicts)?;
+        Some(if is_down { OfflineSince(period.span.from) } else { Online })
     }
 
     /// Rebuilds a site's timeline if it has new input.

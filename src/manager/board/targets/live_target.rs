@@ -2,12 +2,12 @@
 //!
 //! A certificate is a separate subject, and never affects whether its target is up. Two rules
 //! prevent false or excessive alarms. A new outage is held back briefly while the evidence is
-//! [in doubt](super::doubt). And once a target is flapping, only one more outage is announced; the
+//! [uncertain](super::certainty). And once a target is flapping, only one more outage is announced; the
 //! target then counts as down until it is stable again.
 
 use std::time::Duration;
 
-use super::doubt::Evidence;
+use super::certainty::Evidence;
 use super::gaps::Gaps;
 use super::missed_turn::is_excused;
 use super::partial_outage::PartialOutage;
@@ -141,7 +141,7 @@ impl LiveTarget {
         let is_new_outage = condition.is_some_and(|current| current.condition == Condition::Down)
             && !self.announced.is(Condition::Down);
         let held_since = self.held_since.take().unwrap_or(now).min(now);
-        if is_new_outage && evidence.is_in_doubt(target, now.since(held_since), now) {
+        if is_new_outage && evidence.is_uncertain(target, now.since(held_since), now) {
             self.held_since = Some(held_since);
         } else {
             if let Some(next) = condition.filter(|next| next.condition != Condition::Down) {

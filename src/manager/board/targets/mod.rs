@@ -1,6 +1,6 @@
 //! What has been announced about each target, and which targets must be evaluated next.
 
-mod doubt;
+mod certainty;
 mod gaps;
 mod live_target;
 mod missed_turn;
@@ -19,7 +19,7 @@ use crate::model::config::FORGOTTEN;
 use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
 
-pub(super) use doubt::Evidence;
+pub(super) use certainty::Evidence;
 use live_target::Evaluation;
 pub(super) use live_target::{LiveTarget, Round};
 pub use partial_outage::PARTIAL_OUTAGE_DELAY;
@@ -200,7 +200,7 @@ impl Targets {
     }
 
     /// Returns the targets whose outage is not announced yet, because it may have another cause.
-    pub fn in_doubt(&self) -> impl Iterator<Item = TargetNo> {
+    pub fn uncertain(&self) -> impl Iterator<Item = TargetNo> {
         self.unsettled.iter().copied().filter(|target| self[*target].held_since.is_some())
     }
 

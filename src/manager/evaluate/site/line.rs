@@ -99,21 +99,35 @@ pub(crate) struct Anchors {
     pub down_since: Option<Wall>,
 }
 
+/// What an agent has reported about its own network.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Connectivity {
+    Online,
+    OfflineSince(Wall),
+}
+
+impl Connectivity {
+    /// Decodes a keepalive's `offline`, in which zero means that the network is up.
+    pub fn from_wire(offline: Wall) -> Connectivity {
+        if offline == Wall(0) { Connectivity::Online } else { Connectivity::OfflineSince(offline) }
+    }
+}
+
 /// Returns when a site lost its network, or `None` if it has it. `previous` is the last verdict,
 /// and an outage lasts until there is evidence of its end.
 ///
-/// An agent's anchors decide if it has any, and otherwise what it has `reported`: the time at which
-/// its network went down, `Wall(0)` if the network is up, or `None` if that is unknown.
+/// An agent's anchors decide if it has any, and otherwise what it has `reported`.
 pub(crate) fn offline_since(
     previous: Option<Wall>,
     anchors: Option<Anchors>,
-    reported: Option<Wall>,
+    reported: Option<Connectivity>,
 ) -> Option<Wall> {
-    match anchors {
-        Some(anchors) if anchors.is_any_responding => None,
-        Some(anchors) => previous.or(anchors.down_since),
-        None if reported == Some(Wall(0)) => None,
-        None => previous.or(reported),
+    match (anchors, reported) {
+        (Some(anchors), _) if anchors.is_any_responding => None,
+        (Some(anchors), _) => previous.or(anchors.down_since),
+        (None, Some(Connectivity::Online)) => None,
+        (None, Some(Connectivity::OfflineSince(at))) => previous.or(Some(at)),
+        (None, None) => previous,
     }
 }
 
@@ -718,6 +732,7 @@ mod tests {
             (earlier, anchors(false, None), up, earlier),
             (earlier, anchors(true, None), later, None),
         ] {
+            let reported = reported.map(Connectivity::from_wire);
             assert_eq!(offline_since(previous, anchors, reported), expected, "{anchors:?}");
         }
     }

@@ -21,7 +21,7 @@ use crate::model::Mono;
 pub const HOSTS_MIN: usize = 3;
 /// How long an unanswered probe stays buffered, waiting for another host to respond and so show
 /// that the agent's network works. After this time, the probe is classified without that evidence.
-const DOUBT_MAX: Duration = Duration::from_secs(15);
+const UNDECIDED_MAX: Duration = Duration::from_secs(15);
 /// Maximum number of unanswered probes that are buffered until their cause is known.
 const WAITING_MAX: usize = 4096;
 
@@ -40,8 +40,8 @@ struct Waiting<K, T> {
     silence: Silence<K>,
     /// Whether this failure may have been caused by a brief network outage. If so, neither the
     /// target nor the agent's network is blamed for it until the target's next result arrives.
-    is_doubted: bool,
-    /// Whether an earlier failure of the same target is marked `is_doubted`, meaning that a brief
+    is_deferred: bool,
+    /// Whether an earlier failure of the same target is marked `is_deferred`, meaning that a brief
     /// network outage may have caused it. If so, both failures are attributed to the same cause:
     /// either the target or the agent's network.
     is_next: bool,
@@ -59,7 +59,7 @@ impl<K, T> Waiting<K, T> {
     /// Returns `false` if the cause is already known, or if the target's next result will decide
     /// it.
     fn is_open(&self) -> bool {
-        self.worked.is_none() && !self.is_doubted
+        self.worked.is_none() && !self.is_deferred
     }
 }
 
@@ -74,7 +74,7 @@ struct Route {
     /// `None` if no loss is known.
     fails: Option<Mono>,
     /// Failures of probes that started before this time may have been caused by a network outage.
-    doubted_until: Mono,
+    deferred_until: Mono,
 }
 
 /// What is known about the state of the agent's network.
@@ -143,17 +143,17 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         };
         let first_failures =
             self.waiting.iter().filter(|waiting| is_affected(waiting) && !waiting.is_next);
-        let is_doubtful = was_down || hosts(first_failures) >= HOSTS_MIN;
+        let may_follow_outage = was_down || hosts(first_failures) >= HOSTS_MIN;
         for waiting in self.waiting.iter_mut().filter(|waiting| is_affected(waiting)) {
-            waiting.is_doubted = is_doubtful && !waiting.is_next;
-            waiting.worked = (!waiting.is_doubted).then_some(true);
+            waiting.is_deferred = may_follow_outage && !waiting.is_next;
+            waiting.worked = (!waiting.is_deferred).then_some(true);
         }
-        if is_doubtful {
+        if may_follow_outage {
             // A network outage may have just ended, so treat every failure up to now as possibly
             // caused by it. Do this for all address scopes (this host, the LAN and the internet),
             // whichever one the response came from.
             for route in &mut self.ways {
-                (route.fails, route.doubted_until) = (None, now);
+                (route.fails, route.deferred_until) = (None, now);
             }
         }
     }
@@ -177,15 +177,16 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
         let route = self.ways[silence.distance as usize];
         let is_known_unresponsive = self.known_silent.contains(&silence.target);
         let is_next =
-            self.waiting.iter().any(|w| w.is_doubted && w.silence.target == silence.target);
-        let is_doubted = !is_known_unresponsive && !is_next && silence.began < route.doubted_until;
+            self.waiting.iter().any(|w| w.is_deferred && w.silence.target == silence.target);
+        let is_deferred =
+            !is_known_unresponsive && !is_next && silence.began < route.deferred_until;
         let worked = match route.fails {
             Some(_) => Some(false),
-            None if is_doubted => None,
+            None if is_deferred => None,
             None => (is_known_unresponsive || route.heard >= Some(silence.began)).then_some(true),
         };
         self.changes += 1;
-        self.waiting.push(Waiting { silence, is_doubted, is_next, worked, result });
+        self.waiting.push(Waiting { silence, is_deferred, is_next, worked, result });
     }
 
     /// Decides whether the agent's network caused the buffered failures. The decision is deferred
@@ -208,7 +209,8 @@ impl<K: Clone + Eq + Hash, T> Network<K, T> {
                 // internet.
                 continue;
             }
-            let is_late = now.since(first_began) >= DOUBT_MAX || self.waiting.len() >= WAITING_MAX;
+            let is_late =
+                now.since(first_began) >= UNDECIDED_MAX || self.waiting.len() >= WAITING_MAX;
             if is_late || !may_answer(distance) {
                 let network_works = hosts(pending) < HOSTS_MIN;
                 let affected_routes = &mut self.ways[distance as usize..];

@@ -9,7 +9,7 @@ use crate::model::http::{HttpCheck, compact_json, find_field};
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// Parses `body` and tests its fields. The error describes the first field that certainly fails, or
-/// else the doubt that the character set leaves.
+/// else the character set that leaves a field undecided.
 pub(super) fn examine(
     check: &HttpCheck,
     body: &[u8],
@@ -39,11 +39,11 @@ pub(super) fn examine(
         (Err(_), _) => return Err(down("json: the body is not JSON".to_string())),
     };
 
-    let mut doubt = None;
+    let mut obstacle = None;
     let mut test = |path: &str, expected: &str, is_met: &dyn Fn(Option<Value<'_>>) -> bool| {
         let found = find_field(document, path);
         if undecoded.is_some() && !(path.is_ascii() && expected.is_ascii()) {
-            doubt = undecoded;
+            obstacle = undecoded;
         } else if !is_met(found) {
             let actual = describe_value(check, found);
             return Err(down(format!("json: {path} is {actual}, expected {expected}")));
@@ -58,7 +58,7 @@ pub(super) fn examine(
             test(&field.path, &one.to_string(), &|found| one.accepts(found))?;
         }
     }
-    doubt.map_or(Ok(()), |charset| Err(unreadable(check, charset)))
+    obstacle.map_or(Ok(()), |charset| Err(unreadable(check, charset)))
 }
 
 fn starts_like_json(text: &[u8]) -> bool {

@@ -85,7 +85,7 @@ impl<'a> TextSearch<'a> {
     }
 
     /// Returns the body's character set if the search could have missed the text in it.
-    fn doubt<'c>(&self, charset: Option<&'c Charset>) -> Option<&'c Charset> {
+    fn obstacle<'c>(&self, charset: Option<&'c Charset>) -> Option<&'c Charset> {
         charset.filter(|charset| !self.is_found() && !charset.can_search(self.text))
     }
 }
@@ -156,9 +156,9 @@ pub(super) fn examine<S: BufRead>(
         .or_else(|| response.headers.list("content-encoding").find_map(Charset::from_coding));
     let charset = charset.as_ref();
 
-    // A certain failure takes precedence over any doubt.
+    // A certain failure takes precedence over an undecided search.
     if let Some(search) = &required {
-        if !search.is_found() && search.doubt(charset).is_none() {
+        if !search.is_found() && search.obstacle(charset).is_none() {
             let text = brief_text(search.text, "\"");
             return Err(down(format!("body: {text} not found in {}", pluralize(len, "byte"))));
         }
@@ -169,8 +169,8 @@ pub(super) fn examine<S: BufRead>(
     if charset.is_none() && utf8.is_some_and(|utf8| !utf8.is_valid()) {
         return Err(unknown("it isn't UTF-8, and declares no character set"));
     }
-    let doubt = required.iter().chain(&forbidden).find_map(|search| search.doubt(charset));
-    doubt.map_or(Ok(()), |charset| Err(unreadable(check, charset)))
+    let obstacle = required.iter().chain(&forbidden).find_map(|search| search.obstacle(charset));
+    obstacle.map_or(Ok(()), |charset| Err(unreadable(check, charset)))
 }
 
 fn require_uncompressed(check: &HttpCheck, headers: &Headers) -> Result<(), ContentError> {

@@ -82,13 +82,13 @@ impl Sighting {
 }
 
 /// An agent that could be given an address, and what it has seen there.
-struct Witness<'f> {
+struct Scout<'f> {
     name: &'f Name,
     is_grouped: bool,
     seen: Sighting,
 }
 
-impl Witness<'_> {
+impl Scout<'_> {
     /// Returns the agent's location if it currently gets an answer.
     fn answer_location(&self) -> Option<Location> {
         self.seen.location.filter(|_| self.seen.outcome == Outcome::Answered)
@@ -131,12 +131,12 @@ impl Placements {
             let targets: Vec<&FleetTarget> = at_address.iter().map(|(_, target)| *target).collect();
             let mut placement = self.of(targets[0]).unwrap_or(&UNTRIED).clone();
             placement.forget_absent(fleet, |agent| sighting(targets[0], agent).is_revoked);
-            let witnesses = roster.witnesses(&targets, &placement, sighting);
+            let scouts = roster.scouts(&targets, &placement, sighting);
             if !self.anchored_elsewhere.contains(&address) {
-                placement.stay_in_lan(&self.home, &targets, &witnesses, sighting);
+                placement.stay_in_lan(&self.home, &targets, &scouts, sighting);
             }
-            placement.learn(targets[0], &witnesses);
-            placement.release_kept(&roster, &targets, &witnesses);
+            placement.learn(targets[0], &scouts);
+            placement.release_kept(&roster, &targets, &scouts);
             if placement == *UNTRIED {
                 continue;
             }
@@ -179,12 +179,12 @@ impl Placements {
 
 impl<'f> Roster<'f> {
     /// Returns the agents that only the placement could keep from the `targets` at one address.
-    fn witnesses(
+    fn scouts(
         &self,
         targets: &[&FleetTarget],
         placement: &Placement,
         sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
-    ) -> Vec<Witness<'f>> {
+    ) -> Vec<Scout<'f>> {
         let mut best: Vec<Option<Sighting>> = vec![None; self.candidates.len()];
         for target in targets {
             for ((candidate, rule), best) in self.rules(target, Some(placement)).zip(&mut best) {
@@ -194,12 +194,12 @@ impl<'f> Roster<'f> {
                 }
             }
         }
-        let mut witnesses = Vec::new();
+        let mut scouts = Vec::new();
         for (&Candidate { agent, is_grouped }, seen) in self.candidates.iter().zip(best) {
             let seen = seen.filter(|seen| !seen.is_revoked);
-            witnesses.extend(seen.map(|seen| Witness { name: &agent.name, is_grouped, seen }));
+            scouts.extend(seen.map(|seen| Scout { name: &agent.name, is_grouped, seen }));
         }
-        witnesses
+        scouts
     }
 
     /// Returns the agents to which an earlier release should restrict the `targets` at one address,
@@ -247,11 +247,11 @@ impl Placement {
         &mut self,
         home: &Placement,
         targets: &[&FleetTarget],
-        witnesses: &[Witness<'_>],
+        scouts: &[Scout<'_>],
         sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
     ) {
-        let mut at_home = witnesses.iter().filter(|it| it.seen.location == Some(Location::Home));
-        if self.is_unclaimed() && at_home.any(|witness| witness.seen.resolves_to_lan) {
+        let mut at_home = scouts.iter().filter(|it| it.seen.location == Some(Location::Home));
+        if self.is_unclaimed() && at_home.any(|scout| scout.seen.resolves_to_lan) {
             self.stage = Stage::Home;
             self.is_unconfirmed = true;
         }
@@ -274,21 +274,21 @@ impl Placement {
         }
     }
 
-    fn learn(&mut self, target: &FleetTarget, witnesses: &[Witness<'_>]) {
+    fn learn(&mut self, target: &FleetTarget, scouts: &[Scout<'_>]) {
         match written_scope(target) {
             _ if self.stage == Stage::Pinned => return,
-            Some(AddressScope::Own) => return self.learn_loopback(witnesses),
+            Some(AddressScope::Own) => return self.learn_loopback(scouts),
             Some(_) => {}
-            None => self.learn_resolution(witnesses),
+            None => self.learn_resolution(scouts),
         }
-        let inside: Vec<&Witness<'_>> =
-            witnesses.iter().filter(|witness| self.is_private_for(target, witness.name)).collect();
+        let inside: Vec<&Scout<'_>> =
+            scouts.iter().filter(|scout| self.is_private_for(target, scout.name)).collect();
         if inside.is_empty() {
             return;
         }
 
-        let answered = inside.iter().filter(|witness| witness.answer_location().is_some());
-        match answered.min_by_key(|witness| witness.rank()) {
+        let answered = inside.iter().filter(|scout| scout.answer_location().is_some());
+        match answered.min_by_key(|scout| scout.rank()) {
             Some(first) if first.rank() == 0 && self.stage != Stage::Home => {
                 self.rivals
                     .extend(self.holders.drain(..).filter(|name| name != first.name).take(1));
@@ -297,10 +297,10 @@ impl Placement {
             }
             _ if self.is_held() => {}
             Some(first) => {
-                let is_pending = |other: &Witness<'_>| {
+                let is_pending = |other: &Scout<'_>| {
                     other.seen.is_probing && other.seen.outcome == Outcome::Untried
                 };
-                if !witnesses.iter().any(|other| other.rank() < first.rank() && is_pending(other)) {
+                if !scouts.iter().any(|other| other.rank() < first.rank() && is_pending(other)) {
                     self.stage = Stage::Elsewhere;
                     self.holders.push(first.name.clone());
                 }
@@ -308,20 +308,20 @@ impl Placement {
             None => self.advance_search(&inside),
         }
         if self.is_held() {
-            self.follow_agents(witnesses, &inside);
+            self.follow_agents(scouts, &inside);
         }
     }
 
     /// Keeps a loopback address from the agents at other places, once it has answered at home.
     /// Every host has its own, so there is no search, and other places are no rivals.
-    fn learn_loopback(&mut self, witnesses: &[Witness<'_>]) {
-        if witnesses.iter().any(|witness| witness.answer_location() == Some(Location::Home)) {
+    fn learn_loopback(&mut self, scouts: &[Scout<'_>]) {
+        if scouts.iter().any(|scout| scout.answer_location() == Some(Location::Home)) {
             self.stage = Stage::Home;
         }
         if self.stage != Stage::Home {
             return;
         }
-        for Witness { name, seen, .. } in witnesses {
+        for Scout { name, seen, .. } in scouts {
             let (add_to, remove_from) = match seen.location {
                 Some(Location::Home) => (&mut self.holders, &mut self.private_for),
                 Some(_) => (&mut self.private_for, &mut self.holders),
@@ -334,17 +334,17 @@ impl Placement {
     }
 
     /// Records for which agents a host name is private.
-    fn learn_resolution(&mut self, witnesses: &[Witness<'_>]) {
-        for witness in witnesses {
-            match witness.seen.scope {
+    fn learn_resolution(&mut self, scouts: &[Scout<'_>]) {
+        for scout in scouts {
+            match scout.seen.scope {
                 Some(AddressScope::Public) => {
-                    add_name(&mut self.public_for, witness.name);
-                    self.private_for.retain(|name| name != witness.name);
-                    self.holders.retain(|name| name != witness.name);
+                    add_name(&mut self.public_for, scout.name);
+                    self.private_for.retain(|name| name != scout.name);
+                    self.holders.retain(|name| name != scout.name);
                 }
                 Some(_) => {
-                    add_name(&mut self.private_for, witness.name);
-                    self.public_for.retain(|name| name != witness.name);
+                    add_name(&mut self.private_for, scout.name);
+                    self.public_for.retain(|name| name != scout.name);
                 }
                 None => {}
             }
@@ -356,7 +356,7 @@ impl Placement {
         }
         // An agent that has never resolved a name that is private for others is outside their
         // network.
-        for Witness { name, seen, .. } in witnesses {
+        for Scout { name, seen, .. } in scouts {
             if seen.outcome == Outcome::Unresolved && !self.public_for.contains(name) {
                 add_name(&mut self.private_for, name);
             }
@@ -364,15 +364,14 @@ impl Placement {
     }
 
     /// Widens or ends the search, once the agents that were trying have had no answer.
-    fn advance_search(&mut self, witnesses: &[&Witness<'_>]) {
-        let mut ungrouped = witnesses.iter().filter(|witness| !witness.is_grouped);
-        if witnesses.iter().all(|witness| witness.seen.has_failed()) {
+    fn advance_search(&mut self, scouts: &[&Scout<'_>]) {
+        let mut ungrouped = scouts.iter().filter(|scout| !scout.is_grouped);
+        if scouts.iter().all(|scout| scout.seen.has_failed()) {
             self.stage = Stage::Unanswered;
         } else if self.stage == Stage::Ungrouped
-            && witnesses.iter().any(|witness| witness.is_grouped)
-            && ungrouped.all(|witness| {
-                !matches!(witness.seen.outcome, Outcome::Untried | Outcome::Answered)
-            })
+            && scouts.iter().any(|scout| scout.is_grouped)
+            && ungrouped
+                .all(|scout| !matches!(scout.seen.outcome, Outcome::Untried | Outcome::Answered))
         {
             self.stage = Stage::Everyone;
         }
@@ -380,30 +379,30 @@ impl Placement {
 
     /// Adds the agents that are at the holders' place, drops holders that have moved away from it,
     /// and records answers from other places.
-    fn follow_agents(&mut self, all: &[Witness<'_>], inside: &[&Witness<'_>]) {
-        let first = all.iter().find(|witness| self.holders.first() == Some(witness.name));
+    fn follow_agents(&mut self, all: &[Scout<'_>], inside: &[&Scout<'_>]) {
+        let first = all.iter().find(|scout| self.holders.first() == Some(scout.name));
         let place = match self.stage {
             Stage::Home => Some(Location::Home),
             _ => first.and_then(|first| first.seen.location),
         };
-        let is_here = |witness: &Witness<'_>| place.is_some() && witness.seen.location == place;
-        let here: Vec<&Witness<'_>> = inside.iter().copied().filter(|w| is_here(w)).collect();
+        let is_here = |scout: &Scout<'_>| place.is_some() && scout.seen.location == place;
+        let here: Vec<&Scout<'_>> = inside.iter().copied().filter(|w| is_here(w)).collect();
         // On a standby manager at another place, the holders may all be elsewhere.
-        if !here.iter().any(|witness| self.holders.contains(witness.name)) {
+        if !here.iter().any(|scout| self.holders.contains(scout.name)) {
             return;
         }
-        let answers_here = here.iter().any(|witness| witness.answer_location().is_some());
+        let answers_here = here.iter().any(|scout| scout.answer_location().is_some());
 
-        for witness in inside {
-            if is_here(witness) {
-                add_name(&mut self.holders, witness.name);
-                self.rivals.retain(|name| name != witness.name);
-            } else if !self.holders.contains(witness.name) {
-                if witness.answer_location().is_some() {
-                    add_name(&mut self.rivals, witness.name);
+        for scout in inside {
+            if is_here(scout) {
+                add_name(&mut self.holders, scout.name);
+                self.rivals.retain(|name| name != scout.name);
+            } else if !self.holders.contains(scout.name) {
+                if scout.answer_location().is_some() {
+                    add_name(&mut self.rivals, scout.name);
                 }
-            } else if answers_here && witness.seen.location.is_some() {
-                self.holders.retain(|name| name != witness.name);
+            } else if answers_here && scout.seen.location.is_some() {
+                self.holders.retain(|name| name != scout.name);
             }
         }
     }
@@ -414,14 +413,14 @@ impl Placement {
         &mut self,
         roster: &Roster<'_>,
         targets: &[&FleetTarget],
-        witnesses: &[Witness<'_>],
+        scouts: &[Scout<'_>],
     ) {
         if self.kept.is_empty() {
             return;
         }
-        let mut holders = witnesses.iter().filter(|witness| self.holders.contains(witness.name));
-        let is_answering = holders.any(|witness| witness.seen.outcome == Outcome::Answered);
-        for Witness { name, seen, .. } in witnesses {
+        let mut holders = scouts.iter().filter(|scout| self.holders.contains(scout.name));
+        let is_answering = holders.any(|scout| scout.seen.outcome == Outcome::Answered);
+        for Scout { name, seen, .. } in scouts {
             let is_public = written_scope(targets[0]).or(seen.scope) == Some(AddressScope::Public);
             let is_assigned = (is_public || self.holders.contains(name))
                 && targets.iter().all(|target| {
@@ -433,7 +432,7 @@ impl Placement {
                 self.kept.retain(|kept| kept != *name);
             }
         }
-        self.kept.retain(|kept| witnesses.iter().any(|witness| witness.name == kept));
+        self.kept.retain(|kept| scouts.iter().any(|scout| scout.name == kept));
         if self.kept.is_empty() {
             self.kept_groups.clear();
         }

@@ -106,7 +106,7 @@ struct Slot {
     /// Whether the `probing` field may be outdated. This is set after a gap in the agent's records,
     /// because one of the missing records may have said that the agent started or stopped probing
     /// this target.
-    is_doubtful: bool,
+    is_uncertain: bool,
     assignments: Arc<[Assignment]>,
 }
 
@@ -185,7 +185,7 @@ impl Matcher {
     pub fn observe(&mut self, epoch: Epoch, record: &Record, at: Wall, recall: &mut Recall<'_>) {
         if !self.continues(epoch, record) {
             for slot in &mut self.slots {
-                slot.is_doubtful = true;
+                slot.is_uncertain = true;
             }
         }
         self.position = Some((epoch, record.seq));
@@ -281,7 +281,7 @@ impl Matcher {
     fn ensure_slot(&mut self, name: &Name, at: Wall, recall: &mut Recall<'_>) {
         if let Some(&index) = self.slot_indexes.get(name) {
             self.latest_slot = index;
-            if !self.slots[index].is_doubtful {
+            if !self.slots[index].is_uncertain {
                 return;
             }
         }
@@ -311,7 +311,7 @@ impl Matcher {
     }
 
     fn store(&mut self, name: &Name, probing: Probing, assignments: Arc<[Assignment]>) {
-        let slot = Slot { name: name.clone(), probing, is_doubtful: false, assignments };
+        let slot = Slot { name: name.clone(), probing, is_uncertain: false, assignments };
         let index = *self.slot_indexes.entry(name.clone()).or_insert(self.slots.len());
         self.latest_slot = index;
         if index == self.slots.len() {

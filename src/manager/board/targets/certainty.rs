@@ -18,7 +18,7 @@ use crate::model::maintenance::Span;
 
 /// Maximum delay before a target's outage is announced. The announcement is delayed while the real
 /// cause might be the agent's uplink or one of the target's dependencies.
-const DOUBT_MAX: Duration = Duration::from_secs(60);
+const UNCERTAIN_MAX: Duration = Duration::from_secs(60);
 /// Maximum time to wait for an agent's first report on a target.
 const REPORTS_WITHIN: Duration = Duration::from_secs(15);
 /// How long to wait for a target's other agents after one of them connects. The others may be about
@@ -36,13 +36,13 @@ impl Evidence<'_> {
     /// Returns whether to delay the announcement of a new outage, which has been delayed for
     /// `held_for` so far.
     ///
-    /// That is the case while a first report is missing, and for at most [`DOUBT_MAX`] while it is
+    /// That is the case while a first report is missing, and for at most [`UNCERTAIN_MAX`] while it is
     /// uncertain whether the target itself is at fault.
-    pub(super) fn is_in_doubt(&self, target: TargetNo, held_for: Duration, now: Wall) -> bool {
+    pub(super) fn is_uncertain(&self, target: TargetNo, held_for: Duration, now: Wall) -> bool {
         let latest = self.rows.timelines().target(target).latest();
         self.waits_for_report(target, now)
             || latest.is_some_and(|(_, from)| self.is_power_cut(target, Span { from, until: now }))
-            || (held_for < DOUBT_MAX && self.certain_state(target) != State::Down)
+            || (held_for < UNCERTAIN_MAX && self.certain_state(target) != State::Down)
     }
 
     /// Returns whether a power cut or a router's reboot explains an outage during `span`, because it
