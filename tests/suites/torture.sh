@@ -6,8 +6,7 @@
 set -eu
 
 cd "$(dirname "$0")/../.."
-export TCPMON_SCALE="${SCALE:-100}" TCPMON_SEED="${SEED:-1}" TCPMON_MINUTES="${MINUTES:-60}" \
-    TCPMON_TOPOLOGIES=1000 TCPMON_SPOOL_MIB=64 TCPMON_HOURS=504
+export TCPMON_SCALE="${SCALE:-100}" TCPMON_SEED="${SEED:-1}" TCPMON_MINUTES="${MINUTES:-60}"
 [ $# -gt 0 ] || set -- fleets library programs
 for part; do
     case $part in

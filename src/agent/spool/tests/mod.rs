@@ -8,7 +8,7 @@ use crate::agent::run_log::SAVE_EVERY;
 use crate::model::record::Record;
 use crate::model::record::{self, SeqSpan};
 use crate::model::{Failure, FailureKind, Name, Phases, Sample};
-use crate::sim::setting;
+use crate::sim::{scaled, setting};
 use crate::sys::clock::simulated as time;
 use crate::sys::files::simulated::{self as disk, Failing, Simulated};
 use crate::sys::journal::Follower;
@@ -335,10 +335,9 @@ fn total(records: &[Record]) -> u64 {
 }
 
 /// Ten results a second, of which one in a hundred is a failure, and no manager that fetches them.
-/// `TCPMON_HOURS` sets the duration (default: 2), `TCPMON_SPOOL_MIB` the limit (default: 1).
 #[test]
 fn near_its_limit_plain_results_are_summarised_and_failures_kept() {
-    let (mib, hours) = (setting("TCPMON_SPOOL_MIB", 1), setting("TCPMON_HOURS", 2));
+    let (mib, hours) = (scaled(1, 64), scaled(2, 504));
     let limit = mib * 1024 * 1024;
     let rig = Rig::new(limit);
     let failed = probe(&rig, 0..hours * 3600, 10);
@@ -571,7 +570,7 @@ fn short_runs_cost_disk_space_and_have_no_other_limit() {
 /// have records deleted. Every number must arrive once, whatever happens.
 #[test]
 fn whatever_the_disk_does_a_manager_gets_each_number_once() {
-    for seed in 0..setting("TCPMON_SPOOLS", 3) {
+    for seed in 0..scaled(3, 30) {
         let mut dice = time::SeededRng::new(seed);
         let rig = Rig::flushing(LIMIT_MIN, Duration::ZERO);
         let root = Path::new(DIR);

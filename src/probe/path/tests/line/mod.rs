@@ -1,6 +1,6 @@
 //! Tests the evidence about the line, on a line that loses packets at random or is blocked.
 //!
-//! `TCPMON_LINE_SEEDS` sets the number of runs behind each statistical claim.
+//! `TCPMON_SCALE` sets the number of runs behind each statistical claim.
 
 mod partial;
 mod restarts;
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use super::*;
 use crate::base::json::{self, Field};
 use crate::model::line::{LineQuality, LossPlace, LossThreshold};
-use crate::sim::setting;
+use crate::sim::scaled;
 use crate::sys::clock::simulated::SeededRng;
 
 const MANAGER: &str = "198.19.0.1";
@@ -580,7 +580,7 @@ fn ms(count: u64) -> Duration {
 }
 
 fn seeds(default: u64) -> Range<u64> {
-    1..1 + setting("TCPMON_LINE_SEEDS", default)
+    1..1 + scaled(default, 20)
 }
 
 #[test]
