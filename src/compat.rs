@@ -5,6 +5,25 @@
 //! hidden items. The aliases are left out of unit-test builds, so any use of an old path within the
 //! library fails to compile there.
 
+/// Declares a module of an earlier release. It has all items of the module that replaced it, and
+/// the listed ones also under their old names.
+macro_rules! moved {
+    ($module:ident => $($path:ident)::+ { $($item:ident as $old:ident),+ $(,)? }) => {
+        pub mod $module {
+            pub use crate::$($path)::+::{$($item as $old,)+ *};
+        }
+    };
+}
+
+/// Declares an `in_*` module that only has the old names of renamed items.
+macro_rules! renamed {
+    ($module:ident => $($path:ident)::+ { $($item:ident $(as $old:ident)?),+ $(,)? }) => {
+        pub(crate) mod $module {
+            pub use crate::$($path)::+::{$($item $(as $old)?),+};
+        }
+    };
+}
+
 pub(crate) mod in_root {
     pub use crate::base::crc32;
     pub use crate::model::{influx as export, influx, invitation};
@@ -16,56 +35,37 @@ pub(crate) mod in_root {
         pub use crate::probe::schedule::host_no;
     }
 
-    pub mod alert {
-        pub use crate::model::alert::{
-            DeliveryMethod as Way, EventKind as On, PayloadFormat as Form, TimedCondition as Fact,
-            *,
-        };
-    }
+    moved!(alert => model::alert {
+        DeliveryMethod as Way, EventKind as On, PayloadFormat as Form, TimedCondition as Fact,
+    });
 
-    pub mod bell {
-        pub use crate::sys::notifier::{Notifier as Bell, *};
-    }
+    moved!(bell => sys::notifier { Notifier as Bell });
 
-    pub mod channel {
-        pub use crate::net::link::channel::{
-            AcceptError as NoChannel, ChannelWriter as Writer, LocalEndpoint as Me,
-            accept_handshake as answer, initiate_handshake as greet, shut_down as cut, *,
-        };
-    }
+    moved!(channel => net::link::channel {
+        AcceptError as NoChannel, ChannelWriter as Writer, LocalEndpoint as Me,
+        accept_handshake as answer, initiate_handshake as greet, shut_down as cut,
+    });
 
-    pub mod cli {
-        pub use crate::sys::cli::{
-            EarlyExit as Fail, exit_on_write_error as written, invalid_value_error as wrong, *,
-        };
-    }
+    moved!(cli => sys::cli {
+        EarlyExit as Fail, exit_on_write_error as written, invalid_value_error as wrong,
+    });
 
     pub mod clock {
         pub use crate::sys::clock::*;
 
-        pub mod steady {
-            pub use crate::sys::clock::steady::{
-                STEP_SETTLE_TIME as HELD, SteadyClock as Steady, *,
-            };
-        }
+        moved!(steady => sys::clock::steady { STEP_SETTLE_TIME as HELD, SteadyClock as Steady });
     }
 
-    pub mod config {
-        pub use crate::model::config::{
-            Catalogue as Edits, Catalogue as NameHistory, RawStep as Draft, Selection as Part,
-            SkipReason as Lack, default_target_name as name_of, locate_problems as problems_at,
-            missing_key_message as key_needed, parse_service_list as rows,
-            unknown_name_message as unknown, with_setting as changed, *,
-        };
-    }
+    moved!(config => model::config {
+        Catalogue as Edits, Catalogue as NameHistory, RawStep as Draft, Selection as Part,
+        SkipReason as Lack, default_target_name as name_of, locate_problems as problems_at,
+        missing_key_message as key_needed, parse_service_list as rows,
+        unknown_name_message as unknown, with_setting as changed,
+    });
 
-    pub mod crypto {
-        pub use crate::base::crypto::{constant_time_eq as same, *};
-    }
+    moved!(crypto => base::crypto { constant_time_eq as same });
 
-    pub mod error {
-        pub use crate::base::error::{tidy_os_message as plain, *};
-    }
+    moved!(error => base::error { tidy_os_message as plain });
 
     pub mod files {
         pub use crate::sys::files::{
@@ -82,37 +82,25 @@ pub(crate) mod in_root {
             write_process_metrics as write_process, write_unsynced as jot, *,
         };
 
-        pub mod authorities {
-            pub use crate::sys::files::ca_store::{
-                load_ca_certificates as authorities, trust_store_paths as places, *,
-            };
-        }
+        moved!(authorities => sys::files::ca_store {
+            load_ca_certificates as authorities, trust_store_paths as places,
+        });
 
-        pub mod disk {
-            pub use crate::sys::files::disk::{
-                FileMetadata as FileFacts, file_metadata as look_at_open, metadata as look, *,
-            };
-        }
+        moved!(disk => sys::files::disk {
+            FileMetadata as FileFacts, file_metadata as look_at_open, metadata as look,
+        });
     }
 
     pub mod http {
         pub use crate::net::http::{DeliveryError as Failed, PermanentStatuses as Refusals, *};
 
-        pub mod access {
-            pub use crate::net::http::access::{presents_token as shows, *};
-        }
+        moved!(access => net::http::access { presents_token as shows });
 
-        pub mod reply {
-            pub use crate::net::http::reply::{reason_phrase as reason, *};
-        }
+        moved!(reply => net::http::reply { reason_phrase as reason });
 
-        pub mod request {
-            pub use crate::net::http::request::{percent_encode as encoded, *};
-        }
+        moved!(request => net::http::request { percent_encode as encoded });
 
-        pub mod server {
-            pub use crate::net::http::server::{EventStream as Events, *};
-        }
+        moved!(server => net::http::server { EventStream as Events });
     }
 
     pub mod journal {
@@ -122,22 +110,16 @@ pub(crate) mod in_root {
         };
     }
 
-    pub mod json {
-        pub use crate::base::json::{read_from_str as read_text, read_member as field_of, *};
-    }
+    moved!(json => base::json { read_from_str as read_text, read_member as field_of });
 
     pub mod key {
         pub use crate::base::crypto::base64_string as base64;
         pub use crate::model::key::{decode_secret as secret_from, id_from_public_key as id_of, *};
     }
 
-    pub mod metrics {
-        pub use crate::model::metrics::{CONTENT_TYPE as KIND, tls_metrics as of_tls, *};
-    }
+    moved!(metrics => model::metrics { CONTENT_TYPE as KIND, tls_metrics as of_tls });
 
-    pub mod muted {
-        pub use crate::model::maintenance::{TargetAndGroup as Called, any_matches as means, *};
-    }
+    moved!(muted => model::maintenance { TargetAndGroup as Called, any_matches as means });
 
     pub mod proto {
         pub use crate::net::link::protocol::{
@@ -146,33 +128,23 @@ pub(crate) mod in_root {
             ProvenHello as Introduction, *,
         };
 
-        pub mod flow {
-            pub use crate::net::link::protocol::flow_control::{
-                LATE_ACK as LATE, PROMPT_ACK as SOON, SendWindow as Flow, *,
-            };
-        }
+        moved!(flow => net::link::protocol::flow_control {
+            LATE_ACK as LATE, PROMPT_ACK as SOON, SendWindow as Flow,
+        });
 
-        pub mod handshake {
-            pub use crate::net::link::protocol::handshake::{
-                AUTHENTICATION_FAILED as UNAUTHENTIC, select_key as pick, *,
-            };
-        }
+        moved!(handshake => net::link::protocol::handshake {
+            AUTHENTICATION_FAILED as UNAUTHENTIC, select_key as pick,
+        });
 
-        pub mod seal {
-            pub use crate::net::link::protocol::encryption::{CipherState as Direction, *};
-        }
+        moved!(seal => net::link::protocol::encryption { CipherState as Direction });
     }
 
-    pub mod record {
-        pub use crate::model::record::{
-            GapReason as GapWhy, ReconstructedResults as Results, SeqSpan as Span,
-            SkipReason as SkipWhy, TargetSummary as Sums, extract_checksum as own_checksum, *,
-        };
-    }
+    moved!(record => model::record {
+        GapReason as GapWhy, ReconstructedResults as Results, SeqSpan as Span,
+        SkipReason as SkipWhy, TargetSummary as Sums, extract_checksum as own_checksum,
+    });
 
-    pub mod schedule {
-        pub use crate::probe::schedule::{FIRST_PROBE_WITHIN as FIRST_WITHIN, *};
-    }
+    moved!(schedule => probe::schedule { FIRST_PROBE_WITHIN as FIRST_WITHIN });
 
     pub mod script {
         pub use crate::compat::removed::{Pattern, Place};
@@ -181,23 +153,17 @@ pub(crate) mod in_root {
         };
     }
 
-    pub mod stats {
-        pub use crate::model::stats::{
-            CompactLatency as Brief, Ratio as Share, RecentStats as Latest,
-            ResultAccumulator as Counts, bucket_midpoint as middle_of, *,
-        };
-    }
+    moved!(stats => model::stats {
+        CompactLatency as Brief, Ratio as Share, RecentStats as Latest, ResultAccumulator as Counts,
+        bucket_midpoint as middle_of,
+    });
 
     pub mod talk {
         pub use crate::probe::tcp::script_runner::{
             RunnerStep as TalkStep, ScriptRunner as Talk, *,
         };
 
-        pub mod leave {
-            pub use crate::net::graceful_close::{
-                CloseStep as LeaveStep, GracefulClose as Leave, *,
-            };
-        }
+        moved!(leave => net::graceful_close { CloseStep as LeaveStep, GracefulClose as Leave });
     }
 
     pub mod text {
@@ -206,20 +172,14 @@ pub(crate) mod in_root {
             needs_escaping as disturbs, sanitize_frame as tame, truncate as cut, *,
         };
 
-        pub mod columns {
-            pub use crate::base::text::table::{following_table as below, *};
-        }
+        moved!(columns => base::text::table { following_table as below });
 
-        pub mod saved {
-            pub use crate::base::text::encoding::{
-                normalize as plain, normalize_json as json, single_value as word, *,
-            };
-        }
+        moved!(saved => base::text::encoding {
+            normalize as plain, normalize_json as json, single_value as word,
+        });
     }
 
-    pub mod threads {
-        pub use crate::sys::threads::{SerialQueue as Lane, *};
-    }
+    moved!(threads => sys::threads { SerialQueue as Lane });
 
     pub mod units {
         pub use parse_human_time as parse_moment;
@@ -238,21 +198,14 @@ pub(crate) mod in_root {
         };
     }
 
-    pub mod words {
-        pub use crate::base::keyword::{expected_one_of as expected, *};
-    }
+    moved!(words => base::keyword { expected_one_of as expected });
 }
 
 pub(crate) mod in_agent {
-
-    pub mod built_in {
-        pub use crate::agent::embedded::{EmbeddedAgent as BuiltIn, *};
-    }
+    moved!(built_in => agent::embedded { EmbeddedAgent as BuiltIn });
 }
 
-pub(crate) mod in_agent_options {
-    pub use crate::agent::options::parse_flush_delay as flush_within;
-}
+renamed!(in_agent_options => agent::options { parse_flush_delay as flush_within });
 
 pub(crate) mod in_base_text {
     /// Replaces each word for which `replacement` returns `Some`.
@@ -277,119 +230,84 @@ pub(crate) mod in_base_text {
 pub(crate) mod in_manager {
     pub use crate::manager::silences as muted;
 
-    pub mod core {
-        pub use crate::manager::runtime::{accept_agents as joining, *};
-    }
+    moved!(core => manager::runtime { accept_agents as joining });
 
     pub mod judge {
         pub use crate::manager::board;
         pub use crate::manager::evaluate::{packet_loss as loss, suppression as suppressed, *};
 
-        pub mod certificate {
-            pub use crate::manager::evaluate::certificate::{
-                describe as about, latest_warning as ending_since, next_warning as next_step,
-                short_status as short, *,
-            };
-        }
+        moved!(certificate => manager::evaluate::certificate {
+            describe as about, latest_warning as ending_since, next_warning as next_step,
+            short_status as short,
+        });
 
-        pub mod plan {
-            pub use crate::manager::evaluate::layout::{
-                FleetLayout as Plan, IndexRange as Numbering, TargetLayout as PlannedTarget, *,
-            };
-        }
+        moved!(plan => manager::evaluate::layout {
+            FleetLayout as Plan, IndexRange as Numbering, TargetLayout as PlannedTarget,
+        });
 
-        pub mod quorum {
-            pub use crate::manager::evaluate::quorum::{target_state as state_of, *};
-        }
+        moved!(quorum => manager::evaluate::quorum { target_state as state_of });
 
-        pub mod sorter {
-            pub use crate::manager::evaluate::record_router::{
-                Emit as Each, RecordRouter as RowSorter, host_id as host_no, *,
-            };
-        }
+        moved!(sorter => manager::evaluate::record_router {
+            Emit as Each, RecordRouter as RowSorter, host_id as host_no,
+        });
 
-        pub mod verdicts {
-            pub use crate::manager::evaluate::fleet_timelines::{
-                FleetTimelines as Verdicts, combine_rows as of_target, take_due as due, *,
-            };
-        }
+        moved!(verdicts => manager::evaluate::fleet_timelines {
+            FleetTimelines as Verdicts, combine_rows as of_target, take_due as due,
+        });
     }
 
     pub mod past {
         pub use crate::manager::history::*;
 
-        pub mod report {
-            pub use crate::manager::history::report::{
-                ProbeCounts as Counted, ReportStats as Numbers, *,
-            };
-        }
+        moved!(report => manager::history::report {
+            ProbeCounts as Counted, ReportStats as Numbers,
+        });
 
-        pub mod trends {
-            pub use crate::manager::history::trends::{TrendData as Summed, *};
-        }
+        moved!(trends => manager::history::trends { TrendData as Summed });
 
-        pub mod window {
-            pub use crate::manager::history::window::{HistoryWindow as Past, *};
-        }
+        moved!(window => manager::history::window { HistoryWindow as Past });
     }
 
     pub mod show {
         pub use crate::manager::display::*;
 
-        pub mod places {
-            pub use crate::manager::display::locations::{
-                LocationColumn as Place, LocationMatrix as Places, MatrixRow as ServiceLine,
-                StateClass as Class, describe_unavailable_agents as lost, failure_label as reason,
-                strip_connect_prefix as cause, *,
-            };
-        }
+        moved!(places => manager::display::locations {
+            LocationColumn as Place, LocationMatrix as Places, MatrixRow as ServiceLine,
+            StateClass as Class, describe_unavailable_agents as lost, failure_label as reason,
+            strip_connect_prefix as cause,
+        });
 
-        pub mod view {
-            pub use crate::manager::display::view::{render_frame as requested, *};
-        }
+        moved!(view => manager::display::view { render_frame as requested });
     }
 }
 
-pub(crate) mod in_manager_alerts {
-    pub use crate::manager::alerts::dispatcher as running;
-}
+renamed!(in_manager_alerts => manager::alerts { dispatcher as running });
 
-pub(crate) mod in_manager_alerts_rehearse {
-    pub use crate::manager::alerts::rehearse::{
-        ReceiverComparison as Compared, ReportedOutage as ToldOutage,
-    };
-}
+renamed!(in_manager_alerts_rehearse => manager::alerts::rehearse {
+    ReceiverComparison as Compared, ReportedOutage as ToldOutage,
+});
 
-pub(crate) mod in_manager_board {
-    pub use crate::manager::board::{
-        AlertSource as Facts, BoardView as Look, FinishedOutage as Ended,
-        MAX_CLOCK_SKEW_MS as CLOCK_OFF_MS, MAX_LISTED_NAMES as NAMED_MAX,
-        MIN_DISCONNECTED_TIME as AWAY_MIN, OverallStatus as Overall,
-        PARTIAL_OUTAGE_DELAY as PARTLY_AFTER, SavedAnnouncements as Announced,
-        TimedCondition as Fact, describe_observers as seen_from,
-        describe_slow_criteria as slowness,
-    };
-}
+renamed!(in_manager_board => manager::board {
+    AlertSource as Facts, BoardView as Look, FinishedOutage as Ended,
+    MAX_CLOCK_SKEW_MS as CLOCK_OFF_MS, MAX_LISTED_NAMES as NAMED_MAX,
+    MIN_DISCONNECTED_TIME as AWAY_MIN, OverallStatus as Overall,
+    PARTIAL_OUTAGE_DELAY as PARTLY_AFTER, SavedAnnouncements as Announced, TimedCondition as Fact,
+    describe_observers as seen_from, describe_slow_criteria as slowness,
+});
 
-pub(crate) mod in_manager_board_rounds {
-    pub use crate::manager::board::rounds::{
-        MAX_ROUND_INTERVAL as EVERY, MIN_ROUND_INTERVAL as GAP,
-    };
-}
+renamed!(in_manager_board_rounds => manager::board::rounds {
+    MAX_ROUND_INTERVAL as EVERY, MIN_ROUND_INTERVAL as GAP,
+});
 
-pub(crate) mod in_manager_collect {
-    pub use crate::manager::collect::retention as retain;
-}
+renamed!(in_manager_collect => manager::collect { retention as retain });
 
 pub(crate) mod in_manager_command {
     pub use crate::manager::command::serve as run;
 
-    pub mod control {
-        pub use crate::manager::command::control_client::{
-            send_request as ask, send_request_or_fail as must_ask, service_hint as or_service,
-            start_command as start, *,
-        };
-    }
+    moved!(control => manager::command::control_client {
+        send_request as ask, send_request_or_fail as must_ask, service_hint as or_service,
+        start_command as start,
+    });
 }
 
 pub(crate) mod in_manager_command_add {
@@ -397,26 +315,18 @@ pub(crate) mod in_manager_command_add {
     pub use crate::manager::command::remove::{REMOVE, remove};
 }
 
-pub(crate) mod in_manager_command_alert {
-    pub use crate::manager::command::alert::handle_test as answer;
-}
+renamed!(in_manager_command_alert => manager::command::alert { handle_test as answer });
 
-pub(crate) mod in_manager_command_args {
-    pub use crate::manager::command::args::{
-        data_dir as data, existing_data_dir as used_data, running_fleet_path as in_use,
-        selected_fleet_part as part, startup_fleet_path as own_fleet_path,
-    };
-}
+renamed!(in_manager_command_args => manager::command::args {
+    data_dir as data, existing_data_dir as used_data, running_fleet_path as in_use,
+    selected_fleet_part as part, startup_fleet_path as own_fleet_path,
+});
 
-pub(crate) mod in_manager_command_rehearse {
-    pub use crate::manager::command::rehearse::rehearse_edits as changed;
-}
+renamed!(in_manager_command_rehearse => manager::command::rehearse { rehearse_edits as changed });
 
-pub(crate) mod in_manager_command_status {
-    pub use crate::manager::command::status::{
-        describe_monitoring as at_work, handle_status as answer,
-    };
-}
+renamed!(in_manager_command_status => manager::command::status {
+    describe_monitoring as at_work, handle_status as answer,
+});
 
 pub(crate) mod in_manager_display_locations {
     use crate::base::time_zone::Zone;
@@ -459,55 +369,39 @@ pub(crate) mod in_manager_fleet_file {
     }
 }
 
-pub(crate) mod in_manager_shared {
-    pub use crate::manager::shared::read_clocks as reading;
-}
+renamed!(in_manager_shared => manager::shared { read_clocks as reading });
 
-pub(crate) mod in_manager_silences {
-    pub use crate::manager::silences::{
-        DURATION_MAX as LASTING_MAX, MutePeriod as Muting, SilenceRequest as Ask,
-        list_patterns as names, parse_duration as lasting, resolve_patterns as patterns,
-        select_part as part,
-    };
-}
+renamed!(in_manager_silences => manager::silences {
+    DURATION_MAX as LASTING_MAX, MutePeriod as Muting, SilenceRequest as Ask,
+    list_patterns as names, parse_duration as lasting, resolve_patterns as patterns,
+    select_part as part,
+});
 
 pub(crate) mod in_manager_store {
     pub use crate::manager::store::run_log as runs;
 
-    pub mod clocks {
-        pub use crate::manager::store::clock_correction::{ClocksCache as AllClocks, *};
-    }
+    moved!(clocks => manager::store::clock_correction { ClocksCache as AllClocks });
 
-    pub mod state {
-        pub use crate::manager::store::agent_state::{
-            ClockSetting as ClockSet, Disconnection as Away, *,
-        };
-    }
+    moved!(state => manager::store::agent_state {
+        ClockSetting as ClockSet, Disconnection as Away,
+    });
 }
 
-pub(crate) mod in_manager_store_history {
-    pub use crate::manager::store::history::read_agent_name as name_in;
-}
+renamed!(in_manager_store_history => manager::store::history { read_agent_name as name_in });
 
-pub(crate) mod in_manager_store_invitations {
-    pub use crate::manager::store::invitations::{
-        is_valid as is_good, load_active_fleet as fleet_in_force,
-    };
-}
+renamed!(in_manager_store_invitations => manager::store::invitations {
+    is_valid as is_good, load_active_fleet as fleet_in_force,
+});
 
-pub(crate) mod in_manager_store_replay {
-    pub use crate::manager::store::replay::{
-        segment_start as begins, uncompacted_since as whole_since,
-    };
-}
+renamed!(in_manager_store_replay => manager::store::replay {
+    segment_start as begins, uncompacted_since as whole_since,
+});
 
-pub(crate) mod in_model {
-    pub use crate::model::{
-        CERT_DAYS_DEFAULT as CERT_DAYS_USUAL, FailureKind as Why, MonitoredTarget as Watched,
-        NameInterner as NamesSeen, ProbeSettings as Terms, SettingsInterner as TermsSeen,
-        Versioned as Timed,
-    };
-}
+renamed!(in_model => model {
+    CERT_DAYS_DEFAULT as CERT_DAYS_USUAL, FailureKind as Why, MonitoredTarget as Watched,
+    NameInterner as NamesSeen, ProbeSettings as Terms, SettingsInterner as TermsSeen,
+    Versioned as Timed,
+});
 
 pub(crate) mod in_model_config {
     use crate::model::config::Entry;
@@ -521,61 +415,38 @@ pub(crate) mod in_model_config {
 }
 
 pub(crate) mod in_net {
+    moved!(back_off => net::backoff { backoff_delay as back_off });
 
-    pub mod back_off {
-        pub use crate::net::backoff::{backoff_delay as back_off, *};
-    }
+    moved!(door => net::connection_limiter { ConnectionLimiter as Door, Permit as Pass });
 
-    pub mod door {
-        pub use crate::net::connection_limiter::{ConnectionLimiter as Door, Permit as Pass, *};
-    }
+    moved!(line => sys::line_reader { LineEnd as Step });
 
-    pub mod line {
-        pub use crate::sys::line_reader::{LineEnd as Step, *};
-    }
+    moved!(local => net::control_socket { CONTROL_REQUEST as ASK, SLOW_CONTROL_REQUEST as AWAIT });
 
-    pub mod local {
-        pub use crate::net::control_socket::{
-            CONTROL_REQUEST as ASK, SLOW_CONTROL_REQUEST as AWAIT, *,
-        };
-    }
-
-    pub mod slots {
-        pub use crate::net::connection_slots::{SlotGrant as GivenSlot, *};
-    }
+    moved!(slots => net::connection_slots { SlotGrant as GivenSlot });
 }
 
-pub(crate) mod in_net_dial {
-    pub use crate::net::dial::{
-        CloseSurplus as Lose, DialResult as Dialled, failure_kind_of as why_of,
-    };
-}
+renamed!(in_net_dial => net::dial {
+    CloseSurplus as Lose, DialResult as Dialled, failure_kind_of as why_of,
+});
 
-pub(crate) mod in_net_listen {
-    pub use crate::net::listen::{
-        is_local_address as is_own, outgoing_address as own_address, parse_address as address,
-        socket_pair as pair,
-    };
-}
+renamed!(in_net_listen => net::listen {
+    is_local_address as is_own, outgoing_address as own_address, parse_address as address,
+    socket_pair as pair,
+});
 
-pub(crate) mod in_net_stream {
-    pub use crate::net::stream::normalize_timeout as timed_out;
-}
+renamed!(in_net_stream => net::stream { normalize_timeout as timed_out });
 
 pub(crate) mod in_manager_evaluate {
     pub use crate::manager::evaluate::site::unclassified;
 }
 
-pub(crate) mod in_packet_loss {
-    pub use crate::model::sample::Measurement as Packets;
-}
+renamed!(in_packet_loss => model::sample { Measurement as Packets });
 
-pub(crate) mod in_probe {
-    pub use crate::probe::tcp::{
-        Connection, InteractiveConnection as Call, OpenConnection as Visit, io_failure as broken,
-        probe_once as once, probe_tcp as tcp,
-    };
-}
+renamed!(in_probe => probe::tcp {
+    Connection, InteractiveConnection as Call, OpenConnection as Visit, io_failure as broken,
+    probe_once as once, probe_tcp as tcp,
+});
 
 /// Types that are no longer used, and are kept only for backward compatibility.
 mod removed {
