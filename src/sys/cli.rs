@@ -213,12 +213,10 @@ pub fn parse(program: &'static Program, args: Vec<OsString>) -> Result<Args, Ear
     let mut options_ended = false;
     while let Some(arg) = args.next() {
         if options_ended || arg == "-" || !arg.starts_with('-') {
-            parsed.free.push(arg);
-            if parsed.free.len() > program.free_max {
-                let last = parsed.free.last().map_or("", String::as_str);
-                let shown = redact_input(last);
-                return Err(format!("unexpected argument \"{shown}\"").into());
+            if parsed.free.len() == program.free_max {
+                return Err(format!("unexpected argument \"{}\"", redact_input(&arg)).into());
             }
+            parsed.free.push(arg);
             continue;
         }
         match arg.as_str() {
@@ -246,10 +244,8 @@ fn parse_option(
     rest: &mut impl Iterator<Item = String>,
     parsed: &mut Args,
 ) -> Result<(), String> {
-    let (name, inline_value) = match arg.split_once('=') {
-        Some((name, value)) => (name, Some(value)),
-        None => (arg, None),
-    };
+    let (name, inline_value) = arg.split_once('=').unzip();
+    let name = name.unwrap_or(arg);
     let Some(opt) = parsed.program.options().find(|opt| opt.name == name) else {
         return Err(unknown_option_error(parsed.program, name));
     };

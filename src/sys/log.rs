@@ -54,6 +54,11 @@ impl LogLimit {
             count => format!("{line}; {count} more such lines were skipped"),
         })
     }
+
+    /// Logs `text` if [`LogLimit::allow`] allows it.
+    pub(crate) fn log(&mut self, text: String, max: usize, now: Mono) {
+        self.allow(text, max, now).into_iter().for_each(line);
+    }
 }
 
 #[cfg(test)]

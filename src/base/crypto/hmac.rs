@@ -39,6 +39,13 @@ pub fn hkdf_expand(hash: Hash, prk: &[u8], info: &[u8], out: &mut [u8]) {
     }
 }
 
+/// Returns the first `N` bytes of [`hkdf_expand`] with SHA-256.
+pub(crate) fn hkdf_sha256<const N: usize>(prk: &[u8], info: &[u8]) -> [u8; N] {
+    let mut out = [0; N];
+    hkdf_expand(Hash::Sha256, prk, info, &mut out);
+    out
+}
+
 /// Compares two byte strings in time that depends only on their lengths.
 pub fn constant_time_eq(a: &[u8], b: &[u8]) -> bool {
     if a.len() != b.len() {

@@ -126,9 +126,7 @@ impl Object<'_> {
 
 /// Serializes an object as a complete document with a trailing newline.
 pub fn document(fill: impl FnOnce(&mut Object<'_>)) -> String {
-    let mut out = String::new();
-    super::object(&mut out, fill);
-    out + "\n"
+    super::object_text(fill) + "\n"
 }
 
 impl Field for u64 {
@@ -265,11 +263,7 @@ impl<T: Field> Field for Option<T> {
 
 impl Field for i64 {
     fn read(value: &Value<'_>) -> Result<i64, String> {
-        let number = match value.kind() {
-            Kind::Number(text) => text.parse().ok(),
-            _ => None,
-        };
-        value.expected(number, "a whole number")
+        value.expected(value.number(), "a whole number")
     }
 
     fn write(&self, out: &mut String) {

@@ -18,7 +18,8 @@ mod writer;
 pub mod tests;
 
 use std::borrow::Cow;
-use std::fmt;
+
+use crate::base::text::display_as;
 
 pub(crate) use field::text_fields;
 pub use field::{Field, at_most, document, read_from_str, read_member};
@@ -30,8 +31,8 @@ pub(crate) use table::{
 };
 pub(crate) use value::parse_object;
 pub use value::{Member, Value, brief_text, parse};
-pub(crate) use writer::expand_exponent;
 pub use writer::{Object, array, object, quote, string};
+pub(crate) use writer::{expand_exponent, object_text};
 
 /// Maximum nesting depth of arrays and objects.
 pub const DEPTH_MAX: usize = 32;
@@ -58,11 +59,7 @@ impl SyntaxError {
     }
 }
 
-impl fmt::Display for SyntaxError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.text)
-    }
-}
+display_as!(SyntaxError: "{}", text);
 
 impl std::error::Error for SyntaxError {}
 

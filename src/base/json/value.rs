@@ -100,6 +100,11 @@ impl<'a> Value<'a> {
     /// Returns the value as a `u64` if it is written as plain digits and is in range. `7.0`, `1e3`
     /// and `-1` all give `None`.
     pub fn u64(self) -> Option<u64> {
+        self.number()
+    }
+
+    /// Returns the value if it is a number that `T` can represent.
+    pub(super) fn number<T: std::str::FromStr>(self) -> Option<T> {
         match self.kind() {
             // `str::parse` accepts a leading `+`, which is harmless because validated JSON can't
             // contain one here.
@@ -119,6 +124,13 @@ impl<'a> Value<'a> {
         let mut items = Vec::new();
         self.each_item(|item| items.push(item));
         (self.kind() == Kind::Array).then_some(items)
+    }
+
+    /// Returns the number of items of an array, without collecting them.
+    pub(crate) fn item_count(self) -> usize {
+        let mut count = 0;
+        self.each_item(|_| count += 1);
+        count
     }
 
     /// Returns an object's members in source order, including duplicates.

@@ -22,6 +22,13 @@ pub fn object(out: &mut String, fill: impl FnOnce(&mut Object<'_>)) {
     out.push('}');
 }
 
+/// Returns the JSON text of the object whose members `fill` writes.
+pub(crate) fn object_text(fill: impl FnOnce(&mut Object<'_>)) -> String {
+    let mut out = String::new();
+    object(&mut out, fill);
+    out
+}
+
 /// Appends an array, calling `write` to serialize each item.
 pub fn array<T>(
     out: &mut String,

@@ -38,9 +38,7 @@ pub fn normalize(bytes: &[u8]) -> Cow<'_, [u8]> {
 /// Converts UTF-16 to UTF-8. `from_bytes` determines the byte order.
 fn decode_utf16(bytes: &[u8], from_bytes: fn([u8; 2]) -> u16) -> Cow<'static, [u8]> {
     let units = bytes.chunks_exact(2).map(|pair| from_bytes([pair[0], pair[1]]));
-    let text: String =
-        char::decode_utf16(units).map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER)).collect();
-    Cow::Owned(text.into_bytes())
+    Cow::Owned(String::from_utf16_lossy(&units.collect::<Vec<_>>()).into_bytes())
 }
 
 /// Like [`normalize`], but also repairs JSON that was edited in a word processor.

@@ -200,5 +200,27 @@ pub fn with_cause(message: &str, cause: &str) -> String {
     if cause.is_empty() { message.to_string() } else { format!("{message}: {cause}") }
 }
 
+/// Implements `Display` in terms of a type's fields.
+///
+/// `display_as!(Zone: name)` delegates to one field, including any width and alignment.
+/// `display_as!(Cidr: "{}/{}", network, len)` fills in a template.
+macro_rules! display_as {
+     ($type:ty: $field:tt) => {
+         impl std::fmt::Display for $type {
+             fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                 std::fmt::Display::fmt(&self.$field, f)
+             }
+         }
+     };
+     ($type:ty: $template:literal, $($field:tt),+) => {
+         impl std::fmt::Display for $type {
+             fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                 write!(f, $template, $(self.$field),+)
+             }
+         }
+     };
+ }
+pub(crate) use display_as;
+
 #[cfg(test)]
 mod tests;

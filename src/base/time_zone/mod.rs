@@ -11,11 +11,11 @@ mod posix;
 mod tzif;
 
 use std::borrow::Cow;
-use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
 use self::posix::Rule;
+use crate::base::text::display_as;
 use crate::base::units::Wall;
 
 pub(crate) use calendar::{Date, Month};
@@ -102,11 +102,7 @@ impl Default for Zone {
     }
 }
 
-impl fmt::Display for Zone {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.name)
-    }
-}
+display_as!(Zone: name);
 
 /// Parses a zone as a user writes it: `UTC`, a POSIX rule, or the name of a zone file. In the last
 /// case, the caller must still load the file; see `Zone::needs_file`.

@@ -33,6 +33,11 @@ impl AddressScope {
             _ => AddressScope::Public,
         }
     }
+
+    /// Returns whether `ip` is neither a loopback nor a private address.
+    pub(crate) fn is_public(ip: IpAddr) -> bool {
+        AddressScope::classify(ip, |_| false) == AddressScope::Public
+    }
 }
 
 #[cfg(test)]

@@ -5,11 +5,11 @@
 //! IPv4 address, both in rules and in checks. The unspecified address also matches rules for
 //! loopback, because that is where a connection to it goes.
 
-use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
 use crate::base::json::text_fields;
+use crate::base::text::display_as;
 
 /// A network such as `10.0.0.0/8` or `2001:db8::/32`.
 ///
@@ -65,11 +65,8 @@ impl FromStr for Cidr {
 
     fn from_str(text: &str) -> Result<Cidr, String> {
         let expected = "expected a network such as \"10.0.0.0/8\"";
-        let (ip, len) = match text.split_once('/') {
-            Some((ip, len)) => (ip, Some(len)),
-            None => (text, None),
-        };
-        let ip = ip.parse::<IpAddr>().map_err(|_| expected)?.to_canonical();
+        let (ip, len) = text.split_once('/').unzip();
+        let ip = ip.unwrap_or(text).parse::<IpAddr>().map_err(|_| expected)?.to_canonical();
         let len_max = if ip.is_ipv4() { 32 } else { 128 };
         let len = len.map_or(Ok(len_max), str::parse).map_err(|_| expected)?;
         if len > len_max {
@@ -79,11 +76,7 @@ impl FromStr for Cidr {
     }
 }
 
-impl fmt::Display for Cidr {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.network, self.len)
-    }
-}
+display_as!(Cidr: "{}/{}", network, len);
 
 /// The set of addresses that an agent may connect to. The default allows every address.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

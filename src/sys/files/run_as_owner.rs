@@ -372,11 +372,8 @@ mod unix {
     /// instead.
     fn find_controlling_user(dir: &Path, entry: &OsString) -> Option<(PathBuf, Metadata)> {
         for ancestor in dir.ancestors() {
-            match fs::metadata(ancestor) {
-                Ok(metadata) if metadata.uid() != 0 => {
-                    return Some((ancestor.to_path_buf(), metadata));
-                }
-                _ => {}
+            if let Some(metadata) = fs::metadata(ancestor).ok().filter(|it| it.uid() != 0) {
+                return Some((ancestor.to_path_buf(), metadata));
             }
         }
 

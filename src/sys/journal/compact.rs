@@ -102,6 +102,7 @@ pub fn summary(base: &SegmentHeader, lines: &[u8], in_flight: &[InFlight]) -> St
     compactor.out
 }
 
+#[derive(Default)]
 struct Compactor<'u> {
     out: String,
     in_flight: &'u [InFlight],
@@ -140,8 +141,7 @@ impl<'u> Compactor<'u> {
             in_flight,
             before: base.last,
             singles,
-            failing: HashSet::new(),
-            window: Window::default(),
+            ..Compactor::default()
         }
     }
 
@@ -244,10 +244,7 @@ impl<'u> Compactor<'u> {
         let mut batches = batches(&summaries).into_iter();
         for piece in &window.kept {
             match piece {
-                Piece::Line(line) => {
-                    self.out.push_str(line);
-                    self.out.push('\n');
-                }
+                Piece::Line(line) => self.out.extend([line, "\n"]),
                 Piece::Plain(span) => {
                     let mut span = *span;
                     // Write one summary line per batch of statistics. Each line takes over the

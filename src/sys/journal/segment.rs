@@ -212,8 +212,7 @@ impl Scanner {
         };
         if span.first > self.next {
             let hole = SeqSpan { first: self.next, seq: span.first - 1 };
-            self.next = span.first;
-            self.held = Some(span);
+            self.unread(span);
             return Ok(Item::Hole(hole));
         }
         self.next = span.seq + 1;

@@ -1,6 +1,6 @@
 //! Ed25519 signature verification (RFC 8032, section 5.1).
 
-use super::super::field::{Number, PrimeField, number, small};
+use super::super::field::{Number, PrimeField, hex, number, small};
 use super::super::scalar_mul::{Point, digits, double_scalar_multiply};
 use super::super::sha2::Hash;
 
@@ -9,19 +9,11 @@ const FIELD: PrimeField<4> = PrimeField::new([!18, !0, !0, !0 >> 1]);
 const ORDER: PrimeField<4> =
     PrimeField::new([0x5812_631a_5cf5_d3ed, 0x14de_f9de_a2f7_9cd6, 0, 1 << 60]);
 /// The constant d in the curve equation y² - x² = 1 + d * x² * y².
-const D: Number<4> = FIELD.to_montgomery([
-    0x75eb4dca135978a3,
-    0x00700a4d4141d8ab,
-    0x8cc740797779e898,
-    0x52036cee2b6ffe73,
-]);
+const D: Number<4> =
+    FIELD.to_montgomery(hex("52036cee2b6ffe738cc740797779e89800700a4d4141d8ab75eb4dca135978a3"));
 /// A square root of -1.
-const SQRT_MINUS_ONE: Number<4> = FIELD.to_montgomery([
-    0xc4ee1b274a0ea0b0,
-    0x2f431806ad2fe478,
-    0x2b4d00993dfbd7a7,
-    0x2b8324804fc1df0b,
-]);
+const SQRT_MINUS_ONE: Number<4> =
+    FIELD.to_montgomery(hex("2b8324804fc1df0b2b4d00993dfbd7a72f431806ad2fe478c4ee1b274a0ea0b0"));
 const ZERO: Point<4> = [small(0), FIELD.one, FIELD.one];
 
 /// Returns whether `signature` is a valid signature of `message` for the public key `key`.

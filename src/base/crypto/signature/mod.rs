@@ -8,6 +8,8 @@ use super::sha2::Hash;
 mod ed25519;
 mod rsa;
 
+pub(crate) use rsa::strip_leading_zeros;
+
 /// A public key, in the encoding that certificates use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PublicKey<'a> {
