@@ -105,15 +105,12 @@ impl GracefulClose {
         match &mut self.protocol {
             Protocol::AwaitingClose | Protocol::Other => {}
             Protocol::MySql(server) => server.record_received(bytes),
-            Protocol::Lines(_) | Protocol::Postgres => self.append(bytes),
+            Protocol::Lines(_) | Protocol::Postgres => {
+                append(&mut self.received, bytes, REPLY_BYTES_MAX)
+            }
             Protocol::Banner => self.find_ssh_version(bytes),
             Protocol::Undecided => self.identify(bytes),
         }
-    }
-
-    fn append(&mut self, bytes: &[u8]) {
-        let free = REPLY_BYTES_MAX.saturating_sub(self.received.len());
-        self.received.extend_from_slice(&bytes[..bytes.len().min(free)]);
     }
 
     /// Identifies the protocol from the server's first bytes, once there are enough of them.
@@ -234,6 +231,11 @@ fn contains_ignoring_case(bytes: &[u8], text: &[u8]) -> bool {
     bytes.windows(text.len()).any(|window| window.eq_ignore_ascii_case(text))
 }
 
+/// Appends as many of `bytes` as fit into a buffer of `len_max` bytes.
+fn append(buffer: &mut Vec<u8>, bytes: &[u8], len_max: usize) {
+    buffer.extend(bytes.iter().take(len_max.saturating_sub(buffer.len())));
+}
+
 /// Identifies a protocol from the first bytes that the server sent.
 fn protocol_of(received: &[u8]) -> Protocol {
     let mut may_become_greeting = false;
@@ -321,11 +323,9 @@ enum MySqlAnswer {
 impl MySql {
     fn record_received(&mut self, bytes: &[u8]) {
         if self.packets_sent == 0 {
-            let free = MYSQL_GREETING_BYTES_MAX - self.greeting.len();
-            self.greeting.extend_from_slice(&bytes[..bytes.len().min(free)]);
+            append(&mut self.greeting, bytes, MYSQL_GREETING_BYTES_MAX);
         }
-        let missing = 5 - self.packet_start.len();
-        self.packet_start.extend_from_slice(&bytes[..bytes.len().min(missing)]);
+        append(&mut self.packet_start, bytes, 5);
     }
 
     fn record_sent(&mut self) {

@@ -97,10 +97,7 @@ impl TimedStream {
         mut operation: impl FnMut(&mut TimedStream, Duration) -> io::Result<usize>,
     ) -> io::Result<usize> {
         loop {
-            let remaining = self.deadline.since(clock::mono());
-            if remaining.is_zero() {
-                return Err(io::ErrorKind::TimedOut.into());
-            }
+            let remaining = time_left(self.deadline)?;
             match operation(self, remaining) {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 result => return result.map_err(normalize_timeout),
@@ -166,4 +163,10 @@ pub fn normalize_timeout(error: io::Error) -> io::Error {
         io::ErrorKind::WouldBlock => io::ErrorKind::TimedOut.into(),
         _ => error,
     }
+}
+
+/// Returns the time until `deadline`, or fails with `TimedOut` if it has passed.
+pub(super) fn time_left(deadline: Mono) -> io::Result<Duration> {
+    let remaining = deadline.since(clock::mono());
+    if remaining.is_zero() { Err(io::ErrorKind::TimedOut.into()) } else { Ok(remaining) }
 }

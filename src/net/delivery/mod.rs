@@ -203,10 +203,8 @@ impl Delivery<'_> {
         message: &Notification,
     ) -> Result<(), DeliveryError> {
         let route = self.route()?;
-        let mut headers = Vec::new();
-        for header in &self.rule.headers {
-            headers.push(header.expand(self.environment).map_err(Error::new)?);
-        }
+        let headers = self.rule.headers.iter().map(|header| header.expand(self.environment));
+        let headers = headers.collect::<Result<_, _>>().map_err(Error::new)?;
         let timeout = self.rule.timeout;
         let webhook = Webhook { endpoint, format: format.clone(), headers, timeout };
         let send = |message: &Notification| webhook.post(message, &|post| route.post(post));

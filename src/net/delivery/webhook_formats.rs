@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use crate::base::html::Html;
-use crate::base::json::{self, Field, Object};
+use crate::base::json::{self, Field};
 use crate::base::text;
 use crate::base::units::{HttpUrl, percent_encode, timestamp};
 use crate::model::alert::{
@@ -343,7 +343,7 @@ fn pagerduty(message: &Notification, event: &AlertEvent, labels: &Labels) -> Str
         Urgency::Info => "info",
     };
     let summary = escape_and_truncate(&text::escape(&event.text), SUMMARY_LEN_MAX, String::from);
-    object(|o| {
+    json::object_text(|o| {
         o.str("event_action", action).str("dedup_key", &key).object("payload", |o| {
             o.str("summary", &summary)
                 .str("source", text::truncate(&source, SOURCE_LEN_MAX))
@@ -384,7 +384,7 @@ fn alertmanager_alert(message: &Notification, event: &AlertEvent, labels: Labels
 
     let Labels { manager, name, group, tags, serial, escalated } = labels;
     let tags: Vec<&str> = tags.iter().map(|tag| tag.as_str()).collect();
-    object(|o| {
+    json::object_text(|o| {
         o.object("labels", |o| {
             o.str("alertname", if is_alive { "Watchdog" } else { "tcpmon" })
                 .field("manager", &manager);
@@ -403,12 +403,6 @@ fn alertmanager_alert(message: &Notification, event: &AlertEvent, labels: Labels
         .str("endsAt", &timestamp(ends_at))
         .field("generatorURL", &event.url);
     })
-}
-
-fn object(fill: impl FnOnce(&mut Object<'_>)) -> String {
-    let mut out = String::new();
-    json::object(&mut out, fill);
-    out
 }
 
 /// Splits the path and query of an ntfy URL into the server's root and the topic: `/a/topic?q`
@@ -453,7 +447,7 @@ fn ntfy(message: &Notification, topic: &str, requested: Option<u64>) -> String {
     };
     let priority = priority.min(requested.unwrap_or(priority));
     let title = title(message);
-    object(|o| {
+    json::object_text(|o| {
         o.str("topic", topic)
             .str("title", text::truncate(&title, NTFY_TITLE_BYTES_MAX))
             .str("message", text::truncate(&defuse_links(&message.text()), NTFY_BYTES_MAX))

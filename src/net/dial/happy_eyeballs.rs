@@ -11,6 +11,7 @@ use std::time::Duration;
 use super::errors::ErrorClass;
 use crate::model::Mono;
 use crate::model::budget::TASKS_MAX;
+use crate::net::stream::time_left;
 use crate::sys::clock;
 use crate::sys::threads::{Pool, lock};
 
@@ -87,12 +88,7 @@ impl Race {
         let started = POOL.run(move || {
             lock(&race.state).has_started = true;
             let start = clock::mono();
-            let remaining = deadline.since(start);
-            let result = if remaining.is_zero() {
-                Err(io::ErrorKind::TimedOut.into())
-            } else {
-                connect(&addr, remaining)
-            };
+            let result = time_left(deadline).and_then(|remaining| connect(&addr, remaining));
             let took = clock::mono().since(start);
             race.finish_attempt(Attempt { addr, took, result }, close_surplus);
         });

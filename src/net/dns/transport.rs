@@ -5,8 +5,7 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream, UdpSocket};
 
 use super::{Query, Reply};
 use crate::model::Mono;
-use crate::net::stream::TimedStream;
-use crate::sys::clock;
+use crate::net::stream::{TimedStream, time_left};
 
 /// The size of the receive buffer. Without EDNS the limit is 512 bytes, but some servers exceed it.
 const DATAGRAM_BYTES_MAX: usize = 4096;
@@ -34,10 +33,7 @@ impl UdpClient {
 
         let mut buffer = [0; DATAGRAM_BYTES_MAX];
         loop {
-            let remaining = deadline.since(clock::mono());
-            if remaining.is_zero() {
-                return Ok(None);
-            }
+            let Ok(remaining) = time_left(deadline) else { return Ok(None) };
             self.0.set_read_timeout(Some(remaining))?;
             match self.0.recv(&mut buffer) {
                 Ok(len) => return Ok(Some(buffer[..len].to_vec())),
@@ -55,10 +51,7 @@ pub(crate) fn ask_over_tcp(
     query: &Query,
     deadline: Mono,
 ) -> io::Result<(Reply, Vec<u8>)> {
-    let remaining = deadline.since(clock::mono());
-    if remaining.is_zero() {
-        return Err(io::ErrorKind::TimedOut.into());
-    }
+    let remaining = time_left(deadline)?;
     let mut stream = TimedStream::new(TcpStream::connect_timeout(&server, remaining)?, deadline);
     let bytes = query.as_bytes();
     stream.write_all(&[&(bytes.len() as u16).to_be_bytes(), bytes].concat())?;

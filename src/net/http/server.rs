@@ -18,7 +18,7 @@ use crate::net::connection_limiter::{ConnectionLimiter, Permit};
 use crate::net::listen;
 use crate::net::stream::TimedStream;
 use crate::sys::clock;
-use crate::sys::log::{self, LogLimit};
+use crate::sys::log::LogLimit;
 use crate::sys::threads::lock;
 
 /// Maximum number of concurrent connections, not counting the slots that are reserved for
@@ -138,9 +138,7 @@ fn handle_connection(
         Answer::Events(event_source) => (Reply::new(EVENTS, ""), Some(event_source)),
     };
     if let Some(cause) = &reply.cause {
-        let mut limit = lock(&state.failures);
-        let line = limit.allow(format!("http: {cause}"), FAILURE_LINES_MAX, clock::mono());
-        line.into_iter().for_each(log::line);
+        lock(&state.failures).log(format!("http: {cause}"), FAILURE_LINES_MAX, clock::mono());
     }
 
     let head = reply.head(clock::wall());

@@ -56,7 +56,7 @@ impl Route<'_> {
     }
 
     fn is_to_server(&self) -> bool {
-        let is_public = AddressScope::classify(self.destination, |_| false) == AddressScope::Public;
+        let is_public = AddressScope::is_public(self.destination);
         self.has_gateway && self.destination.is_ipv4() && self.prefix_len == 32 && is_public
     }
 

@@ -96,9 +96,8 @@ impl HostNetwork {
             }
             for network in &interface.networks {
                 // Without a default route, a public IPv4 network is more likely the way out.
-                let scope = AddressScope::classify(network.address(), |_| false);
-                let is_lan =
-                    self.has_uplink() || network.is_ipv6() || scope != AddressScope::Public;
+                let is_public = AddressScope::is_public(network.address());
+                let is_lan = self.has_uplink() || network.is_ipv6() || !is_public;
                 if is_lan && !position.lans.contains(network) && position.lans.len() < LANS_MAX {
                     position.lans.push(*network);
                     position.guests.extend(self.has_only_guests(interface).then_some(*network));

@@ -147,9 +147,7 @@ impl Resolver {
 
     /// Uses `ip` for `address` until a lookup is answered, unless one has been already.
     pub(crate) fn remember(&self, address: &HostPort, ip: IpAddr) {
-        if let Some(host) = dns_name(address) {
-            lock(&self.0.state).entry(host).remember(ip);
-        }
+        self.update(address, |entry| entry.remember(ip));
     }
 
     /// Waits briefly for a new lookup of `address`, in case it has moved since it was cached. Does
@@ -192,20 +190,17 @@ impl Resolver {
 
     /// Records that `addr` accepted a connection, so that it is tried first from now on.
     pub fn prefer_address(&self, address: &HostPort, addr: SocketAddr) {
-        if let Some(host) = dns_name(address) {
-            lock(&self.0.state).entry(host).prefer(addr);
-        }
+        self.update(address, |entry| entry.prefer(addr));
     }
 
     /// Records that the server at `addr` did not work, so that it is tried last from now on.
     pub(crate) fn avoid_address(&self, address: &HostPort, addr: SocketAddr) {
-        let Some(host) = dns_name(address) else { return };
-        let mut state = lock(&self.0.state);
-        let entry = state.entry(host);
-        let addrs = entry.addrs(address.port, clock::mono()).unwrap_or_default();
-        for other in addrs.into_iter().rev().filter(|other| *other != addr) {
-            entry.prefer(other);
-        }
+        self.update(address, |entry| {
+            let addrs = entry.addrs(address.port, clock::mono()).unwrap_or_default();
+            for other in addrs.into_iter().rev().filter(|other| *other != addr) {
+                entry.prefer(other);
+            }
+        });
     }
 
     /// Returns whether the cached IP addresses for `address` have gone stale because lookups keep
@@ -247,8 +242,13 @@ impl Resolver {
     /// Ignores all earlier lookup failures for `address`, so that only new failures can cause its
     /// cached IP addresses to be marked stale.
     pub(crate) fn disregard_failures(&self, address: &HostPort) {
+        self.update(address, |entry| entry.disregard_failures(clock::mono()));
+    }
+
+    /// Changes the cache entry for the name in `address`, if it has a name.
+    fn update(&self, address: &HostPort, change: impl FnOnce(&mut CachedName)) {
         if let Some(host) = dns_name(address) {
-            lock(&self.0.state).entry(host).disregard_failures(clock::mono());
+            change(lock(&self.0.state).entry(host));
         }
     }
 

@@ -7,7 +7,7 @@ use super::bytes::{Bytes, write_length_prefixed};
 use super::keys::Cipher;
 use super::path::{CertPath, Chain};
 use super::signature::SCHEMES;
-use crate::base::crypto::{Hash, P256, P384, hkdf_expand, sha256, x25519_public, x25519_shared};
+use crate::base::crypto::{P256, P384, hkdf_sha256, sha256, x25519_public, x25519_shared};
 use crate::model::Wall;
 
 pub const CLIENT_HELLO: u8 = 1;
@@ -141,12 +141,6 @@ impl Client<'_> {
         now: Wall,
         judge: &'n dyn Fn(&Chain<'_>) -> CertPath,
     ) -> Client<'n> {
-        let mut random = [0; 32];
-        let mut session = [0; 32];
-        let mut secret = [0; 48];
-        hkdf_expand(Hash::Sha256, seed, b"random", &mut random);
-        hkdf_expand(Hash::Sha256, seed, b"session", &mut session);
-        hkdf_expand(Hash::Sha256, seed, b"secret", &mut secret);
         let name = name.trim_end_matches('.');
         Client {
             name,
@@ -155,9 +149,9 @@ impl Client<'_> {
             wants_proof: false,
             offer: Offer::Usable,
             offers_http: false,
-            random,
-            session,
-            secret,
+            random: hkdf_sha256(seed, b"random"),
+            session: hkdf_sha256(seed, b"session"),
+            secret: hkdf_sha256(seed, b"secret"),
         }
     }
 

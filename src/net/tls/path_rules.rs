@@ -59,6 +59,11 @@ fn extension<'a>(certificate: &X509<'a>, number: u8) -> Option<&'a [u8]> {
     certificate.extension(&[EXTENSION[0], EXTENSION[1], number])
 }
 
+/// Returns the content of an extension that is a sequence. A malformed one counts as empty.
+fn sequence<'a>(certificate: &X509<'a>, number: u8) -> Option<&'a [u8]> {
+    Some(first_with_tag(extension(certificate, number)?, SEQUENCE).unwrap_or_default())
+}
+
 /// Returns the first byte of the key usage bits, or `None` if the extension is absent.
 fn usage(certificate: &X509<'_>) -> Option<u8> {
     let usage = extension(certificate, KEY_USAGE).map(|usage| first_with_tag(usage, BITS));
@@ -68,9 +73,7 @@ fn usage(certificate: &X509<'_>) -> Option<u8> {
 /// Returns the maximum number of intermediates below this CA, or `None` if the certificate is not
 /// marked as a CA.
 fn max_path_len(certificate: &X509<'_>) -> Option<usize> {
-    let constraints = extension(certificate, BASIC_CONSTRAINTS);
-    let mut constraints =
-        elements(constraints.and_then(|c| first_with_tag(c, SEQUENCE)).unwrap_or_default());
+    let mut constraints = elements(sequence(certificate, BASIC_CONSTRAINTS)?);
     constraints.next().filter(|part| part.0 == BOOLEAN && part.1 != [0])?;
     Some(constraints.next().map_or(usize::MAX, |(_, digits)| {
         digits.iter().fold(0usize, |number, digit| number << 8 | usize::from(*digit))
@@ -89,10 +92,8 @@ fn may_sign(certificate: &X509<'_>, below: usize) -> bool {
 
 /// Returns whether the certificate's key usages allow TLS server authentication.
 fn is_for_servers(certificate: &X509<'_>, is_leaf: bool) -> bool {
-    let uses =
-        extension(certificate, EXTENDED_KEY_USAGE).map(|uses| first_with_tag(uses, SEQUENCE));
-    let is_use =
-        |uses: Option<&[u8]>| elements(uses.unwrap_or_default()).any(|(_, tag)| tag == FOR_SERVERS);
+    let uses = sequence(certificate, EXTENDED_KEY_USAGE);
+    let is_use = |uses| elements(uses).any(|(_, tag)| tag == FOR_SERVERS);
     let allows_handshake = usage(certificate).is_none_or(|usage| usage & HANDSHAKE_USAGES != 0);
     uses.is_none_or(is_use) && (!is_leaf || allows_handshake)
 }
@@ -106,11 +107,8 @@ fn is_well_formed(certificate: &X509<'_>, is_leaf: bool) -> bool {
     let ids: Vec<&[u8]> = certificate.extensions().map(|extension| extension.id).collect();
     let has_duplicate = (1..ids.len()).any(|index| ids[..index].contains(&ids[index]));
     // Only a CA may have name constraints, and they must not be empty.
-    let constraints = extension(certificate, NAME_CONSTRAINTS)
-        .map(|constraints| first_with_tag(constraints, SEQUENCE));
-    let has_valid_constraints = constraints.is_none_or(|constraints| {
-        !is_leaf && elements(constraints.unwrap_or_default()).any(|(_, trees)| !trees.is_empty())
-    });
+    let has_valid_constraints = sequence(certificate, NAME_CONSTRAINTS)
+        .is_none_or(|lists| !is_leaf && elements(lists).any(|(_, trees)| !trees.is_empty()));
     is_unambiguous
         && !certificate.issuer.is_empty()
         && has_valid_constraints
@@ -120,12 +118,8 @@ fn is_well_formed(certificate: &X509<'_>, is_leaf: bool) -> bool {
 
 fn is_known_extension(id: &[u8]) -> bool {
     match id.strip_prefix(&EXTENSION) {
-        Some(
-            [
-                KEY_USAGE | ALTERNATIVE_NAMES | BASIC_CONSTRAINTS | NAME_CONSTRAINTS
-                | EXTENDED_KEY_USAGE,
-            ],
-        ) => true,
+        Some([KEY_USAGE | EXTENDED_KEY_USAGE | ALTERNATIVE_NAMES]) => true,
+        Some([BASIC_CONSTRAINTS | NAME_CONSTRAINTS]) => true,
         // Accept the extensions for CRL distribution points (31) and certificate policies (32, 33,
         // 36 and 54). They can be ignored, because neither revocation nor policies are checked.
         Some([31..=33 | 36 | 54]) => true,
@@ -136,11 +130,9 @@ fn is_known_extension(id: &[u8]) -> bool {
 /// Returns whether a CA's name constraints (RFC 5280, section 4.2.1.10) allow every name in
 /// `certificate`.
 fn permits(authority: &X509<'_>, certificate: &X509<'_>) -> bool {
-    let constraints = extension(authority, NAME_CONSTRAINTS)
-        .and_then(|constraints| first_with_tag(constraints, SEQUENCE));
+    let constraints = sequence(authority, NAME_CONSTRAINTS).unwrap_or_default();
     let subtrees = |list_tag: u8, kind: u8| {
-        let lists =
-            elements(constraints.unwrap_or_default()).filter(move |(tag, _)| *tag == list_tag);
+        let lists = elements(constraints).filter(move |(tag, _)| *tag == list_tag);
         let subtrees = lists.flat_map(|(_, subtrees)| elements(subtrees));
         subtrees.filter_map(|(_, tree)| elements(tree).next()).filter(move |(tag, _)| *tag == kind)
     };

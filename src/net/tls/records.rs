@@ -109,20 +109,18 @@ impl RecordLayer {
         if !self.fill(stream, HEADER_LEN)? {
             return Ok(None);
         }
-        let (kind, len) = match self.raw[..HEADER_LEN] {
-            [kind @ CHANGE_CIPHER..=DATA, 3, _, high, low] => {
-                (kind, u16::from_be_bytes([high, low]))
-            }
-            _ => return Err(protocol_error("the answer is not TLS")),
+        let header: [u8; HEADER_LEN] = *self.raw.first_chunk().expect("the header has been read");
+        let [kind @ CHANGE_CIPHER..=DATA, 3, _, high, low] = header else {
+            return Err(protocol_error("the answer is not TLS"));
         };
+        let len = u16::from_be_bytes([high, low]);
         if usize::from(len) > CONTENT_LEN_MAX {
             return Err(protocol_error("TLS record too long"));
         }
-        if !self.fill(stream, HEADER_LEN + usize::from(len))? {
+        let end = HEADER_LEN + usize::from(len);
+        if !self.fill(stream, end)? {
             return Ok(None);
         }
-        let end = HEADER_LEN + usize::from(len);
-        let header: [u8; HEADER_LEN] = *self.raw.first_chunk().expect("the header has been read");
         let content = self.raw[HEADER_LEN..end].to_vec();
         self.raw.drain(..end);
         match &mut self.keys {

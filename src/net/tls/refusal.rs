@@ -14,6 +14,7 @@ use std::io::{self, ErrorKind};
 
 use super::hello::Offer;
 use super::unsupported;
+use crate::base::text::display_as;
 
 const HANDSHAKE_FAILURE: u8 = 40;
 const INTERNAL_ERROR: u8 = 80;
@@ -66,11 +67,7 @@ impl From<Alert> for io::Error {
 #[derive(Debug)]
 struct Refusal(String);
 
-impl fmt::Display for Refusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
+display_as!(Refusal: "{}", 0);
 
 impl Error for Refusal {}
 

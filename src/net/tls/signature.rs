@@ -3,7 +3,7 @@
 use super::bytes::Bytes;
 use super::der::{BITS, SEQUENCE, elements, first_with_tag};
 use super::x509::X509;
-use crate::base::crypto::{Hash, PublicKey, Scheme};
+use crate::base::crypto::{Hash, PublicKey, Scheme, strip_leading_zeros};
 
 // Algorithm OIDs (RFC 8017, appendix A.2; RFC 5480; RFC 5758; RFC 8410). For a family of
 // algorithms, the last arc is omitted.
@@ -45,10 +45,7 @@ impl X509<'_> {
     /// Returns whether the key is long enough to be secure. Only RSA keys can be too short.
     pub fn has_long_key(&self) -> bool {
         match public_key(self.key) {
-            Some(PublicKey::Rsa(modulus, _)) => {
-                let zeros = modulus.iter().take_while(|byte| **byte == 0).count();
-                modulus.len() - zeros >= RSA_BYTES_MIN
-            }
+            Some(PublicKey::Rsa(modulus, _)) => strip_leading_zeros(modulus).len() >= RSA_BYTES_MIN,
             _ => true,
         }
     }
@@ -125,8 +122,7 @@ fn public_key(key: &[u8]) -> Option<PublicKey<'_>> {
 fn ecdsa_from_der(signature: &[u8], len: usize) -> Option<Vec<u8>> {
     let mut raw = Vec::new();
     for (_, number) in elements(first_with_tag(signature, SEQUENCE)?).take(2) {
-        let zeros = number.iter().take_while(|byte| **byte == 0).count();
-        let digits = &number[zeros..];
+        let digits = strip_leading_zeros(number);
         raw.resize(raw.len() + len.checked_sub(digits.len())?, 0);
         raw.extend_from_slice(digits);
     }

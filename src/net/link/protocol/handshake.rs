@@ -19,7 +19,7 @@ use std::net::IpAddr;
 use super::encryption::CipherState;
 use super::{Hello, Message, Open, ProvenHello, Role, VERSION};
 use crate::base::crypto::{
-    Hash, constant_time_eq, hkdf_expand, hmac_sha256, x25519_public, x25519_shared,
+    constant_time_eq, hkdf_sha256, hmac_sha256, x25519_public, x25519_shared,
 };
 use crate::base::error::ErrorKind;
 use crate::base::json::{self, Value};
@@ -138,10 +138,7 @@ impl Opening {
 
 /// Derives a key with HKDF-Expand, using a label that is unique to `purpose` and `side`.
 fn derive_key(secret: &[u8; 32], purpose: &str, side: Side) -> [u8; 32] {
-    let mut out = [0; 32];
-    let label = format!("tcpmon {VERSION} {purpose} {}", side.as_str());
-    hkdf_expand(Hash::Sha256, secret, label.as_bytes(), &mut out);
-    out
+    hkdf_sha256(secret, format!("tcpmon {VERSION} {purpose} {side}").as_bytes())
 }
 
 /// The second stage of the handshake: the secrets that both sides have derived.
