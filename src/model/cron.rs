@@ -4,10 +4,10 @@
 //! time was skipped, and only the first time if it was repeated. A job whose minute or hour field
 //! starts with `*` simply follows the local clock, so it loses or gains starts.
 
-use std::fmt;
 use std::str::FromStr;
 
 use super::Wall;
+use crate::base::text::display_as;
 use crate::base::time_zone::{Zone, number};
 use crate::base::units::{MONTHS, civil_from_days};
 
@@ -258,11 +258,7 @@ fn end_range_on_seven(item: &str) -> String {
     }
 }
 
-impl fmt::Display for Cron {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.text)
-    }
-}
+display_as!(Cron: text);
 
 #[cfg(test)]
 mod tests {

@@ -1,10 +1,10 @@
 //! The 64-bit identifiers of agents, managers, processes, agent runs, keys and configurations.
 
-use std::fmt;
 use std::str::FromStr;
 
 use super::Name;
 use crate::base::json::text_fields;
+use crate::base::text::display_as;
 
 /// Declares `u64` newtypes that are formatted and parsed as 16 lowercase hex digits.
 macro_rules! hex64 {
@@ -21,11 +21,7 @@ macro_rules! hex64 {
             }
         }
 
-        impl fmt::Display for $name {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                write!(f, "{:016x}", self.0)
-            }
-        }
+        display_as!($name: "{:016x}", 0);
     )*};
 }
 

@@ -14,8 +14,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use crate::base::crypto::{
-    Hash, base64_decode, base64_string, hkdf_expand, hmac_sha256, sha256, x25519_public,
-    x25519_shared,
+    base64_decode, base64_string, hkdf_sha256, hmac_sha256, sha256, x25519_public, x25519_shared,
 };
 use crate::base::keyword::words;
 use crate::base::text::encoding;
@@ -101,9 +100,7 @@ impl Key {
 }
 
 fn derive_secret(secret: &[u8; SECRET_LEN], info: &str) -> [u8; 32] {
-    let mut out = [0; 32];
-    hkdf_expand(Hash::Sha256, &hmac_sha256(SALT, secret), info.as_bytes(), &mut out);
-    out
+    hkdf_sha256(&hmac_sha256(SALT, secret), info.as_bytes())
 }
 
 /// A program's long-term X25519 private key, and the ID derived from it.

@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use crate::base::json::text_fields;
+use crate::base::text::display_as;
 use crate::model::{NAME_LEN_MAX, Name, Wall};
 
 pub use crate::base::time_zone::Zone;
@@ -70,10 +71,8 @@ impl Pattern {
             return rest.is_empty();
         };
         for part in parts {
-            match rest.find(part) {
-                Some(at) => rest = &rest[at + part.len()..],
-                None => return false,
-            }
+            let Some((_, after)) = rest.split_once(part) else { return false };
+            rest = after;
         }
         rest.ends_with(last)
     }
@@ -94,11 +93,7 @@ impl FromStr for Pattern {
     }
 }
 
-impl fmt::Display for Pattern {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
-    }
-}
+display_as!(Pattern: 0);
 
 text_fields!(Pattern);
 

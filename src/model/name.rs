@@ -2,13 +2,13 @@
 
 use std::borrow::Borrow;
 use std::collections::{HashMap, HashSet};
-use std::fmt;
 use std::hash::{BuildHasherDefault, Hash, Hasher};
 use std::str::FromStr;
 use std::sync::Arc;
 
 use super::NAME_LEN_MAX;
 use crate::base::json::text_fields;
+use crate::base::text::display_as;
 
 /// A valid name: `[A-Za-z0-9._-]{1,128}`. Cheap to clone.
 #[derive(Debug, Clone, Eq, PartialOrd, Ord)]
@@ -172,11 +172,7 @@ impl Default for Name {
     }
 }
 
-impl fmt::Display for Name {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
-    }
-}
+display_as!(Name: 0);
 
 impl Borrow<str> for Name {
     fn borrow(&self) -> &str {

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::http::{to_script_target, without_secrets};
-use crate::base::json::{Field, Value};
+use crate::base::json::{self, Field, Value};
 use crate::base::text::format_list;
 use crate::model::http::HttpCheck;
 use crate::model::script::{CertRule, Step};
@@ -135,8 +135,7 @@ impl Field for Capabilities {
     }
 
     fn write(&self, out: &mut String) {
-        let words: Vec<String> = self.0.iter().map(|word| word.to_string()).collect();
-        words.write(out);
+        json::array(out, &self.0, |out, word| json::string(out, word));
     }
 }
 

@@ -161,8 +161,7 @@ impl<'v> ParseContext<'_, 'v> {
             return None;
         }
 
-        let mut count = 0;
-        self.value.each_item(|_| count += 1);
+        let count = self.value.item_count();
         if count > len_max {
             self.problem(format!("expected at most {len_max} entries, found {count}"));
         }

@@ -281,12 +281,8 @@ impl<'v> Keys<'_, 'v> {
         len_max: usize,
         expected: &str,
     ) {
-        self.key(
-            name,
-            slot,
-            |cx| cx.list(len_max, |item| item.string(expected, parsed::<T>)),
-            |items| format!("[{}]", items.iter().map(quoted_text).collect::<Vec<_>>().join(", ")),
-        );
+        let write = |items: &Vec<T>| spaced_list(items.iter().map(quoted_text));
+        self.key(name, slot, |cx| cx.list(len_max, |it| it.string(expected, parsed::<T>)), write);
     }
 
     pub fn object<T: Entry>(&mut self, name: &'static str, slot: &mut T) {
@@ -456,6 +452,11 @@ pub(super) fn members_of<T: Entry>(item: &T) -> impl Iterator<Item = (&'static s
 pub(super) fn spaced_object<'k>(members: impl IntoIterator<Item = (&'k str, String)>) -> String {
     let members = members.into_iter().map(|(key, json)| format!("{}: {json}", quote(key)));
     format!("{{ {} }}", members.collect::<Vec<_>>().join(", "))
+}
+
+/// Formats JSON values as an array on one line.
+pub(super) fn spaced_list(items: impl Iterator<Item = String>) -> String {
+    format!("[{}]", items.collect::<Vec<_>>().join(", "))
 }
 
 /// Serializes `item` as a single line of JSON, with spaces for readability.

@@ -97,12 +97,8 @@ impl Exchange {
 
     /// Returns the effective TLS mode. The `https` preset implies TLS.
     fn tls_mode(&self) -> Option<TlsMode> {
-        match (self.tls, &self.script) {
-            (None, Some(FleetScript::Preset(preset))) if preset.name == "https" => {
-                Some(TlsMode::Implicit)
-            }
-            _ => self.tls,
-        }
+        let is_https = self.http_preset().is_some_and(|preset| preset.name == "https");
+        self.tls.or(is_https.then_some(TlsMode::Implicit))
     }
 
     pub(super) fn uses_tls(&self) -> bool {
@@ -205,14 +201,10 @@ fn supports_starttls(preset: &Preset) -> bool {
 }
 
 fn read_tls(cx: &mut ParseContext<'_, '_>) -> Option<TlsMode> {
-    match (cx.value.bool(), cx.value.str().as_deref()) {
-        (Some(true), _) => Some(TlsMode::Implicit),
-        (Some(false), _) => None,
-        (_, Some("starttls")) => Some(TlsMode::StartTls),
-        _ => {
-            cx.unexpected("expected true or \"starttls\"");
-            None
-        }
+    match cx.value.kind() {
+        Kind::Bool(is_enabled) => is_enabled.then_some(TlsMode::Implicit),
+        Kind::String(text) if text == "starttls" => Some(TlsMode::StartTls),
+        _ => cx.or_report(Err("expected true or \"starttls\"")),
     }
 }
 
@@ -390,7 +382,7 @@ fn visit_patterns(keys: &mut Keys<'_, '_>, name: &'static str, slot: &mut Vec<Ve
 
 fn read_patterns(cx: &mut ParseContext<'_, '_>) -> Option<Vec<Vec<u8>>> {
     if cx.value.kind() == Kind::Array {
-        return cx.list(PATTERNS_MAX, read_text);
+        return cx.list(PATTERNS_MAX, |cx| cx.string("text in quotes", parse_text));
     }
     let pattern = cx.string("text in quotes, or a list of texts", parse_text)?;
     Some(vec![pattern])
@@ -407,10 +399,6 @@ fn check_optional_host(name: &str) -> Result<String, String> {
         return Err("expected a host name or an empty string".to_string());
     }
     Ok(name.to_string())
-}
-
-fn read_text(cx: &mut ParseContext<'_, '_>) -> Option<Vec<u8>> {
-    cx.string("text in quotes", parse_text)
 }
 
 /// Decodes the escape sequences in the text of a `send` or `expect` step, and checks the text's

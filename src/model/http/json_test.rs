@@ -132,11 +132,7 @@ impl JsonTests {
 fn length(value: Value<'_>) -> Option<usize> {
     match value.kind() {
         Kind::String(text) => Some(text.chars().count()),
-        Kind::Array => {
-            let mut count = 0;
-            value.each_item(|_| count += 1);
-            Some(count)
-        }
+        Kind::Array => Some(value.item_count()),
         _ => None,
     }
 }

@@ -22,6 +22,7 @@ use crate::base::json::{
     tagged_fields,
 };
 use crate::base::keyword::words;
+use crate::base::text::display_as;
 use crate::base::units::HostPort;
 use crate::model::heartbeat::JobRun;
 use crate::model::line::{LANS_MAX, LineEvidence, LineQuality};
@@ -254,20 +255,14 @@ impl SeqSpan {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Damage(pub Cow<'static, str>);
 
-impl std::fmt::Display for Damage {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0)
-    }
-}
+display_as!(Damage: "{}", 0);
 
 /// Serializes a record from its parts, so that the caller does not need to own the body.
 pub fn write_line(out: &mut String, span: SeqSpan, at: Wall, body: &Body) {
     let start = out.len();
     json::object(out, |o| {
         o.u64("seq", span.seq);
-        if let Some(first) = body.first() {
-            o.u64("first", first);
-        }
+        o.field("first", &body.first());
         o.u64("at", at.0);
         match body {
             Body::Result(sample) => write_result(o, sample),

@@ -138,15 +138,13 @@ impl RecentStats {
     pub fn from_results<'r>(results: impl IntoIterator<Item = &'r CompactLatency>) -> RecentStats {
         let mut latencies = Histogram::default();
         let mut failures = 0;
-        let mut total = 0;
         for result in results {
             match result {
                 Some(us) => latencies.add(us.get().into()),
                 None => failures += 1,
             }
-            total += 1;
         }
-        let failed = Ratio(failures, total);
+        let failed = Ratio(failures, failures + latencies.count);
         RecentStats { p50_us: latencies.quantile(0.50), p95_us: latencies.quantile(0.95), failed }
     }
 }

@@ -207,7 +207,7 @@ fn is_within_site(target: &FleetTarget, fleet: &Fleet) -> bool {
         return false;
     }
     if let Some(address) = target.address.literal() {
-        return AddressScope::classify(address.ip(), |_| false) != AddressScope::Public;
+        return !AddressScope::is_public(address.ip());
     }
     let name = format!(".{}", target.address.host).to_ascii_lowercase();
     let name = name.trim_end_matches('.');

@@ -8,6 +8,7 @@
 use super::{BUILT_IN, Fleet, FleetTarget};
 use crate::base::secret::{Environment, Secrecy};
 use crate::base::text::format_list;
+use crate::model::Name;
 use crate::model::config::parse_context::Problems;
 use crate::model::script::CertRule;
 use crate::model::script::preset::Preset;
@@ -54,21 +55,18 @@ impl Fleet {
         effect: &str,
     ) -> Vec<String> {
         let mut warnings = Vec::new();
+        let mut warn = |kind: &str, name: &Name, problem: Option<String>| {
+            warnings.extend(problem.map(|problem| format!("{kind} {name} {effect}: {problem}")));
+        };
         for rule in &self.alerts {
-            if let Err(problem) = rule.check_environment(environment) {
-                warnings.push(format!("alert {} {effect}: {problem}", rule.name));
-            }
+            warn("alert", &rule.name, rule.check_environment(environment).err());
         }
         for rule in &self.export {
-            if let Err(problem) = rule.check_environment(environment) {
-                warnings.push(format!("export {} {effect}: {problem}", rule.name));
-            }
+            warn("export", &rule.name, rule.check_environment(environment).err());
         }
         for target in self.targets.iter().filter(|target| target.has_credentials()) {
             let check = target.exchange.http_check(environment);
-            if let Some(problem) = check.and_then(|check| check.disabled) {
-                warnings.push(format!("target {} {effect}: {problem}", target.name));
-            }
+            warn("target", &target.name, check.and_then(|check| check.disabled));
         }
         warnings
     }

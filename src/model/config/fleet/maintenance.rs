@@ -31,12 +31,8 @@ impl Entry for Maintenance {
         keys.describe("the targets to mute: names or patterns");
         keys.string_list("targets", &mut self.targets, PATTERNS_MAX, TARGETS_EXPECTED);
 
-        let mut from = None;
-        let mut until = None;
-        if self.weekly.is_none() {
-            from = Some(self.span.from);
-            until = Some(self.span.until);
-        }
+        let mut from = self.weekly.is_none().then_some(self.span.from);
+        let mut until = self.weekly.is_none().then_some(self.span.until);
         keys.describe("a weekly window; a range of days also works: `\"Mon-Fri 22:00-06:00\"`");
         let weekly_expected = "days and times such as \"Sun 02:00-04:00\"";
         keys.text::<Weekly>("weekly", &mut self.weekly, weekly_expected);

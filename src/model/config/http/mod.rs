@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use super::headers::{read_headers, write_members};
 use super::parse_context::ParseContext;
-use super::schema::{Entry, Keys, to_json_line, write_secret};
+use super::schema::{Entry, Keys, spaced_list, to_json_line, write_secret};
 use crate::base::json::{Kind, quote};
 use crate::base::secret::{
     Credentials, Environment, FreeText, HEADERS_MAX, HeaderTemplate, Secret, SecretHeader,
@@ -74,15 +74,11 @@ pub(super) fn login_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
     let hides_user = hides_secrets && preset.is_http();
     let has_password = preset.http.password.is_some();
     keys.describe("the name to log in with");
-    keys.key(
-        "user",
-        &mut preset.user,
-        |cx| cx.secret(check_user),
-        |user: &String| {
-            let kind = if has_password { Written::User } else { Written::Password };
-            write_secret(kind, user, hides_user)
-        },
-    );
+    let write = |user: &String| {
+        let kind = if has_password { Written::User } else { Written::Password };
+        write_secret(kind, user, hides_user)
+    };
+    keys.key("user", &mut preset.user, |cx| cx.secret(check_user), write);
     keys.describe("the password of `user`");
     let write = |it: &Template| write_secret(Written::Password, it.source(), hides_secrets);
     keys.key("password", &mut preset.http.password, |cx| cx.secret(parse_password), write);
@@ -266,11 +262,13 @@ impl Entry for HttpCheck {
         keys.validated_string("method", &mut self.method, "a method in quotes", check_method);
         keys.validated_string("path", &mut self.path, "a path in quotes", check_path);
         keys.key("headers", &mut self.headers, read_secret_headers, |headers| {
-            write_secret_headers(headers)
+            write_members(headers.iter().map(|it| (it.name.as_str(), quote(it.value.expose()))))
         });
         request_body_key(keys, &mut self.request_body);
         keys.flag("credentials", &mut self.has_credentials);
-        keys.key("secrets", &mut self.secrets, read_secrets, |secrets| write_secrets(secrets));
+        keys.key("secrets", &mut self.secrets, read_secrets, |secrets| {
+            spaced_list(secrets.iter().map(|secret| quote(secret.expose())))
+        });
         keys.key("status", &mut self.status, read_statuses, |statuses| write_statuses(statuses));
         content_keys(keys, &mut self.body, &mut self.body_absent);
         json_keys(keys, &mut self.json, &mut self.json_tests);
@@ -413,17 +411,8 @@ fn read_secret_headers(cx: &mut ParseContext<'_, '_>) -> Option<Vec<SecretHeader
     read_headers(cx, HEADERS_MAX + 1, SecretHeader::new)
 }
 
-fn write_secret_headers(headers: &[SecretHeader]) -> String {
-    write_members(headers.iter().map(|header| (header.name.as_str(), quote(header.value.expose()))))
-}
-
 fn read_secrets(cx: &mut ParseContext<'_, '_>) -> Option<Vec<Secret>> {
     cx.list(SECRETS_MAX, |cx| cx.secret(parse_request_body))
-}
-
-fn write_secrets(secrets: &[Secret]) -> String {
-    let items: Vec<String> = secrets.iter().map(|secret| quote(secret.expose())).collect();
-    format!("[{}]", items.join(", "))
 }
 
 /// Reads one status or a list of them.
@@ -451,10 +440,9 @@ fn write_statuses(statuses: &[StatusPattern]) -> String {
         StatusPattern::Code(_) => status.to_string(),
         StatusPattern::Class(_) => quote(&status.to_string()),
     };
-    let items: Vec<String> = statuses.iter().map(write).collect();
     match statuses {
-        [StatusPattern::Code(_)] => items.concat(),
-        _ => format!("[{}]", items.join(", ")),
+        [StatusPattern::Code(code)] => code.to_string(),
+        _ => spaced_list(statuses.iter().map(write)),
     }
 }
 

@@ -12,9 +12,8 @@ impl FleetTarget {
         let Some(preset) = self.exchange.http_preset() else { return Vec::new() };
         let mut warnings = preset.literal_warnings();
         let has_host = preset.http.headers.iter().any(|it| it.name.eq_ignore_ascii_case("host"));
-        let uses_tls = preset.name == "https" || self.exchange.tls.is_some();
         let lacks_name = self.address.literal().is_some() && self.exchange.server_name.is_none();
-        if has_host && uses_tls && lacks_name {
+        if has_host && self.exchange.uses_tls() && lacks_name {
             warnings.push(
                 "TLS ignores the Host header, so the certificate may be another site's; set \
                  server_name to the site's name"

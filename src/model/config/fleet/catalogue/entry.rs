@@ -1,7 +1,6 @@
 //! The entries of the catalogue. Each is stored as one line of JSON.
 
 use std::collections::{HashMap, HashSet};
-use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,6 +10,7 @@ use crate::base::json::{
     self, Field, Member, Members, Object, Value, object_fields, read_member, tagged_fields,
     text_fields,
 };
+use crate::base::text::display_as;
 use crate::base::units::{Cidr, HostPort};
 use crate::model::config::Settings;
 use crate::model::key::first_64_bits;
@@ -38,11 +38,7 @@ impl FromStr for TargetId {
     }
 }
 
-impl fmt::Display for TargetId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:016x}", self.0)
-    }
-}
+display_as!(TargetId: "{:016x}", 0);
 
 text_fields!(TargetId, Zone);
 

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use crate::base::json::{self, Kind, Value};
 use crate::base::text::encoding;
 use crate::model::config::fleet::format_file;
-use crate::model::config::schema::{members_of, spaced_object};
+use crate::model::config::schema::{members_of, spaced_list, spaced_object};
 use crate::model::config::{Fleet, KeyRule, parse_fleet};
 use crate::model::http::compact_json;
 
@@ -92,7 +92,7 @@ fn merge(written: Value<'_>, old: Value<'_>, new: Value<'_>) -> Option<String> {
 /// Formats a value on one line, with the spaces of the canonical form.
 fn one_line(value: Value<'_>) -> String {
     if let Some(items) = value.array() {
-        return format!("[{}]", items.into_iter().map(one_line).collect::<Vec<_>>().join(", "));
+        return spaced_list(items.into_iter().map(one_line));
     }
     let Some(members) = value.object() else { return compact_json(value) };
     spaced_object(members.iter().map(|member| (&*member.key, one_line(member.value))))
