@@ -127,10 +127,8 @@ fn handle_probe(web: &AgentWeb, request: &Request) -> Result<Reply, Reply> {
     // lookups.
     let resolver = Resolver::default();
     // Count the client's connection too.
-    let allowance =
-        Allowance::on_demand(&target, &resolver, Cost::DESCRIPTOR).map_err(|lacking| {
-            Reply::text(503, &format!("too many probes in progress: {}", lacking.shortage()))
-        })?;
+    let allowance = Allowance::on_demand(&target, &resolver, Cost::DESCRIPTOR)
+        .map_err(|lacking| Reply::text(503, &format!("too many probes in progress: {lacking}")))?;
     let request = ProbeRequest {
         allowance: &allowance,
         resolver: &resolver,

@@ -140,9 +140,7 @@ fn save_address(dir: &Path, invitation: &Invitation) -> Result<()> {
 fn explain_connect_failure(error: &Error, invitation: &Invitation) -> Error {
     let Invitation { manager, agent, .. } = invitation;
     let invite = format!("tcpmon-manager invite {agent} --public-address HOST:PORT");
-    let is_internal = manager
-        .literal()
-        .is_some_and(|addr| AddressScope::classify(addr.ip(), |_| false) != AddressScope::Public);
+    let is_internal = manager.literal().is_some_and(|addr| !AddressScope::is_public(addr.ip()));
     let hint = if is_internal {
         format!(
             "{} works only inside the manager's network: from outside, forward a port to the manager, and run {invite} there",

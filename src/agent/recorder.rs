@@ -20,7 +20,7 @@ use crate::model::{
 use crate::net::link::protocol::{HostUptime, STALE_TARGETS_MAX, TargetNow};
 use crate::sys::clock;
 use crate::sys::files;
-use crate::sys::log::{self, LogLimit};
+use crate::sys::log::LogLimit;
 use crate::sys::threads::lock;
 
 /// The smallest shift of the wall clock, relative to the monotonic clock, that is taken to mean
@@ -132,9 +132,7 @@ impl LatestResults {
             return;
         }
         let line = format!("{}: cannot check: {}", sample.target, failure.text);
-        if let Some(line) = self.unchecked_log.allow(line, UNCHECKED_LINES_MAX, now) {
-            log::line(line);
-        }
+        self.unchecked_log.log(line, UNCHECKED_LINES_MAX, now);
     }
 }
 

@@ -5,6 +5,8 @@
 //! the rest with the others. While several classes wait for a resource, they get it in proportion
 //! to their weights, so that urgent work goes first and no class starves.
 
+use crate::base::keyword::words;
+
 /// The most threads and child processes that probes may use.
 pub(crate) const TASKS_MAX: u32 = 8192;
 /// The most of them that the [`LINGERING`] classes may use together. It suffices for 10,000
@@ -35,26 +37,13 @@ pub(crate) struct Limits {
     pub memory_bytes: Option<u64>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Resource {
-    Descriptors,
-    Tasks,
-    Memory,
-    Bodies,
-}
-
-impl Resource {
-    pub const ALL: [Resource; 4] =
-        [Resource::Descriptors, Resource::Tasks, Resource::Memory, Resource::Bodies];
-
-    /// Explains a shortage of this resource to the operator.
-    pub fn shortage(self) -> &'static str {
-        match self {
-            Resource::Descriptors => "not enough file descriptors; raise ulimit -n or LimitNOFILE",
-            Resource::Tasks => "not enough threads and processes; add an agent or raise TasksMax",
-            Resource::Memory => "not enough memory; add an agent or raise MemoryMax",
-            Resource::Bodies => "not enough memory for large JSON bodies; probe them less often",
-        }
+words! {
+    /// Something that probes can run out of. Its text explains a shortage to the operator.
+    pub(crate) enum Resource {
+        Descriptors = "not enough file descriptors; raise ulimit -n or LimitNOFILE",
+        Tasks = "not enough threads and processes; add an agent or raise TasksMax",
+        Memory = "not enough memory; add an agent or raise MemoryMax",
+        Bodies = "not enough memory for large JSON bodies; probe them less often",
     }
 }
 
@@ -154,7 +143,7 @@ impl Claim {
 }
 
 /// Tracks what each class uses and waits for.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Ledger {
     /// The capacity before anything was [set aside](Ledger::set_aside).
     full_capacity: Cost,
@@ -173,12 +162,7 @@ impl Ledger {
             memory_kib,
             BODIES_KIB_MAX.min(memory_kib / 2),
         ]);
-        Ledger {
-            full_capacity: capacity,
-            capacity,
-            used: Default::default(),
-            is_waiting: Default::default(),
-        }
+        Ledger { full_capacity: capacity, capacity, ..Ledger::default() }
     }
 
     pub fn capacity(&self) -> Cost {

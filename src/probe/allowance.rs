@@ -75,7 +75,7 @@ impl Allowance {
             if let Err(resource) = self.permit.borrow_mut().grow(extra) {
                 self.needed.set(worst);
                 self.shortage.set(Some(resource));
-                return Err(resource.shortage().to_string());
+                return Err(resource.to_string());
             }
             self.granted.set(wanted);
         }

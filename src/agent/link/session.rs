@@ -524,8 +524,7 @@ impl Agent {
                 let reasons = problems.join("; ");
                 let line =
                     format!("configuration {counter} of manager {owner} rejected: {reasons}");
-                let line = config.rejected.allow(line, REJECTED_LINES_MAX, clock::mono());
-                line.into_iter().for_each(log::line);
+                config.rejected.log(line, REJECTED_LINES_MAX, clock::mono());
                 let reported = problems.iter().take(protocol::PROBLEMS_MAX);
                 Message::Rejected {
                     hash: revision.hash,

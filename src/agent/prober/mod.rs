@@ -36,7 +36,7 @@ use crate::probe::schedule::{Demand, Job, Schedule};
 use crate::probe::{self, ProbeOutcome, ProbeRequest};
 use crate::sys::budget::{self, Permit};
 use crate::sys::clock;
-use crate::sys::log::{self, LogLimit};
+use crate::sys::log::LogLimit;
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{self, lock};
 use checkpoint::{PathClock, SavedLine};
@@ -196,7 +196,7 @@ impl PoolState {
     }
 
     fn log_error(&mut self, line: String, now: Mono) {
-        self.error_log.allow(line, 1, now).into_iter().for_each(log::line);
+        self.error_log.log(line, 1, now);
     }
 }
 
@@ -522,8 +522,7 @@ impl Prober {
             if let Body::Skip { count, why, .. } = event {
                 pool.skipped += count;
                 if let (SkipReason::Host, Some(resource)) = (why, pool.schedule.shortage()) {
-                    let line = format!("probes are being skipped: {}", resource.shortage());
-                    pool.log_error(line, clock::mono());
+                    pool.log_error(format!("probes are being skipped: {resource}"), clock::mono());
                 }
             }
             self.recorder.record_event(clock::wall(), &event);

@@ -136,8 +136,7 @@ impl Prober {
         if family == Family::Any {
             // A certificate from a public address may be that of a portal.
             let addr = sample.addr.as_deref().copied().or_else(|| target.address.literal());
-            let scope = addr.map(|addr| AddressScope::classify(addr.ip(), |_| false));
-            sample.tls.take_if(|_| scope == Some(AddressScope::Public));
+            sample.tls.take_if(|_| addr.is_some_and(|addr| AddressScope::is_public(addr.ip())));
         } else if sample.addr.as_ref().is_some_and(|addr| family.includes(addr.ip())) {
             // The failure in the working family is the one that shows whether the target is down.
             let other = self.address_in_other_family(target, sample);

@@ -318,11 +318,8 @@ impl Spool {
             lock(&self.runs).postponed.insert(epoch);
             kept = epoch;
         }
-        let mut index = lock(&self.index);
-        let removed = index.remove_through(epoch, through, Some(kept));
-        if let Err(error) = removed {
-            log::line(format_args!("spool: {error}"));
-        }
+        let removed = lock(&self.index).remove_through(epoch, through, Some(kept));
+        removed.unwrap_or_else(size_limit::log_error);
     }
 
     /// Returns the runs that [`Spool::delete_through`] had to keep, and can now delete.

@@ -57,6 +57,7 @@ const EVICTION_INTERVAL: Duration = Duration::from_secs(3600);
 const END: &str = "{\"base\":";
 
 /// The spool's size limits, and its preallocated files for use on a full disk.
+#[derive(Default)]
 pub(super) struct SpaceLimits {
     data: PathBuf,
     /// Maximum size of all segments, in bytes.
@@ -136,15 +137,8 @@ impl SpaceLimits {
         let limit = files::disk_quota(data, allowed);
         let segment_bytes =
             (limit / SEGMENTS_PER_LIMIT).clamp(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX);
-        SpaceLimits {
-            data: data.into(),
-            limit,
-            segment_bytes,
-            own_reserve: None,
-            next_reserve_write: Mono(0),
-            next_sacrifice: Mono(0),
-            grace_until: clock::mono().after(EVICTION_INTERVAL),
-        }
+        let grace_until = clock::mono().after(EVICTION_INTERVAL);
+        SpaceLimits { data: data.into(), limit, segment_bytes, grace_until, ..Default::default() }
     }
 
     /// Creates any missing reserve files, as far as disk space allows. These files are preallocated
@@ -174,7 +168,7 @@ impl SpaceLimits {
     }
 }
 
-fn log_error(error: &Error) {
+pub(super) fn log_error(error: Error) {
     log::line(format_args!("spool: {error}"));
 }
 
@@ -195,7 +189,7 @@ impl Spool {
 
         limits.next_sacrifice = now.after(EVICTION_INTERVAL);
         if let Err(error) = self.free_space(durable.last, 0) {
-            log_error(&error);
+            log_error(error);
         }
     }
 
@@ -241,7 +235,7 @@ impl Spool {
             match self.free_space(durable, limits.limit) {
                 Ok(true) => {}
                 Ok(false) => return,
-                Err(error) => return log_error(&error),
+                Err(error) => return log_error(error),
             }
         }
     }

@@ -113,9 +113,7 @@ impl Inbox {
         drop(table);
 
         for hash in previous.into_keys() {
-            if let Err(error) = self.file(hash).remove() {
-                log::line(error);
-            }
+            self.file(hash).remove().unwrap_or_else(log::line);
         }
     }
 
@@ -195,9 +193,7 @@ impl Inbox {
             entry.is_saving = false;
             if let Err(error) = outcome {
                 let line = format!("{error}; a restart would lose the last heartbeat");
-                if let Some(line) = table.error_log.allow(line, 1, clock::mono()) {
-                    log::line(line);
-                }
+                table.error_log.log(line, 1, clock::mono());
                 return;
             }
             entry.on_disk = Some(state);

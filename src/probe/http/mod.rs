@@ -118,7 +118,7 @@ impl Chain<'_> {
             let began = clock::mono();
             let next = self.fetch(open, began, &mut result.sample.phases.first_byte);
             if let Some(resource) = self.request.allowance.shortage() {
-                return Err(resource.shortage().to_string());
+                return Err(resource.to_string());
             }
             result.sample.us += micros(clock::mono().since(began));
             if let Next::Finish(verdict) = next {

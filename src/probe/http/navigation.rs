@@ -7,6 +7,7 @@
 
 use super::cookies::CookieJar;
 
+use crate::base::keyword::words;
 use crate::base::secret::SecretHeader;
 use crate::base::text::truncate;
 use crate::base::units::{Host, HostPort, HttpUrl, JoinError, percent_decode_leniently};
@@ -36,23 +37,13 @@ pub(super) enum Next {
     Finish(Verdict),
 }
 
-/// A reason why the agent can't follow a redirect, even though the web server may be healthy.
-#[derive(Clone, Copy)]
-pub(super) enum Obstacle {
-    OtherHost,
-    OtherProtocol,
-    Forbidden,
-    UnsupportedTls,
-}
-
-impl Obstacle {
-    fn description(self) -> &'static str {
-        match self {
-            Obstacle::OtherHost => "it leads to another host (see \"redirects\")",
-            Obstacle::OtherProtocol => "it leads to another protocol",
-            Obstacle::Forbidden => "--allow or --deny forbids that address",
-            Obstacle::UnsupportedTls => "the agent does not support that server's TLS",
-        }
+words! {
+    /// A reason why the agent can't follow a redirect, even though the web server may be healthy.
+    pub(super) enum Obstacle {
+        OtherHost = "it leads to another host (see \"redirects\")",
+        OtherProtocol = "it leads to another protocol",
+        Forbidden = "--allow or --deny forbids that address",
+        UnsupportedTls = "the agent does not support that server's TLS",
     }
 }
 
@@ -414,7 +405,7 @@ fn mismatch(text: String) -> Failure {
 }
 
 fn describe_unfollowed(destination: &str, obstacle: Obstacle) -> String {
-    format!("the redirect{destination} was not followed, because {}", obstacle.description())
+    format!("the redirect{destination} was not followed, because {obstacle}")
 }
 
 /// Returns the path of a URL in a form that is the same for all spellings of one page.

@@ -87,14 +87,10 @@ struct RecentConnections(VecDeque<Mono>);
 
 impl RecentConnections {
     fn add(&mut self, count: usize, now: Mono) {
-        self.expire(now);
-        self.0.extend(std::iter::repeat_n(now, count));
-    }
-
-    fn expire(&mut self, now: Mono) {
         while self.0.front().is_some_and(|at| now.since(*at) >= WINDOW) {
             self.0.pop_front();
         }
+        self.0.extend(std::iter::repeat_n(now, count));
     }
 
     fn count(&self, now: Mono) -> usize {

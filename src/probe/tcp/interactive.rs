@@ -97,11 +97,11 @@ impl InteractiveConnection {
 mod local {
     use std::os::fd::OwnedFd;
     use std::os::unix::net::UnixStream;
-    use std::sync::{Arc, Condvar, Mutex};
+    use std::sync::mpsc;
 
     use super::*;
     use crate::sys::clock;
-    use crate::sys::threads::{Pool, lock};
+    use crate::sys::threads::Pool;
 
     const STACK_BYTES: usize = 64 * 1024;
 
@@ -109,19 +109,12 @@ mod local {
     /// server's backlog is full. The socket is wrapped in a `TcpStream`, whose reads and writes
     /// work on any stream socket.
     pub fn connect(path: &str, until: Mono) -> io::Result<TcpStream> {
-        let shared = Arc::new((Mutex::new(None), Condvar::new()));
-        let theirs = Arc::clone(&shared);
+        let (sender, receiver) = mpsc::channel();
         let path = path.to_string();
-        Pool::new("connect", STACK_BYTES, 1).run(move || {
-            let connected = UnixStream::connect(path);
-            *lock(&theirs.0) = Some(connected);
-            theirs.1.notify_one();
-        })?;
-        let (outcome, done) = &*shared;
-        let timeout = until.since(clock::mono());
-        let waited = done.wait_timeout_while(lock(outcome), timeout, |outcome| outcome.is_none());
-        let connected = waited.expect("mutex poisoned").0.take();
-        Ok(OwnedFd::from(connected.ok_or(io::ErrorKind::TimedOut)??).into())
+        Pool::new("connect", STACK_BYTES, 1)
+            .run(move || _ = sender.send(UnixStream::connect(path)))?;
+        let connected = receiver.recv_timeout(until.since(clock::mono()));
+        Ok(OwnedFd::from(connected.map_err(|_| io::ErrorKind::TimedOut)??).into())
     }
 }
 

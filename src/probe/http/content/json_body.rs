@@ -69,11 +69,7 @@ fn describe_value(check: &HttpCheck, found: Option<Value<'_>>) -> String {
     let Some(value) = found else { return "missing".to_string() };
     match value.kind() {
         Kind::String(text) => brief_text(&check.redact(&text), "\""),
-        Kind::Array => {
-            let mut count = 0;
-            value.each_item(|_| count += 1);
-            format!("a list of {}", pluralize(count, "item"))
-        }
+        Kind::Array => format!("a list of {}", pluralize(value.item_count(), "item")),
         Kind::Object => value.brief(),
         _ => brief_text(&check.redact(&compact_json(value)), ""),
     }

@@ -7,7 +7,7 @@ pub(crate) mod http_framing;
 
 use std::fmt::Display;
 
-use crate::base::secret::{Redactor, RequestPart};
+use crate::base::secret::{RequestPart, redactor_for};
 use crate::base::text::truncate;
 use crate::base::units::format_duration;
 use crate::model::script::preset::is_preset_data;
@@ -212,16 +212,12 @@ impl<'s> ScriptRunner<'s> {
 
     /// Returns the response from offset `start` on, without the secrets that the script has sent.
     fn redacted(&self, start: usize) -> Vec<u8> {
-        let mut redactor = Redactor::default();
-        for step in &self.script[..self.script.len() - self.steps.len()] {
-            match step {
-                Step::Send(bytes) if !is_preset_data(bytes) => {
-                    RequestPart::Send(bytes).add_to(&mut redactor);
-                }
-                _ => {}
-            }
-        }
-        redactor.redact_bytes(&self.response[start..])
+        let done = &self.script[..self.script.len() - self.steps.len()];
+        let sent = done.iter().filter_map(|step| match step {
+            Step::Send(bytes) if !is_preset_data(bytes) => Some(RequestPart::Send(bytes)),
+            _ => None,
+        });
+        redactor_for(sent).redact_bytes(&self.response[start..])
     }
 
     /// Builds the failure for an unexpected response. HTTP and PostgreSQL errors get a
