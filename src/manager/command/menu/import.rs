@@ -52,17 +52,21 @@ impl Menu<'_> {
         if console.prompt(&prompt, &[], is_accepted)? != Some(true) {
             return console.print_line("Nothing was added.");
         }
-        let added = fleet_file::change(&path, self.key_rule, |fleet| {
-            add::add_list(fleet, list, None)?;
-            editor::set_zone_of_new_file(fleet, &path, self.zone.as_ref());
-            Ok(())
-        });
-        if let Err(error) = added.and_then(|()| core.load(&path)) {
+        if let Err(error) = self.add_list(&path, list).and_then(|_| core.load(&path)) {
             return console.print_error(&error);
         }
         console.print_line(&format!("Saved {}.", path.display()))?;
         self.print_heartbeat_urls(console, &core.fleet().targets)?;
         self.offer_waiting_agent(console)
+    }
+
+    /// Adds the targets in `list` to the fleet file at `path`, and describes the outcome.
+    pub(super) fn add_list(&self, path: &Path, list: &str) -> Result<String> {
+        fleet_file::change(path, self.key_rule, |fleet| {
+            let outcome = add::add_list(fleet, list, None)?;
+            editor::set_zone_of_new_file(fleet, path, self.zone.as_ref());
+            Ok(outcome.to_string())
+        })
     }
 }
 

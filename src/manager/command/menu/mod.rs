@@ -27,7 +27,7 @@ use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
 use crate::model::Name;
 use crate::model::config::edit::{Section, Selector, Setting};
-use crate::model::config::{Fleet, FleetAgent, FleetTarget, KeyRule};
+use crate::model::config::{Fleet, FleetAgent, FleetTarget, KeyRule, is_header_row};
 use crate::sys::files;
 use crate::sys::terminal::Lines;
 
@@ -214,15 +214,24 @@ impl Menu<'_> {
         console.print_line(TARGETS_HELP)?;
         // Save each target immediately, so that nothing is lost if the input ends.
         let mut hints = self.add_to_new_file(path, first_target).unwrap_or_default();
+        // The rows of a pasted table only make sense together with its headings.
+        let mut table = String::new();
         loop {
-            console.print_lines(&hints)?;
+            console.print_lines(hints.drain(..))?;
             let wants_more = console.prompt("Target: ", &[TARGETS_HELP], |text| {
-                hints = self.add_to_new_file(path, text)?;
+                if table.is_empty() && !is_header_row(text) {
+                    hints = self.add_to_new_file(path, text)?;
+                } else {
+                    table += &format!("{text}\n");
+                }
                 Ok(!text.is_empty())
             })?;
             if wants_more != Some(true) {
                 break;
             }
+        }
+        if !table.is_empty() {
+            console.print_outcome(self.add_list(path, &table))?;
         }
         if !files::exists(path) {
             return console.print_line(UNSAVED);
@@ -232,9 +241,9 @@ impl Menu<'_> {
         console.print_line(&format!("Saved {}.", path.display()))?;
         core.load(path).or_else(|error| console.print_error(&error))?;
         let targets = fleet_file::read(path).map(|fleet| fleet.targets).unwrap_or_default();
-        // Don't open the live view after printing heartbeat URLs, because it would clear the screen
-        // before the user can copy them.
-        if !self.print_heartbeat_urls(console, &targets)? {
+        // Don't open the live view after printing heartbeat URLs or notes on a table, because it
+        // would clear the screen before the user can read them.
+        if !self.print_heartbeat_urls(console, &targets)? && table.is_empty() {
             live::run(self.ask, console.lines, None);
         }
         Ok(())

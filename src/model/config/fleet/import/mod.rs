@@ -205,6 +205,11 @@ pub(crate) fn parse_list(list: &str, columns: &mut Columns) -> Result<Vec<Servic
     Ok(hosts.into_iter().filter_map(|host| hosts::ping(host, columns)).collect())
 }
 
+/// Returns whether `line` has the headings of a table.
+pub(crate) fn is_header_row(line: &str) -> bool {
+    detect_separator(line) != ' ' && Table::start(line, false).is_some()
+}
+
 fn parse_services(list: &str, columns: &mut Columns) -> Result<Vec<Service>, String> {
     let list = &without_code_fences(list);
     if document::is_document(list) {
