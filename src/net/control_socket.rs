@@ -27,6 +27,8 @@ use self::loopback as system;
 #[cfg(unix)]
 use self::socket as system;
 
+const UNRESPONSIVE: &str = "the program doesn't respond, but may carry out the request later; \
+                            resume it if it is suspended, or restart it";
 /// Timeout for ordinary reads and writes, on both the client and the server.
 const IO_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for the response to a long-running request.
@@ -128,7 +130,11 @@ fn exchange(
     };
     stream.write_all(format!("{token}{request}\n").as_bytes()).context(error_context)?;
     let mut reader = LineReader::new(stream, RESPONSE_BYTES_MAX);
-    if reader.read_line().context(error_context)? != LineEnd::Complete {
+    let end = reader.read_line();
+    if end.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock) {
+        return Err(Error::new(format!("{}: {UNRESPONSIVE}", error_context())));
+    }
+    if end.context(error_context)? != LineEnd::Complete {
         return Err(Error::new(format!("{}: no answer", error_context())));
     }
     if let Some(first_line) = reader.line().strip_prefix(ERROR_PREFIX.as_bytes()) {
@@ -286,6 +292,16 @@ mod tests {
         let socket_path = std::fs::read_to_string(deep.join(CONTROL_SOCKET)).unwrap();
         let private = std::fs::metadata(Path::new(&socket_path).parent().unwrap()).unwrap();
         assert_eq!(std::os::unix::fs::PermissionsExt::mode(&private.permissions()) & 0o077, 0);
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn a_program_that_does_not_respond_is_explained() {
+        let dir = tempfile::tempdir().unwrap();
+        let _frozen =
+            std::os::unix::net::UnixListener::bind(dir.path().join(CONTROL_SOCKET)).unwrap();
+        let error = ask(dir.path(), b"who", Duration::from_millis(1)).unwrap_err().to_string();
+        assert!(error.ends_with(UNRESPONSIVE), "{error}");
     }
 
     #[test]

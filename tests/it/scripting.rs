@@ -95,7 +95,16 @@ fn an_edit_does_not_replace_the_missing_file_of_a_running_manager() {
     }
 
     drop(manager);
+    command(&site, &["serve"]).code(2).stderr_has("fleet.copy");
     command(&site, &["add", "db=127.0.0.1:2"]).code(0);
+}
+
+#[test]
+fn an_edit_warns_about_a_secret_file_that_the_manager_cannot_read() {
+    let site = Site::new(1);
+    write_fleet(&site, r#""web 127.0.0.1:1""#);
+    let _manager = serve(&site, &[]);
+    command(&site, &["set", "alert:chat", "webhook_file=nosuch"]).code(0).stderr_has("nosuch");
 }
 
 #[test]

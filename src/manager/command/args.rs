@@ -230,7 +230,14 @@ pub fn startup_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
 
     // No fleet file was found. If the user probably meant the installed service, `data_dir` fails
     // with a hint to use `sudo`. Prefer that hint to the general message below.
-    data_dir(args).map_err(EarlyExit::Failed)?;
+    let copy = fleet_file::copy_path(&data_dir(args).map_err(EarlyExit::Failed)?);
+    if let Some(last) = last_fleet_path(args).filter(|_| files::exists(&copy)) {
+        return Err(EarlyExit::Usage(format!(
+            "no fleet file at {} any more: name it with --config, or restore it: {}",
+            last.display(),
+            control_client::recreate_command(&copy, &last)
+        )));
+    }
     Err(EarlyExit::Usage(format!(
         "no fleet file: create one with {}, or name one with --config{}",
         hint::manager("add NAME=HOST:PORT"),

@@ -7,6 +7,7 @@ use crate::base::json;
 use crate::manager::command::args::{DATA, data_dir, running_fleet_path};
 use crate::manager::command::control_client::{LOAD, send_request_or_fail};
 use crate::manager::command::status::describe_monitoring;
+use crate::manager::command::tokens;
 use crate::manager::runtime::Core;
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::environment;
@@ -43,6 +44,9 @@ pub(super) fn handle_load(core: &Arc<Core>) -> Result<String> {
         text += &format!(
             "warning: {warning}; correct the manager's environment (with systemd, in /etc/default/tcpmon-manager), and restart it\n"
         );
+    }
+    for warning in tokens::file_warnings(&core.fleet()).iter().take(WARNINGS_MAX) {
+        text += &format!("warning: {warning}\n");
     }
     Ok(text)
 }

@@ -387,7 +387,7 @@ fn a_group_column_counts_if_it_names_an_existing_group() {
             "nas 10.0.0.7:445",
             "0 already present, 1 left out: disk has the same address",
         ),
-        ("name,address,Customer\nnas,h:445,Acme", None, "nas h:445", "creates one): \"Acme\""),
+        ("name,address,Customer\nnas,h:445,Acme", None, "nas h:445", "a new one): \"Acme\""),
     ] {
         let (targets, output) = imported(list, group).unwrap();
         assert_eq!(targets, expected, "{list}");

@@ -140,6 +140,10 @@ impl TargetDraft {
     fn set_address(&mut self, target: &FleetTarget, text: &str) -> Result<(), String> {
         let (address, exchange) = match TargetAddress::ping(text) {
             Ok(address) if target.kind == CheckKind::Ping => (address, Exchange::default()),
+            // A device that has moved keeps its port.
+            Ok(_) if target.kind.uses_tcp() && text.contains('.') && !text.contains(':') => {
+                parse_typed_address(&format!("{text}:{}", target.address.port))?
+            }
             _ => parse_typed_address(text)?,
         };
         self.clear_address(matches!(address.kind, CheckKind::Cron(_)));

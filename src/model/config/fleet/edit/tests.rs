@@ -38,6 +38,7 @@ fn an_edit_of_a_target_changes_only_what_it_names() {
             format!(r#""address":"i:443","script":{{"preset":"https","path":"/b?c=d",{login}}}"#),
         ),
         (&wiki, "address=http://h", web(&format!(",{login}"))),
+        (&wiki, "address=10.0.0.8", wiki.replace("h:80", "10.0.0.8:80")),
         (&wiki, "address=i:81", wiki.replace("h:80", "i:81")),
         (&wiki, "address=http://bob@h/a", web(r#","path":"/a","user":"bob","body":"Hi""#)),
         (&wiki, "script=https", wiki.replace("\"http\"", "\"https\"")),

@@ -29,7 +29,7 @@ pub(super) const NO_DEVICES: &str =
     "ignored, because they are local, multicast or blocked addresses";
 pub(super) const PROSE: &str = "ignored lines";
 pub(super) const UNUSED: &str = "ignored columns and keys";
-const UNKNOWN_GROUPS: &str = "no such group yet (set group:NAME title=TITLE creates one)";
+const UNKNOWN_GROUPS: &str = "no such group yet (set NAME group=GROUP moves a target to a new one)";
 const FURTHER_GROUPS: &str = "ignored, because their rows have another group";
 const UNKNOWN_TYPES: &str = "ignored types, which have no preset";
 
