@@ -76,9 +76,11 @@ impl<'m> Inquiry<'m> {
         Some(inquiry)
     }
 
-    /// Returns when the far ends stopped responding, or else stopped working.
+    /// Returns when the far ends stopped responding, or else stopped working. One that has long been
+    /// dead doesn't date that, or a reply of the router from before a cut would count.
     fn failing_since(&self) -> Mono {
-        self.survey.silent_since.unwrap_or(self.survey.asked_at)
+        let Survey { silent_since, lost_since, asked_at, .. } = self.survey;
+        silent_since.map_or(asked_at, |since| since.max(lost_since.unwrap_or(since)))
     }
 
     /// Returns the most hopeful state of the ISP's routers.
