@@ -12,6 +12,7 @@
 
 mod alerts;
 mod check;
+mod office;
 mod restarts;
 mod site;
 mod world;
@@ -37,7 +38,6 @@ fn run(seed: u64) -> Result<(), String> {
         let outcome = Site::new(&world, seed).run();
         (world, outcome)
     });
-    let describe = |run: &Outcome| check::describe(&run.report) + &alerts::describe(&run.alerts);
     check::compare(&plain_world, &plain.report)
         .and_then(|()| alerts::compare(&plain_world, &plain.report, &plain.alerts))
         .map_err(|problem| format!("seed {seed}: {problem}\n{plain_world}{}", describe(&plain)))?;
@@ -45,6 +45,10 @@ fn run(seed: u64) -> Result<(), String> {
         let [plain, twin] = [&plain, &twin].map(describe);
         format!("seed {seed}: {problem}\n{world}{plain}  with the restarts:\n{twin}")
     })
+}
+
+fn describe(run: &Outcome) -> String {
+    check::describe(&run.report) + &alerts::describe(&run.alerts)
 }
 
 /// Runs seeds until `next` reaches `end`, and returns the failures.

@@ -30,7 +30,7 @@ pub fn compare(world: &World, plain: &Report, restarted: &Report) -> Checked {
 }
 
 /// Lists the outages with their culprits: the cause for the site, or else the target.
-fn outages(report: &Report) -> Vec<(String, Span)> {
+pub fn outages(report: &Report) -> Vec<(String, Span)> {
     let of_site = report.sites[0].outages.iter().map(|it| (it.cause.to_string(), it.span()));
     let of_targets = report.outages.iter().map(|outage| {
         let until = outage.until.unwrap_or(wall(second(END_S)));

@@ -90,7 +90,8 @@ pub(super) fn split_by_router(outages: &[SiteOutage], routers: &[RouterPeriod]) 
 /// Returns whether the fault `next` was already present when the outage `previous` ended.
 pub(super) fn continues(previous: &SiteOutage, next: &SiteOutage) -> bool {
     let gap_max = match next.cause {
-        _ if previous.cause == SiteCause::Host => SIGNIFICANT,
+        // An agent that has just started takes a while to find its first fault.
+        _ if previous.cause == SiteCause::Host && previous.evidence.is_none() => SIGNIFICANT,
         SiteCause::Line if previous.is_restart() => LINE_MISSED_WITHIN,
         _ => Duration::ZERO,
     };
@@ -100,8 +101,10 @@ pub(super) fn continues(previous: &SiteOutage, next: &SiteOutage) -> bool {
 /// Extends each outage of the host or the router by the faults that end in time to be its startup.
 pub(super) fn join_startups(mut outages: Vec<SiteOutage>) -> Vec<SiteOutage> {
     // First the router, which starts after the host and the switch.
+    let mut had_failed = false;
     outages.dedup_by(|next, previous| {
         let is_startup = previous.is_restart()
+            && !had_failed
             && next.router == Some(RouterState::Down)
             && previous.cause < next.cause
             && continues(previous, next)
@@ -109,6 +112,11 @@ pub(super) fn join_startups(mut outages: Vec<SiteOutage>) -> Vec<SiteOutage> {
         if is_startup {
             extend(previous, next);
         }
+        // People reboot a host because its network has failed.
+        had_failed = next.cause == SiteCause::Host
+            && previous.router == Some(RouterState::Down)
+            && previous.length() > SIGNIFICANT
+            && continues(previous, next);
         is_startup
     });
     outages.chunk_by(continues).flat_map(join_line).collect()
