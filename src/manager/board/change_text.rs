@@ -75,7 +75,10 @@ pub(super) fn describe_change(
         Some(SubjectIndex::Agent(agent)) if !matches!(change.subject, Subject::Agent(_)) => {
             site(agent).describe_line()
         }
-        Some(_) if change.is_past() => describe_past_outage(name, change, zone),
+        Some(index) if change.is_past() => {
+            let site = index.target().and_then(|target| describe_site_of(board, target, names));
+            describe_past_outage(name, change, zone) + &site.unwrap_or_default()
+        }
         Some(SubjectIndex::Agent(agent)) => describe_agent(site(agent)),
         Some(SubjectIndex::Certificate(target)) => {
             let status =
@@ -164,7 +167,10 @@ fn describe_target(
         }
         Condition::Slow => {
             let loss = highest_loss(rows.iter().map(|row| row.current().loss().share()));
-            let latency = latest_result(&rows).map(|last| format_latency(last.us));
+            // The target may be recovering, and its latest result then explains nothing.
+            let limit = board.rows.rules(target).slow.unwrap_or_default();
+            let last = latest_result(&rows).filter(|last| Duration::from_micros(last.us) >= limit);
+            let latency = last.map(|last| format_latency(last.us));
             let limits = describe_slow_criteria(board.rows.rules(target), loss, format_duration);
             let details: Vec<String> = latency.into_iter().chain(limits).collect();
             with_cause(&format!("{name} slow{observers}"), &details.join(", ")) + &suffix
@@ -211,7 +217,9 @@ fn describe_agent(site: SiteText<'_>) -> String {
             VisibleTrouble::Unaffected => "has a problem with other targets".to_string(),
         },
         (_, Condition::UplinkDown) => format!("has its {network} again{suffix}"),
-        (_, Condition::Trouble) => format!("works again{suffix}"),
+        (_, Condition::Trouble) => {
+            format!("works again{}", site.describe_lookups().unwrap_or(suffix))
+        }
         (_, Condition::Flapping) => match site.describe_stable() {
             Some(text) => return text,
             None => format!("is stable again{suffix}"),
@@ -251,6 +259,14 @@ fn describe_uplink_down(board: &Board, agent: AgentNo, names: Names<'_>) -> Stri
         details.push(format!("no answer from {}", format_list(&unresponsive, MAX_LISTED_NAMES)));
     }
     with_cause("lost its network", &details.join("; "))
+}
+
+/// Returns a suffix that names the site of a grouped target, if only one agent probes it.
+fn describe_site_of(board: &Board, target: TargetNo, names: Names<'_>) -> Option<String> {
+    board.rows.name_and_group(target).1?;
+    let agents = board.rows.layout().rows_of(target).map(|row| &board.rows[row].agent);
+    let [site] = names.sites(agents)[..] else { return None };
+    Some(format!(", as seen from {site}"))
 }
 
 /// Describes an outage that was discovered only after it ended.

@@ -40,6 +40,12 @@ pub trait AlertSource {
     fn has_agent(&self, name: &Name) -> bool {
         self.fact(&Subject::Agent(name.clone())).is_none_or(|is| is.condition != Condition::Gone)
     }
+    /// Returns whether an agent has lost its network, even while the alert about that is held back.
+    fn is_offline(&self, agent: &Name) -> bool {
+        let fact = self.fact(&Subject::Agent(agent.clone()));
+        fact.is_some_and(|is| is.condition == Condition::UplinkDown)
+    }
+
     /// Returns all subjects, such as targets and agents, that currently have a problem.
     fn failing(&self) -> Vec<Subject>;
     /// Returns the finished outages with a sequence number greater than `no`, sorted by start time.
@@ -170,12 +176,19 @@ impl BoardView<'_> {
         })
     }
 
-    /// If `change` ends an outage of a site, returns the part that was down for longest.
+    /// If `change` ends an outage of a site, returns the part that was down for longest. The end of
+    /// packet loss has a part only if that was the LAN.
     fn failed_part(&self, change: &Change) -> Option<FailedPart> {
-        if !change.was.condition.is_site_outage() || !change.is.is_fine() {
-            return None;
+        let name = change.subject.name();
+        let timeline = self.board.site_timeline(name).filter(|_| change.is.is_fine())?;
+        match change.subject {
+            Subject::Agent(_) if change.was.condition.is_site_outage() || change.is_past() => {}
+            Subject::Line(_) => {
+                let loss = timeline.losses.iter().rfind(|loss| loss.from < change.is.since)?;
+                return (loss.place == LossPlace::Lan).then_some(FailedPart::Lan);
+            }
+            _ => return None,
         }
-        let timeline = self.board.site_timeline(change.subject.name())?;
         let outages = timeline.outages_within(change.previous_span());
         FailedPart::from_word(outages.iter().max_by_key(|outage| outage.length())?.cause.as_str())
     }
@@ -305,6 +318,11 @@ impl AlertSource for BoardView<'_> {
 
     fn has_agent(&self, name: &Name) -> bool {
         self.board.agents.find(name).is_some()
+    }
+
+    fn is_offline(&self, agent: &Name) -> bool {
+        let agents = &self.board.agents;
+        agents.find(agent).is_some_and(|agent| agents[agent].announced.is(Condition::UplinkDown))
     }
 
     fn failing(&self) -> Vec<Subject> {

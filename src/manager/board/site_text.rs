@@ -84,6 +84,14 @@ impl SiteText<'_> {
         )
     }
 
+    /// If the change ends a failure of the name servers, returns a suffix with the report's length.
+    pub fn describe_lookups(&self) -> Option<String> {
+        let trouble = self.change.previous_span();
+        let failure = self.timeline().unresolved.iter().find(|it| it.contains(trouble.from))?;
+        let length = format_incident_length(failure.until.min(trouble.until).since(failure.from));
+        Some(format!(" after {length} without a name server"))
+    }
+
     /// Describes the start or the end of a degraded period or a backup period.
     pub fn describe_line(&self) -> String {
         let (site, change) = (self.site(), self.change);
@@ -209,12 +217,15 @@ impl SiteText<'_> {
             (!sites.is_empty()).then(|| format_list(&sites, MAX_LISTED_NAMES))
         };
 
-        if fine.is_empty() && !is_own_line_up(board, now) {
+        let has_line = is_own_line_up(board, now);
+        let have_all_vanished = self.live().site.vanished_at >= Some(since);
+        if fine.is_empty() && (have_all_vanished || !has_line) {
             let failed_with_it = |other: &LiveAgent| {
                 other.announced.problem().is_none_or(|it| since < it.since.after(AWAY_AFTER))
             };
             if let Some(sites) = list(&failed_with_it) {
-                let advice = "so check the manager's own line";
+                let part = if has_line { "address and port" } else { "own line" };
+                let advice = format!("so check the manager's {part}");
                 return vec![format!("no other site is reachable either ({sites}), {advice}")];
             }
         }

@@ -291,8 +291,8 @@ impl Receiver {
         changes
     }
 
-    /// Selects the events for the next alert message: first the state changes, in order of
-    /// severity, then any reminders, and finally the outages that have ended.
+    /// Selects the events for the next alert message: first the new problems, in order of
+    /// severity, then any reminders, then the recoveries, and finally the outages that have ended.
     ///
     /// Changes that the receiver is not subscribed to are returned separately. An
     /// entry in `texts` replaces the default description of the events about that subject.
@@ -315,6 +315,8 @@ impl Receiver {
             });
         // Limit the number of state changes in this message. The rest go into the next one.
         wanted.truncate(self.events_max());
+        // A lock screen shows only the beginning, which must not be good news beside a problem.
+        wanted.sort_by_key(Change::is_recovery);
         let mut events: Vec<AlertEvent> =
             wanted.into_iter().map(|change| source.event_for(change, &self.part)).collect();
         let for_audience = |outage: AlertEvent| source.event_for(outage.change, &self.part);

@@ -405,8 +405,7 @@ impl Receiver {
     /// Records whether the manager's own line is down. Its return ends the wait for a retry, unless
     /// the receiver has asked for that.
     fn follow_own_line(&mut self, source: &impl AlertSource, now: Wall) {
-        let own = source.fact(&Subject::Agent(BUILT_IN.parse().expect("a valid name")));
-        let is_offline = own.is_some_and(|own| own.condition == Condition::UplinkDown);
+        let is_offline = source.is_offline(&BUILT_IN.parse().expect("a valid name"));
         let has_returned = std::mem::replace(&mut self.is_offline, is_offline) && !is_offline;
         if has_returned && self.state.not_before.is_none() && !self.is_rejecting {
             if let Delivery::Waiting { until } = &mut self.delivery {

@@ -1322,3 +1322,15 @@ fn a_reminder_says_how_long_the_problem_has_lasted() {
     let reminder = ["db down (still down after 5m)", "as it is; still down after 5m"];
     assert_eq!(texts, [["db down", "as it is"], reminder]);
 }
+
+#[test]
+fn a_reminder_comes_before_a_recovery() {
+    let mut play = Play::new(mail_rule(r#""a@h""#));
+    play.change("db down");
+    play.change("web down");
+    play.deliver_mail(1, &Receipt::default());
+    play.change("db up");
+    let message = play.deliver_mail(3601, &Receipt::default()).message;
+    assert_eq!(message.events[0].subject.name().as_str(), "web");
+    assert_eq!(message.events.len(), 2);
+}

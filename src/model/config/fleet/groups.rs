@@ -405,7 +405,7 @@ impl Fleet {
         let find_agent = |name: &str| self.all_agents().find(|agent| agent.name.as_str() == name);
         if find_agent(pattern).is_some() {
             return format!(
-                "no target is named {pattern}, but an agent is: to remove it, run {}; to mute it, silence its group",
+                "no target is named {pattern}, but an agent is: to mute it, silence its group; to remove it for good, run {}",
                 hint::manager(&format!("revoke {pattern}"))
             );
         }
