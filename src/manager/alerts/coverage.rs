@@ -91,7 +91,14 @@ pub(super) fn review(incidents: &mut Vec<Incident>, observer: &Observer<'_>) -> 
     let mut review =
         Review { has_edited: drop_removed_targets(incidents, observer), ..Review::default() };
     let mut groups: BTreeMap<(&Name, Blindness, &str), Vec<&BlindSpot<'_>>> = BTreeMap::new();
-    for spot in unreported(incidents, observer.spots) {
+    // Each combination of agent, cause and target is reported only once.
+    let mut listed = HashSet::new();
+    for Incident { agent, cause, targets, .. } in incidents.iter() {
+        listed.extend(targets.iter().map(|target| (agent, *cause, target)));
+    }
+    let mut unreported: Vec<_> = observer.spots.iter().collect();
+    unreported.retain(|spot| listed.insert((spot.agent, spot.cause, spot.target)));
+    for spot in unreported {
         match incidents.iter_mut().find(|incident| incident.covers(spot)) {
             Some(incident) => {
                 incident.targets.push(spot.target.clone());
@@ -131,19 +138,6 @@ fn drop_removed_targets(incidents: &mut Vec<Incident>, observer: &Observer<'_>) 
     }
     incidents.retain(|incident| !incident.targets.is_empty());
     has_dropped
-}
-
-/// Returns the `BlindSpot`s (targets that an agent can't check) that are not part of any incident
-/// yet. Each combination of agent, cause and target appears once.
-fn unreported<'s, 'a>(
-    incidents: &[Incident],
-    spots: &'s [BlindSpot<'a>],
-) -> Vec<&'s BlindSpot<'a>> {
-    let mut listed = HashSet::new();
-    for Incident { agent, cause, targets, .. } in incidents {
-        listed.extend(targets.iter().map(|target| (agent, *cause, target)));
-    }
-    spots.iter().filter(|spot| listed.insert((spot.agent, spot.cause, spot.target))).collect()
 }
 
 impl Incident {

@@ -86,14 +86,11 @@ impl<'a> BlindSpots<'a> {
                 continue;
             }
             let target_state = &self.targets[target];
-            let Some(since) = target_state.lost_at else { continue };
-            if target_state.muted.is_some() {
-                continue;
-            }
+            let (Some(since), None) = (target_state.lost_at, target_state.muted) else { continue };
 
             let first_spot = spots.len();
             let mut due = since;
-            for row in self.rows.layout().rows_of(target) {
+            for row in layout.rows_of(target) {
                 let Some(diagnosis) = diagnose(&self.evidence(target, row, since)) else {
                     continue;
                 };
@@ -138,15 +135,13 @@ impl<'a> BlindSpots<'a> {
     fn blind_spot(&self, index: RowNo, diagnosis: Diagnosis, since: Wall) -> BlindSpot<'a> {
         let Diagnosis { cause, due } = diagnosis;
         let row = &self.rows[index];
+        let own_error = if cause == Blindness::CannotProbe { row.own_error() } else { None };
         let unmuted_at = self.targets[self.rows.layout().target_of(index)].unmuted_at;
         BlindSpot {
             target: &row.target.name,
             agent: &row.agent,
             cause,
-            reason: match cause {
-                Blindness::CannotProbe => row.own_error().unwrap_or(cause.description()),
-                _ => cause.description(),
-            },
+            reason: own_error.unwrap_or(cause.description()),
             since,
             due,
             fine_at: row.usable_at.max(row.started_at).max(unmuted_at.unwrap_or_default()),

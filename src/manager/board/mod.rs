@@ -47,8 +47,7 @@ use std::time::Duration;
 
 use crate::manager::clock_step::{ClockStep, Times};
 use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
-use crate::manager::evaluate::site::SiteTimeline;
-use crate::manager::evaluate::site::Verdict;
+use crate::manager::evaluate::site::{SiteTimeline, Verdict};
 use crate::manager::silences::{Cause, Muted};
 use crate::model::alert::{Change, Subject};
 use crate::model::config::{Catalogue, Fleet, Selection};

@@ -152,7 +152,11 @@ impl FleetTimelines {
     /// Re-evaluates the targets that may have changed since the last call, and returns them.
     pub fn update(&mut self, layout: &FleetLayout, now: Wall) -> Vec<TargetNo> {
         for agent in std::mem::take(&mut self.dirty_uplinks) {
-            self.update_uplink(layout, agent);
+            let outages = self.uplink_outages(layout, agent);
+            if outages != self.uplinks[agent] {
+                self.uplinks[agent] = outages;
+                self.mark_failed_rows(layout, agent);
+            }
         }
         for target in take_due(&mut self.rechecks, now) {
             self.dirty_ranks.insert(layout.targets[target].rank);
@@ -165,17 +169,6 @@ impl FleetTimelines {
             evaluated.push(target);
         }
         evaluated
-    }
-
-    /// Recomputes the outages of an agent's uplink. If they have changed, every target that this
-    /// agent has seen down is queued for re-evaluation.
-    fn update_uplink(&mut self, layout: &FleetLayout, agent: AgentNo) {
-        let outages = self.uplink_outages(layout, agent);
-        if outages == self.uplinks[agent] {
-            return;
-        }
-        self.uplinks[agent] = outages;
-        self.mark_failed_rows(layout, agent);
     }
 
     /// Queues every target that `agent` has seen down for re-evaluation.
@@ -191,14 +184,16 @@ impl FleetTimelines {
     fn update_target(&mut self, layout: &FleetLayout, target: TargetNo, now: Wall) {
         let target_layout = &layout.targets[target];
         let TargetLayout { rules, parents, children, .. } = target_layout;
-        let parent_outages: Vec<Vec<Suppression>> =
-            parents.iter().map(|&(parent, era)| self.parent_outages(layout, parent, era)).collect();
+        let mut parent_outages: Vec<Vec<Suppression>> = Vec::new();
+        for &(parent, era) in parents {
+            let interval = |at| layout.targets[parent].rules.at(at).interval;
+            let outages = suppressions(&self.targets[parent], interval).into_iter();
+            // An outage counts only while the dependency was configured.
+            parent_outages.push(outages.filter_map(|outage| outage.within(era)).collect());
+        }
         for row in layout.rows_of(target) {
-            if let Some(recheck_at) =
-                self.suppress(row, target_layout, layout.agents[row], &parent_outages, now)
-            {
-                self.rechecks.insert((recheck_at, target));
-            }
+            let due = self.suppress(row, target_layout, layout.agents[row], &parent_outages, now);
+            self.rechecks.extend(due.map(|at| (at, target)));
         }
 
         let rows: Vec<&Timeline> = layout.rows_of(target).map(|row| self.row(row)).collect();
@@ -224,19 +219,6 @@ impl FleetTimelines {
         outages
     }
 
-    /// Returns the outages of `parent`, a target that another target depends on. Only outages
-    /// within `era`, the period in which that dependency was configured, are included.
-    fn parent_outages(
-        &self,
-        layout: &FleetLayout,
-        parent: TargetNo,
-        era: Span,
-    ) -> Vec<Suppression> {
-        let rules = &layout.targets[parent].rules;
-        let all = suppressions(&self.targets[parent], |at| rules.at(at).interval);
-        all.into_iter().filter_map(|outage| outage.within(era)).collect()
-    }
-
     /// Recomputes which failures of the agent-target pair `row` are suppressed, because the agent's
     /// uplink or one of the target's dependencies (`parents`) was down.
     ///
@@ -254,14 +236,22 @@ impl FleetTimelines {
         if !self.measured[row].has_failed() {
             return None;
         }
-        let mut recheck_at = self.excuse_behind_line(row, target, agent, now);
+        let NetworkFaults { cuts, lan, interruptions, doubts, lans } = &self.faults[agent];
+        let candidate = self.candidate(target, row);
+        let mut timeline = self.measured[row].clone();
+        let mut recheck_at = None;
+        if target.uses_network && !cuts.is_empty() {
+            if let Some(excused) = excuse(&timeline, &candidate, cuts, now) {
+                timeline.changes = excused.changes.into();
+                self.excused.extend(excused.until.map(|_| row));
+                recheck_at = excused.until.filter(|until| *until < Span::ALL.until);
+            }
+        }
 
         // The agent's own excuses don't apply to a target that doesn't need the line, so the outages
         // of the LAN must be applied here.
-        let mut lan_faults = self.faults[agent].lan.clone();
+        let mut lan_faults = lan.clone();
         lan_faults.retain(|fault| target.rules.at(fault.span.from).needs_line == Some(false));
-        let NetworkFaults { doubts, lans, .. } = &self.faults[agent];
-        let candidate = self.candidate(target, row);
         let doubts = doubts
             .iter()
             .filter(|(family, doubt)| candidate.is_far(*family, lans.as_ref(), doubt.span.from));
@@ -275,14 +265,11 @@ impl FleetTimelines {
                 timeline.changes = changes.into();
             }
         };
-        let mut timeline = self.row(row).clone();
         let uplink = target.uses_network.then_some(&self.uplinks[agent]);
         for causes in uplink.into_iter().chain([&lan_faults, &doubts]) {
             suppress(&mut timeline, causes, State::Unknown);
         }
-        if let Some(changes) =
-            span_cuts(&timeline, &target.rules, &self.faults[agent].interruptions)
-        {
+        if let Some(changes) = span_cuts(&timeline, &target.rules, interruptions) {
             timeline.changes = changes.into();
         }
         for outages in parents {
@@ -290,28 +277,6 @@ impl FleetTimelines {
         }
         self.suppressed[row] = (timeline != self.measured[row]).then(|| timeline.into());
         recheck_at
-    }
-
-    /// Masks the outages of `row` that its agent's line explains. Returns the time, if any, at which
-    /// the ongoing outage will count after all.
-    fn excuse_behind_line(
-        &mut self,
-        row: RowNo,
-        target: &TargetLayout,
-        agent: AgentNo,
-        now: Wall,
-    ) -> Option<Wall> {
-        let cuts = &self.faults[agent].cuts;
-        if cuts.is_empty() || !target.uses_network {
-            return None;
-        }
-        let measured = &self.measured[row];
-        let excused = excuse(measured, &self.candidate(target, row), cuts, now)?;
-        let timeline = Timeline { changes: excused.changes.into(), ..measured.clone() };
-        self.suppressed[row] = Some(timeline.into());
-        let until = excused.until?;
-        self.excused.insert(row);
-        (until < Span::ALL.until).then_some(until)
     }
 }
 

@@ -94,13 +94,10 @@ impl Health {
         };
 
         let lookback = rules.down_after.max(rules.up_after) as usize;
-        // Cap the number of iterations, because no rule considers more than `RESULTS_MAX` results.
-        for _ in 0..streak.count.min(RESULTS_MAX) {
-            self.recent.push_back((state, streak.since));
-        }
-        while self.recent.len() > lookback {
-            self.recent.pop_front();
-        }
+        // Cap the count, because no rule considers more than `RESULTS_MAX` results.
+        let count = streak.count.min(RESULTS_MAX) as usize;
+        self.recent.extend(std::iter::repeat_n((state, streak.since), count));
+        self.recent.drain(..self.recent.len().saturating_sub(lookback));
 
         let Some((new_state, since)) = self.decision(rules) else {
             return;
@@ -108,9 +105,7 @@ impl Health {
         let previous = self.decided;
         let since = previous.map_or(since, |(_, began)| since.max(began));
         self.decided = Some((new_state, since));
-        if previous
-            .is_some_and(|(old_state, _)| old_state.is_responding() != new_state.is_responding())
-        {
+        if previous.is_some_and(|(old, _)| old.is_responding() != new_state.is_responding()) {
             self.recent.clear();
         }
     }

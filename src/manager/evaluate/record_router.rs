@@ -103,11 +103,8 @@ impl RecordRouter {
                     // directly. If `manager_time` clamps the end to the present, the start then
                     // moves back too, so that no result is dated in the future.
                     let from = manager_time(summary.to).before(summary.to.since(summary.from));
-                    self.buffer_summary(
-                        &summary.target,
-                        summary.results().starting_at(from),
-                        emit_by_name,
-                    );
+                    let results = summary.results().starting_at(from);
+                    self.buffer_summary(&summary.target, results, emit_by_name);
                 }
             }
             Body::Began { target, interval, resumed, .. } => {

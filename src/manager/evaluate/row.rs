@@ -240,11 +240,7 @@ impl RowTimeline {
     /// scheduled to probe the target.
     fn close_schedule(&mut self, end: Wall) {
         if let Some(from) = self.scheduled_from.take() {
-            let from = from.max(self.window.from);
-            let until = end.min(self.window.until);
-            if from < until {
-                self.scheduled.push(Span { from, until });
-            }
+            self.scheduled.extend(Span { from, until: end }.overlap(self.window));
         }
     }
 
@@ -309,9 +305,8 @@ impl RowTimeline {
     /// probing.
     pub fn keep_latest(&mut self, limit: usize) {
         keep_latest(&mut self.scheduled, limit);
-        let surplus = self.changes.len().saturating_sub(limit);
-        if surplus > 0 {
-            Arc::make_mut(&mut self.changes).drain(..surplus);
+        if self.changes.len() > limit {
+            keep_latest(Arc::make_mut(&mut self.changes), limit);
         }
     }
 
@@ -405,10 +400,8 @@ impl RowTimeline {
 /// An open-ended span that starts at or before `at` stays open.
 fn truncate_spans(spans: &mut Vec<Span>, at: Wall) {
     spans.retain(|span| span.from <= at);
-    for span in spans {
-        if span.until < Wall(u64::MAX) {
-            span.until = span.until.min(at);
-        }
+    for span in spans.iter_mut().filter(|span| span.until < Wall(u64::MAX)) {
+        span.until = span.until.min(at);
     }
 }
 

@@ -322,9 +322,8 @@ impl FarEnds {
     /// Records that the ISP's router has been missing pings `since` some time. A manager that would
     /// have to dial this agent, and hasn't since a restart, can't show a failure in any other way.
     pub fn record_router_missed(&mut self, since: Mono) {
-        for manager in
-            self.managers.iter_mut().filter(|it| it.end.port == 0 && it.heard_at.is_none())
-        {
+        let dialling = self.managers.iter_mut().filter(|it| it.end.port == 0);
+        for manager in dialling.filter(|it| it.heard_at.is_none()) {
             manager.end.stopped_at.get_or_insert(since);
         }
     }
@@ -381,10 +380,8 @@ impl FarEnds {
     /// Records the outcome of a ping of `ip`. Returns whether it shows that a lost far end is back.
     pub fn record_echo(&mut self, ip: IpAddr, sent: Mono, has_replied: bool) -> bool {
         let mut has_returned = false;
-        let mut managers = self.managers.iter_mut();
-        if let Some(manager) =
-            managers.find(|manager| manager.end.ip == ip && manager.end.port == 0)
-        {
+        let dialling = self.managers.iter_mut().find(|it| it.end.ip == ip && it.end.port == 0);
+        if let Some(manager) = dialling {
             manager.answers_echo |= has_replied;
             // A manager that has sent nothing may have been stopped, which no ping shows.
             if has_replied && manager.heard_at.is_some() {
@@ -466,10 +463,8 @@ impl FarEnds {
                 has_expired = true;
             }
         }
-        for agent in
-            self.agents.iter_mut().filter(|it| self.counts_agents && it.stopped_at.is_none())
-        {
-            if now.since(agent.tried_at) >= CONTACT_TIMEOUT {
+        for agent in self.agents.iter_mut().filter(|it| it.stopped_at.is_none()) {
+            if self.counts_agents && now.since(agent.tried_at) >= CONTACT_TIMEOUT {
                 agent.stopped_at = Some(agent.tried_at.after(KEEPALIVE));
                 has_expired = true;
             }

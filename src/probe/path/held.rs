@@ -163,8 +163,7 @@ impl<T> PathMonitor<T> {
         };
         if self.held.get(target).is_none() {
             if let Some(is_excused) = self.obvious_verdict(target, &held) {
-                self.release(target, held, is_excused);
-                return;
+                return self.release(target, held, is_excused);
             }
         }
         if held.response == Response::Unanswered {
@@ -206,13 +205,11 @@ impl<T> PathMonitor<T> {
     /// begun, a stray loss at another point is all that shows it.
     fn is_behind_lossy_line(&self, target: usize, held: &Held<T>) -> bool {
         let address = self.evidence.peers.targets[target].as_ref().and_then(|peer| peer.address);
-        let is_lan_lossy = self.evidence.meter.place() == Some(LossPlace::Lan);
-        address
-            .filter(|address| is_lan_lossy || self.evidence.is_outside_lan(*address))
-            .is_some_and(|address| {
-                self.evidence.meter.is_lossy()
-                    || self.evidence.meter.has_stray_loss(address.ip, held.started)
-            })
+        let Some(address) = address else { return false };
+        let meter = &self.evidence.meter;
+        let is_lan_lossy = meter.place() == Some(LossPlace::Lan);
+        (is_lan_lossy || self.evidence.is_outside_lan(address))
+            && (meter.is_lossy() || meter.has_stray_loss(address.ip, held.started))
     }
 
     /// Returns how many consecutive unanswered probes were attributed to `target` rather than to
@@ -343,8 +340,7 @@ impl<T> PathMonitor<T> {
 
     /// Requests an extra probe, unless one has been requested since the target's last result.
     fn recheck(&mut self, target: usize, held: &mut Held<T>, later: &VecDeque<Held<T>>) {
-        if held.rechecked_at != Some(later.len()) {
-            held.rechecked_at = Some(later.len());
+        if held.rechecked_at.replace(later.len()) != Some(later.len()) {
             self.actions.push_back(Action::Recheck(target));
         }
     }
@@ -372,12 +368,9 @@ impl<T> PathMonitor<T> {
     /// outage are considered.
     fn interruptions_at(&self, held: &Held<T>) -> impl Iterator<Item = Interruption> + use<T> {
         let started = held.started;
-        let candidates =
-            [Part::Lan, Part::leading_to(held.scope)].map(|part| self.state[part].interruption);
-        candidates
-            .into_iter()
-            .flatten()
-            .filter(move |candidate| (candidate.fault.since..candidate.until).contains(&started))
+        let parts = [Part::Lan, Part::leading_to(held.scope)];
+        let latest = parts.map(|part| self.state[part].interruption).into_iter().flatten();
+        latest.filter(move |outage| (outage.fault.since..outage.until).contains(&started))
     }
 
     /// Reports a brief network outage that has already ended, unless it has been reported before.

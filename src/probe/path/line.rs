@@ -63,12 +63,11 @@ impl<T> PathMonitor<T> {
         let has_replied = matches!(reply, HopReply::TimeExceeded(_) | HopReply::Echo(_));
         if (has_replied || reply == HopReply::Lost) && !self.state.is_cut_off(AddressScope::Public)
         {
+            let meter = &mut self.evidence.meter;
             match ping.purpose {
-                Purpose::Outer | Purpose::ExtraOuter => {
-                    self.evidence.meter.record_router_ping(ping, has_replied);
-                }
+                Purpose::Outer | Purpose::ExtraOuter => meter.record_router_ping(ping, has_replied),
                 Purpose::Gateway | Purpose::ExtraGateway => {
-                    self.evidence.meter.record_gateway_ping(ping.sent, has_replied);
+                    meter.record_gateway_ping(ping.sent, has_replied);
                 }
                 _ => {}
             }
@@ -102,10 +101,8 @@ impl<T> PathMonitor<T> {
 
     /// Requests a trace for a target that has stopped responding, unless it is in the LAN.
     pub(super) fn trace_target(&mut self, target: usize) {
-        let Some(address) = self.evidence.peers.target(target).and_then(|peer| peer.address) else {
-            return;
-        };
-        if self.evidence.may_trace(address) {
+        let address = self.evidence.peers.target(target).and_then(|peer| peer.address);
+        if let Some(address) = address.filter(|address| self.evidence.may_trace(*address)) {
             self.tracer.request(Subject::Target(target), address.ip);
         }
     }
@@ -147,9 +144,7 @@ impl<T> PathMonitor<T> {
     /// Queues the records about the line that are due.
     pub(super) fn advance_line(&mut self, now: Mono) {
         let was_degraded = self.evidence.meter.is_degraded();
-        if let Some(quality) = self.evidence.meter.advance(now) {
-            self.actions.push_back(Action::Quality(quality));
-        }
+        self.actions.extend(self.evidence.meter.advance(now).map(Action::Quality));
         if self.evidence.meter.is_degraded() && !was_degraded {
             self.trace_line();
         }

@@ -165,10 +165,8 @@ impl PacketLog {
         });
         let hosts_and_router = minutes.iter().map(|counts| {
             let hosts = (ROUTER + 1..POINTS).filter(|host| !is_worse[*host]);
-            [
-                hosts.fold(Count::default(), |sum, host| Count::sum(&[sum, counts[host]])),
-                counts[ROUTER],
-            ]
+            let pooled = hosts.fold(Count::default(), |sum, host| Count::sum(&[sum, counts[host]]));
+            [pooled, counts[ROUTER]]
         });
         let mut is_left_out = is_worse;
         is_left_out[ROUTER] |= loses_more(hosts_and_router, CLEANER_Z_MIN);
@@ -207,18 +205,14 @@ impl PacketLog {
         let packets: Vec<Packet> = settled.copied().collect();
         let mut is_kept = Vec::with_capacity(packets.len());
         for run in packets.chunk_by(|a, b| a.is_lost == b.is_lost) {
-            is_kept.extend(std::iter::repeat_n(!is_line_outage(run), run.len()));
+            is_kept.extend(std::iter::repeat_n(!is_line_outage(run.iter()), run.len()));
         }
 
         // The router may keep replying while everything behind it is cut off.
-        let to_hosts: Vec<usize> = (0..packets.len())
-            .filter(|index| usize::from(packets[*index].point) != ROUTER)
-            .collect();
+        let mut to_hosts: Vec<usize> = (0..packets.len()).collect();
+        to_hosts.retain(|index| usize::from(packets[*index].point) != ROUTER);
         for run in to_hosts.chunk_by(|a, b| packets[*a].is_lost == packets[*b].is_lost) {
-            let is_long = run.len() >= OUTAGE_RUN_MIN && packets[run[0]].is_lost;
-            if is_long
-                && is_line_outage(&run.iter().map(|index| packets[*index]).collect::<Vec<_>>())
-            {
+            if is_line_outage(run.iter().map(|index| &packets[*index])) {
                 run.iter().for_each(|lost| is_kept[*lost] = false);
             }
         }
@@ -246,12 +240,12 @@ impl PacketLog {
 
 /// Returns whether consecutive packets show an outage of the line: many are lost, and at least two
 /// points lose more than one.
-fn is_line_outage(run: &[Packet]) -> bool {
+fn is_line_outage<'p>(run: impl ExactSizeIterator<Item = &'p Packet>) -> bool {
     run.len() >= OUTAGE_RUN_MIN
         && count_by_point(run).iter().filter(|count| count.lost >= 2).count() >= 2
 }
 
-fn count_by_point(packets: &[Packet]) -> [Count; POINTS] {
+fn count_by_point<'p>(packets: impl IntoIterator<Item = &'p Packet>) -> [Count; POINTS] {
     let mut counts = [Count::default(); POINTS];
     for packet in packets {
         counts[usize::from(packet.point)].add(packet);

@@ -547,10 +547,7 @@ impl LineMeter {
         self.period?;
         let pace =
             if self.wants_round { Some(FAST_PACE) } else { self.extra_pace(self.last_round) };
-        Some(match pace {
-            Some(pace) => self.last_round.after(pace),
-            None => self.measured_at.after(IDLE_PACE),
-        })
+        Some(pace.map_or(self.measured_at.after(IDLE_PACE), |pace| self.last_round.after(pace)))
     }
 
     /// Returns the pings of hosts for the round that is due.
@@ -697,11 +694,9 @@ impl LineMeter {
         let is_shared_by = |router: &Router, log: &PacketLog| {
             router.shares(log.count(ROUTER, lossy_for, now), at_hosts, is_overdue, now)
         };
-        let is_at_router = if common.is_worse[ROUTER] {
-            Some(false)
-        } else {
-            is_shared_by(&self.router, &self.log)
-        };
+        let is_worse = common.is_worse[ROUTER];
+        let is_at_router =
+            if is_worse { Some(false) } else { is_shared_by(&self.router, &self.log) };
         let pooled = if is_at_router == Some(true) { Count::sum(&counts) } else { hosts };
         if pooled.rate() < threshold || pooled.evidence_above(threshold / 2.0) < POOLED_EVIDENCE_MIN
         {

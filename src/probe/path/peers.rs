@@ -191,15 +191,9 @@ impl Peers {
     /// Returns whether the agent communicates with enough hosts to infer a network outage if they
     /// all stop responding.
     pub fn can_infer_outage(&self) -> bool {
-        let mut private = Distinct::default();
-        for address in self.addresses() {
-            match address.scope {
-                AddressScope::Public => return true,
-                AddressScope::Private => private.insert(address.ip),
-                AddressScope::Own => {}
-            }
-        }
-        private.0.len() >= WIDESPREAD_MIN
+        let private = self.addresses().filter(|address| address.scope == AddressScope::Private);
+        self.addresses().any(|address| address.scope == AddressScope::Public)
+            || count_distinct(private.map(|address| address.ip)) >= WIDESPREAD_MIN
     }
 
     /// Returns whether any host in `scope` or a more distant scope is unresponsive. For example,
@@ -216,20 +210,24 @@ impl Peers {
 
     /// Counts the other hosts that have stopped responding or may still respond.
     pub fn census(&self, period: Period) -> Census {
-        let mut count = Count::default();
+        let after_answer = period.answered.map_or(Mono(0), |answered| Mono(answered.0 + 1));
+        let mut failing = Vec::new();
+        let mut awaited = Vec::new();
+        let mut unprobed = 0;
         let mut has_private_target = false;
         for target in self.targets.iter().flatten() {
             let (Some(latest), Some(address)) = (target.latest, target.address) else {
-                count.unprobed += usize::from(target.latest.is_none());
+                unprobed += usize::from(target.latest.is_none());
                 continue;
             };
             if address.scope == AddressScope::Own || latest == Response::Inconclusive {
                 continue;
             }
             if latest == Response::Answered || Some(target.failed_at) < period.recovered {
-                count.awaited.push(address.ip);
+                awaited.push(address.ip);
             } else if Some(target.failed_at) > period.answered {
-                let is_new = count.add_failure(address.ip, target.silent_since, period);
+                failing.push((address.ip, target.silent_since));
+                let is_new = target.silent_since >= after_answer;
                 has_private_target |= is_new && address.scope == AddressScope::Private;
             }
         }
@@ -240,19 +238,29 @@ impl Peers {
             let may_reconnect =
                 is_new && period.recovered.is_some_and(|at| period.now < at.after(CONTACT_TIMEOUT));
             if contact.silent_since > period.now || may_reconnect {
-                count.awaited.push(contact.address.ip);
+                awaited.push(contact.address.ip);
             } else {
-                count.add_failure(contact.address.ip, contact.silent_since, period);
+                failing.push((contact.address.ip, contact.silent_since));
             }
         }
 
-        let mut census = count.finish();
-        if !has_private_target {
-            // A manager or agent may have been stopped on purpose, and a public target can be
-            // unreachable while the LAN still works.
-            census.addresses.lost = 0;
-        }
-        census
+        let earliest = after_answer.max(period.recovered.unwrap_or_default());
+        let first_failure = failing.iter().map(|(_, since)| earliest.max(*since)).min();
+        // Only the hosts that have stopped since the last response from any host count as lost.
+        failing.retain(|(_, since)| *since >= after_answer);
+        let first_silent = failing.iter().map(|(_, since)| earliest.max(*since)).min();
+        let silent: Vec<IpAddr> = failing.into_iter().map(|(ip, _)| ip).collect();
+        let lost = count_distinct(silent.iter().copied());
+        let all = count_distinct(silent.iter().chain(&awaited).copied());
+
+        // Don't wait for a host that is already unresponsive on another port, because it is unlikely
+        // to respond on this one. Each target that has not been probed yet may still respond.
+        let is_any_awaited = awaited.iter().any(|ip| !silent.contains(ip));
+        let awaited = (all - lost).max(is_any_awaited.into()) + unprobed;
+        // A manager or agent may have been stopped on purpose, and a public target can be
+        // unreachable while the LAN still works.
+        let lost = if has_private_target { lost } else { 0 };
+        Census { addresses: Tally { lost, awaited }, first_failure, first_silent }
     }
 
     /// Chooses the targets to probe in order to test whether the agent can reach addresses in
@@ -299,58 +307,14 @@ impl Peers {
     }
 }
 
-/// The running totals from which a [`Census`] is computed.
-#[derive(Default)]
-struct Count {
-    census: Census,
-    /// The hosts that have stopped responding since the last response from any host.
-    silent: Vec<IpAddr>,
-    awaited: Vec<IpAddr>,
-    /// The number of targets that have not been probed yet, and whose addresses are therefore
-    /// unknown.
-    unprobed: usize,
-}
-
-impl Count {
-    /// Adds a host that has been unresponsive since `silent_since`. Returns `true` if no other host
-    /// has responded since that time.
-    fn add_failure(&mut self, ip: IpAddr, silent_since: Mono, period: Period) -> bool {
-        let Census { first_failure, first_silent, .. } = &mut self.census;
-        let after_answer = period.answered.map_or(Mono(0), |answered| Mono(answered.0 + 1));
-        let from = silent_since.max(after_answer).max(period.recovered.unwrap_or_default());
-        *first_failure = Some(first_failure.map_or(from, |first| first.min(from)));
-        let is_new = silent_since >= after_answer;
-        if is_new {
-            *first_silent = Some(first_silent.map_or(from, |first| first.min(from)));
-            self.silent.push(ip);
-        }
-        is_new
-    }
-
-    /// Counts the distinct addresses, up to [`WIDESPREAD_MIN`]. Each target that has not been probed
-    /// yet counts as one more host that may still respond.
-    fn finish(self) -> Census {
-        let mut addresses = Distinct::default();
-        self.silent.iter().for_each(|ip| addresses.insert(*ip));
-        let lost = addresses.0.len();
-        self.awaited.iter().for_each(|ip| addresses.insert(*ip));
-        // Don't wait for a host that is already unresponsive on another port, because it is unlikely
-        // to respond on this one.
-        let is_any_awaited = self.awaited.iter().any(|ip| !self.silent.contains(ip));
-        let awaited = (addresses.0.len() - lost).max(is_any_awaited.into()) + self.unprobed;
-        Census { addresses: Tally { lost, awaited }, ..self.census }
-    }
-}
-
-/// A set of addresses that stops growing at [`WIDESPREAD_MIN`] entries, because that many are
-/// enough to indicate a network outage.
-#[derive(Default)]
-struct Distinct(Vec<IpAddr>);
-
-impl Distinct {
-    fn insert(&mut self, ip: IpAddr) {
-        if self.0.len() < WIDESPREAD_MIN && !self.0.contains(&ip) {
-            self.0.push(ip);
+/// Counts distinct addresses up to [`WIDESPREAD_MIN`], because that many are enough to indicate a
+/// network outage.
+fn count_distinct(ips: impl Iterator<Item = IpAddr>) -> usize {
+    let mut seen = Vec::new();
+    for ip in ips {
+        if seen.len() < WIDESPREAD_MIN && !seen.contains(&ip) {
+            seen.push(ip);
         }
     }
+    seen.len()
 }

@@ -486,12 +486,8 @@ impl ReferencePoints {
 
     fn round_at(&self) -> Option<Mono> {
         let is_resting = self.is_standby && self.outer.misses == 0;
-        let at = if is_resting {
-            self.last_round.unwrap_or_default().after(STANDBY_PERIOD)
-        } else {
-            self.next_round
-        };
-        self.is_in_use().then_some(at)
+        let standby_at = self.last_round.unwrap_or_default().after(STANDBY_PERIOD);
+        self.is_in_use().then_some(if is_resting { standby_at } else { self.next_round })
     }
 
     /// Returns the router pings that are due to be sent. The caller must send each one and report
@@ -671,13 +667,12 @@ impl ReferencePoints {
             HopReply::TimeExceeded(router) if search.ttl == 1 && !self.is_router => {
                 search.gateway = Some(router);
             }
-            HopReply::TimeExceeded(_) => {}
             HopReply::Lost | HopReply::Unreachable(_) if !search.is_retry => {
                 search.is_retry = true;
                 search.due = Some(now.max(ping.sent.after(PERIOD_MIN)));
                 return;
             }
-            HopReply::Lost | HopReply::Unreachable(_) => {}
+            HopReply::TimeExceeded(_) | HopReply::Lost | HopReply::Unreachable(_) => {}
             // The ping reached its destination or could not be sent. Trying a greater TTL won't
             // find the ISP's router in either case, so end the search.
             _ => search.ttl = TTL_MAX,

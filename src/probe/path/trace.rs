@@ -78,13 +78,11 @@ impl Tracer {
 
     /// Returns when the next ping is due.
     pub fn next_at(&self) -> Option<Mono> {
-        match &self.running {
-            Some(running) => running.due,
-            None => {
-                let (first, _) = *self.waiting.first()?;
-                (first == Subject::Line || !self.defers_targets).then_some(self.next_start)
-            }
+        if let Some(running) = &self.running {
+            return running.due;
         }
+        let (first, _) = *self.waiting.first()?;
+        (first == Subject::Line || !self.defers_targets).then_some(self.next_start)
     }
 
     pub fn take_ping(&mut self, now: Mono) -> Option<HopPing> {

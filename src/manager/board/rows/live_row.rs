@@ -308,11 +308,8 @@ impl LiveRow {
         // Treat the result as a duplicate of the last one only if both the timestamp and the
         // outcome (success or failure) match. The timestamp alone isn't enough, because different
         // results share one if the agent's clock has stopped.
-        let is_duplicate = self
-            .last
-            .as_ref()
-            .is_some_and(|last| last.at == result.at && last.why.is_none() == is_success);
-        if is_duplicate {
+        let has_same_time = self.last.as_ref().is_some_and(|last| last.at == result.at);
+        if has_same_time && self.last_probe_succeeded() == is_success {
             self.mark_seen(probed_at, false);
             return;
         }
@@ -426,8 +423,7 @@ impl LiveRow {
     /// target's state as this agent sees it.
     pub fn latest_probe(&self, state: State) -> LatestProbe {
         let is_stale = state == State::Stale || self.is_stale();
-        let current = if is_stale { None } else { self.last.as_ref() };
-        let Some(last) = current else {
+        let Some(last) = self.last.as_ref().filter(|_| !is_stale) else {
             return if self.is_skipped { LatestProbe::Skipped } else { LatestProbe::Missing };
         };
         match last.detail {
@@ -454,8 +450,7 @@ impl LiveRow {
     pub fn saved_state(&self) -> Option<RowState> {
         let (verdict, since) = self.current().decided()?;
         let interval = self.timeline.interval;
-        let interval_ms =
-            if interval == self.target.interval { None } else { Some(millis(interval)) };
+        let interval_ms = (interval != self.target.interval).then(|| millis(interval));
         Some(RowState { target: self.target.name.clone(), verdict, since, interval_ms })
     }
 

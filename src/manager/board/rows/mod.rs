@@ -218,9 +218,7 @@ impl Rows {
                 self.timelines.set_row(&self.layout, row_no, timeline);
                 self.timelines.set_resolved(row_no, row.resolved);
             }
-            if let Some(at) = row.arm_stale_timer(now) {
-                self.stale_timers.insert((at, row_no));
-            }
+            self.stale_timers.extend(row.arm_stale_timer(now).map(|at| (at, row_no)));
         }
         targets.extend(self.timelines.update(&self.layout, now));
         targets
@@ -289,10 +287,7 @@ impl Rows {
 
     /// Returns whether a target is responding, or `None` if that is unknown or unconfirmed.
     pub fn is_responding(&self, target: TargetNo) -> Option<bool> {
-        if !self.is_reported(target) {
-            return None;
-        }
-        self.timelines.target(target).state().is_responding()
+        self.timelines.target(target).state().is_responding().filter(|_| self.is_reported(target))
     }
 
     pub fn is_paused(&self, target: TargetNo) -> bool {

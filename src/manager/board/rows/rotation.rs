@@ -34,11 +34,8 @@ impl Rotation {
             return;
         }
         if self.0.is_empty() {
-            self.0.push(Seen {
-                certificate: known.clone(),
-                replaced_at: None,
-                has_returned: false,
-            });
+            let certificate = known.clone();
+            self.0.push(Seen { certificate, replaced_at: None, has_returned: false });
         }
         let mut has_returned = false;
         self.0.retain_mut(|seen| {

@@ -188,10 +188,7 @@ impl Targets {
     /// Returns the time until which no target needs to be evaluated without new input, or `None` if
     /// one does now.
     pub fn idle_until(&self) -> Option<Wall> {
-        if !self.unsettled.is_empty() {
-            return None;
-        }
-        Some(self.timers.first().map_or(Wall::LAST, |(at, _)| *at))
+        self.unsettled.is_empty().then(|| self.timers.first().map_or(Wall::LAST, |(at, _)| *at))
     }
 
     /// Returns whether any target may have an outage that waits for older results.
@@ -215,9 +212,7 @@ impl Targets {
         if let Some(previous) = std::mem::replace(&mut target.timer_at, evaluation.timer_at) {
             self.timers.remove(&(previous, index));
         }
-        if let Some(next) = evaluation.timer_at {
-            self.timers.insert((next, index));
-        }
+        self.timers.extend(evaluation.timer_at.map(|next| (next, index)));
         evaluation
     }
 

@@ -108,10 +108,8 @@ pub(in crate::manager::board) fn describe_partial_outage(
         let cause = latest_failure(&failing).map_or("", |last| &last.text);
         return with_cause(&format!("not from {}", agent_names(&failing, names)), cause);
     }
-    format!(
-        "with a different certificate from {}",
-        agent_names(&rows_with_other_certificate(rows, target), names)
-    )
+    let differing = rows_with_other_certificate(rows, target);
+    format!("with a different certificate from {}", agent_names(&differing, names))
 }
 
 /// Compares the certificates that the agents see for `target`, and returns the agent-target
@@ -120,15 +118,13 @@ pub(in crate::manager::board) fn describe_partial_outage(
 /// different servers in a chain of redirects, and those aren't compared.
 fn rows_with_other_certificate(rows: &Rows, target: TargetNo) -> Vec<&LiveRow> {
     let rows = rows.agreeing(target, Condition::Fine).into_iter();
-    let mut rows = rows.filter(|row| row.certificate.is_some());
-    let Some(first) = rows.next() else { return Vec::new() };
-    rows.filter(|row| redirect(row) == redirect(first))
-        .filter(|row| certificate_identity(row) != certificate_identity(first))
+    let mut seen = rows.filter_map(|row| Some((row, row.certificate.as_deref()?)));
+    let Some((_, first)) = seen.next() else { return Vec::new() };
+    // Older agents report no identifying details other than the expiry time and the issuer.
+    seen.filter(|(_, other)| other.redirect == first.redirect)
+        .filter(|(_, other)| other.until != first.until || other.issuer != first.issuer)
+        .map(|(row, _)| row)
         .collect()
-}
-
-fn redirect(row: &LiveRow) -> Option<&str> {
-    row.certificate.as_ref()?.redirect.as_deref()
 }
 
 /// Returns whether a target may still be down as seen by one agent, which has no current result for
@@ -141,12 +137,6 @@ fn may_still_be_down(row: &Timeline) -> bool {
         State::Stale => row.latest().is_some_and(|(state, _)| state == State::Down),
         _ => false,
     }
-}
-
-/// Returns the expiry time and issuer of the certificate that one agent sees. Certificates are
-/// compared by these two fields, because older agents report no other identifying details.
-fn certificate_identity(row: &LiveRow) -> Option<(Wall, &str)> {
-    row.certificate.as_ref().map(|certificate| (certificate.until, &*certificate.issuer))
 }
 
 fn agent_names(rows: &[&LiveRow], names: Names<'_>) -> String {

@@ -61,8 +61,7 @@ pub(in crate::manager::command) fn add_list(
         outcome.skipped.push("nothing was added, because too few lines could be read".to_string());
     }
     if outcome.skipped.is_empty() {
-        Ok(outcome)
-    } else {
-        Err(Error::new(outcome.skipped.join("\n")))
+        return Ok(outcome);
     }
+    Err(Error::new(outcome.skipped.join("\n")))
 }

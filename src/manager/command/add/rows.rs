@@ -149,21 +149,15 @@ impl fmt::Display for AddOutcome {
             write!(f, "\n{hint}")?;
         }
         if let Some(site) = self.sites.first() {
-            write!(
-                f,
-                "\nto probe from one site only, use --group {site}, or run: {}",
-                hint::manager(&format!("set NAME group={site}"))
-            )?;
+            let command = hint::manager(&format!("set NAME group={site}"));
+            write!(f, "\nto probe from one site only, use --group {site}, or run: {command}")?;
             if self.sites.len() > 1 {
                 write!(f, " (other sites: {})", format_list(&self.sites[1..], LISTED_NAMES_MAX))?;
             }
         }
         if let Some(group) = &self.group_without_agent {
-            write!(
-                f,
-                "\nif {group} is a site of its own, give it an agent now: {}",
-                hint::manager(&format!("invite NAME --group {group}"))
-            )?;
+            let command = hint::manager(&format!("invite NAME --group {group}"));
+            write!(f, "\nif {group} is a site of its own, give it an agent now: {command}")?;
         }
         Ok(())
     }
@@ -271,10 +265,9 @@ pub(super) fn describe_new_targets(
     placements: &Placements,
 ) {
     let first_new = fleet.targets.len() - outcome.added.len();
-    outcome.stores_secret =
-        fleet.targets[first_new..].iter().any(FleetTarget::has_literal_credentials);
-    outcome.http_warning =
-        fleet.targets[first_new..].iter().find_map(|it| it.http_warnings().pop());
+    let added = &fleet.targets[first_new..];
+    outcome.stores_secret = added.iter().any(FleetTarget::has_literal_credentials);
+    outcome.http_warning = added.iter().find_map(|it| it.http_warnings().pop());
     outcome.sites.clear();
     outcome.group_without_agent = None;
     if outcome.added.is_empty() || fleet.agents.iter().all(FleetAgent::is_built_in) {
@@ -450,11 +443,8 @@ fn unused_name(
         return name;
     }
     let number = next_numbers.entry(base.clone()).or_insert(2);
-    loop {
-        let name = format!("{base}-{number}");
-        if !index.contains_key(&name) {
-            return name;
-        }
+    while index.contains_key(&format!("{base}-{number}")) {
         *number += 1;
     }
+    format!("{base}-{number}")
 }

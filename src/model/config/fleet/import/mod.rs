@@ -65,6 +65,8 @@ pub(crate) const NO_PORT: &str = "has no port";
 const ROW: &str = "a row";
 const NO_HOST: &str = "has no usable IP address or host name";
 const MISALIGNED: &str = "expected one cell under each heading; check the separators and quotes";
+const DHCPD_LEASES: &str =
+    "these are dhcpd's leases, whose addresses change; list the hosts as NAME=HOST";
 const HAS_RANGE: &str = "has a range of ports instead of one";
 pub(crate) const USES_UDP: &str = "uses UDP, which can't be checked";
 
@@ -183,10 +185,7 @@ pub fn parse_service_list(list: &str) -> Vec<Service> {
 /// Fails if the list is JSON or YAML whose structure is not understood.
 pub(crate) fn parse_list(list: &str, columns: &mut Columns) -> Result<Vec<Service>, String> {
     if list.lines().any(|line| line.starts_with("lease ") && line.trim_end().ends_with('{')) {
-        return Err(
-            "these are dhcpd's leases, whose addresses change; list the hosts as NAME=HOST"
-                .to_string(),
-        );
+        return Err(DHCPD_LEASES.to_string());
     }
     let mut portless = columns.clone();
     portless.is_portless = true;
@@ -894,13 +893,9 @@ fn parse_ports(cell: &str, mut protocol: Option<Protocol>) -> Vec<ListedPort<'_>
     for word in cell.split([' ', ',', ';', '/', '&', '+', '\n']).map(trim_markup) {
         // Treat text in parentheses after a port as a remark. It may name a protocol, but numbers
         // in it are not ports.
-        if word.starts_with('(') && !ports.is_empty() {
-            in_parentheses = true;
-        }
+        in_parentheses |= word.starts_with('(') && !ports.is_empty();
         let number = if in_parentheses { None } else { external_port(word) };
-        if word.ends_with(')') {
-            in_parentheses = false;
-        }
+        in_parentheses &= !word.ends_with(')');
 
         match (number, ports.last_mut()) {
             (Some(number), _) => ports.push(ListedPort { number, protocol }),
