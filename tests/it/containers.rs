@@ -53,6 +53,8 @@ fn up_sets_up_the_running_manager_and_the_hosts_address_outlives_it() {
     up("", &["--share"]).code(1).stderr_has("TCPMON_HOST=");
     let output = up("192.168.1.5", &["job=heartbeat:1d"]);
     output.code(0).stdout_has("  tcpmon-manager status  ");
+    assert!(!output.stdout.contains("this container"), "{}", output.stdout);
+    up("", &["app=localhost:1"]).code(0).stdout_has("localhost is this container");
     drop(manager);
 
     let _manager = serve(&site, "0.0.0.0:0");

@@ -17,9 +17,11 @@ use crate::model::config::{
     unspoken_scheme,
 };
 use crate::model::{CheckKind, Name, TargetAddress};
+use crate::sys::container;
 
 const PING_HINT: &str =
     "to ping a host that has no port, give it the Type ping in a table, or write it as ping://HOST";
+const CONTAINER_HINT: &str = "on a bridge, localhost is this container; to check its host, use the host's address in the LAN";
 const COLLISION_HINT: &str = "rows with the same address may be devices at different sites: give each row an existing group, or import each site with --group";
 
 /// Maximum number of rows that are named as present under another name or in a group.
@@ -58,7 +60,7 @@ pub struct AddOutcome {
     stores_secret: bool,
     /// The names of the new ping targets.
     pinged: Vec<String>,
-    /// What to do about the skipped rows.
+    /// What to do about the skipped rows, and about likely mistakes.
     pub(super) remedies: BTreeSet<&'static str>,
     /// The names of the new targets whose URL names a protocol that no check speaks, by its scheme.
     port_only: BTreeMap<String, Vec<String>>,
@@ -221,6 +223,9 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
                 }
                 if target.kind.is_heartbeat() {
                     outcome.heartbeats.push(target.name.clone());
+                }
+                if target.address.is_loopback() && container::is_inside() {
+                    outcome.remedies.insert(CONTAINER_HINT);
                 }
                 if target.kind == CheckKind::Ping {
                     outcome.pinged.push(target.name.to_string());

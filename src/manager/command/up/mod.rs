@@ -150,7 +150,11 @@ fn share_page(
 fn next_steps(editor: &FleetEditor<'_>, http: Option<SocketAddr>) -> Result<String> {
     let fleet = fleet_file::read(&editor.path)?;
     let mut text = fleet::public_hosts_hint(&fleet).unwrap_or_default();
-    text += "\nNext:\n";
+    text += if container::is_inside() {
+        "\nNext, after docker exec -it tcpmon:\n"
+    } else {
+        "\nNext:\n"
+    };
     let is_local = http.is_none_or(|address| address.ip().is_loopback());
     let is_new = fleet.targets.is_empty() || fleet::is_example(&fleet, fleet.zone.as_ref());
     let lacks_zone = container::is_inside() && fleet.zone.is_none();
