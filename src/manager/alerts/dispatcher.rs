@@ -26,6 +26,8 @@ use crate::sys::threads::{self, STACK_BYTES, lock};
 
 /// Maximum time that an idle delivery thread waits before it checks for work.
 const IDLE_WAIT_MAX: Duration = Duration::from_secs(60);
+/// How often a server's new address is saved. Some names lead elsewhere with every lookup.
+const ADDRESS_INTERVAL: Duration = Duration::from_secs(3600);
 
 #[derive(Debug, Default)]
 pub struct Receivers(Mutex<BTreeMap<Name, Arc<Running>>>);
@@ -176,13 +178,27 @@ impl Running {
             dialer.is_offline = lock(&self.receiver).is_offline;
             deliver_with(&dialer, rule, attempt, &manager.fleet().base)
         };
+        let mut save_at = clock::mono();
+        self.follow_server(manager, &mut save_at);
         while !*lock(&self.stopped) {
             let generation = self.notifier.generation();
             if let Some(until) = self.turn(manager, send) {
-                let rule = lock(&self.receiver).rule.clone();
-                prefetch_server(&manager.resolver, &rule, &manager.fleet().base);
+                self.follow_server(manager, &mut save_at);
                 self.notifier.wait(generation, until);
             }
+        }
+    }
+
+    /// Keeps the address of the receiver's server in the cache and in the state file. A change alone
+    /// causes no write before `save_at`.
+    fn follow_server(&self, manager: &Shared, save_at: &mut Mono) {
+        let rule = lock(&self.receiver).rule.clone();
+        let known = lock(&self.receiver).state.server;
+        let new = prefetch_server(&manager.resolver, &rule, &manager.fleet().base, known);
+        if let Some(server) = new.filter(|_| *save_at <= clock::mono()) {
+            *save_at = clock::mono().after(ADDRESS_INTERVAL);
+            lock(&self.receiver).set_server(server, manager.now());
+            self.notifier.notify();
         }
     }
 

@@ -13,9 +13,11 @@ mod webhook;
 mod webhook_formats;
 
 use std::fmt;
+use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
+use crate::base::crc32::crc32;
 use crate::base::error::{Context, Error, Result};
 use crate::base::json::object_fields;
 use crate::base::secret::Environment;
@@ -113,14 +115,37 @@ pub(crate) fn deliver_with<'a>(
     Delivery { dialer, rule, dir, environment: &environment::variable }.run(attempt)
 }
 
+/// The last known address of the first server on the way to a receiver.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct KnownServer {
+    /// The checksum of its name, which may be a secret.
+    name: u64,
+    ip: IpAddr,
+}
+
+object_fields!(KnownServer: name, ip);
+
 /// Looks up the server of `rule` in the background, so that an alert about a dead name server can
-/// be delivered.
-pub(crate) fn prefetch_server(resolver: &Resolver, rule: &AlertRule, dir: &Path) {
+/// be delivered. Until a lookup is answered, the address that was `known` before a restart is used.
+///
+/// Returns a new address to remember, if the known one is not among those in the cache.
+pub(crate) fn prefetch_server(
+    resolver: &Resolver,
+    rule: &AlertRule,
+    dir: &Path,
+    known: Option<KnownServer>,
+) -> Option<KnownServer> {
     let dialer = &Dialer::new(resolver);
-    let delivery = Delivery { dialer, rule, dir, environment: &environment::variable };
-    if let Some(server) = delivery.first_hop() {
-        resolver.prefetch(&server, Duration::ZERO);
+    let server = Delivery { dialer, rule, dir, environment: &environment::variable }.first_hop()?;
+    let name = crc32(server.host.to_string().as_bytes()).into();
+    let known_ip = known.filter(|known| known.name == name).map(|known| known.ip);
+    if let Some(ip) = known_ip {
+        resolver.remember(&server, ip);
     }
+    resolver.prefetch(&server, Duration::ZERO);
+    let cached = resolver.cached(&server)?;
+    let is_known = cached.iter().any(|addr| Some(addr.ip()) == known_ip);
+    Some(KnownServer { name, ip: cached.first().filter(|_| !is_known)?.ip() })
 }
 
 /// The settings and context of one delivery.

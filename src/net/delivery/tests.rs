@@ -384,8 +384,31 @@ fn the_first_server_on_the_way_is_looked_up_ahead_of_need() {
             sender.send(host.to_string()).unwrap();
             Ok(Vec::new())
         });
-        prefetch_server(&resolver, &rule(&receiver(keys)), dir.path());
+        prefetch_server(&resolver, &rule(&receiver(keys)), dir.path(), None);
         assert_eq!(lookups.recv_timeout(Duration::from_secs(60)).unwrap(), expected);
+    }
+}
+
+#[test]
+fn an_address_from_before_a_restart_serves_only_the_same_server() {
+    let prefetch = |resolver: &Resolver, host: &str, known| {
+        let rule = rule(&receiver(&format!(r#""webhook":"https://{host}/""#)));
+        prefetch_server(resolver, &rule, Path::new("."), known)
+    };
+    let resolve = |resolver: &Resolver, host: &str| {
+        let deadline = crate::sys::clock::mono().after(Duration::from_secs(60));
+        resolver.resolve(&format!("{host}:443").parse().unwrap(), deadline).ok()
+    };
+    let working = Resolver::with(|_| Ok(vec![[127, 0, 0, 7].into()]));
+    let addrs = resolve(&working, "push.example").unwrap();
+    let known = prefetch(&working, "push.example", None);
+    assert_eq!(prefetch(&working, "push.example", known), None);
+
+    for (host, expected) in [("push.example", Some(addrs)), ("other.example", None)] {
+        let dead =
+            Resolver::with(|_| Err(std::io::Error::other("Temporary failure in name resolution")));
+        prefetch(&dead, host, known);
+        assert_eq!(resolve(&dead, host), expected);
     }
 }
 

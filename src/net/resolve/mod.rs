@@ -145,6 +145,11 @@ impl Resolver {
         }
     }
 
+    /// Returns the addresses that are cached for the name in `address`, without a lookup.
+    pub(crate) fn cached(&self, address: &HostPort) -> Option<Vec<SocketAddr>> {
+        lock(&self.0.state).names.get(dns_name(address)?)?.addrs(address.port, clock::mono()).ok()
+    }
+
     /// Uses `ip` for `address` until a lookup is answered, unless one has been already.
     pub(crate) fn remember(&self, address: &HostPort, ip: IpAddr) {
         self.update(address, |entry| entry.remember(ip));

@@ -10,7 +10,7 @@ use crate::base::error::ErrorKind;
 use crate::base::units::format_age;
 use crate::model::alert::{Condition, DeliveryMethod, TimedCondition};
 use crate::model::{Wall, millis};
-use crate::net::delivery::{Attempt, Receipt, RefusedRecipient};
+use crate::net::delivery::{Attempt, KnownServer, Receipt, RefusedRecipient};
 use crate::net::http::{DeliveryError, HOURLY, Retry};
 
 /// How long deliveries must fail before the other receivers are notified.
@@ -138,6 +138,11 @@ impl Receiver {
         let log_line = should_log.then(|| format!("alert {}: {text}", self.rule.name));
         self.state.failing = Some((since, text));
         log_line
+    }
+
+    pub(crate) fn set_server(&mut self, server: KnownServer, now: Wall) {
+        self.state.server = Some(server);
+        self.save_at = Some(now);
     }
 
     /// Schedules another attempt, unless the message has been dropped in the meantime.

@@ -13,7 +13,7 @@ use crate::model::alert::{
 };
 use crate::model::config::{Catalogue, FORGOTTEN, Selection};
 use crate::model::{Name, Wall};
-use crate::net::delivery::Attempt;
+use crate::net::delivery::{Attempt, KnownServer};
 
 /// Maximum number of targets for which the last reported condition is remembered.
 const LATEST_MAX: usize = 200;
@@ -89,11 +89,12 @@ pub struct ReceiverState {
     /// The identities of the problems in `notified` and `in_flight`, if the receiver
     /// [has incidents](AlertRule::has_incidents).
     pub(crate) opened: BTreeMap<Subject, Opened>,
+    pub(crate) server: Option<KnownServer>,
 }
 
 times!(ReceiverState: notified, delivered_at, failing, not_before, latest, incidents,
     incidents_in_flight, recipients, site_problems; in_flight, ended_notified, ended_in_flight,
-    delivered, failing_ms, named_at, opened);
+    delivered, failing_ms, named_at, opened, server);
 
 object_fields!(Notified: condition, since, at, unsure or false, unheard or false, thread);
 
@@ -125,7 +126,7 @@ impl Notified {
 object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flight, delivered,
     delivered_at, failing, failing_ms or 0, not_before, named_at, latest, incidents or Vec::new(),
     incidents_in_flight or Vec::new(), recipients, site_problems or Vec::new(),
-    opened or BTreeMap::new());
+    opened or BTreeMap::new(), server);
 
 impl ReceiverState {
     /// Clears the message in flight and records its contents as reported.
