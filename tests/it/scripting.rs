@@ -95,7 +95,9 @@ fn an_edit_does_not_replace_the_missing_file_of_a_running_manager() {
     }
 
     drop(manager);
-    command(&site, &["serve"]).code(2).stderr_has("fleet.copy");
+    run(program("tcpmon-manager").args(["serve", "--data"]).arg(site.path("manager")))
+        .code(2)
+        .stderr_has("fleet.copy");
     command(&site, &["add", "db=127.0.0.1:2"]).code(0);
 }
 

@@ -223,8 +223,7 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
                 }
                 if target.kind.is_heartbeat() {
                     outcome.heartbeats.push(target.name.clone());
-                }
-                if target.address.is_loopback() && container::is_inside() {
+                } else if target.address.is_loopback() && container::is_inside() {
                     outcome.remedies.insert(CONTAINER_HINT);
                 }
                 if target.kind == CheckKind::Ping {
