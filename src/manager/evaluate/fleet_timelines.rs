@@ -255,7 +255,15 @@ impl FleetTimelines {
         let doubts = doubts
             .iter()
             .filter(|(family, doubt)| candidate.is_far(*family, lans.as_ref(), doubt.span.from));
-        let doubts: Vec<Suppression> = doubts.map(|(_, doubt)| *doubt).collect();
+        let mut doubts: Vec<Suppression> = doubts.map(|(_, doubt)| *doubt).collect();
+        // Each run of a restarted agent records the same doubt.
+        doubts.dedup_by(|next, previous| {
+            let overlaps = next.span.from < previous.span.until;
+            if overlaps {
+                previous.span.until = previous.span.until.max(next.span.until);
+            }
+            overlaps
+        });
 
         let mut suppress = |timeline: &mut Timeline, causes: &[Suppression], replacement| {
             if !causes.is_empty() {

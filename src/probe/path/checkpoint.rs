@@ -177,8 +177,12 @@ impl<T> PathMonitor<T> {
         let outline = (self.summary.findings, self.summary.dead_family, is_degraded);
         let has_changed = std::mem::replace(&mut saver.outline, outline) != outline;
         let is_troubled = has_failure || is_suspicious;
+        // The first miss of the ISP's router dates a cut that has yet to be confirmed.
+        let has_unsaved_miss = self.evidence.references().outer.misses > 0
+            && saver.saved.trouble.as_ref().is_some_and(|saved| saved.misses.1.count == 0);
         let is_due = match (is_troubled, saver.saved.trouble.is_some()) {
             _ if has_changed => true,
+            (true, true) if has_unsaved_miss && !has_failure => true,
             (false, true) => true,
             (false, false) => {
                 saver.due = None;

@@ -186,6 +186,9 @@ impl Evidence {
             return Some(address);
         }
 
+        if previous != Some(Response::Unanswered) {
+            peer.failing_since = started;
+        }
         let is_outdated = peer.counted == 0 && Some(peer.silent_since) <= self.lan_answered;
         if previous != Some(Response::Unanswered) || is_outdated {
             peer.silent_since = started;

@@ -27,6 +27,8 @@ const HELD_MAX: usize = 4096;
 /// After this many consecutive failures have been blamed on a target, its further failures are
 /// recorded without delay.
 const CONFIRMED_AFTER: u32 = 2;
+/// For how long a mere stray loss can explain the failures of a target that may not be probed often.
+const STRAY_LOSS_EXPLAINS: Duration = Duration::from_secs(45);
 /// A shorter interruption of the line is taken for a few lost packets, and is not reported.
 const INTERRUPTION_MIN: Duration = Duration::from_secs(4);
 /// The same on a lossy line.
@@ -204,12 +206,13 @@ impl<T> PathMonitor<T> {
     /// Returns whether packet loss may explain the failure in `held`. When the loss has only just
     /// begun, a stray loss at another point is all that shows it.
     fn is_behind_lossy_line(&self, target: usize, held: &Held<T>) -> bool {
-        let address = self.evidence.peers.targets[target].as_ref().and_then(|peer| peer.address);
-        let Some(address) = address else { return false };
+        let Some(peer) = &self.evidence.peers.targets[target] else { return false };
+        let Some(address) = peer.address else { return false };
+        let is_brief = peer.failed_at.since(peer.failing_since) < STRAY_LOSS_EXPLAINS;
         let meter = &self.evidence.meter;
         let is_lan_lossy = meter.place() == Some(LossPlace::Lan);
         (is_lan_lossy || self.evidence.is_outside_lan(address))
-            && (meter.is_lossy() || meter.has_stray_loss(address.ip, held.started))
+            && (meter.is_lossy() || (is_brief && meter.has_stray_loss(address.ip, held.started)))
     }
 
     /// Returns how many consecutive unanswered probes were attributed to `target` rather than to

@@ -65,9 +65,11 @@ pub(super) struct TargetPeer {
     pub address: Option<Address>,
     /// The outcome of the latest probe, or `None` before the first one.
     pub latest: Option<Response>,
-    /// The start time of the first probe in the current streak of unanswered probes. `failed_at` is
-    /// the start time of the latest.
+    /// The start time of the first probe in the current streak of unanswered probes.
+    pub failing_since: Mono,
+    /// The same, but it starts again if the LAN has answered before any failure has counted.
     pub silent_since: Mono,
+    /// The start time of the latest unanswered probe.
     pub failed_at: Mono,
     /// The number of consecutive unanswered probes that were blamed on the target rather than on
     /// the agent's own network.

@@ -42,7 +42,7 @@ pub fn compare(world: &World, report: &Report) -> Checked {
 }
 
 /// Checks that no healthy target has an outage, unless the fault was beyond both reference points.
-fn check_target_outages(world: &World, report: &Report) -> Checked {
+pub fn check_target_outages(world: &World, report: &Report) -> Checked {
     for outage in &report.outages {
         let server = world.servers.iter().find(|server| server.name == outage.target.as_str());
         let span = Span { from: outage.from, until: outage.until.unwrap_or(Wall::LAST) };

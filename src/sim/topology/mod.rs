@@ -76,6 +76,15 @@ fn rare_sequences_are_reported_rightly() {
     }
 }
 
+/// In these seeds, the agent restarts during a doubt, before it has confirmed a cut, during a router's
+/// reboot, and before a server with a rate limit fails.
+#[test]
+fn restarts_at_awkward_times_change_no_verdict() {
+    for seed in [359, 398, 342, 101] {
+        assert_eq!(run(seed), Ok(()));
+    }
+}
+
 #[test]
 fn every_fault_is_reported_at_the_right_object() {
     let first = setting("TCPMON_SEED", 1);

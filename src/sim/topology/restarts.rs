@@ -2,14 +2,17 @@
 
 use std::time::Duration;
 
-use super::check::{Checked, REPORTED_FROM, wall};
+use super::check::{Checked, REPORTED_FROM, check_target_outages, wall};
 use super::world::{END_S, Object, World, second};
+use crate::manager::evaluate::site::SiteCause;
 use crate::manager::history::report::Report;
 use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
 
-/// Checks that each long fault has the same culprits in both reports, and for about as long. `world` has
-/// the restarts.
+/// Checks that each long fault has the same culprits in both reports, and for about as long, and that
+/// no healthy target is blamed. `world` has the restarts.
 pub fn compare(world: &World, plain: &Report, restarted: &Report) -> Checked {
+    check_target_outages(world, restarted)?;
     let stops: Duration = world.restarts.iter().map(|stop| stop.until.since(stop.from)).sum();
     let tolerance = stops + 2 * Duration::from_secs(world.interval_s);
     let [plain, restarted] = [plain, restarted].map(outages);
@@ -39,8 +42,14 @@ pub fn outages(report: &Report) -> Vec<(String, Span)> {
     of_site.chain(of_targets).collect()
 }
 
-/// Returns for how long `culprit` is blamed during a `fault`.
+/// Returns for how long `culprit` is blamed during a `fault`. While the site is down, it is the culprit,
+/// even if a target's outage spans that time.
 fn length(outages: &[(String, Span)], culprit: &str, fault: Span) -> Duration {
+    let is_site = |name: &str| SiteCause::from_word(name).is_some();
+    let hiding = outages.iter().filter(|(name, _)| is_site(name) && !is_site(culprit));
+    let hidden = Spans::new(hiding.map(|(_, span)| *span).collect());
     let spans = outages.iter().filter(|(name, _)| name == culprit);
-    spans.filter_map(|(_, span)| span.overlap(fault)).map(|it| it.until.since(it.from)).sum()
+    let spans = spans.filter_map(|(_, span)| span.overlap(fault));
+    let ms = spans.map(|it| it.until.0 - it.from.0 - hidden.overlap_ms(it.from, it.until));
+    Duration::from_millis(ms.sum())
 }

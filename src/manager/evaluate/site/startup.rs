@@ -127,7 +127,8 @@ pub(super) fn join_startups(mut outages: Vec<SiteOutage>) -> Vec<SiteOutage> {
 fn join_line(series: &[SiteOutage]) -> Vec<SiteOutage> {
     let mut joined = series.to_vec();
     let mut pairs = series.windows(2);
-    let Some(index) = pairs.position(|pair| pair[0].is_restart() && !pair[1].is_restart()) else {
+    let is_line = |outage: SiteOutage| outage.cause == SiteCause::Line && !outage.is_restart();
+    let Some(index) = pairs.position(|pair| pair[0].is_restart() && is_line(pair[1])) else {
         return joined;
     };
     let restart = &series[index];

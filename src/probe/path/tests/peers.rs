@@ -25,6 +25,7 @@ fn peers(targets: &str) -> Peers {
             _ => (None, 0, 0),
         };
         peers.targets.push(Some(TargetPeer {
+            failing_since: Mono(0),
             address: (!host.is_empty()).then(|| address(host)),
             latest,
             silent_since: at(since),
