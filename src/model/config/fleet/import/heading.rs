@@ -106,8 +106,8 @@ pub(super) fn is_private(heading: &str) -> bool {
 
 fn has_word(heading: &str, beginnings: &str) -> bool {
     let heading = heading.to_lowercase();
-    let mut words = heading.split(|char: char| !char.is_alphabetic());
-    words.any(|word| beginnings.split(' ').any(|beginning| word.starts_with(beginning)))
+    let mut found = beginnings.split(' ').flat_map(|beginning| heading.match_indices(beginning));
+    found.any(|(at, _)| !heading[..at].ends_with(char::is_alphabetic))
 }
 
 /// Returns whether `heading`, which has the given `role`, announces names.
