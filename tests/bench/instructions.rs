@@ -47,7 +47,7 @@ fn history(dir: &Dir, table: &mut Table) {
     let manager = counted(dir, "serve", MANAGER, &[&["serve"], &files[..]].concat());
     fill(dir, &waiting, &targets(50), RECORDS, 6);
     let per_record = count(manager) / RECORDS as f64;
-    table.at_most("a backlog: instructions to store a record", "", 20_000.0, per_record);
+    table.at_most("a backlog: instructions to store a record", "", 15_000.0, per_record);
     age(&data);
 
     let args = [&["report", "--json", "--since", "1d"], &files[..]].concat();

@@ -29,6 +29,10 @@ pub struct Reader<'a> {
     depth: usize,
 }
 
+pub(super) fn is_number_byte(byte: &u8) -> bool {
+    matches!(byte, b'0'..=b'9' | b'+' | b'-' | b'.' | b'e' | b'E')
+}
+
 impl<'a> Reader<'a> {
     /// Creates a reader at the first token at or after byte `pos`.
     pub fn new(text: &'a str, pos: usize) -> Reader<'a> {
@@ -228,10 +232,9 @@ impl<'a> Reader<'a> {
         let start = self.pos;
         let rest = &self.text[start..];
         let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
-        let is_number_byte = |b: &u8| matches!(b, b'0'..=b'9' | b'+' | b'-' | b'.' | b'e' | b'E');
         let len = digits + rest[digits..].bytes().take_while(is_number_byte).count();
         // Most numbers are plain digits.
-        if len == digits && !rest.starts_with('0') {
+        if len == digits && (len == 1 || !rest.starts_with('0')) {
             self.advance(len);
             return Ok(&rest[..len]);
         }

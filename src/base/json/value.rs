@@ -8,6 +8,7 @@
 
 use std::borrow::Cow;
 
+use super::reader::is_number_byte;
 use super::{Kind, Reader, SyntaxError};
 use crate::base::text::{self, redact::redact_input};
 
@@ -105,12 +106,10 @@ impl<'a> Value<'a> {
 
     /// Returns the value if it is a number that `T` can represent.
     pub(super) fn number<T: std::str::FromStr>(self) -> Option<T> {
-        match self.kind() {
-            // `str::parse` accepts a leading `+`, which is harmless because validated JSON can't
-            // contain one here.
-            Kind::Number(text) => text.parse().ok(),
-            _ => None,
-        }
+        // The text has been validated, so it is enough to find the number's end. No other value
+        // starts with one of these bytes.
+        let rest = &self.text[self.at..];
+        rest[..rest.bytes().take_while(is_number_byte).count()].parse().ok()
     }
 
     pub fn bool(self) -> Option<bool> {

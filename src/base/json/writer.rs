@@ -148,6 +148,11 @@ impl Object<'_> {
         self
     }
 
+    /// Like [`Object::raw`], for whole members. This saves a hot path from escaping their keys.
+    pub(crate) fn members(&mut self, json: std::fmt::Arguments<'_>) {
+        push_fmt(self.next(), json);
+    }
+
     pub(super) fn key(&mut self, key: &str) -> &mut String {
         let out = self.next();
         string(out, key);

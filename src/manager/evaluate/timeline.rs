@@ -163,7 +163,9 @@ impl Timeline {
 
 /// Drops the oldest items of a chronological list, so that at most `limit` remain.
 pub(crate) fn keep_latest<T>(list: &mut Vec<T>, limit: usize) {
-    list.drain(..list.len().saturating_sub(limit));
+    if list.len() > limit {
+        list.drain(..list.len() - limit);
+    }
 }
 
 /// Tries to shorten `changes` to `limit` entries by treating the oldest slow periods as up. This

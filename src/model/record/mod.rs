@@ -261,9 +261,9 @@ display_as!(Damage: "{}", 0);
 pub fn write_line(out: &mut String, span: SeqSpan, at: Wall, body: &Body) {
     let start = out.len();
     json::object(out, |o| {
-        o.u64("seq", span.seq);
+        o.members(format_args!(r#""seq":{}"#, span.seq));
         o.field("first", &body.first());
-        o.u64("at", at.0);
+        o.members(format_args!(r#""at":{}"#, at.0));
         match body {
             Body::Result(sample) => write_result(o, sample),
             event => event.write_tagged(o),
@@ -275,7 +275,9 @@ pub fn write_line(out: &mut String, span: SeqSpan, at: Wall, body: &Body) {
 /// Writes the members of a probe result, omitting those with default values. The parser in
 /// `fast_parse` relies on the order of the keys.
 fn write_result(o: &mut Object<'_>, sample: &Sample) {
-    o.str("target", sample.target.as_str()).field("ok", &sample.ok()).u64("us", sample.us);
+    // A name has no characters that need escaping.
+    let target = sample.target.as_str();
+    o.members(format_args!(r#""target":"{target}","ok":{},"us":{}"#, sample.ok(), sample.us));
     for (key, us) in phase_keys(&sample.phases) {
         o.field(key, &us);
     }
@@ -316,7 +318,7 @@ pub fn add_checksum(out: &mut String, start: usize) {
     out.push(',');
     let sum = crc32(&out.as_bytes()[start..]);
     out.push_str("\"c\":\"");
-    out.extend(hex_digits(sum).map(char::from));
+    out.push_str(std::str::from_utf8(&hex_digits(sum)).expect("digits are ASCII"));
     out.push_str("\"}\n");
 }
 

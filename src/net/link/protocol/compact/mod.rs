@@ -67,12 +67,13 @@ impl Expander {
     /// Fails if a compact message is malformed, after which the session must end. The values in the
     /// restored lines are not checked against their limits, because the lines' reader does that.
     pub fn expand(&mut self, line: &[u8], out: &mut VecDeque<String>) -> Result<bool, String> {
-        let parse = || json::parse(line).map_err(|error| format!("not JSON: {error}"));
+        let not_json = |error| format!("not JSON: {error}");
         if line.starts_with(results::PREFIX.as_bytes()) {
-            self.results.read(&parse()?, out).map_err(|text| format!("results: {text}"))?;
+            let members = json::parse_object(line).map_err(not_json)?;
+            self.results.read(&members, out).map_err(|text| format!("results: {text}"))?;
         } else if line.starts_with(keepalive::PREFIX.as_bytes()) {
             let previous = self.status.as_ref().ok_or("same: no keepalive came before it")?;
-            let whole = keepalive::restore(&parse()?, previous);
+            let whole = keepalive::restore(&json::parse(line).map_err(not_json)?, previous);
             out.push_back(without_newline(whole.map_err(|text| format!("same: {text}"))?));
         } else {
             self.status = status_in(line).or(self.status.take());

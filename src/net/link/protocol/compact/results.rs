@@ -4,7 +4,7 @@ use std::collections::{HashMap, VecDeque};
 use std::fmt::Write;
 use std::net::SocketAddr;
 
-use crate::base::json::{self, Field, Value, read_member};
+use crate::base::json::{self, Field, Member, Value, read_member};
 use crate::model::record::{Body, Record};
 use crate::model::{Name, Phases, Sample, Wall};
 
@@ -167,11 +167,13 @@ pub(super) struct ResultsReader {
 
 impl ResultsReader {
     /// Appends the records in `message` to `out`, without newlines.
-    pub fn read(&mut self, message: &Value<'_>, out: &mut VecDeque<String>) -> Result<(), String> {
-        // Each lookup in a `Value` would scan all the rows again.
-        let members = message.object().unwrap_or_default();
-        let first_seq: u64 = read_member(&members, "seq")?;
-        let mut at: Wall = read_member(&members, "at")?;
+    pub fn read(
+        &mut self,
+        members: &[Member<'_>],
+        out: &mut VecDeque<String>,
+    ) -> Result<(), String> {
+        let first_seq: u64 = read_member(members, "seq")?;
+        let mut at: Wall = read_member(members, "at")?;
         let rows = members.iter().rfind(|member| member.key == "rows");
         let rows = rows.and_then(|member| member.value.array()).unwrap_or_default();
         if !(1..=ROWS_MAX).contains(&rows.len()) {
