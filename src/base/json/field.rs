@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use std::str::FromStr;
 use std::sync::Arc;
 
-use super::{Kind, Member, Object, Value, array, string};
+use super::{Member, Object, Value, array, string};
 
 /// A type that can be serialized to and deserialized from JSON.
 pub trait Field: Sized {
@@ -236,10 +236,7 @@ impl<T: Field> Field for Arc<T> {
 
 impl<T: Field> Field for Option<T> {
     fn read(value: &Value<'_>) -> Result<Option<T>, String> {
-        match value.kind() {
-            Kind::Null => Ok(None),
-            _ => T::read(value).map(Some),
-        }
+        if value.is_null() { Ok(None) } else { T::read(value).map(Some) }
     }
 
     fn write(&self, out: &mut String) {

@@ -78,6 +78,11 @@ impl<'a> Value<'a> {
         Reader::new(self.text, self.at).kind().unwrap_or(Kind::Null)
     }
 
+    /// Unlike [`Value::kind`], this decodes nothing.
+    pub(super) fn is_null(self) -> bool {
+        self.text.as_bytes().get(self.at) == Some(&b'n')
+    }
+
     /// Returns the value of `key`, or its last value if the key is repeated.
     ///
     /// Returns `None` if the key is absent or this value is not an object.

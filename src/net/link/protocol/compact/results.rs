@@ -216,12 +216,11 @@ impl ResultsReader {
     }
 
     fn read_label(&mut self, value: Value<'_>) -> Result<Label, String> {
-        let Some(text) = value.str() else {
-            let number = u64::read(&value)?;
+        if let Some(number) = value.u64() {
             let label = usize::try_from(number).ok().and_then(|index| self.labels.get(index));
             return label.cloned().ok_or_else(|| format!("no target has the number {number}"));
-        };
-        let label = Label::parse(&text)?;
+        }
+        let label = Label::parse(&value.str().ok_or("expected a whole number or a name")?)?;
         if self.labels.len() < LABELS_MAX {
             self.labels.push(label.clone());
         }
