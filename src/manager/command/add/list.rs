@@ -11,7 +11,7 @@ use crate::model::config::{Columns, FLEET_BYTES_MAX, Fleet, parse_list};
 
 /// Maximum number of errors that are shown for input that is mostly unreadable.
 const ERRORS_MAX: usize = 10;
-const HEADINGS_HINT: &str = "to have a column used, head it Name, IP, Host, URL, TCP port, Type or Group; head sockets Switch port";
+const HEADINGS_HINT: &str = "to have a column used, head it Name, IP, Host, URL, TCP port, Type or Group; for a switch's sockets, use the heading Switch port";
 
 /// Reads a list of targets to import, and decodes it as text. Fails if the input exceeds
 /// [`FLEET_BYTES_MAX`] bytes.

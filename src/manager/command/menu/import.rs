@@ -11,7 +11,7 @@ use crate::base::text::{closest_match, encoding, limit_lines};
 use crate::manager::command::{add, editor};
 use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
-use crate::model::config::Fleet;
+use crate::model::config::{Fleet, is_header_row};
 use crate::sys::files;
 
 /// The keys that give away a fleet file, even a faulty one.
@@ -32,6 +32,14 @@ pub(super) fn read_list(path: &Path) -> Option<String> {
     let is_json = path.extension().is_some_and(|extension| extension == "json");
     let is_list = || add::add_list(&mut Fleet::default(), &list, None).is_ok();
     (!is_fleet && fleet_file::read(path).is_err() && (!is_json || is_list())).then_some(list)
+}
+
+/// Returns whether a typed `line` has the headings of a table, or is a row that only the importer reads.
+pub(super) fn starts_table(line: &str) -> bool {
+    let is_row = line.contains([',', ';', '|', '\t'])
+        && add::add_typed(&mut Fleet::default(), &[line.to_string()], None).is_err()
+        && add::add_list(&mut Fleet::default(), line, None).is_ok();
+    is_row || is_header_row(line)
 }
 
 impl Menu<'_> {

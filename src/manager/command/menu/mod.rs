@@ -27,7 +27,7 @@ use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
 use crate::model::Name;
 use crate::model::config::edit::{Section, Selector, Setting};
-use crate::model::config::{Fleet, FleetAgent, FleetTarget, KeyRule, is_header_row};
+use crate::model::config::{Fleet, FleetAgent, FleetTarget, KeyRule};
 use crate::sys::files;
 use crate::sys::terminal::Lines;
 
@@ -219,7 +219,7 @@ impl Menu<'_> {
         loop {
             console.print_lines(hints.drain(..))?;
             let wants_more = console.prompt("Target: ", &[TARGETS_HELP], |text| {
-                if table.is_empty() && !is_header_row(text) {
+                if table.is_empty() && !import::starts_table(text) {
                     hints = self.add_to_new_file(path, text)?;
                 } else {
                     table += &format!("{text}\n");
