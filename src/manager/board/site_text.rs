@@ -154,9 +154,11 @@ impl SiteText<'_> {
         let Change { was, is, .. } = change;
         if change.is_recovery() {
             let traces = self.timeline().traces.iter();
-            if was.condition.is_site_outage()
-                || (change.is_past() && matches!(change.subject, Subject::Agent(_)))
-            {
+            let is_outage = was.condition.is_site_outage()
+                || (change.is_past() && matches!(change.subject, Subject::Agent(_)));
+            // After a power cut or a reboot, a trace only shows that the line was still starting.
+            let outages = self.timeline().outages_within(change.previous_span());
+            if is_outage && !matches!(outages[..], [only] if only.is_restart()) {
                 details.extend(describe_trace(trace_during(traces, change.previous_span())));
             }
             return details;

@@ -90,6 +90,12 @@ impl Receiver {
             }
             subject => match self.wanted_condition(source, subject, now) {
                 Some(is) => is.condition != event.is.condition,
+                // The news that an agent has its network again may be held back.
+                None if event.is.condition == Condition::UplinkDown
+                    && !source.is_offline(subject.name()) =>
+                {
+                    true
+                }
                 None => !event.is_recovery() && source.withheld_fact(subject).is_some(),
             },
         })

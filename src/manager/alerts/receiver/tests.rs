@@ -704,6 +704,8 @@ fn a_message_that_needs_the_managers_line_waits_until_that_is_known_to_be_back()
     let start = "1 local uplink down:\n40 back:";
     let end = "47: local connected<uplink down 45s\n999:";
     play(chat(), &format!("0 cut:\n{start}\n46 local connected:\n{end}"));
+    // The recovery is held back at first, for example while the name server starts.
+    play(chat(), &format!("0 cut:\n{start}\n46 local unknown:\n100:"));
     // The verdict on the line may be wrong, and a receiver that has answered doesn't need it.
     play(chat(), &format!("0 cut:\n{start}\n310:\n311: local uplink down<connected"));
     play(chat(), &format!("0 away:\n{start}\n51: local uplink down<connected"));

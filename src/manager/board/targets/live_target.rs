@@ -141,7 +141,16 @@ impl LiveTarget {
         let is_new_outage = condition.is_some_and(|current| current.condition == Condition::Down)
             && !self.announced.is(Condition::Down);
         let held_since = self.held_since.take().unwrap_or(now).min(now);
-        if is_new_outage && evidence.is_uncertain(target, now.since(held_since), now) {
+        // The first result after a cut decides alone, although it may only have waited for the line.
+        let is_slow_start = self.announced.is(Condition::Fine)
+            && condition.is_some_and(|current| {
+                current.condition == Condition::Slow
+                    && now.since(current.since) < rows.rules(target).interval
+                    && matches!(timeline.changes[..], [.., (_, State::Unknown), _])
+            });
+        if is_slow_start
+            || (is_new_outage && evidence.is_uncertain(target, now.since(held_since), now))
+        {
             self.held_since = Some(held_since);
         } else {
             if let Some(next) = condition.filter(|next| next.condition != Condition::Down) {

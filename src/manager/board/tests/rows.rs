@@ -57,6 +57,20 @@ fn a_row_has_the_figures_of_its_latest_results() {
 }
 
 #[test]
+fn one_slow_answer_after_a_cut_is_not_announced() {
+    for (letters, count) in [("~++", 0), ("~~~", 1)] {
+        let mut play = web();
+        play.rows(10, "a", "+ + o o o");
+        play.announced();
+        for (second, letter) in (60..).step_by(3).zip(letters.chars()) {
+            play.play(second, &letter.to_string());
+        }
+        play.settle(71);
+        assert_eq!(play.announced().len(), count, "{letters}");
+    }
+}
+
+#[test]
 fn a_slow_event_says_how_long_the_answer_took() {
     let mut play = web();
     play.play(10, "+~~~++xxx~~");
