@@ -135,6 +135,7 @@ pub struct World {
     dice: Cell<u64>,
     /// The numbers of packets for far ends that were exposed to the loss, and that it has hit.
     exposed: Cell<(u64, u64)>,
+    first_loss: Cell<Option<Mono>>,
 }
 
 pub const fn second(count: u64) -> Mono {
@@ -245,6 +246,7 @@ impl World {
             restarts: Vec::new(),
             dice: Cell::new(dice.next_u64()),
             exposed: Cell::default(),
+            first_loss: Cell::default(),
         }
     }
 
@@ -351,8 +353,10 @@ impl World {
         let router_shares =
             has_routers && hop <= Hop::Line && self.router_limit < Duration::from_secs(1);
         let (sent, lost) = self.exposed.get();
-        // A manager alone gets three pings a minute, and so few may all be lucky.
-        let place = if self.hosters == 0 && 100 * lost < 15 * sent {
+        // A manager alone gets three pings a minute, and so few may all be lucky, at least until
+        // it is too late to confirm the loss.
+        let is_late = self.first_loss.get() > Some(second(310)) && hop == Hop::Core;
+        let place = if self.hosters == 0 && (100 * lost < 15 * sent || is_late) {
             None
         } else if hop == Hop::Lan && (has_routers || has_devices) {
             Some(LossPlace::Lan)
@@ -377,6 +381,7 @@ impl World {
         if loss.is_some() && hop == Hop::Core {
             let (sent, lost) = self.exposed.get();
             self.exposed.set((sent + 1, lost + u64::from(is_lost)));
+            self.first_loss.set(self.first_loss.get().or(is_lost.then_some(at)));
         }
         is_lost
     }
