@@ -227,7 +227,7 @@ fn a_manager_killed_right_after_a_message_sends_no_wrong_ones() {
     assert_eq!(subjects.len(), 2 * rounds, "{subjects:?}");
     for pair in subjects.chunks(2) {
         assert_eq!(pair[0], "db down", "{subjects:?}");
-        assert_eq!(pair[1], "db up after an outage", "{subjects:?}");
+        assert_eq!(pair[1], "db up", "{subjects:?}");
     }
 }
 

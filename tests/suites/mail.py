@@ -343,7 +343,7 @@ def test_outage():
     Target.greeting = "Grüße\r\n"
     check("the recovery arrives", wait_for(lambda: len(mails("thread")) == 2))
     outage, recovery = mails("thread")
-    check("the subjects have the states", [outage["Subject"], recovery["Subject"]] == ["hq: .shop down", "hq: .shop up after an outage"])
+    check("the subjects have the states", [outage["Subject"], recovery["Subject"]] == ["hq: .shop down", "hq: .shop up"])
     check("the recovery replies to the outage", recovery["In-Reply-To"] == recovery["References"] == outage["Message-ID"])
     check("the text is intact", outage.get_content().startswith(".shop down") and "Grüße" in outage.get_content(), outage.get_content())
     check("the export goes through the proxy", wait_for(lambda: any(path == "/write" and "Via" in headers for path, headers, _ in posts)))

@@ -101,7 +101,7 @@ impl AlertEvent {
         }
     }
 
-    /// Returns the new state, followed by what had happened.
+    /// Returns the new state, followed by what had happened unless a target was simply down.
     fn recovery_headline(&self) -> &'static str {
         match (self.was.condition, self.cause) {
             (_, Some(FailedPart::Host)) => "connected after a power cut or reboot",
@@ -112,7 +112,6 @@ impl AlertEvent {
             (Condition::Away, _) => "connected after a loss of contact",
             (Condition::Flapping, _) if self.subject.is_site() => "connected after flapping",
             (Condition::Flapping, _) => "up after flapping",
-            (Condition::Down, _) => "up after an outage",
             (Condition::Slow, _) => "up after being slow",
             (Condition::Partly, _) => "up after a partial outage",
             (Condition::Trouble, _) => "works again",
@@ -366,7 +365,7 @@ mod tests {
             (vec![DB.to_string()], "db down"),
             (
                 vec![down("db"), up("mail"), down("web"), pi],
-                "db, web down; mail up after an outage; pi uplink down",
+                "db, web down; mail up; pi uplink down",
             ),
             (vec![certificate], "web certificate is valid after a warning"),
             (

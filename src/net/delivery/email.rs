@@ -149,7 +149,7 @@ mod tests {
     Date: Tue, 25 Nov 2025 02:30:10 +0000
 From: tcpmon@example.org
 To: a@example.org, Night shift <b@example.org>
-Subject: hq: db down; mail up after an outage
+Subject: hq: db down; mail up
 Message-ID: <tcpmon.8f3a52c10e6d4b97@example.org>
 In-Reply-To: <tcpmon.01@example.org>
 References: <tcpmon.01@example.org>

@@ -917,7 +917,7 @@ pub(super) mod tests {
                 "{{kind}}: {{why}} since {{since}} ({{count}})",
                 "down: refused since 2025-11-25T02:30:00.000Z (2)",
             ),
-            ("{{subject}}", "db down; mail up after an outage"),
+            ("{{subject}}", "db down; mail up"),
             ("{{json}}", &whole),
             ("{{nothing}} {{target", "{{nothing}} {{target"),
             ("{{{{target}}}}", "{{db}}"),

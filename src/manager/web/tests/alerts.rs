@@ -37,7 +37,7 @@ const EVENTS: &str = "
     target vault    | slow        | down        | vault down                                         | Outage   | /target/vault  | -
     target w-80     | fine        | flapping    | w-80 flapping                                      | Flapping | /target/w-80   | -
     target web      | fine        | slow        | web slow                                           | Warning  | /target/web    | /target/web
-    target web      | down        | fine        | web up after an outage                             | Info     | /target/web    | /target/web
+    target web      | down        | fine        | web up                                             | Info     | /target/web    | /target/web
     target web      | slow        | fine        | web up after being slow                            | Info     | /target/web    | /target/web
     target web      | flapping    | fine        | web up after flapping                              | Info     | /target/web    | /target/web
     past web        | down        | fine        | web down earlier                                   | Info     | /target/web    | /target/web
