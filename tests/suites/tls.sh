@@ -185,7 +185,7 @@ pids="$pids $!"
 hook() {
     echo "{\"targets\":[],\"alerts\":[{\"name\":\"$1\",\"webhook\":\"https://localhost:$2/x\"}]}" >"$dir/$1.json"
     waited=0
-    while said=$(SSL_CERT_FILE=$dir/root.crt "$release/tcpmon-manager" alert test "$1" --config "$dir/$1.json" 2>&1) || :
+    while said=$(SSL_CERT_DIR= SSL_CERT_FILE=$dir/root.crt "$release/tcpmon-manager" alert test "$1" --config "$dir/$1.json" 2>&1) || :
         [ "$waited" -lt 30 ] && case $said in *refused*) true ;; *) false ;; esac; do
         sleep 1
         waited=$((waited + 1))
