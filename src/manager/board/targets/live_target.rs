@@ -107,7 +107,7 @@ impl LiveTarget {
         if rows.is_paused(target) {
             let has_new_gaps = self.announced.is(Condition::Down);
             if has_new_gaps {
-                self.gaps.push(Span { from: now, ..Span::ALL });
+                self.gaps.push(Span { from: now, until: Wall::LAST });
             }
             self.close_problems(now);
             return Evaluation { has_new_gaps, ..Evaluation::default() };

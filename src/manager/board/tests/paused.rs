@@ -285,7 +285,9 @@ fn an_outage_continues_across_a_pause_unless_the_target_was_up_afterwards() {
         play.set_paused(45, 0, true);
         assert_eq!(play.subject(&mut receiver, 45), "db paused");
         if is_restarted {
-            play.board = Board::from_saved(play.board.saved_announcements());
+            let saved = play.board.saved_announcements().json();
+            let saved = Field::read(&json::parse(saved.as_bytes()).unwrap()).unwrap();
+            play.board = Board::from_saved(saved);
             play.show(100);
             play.link("a", 100, true);
         }
