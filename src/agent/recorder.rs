@@ -181,7 +181,6 @@ impl Recorder {
     /// the probe's start on the monotonic clock.
     pub fn record_result(&self, target: &Arc<Target>, mut sample: Sample, started: Mono) {
         let mut table = lock(&self.table);
-        self.record_clock_if_stepped(&mut table, sample.at, started);
         let has_host_name = target.address.literal().is_none() && !target.kind.is_heartbeat();
         if sample.is_unresolved() && has_host_name {
             let since = *table.unresolved.entry(target.name.clone()).or_insert(started);
@@ -192,6 +191,8 @@ impl Recorder {
             self.record_lookups(&mut table, None);
         }
         table.log_if_newly_unchecked(&sample, started);
+        // This must come last, because the records above may use a later setting of the clock.
+        self.record_clock_if_stepped(&mut table, sample.at, started);
 
         // Omit TLS details that are unchanged and were recorded recently, or that are incomplete.
         let table = &mut *table;

@@ -169,6 +169,13 @@ fn whatever_fails_records_are_kept_and_alerts_are_right() {
     assert!(outcome.failed.is_empty(), "these seeds failed: {:?}", outcome.failed);
 }
 
+/// In this run, an agent's clock is set while its network and its name servers are down.
+#[test]
+fn a_held_result_is_dated_by_the_clock_at_its_start() {
+    let config = RunConfig { seed: 41_393, duration: Duration::from_secs(3600) };
+    run(config).unwrap_or_else(|violation| panic!("{violation}"));
+}
+
 #[test]
 fn the_same_seed_repeats_a_run() {
     let config = RunConfig { seed: setting("TCPMON_SEED", 7), duration: Duration::from_secs(1200) };
