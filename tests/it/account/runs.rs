@@ -121,7 +121,8 @@ fn standby(work: &Work, at: SocketAddr) -> Running {
 #[test]
 fn a_restored_manager_gets_records_that_a_standby_already_has() {
     let _turn = take_turn_at_high_load();
-    let mut work = Work::of_room("2MiB", 20);
+    // The agent has room for all records of this test, even on a busy machine.
+    let mut work = Work::of_room("4MiB", 20);
     let link = Proxy::start(work.at);
     work.account.fleet(&work.site, &[("alpha", link.addr)], 20);
     let mut spare = standby(&work, link.addr);
@@ -133,9 +134,6 @@ fn a_restored_manager_gets_records_that_a_standby_already_has() {
     work.start_manager();
     // Several segments of records, which the agent now keeps only for the standby.
     work.account.comes("alpha", 2600);
-    // From here on there are so few that the agent has room for all, however long this takes.
-    let fleet = fs::read_to_string(work.site.path("fleet.json")).unwrap();
-    work.site.write_fleet(&fleet.replace("100ms", "2s"));
     work.holds();
     work.manager.kill();
     fs::remove_dir_all(work.site.path("manager")).unwrap();
