@@ -85,6 +85,8 @@ struct LatestResults {
     /// The last recorded difference between the wall clock and the monotonic clock, in
     /// microseconds.
     wall_offset: Option<i128>,
+    /// Whether the wall clock has been stepped during this run.
+    was_stepped: bool,
     /// The last recorded state of the LAN and the line, and when it was recorded.
     path: PathState,
     path_recorded_at: Mono,
@@ -304,7 +306,7 @@ impl Recorder {
         let offset = i128::from(wall.0) * 1000 - i128::from(mono.0);
         let step = i128::from(micros(CLOCK_STEP_MIN));
         if table.wall_offset.is_none_or(|recorded| (offset - recorded).abs() > step) {
-            table.wall_offset = Some(offset);
+            table.was_stepped |= table.wall_offset.replace(offset).is_some();
             let HostUptime { boot, up_ms } = uptime_at(mono);
             let body = Body::Clock { boot, up_ms };
             self.spool.push(wall, &body);
@@ -354,6 +356,12 @@ impl Recorder {
         let mut table = lock(&self.table);
         table.wall_offset = None;
         self.record_clock_if_stepped(&mut table, wall, mono);
+    }
+
+    /// Repeats the latest clock step before the next result, for a manager that may have missed it.
+    pub(super) fn repeat_clock_step(&self) {
+        let table = &mut *lock(&self.table);
+        table.wall_offset.take_if(|_| table.was_stepped);
     }
 
     /// Returns the names of all targets that have a result, failing ones first.

@@ -176,6 +176,13 @@ fn a_held_result_is_dated_by_the_clock_at_its_start() {
     run(config).unwrap_or_else(|violation| panic!("{violation}"));
 }
 
+/// In this run, the record of a clock step is deleted before a stopped manager has fetched it.
+#[test]
+fn a_gap_hides_no_clock_step() {
+    let config = RunConfig { seed: 41_931, duration: Duration::from_secs(3600) };
+    run(config).unwrap_or_else(|violation| panic!("{violation}"));
+}
+
 #[test]
 fn the_same_seed_repeats_a_run() {
     let config = RunConfig { seed: setting("TCPMON_SEED", 7), duration: Duration::from_secs(1200) };

@@ -324,6 +324,10 @@ impl Sender {
                 self.catching_up = true;
                 return None;
             }
+            if is_current && sent + 1 < range.first {
+                // The batch begins with a gap.
+                self.session.agent.recorder.repeat_clock_step();
+            }
             if self.sent_epoch.replace(range.epoch) != Some(range.epoch) {
                 push(out, &Message::Epoch(range.epoch));
             }
