@@ -392,17 +392,16 @@ impl Recorder {
         (seq, states, others)
     }
 
-    /// Records whether the latest probe of `target` used cached addresses because DNS lookups are
-    /// failing.
-    pub(crate) fn set_stale(&self, target: &Name, is_stale: bool) {
+    /// Records `since` when the lookups of `target` have been failing, if it is probed at cached
+    /// addresses for that reason.
+    pub(crate) fn set_stale(&self, target: &Name, since: Option<Mono>) {
         let mut table = lock(&self.table);
-        if is_stale {
+        if since.is_some() {
             table.stale.insert(target.clone());
         } else {
             table.stale.remove(target);
         }
-        let since = Mono(clock::mono().0.saturating_sub(micros(UNRESOLVED_AFTER)));
-        self.record_lookups(&mut table, is_stale.then_some(since));
+        self.record_lookups(&mut table, since);
     }
 
     /// Returns the targets that are probed at cached addresses because DNS lookups are failing. The

@@ -504,14 +504,17 @@ impl Prober {
         if address.literal().is_some() {
             return;
         }
-        if pool.path.summary().findings.down_since().is_some() {
-            // Ignore DNS failures during a network outage, which is reported separately. Otherwise
-            // they would trigger a second alert, about name resolution, when the outage ends.
+        // Ignore DNS failures during a network outage, which is reported separately. Otherwise they
+        // would trigger a second alert when the outage ends. An unconfirmed outage only excuses
+        // failures that have not been reported yet.
+        let is_excused = pool.path.summary().findings.down_since().is_some()
+            || (pool.path.may_be_offline() && self.resolver.stale_since(address).is_none());
+        if is_excused {
             self.resolver.disregard_failures(address);
         }
-        let is_stale = self.resolver.is_stale(address);
-        self.recorder.set_stale(target, is_stale);
-        if is_stale || self.resolver.is_unconfirmed(address) {
+        let stale_since = self.resolver.stale_since(address);
+        self.recorder.set_stale(target, stale_since);
+        if stale_since.is_some() || self.resolver.is_unconfirmed(address) {
             pool.unconfirmed.insert(target.clone(), address.clone());
         }
     }

@@ -151,11 +151,13 @@ fn stale_addresses_are_noticed_between_probes() {
         recorder.spool.read(&mut follower, recorder.spool.last(), usize::MAX, &mut lines).unwrap();
         String::from_utf8(lines).unwrap()
     };
+    let first_retry = clock::wall().after(Duration::from_secs(10));
+    let failure = format!(r#""path":{{"unresolved":{}}}"#, first_retry.0);
     for is_stale in [false, false, false, true] {
         simulated::set_mono(clock::mono().after(Duration::from_secs(10)));
         prober.recheck_names();
         assert_eq!(recorder.stale_targets().is_empty(), !is_stale);
-        assert_eq!(new_records().contains(r#""path":{"unresolved":"#), is_stale);
+        assert_eq!(new_records().contains(&failure), is_stale);
         assert!(resolver.answer(host, Err(io::Error::other("SERVFAIL"))), "no retry");
     }
 
@@ -166,6 +168,51 @@ fn stale_addresses_are_noticed_between_probes() {
     assert!(recorder.stale_targets().is_empty());
     assert!(new_records().contains(r#""path":{}"#));
     assert!(lock(&prober.pool).unconfirmed.is_empty());
+}
+
+#[test]
+fn lookups_are_not_blamed_while_a_cut_awaits_confirmation() {
+    use crate::probe::path::HopReply;
+    for cut_at in [Some(60), None] {
+        let (_time, _disk) = (simulated::start(1), crate::sys::files::simulated::start());
+        let recorder = recorder(Path::new("/a"));
+        let resolver = Resolver::with(|_| Err(io::Error::other("SERVFAIL")));
+        let reach = AddressFilter::default();
+        let prober = Prober::start(resolver.clone(), reach, Arc::clone(&recorder)).unwrap();
+        let mut target = every("shop", Duration::from_secs(10));
+        target.address = "shop.example:22".parse().unwrap();
+        prober.replace_targets(vec![target.clone()], false);
+        let addr: std::net::SocketAddr = "203.0.113.10:22".parse().unwrap();
+
+        let mut was_stale = false;
+        for second in 0..120 {
+            simulated::set_mono(clock::mono().after(Duration::from_secs(1)));
+            let is_cut = cut_at.is_some_and(|at| second >= at);
+            if second % 3 == 0 {
+                let addrs = (second < 48).then(|| vec![addr.ip()]);
+                resolver.answer("shop.example", addrs.ok_or(io::Error::other("SERVFAIL")));
+            }
+            if let Some(job) = prober.take() {
+                let why = is_cut.then_some(FailureKind::Timeout);
+                let result = sample(&target.name, target.timeout, why, Duration::ZERO);
+                prober.handle_result(&job, Sample { addr: Some(Box::new(addr)), ..result });
+            }
+            prober.update_path(|path, now| {
+                for ping in path.take_pings(now) {
+                    let reply = match ping.ttl {
+                        1 => HopReply::TimeExceeded([192, 168, 1, 1].into()),
+                        2 if !is_cut => HopReply::TimeExceeded([198, 51, 100, 1].into()),
+                        _ => HopReply::Lost,
+                    };
+                    path.record_ping(&ping, reply, now);
+                }
+                path.advance(now);
+            });
+            prober.recheck_names();
+            was_stale |= !recorder.stale_targets().is_empty();
+        }
+        assert_eq!(was_stale, cut_at.is_none());
+    }
 }
 
 #[test]

@@ -127,7 +127,7 @@ pub struct CachedName {
     pending_since: Option<Mono>,
     /// When the current series of unanswered lookups began. Any answer from a name server resets
     /// this to `None`.
-    unanswered_since: Option<Mono>,
+    pub(super) unanswered_since: Option<Mono>,
     /// The addresses that have accepted connections, most recent first.
     preferred: Vec<SocketAddr>,
 }

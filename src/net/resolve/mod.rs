@@ -208,10 +208,11 @@ impl Resolver {
         });
     }
 
-    /// Returns whether the cached IP addresses for `address` have gone stale because lookups keep
-    /// failing. Returns `false` if none are cached.
-    pub(crate) fn is_stale(&self, address: &HostPort) -> bool {
-        self.is_cached_and(address, |entry| entry.is_stale(clock::mono()))
+    /// Returns when the lookups of `address` began to fail, if its cached addresses have gone stale.
+    pub(crate) fn stale_since(&self, address: &HostPort) -> Option<Mono> {
+        let state = lock(&self.0.state);
+        let entry = state.names.get(dns_name(address)?)?;
+        entry.unanswered_since.filter(|_| entry.is_stale(clock::mono()))
     }
 
     /// Returns whether `address` has cached addresses, but its latest lookup is pending or has failed.

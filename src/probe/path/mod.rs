@@ -255,6 +255,12 @@ impl<T> PathMonitor<T> {
         self.state.is_cut_off(scope) || doubt.is_some_and(|doubt| doubt.evidence.is_some())
     }
 
+    /// Returns whether the LAN or the whole line is suspected or presumed to be down.
+    pub fn may_be_offline(&self) -> bool {
+        let doubt = self.state[LINE].phase.doubt();
+        self.suspects_own_network() || doubt.is_some_and(|doubt| doubt.evidence.is_some())
+    }
+
     pub fn next_action(&mut self) -> Option<Action<T>> {
         self.actions.pop_front()
     }
