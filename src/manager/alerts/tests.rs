@@ -14,7 +14,8 @@ use crate::model::config::{Fleet, FleetGroup, KeyRule, Selection, parse_fleet};
 use crate::model::line::{Hop, LineAddresses, LineEvidence, LineQuality, LineStatus, Trace};
 use crate::model::record::{Body, Record};
 use crate::model::{
-    Epoch, Failure, FailureKind, Name, PathEvidence, PathFault, PathState, Phases, Sample, Wall,
+    Epoch, Failure, FailureKind, Name, PathEvidence, PathFault, PathState, Phases, Router,
+    RouterState, Sample, Wall,
 };
 
 const TARGETS: &str = r#"["nas 192.168.1.10:80", "www 203.0.113.10:80", "erp 10.50.0.10:80"]"#;
@@ -36,6 +37,8 @@ struct Site {
     boot: u64,
     is_running: bool,
     cut_at: Option<u64>,
+    /// The second from which the agent knows the state of its line.
+    knows_line_from: u64,
     /// The targets that don't respond, apart from those that a cut takes with it.
     failing: BTreeSet<&'static str>,
     addresses: LineAddresses,
@@ -87,7 +90,10 @@ impl Site {
     }
 
     fn write_path(&mut self, second: u64) {
-        let path = self.path(second);
+        self.write_state(second, self.path(second));
+    }
+
+    fn write_state(&mut self, second: u64, path: PathState) {
         self.write(second, Body::Path { boot: self.boot.to_string(), up_ms: 0, path });
     }
 
@@ -164,6 +170,7 @@ impl Site {
         let path = self.path(second);
         self.link.last_seen = Some(now);
         self.link.offline = Some(path.line.map_or(Wall(0), |fault| fault.since));
+        self.link.offline.take_if(|_| second < self.knows_line_from);
         self.link.path = Some(path);
         self.link.unresolved = self.unresolved;
         let quality = Some(self.quality());
@@ -213,6 +220,7 @@ impl World {
             boot: 1,
             is_running: true,
             cut_at: None,
+            knows_line_from: 0,
             failing: BTreeSet::new(),
             addresses: LineAddresses {
                 provider: "198.51.100.1".parse().ok(),
@@ -485,6 +493,62 @@ fn the_managers_own_stop_is_not_announced_but_its_power_cut_is() {
         }
         assert_starts(&world.finish(), expected);
     }
+}
+
+#[test]
+fn the_managers_reboot_is_announced_once_its_line_is_known_to_work() {
+    for (unknown_s, told_s) in [(0, 40..45), (25, 60..70), (900, 90..95)] {
+        let mut world = World::new(&["local"], "");
+        world.is_manager_running = false;
+        world.sites[0].is_running = false;
+        world.run(150);
+        world.sites[0].boot = 2;
+        world.sites[0].knows_line_from = 250 + unknown_s;
+        world.sites[0].start(250);
+        world.restart_manager();
+        assert_starts(&world.finish(), &["local lost power or rebooted"]);
+        assert!(told_s.contains(&(world.told[0].0 - 250)), "{unknown_s}: {}", world.told[0].0);
+    }
+}
+
+#[test]
+fn a_recovery_that_overtakes_its_record_includes_the_start_of_the_line() {
+    for (line_s, expected) in [
+        (59, "the router of local was down for 2m ("),
+        (179, "the router of local was down for 1m ("),
+    ] {
+        let mut world = World::new(&["local"], "");
+        world.sites[0].cut_at = Some(100);
+        world.run(10);
+        for (state, since, seconds) in
+            [(RouterState::Down, 100, 50), (RouterState::Up, 160, line_s)]
+        {
+            let router = Some(Router { state, since: at(since) });
+            let path = PathState { router, ..world.sites[0].path(world.second) };
+            world.sites[0].write_state(world.second, path);
+            world.run(seconds);
+        }
+        world.sites[0].cut_at = None;
+        world.run(1);
+        let events = world.board.events_after(0);
+        assert!(events.iter().any(|event| event.text.starts_with(expected)), "{events:#?}");
+    }
+}
+
+#[test]
+fn alerts_date_a_failure_of_the_name_server_as_the_report_does() {
+    let mut world = World::new(&["branch"], "");
+    world.sites[0].unresolved = 1;
+    world.sites[0].write_state(100, PathState { unresolved: Some(at(70)), ..PathState::default() });
+    world.run(90);
+    world.sites[0].unresolved = 0;
+    world.sites[0].write_path(190);
+    let told = world.finish();
+    assert!(told[0].ends_with("since 13:47 UTC"), "{told:#?}");
+    assert!(
+        told[1].ends_with("2m without a name server; the problem began at 13:47 UTC"),
+        "{told:#?}"
+    );
 }
 
 #[test]

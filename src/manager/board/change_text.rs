@@ -108,11 +108,16 @@ pub(super) fn describe_time(
         return None;
     }
     let zone = zone_of(board, subject, audience);
-    let (words, began) = match is.condition {
-        _ if !change.is_recovery() => ("since", zone.local(is.since)),
-        Condition::Fine if was.since < is.since => ("the problem began at", zone.local(was.since)),
+    let (words, problem) = match is.condition {
+        _ if !change.is_recovery() => ("since", is),
+        Condition::Fine if was.since < is.since => ("the problem began at", was),
         _ => return None,
     };
+    // An agent reports failing lookups only once they have lasted a while.
+    let site = board.site_timeline(subject.name()).filter(|_| matches!(subject, Subject::Agent(_)));
+    let lookups = site.and_then(|site| site.unresolved_at(problem.since));
+    let lookups = lookups.filter(|_| problem.condition == Condition::Trouble);
+    let began = zone.local(lookups.map_or(problem.since, |span| span.from));
     let is_today = began.date() == zone.local(now).date();
     Some(format!("{words} {}", if is_today { began.minute() } else { began.date_and_minute() }))
 }

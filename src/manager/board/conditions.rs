@@ -189,7 +189,7 @@ impl BoardView<'_> {
             }
             _ => return None,
         }
-        let outages = timeline.outages_within(change.previous_span());
+        let outages = timeline.outages_before_recovery(change.previous_span());
         FailedPart::from_word(outages.iter().max_by_key(|outage| outage.length())?.cause.as_str())
     }
 

@@ -51,7 +51,7 @@ impl SiteText<'_> {
     /// is what is true of the agent now, such as `is back`. Returns `None` if no outage is known.
     pub fn describe_recovery(&self, state: &str) -> Option<String> {
         let change = self.change;
-        let outages = self.timeline().outages_within(change.previous_span());
+        let outages = self.timeline().outages_before_recovery(change.previous_span());
         let causes = describe_outages(self.site(), &outages)?;
         let downtime: Duration = outages.iter().map(SiteOutage::length).sum();
         let has_one_cause = outages.iter().all(|outage| outage.is_like(&outages[0]));
@@ -74,7 +74,7 @@ impl SiteText<'_> {
             }
             Subject::Backup(_) => format!("{site} was on its backup line for {length}"),
             _ => {
-                let outages = self.timeline().outages_within(change.previous_span());
+                let outages = self.timeline().outages_before_recovery(change.previous_span());
                 describe_outages(site, &outages).unwrap_or(format!("{site} was down for {length}"))
             }
         };
@@ -87,7 +87,7 @@ impl SiteText<'_> {
     /// If the change ends a failure of the name servers, returns a suffix with the report's length.
     pub fn describe_lookups(&self) -> Option<String> {
         let trouble = self.change.previous_span();
-        let failure = self.timeline().unresolved.iter().find(|it| it.contains(trouble.from))?;
+        let failure = self.timeline().unresolved_at(trouble.from)?;
         let length = format_incident_length(failure.until.min(trouble.until).since(failure.from));
         Some(format!(" after {length} without a name server"))
     }
@@ -157,7 +157,7 @@ impl SiteText<'_> {
             let is_outage = was.condition.is_site_outage()
                 || (change.is_past() && matches!(change.subject, Subject::Agent(_)));
             // After a power cut or a reboot, a trace only shows that the line was still starting.
-            let outages = self.timeline().outages_within(change.previous_span());
+            let outages = self.timeline().outages_before_recovery(change.previous_span());
             if is_outage && !matches!(outages[..], [only] if only.is_restart()) {
                 details.extend(describe_trace(trace_during(traces, change.previous_span())));
             }

@@ -232,6 +232,7 @@ impl Sites {
                 && !is_out
                 && site.lost_at.is_none()
                 && agent.uplink_down.is_none(),
+            is_online: matches!(self.connectivity(agent, index), Some(Connectivity::Online)),
             recorded_until: site.records.recorded_until(),
             is_degraded: line.state == LineState::Degraded,
             is_on_main_line: agent.main_line.now.is_empty() || line.is_backup == Some(false),

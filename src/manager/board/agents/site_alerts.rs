@@ -22,6 +22,8 @@ const RECOVERY_MIN: Duration = Duration::from_secs(90);
 /// An outage of this length ends the flapping. With the default `group_wait`, it is then announced
 /// within two minutes.
 const FLAP_MAX: Duration = Duration::from_secs(80);
+/// How long the record of a fault may lag behind the keepalive that reports a working line.
+const RECORDED_WITHIN: Duration = Duration::from_secs(10);
 
 /// The subjects of a site, in the order of [`SiteAlerts::finished`].
 const SUBJECTS: [fn(Name) -> Subject; 3] = [Subject::Agent, Subject::Line, Subject::Backup];
@@ -34,6 +36,8 @@ pub(super) struct SiteNow<'a> {
     pub announced: Announced,
     /// Whether the agent is connected, has its network, and has delivered its backlog.
     pub is_current: bool,
+    /// Whether the agent has found that its network works. After a start, it doesn't know yet.
+    pub is_online: bool,
     /// The time of the agent's latest record.
     pub recorded_until: Wall,
     /// Whether the line is degraded, according to the agent's latest keepalive.
@@ -63,6 +67,8 @@ pub(in crate::manager::board) struct SiteAlerts {
     pub backup: Announced,
     /// The end of the site's latest outage.
     recovered_at: Option<Wall>,
+    /// Since when the site has been current and online.
+    online_since: Option<Wall>,
     /// The finished outages of the host and the router, oldest first.
     restarts: Vec<SiteOutage>,
     /// The last contact before the latest disconnection that all remote places shared.
@@ -74,7 +80,7 @@ pub(in crate::manager::board) struct SiteAlerts {
 }
 
 times!(SiteAlerts: known_from, reviewed_until, finished, logged, flapping_since, line, backup,
-    recovered_at, restarts, vanished_at; is_recovery_held, has_pending);
+    recovered_at, online_since, restarts, vanished_at; is_recovery_held, has_pending);
 
 impl SiteAlerts {
     /// Compares the site with what has been announced, and returns the changes for the event log.
@@ -86,6 +92,8 @@ impl SiteAlerts {
         now: Wall,
     ) -> Vec<Change> {
         self.known_from.get_or_insert(now);
+        let is_online = site.is_current && site.is_online;
+        self.online_since = self.online_since.or(Some(now)).filter(|_| is_online);
         let incidents = site.timeline.incidents();
         let mut ended = incidents.iter().filter(|span| span.until < ONGOING);
         self.recovered_at = ended.next_back().map(|span| span.until);
@@ -139,7 +147,10 @@ impl SiteAlerts {
                 .last()
                 .is_some_and(|last| last.cause == SiteCause::Host && last.until == span.until)
                 && now.since(span.until) <= SIGNIFICANT * 2;
-            if has_just_booted && (is_brief || !is_logged) {
+            let has_line = self
+                .online_since
+                .is_some_and(|at| now.since(at.max(span.until)) >= RECORDED_WITHIN);
+            if has_just_booted && (is_brief || !(is_logged || has_line)) {
                 self.has_pending = true;
                 continue;
             }

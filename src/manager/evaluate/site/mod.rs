@@ -377,6 +377,19 @@ impl SiteTimeline {
         self.outages.iter().filter_map(|outage| outage.within(span)).collect()
     }
 
+    /// Like [`Self::outages_within`], for a site that has recovered at the end of `span`. A keepalive
+    /// can report that before the record arrives that ends the last outage.
+    pub fn outages_before_recovery(&self, span: Span) -> Vec<SiteOutage> {
+        let outages = self.outages_within(span);
+        let is_open = self.offline_since().is_some_and(|since| since < span.until);
+        if is_open { absorb_short(startup::join_startups(outages)) } else { outages }
+    }
+
+    /// Returns the failure of the name servers that includes the time `at`.
+    pub fn unresolved_at(&self, at: Wall) -> Option<Span> {
+        self.unresolved.iter().copied().find(|span| span.contains(at))
+    }
+
     /// Returns a copy of the timeline in which the state is unknown outside `periods`.
     pub fn restricted(self, periods: &Spans) -> SiteTimeline {
         let outages = periods.iter().flat_map(|span| self.outages_within(span)).collect();
