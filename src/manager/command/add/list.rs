@@ -2,7 +2,7 @@
 
 use std::io::Read;
 
-use super::rows::{AddOutcome, add_rows};
+use super::rows::{AddOutcome, add_rows_to};
 use crate::base::error::{Context, Error, Result};
 use crate::base::text::{encoding, limit_lines};
 use crate::base::units::format_size;
@@ -37,7 +37,8 @@ pub(in crate::manager::command) fn add_list(
     group: Option<&Name>,
 ) -> Result<AddOutcome> {
     let mut columns = Columns::new(fleet, group);
-    let mut outcome = add_rows(fleet, &parse_list(list, &mut columns).map_err(Error::new)?);
+    let rows = parse_list(list, &mut columns).map_err(Error::new)?;
+    let mut outcome = add_rows_to(fleet, &rows, group);
     for target in fleet.targets.iter_mut().rev().take(outcome.added.len()) {
         target.settings.interval = columns.intervals.get(&target.address).copied();
     }

@@ -23,6 +23,7 @@ const PING_HINT: &str =
     "to ping a host that has no port, give it the Type ping in a table, or write it as ping://HOST";
 const CONTAINER_HINT: &str = "on a bridge, localhost is this container; to check its host, use the host's address in the LAN";
 const COLLISION_HINT: &str = "rows with the same address may be devices at different sites: give each row an existing group, or import each site with --group";
+const UNGROUPED_HINT: &str = "the fleet already had some of these names and addresses without a group; set NAME group=GROUP moves such a target, and remove NAME deletes a duplicate";
 
 /// Maximum number of rows that are named as present under another name or in a group.
 const LISTED_ALIASES_MAX: usize = 100;
@@ -124,6 +125,7 @@ impl AddOutcome {
             Some(group) if row.group.is_none() => {
                 self.aliases.push(format!("{label} (as {name} in the group {group})"));
             }
+            None if row.group.is_some() => self.aliases.push(format!("{name} (without a group)")),
             _ if names::fits(row, name) => {}
             _ => self.aliases.push(format!("{label} (as {name})")),
         }
@@ -174,6 +176,19 @@ type TargetIndex = HashMap<String, Vec<usize>>;
 ///
 /// Rows that are invalid or unsupported are skipped, and are listed in the outcome.
 pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
+    add_rows_to(fleet, rows, None)
+}
+
+/// Like [`add_rows`]. `given_group` is the value of `--group`.
+///
+/// A group column has no effect until its group exists, so an earlier import may have added a row
+/// without its group. Such a target stands for the rows of one group, unless a row without a group
+/// matches it too. With `--group`, however, the user says that the devices are at another site.
+pub(super) fn add_rows_to(
+    fleet: &mut Fleet,
+    rows: &[Service],
+    given_group: Option<&Name>,
+) -> AddOutcome {
     let mut index = TargetIndex::new();
     for (position, target) in fleet.targets.iter().enumerate() {
         index_target(&mut index, target, position);
@@ -185,13 +200,26 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     // The targets that earlier rows of a list stood for.
     let mut listed = HashSet::new();
     let mut row_names = RowNames::new();
-    for row in rows {
+    // The group whose rows each ungrouped target stands for, by the target's position.
+    let mut owners = HashMap::new();
+    let ungrouped: Vec<_> = rows.iter().map(|row| find_ungrouped(fleet, &index, row)).collect();
+    for (row, position) in rows.iter().zip(&ungrouped) {
+        owners.extend(position.filter(|_| row.group.is_none()).map(|at| (at, &row.group)));
         let Some(name) = row.names.first() else { continue };
         let host = row.endpoint.as_ref().ok().map(|(address, _)| &address.endpoint.host);
         row_names.entry(name).or_default().extend(host);
     }
-    for row in rows {
-        match new_target(row, &row_names, fleet, &index, &mut next_numbers, first_new) {
+    for (row, position) in rows.iter().zip(ungrouped) {
+        let mut found = new_target(row, &row_names, fleet, &index, &mut next_numbers, first_new);
+        let is_new_in_group = row.group.is_some() && matches!(found, Ok(RowTarget::New(_)));
+        let may_own = |at: &usize| **owners.entry(*at).or_insert(&row.group) == row.group;
+        if let Some(at) = position.filter(|_| is_new_in_group).filter(may_own) {
+            outcome.remedies.insert(UNGROUPED_HINT);
+            if given_group.is_none() {
+                found = Ok(RowTarget::Present(&fleet.targets[at]));
+            }
+        }
+        match found {
             Ok(RowTarget::Present(target)) => {
                 let is_repeated = !row.is_named && !listed.insert(target.name.clone());
                 outcome.record_present(row, target, is_repeated);
@@ -315,6 +343,15 @@ fn look_up<'f>(fleet: &'f Fleet, index: &TargetIndex, key: &str) -> Vec<&'f Flee
     index.get(key).into_iter().flatten().map(|position| &fleet.targets[*position]).collect()
 }
 
+/// Returns the position of a target without a group that has the name and the check of a listed `row`.
+fn find_ungrouped(fleet: &Fleet, index: &TargetIndex, row: &Service) -> Option<usize> {
+    let (address, exchange) = row.endpoint.as_ref().ok().filter(|_| !row.is_named)?;
+    index.get(&address_key(address, None))?.iter().copied().find(|position| {
+        let target = &fleet.targets[*position];
+        target.group.is_none() && names::fits(row, &target.name) && has_check(target, row, exchange)
+    })
+}
+
 /// The target that an input row stands for.
 enum RowTarget<'f> {
     New(Box<FleetTarget>),
@@ -356,11 +393,7 @@ fn new_target<'f>(
     let counts = |target: &&FleetTarget| row.group.is_none() || target.group == row.group;
     let find_same = |key: &str| {
         look_up(fleet, index, key).into_iter().filter(counts).find(|target| {
-            // Earlier releases ignored a list's type column, and importing it again must add nothing.
-            let lacks_only_type =
-                target.exchange == Exchange::default() && !row.text.contains("://");
-            (lacks_only_type || has_same_url(&target.exchange, &exchange))
-                && (!is_named || address == target.full_address())
+            has_check(target, row, &exchange) && (!is_named || address == target.full_address())
         })
     };
     if let Some(group) = &row.group {
@@ -424,12 +457,15 @@ fn new_target<'f>(
     Ok(RowTarget::New(Box::new(target)))
 }
 
-/// Returns whether an `existing` check has everything that a URL can express about the `listed`
-/// one. Settings that were added to it later, such as an expected text, make no difference.
-fn has_same_url(existing: &Exchange, listed: &Exchange) -> bool {
+/// Returns whether `target` has everything that a URL can express about the check `listed` in `row`.
+/// Settings that were added to it later, such as an expected text, make no difference.
+fn has_check(target: &FleetTarget, row: &Service, listed: &Exchange) -> bool {
+    let existing = &target.exchange;
     let (Some(old), Some(new)) = (existing.http_preset(), listed.http_preset()) else {
         let is_same_protocol = existing.tls == listed.tls && existing.script == listed.script;
-        return is_same_protocol || *listed == Exchange::default();
+        // Earlier releases ignored a list's type column, and importing it again must add nothing.
+        let lacks_only_type = *existing == Exchange::default() && !row.text.contains("://");
+        return is_same_protocol || lacks_only_type || *listed == Exchange::default();
     };
     let is_same_login = (&old.user, &old.http.password) == (&new.user, &new.http.password);
     old.name == new.name && old.path == new.path && (is_same_login || new.user.is_none())

@@ -396,6 +396,33 @@ fn a_group_column_counts_if_it_names_an_existing_group() {
 }
 
 #[test]
+fn a_list_adds_no_twins_once_its_groups_exist() {
+    let nas = "a,nas,10.0.0.7:445";
+    let several = "a,tv,ping://10.0.0.4\na,,h:1\nb,job,heartbeat:1d\nb,web,https://h/a";
+    for (first, second, group, expected) in [
+        (nas, nas, None, ""),
+        (several, several, None, ""),
+        (nas, "a,nas,10.0.0.7:445\na,nas,10.0.0.7:445", None, ""),
+        // These are other devices at the same address.
+        (nas, "a,nas,10.0.0.7:445\nb,nas,10.0.0.7:445", None, "b-nas"),
+        (nas, "b,nas,10.0.0.7:445\n,nas,10.0.0.7:445", None, "b-nas"),
+        (nas, "b,till,10.0.0.7:445", None, "till"),
+        (nas, nas, "b".parse().ok(), "b-nas"),
+    ] {
+        let mut fleet = Fleet::default();
+        add_list(&mut fleet, &format!("Site,Name,Address\n{first}"), None).unwrap();
+        let groups = br#"{"groups": [{"name": "a"}, {"name": "b"}]}"#;
+        fleet.groups = crate::model::config::parse_fleet(groups, KeyRule::Waived).unwrap().groups;
+
+        let list = format!("Site,Name,Address\n{second}");
+        let outcome = add_list(&mut fleet, &list, group.as_ref()).unwrap();
+        assert_eq!(outcome.added.join(" "), expected, "{list}");
+        assert!(first != second || outcome.to_string().contains("group=GROUP"), "{outcome}");
+        assert!(add_list(&mut fleet, &list, group.as_ref()).unwrap().added.is_empty(), "{list}");
+    }
+}
+
+#[test]
 fn a_recognised_heading_decides() {
     let nas = "nas 10.0.0.7:445";
     for list in [
