@@ -34,12 +34,16 @@ pub(super) fn read_list(path: &Path) -> Option<String> {
     (!is_fleet && fleet_file::read(path).is_err() && (!is_json || is_list())).then_some(list)
 }
 
-/// Returns whether a typed `line` has the headings of a table, or is a row that only the importer reads.
-pub(super) fn starts_table(line: &str) -> bool {
-    let is_row = line.contains([',', ';', '|', '\t'])
-        && add::add_typed(&mut Fleet::default(), &[line.to_string()], None).is_err()
-        && add::add_list(&mut Fleet::default(), line, None).is_ok();
-    is_row || is_header_row(line)
+/// Returns whether `text`, which was typed or pasted, is for the importer. That is so if it has the
+/// headings of a table, or rows in which the importer finds more targets than the prompt does.
+pub(super) fn starts_list(text: &str) -> bool {
+    let mut lines = text.lines().filter(|line| !line.starts_with("# "));
+    let typed = lines.clone().map(|line| add::parse_typed_targets(&[line.to_string()]));
+    let typed = typed.filter(|rows| rows.iter().all(|row| row.endpoint.is_ok())).flatten().count();
+    let mut fleet = Fleet::default();
+    let is_list =
+        text.contains([',', ';', '|', '\t', '\n']) && add::add_list(&mut fleet, text, None).is_ok();
+    (is_list && fleet.targets.len() > typed) || lines.any(is_header_row)
 }
 
 impl Menu<'_> {

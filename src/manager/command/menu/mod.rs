@@ -15,6 +15,7 @@ mod screen;
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::base::error::{Error, Result};
 use crate::base::hint;
@@ -44,6 +45,8 @@ const TARGETS_HELP: &str =
     "Type one target per line, as NAME=HOST:PORT. Finish with an empty line.";
 /// Maximum number of fleet files that item 1 names.
 const LISTED_FILES_MAX: usize = 10;
+/// Lines that reach a terminal within this time of each other were pasted, because nobody types that fast.
+const PASTE_GAP: Duration = Duration::from_millis(50);
 const UNSAVED: &str = "No configuration was saved.";
 
 /// The menu, attached to a manager in this process or in another one.
@@ -213,21 +216,16 @@ impl Menu<'_> {
         console.print_line(&format!("{} is a new file.", path.display()))?;
         console.print_line(TARGETS_HELP)?;
         // Save each target immediately, so that nothing is lost if the input ends.
-        let mut hints = self.add_to_new_file(path, first_target).unwrap_or_default();
+        console.print_lines(self.add_to_new_file(path, first_target).unwrap_or_default())?;
         // The rows of a pasted table only make sense together with its headings.
         let mut table = String::new();
-        loop {
-            console.print_lines(hints.drain(..))?;
-            let wants_more = console.prompt("Target: ", &[TARGETS_HELP], |text| {
-                if table.is_empty() && !import::starts_table(text) {
-                    hints = self.add_to_new_file(path, text)?;
-                } else {
-                    table += &format!("{text}\n");
-                }
-                Ok(!text.is_empty())
-            })?;
-            if wants_more != Some(true) {
-                break;
+        while let Some(text) = console.prompt_for_lines("Target: ", &[TARGETS_HELP])? {
+            if !table.is_empty() || import::starts_list(&text) {
+                table += &format!("{text}\n");
+                continue;
+            }
+            for line in text.lines().map(str::trim).filter(|line| !line.starts_with("# ")) {
+                console.print_outcome(self.add_to_new_file(path, line).map(|it| it.join("\n")))?;
             }
         }
         if !table.is_empty() {
@@ -349,6 +347,17 @@ impl<'a> Console<'a> {
         } else {
             self.print_line(line)
         }
+    }
+
+    /// Prompts for a line, to which a terminal adds any lines that were pasted with it. Returns `None`
+    /// if the user goes back, or enters only an empty line.
+    fn prompt_for_lines(&mut self, prompt: &str, help: &[&str]) -> io::Result<Option<String>> {
+        let lines = Some(self.lines).filter(|_| !self.echoes);
+        let text = self.prompt(prompt, help, |first| {
+            let pasted = std::iter::from_fn(|| lines?.recv_timeout(PASTE_GAP).ok());
+            Ok(pasted.fold(first.to_string(), |text, line| text + "\n" + &line))
+        })?;
+        Ok(text.filter(|text| !text.trim().is_empty()))
     }
 
     /// Prompts repeatedly until `accept` succeeds. Returns `None` if the user goes back.

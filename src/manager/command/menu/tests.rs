@@ -5,6 +5,7 @@
 //! `tests/data/menu/start`. No agent is connected, and the live view is a stub that an empty line ends.
 
 use std::fs;
+use std::sync::mpsc;
 
 use tempfile::TempDir;
 
@@ -124,6 +125,53 @@ fn a_new_fleet_keeps_what_was_typed_when_the_input_ends() {
             (2..first).contains(&count),
             "after {count} lines:\n{got}"
         );
+    }
+}
+
+/// A terminal at which the user enters the next text whenever a prompt appears.
+struct Terminal<'a> {
+    texts: std::slice::Iter<'a, &'a str>,
+    keyboard: mpsc::Sender<String>,
+    screen: Vec<u8>,
+}
+
+impl Write for Terminal<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.screen.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        match self.texts.next() {
+            Some(text) => text.split('\n').for_each(|it| self.keyboard.send(it.into()).unwrap()),
+            // Dropping the sender ends the input.
+            None => self.keyboard = mpsc::channel().0,
+        }
+        Ok(())
+    }
+}
+
+#[test]
+fn a_paste_is_one_answer_even_if_it_has_blank_lines() {
+    for paste in [
+        "nas=127.0.0.7:1\n\n# upstairs\ntv=127.0.0.8",
+        "nas=127.0.0.7:1\noops\n\ntv=127.0.0.8\n",
+        "\nName,IP\nnas,127.0.0.7\n\ntv,127.0.0.8",
+        "127.0.0.1 localhost\n\n# ours\n127.0.0.7 - nas\n\n127.0.0.8 - tv",
+        "- name: nas\n  ip: 127.0.0.7\n\n- name: tv\n  ip: 127.0.0.8",
+    ] {
+        let dir = TempDir::new().unwrap();
+        let path = dir.path().join("fleet.json");
+        let core = Core::assemble(ManagerOptions::of_test(dir.path()), None).unwrap();
+        let (keyboard, input) = mpsc::channel();
+        let texts = ["1", "", paste];
+        let mut terminal = Terminal { texts: texts.iter(), keyboard, screen: Vec::new() };
+        let mut console = Console { echoes: false, ..Console::new(&input, &mut terminal) };
+        run_menu(&core, &path, "", &mut console).unwrap();
+
+        let screen = String::from_utf8(terminal.screen).unwrap();
+        assert_eq!(core.fleet().names(Section::Target), ["nas", "tv"], "{screen}");
+        assert_eq!(screen.matches("Target: ").count(), 2, "{screen}");
+        assert_eq!(screen.contains("expected"), paste.contains("oops"), "{screen}");
     }
 }
 
