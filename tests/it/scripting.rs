@@ -98,7 +98,10 @@ fn an_edit_does_not_replace_the_missing_file_of_a_running_manager() {
     run(program("tcpmon-manager").args(["serve", "--data"]).arg(site.path("manager")))
         .code(2)
         .stderr_has("fleet.copy");
-    command(&site, &["add", "db=127.0.0.1:2"]).code(0);
+    command(&site, &["add", "db=127.0.0.1:2"])
+        .code(0)
+        .stderr_has("new fleet")
+        .stderr_has("fleet.copy");
 }
 
 #[test]

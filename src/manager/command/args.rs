@@ -111,7 +111,7 @@ pub fn existing_data_dir(args: &Args) -> Result<PathBuf, EarlyExit> {
 /// The path is stored in the data directory, so whoever owns that directory controls it. If this
 /// process runs as root and another user owns the directory, the path is therefore checked with
 /// [`is_safe_for_root`].
-fn last_fleet_path(args: &Args) -> Option<PathBuf> {
+pub(super) fn last_fleet_path(args: &Args) -> Option<PathBuf> {
     let data = data_dir(args).ok()?;
     let path = recorded_fleet_path(&data)?;
     Owner::controlling(&data).is_none_or(|owner| is_safe_for_root(&path, &owner)).then_some(path)

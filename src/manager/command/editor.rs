@@ -72,7 +72,23 @@ impl FleetEditor<'static> {
             path => path?,
         };
         args::check_not_missed(&path)?;
-        Ok(FleetEditor::at(args, path))
+        let is_lost =
+            !files::exists(&path) && !args::last_fleet_path(args).is_some_and(|it| it.is_file());
+        let editor = FleetEditor::at(args, path);
+        if let Some(warning) = is_lost.then(|| editor.new_fleet_warning()).flatten() {
+            let _ = writeln!(io::stderr(), "warning: {warning}");
+        }
+        Ok(editor)
+    }
+
+    /// Returns a warning that a new file lacks the targets that a manager loaded last, if it had any.
+    fn new_fleet_warning(&self) -> Option<String> {
+        let count = Some(self.loaded_fleet()?.targets.len()).filter(|count| *count > 0)?;
+        let copy = fleet_file::copy_path(self.data.as_ref()?);
+        let command = control_client::recreate_command(&copy, &self.path);
+        Some(format!(
+            "the last fleet file is missing, so this starts a new fleet without its targets ({count}); to keep them, restore it before the manager starts, and repeat this edit: {command}"
+        ))
     }
 
     fn at(args: &Args, path: PathBuf) -> FleetEditor<'static> {
