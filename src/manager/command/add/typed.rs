@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use crate::base::text::QUOTES;
 use crate::model::TargetAddress;
 use crate::model::config::edit::{is_target_key, parse_typed_address};
-use crate::model::config::{Exchange, Service, SkipReason, parse_service_list};
+use crate::model::config::{Check, Exchange, Service, SkipReason, parse_service_list};
 use crate::model::cron::Cron;
 
 const EXPECTED: &str = "expected NAME=HOST:PORT such as \"nas=10.0.0.7:443\"";
@@ -136,22 +136,14 @@ fn next_target<'a>(words: &mut VecDeque<&'a str>) -> Option<Service> {
         }
     }
 
-    let name = name.trim().trim_matches(QUOTES);
-    Some(Service {
-        text,
-        names: if name.is_empty() { Vec::new() } else { vec![name.to_string()] },
-        is_named: true,
-        group: None,
-        endpoint: parse_endpoint(&address, has_equals_sign).map_err(SkipReason::Unparsable),
-    })
+    let endpoint = parse_endpoint(&address, has_equals_sign);
+    let service = Service::with_name(name.trim().trim_matches(QUOTES), &text, endpoint);
+    Some(Service { is_named: true, ..service })
 }
 
 /// Parses an address. Without `NAME=` in front, a word could be anything, so only an IP address
 /// counts as a host to ping.
-fn parse_endpoint(
-    address: &str,
-    has_equals_sign: bool,
-) -> Result<(TargetAddress, Exchange), String> {
+fn parse_endpoint(address: &str, has_equals_sign: bool) -> Result<Check, String> {
     let is_range = address.split_once('-').is_some_and(|(first, _)| is_ip(first));
     if is_range && !address.contains(char::is_alphabetic) {
         return Err(RANGE.to_string());

@@ -59,35 +59,9 @@ const SIMILAR_SCHEMES: [&str; 16] = [
     "tcp4", "tcp6", "tcps", "ssl", "scp", "rsh", "mssql", "pgsql", "lmtp", "rtsps", "rtmps",
     "nntps", "xmpps", "ipps", "tds", "stomp",
 ];
-/// Schemes of services that normally listen only on UDP.
-const UDP_SCHEMES: [&str; 26] = [
-    "udp",
-    "udp4",
-    "udp6",
-    "snmp",
-    "snmptrap",
-    "ntp",
-    "sntp",
-    "tftp",
-    "syslog",
-    "dhcp",
-    "radius",
-    "coap",
-    "coaps",
-    "dtls",
-    "quic",
-    "rtp",
-    "mdns",
-    "ssdp",
-    "ipmi",
-    "statsd",
-    "netflow",
-    "sflow",
-    "ipsec",
-    "l2tp",
-    "wg",
-    "wireguard",
-];
+/// Schemes of services that normally listen only on UDP, but whose hosts may have TCP ports too.
+const UDP_SCHEMES: &str = "snmp snmptrap ntp sntp tftp syslog dhcp radius coap coaps rtp mdns ssdp \
+    ipmi statsd netflow sflow ipsec l2tp";
 
 /// The ports at which those services are reached over TCP after all: those for administration, and
 /// for DHCP failover, RadSec, NTS, IPFIX, StatsD's console and SNMP over TLS.
@@ -106,7 +80,7 @@ pub(super) fn needs_udp(scheme: &str, port: Option<u16>) -> bool {
         // Besides 601 and 6514, log servers accept TCP at many ports of their own choice.
         ("syslog", Some(port)) => port == 514,
         (_, Some(port)) if TCP_PORTS.contains(&port) => false,
-        (scheme, _) => UDP_SCHEMES.contains(&scheme),
+        (scheme, _) => UDP_SCHEMES.split(' ').any(|known| known == scheme),
     }
 }
 
@@ -141,7 +115,7 @@ pub(crate) fn scheme_problem(text: &str) -> Option<String> {
     if has_udp_scheme(text) {
         return Some(format!("{scheme}:// needs UDP, which can't be checked; {SCHEMES_HINT}"));
     }
-    let is_real = SIMILAR_SCHEMES.contains(&&*scheme) || UDP_SCHEMES.contains(&&*scheme);
+    let is_real = SIMILAR_SCHEMES.contains(&&*scheme) || needs_udp(&scheme, None);
     if is_real || scheme_defaults(&scheme).port.is_some() {
         return None;
     }

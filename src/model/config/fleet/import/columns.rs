@@ -16,22 +16,12 @@ use crate::model::config::quoted;
 const NAMED_MAX: usize = 100;
 
 // The subjects of the notes on what an import did not use, or had to interpret.
-pub(super) const INFERRED: &str =
-    "no heading says IP, Host or URL, so the addresses were taken from";
-pub(super) const SINGLE_WORDS: &str = "taken for host names, although they are single words";
 pub(super) const LOW_NUMBERS: &str = "taken for TCP ports, although all are low (for a switch's sockets, use the heading Switch port)";
 pub(super) const STAND_INS: &str = "taken from a second address column, because the first has none";
 pub(super) const UNGROUPED: &str = "listed without a group (set NAME group=GROUP moves a target)";
-pub(super) const FURTHER_ADDRESSES: &str = "ignored, because their rows have another address";
-pub(super) const AMBIGUOUS_PORTS: &str =
-    "unclear ports (write 32400 for one port, or 32, 400 for two)";
-pub(super) const NO_DEVICES: &str =
-    "ignored, because they are local, multicast or blocked addresses";
 pub(super) const PROSE: &str = "ignored lines";
 pub(super) const UNUSED: &str = "ignored columns and keys";
 const UNKNOWN_GROUPS: &str = "no such group yet (set NAME group=GROUP moves a target to a new one)";
-const FURTHER_GROUPS: &str = "ignored, because their rows have another group";
-const UNKNOWN_TYPES: &str = "ignored types, which have no preset";
 
 /// The state of an import that spans its rows.
 #[derive(Clone, Default)]
@@ -94,7 +84,7 @@ impl Columns {
             match self.groups.get(cell.text).or(self.groups.get(&group_key(cell.text))).cloned() {
                 None => unknown = unknown.or(Some(cell.text)),
                 Some(group) if found.get_or_insert((index, group.clone())).1 == group => {}
-                Some(_) => self.note(FURTHER_GROUPS, cell.text),
+                Some(_) => self.note("ignored, because their rows have another group", cell.text),
             }
         }
         if let Some((index, _)) = found {
@@ -108,16 +98,14 @@ impl Columns {
     /// Returns the preset that one of the row's type columns names.
     pub(super) fn find_type(&mut self, cells: &[&Cell<'_>]) -> Option<PresetScheme> {
         let mut typed = cells.iter().filter(|cell| matches!(cell.role, Role::Type | Role::Service));
-        let found = typed.clone().find_map(|cell| Some((cell, preset_scheme(cell.text)?)));
-        if let Some((cell, scheme)) = found {
+        if let Some(cell) = typed.find(|cell| preset_scheme(cell.text).is_some()) {
             self.record(cell.heading, true);
-            return Some(scheme);
+            return preset_scheme(cell.text);
         }
         // A `Service` column usually holds names, so its other values are no news.
-        let unknown = typed.find(|cell| {
-            cell.role == Role::Type && !cell.text.is_empty() && find_protocol(cell.text).is_none()
-        });
-        self.note(UNKNOWN_TYPES, unknown?.text);
+        let mut types = cells.iter().filter(|it| it.role == Role::Type).map(|it| it.text);
+        let unknown = types.find(|text| !text.is_empty() && find_protocol(text).is_none())?;
+        self.note("ignored types, which have no preset", unknown);
         None
     }
 

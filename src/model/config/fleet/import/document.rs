@@ -5,8 +5,6 @@
 //! columns. Every key that leads to neither is reported as ignored, and a document without any
 //! entry is refused.
 
-use std::time::Duration;
-
 use super::super::target_address::protect_passwords;
 use super::columns::{Columns, UNUSED};
 use super::heading::{Role, heads_names};
@@ -65,10 +63,9 @@ pub(super) fn parse_document(text: &str, columns: &mut Columns) -> Result<Vec<Se
             return Err(format!("a Kubernetes manifest can't be imported: {EXPECTED}"));
         }
         // In a Prometheus configuration, the other objects with a URL are not what it monitors.
-        let found = find_entries("", document, |key, _| key == "targets", &mut ignored)
-            .or_else(|| find_entries("", document, is_entry_list, &mut ignored))
-            .or_else(|| find_entries("", document, is_host_list, &mut ignored))
-            .or_else(|| is_named_host(document).then(|| vec![document]));
+        let kinds = [|key: &str, _: &[Node]| key == "targets", is_entry_list, is_host_list];
+        let found = kinds.into_iter().find_map(|it| find_entries("", document, it, &mut ignored));
+        let found = found.or_else(|| is_named_host(document).then(|| vec![document]));
         entries.extend(found.unwrap_or_default());
     }
     if entries.is_empty() {
@@ -91,7 +88,11 @@ pub(super) fn parse_document(text: &str, columns: &mut Columns) -> Result<Vec<Se
             _ => read_object(cells, format!("entry {number}"), columns),
         };
         let address = found.first().and_then(|service| service.endpoint.as_ref().ok());
-        if let Some((interval, (address, _))) = interval_of(entry).zip(address) {
+        // Only the format with a `tcp` object is known to count seconds.
+        let seconds = text_at(entry, &["tcp", "port"]).and(text_at(entry, &["interval"]));
+        let interval =
+            seconds.and_then(parse_seconds).filter(|it| (INTERVAL_MIN..=INTERVAL_MAX).contains(it));
+        if let Some((interval, (address, _))) = interval.zip(address) {
             columns.intervals.insert(address.endpoint.clone(), interval);
             columns.record("interval", true);
         }
@@ -132,33 +133,26 @@ fn known_values<'n>(entry: &'n Node, columns: &mut Columns) -> Vec<(&'n str, Str
     };
     let mut values = Vec::new();
     for (key, value) in members {
-        match value {
+        let role = Role::of(key);
+        let is_known = role <= Role::Status || role.is_other_host() || heads_names(key, role);
+        match (value, text_at(value, &["port"])) {
             // A form's placeholder, such as `https://`, is no value.
-            Node::Text(text) if text.is_empty() || text.ends_with("://") => {}
-            Node::Text(text) if Role::of(key) <= Role::Status || Role::of(key).is_other_host() => {
-                values.push((key.as_str(), protect_passwords(text)));
-            }
-            Node::Text(text) if heads_names(key, Role::of(key)) => values.push((key, text.clone())),
-            _ => match member(value, "port").filter(|_| key == "tcp") {
-                Some(Node::Text(port)) => values.push(("port", port.clone())),
-                _ => columns.record(key, false),
-            },
+            (Node::Text(text), _) if text.is_empty() || text.ends_with("://") => {}
+            (Node::Text(text), _) if is_known => values.push((&**key, protect_passwords(text))),
+            (_, Some(port)) if key == "tcp" => values.push(("port", port.to_string())),
+            _ => columns.record(key, false),
         }
     }
     values
 }
 
-fn member<'n>(node: &'n Node, key: &str) -> Option<&'n Node> {
-    let Node::Map(members) = node else { return None };
-    members.iter().find(|(name, _)| name == key).map(|(_, value)| value)
-}
-
-/// Returns the interval of an entry with a `tcp` object. Only that format is known to count seconds.
-fn interval_of(entry: &Node) -> Option<Duration> {
-    member(member(entry, "tcp")?, "port")?;
-    let Node::Text(seconds) = member(entry, "interval")? else { return None };
-    let interval = parse_seconds(seconds)?;
-    (INTERVAL_MIN..=INTERVAL_MAX).contains(&interval).then_some(interval)
+/// Returns the scalar to which the `keys` lead from `node`.
+fn text_at<'n>(node: &'n Node, keys: &[&str]) -> Option<&'n str> {
+    match (node, keys) {
+        (Node::Text(text), []) => Some(text),
+        (Node::Map(all), [key, rest @ ..]) => text_at(&all.iter().find(|it| it.0 == *key)?.1, rest),
+        _ => None,
+    }
 }
 
 /// Reads one entry, which `label` describes if it has no address.

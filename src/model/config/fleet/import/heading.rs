@@ -42,48 +42,37 @@ pub(super) enum Role {
 }
 
 /// The words of each role, in lowercase and without digits.
-const WORDS: [(Role, &str); 16] = [
+const WORDS: &[(Role, &str)] = &[
     (Role::Ip, "ip ips ipv ipaddr ipaddress ipvaddress ipadresse ipadres ip地址 ipアドレス"),
-    (
-        Role::Address,
-        "address addresses addr hostaddress serveraddress serveradresse adresse adres dirección direccion indirizzo адрес",
-    ),
+    (Role::Address, "address addresses addr hostaddress serveraddress"),
+    (Role::Address, "serveradresse adresse adres dirección direccion indirizzo адрес"),
     (Role::HostName, "hostname fqdn dnsname dnshostname computername servername rechnername"),
     (Role::Host, "host hosts zielhost server computer rechner domain хост"),
     (Role::Url, "url uri endpoint"),
-    (
-        Role::Port,
-        "port ports portnumber portnummer portnr remoteport tcp tcpudp tcpudpport puerto porta poort порт 端口 ポート",
-    ),
+    (Role::Port, "port ports portnumber remoteport tcp tcpudp tcpudpport"),
+    (Role::Port, "portnummer portnr puerto porta poort порт 端口 ポート"),
     (Role::Name, "name nom nombre nome naam devicename gerätename имя название 名称"),
-    (
-        Role::Label,
-        "device gerät apparaat machine equipment équipement equipo vm asset target label title bezeichnung",
-    ),
-    (
-        Role::Filler,
-        "display friendly primary main lan local internal int intern interne interno private system network destination dst ansible of or de du l n s",
-    ),
-    (
-        Role::Group,
-        "group gruppe site standort location locatie branch filiale customer client cliente klient klant klantnaam kunde tenant mandant company firma société organization organisation",
-    ),
+    (Role::Label, "device machine equipment vm asset target label title"),
+    (Role::Label, "gerät apparaat équipement equipo bezeichnung"),
+    (Role::Filler, "display friendly primary main system network destination dst ansible"),
+    (Role::Filler, "lan local internal int intern interne interno private of or de du l n s"),
+    (Role::Group, "group gruppe site standort location locatie branch filiale"),
+    (Role::Group, "customer client cliente klient klant klantnaam kunde tenant mandant"),
+    (Role::Group, "company firma société organization organisation"),
     (Role::Type, "type typ kind check monitoring transport proto protocol protokoll scheme"),
     (Role::Service, "service services dienst"),
     (Role::Status, "status state action aktion"),
+    (Role::PortKind, "external published container remote open listen listening monitored default"),
+    (Role::PortKind, "exposed used allowed required dest to number nr no management mgmt admin"),
     (
         Role::PortKind,
-        "external published container remote open listen listening management number nr no web http https ssh rdp smb db database app application admin ui api monitored \
-         default exposed used allowed required dest to mgmt gui webui agent mail smtp imap ftp telnet ldap sql mysql postgres redis mqtt rtsp vnc",
+        "app application ui api gui webui agent web http https ssh rdp smb ftp telnet",
     ),
-    (
-        Role::Neighbor,
-        "gateway gw router standardgateway passerelle шлюз dns switch proxy idrac ilo ipmi bmc",
-    ),
-    (
-        Role::Foreign,
-        "mac mask netmask subnet patch patchpanel firmware version source src quelle email user old alte previous",
-    ),
+    (Role::PortKind, "db database sql mysql postgres redis mail smtp imap ldap mqtt rtsp vnc"),
+    (Role::Neighbor, "gateway gw router standardgateway passerelle шлюз"),
+    (Role::Neighbor, "dns switch proxy idrac ilo ipmi bmc"),
+    (Role::Foreign, "mac mask netmask subnet patch patchpanel firmware version"),
+    (Role::Foreign, "source src quelle email user old alte previous"),
 ];
 
 /// The last words of further headings of names. They don't make a line a header row.

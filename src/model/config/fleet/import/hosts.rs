@@ -5,7 +5,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use super::columns::{Columns, NO_DEVICES, PROSE};
+use super::columns::{Columns, PROSE};
 use super::heading::{Role, is_login};
 use super::{
     Cell, NO_HOST, NO_PORT, Service, SkipReason, excerpt, has_digit, is_address, is_host_name,
@@ -118,7 +118,7 @@ pub(super) fn ping(mut service: Service, columns: &mut Columns) -> Option<Servic
     let is_special = |ip: IpAddr| ip.is_unspecified() || ip.is_multicast();
     let is_local = host == "localhost" || host.starts_with("fe00::");
     if host.parse().is_ok_and(is_special) || host.starts_with("255.") || is_local {
-        columns.note(NO_DEVICES, host);
+        columns.note("ignored, because they are local, multicast or blocked addresses", host);
         return None;
     }
     service.endpoint = match TargetAddress::ping(host) {

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, HashSet};
 
 use super::super::target_address::{parse_address, parse_host_and_port};
-use super::columns::{Columns, INFERRED, LOW_NUMBERS};
+use super::columns::{Columns, LOW_NUMBERS};
 use super::heading::Role;
 use super::hosts::is_domain;
 use super::{
@@ -66,7 +66,7 @@ pub(super) fn settle_roles(rows: &mut [&mut Vec<Cell<'_>>], notes: &mut Columns)
 
     let headed = columns.iter().filter(|column| column.role.is_address()).count();
     if let Some(heading) = infer_address_column(&mut columns) {
-        notes.note(INFERRED, heading);
+        notes.note("no heading says IP, Host or URL, so the addresses were taken from", heading);
     }
     let has_role = |role| columns.iter().any(|column| column.role == role);
     let address = columns.iter().min_by_key(|column| column.role).map_or("", |it| it.heading);

@@ -20,9 +20,7 @@ use std::net::IpAddr;
 use std::str::FromStr;
 
 pub(crate) use self::columns::Columns;
-use self::columns::{
-    AMBIGUOUS_PORTS, FURTHER_ADDRESSES, LOW_NUMBERS, PROSE, SINGLE_WORDS, STAND_INS, UNGROUPED,
-};
+use self::columns::{LOW_NUMBERS, PROSE, STAND_INS, UNGROUPED};
 use self::heading::{Role, heads_names};
 use self::table::Table;
 use super::FleetTarget;
@@ -37,7 +35,7 @@ use crate::model::cron::Cron;
 use crate::model::{CheckKind, Name, TargetAddress};
 
 /// Status values that mark a port as blocked in a table of firewall rules.
-const BLOCKED_STATUSES: [&str; 6] = ["block", "blocked", "deny", "reject", "drop", "closed"];
+const BLOCKED: &str = "block blocked deny reject drop closed";
 /// Words that appear in host columns but are not host names.
 const PLACEHOLDERS: &str = "all any none tbd dhcp auto dynamic unknown total sum summe port ip";
 /// Further words that are remarks where an IP address belongs, although a host may have such a name.
@@ -70,6 +68,9 @@ const DHCPD_LEASES: &str =
 const HAS_RANGE: &str = "has a range of ports instead of one";
 pub(crate) const USES_UDP: &str = "uses UDP, which can't be checked";
 
+/// An address, and the script with which to probe it.
+pub(crate) type Check = (TargetAddress, Exchange);
+
 /// A potential target that was found in an imported list.
 #[derive(Debug)]
 pub struct Service {
@@ -85,8 +86,14 @@ pub struct Service {
 }
 
 impl Service {
-    fn new(text: &str, endpoint: Result<(TargetAddress, Exchange), SkipReason>) -> Service {
+    fn new(text: &str, endpoint: Result<Check, SkipReason>) -> Service {
         Service { text: text.into(), names: Vec::new(), is_named: false, group: None, endpoint }
+    }
+
+    /// Returns the service for `NAME=ADDRESS`, where `name` may be empty.
+    pub(crate) fn with_name(name: &str, text: &str, check: Result<Check, String>) -> Service {
+        let names = if name.is_empty() { Vec::new() } else { vec![name.to_string()] };
+        Service { names, ..Service::new(text, check.map_err(SkipReason::Unparsable)) }
     }
 }
 
@@ -150,6 +157,8 @@ impl FromStr for FleetTarget {
         let Ok([service]) = <[Service; 1]>::try_from(services) else {
             return Err("expected one target, not several".to_string());
         };
+        // A fleet file doesn't treat a bare host as a ping target.
+        let suggest_ping = |host: &str| format!("it {NO_PORT}; to ping it, write ping://{host}");
         let (address, exchange) = service.endpoint.map_err(|skip_reason| match skip_reason {
             SkipReason::Unsupported(NO_PORT) => suggest_ping(&service.text),
             SkipReason::Unsupported(reason) => format!("it {reason}"),
@@ -162,12 +171,6 @@ impl FromStr for FleetTarget {
             service.names.first().cloned().unwrap_or_else(|| default_name_for(&address)).parse()?;
         Ok(FleetTarget { exchange, ..FleetTarget::at(name, address) })
     }
-}
-
-/// Returns the error message for a fleet file target that has a host but no port. The message
-/// suggests writing `ping://HOST`, because a fleet file doesn't treat a bare host as a ping target.
-fn suggest_ping(host: &str) -> String {
-    format!("it {NO_PORT}; to ping it, write ping://{host}")
 }
 
 /// Detects the format of `list` and returns the services in it. A list whose structure is not
@@ -210,7 +213,10 @@ pub(crate) fn is_header_row(line: &str) -> bool {
 }
 
 fn parse_services(list: &str, columns: &mut Columns) -> Result<Vec<Service>, String> {
-    let list = &without_code_fences(list);
+    // Blank the lines that enclose a block of code in Markdown.
+    let is_fence = |line: &str| line.trim().starts_with("```") && line.matches('`').count() == 3;
+    let lines: Vec<_> = list.lines().map(|line| if is_fence(line) { "" } else { line }).collect();
+    let list = &lines.join("\n");
     if document::is_document(list) {
         return document::parse_document(list, columns);
     }
@@ -219,12 +225,6 @@ fn parse_services(list: &str, columns: &mut Columns) -> Result<Vec<Service>, Str
     // Turn Markdown links and line breaks within cells into separate words.
     let list = protect_passwords(list).replace("](", " (").replace("<br>", " ");
     Ok(parse_table(&split_lines(&split_lines(&list).join("\n")), columns))
-}
-
-/// Blanks the lines that enclose a block of code in Markdown.
-fn without_code_fences(list: &str) -> String {
-    let is_fence = |line: &str| line.trim().starts_with("```") && line.matches('`').count() == 3;
-    list.lines().map(|line| if is_fence(line) { "" } else { line }).collect::<Vec<_>>().join("\n")
 }
 
 /// A line of a list, with its cells if it belongs to a table.
@@ -236,7 +236,7 @@ fn parse_table(lines: &[&str], columns: &mut Columns) -> Vec<Service> {
     let mut table: Option<Table> = None;
     let mut section = Vec::new();
     let mut is_in_table = false;
-    let mut is_other_table = false;
+    let mut has_header = false;
     for (index, &line) in lines.iter().enumerate() {
         if is_divider(line) {
             is_in_table &= line.contains(['-', '=']);
@@ -244,7 +244,7 @@ fn parse_table(lines: &[&str], columns: &mut Columns) -> Vec<Service> {
             services.extend(parse_section(std::mem::take(&mut section), true, columns));
             table = Some(next);
             is_in_table = true;
-            is_other_table = false;
+            has_header = true;
         } else if let Some(table) = table.as_ref().filter(|table| table.is_misaligned(line)) {
             let reason = Err(SkipReason::Unparsable(MISALIGNED.to_string()));
             services.extend(line.lines().map(|row| Service::new(table.label(row), reason.clone())));
@@ -252,15 +252,15 @@ fn parse_table(lines: &[&str], columns: &mut Columns) -> Vec<Service> {
             // Without ports, the rows of a table with unknown headings could pass for hosts.
             let is_underlined =
                 lines.get(index + 1).is_some_and(|it| it.contains('-') && is_divider(it));
-            is_other_table |=
-                columns.is_portless && !is_in_table && is_underlined && line.contains('|');
-            let cells =
-                table.as_ref().filter(|_| !is_other_table).and_then(|it| it.split_row(line));
+            if columns.is_portless && !is_in_table && is_underlined && line.contains('|') {
+                table = None;
+            }
+            let cells = table.as_ref().and_then(|it| it.split_row(line));
             is_in_table = cells.is_some();
             section.push((line, cells));
         }
     }
-    services.extend(parse_section(section, table.is_some(), columns));
+    services.extend(parse_section(section, has_header, columns));
     services
 }
 
@@ -411,10 +411,13 @@ fn parse_row(line: &str, columns: &mut Columns) -> Vec<Service> {
         ' ' => parse_free_form(line),
         separator => infer_roles(&split_cells(line, separator, usize::MAX), columns.is_fleet_line),
     };
-    if cells.is_empty() {
-        return vec![Service::new(&excerpt(line), Err(parse_error(line)))];
+    if let Some(cells) = cells {
+        return services_in_row(cells, ROW, columns);
     }
-    services_in_row(cells, ROW, columns)
+    // If the last word resembles an address, explain what is wrong with that address.
+    let word = words.last().filter(|word| word.contains(':') || word.contains("${"));
+    let error = word.and_then(|word| parse_address(word).err()).unwrap_or(EXPECTED.to_string());
+    vec![Service::new(&excerpt(line), Err(SkipReason::Unparsable(error)))]
 }
 
 /// Parses a line such as `NAME=heartbeat:0,30 2 * * 1-5`, whose spaces, commas and asterisks would
@@ -430,40 +433,33 @@ fn parse_cron_row(line: &str) -> Option<Service> {
     }
     let name = strip_bullet(before.trim_start()).trim_matches(is_padding);
     let endpoint = address.parse().map(|address| (address, Exchange::default()));
-    let names = if name.is_empty() { Vec::new() } else { vec![name.to_string()] };
-    Some(Service { names, ..Service::new(line, endpoint.map_err(SkipReason::Unparsable)) })
+    Some(Service::with_name(name, line, endpoint))
 }
 
-/// Infers the roles of a row's cells from their content. Returns no cells if it finds no host.
+/// Infers the roles of a row's cells from their content. Returns `None` if it finds no host.
 ///
 /// The host is the first cell that contains an address. If there is none, it is the cell just
 /// before the first list of ports. The name is in front of the host or right behind it, except in a
 /// fleet file, whose targets must keep the names that they have always had.
-fn infer_roles<'a>(texts: &[&'a str], is_fleet_line: bool) -> Vec<Cell<'a>> {
+fn infer_roles<'a>(texts: &[&'a str], is_fleet_line: bool) -> Option<Vec<Cell<'a>>> {
     let find_ports = |start| (start..texts.len()).find(|at| is_port_list(trim_markup(texts[*at])));
     let address_index = texts.iter().position(|text| is_address(text));
-    let host_index = address_index.or_else(|| Some(find_ports(1)? - 1));
+    let host = address_index.or_else(|| Some(find_ports(1)? - 1))?;
+    let port = find_ports(host + 1);
+    let cells = texts.iter().enumerate().map(|(index, text)| {
+        let is_host = index == host || is_address(text);
+        let role = if is_host { Role::Address } else { Role::Unknown };
+        let may_name = is_fleet_line || (index <= host + 1 && !is_mac(trim_markup(text)));
+        Cell { may_name, ..Cell::new(if port == Some(index) { Role::Port } else { role }, text) }
+    });
     // A line such as `Ports,445,80` is from a table with a device in each column.
     let is_transposed = matches!(Role::of(texts[0]), Role::Ip | Role::Port) && !has_digit(texts[0]);
-    let Some(host_index) = host_index.filter(|_| !is_transposed) else {
-        return Vec::new();
-    };
-
-    let role_of = |text| if is_address(text) { Role::Address } else { Role::Unknown };
-    let mut cells: Vec<Cell> = texts.iter().map(|text| Cell::new(role_of(text), text)).collect();
-    cells[host_index].role = Role::Address;
-    if let Some(port_index) = find_ports(host_index + 1) {
-        cells[port_index].role = Role::Port;
-    }
-    for (index, cell) in cells.iter_mut().enumerate() {
-        cell.may_name = is_fleet_line || (index <= host_index + 1 && !is_mac(cell.text));
-    }
-    cells
+    (!is_transposed).then(|| cells.collect())
 }
 
-/// Splits a line without cell separators into name, host and port cells. Returns no cells unless
+/// Splits a line without cell separators into name, host and port cells. Returns `None` unless
 /// the line looks like `NAME HOST:PORT`, `HOST PORTS`, `NAME=HOST PORTS` or `NAME: URL`.
-fn parse_free_form(line: &str) -> Vec<Cell<'_>> {
+fn parse_free_form(line: &str) -> Option<Vec<Cell<'_>>> {
     let (name, rest) = split_name(strip_bullet(line.trim()));
     let has_several_hosts = rest.split(", ").skip(1).any(is_address);
     let (host, ports) = if has_several_hosts { (rest, "") } else { split_first_word(rest) };
@@ -471,15 +467,9 @@ fn parse_free_form(line: &str) -> Vec<Cell<'_>> {
     let ports = ports.split('(').next().unwrap_or_default().trim();
 
     let has_no_other_text = ports.is_empty() || find_protocol(ports).is_some();
-    if is_port_list(ports) || (has_no_other_text && is_address(host)) {
-        vec![
-            Cell::new(Role::Name, name),
-            Cell::new(Role::Address, host),
-            Cell::new(Role::Port, ports),
-        ]
-    } else {
-        Vec::new()
-    }
+    let is_target = is_port_list(ports) || (has_no_other_text && is_address(host));
+    let cells = [(Role::Name, name), (Role::Address, host), (Role::Port, ports)];
+    is_target.then(|| cells.map(|(role, text)| Cell::new(role, text)).into())
 }
 
 /// Splits a free-form line into its leading name, which may be empty, and the rest.
@@ -517,13 +507,9 @@ fn strip_bullet(line: &str) -> &str {
 /// Returns whether `cell` looks like one or more ports, such as `443`, `53/udp` or `80, 443`. The
 /// numbers are not validated.
 fn is_port_list(cell: &str) -> bool {
-    if !has_digit(cell) || is_address(cell) {
-        return false;
-    }
-    cell.split([' ', ',', '/', '&', '+']).all(|part| {
-        let is_number = part.starts_with(|c: char| c.is_ascii_digit()) && !part.contains(':');
-        is_number || matches!(part, "" | "open") || find_protocol(part).is_some()
-    })
+    let is_number = |it: &str| it.starts_with(|c: char| c.is_ascii_digit()) && !it.contains(':');
+    let is_part = |it| is_number(it) || matches!(it, "" | "open") || find_protocol(it).is_some();
+    has_digit(cell) && !is_address(cell) && cell.split([' ', ',', '/', '&', '+']).all(is_part)
 }
 
 fn has_digit(text: &str) -> bool {
@@ -578,13 +564,9 @@ fn strip_brackets(word: &str) -> &str {
 /// Returns the protocol that `text` mentions. TCP takes precedence, as in `TCP/UDP`.
 fn find_protocol(text: &str) -> Option<Protocol> {
     let words = text.split(|c: char| !c.is_alphanumeric() && c != '.');
-    let protocols = words.filter_map(|word| match word.to_lowercase().as_str() {
-        "tcp" => Some(Protocol::Tcp),
-        "udp" => Some(Protocol::Udp),
-        "icmp" | "ping" => Some(Protocol::Icmp),
-        _ => None,
-    });
-    protocols.min()
+    let known = [("tcp", Protocol::Tcp), ("udp", Protocol::Udp), ("icmp ping", Protocol::Icmp)];
+    let is_mentioned = |names| words.clone().any(|word| is_one_of(names, word));
+    known.into_iter().find_map(|(names, protocol)| is_mentioned(names).then_some(protocol))
 }
 
 /// Returns one `Service` (a potential target) for each combination of host and port in a row of the
@@ -606,14 +588,9 @@ fn services_in_row(mut cells: Vec<Cell>, label: &str, columns: &mut Columns) -> 
         !(columns.is_portless && is_word) || is_address(cell.text)
     });
     let names = candidate_names(&other_cells, host_cell.map(|cell| cell.text));
-    let is_blocked = other_cells.iter().any(|cell| {
-        cell.role == Role::Status && BLOCKED_STATUSES.contains(&cell.text.to_lowercase().as_str())
-    });
+    let is_blocked = cells.iter().any(|it| it.role == Role::Status && is_one_of(BLOCKED, it.text));
 
-    let ports = match port_cell {
-        Some(cell) => parse_ports(cell.text, protocol),
-        None => vec![ListedPort { number: "", protocol }],
-    };
+    let ports = parse_ports(port_cell.map_or("", |cell| cell.text), protocol);
     // A number without a heading may also be a time, or a name such as `3dprinter`.
     let is_number = |text: &str| text.len() < 10 && !text.contains(|c: char| c == '.' || c > ':');
     columns.has_ports |= port_cell.is_some_and(|it| !it.heading.is_empty() || is_number(it.text))
@@ -623,7 +600,9 @@ fn services_in_row(mut cells: Vec<Cell>, label: &str, columns: &mut Columns) -> 
         columns.note(LOW_NUMBERS, cell.text);
     }
     let has_url = host_cell.is_some_and(|cell| cell.text.contains("://"));
-    let preset = if has_url { None } else { columns.find_type(&other_cells) };
+    // A URL's scheme overrules the row's type.
+    let types = if has_url { &[] } else { &other_cells[..] };
+    let preset = columns.find_type(types);
 
     for cell in cells.iter().filter(|cell| !cell.text.is_empty()) {
         let is_used = host_cell.into_iter().chain(port_cell).any(|it| std::ptr::eq(it, cell))
@@ -657,11 +636,11 @@ fn services_in_row(mut cells: Vec<Cell>, label: &str, columns: &mut Columns) -> 
         let has_dot = word.trim_end_matches(['.', ')']).contains('.');
         let address = find_address(word).or(has_dot.then_some(word));
         if let Some(address) = address.filter(|address| !hosts.contains(address)) {
-            columns.note(FURTHER_ADDRESSES, address);
+            columns.note("ignored, because their rows have another address", address);
         }
     }
     if !host_cell.text.contains(['.', ':']) && host_cell.text != "localhost" {
-        columns.note(SINGLE_WORDS, host_cell.text);
+        columns.note("taken for host names, although they are single words", host_cell.text);
     }
     let may_be_other_device = matches!(host_cell.role, Role::Qualified | Role::Host);
     if may_be_other_device && cells.iter().any(|cell| cell.role < host_cell.role) {
@@ -670,7 +649,7 @@ fn services_in_row(mut cells: Vec<Cell>, label: &str, columns: &mut Columns) -> 
 
     let is_too_many = hosts.len() > 1 && ports.len() > COMBINATIONS_MAX.div_ceil(hosts.len());
     if let Some(cell) = port_cell.filter(|cell| is_too_many || has_thousands(cell.text)) {
-        columns.note(AMBIGUOUS_PORTS, cell.text);
+        columns.note("unclear ports (write 32400 for one port, or 32, 400 for two)", cell.text);
         return vec![service(hosts[0], Err(SkipReason::Unsupported("has unclear ports")))];
     }
 
@@ -681,10 +660,8 @@ fn services_in_row(mut cells: Vec<Cell>, label: &str, columns: &mut Columns) -> 
             let preset = preset.filter(|it| ports.len() == 1 || it.is_usual_port(port.number));
             let endpoint = if is_blocked {
                 Err(SkipReason::Unsupported("is listed as blocked"))
-            } else if !has_url && has_udp_type(&other_cells, host, *port) {
-                Err(SkipReason::Unsupported(USES_UDP))
             } else {
-                to_endpoint(host, *port, preset)
+                to_check(host, *port, preset, types)
             };
             columns.has_ports |= endpoint.is_ok();
             let text = match host.split_once("://") {
@@ -730,28 +707,25 @@ fn has_only_udp_ticked(cells: &[&Cell]) -> bool {
     udp.is_some_and(|tick| tick == "1" || !has_digit(tick)) && !has_tcp
 }
 
-/// Returns whether the row names no protocol, but a type such as `SNMP` that uses UDP at its port.
-fn has_udp_type(cells: &[&Cell], host: &str, port: ListedPort) -> bool {
-    let number = port.number.parse().ok().or(host.parse().ok().map(|it: HostPort| it.port));
-    let is_udp = |cell: &&Cell| cell.role == Role::Type && needs_udp(cell.text, number);
-    port.protocol.is_none() && number.is_some() && cells.iter().any(is_udp)
-}
-
 /// Converts a host and a port into a target address and the settings for probing it. The `preset`
-/// that the row's type names also gives the default port. A well-known UDP port is rejected unless
-/// the row names another protocol for it.
-fn to_endpoint(
+/// that the row's type names also gives the default port. Unless the row names a protocol, UDP is
+/// assumed for a well-known UDP port, and for a type such as `SNMP` among its `cells`.
+fn to_check(
     host: &str,
     port: ListedPort,
     preset: Option<PresetScheme>,
-) -> Result<(TargetAddress, Exchange), SkipReason> {
+    cells: &[&Cell],
+) -> Result<Check, SkipReason> {
     let ListedPort { number, protocol } = port;
     let parsed = parse_address(host);
     // An address such as `ping://HOST` stands, whichever protocol the rest of the row mentions.
     if number.is_empty() && parsed.as_ref().is_ok_and(|(address, _)| !address.kind.uses_tcp()) {
         return parsed.map_err(SkipReason::Unparsable);
     }
-    if protocol == Some(Protocol::Udp) || (protocol.is_none() && UDP_PORTS.contains(&number)) {
+    let port = number.parse().ok().or(host.parse().ok().map(|it: HostPort| it.port));
+    let has_udp_type = cells.iter().any(|it| it.role == Role::Type && needs_udp(it.text, port));
+    let suggests_udp = UDP_PORTS.contains(&number) || (port.is_some() && has_udp_type);
+    if protocol.map_or(suggests_udp, |protocol| protocol == Protocol::Udp) {
         return Err(SkipReason::Unsupported(USES_UDP));
     }
     let is_ping = protocol == Some(Protocol::Icmp) && ICMP_PORTS.contains(&number);
@@ -771,14 +745,6 @@ fn to_endpoint(
     let (address, exchange) = parsed.map_err(SkipReason::Unparsable)?;
     let exchange = preset.map_or(exchange, |preset| preset.exchange_at(address.endpoint.port));
     Ok((address, exchange))
-}
-
-/// Returns the error for an unparsable line. If its last word resembles an address, the error
-/// explains what is wrong with that address.
-fn parse_error(line: &str) -> SkipReason {
-    let word = line.split_whitespace().next_back().unwrap_or_default();
-    let error = parse_address(word).err().filter(|_| word.contains(':') || word.contains("${"));
-    SkipReason::Unparsable(error.unwrap_or(EXPECTED.to_string()))
 }
 
 /// Chooses the cell of a row that holds the host.
@@ -854,12 +820,10 @@ fn candidate_names(cells: &[&Cell], host: Option<&str>) -> Vec<String> {
     let mut labels = Vec::new();
     for cell in cells.iter().filter(|cell| cell.role != Role::Status && !cell.text.is_empty()) {
         let label = label_of(cell);
-        if cell.role == Role::Name {
-            // In a name column, accept any text as a name, even a number. Use an address as the
-            // name only if the cell contains nothing else.
+        // A name column may have any text, even a number or only an address.
+        let is_word = label.contains(char::is_alphabetic) && find_protocol(&label).is_none();
+        if is_word || cell.role == Role::Name {
             labels.push((cell, if label.is_empty() { cell.text.to_string() } else { label }));
-        } else if label.contains(char::is_alphabetic) && find_protocol(&label).is_none() {
-            labels.push((cell, label));
         }
     }
 
@@ -886,7 +850,8 @@ fn label_of(cell: &Cell) -> String {
 }
 
 /// Parses a table cell such as `80, 443`, `53/udp`, `TCP 22 (ssh)` or `8080:80`. `protocol` is the
-/// default. A protocol named in the cell overrides it for the ports that follow.
+/// default. A protocol named in the cell overrides it for the ports that follow. An empty cell
+/// gives one port without a number.
 fn parse_ports(cell: &str, mut protocol: Option<Protocol>) -> Vec<ListedPort<'_>> {
     let mut ports = Vec::<ListedPort>::new();
     let mut in_parentheses = false;
@@ -894,7 +859,9 @@ fn parse_ports(cell: &str, mut protocol: Option<Protocol>) -> Vec<ListedPort<'_>
         // Treat text in parentheses after a port as a remark. It may name a protocol, but numbers
         // in it are not ports.
         in_parentheses |= word.starts_with('(') && !ports.is_empty();
-        let number = if in_parentheses { None } else { external_port(word) };
+        // Of a mapping such as `8080:80` or `8080->80`, only the external port counts.
+        let mut parts = word.split("->").take(1).flat_map(|external| external.split(':'));
+        let number = parts.find(|part| has_digit(part) && !part.ends_with(')') && !in_parentheses);
         in_parentheses &= !word.ends_with(')');
 
         match (number, ports.last_mut()) {
@@ -911,7 +878,7 @@ fn parse_ports(cell: &str, mut protocol: Option<Protocol>) -> Vec<ListedPort<'_>
         text.parse().is_ok_and(|number: u16| number < 20 && !is_list)
             || text.starts_with(|c: char| c == '0' || c.is_alphabetic())
     };
-    if ports.len() > 1 && ports.iter().any(|port| is_fragment(port.number)) {
+    if cell.is_empty() || (ports.len() > 1 && ports.iter().any(|port| is_fragment(port.number))) {
         return vec![ListedPort { number: cell, protocol }];
     }
     ports
@@ -927,13 +894,6 @@ fn has_thousands(cell: &str) -> bool {
         let is_port = low.len() == 3 && [high, low].concat().parse::<u16>().is_ok();
         is_port && !(is_one_of(SHORT_PORTS, high) && is_one_of(SHORT_PORTS, low))
     })
-}
-
-/// Returns the port in `word`. For a mapping such as `8080:80` or `8080->80`, returns the external
-/// port, `8080`.
-fn external_port(word: &str) -> Option<&str> {
-    let external = word.split("->").next().unwrap_or_default();
-    external.split(':').find(|part| has_digit(part) && !part.ends_with(')'))
 }
 
 #[cfg(test)]

@@ -27,19 +27,15 @@ impl<'a> Table<'a> {
         let separator = detect_separator(line);
         // Jira and Confluence double the separators of a header row.
         let step = if line.starts_with("||") && line.ends_with("||") { 2 } else { 1 };
-        let headings: Vec<_> = split_cells(line, separator, COLUMNS_MAX + 1)
-            .into_iter()
-            .step_by(step)
-            .take(COLUMNS_MAX)
-            .collect();
+        let texts = split_cells(line, separator, COLUMNS_MAX + 1);
+        let headings = texts.into_iter().step_by(step).take(COLUMNS_MAX).map(trim_markup);
         // A heading such as `host.name` has one dot at most.
         let is_domain = |text: &str| text.matches('.').count() > 1 && is_host_name(text);
-        let mut texts = headings.iter().map(|heading| trim_markup(heading));
-        if texts.any(|text| is_domain(text) || is_address(text) || is_port_list(text)) {
+        if headings.clone().any(|text| is_domain(text) || is_address(text) || is_port_list(text)) {
             return None;
         }
 
-        let mut cells: Vec<Cell> = headings.iter().map(|text| Cell::in_column(text, "")).collect();
+        let mut cells: Vec<Cell> = headings.map(|text| Cell::in_column(text, "")).collect();
         name_after_first_column(&mut cells);
         // Without their headings, logins and early notes could be taken for names.
         let is_known = |(index, cell): &(usize, &Cell)| {
@@ -60,12 +56,10 @@ impl<'a> Table<'a> {
     /// joined several rows, or because a surplus separator may precede the port.
     pub fn is_misaligned(&self, line: &str) -> bool {
         let width = self.blank_row.len();
-        let find =
-            |is_wanted: fn(Role) -> bool| self.blank_row.iter().position(|it| is_wanted(it.role));
-        let port = find(|role| role == Role::Port);
-        let may_shift = port > Some(0) && port != find(Role::is_address).map(|index| index + 1);
-        let cells = split_cells(line, self.separator, usize::MAX);
-        let is_too_long = cells.len() > width;
+        let port = self.blank_row.iter().position(|it| it.role == Role::Port);
+        let address = self.blank_row.iter().position(|it| it.role.is_address());
+        let may_shift = port > Some(0) && port != address.map(|index| index + 1);
+        let is_too_long = split_cells(line, self.separator, usize::MAX).len() > width;
         let rows = line.lines().filter(|part| part.split(self.separator).count() >= width);
         self.separator != ' ' && ((may_shift && is_too_long) || rows.count() > 1)
     }

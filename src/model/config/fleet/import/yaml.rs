@@ -71,7 +71,7 @@ pub(super) fn split_key(text: &str) -> Option<(Cow<'_, str>, &str)> {
         return None;
     }
     if let Some((key, rest)) = split_quoted(text) {
-        return Some((key.into(), rest.trim_start().strip_prefix(':')?.trim_start()));
+        return Some((key, rest.trim_start().strip_prefix(':')?.trim_start()));
     }
     let (key, value) = text.split_once(": ").or_else(|| Some((text.strip_suffix(':')?, "")))?;
     Some((key.trim_end().into(), value.trim_start()))
@@ -103,23 +103,20 @@ pub(super) fn strip_comment(line: &str) -> &str {
 }
 
 /// Splits off and decodes the quoted scalar at the start of `text`, if there is one.
-fn split_quoted(text: &str) -> Option<(String, &str)> {
+fn split_quoted(text: &str) -> Option<(Cow<'_, str>, &str)> {
     let quote = text.chars().next().filter(|char| matches!(char, '"' | '\''))?;
-    let mut chars = text.char_indices().skip(1).peekable();
+    let escape = if quote == '"' { "\\" } else { "''" };
+    let mut chars = text.char_indices().skip(1);
     while let Some((at, char)) = chars.next() {
-        let is_escape = match quote {
-            '"' => char == '\\',
-            _ => char == quote && chars.peek().is_some_and(|(_, next)| *next == quote),
-        };
-        if is_escape {
+        if text[at..].starts_with(escape) {
             chars.next();
         } else if char == quote {
             let (quoted, rest) = text.split_at(at + 1);
-            let decoded = match json::parse(quoted.as_bytes()).ok().and_then(|value| value.str()) {
-                Some(decoded) => decoded.into_owned(),
-                None => quoted[1..at].replace("''", "'"),
-            };
-            return Some((decoded, rest));
+            let decoded = json::parse(quoted.as_bytes()).ok().and_then(|value| value.str());
+            return Some((
+                decoded.unwrap_or_else(|| quoted[1..at].replace("''", "'").into()),
+                rest,
+            ));
         }
     }
     None
@@ -209,14 +206,10 @@ impl<'a> Block<'_, 'a> {
     /// Parses a scalar or a flow collection, which continues while lines are indented more than
     /// `parent`.
     fn inline_value(&mut self, parent: Option<usize>, depth: usize) -> Result<Node, usize> {
-        let start = self.next;
-        self.next += 1;
-        let continues =
-            |line: Line<'_>| Some(line.indent) > parent || line.text.starts_with([']', '}']);
-        while self.peek().is_some_and(continues) {
-            self.next += 1;
-        }
-        let lines = &self.lines[start..self.next];
+        let rest = &self.lines[self.next..];
+        let continues = |it: &&Line| Some(it.indent) > parent || it.text.starts_with([']', '}']);
+        let lines = &rest[..=rest[1..].iter().take_while(continues).count()];
+        self.next += lines.len();
         let first = lines[0];
         if first.text.starts_with(['|', '>']) {
             return Ok(Node::Opaque);
@@ -248,39 +241,36 @@ impl Flow<'_> {
 
     fn value(&mut self, depth: usize) -> Option<Node> {
         if depth > DEPTH_MAX {
-            return None;
+            None
+        } else if self.skip('[') {
+            self.items(']', |flow| flow.value(depth + 1)).map(Node::List)
+        } else if self.skip('{') {
+            self.items('}', |flow| Some((flow.key()?, flow.value(depth + 1)?))).map(Node::Map)
+        } else {
+            self.scalar()
         }
-        if self.skip('[') {
-            let mut items = Vec::new();
-            while !self.skip(']') {
-                items.push(self.value(depth + 1)?);
-                self.end_item(']')?;
-            }
-            return Some(Node::List(items));
-        }
-        if self.skip('{') {
-            let mut members = Vec::new();
-            while !self.skip('}') {
-                let Node::Text(key) = self.scalar()? else { return None };
-                self.skip(':').then_some(())?;
-                members.push((key, self.value(depth + 1)?));
-                self.end_item('}')?;
-            }
-            return Some(Node::Map(members));
-        }
-        self.scalar()
     }
 
-    /// Skips the comma after an item, which may be missing only before the `closing` bracket.
-    fn end_item(&mut self, closing: char) -> Option<()> {
-        (self.skip(',') || self.0.starts_with(closing)).then_some(())
+    /// Parses the items of a collection. A comma may be missing only before the `closing` bracket.
+    fn items<T>(&mut self, closing: char, item: impl Fn(&mut Self) -> Option<T>) -> Option<Vec<T>> {
+        let mut items = Vec::new();
+        while !self.skip(closing) {
+            items.push(item(self)?);
+            (self.skip(',') || self.0.starts_with(closing)).then_some(())?;
+        }
+        Some(items)
+    }
+
+    fn key(&mut self) -> Option<String> {
+        let Node::Text(key) = self.scalar()? else { return None };
+        self.skip(':').then_some(key)
     }
 
     fn scalar(&mut self) -> Option<Node> {
         if self.0.starts_with(['"', '\'']) {
             let (text, rest) = split_quoted(self.0)?;
             self.0 = rest;
-            return Some(Node::Text(text));
+            return Some(Node::Text(text.into_owned()));
         }
         let item = self.0.split([',', '[', ']', '{', '}']).next()?;
         let text = item.split(": ").next().filter(|text| !text.is_empty())?;
