@@ -87,8 +87,7 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
             fleet.set_added_targets(outcome.added.len(), &outcome.present, &settings)?;
         }
         outcome.ignored.extend(group.as_ref().and_then(|group| fleet.new_group_warning(group)));
-        let placements = pins::foresee(&saved_placements, fleet);
-        rows::describe_new_targets(fleet, &mut outcome, &placements);
+        outcome.describe_new_targets(fleet, &pins::foresee(&saved_placements, fleet));
         let targets = if args.flag("--json") { named_targets(fleet, &outcome) } else { Vec::new() };
         Ok((outcome, targets))
     })?;

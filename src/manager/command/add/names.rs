@@ -35,6 +35,7 @@ const TRANSLITERATIONS: &[(&str, &str)] = &[
     ("ýÿ", "y"),
     ("žźż", "z"),
 ];
+const UMLAUT_BASES: [char; 6] = ['a', 'o', 'u', 'A', 'O', 'U'];
 const COMBINING_DIAERESIS: char = '\u{308}';
 
 /// Returns possible target names for an imported row, best first: `NAME`, `NAME-SERVICE` and
@@ -44,17 +45,14 @@ pub(super) fn candidates(row: &Service, address: &TargetAddress) -> Vec<String> 
     if name.is_empty() {
         return vec![name_after(address)];
     }
-    let with_service = match row.names.get(1) {
-        // Don't use text with spaces or dots as a suffix, because it is probably a description
-        // rather than a service name.
-        Some(service) if !service.contains([' ', '.']) => format!("{name}-{}", sanitize(service)),
-        _ => name.clone(),
-    };
+    // Text with spaces or dots is probably a description rather than a service name.
+    let service = row.names.get(1).filter(|service| !service.contains([' ', '.']));
+    let with_service = service.map(|service| format!("{name}-{}", sanitize(service)));
     let with_port = match address.kind {
         CheckKind::Ping => format!("{name}-ping"),
         _ => format!("{name}-{}", address.endpoint.port),
     };
-    vec![name, with_service, with_port]
+    [name].into_iter().chain(with_service).chain([with_port]).collect()
 }
 
 /// Derives a target name from `address`. A name that would start with `-` gets the prefix `ip6`, so
@@ -93,10 +91,8 @@ fn sanitize(text: &str) -> String {
         match transliterate(letter) {
             // Turn a decomposed umlaut (a vowel plus a combining diaeresis, as macOS writes it)
             // into `ae`, `oe` or `ue`.
-            Some(_) if letter == COMBINING_DIAERESIS => {
-                if name.ends_with(['a', 'o', 'u', 'A', 'O', 'U']) {
-                    name.push('e');
-                }
+            Some(_) if letter == COMBINING_DIAERESIS && name.ends_with(UMLAUT_BASES) => {
+                name.push('e')
             }
             Some(ascii) => name += &ascii,
             None if name.ends_with('-') => {}
@@ -123,11 +119,8 @@ fn transliterate(letter: char) -> Option<String> {
         return Some(lowercase.to_ascii_uppercase().to_string());
     }
     let (_, ascii) = TRANSLITERATIONS.iter().find(|(letters, _)| letters.contains(lowercase))?;
-    let mut ascii = ascii.to_string();
-    if letter != lowercase {
-        ascii[..1].make_ascii_uppercase();
-    }
-    Some(ascii)
+    let (first, rest) = ascii.split_at(1);
+    Some(if letter == lowercase { ascii.to_string() } else { first.to_uppercase() + rest })
 }
 
 #[cfg(test)]

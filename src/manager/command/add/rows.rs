@@ -21,6 +21,7 @@ use crate::sys::container;
 
 const PING_HINT: &str =
     "to ping a host that has no port, give it the Type ping in a table, or write it as ping://HOST";
+const RENAMED: &str = "a name can have only Latin letters, so {}, with the original as the title; to change a name, run";
 const CONTAINER_HINT: &str = "on a bridge, localhost is this container; to check its host, use the host's address in the LAN";
 const COLLISION_HINT: &str = "rows with the same address may be devices at different sites: give each row an existing group, or import each site with --group";
 const UNGROUPED_HINT: &str = "the fleet already had some of these names and addresses without a group; set NAME group=GROUP moves such a target, and remove NAME deletes a duplicate";
@@ -43,33 +44,16 @@ pub struct AddOutcome {
     pub(super) invalid: usize,
     /// Lines that name the columns, values and lines of a list that were not used.
     pub(super) ignored: Vec<String>,
-    /// The sites to suggest as values for `--group`. A site is a group that has its own agents. The
-    /// list is empty if every added target already belongs to a site.
-    sites: Vec<Name>,
-    /// The group of the new targets, if that group has no agents of its own.
-    group_without_agent: Option<Name>,
-    /// A note for each new target whose name was changed because it contained unsupported letters.
-    /// Each note shows the original name and the new one.
-    renamed: Vec<String>,
     /// The names of the new heartbeat targets.
     pub(super) heartbeats: Vec<Name>,
-    /// The names of the new targets with a cron schedule, by the schedule's time zone.
-    scheduled: BTreeMap<String, Vec<String>>,
-    /// Lines that say who probes the new targets, if the fleet has agents to choose from.
-    probers: Vec<String>,
-    /// Whether a new target puts a password or token into the fleet file.
-    stores_secret: bool,
-    /// The names of the new ping targets.
-    pinged: Vec<String>,
+    /// The new targets that each note is about, by its text, in which `{}` stands for them.
+    notes: BTreeMap<String, Vec<String>>,
+    /// Lines that say who probes the new targets, and that warn about their settings.
+    warnings: Vec<String>,
+    /// Lines that say how to limit the new targets to a site, which is a group with its own agents.
+    site_hints: Vec<String>,
     /// What to do about the skipped rows, and about likely mistakes.
     pub(super) remedies: BTreeSet<&'static str>,
-    /// The names of the new targets whose URL names a protocol that no check speaks, by its scheme.
-    port_only: BTreeMap<String, Vec<String>>,
-    /// The first new target that was written as `dns://HOST:PORT`, without a name to look up. Such
-    /// a target sends no DNS query, and only checks that the TCP port is open.
-    dns_port: Option<FleetTarget>,
-    /// A warning about the first new target whose HTTP check may not do what it seems to.
-    http_warning: Option<String>,
 }
 
 impl AddOutcome {
@@ -82,32 +66,39 @@ impl AddOutcome {
                 "already present: {aliases}; for a device at another site, add --group SITE"
             ));
         }
-        if !self.renamed.is_empty() {
-            let renamed = format_list(&self.renamed, LISTED_NAMES_MAX);
-            hints.push(format!("a name can have only Latin letters, so {renamed}, with the original as the title; to change a name, run: {}", hint::manager("set NAME name=NEW")));
+        for (text, names) in &self.notes {
+            hints.push(text.replacen("{}", &format_list(names, LISTED_NAMES_MAX), 1));
         }
-        if !self.pinged.is_empty() {
-            let names = format_list(&self.pinged, LISTED_NAMES_MAX);
-            hints.push(format!("checked with ping, because there is no port: {names}"));
-        }
-        for (zone, names) in &self.scheduled {
-            let names = format_list(names, LISTED_NAMES_MAX);
-            hints.push(format!("the schedule of {names} is in {zone}; if the job's host uses another time zone, run: {}", hint::manager("set NAME zone=ZONE")));
-        }
-        hints.extend(self.probers.iter().cloned());
-        if self.stores_secret {
-            hints.push("the password is stored in the file; to keep it out, write ${NAME} in its place, in single quotes".to_string());
-        }
+        hints.extend(self.warnings.iter().cloned());
         hints.extend(self.remedies.iter().map(|remedy| remedy.to_string()));
-        for (scheme, names) in &self.port_only {
-            let names = format_list(names, LISTED_NAMES_MAX);
-            hints.push(format!("{names}: there is no check for {scheme}://, so this becomes a TCP check, which only connects to the port"));
-        }
-        if let Some(FleetTarget { name, address, .. }) = &self.dns_port {
-            hints.push(format!("{name} only checks that the TCP port is open; to send a query, add a name: dns://{address}/example.org"));
-        }
-        hints.extend(self.http_warning.clone());
         hints
+    }
+
+    /// Records that `target` was added for `row`.
+    fn record_added(&mut self, row: &Service, target: &FleetTarget) {
+        let FleetTarget { name, address, kind, .. } = target;
+        self.added.push(name.to_string());
+        if let Some(typed) = row.names.first().filter(|typed| names::loses_letters(typed)) {
+            let text = format!("{RENAMED}: {}", hint::manager("set NAME name=NEW"));
+            self.note(text, format!("{} is {name}", quoted(typed)));
+        }
+        if let Some(scheme) = unspoken_scheme(&row.text) {
+            self.note(format!("{{}}: there is no check for {scheme}://, so this becomes a TCP check, which only connects to the port"), name);
+        }
+        if *kind == CheckKind::Ping {
+            self.note("checked with ping, because there is no port: {}", name);
+        } else if kind.uses_tcp() && row.text.to_lowercase().contains("dns://") {
+            self.note(format!("{{}} only checks that the TCP port is open; to send a query, add a name: dns://{address}/example.org"), name);
+        }
+        if kind.is_heartbeat() {
+            self.heartbeats.push(name.clone());
+        } else if address.is_loopback() && container::is_inside() {
+            self.remedies.insert(CONTAINER_HINT);
+        }
+    }
+
+    fn note(&mut self, text: impl Into<String>, target: impl fmt::Display) {
+        self.notes.entry(text.into()).or_default().push(target.to_string());
     }
 
     /// Records that the fleet has a `target` for `row`. `is_repeated` says whether an earlier row
@@ -131,6 +122,28 @@ impl AddOutcome {
         }
     }
 
+    /// Records who will probe the new targets, which are the last ones of `fleet`, and any warnings
+    /// about their settings.
+    pub(super) fn describe_new_targets(&mut self, fleet: &Fleet, placements: &Placements) {
+        let first_new = fleet.targets.len() - self.added.len();
+        let added = &fleet.targets[first_new..];
+        self.warnings.clear();
+        if !added.is_empty() && !fleet.agents.iter().all(FleetAgent::is_built_in) {
+            let mut fleet = fleet.clone();
+            fleet.targets.drain(..first_new);
+            fleet.inherit_group_agents();
+            fleet.assign(Some(placements));
+            self.warnings = fleet.describe_all(fleet.targets.iter(), placements);
+            let exposed = fleet.exposure_warnings(&fleet.targets, None);
+            self.warnings.extend(exposed.iter().map(|warning| format!("warning: {warning}")));
+            self.site_hints = site_hints(&fleet);
+        }
+        if added.iter().any(FleetTarget::has_literal_credentials) {
+            self.warnings.push("the password is stored in the file; to keep it out, write ${NAME} in its place, in single quotes".to_string());
+        }
+        self.warnings.extend(added.iter().find_map(|it| it.http_warnings().pop()));
+    }
+
     /// Returns `self` if no input row was skipped, and otherwise an error that lists the reasons.
     pub fn require_none_skipped(self) -> Result<AddOutcome> {
         fail_on_problems(self.skipped.clone())?;
@@ -149,21 +162,7 @@ impl fmt::Display for AddOutcome {
         if !self.added.is_empty() {
             write!(f, "\nnew: {}", format_list(&self.added, LISTED_NAMES_MAX))?;
         }
-        for hint in self.hints() {
-            write!(f, "\n{hint}")?;
-        }
-        if let Some(site) = self.sites.first() {
-            let command = hint::manager(&format!("set NAME group={site}"));
-            write!(f, "\nto probe from one site only, use --group {site}, or run: {command}")?;
-            if self.sites.len() > 1 {
-                write!(f, " (other sites: {})", format_list(&self.sites[1..], LISTED_NAMES_MAX))?;
-            }
-        }
-        if let Some(group) = &self.group_without_agent {
-            let command = hint::manager(&format!("invite NAME --group {group}"));
-            write!(f, "\nif {group} is a site of its own, give it an agent now: {command}")?;
-        }
-        Ok(())
+        self.hints().iter().chain(&self.site_hints).try_for_each(|hint| write!(f, "\n{hint}"))
     }
 }
 
@@ -179,16 +178,12 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
     add_rows_to(fleet, rows, None)
 }
 
-/// Like [`add_rows`]. `given_group` is the value of `--group`.
+/// Like [`add_rows`]. `group` is the value of `--group`.
 ///
 /// A group column has no effect until its group exists, so an earlier import may have added a row
 /// without its group. Such a target stands for the rows of one group, unless a row without a group
 /// matches it too. With `--group`, however, the user says that the devices are at another site.
-pub(super) fn add_rows_to(
-    fleet: &mut Fleet,
-    rows: &[Service],
-    given_group: Option<&Name>,
-) -> AddOutcome {
+pub(super) fn add_rows_to(fleet: &mut Fleet, rows: &[Service], group: Option<&Name>) -> AddOutcome {
     let mut index = TargetIndex::new();
     for (position, target) in fleet.targets.iter().enumerate() {
         index_target(&mut index, target, position);
@@ -215,7 +210,7 @@ pub(super) fn add_rows_to(
         let may_own = |at: &usize| **owners.entry(*at).or_insert(&row.group) == row.group;
         if let Some(at) = position.filter(|_| is_new_in_group).filter(may_own) {
             outcome.remedies.insert(UNGROUPED_HINT);
-            if given_group.is_none() {
+            if group.is_none() {
                 found = Ok(RowTarget::Present(&fleet.targets[at]));
             }
         }
@@ -224,42 +219,14 @@ pub(super) fn add_rows_to(
                 let is_repeated = !row.is_named && !listed.insert(target.name.clone());
                 outcome.record_present(row, target, is_repeated);
             }
-            Ok(RowTarget::Moved(target, address)) => {
-                let name = &target.name;
-                let command = format!("set {name} {}", hint::quote(&format!("address={address}")));
-                outcome.skipped.push(format!(
-                    "{name} is at {} so far; to move it, run: {}",
-                    target.full_address(),
-                    hint::manager(&command)
-                ));
-            }
+            Ok(RowTarget::Moved(message)) => outcome.skipped.push(message),
             Ok(RowTarget::New(mut target)) => {
                 listed.insert(target.name.clone());
-                outcome.added.push(target.name.to_string());
-                target.title = row.names.first().and_then(|typed| names::title(typed));
-                if let Some(typed) = row.names.first().filter(|typed| names::loses_letters(typed)) {
-                    outcome.renamed.push(format!("{} is {}", quoted(typed), target.name));
-                }
-                if let Some(scheme) = unspoken_scheme(&row.text) {
-                    outcome.port_only.entry(scheme).or_default().push(target.name.to_string());
-                }
                 if let Some(cron) = target.kind.cron_mut() {
-                    let zone = fleet.zone_of(target.group.as_ref());
-                    let names = outcome.scheduled.entry(zone.to_string()).or_default();
-                    names.push(target.name.to_string());
-                    cron.zone = Some(zone);
+                    let zone = cron.zone.insert(fleet.zone_of(target.group.as_ref()));
+                    outcome.note(format!("the schedule of {{}} is in {zone}; if the job's host uses another time zone, run: {}", hint::manager("set NAME zone=ZONE")), &target.name);
                 }
-                if target.kind.is_heartbeat() {
-                    outcome.heartbeats.push(target.name.clone());
-                } else if target.address.is_loopback() && container::is_inside() {
-                    outcome.remedies.insert(CONTAINER_HINT);
-                }
-                if target.kind == CheckKind::Ping {
-                    outcome.pinged.push(target.name.to_string());
-                }
-                if target.kind.uses_tcp() && row.text.to_lowercase().contains("dns://") {
-                    outcome.dns_port.get_or_insert_with(|| FleetTarget::clone(&target));
-                }
+                outcome.record_added(row, &target);
                 index_target(&mut index, &target, fleet.targets.len());
                 fleet.targets.push(*target);
             }
@@ -280,7 +247,7 @@ pub(super) fn add_rows_to(
         }
     }
 
-    describe_new_targets(fleet, &mut outcome, &Placements::default());
+    outcome.describe_new_targets(fleet, &Placements::default());
     outcome
 }
 
@@ -289,35 +256,23 @@ fn label(row: &Service) -> String {
     row.names.first().cloned().unwrap_or_else(|| Credentials::take_from(&row.text).0)
 }
 
-/// Records in `outcome` who will probe its new targets, which are the last ones of `fleet`, and
-/// whether they contain a secret.
-pub(super) fn describe_new_targets(
-    fleet: &Fleet,
-    outcome: &mut AddOutcome,
-    placements: &Placements,
-) {
-    let first_new = fleet.targets.len() - outcome.added.len();
-    let added = &fleet.targets[first_new..];
-    outcome.stores_secret = added.iter().any(FleetTarget::has_literal_credentials);
-    outcome.http_warning = added.iter().find_map(|it| it.http_warnings().pop());
-    outcome.sites.clear();
-    outcome.group_without_agent = None;
-    if outcome.added.is_empty() || fleet.agents.iter().all(FleetAgent::is_built_in) {
-        return;
+/// Returns how to limit a target of `fleet` to one site, unless all of them have their agents.
+fn site_hints(fleet: &Fleet) -> Vec<String> {
+    let mut hints = Vec::new();
+    let Some(target) = fleet.targets.iter().find(|it| it.probers().is_none()) else { return hints };
+    let sites = fleet.groups.iter().filter(|group| !group.agents.is_empty());
+    if let [site, others @ ..] = &sites.map(|group| group.name.as_str()).collect::<Vec<_>>()[..] {
+        let mut command = hint::manager(&format!("set NAME group={site}"));
+        if !others.is_empty() {
+            command += &format!(" (other sites: {})", format_list(others, LISTED_NAMES_MAX));
+        }
+        hints.push(format!("to probe from one site only, use --group {site}, or run: {command}"));
     }
-    let mut fleet = fleet.clone();
-    fleet.targets.drain(..first_new);
-    fleet.inherit_group_agents();
-    fleet.assign(Some(placements));
-    outcome.probers = fleet.describe_all(fleet.targets.iter(), placements);
-    let exposed = fleet.exposure_warnings(&fleet.targets, None);
-    outcome.probers.extend(exposed.iter().map(|warning| format!("warning: {warning}")));
-
-    if let Some(unnamed) = fleet.targets.iter().find(|target| target.probers().is_none()) {
-        let sites = fleet.groups.iter().filter(|group| !group.agents.is_empty());
-        outcome.sites = sites.map(|group| group.name.clone()).collect();
-        outcome.group_without_agent.clone_from(&unnamed.group);
+    if let Some(group) = &target.group {
+        let command = hint::manager(&format!("invite NAME --group {group}"));
+        hints.push(format!("if {group} is a site of its own, give it an agent now: {command}"));
     }
+    hints
 }
 
 fn index_target(index: &mut TargetIndex, target: &FleetTarget, position: usize) {
@@ -332,10 +287,7 @@ fn index_target(index: &mut TargetIndex, target: &FleetTarget, position: usize) 
 /// different locations often use the same private addresses.
 fn address_key(address: &TargetAddress, group: Option<&Name>) -> String {
     let address = address.to_string().to_lowercase();
-    match group {
-        Some(group) => format!("{address} {group}"),
-        None => address,
-    }
+    format!("{address} {}", group.map_or("", Name::as_str))
 }
 
 /// Returns the targets that are indexed under `key`.
@@ -356,8 +308,8 @@ fn find_ungrouped(fleet: &Fleet, index: &TargetIndex, row: &Service) -> Option<u
 enum RowTarget<'f> {
     New(Box<FleetTarget>),
     Present(&'f FleetTarget),
-    /// The row has the name of this target, but the address of another host.
-    Moved(&'f FleetTarget, TargetAddress),
+    /// The row has the name of a target, but another host. The text says how to move the target.
+    Moved(String),
 }
 
 /// The names of all entries in the input, each with its hosts.
@@ -407,9 +359,7 @@ fn new_target<'f>(
             && find_same(&prefixed).is_some()
             && find_same(&names[0]).is_none();
         if is_taken || was_taken {
-            for name in &mut names {
-                *name = format!("{group}-{name}");
-            }
+            names = names.iter().map(|name| format!("{group}-{name}")).collect();
         }
     }
 
@@ -427,15 +377,14 @@ fn new_target<'f>(
     if let Some(target) = look_up(fleet, index, &key).first().filter(|_| is_named) {
         let name = &target.name;
         let address = target.full_address();
-        let place = target.group.as_ref().map(|group| format!(" in the group {group}"));
+        let place = target.group.as_ref().map_or(String::new(), |it| format!(" in the group {it}"));
         let remedy = if target.group == row.group {
             format!("to change it, run: {}", hint::manager(&format!("set {name} address=ADDRESS")))
         } else {
             "choose another name".to_string()
         };
         return Err(SkipReason::Unparsable(format!(
-            "target {name} already exists{}, with the address {address}; {remedy}",
-            place.unwrap_or_default()
+            "target {name} already exists{place}, with the address {address}; {remedy}"
         )));
     }
 
@@ -448,12 +397,17 @@ fn new_target<'f>(
     if let Some(target) = find_moved(&names[0]).filter(|target| !target.kind.is_heartbeat()) {
         let same_port =
             names.iter().filter_map(find_moved).find(|it| it.address.port == address.endpoint.port);
-        return Ok(RowTarget::Moved(same_port.unwrap_or(target), address));
+        let target @ FleetTarget { name, .. } = same_port.unwrap_or(target);
+        let old = target.full_address();
+        let set =
+            hint::manager(&format!("set {name} {}", hint::quote(&format!("address={address}"))));
+        return Ok(RowTarget::Moved(format!("{name} is at {old} so far; to move it, run: {set}")));
     }
 
-    let name = unused_name(names, index, next_numbers).parse().map_err(SkipReason::Unparsable)?;
+    let name = unused_name(&names, index, next_numbers).parse().map_err(SkipReason::Unparsable)?;
+    let title = row.names.first().and_then(|typed| names::title(typed));
     let target =
-        FleetTarget { exchange, group: row.group.clone(), ..FleetTarget::at(name, address) };
+        FleetTarget { exchange, title, group: row.group.clone(), ..FleetTarget::at(name, address) };
     Ok(RowTarget::New(Box::new(target)))
 }
 
@@ -471,20 +425,15 @@ fn has_check(target: &FleetTarget, row: &Service, listed: &Exchange) -> bool {
     old.name == new.name && old.path == new.path && (is_same_login || new.user.is_none())
 }
 
-/// Returns the first name in `candidates` that no target has. If all are taken, returns the first
-/// candidate with a number appended. `next_numbers` holds the next number to try for each name.
-fn unused_name(
-    candidates: Vec<String>,
-    index: &TargetIndex,
-    next_numbers: &mut HashMap<String, usize>,
-) -> String {
-    let base = candidates[0].clone();
-    if let Some(name) = candidates.into_iter().find(|name| !index.contains_key(name)) {
-        return name;
+/// Returns the first of `names` that no target has. If all are taken, returns the first with a number
+/// appended. `next` holds the next number to try for each name.
+fn unused_name(names: &[String], index: &TargetIndex, next: &mut HashMap<String, usize>) -> String {
+    if let Some(name) = names.iter().find(|name| !index.contains_key(*name)) {
+        return name.clone();
     }
-    let number = next_numbers.entry(base.clone()).or_insert(2);
-    while index.contains_key(&format!("{base}-{number}")) {
+    let number = next.entry(names[0].clone()).or_insert(2);
+    while index.contains_key(&format!("{}-{number}", names[0])) {
         *number += 1;
     }
-    format!("{base}-{number}")
+    format!("{}-{number}", names[0])
 }

@@ -8,7 +8,7 @@ use super::{Console, Menu, parse_yes_or_no};
 use crate::base::error::Result;
 use crate::base::json;
 use crate::base::text::{closest_match, encoding, limit_lines};
-use crate::manager::command::{add, editor};
+use crate::manager::command::add;
 use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
 use crate::model::config::{Fleet, is_header_row};
@@ -64,21 +64,13 @@ impl Menu<'_> {
         if console.prompt(&prompt, &[], is_accepted)? != Some(true) {
             return console.print_line("Nothing was added.");
         }
-        if let Err(error) = self.add_list(&path, list).and_then(|_| core.load(&path)) {
+        let added = self.change_file(&path, |fleet| add::add_list(fleet, list, None));
+        if let Err(error) = added.and_then(|_| core.load(&path)) {
             return console.print_error(&error);
         }
         console.print_line(&format!("Saved {}.", path.display()))?;
         self.print_heartbeat_urls(console, &core.fleet().targets)?;
         self.offer_waiting_agent(console)
-    }
-
-    /// Adds the targets in `list` to the fleet file at `path`, and describes the outcome.
-    pub(super) fn add_list(&self, path: &Path, list: &str) -> Result<String> {
-        fleet_file::change(path, self.key_rule, |fleet| {
-            let outcome = add::add_list(fleet, list, None)?;
-            editor::set_zone_of_new_file(fleet, path, self.zone.as_ref());
-            Ok(outcome.to_string())
-        })
     }
 }
 

@@ -216,7 +216,8 @@ impl Menu<'_> {
         console.print_line(&format!("{} is a new file.", path.display()))?;
         console.print_line(TARGETS_HELP)?;
         // Save each target immediately, so that nothing is lost if the input ends.
-        console.print_lines(self.add_to_new_file(path, first_target).unwrap_or_default())?;
+        let save = |line: &str| self.change_file(path, |fleet| add_line(fleet, line));
+        console.print_lines(save(first_target).unwrap_or_default())?;
         // The rows of a pasted table only make sense together with its headings.
         let mut table = String::new();
         while let Some(text) = console.prompt_for_lines("Target: ", &[TARGETS_HELP])? {
@@ -225,11 +226,12 @@ impl Menu<'_> {
                 continue;
             }
             for line in text.lines().map(str::trim).filter(|line| !line.starts_with("# ")) {
-                console.print_outcome(self.add_to_new_file(path, line).map(|it| it.join("\n")))?;
+                console.print_outcome(save(line).map(|it| it.join("\n")))?;
             }
         }
         if !table.is_empty() {
-            console.print_outcome(self.add_list(path, &table))?;
+            let added = self.change_file(path, |fleet| add::add_list(fleet, &table, None));
+            console.print_outcome(added.map(|outcome| outcome.to_string()))?;
         }
         if !files::exists(path) {
             return console.print_line(UNSAVED);
@@ -247,13 +249,10 @@ impl Menu<'_> {
         Ok(())
     }
 
-    /// Adds the targets or the agent in `text` to the fleet file, and returns hints for the user.
-    /// If this creates the file, also sets the fleet's time zone to that of this machine.
-    fn add_to_new_file(&self, path: &Path, text: &str) -> Result<Vec<String>> {
+    /// Changes the fleet file. If this creates it, also sets the time zone to that of this machine.
+    fn change_file<T>(&self, path: &Path, change: impl Fn(&mut Fleet) -> Result<T>) -> Result<T> {
         fleet_file::change(path, self.key_rule, |fleet| {
-            let hints = add_line(fleet, text)?;
-            editor::set_zone_of_new_file(fleet, path, self.zone.as_ref());
-            Ok(hints)
+            change(fleet).inspect(|_| editor::set_zone_of_new_file(fleet, path, self.zone.as_ref()))
         })
     }
 }
