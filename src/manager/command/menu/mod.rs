@@ -29,6 +29,7 @@ use crate::manager::runtime::Core;
 use crate::model::Name;
 use crate::model::config::edit::{Section, Selector, Setting};
 use crate::model::config::{Fleet, FleetAgent, FleetTarget, KeyRule};
+use crate::sys::clock;
 use crate::sys::files;
 use crate::sys::terminal::Lines;
 
@@ -223,10 +224,13 @@ impl Menu<'_> {
         while let Some(text) = console.prompt_for_lines("Target: ", &[TARGETS_HELP])? {
             if !table.is_empty() || import::starts_list(&text) {
                 table += &format!("{text}\n");
-                continue;
+            } else {
+                for line in text.lines().map(str::trim).filter(|line| !line.starts_with("# ")) {
+                    console.print_outcome(save(line).map(|it| it.join("\n")))?;
+                }
             }
-            for line in text.lines().map(str::trim).filter(|line| !line.starts_with("# ")) {
-                console.print_outcome(save(line).map(|it| it.join("\n")))?;
+            if text.ends_with('\n') {
+                break;
             }
         }
         if !table.is_empty() {
@@ -352,7 +356,10 @@ impl<'a> Console<'a> {
     /// if the user goes back, or enters only an empty line.
     fn prompt_for_lines(&mut self, prompt: &str, help: &[&str]) -> io::Result<Option<String>> {
         let lines = Some(self.lines).filter(|_| !self.echoes);
+        let asked_at = clock::mono();
         let text = self.prompt(prompt, help, |first| {
+            // An instant answer comes from a script, whose further lines are for later prompts.
+            let lines = lines.filter(|_| clock::mono().since(asked_at) >= PASTE_GAP);
             let pasted = std::iter::from_fn(|| lines?.recv_timeout(PASTE_GAP).ok());
             Ok(pasted.fold(first.to_string(), |text, line| text + "\n" + &line))
         })?;

@@ -128,8 +128,9 @@ fn a_new_fleet_keeps_what_was_typed_when_the_input_ends() {
     }
 }
 
-/// A terminal at which the user enters the next text whenever a prompt appears.
+/// A terminal at which the user enters the next text whenever a prompt has been shown for `delay`.
 struct Terminal<'a> {
+    delay: Duration,
     texts: std::slice::Iter<'a, &'a str>,
     keyboard: mpsc::Sender<String>,
     screen: Vec<u8>,
@@ -141,12 +142,39 @@ impl Write for Terminal<'_> {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        match self.texts.next() {
-            Some(text) => text.split('\n').for_each(|it| self.keyboard.send(it.into()).unwrap()),
+        clock::simulated::set_mono(clock::mono().after(self.delay));
+        for line in self.texts.next().into_iter().flat_map(|text| text.split('\n')) {
+            self.keyboard.send(line.into()).unwrap();
+        }
+        if self.texts.len() == 0 {
             // Dropping the sender ends the input.
-            None => self.keyboard = mpsc::channel().0,
+            self.keyboard = mpsc::channel().0;
         }
         Ok(())
+    }
+}
+
+/// Enters `text` at the first target prompt, and returns the names of the targets and the screen.
+fn enter_targets(text: &str, delay: Duration) -> (String, String) {
+    let _time = clock::simulated::start(1);
+    let dir = TempDir::new().unwrap();
+    let path = dir.path().join("fleet.json");
+    let core = Core::assemble(ManagerOptions::of_test(dir.path()), None).unwrap();
+    let (keyboard, input) = mpsc::channel();
+    let texts = ["1", "", text];
+    let mut terminal = Terminal { delay, texts: texts.iter(), keyboard, screen: Vec::new() };
+    let mut console = Console { echoes: false, ..Console::new(&input, &mut terminal) };
+    run_menu(&core, &path, "", &mut console).unwrap();
+    (core.fleet().names(Section::Target).join(" "), String::from_utf8(terminal.screen).unwrap())
+}
+
+#[test]
+fn an_empty_line_from_a_script_or_at_the_end_of_a_paste_ends_the_list() {
+    for (text, delay_s, prompts) in [("nas=127.0.0.7:1\n\n\n2", 0, 2), ("nas=127.0.0.7:1\n", 1, 1)]
+    {
+        let (names, screen) = enter_targets(text, Duration::from_secs(delay_s));
+        assert_eq!((&*names, screen.matches("Target: ").count()), ("nas", prompts), "{screen}");
+        assert_eq!(screen.contains("config>"), text.ends_with('2'), "{screen}");
     }
 }
 
@@ -154,22 +182,13 @@ impl Write for Terminal<'_> {
 fn a_paste_is_one_answer_even_if_it_has_blank_lines() {
     for paste in [
         "nas=127.0.0.7:1\n\n# upstairs\ntv=127.0.0.8",
-        "nas=127.0.0.7:1\noops\n\ntv=127.0.0.8\n",
+        "nas=127.0.0.7:1\noops\n\ntv=127.0.0.8",
         "\nName,IP\nnas,127.0.0.7\n\ntv,127.0.0.8",
         "127.0.0.1 localhost\n\n# ours\n127.0.0.7 - nas\n\n127.0.0.8 - tv",
         "- name: nas\n  ip: 127.0.0.7\n\n- name: tv\n  ip: 127.0.0.8",
     ] {
-        let dir = TempDir::new().unwrap();
-        let path = dir.path().join("fleet.json");
-        let core = Core::assemble(ManagerOptions::of_test(dir.path()), None).unwrap();
-        let (keyboard, input) = mpsc::channel();
-        let texts = ["1", "", paste];
-        let mut terminal = Terminal { texts: texts.iter(), keyboard, screen: Vec::new() };
-        let mut console = Console { echoes: false, ..Console::new(&input, &mut terminal) };
-        run_menu(&core, &path, "", &mut console).unwrap();
-
-        let screen = String::from_utf8(terminal.screen).unwrap();
-        assert_eq!(core.fleet().names(Section::Target), ["nas", "tv"], "{screen}");
+        let (names, screen) = enter_targets(paste, Duration::from_secs(1));
+        assert_eq!(names, "nas tv", "{screen}");
         assert_eq!(screen.matches("Target: ").count(), 2, "{screen}");
         assert_eq!(screen.contains("expected"), paste.contains("oops"), "{screen}");
     }
