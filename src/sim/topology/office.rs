@@ -85,6 +85,20 @@ fn a_device_is_announced_only_if_it_fails_to_start_after_a_power_cut() {
 }
 
 #[test]
+fn a_report_says_which_devices_were_only_starting() {
+    for (seconds, is_starting) in [(60..240, true), (60..480, false), (400..480, false)] {
+        let (_time, _disk) = (time::start(1), disk::start());
+        let faults = [(Power, 60..180), (TILL, seconds)].map(|(object, seconds)| Fault {
+            object,
+            from: second(seconds.start),
+            until: second(seconds.end),
+        });
+        let text = Site::new(&World::office(faults.into()), 1).run().report.text();
+        assert_eq!(text.contains("while the site was starting up"), is_starting, "{text}");
+    }
+}
+
+#[test]
 fn a_target_that_is_down_throughout_a_cut_has_one_outage() {
     check(&[(Hoster(0), 0..400), (Line, 120..220)], &[("line", 100), ("shop", 400)], 4);
     check(&[(PRINTER, 0..400), (Switch, 120..220)], &[("lan", 100), ("printer", 400)], 4);

@@ -110,6 +110,8 @@ impl SiteAlerts {
         let mut changes = Vec::new();
         self.has_pending = false;
         if site.is_current {
+            // The agent may confirm a short cut only after its reconnection was logged without a cause.
+            self.logged.take_if(|logged| incidents.iter().all(|it| logged.overlap(*it).is_none()));
             self.record_outages(site, &incidents, next_no, now, &mut changes);
             self.announce_line(site, next_no, now, &mut changes);
             if !self.has_pending {
@@ -251,15 +253,13 @@ impl SiteAlerts {
         self.restarts.last().map(|restart| restart.until.after(STARTS_WITHIN))
     }
 
-    /// Returns whether a power cut or a reboot of the router explains a failure during `span`: it began
-    /// with that or the first probes after it, and has not outlasted the time for starting up.
+    /// Returns whether a power cut or a reboot of the router explains a failure during `span`.
     ///
     /// A router explains only the failures of what `was_cut_off` by it.
     pub fn is_startup(&self, span: Span, was_cut_off: bool) -> bool {
-        self.restarts.iter().any(|&SiteOutage { from, until, cause, .. }| {
-            (was_cut_off || cause == SiteCause::Host)
-                && (from.before(SIGNIFICANT)..=until.after(SIGNIFICANT)).contains(&span.from)
-                && (from..until.after(STARTS_WITHIN)).contains(&span.until)
+        let mut restarts = self.restarts.iter();
+        restarts.any(|it| {
+            (was_cut_off || it.cause == SiteCause::Host) && it.is_followed_by_startup(span)
         })
     }
 

@@ -134,6 +134,13 @@ impl SiteOutage {
         self.cause == SiteCause::Host || self.router == Some(RouterState::Down)
     }
 
+    /// Returns whether a `failure` began with this outage or the first probes after it, and has not
+    /// outlasted the time for starting up.
+    pub fn is_followed_by_startup(&self, failure: Span) -> bool {
+        (self.from.before(SIGNIFICANT)..=self.until.after(SIGNIFICANT)).contains(&failure.from)
+            && (self.from..self.until.after(STARTS_WITHIN)).contains(&failure.until)
+    }
+
     /// Returns whether both outages have the same culprit.
     pub fn is_like(&self, other: &SiteOutage) -> bool {
         self.cause == other.cause && self.is_router_down() == other.is_router_down()

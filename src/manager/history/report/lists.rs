@@ -7,6 +7,8 @@ use super::account::PartialOutage;
 use super::ledger::LISTED_MIN_MS;
 use super::wording::span_ms;
 use crate::manager::display::locations::strip_connect_prefix;
+use crate::manager::evaluate::site::{SiteCause, SiteOutage};
+use crate::manager::history::window::Outage;
 use crate::model::maintenance::Span;
 use crate::model::{Failure, Name, Wall};
 
@@ -54,6 +56,11 @@ impl Report {
 
     pub(super) fn outage_entries(&self) -> Vec<Entry<'_>> {
         let last_moment = Span { from: self.until.offset_by(-1), until: self.until };
+        let power_cuts = self.sites.iter().map(|site| {
+            let cuts = site.outages.iter().filter(|outage| outage.cause == SiteCause::Host);
+            (&site.name, cuts.collect())
+        });
+        let power_cuts = power_cuts.collect();
         let mut entries = Vec::new();
         for part in self.outage_parts().into_iter().flatten() {
             let is_end_unknown = part.row.totals(last_moment).unobserved_ms > 0;
@@ -61,7 +68,10 @@ impl Report {
             let span = Span { from: part.from, until: self.until };
             let cause = describe_failure(part.outage.cause.as_ref());
             let names = vec![part.row.target.name.as_str()];
-            let entry = Entry::new(span, names, self.row_title(part.row), cause);
+            let mut entry = Entry::new(span, names, self.row_title(part.row), cause);
+            if is_startup(part.outage, &power_cuts) {
+                entry.details = ", while the site was starting up".to_string();
+            }
             entries.push(Entry { until: part.until.ok_or(no_end), ms: part.ms, ..entry });
         }
         entries
@@ -143,4 +153,16 @@ impl Report {
 
 fn describe_failure(failure: Option<&Failure>) -> String {
     failure.map_or("cause not recorded".to_string(), |failure| strip_connect_prefix(&failure.text))
+}
+
+/// Returns whether a target's `outage` was only its start after one of the `power_cuts` of its site.
+fn is_startup(outage: &Outage, power_cuts: &BTreeMap<&Name, Vec<&SiteOutage>>) -> bool {
+    let cuts = match &outage.agents[..] {
+        [agent] => power_cuts.get(agent),
+        // A customer's report doesn't name the agents.
+        [] if power_cuts.len() == 1 => power_cuts.values().next(),
+        _ => None,
+    };
+    let span = Span { from: outage.from, until: outage.until.unwrap_or(Wall::LAST) };
+    cuts.into_iter().flatten().any(|cut| cut.is_followed_by_startup(span))
 }
