@@ -243,6 +243,7 @@ words! {
         Host = "host",
         Agent = "agent",
         Lan = "lan",
+        Router = "router",
         Line = "line",
     }
 }

@@ -536,6 +536,55 @@ fn a_recovery_that_overtakes_its_record_includes_the_start_of_the_line() {
 }
 
 #[test]
+fn a_recovery_tells_a_dead_router_from_a_dead_line() {
+    for (state, expected) in [(RouterState::Down, "router"), (RouterState::Up, "line")] {
+        let mut world = World::new(&["branch"], "");
+        world.sites[0].cut_at = Some(100);
+        world.run(10);
+        let router = Some(Router { state, since: at(100) });
+        let path = PathState { router, ..world.sites[0].path(110) };
+        world.sites[0].write_state(110, path);
+        world.run(110);
+        world.cut(0, 0);
+        world.finish();
+        assert_eq!(world.told[1].1.cause.unwrap().as_str(), expected);
+    }
+}
+
+#[test]
+fn a_cut_is_logged_once_even_if_its_record_follows_the_reconnection() {
+    for delay in [0, 2] {
+        let mut world = World::new(&["branch"], "");
+        world.sites[0].is_running = false;
+        world.run(32);
+        world.sites[0].is_running = true;
+        // These results show that the line worked for a part of the disconnection.
+        world.sites[0].work(110);
+        world.sites[0].work(130);
+        world.run(delay);
+        let line = Some(PathFault { since: at(112), evidence: PathEvidence::Provider });
+        world.sites[0].write_state(132, PathState { line, ..PathState::default() });
+        world.sites[0].write_path(132);
+        assert_starts(&world.finish(), &[]);
+        let events = world.board.events_after(0);
+        let causes = events.iter().filter(|event| event.text.contains("branch was down for 20s"));
+        assert_eq!(causes.count(), 1, "{delay}: {events:?}");
+    }
+}
+
+#[test]
+fn the_status_of_a_site_says_that_it_is_flapping() {
+    let mut world = World::new(&["branch"], "");
+    for (rest, is_flapping) in [(18, false), (18, false), (18, true), (900, false)] {
+        world.cut(0, 12);
+        world.run(rest);
+        let now = at(world.second);
+        let notes = world.board.snapshot(now).agents[0].notes(now);
+        assert_eq!(notes.concat().contains("flapping"), is_flapping, "{notes:?}");
+    }
+}
+
+#[test]
 fn alerts_date_a_failure_of_the_name_server_as_the_report_does() {
     let mut world = World::new(&["branch"], "");
     world.sites[0].unresolved = 1;

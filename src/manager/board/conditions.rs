@@ -190,7 +190,10 @@ impl BoardView<'_> {
             _ => return None,
         }
         let outages = timeline.outages_before_recovery(change.previous_span());
-        FailedPart::from_word(outages.iter().max_by_key(|outage| outage.length())?.cause.as_str())
+        match outages.iter().max_by_key(|outage| outage.length())? {
+            longest if longest.is_router_down() => Some(FailedPart::Router),
+            longest => FailedPart::from_word(longest.cause.as_str()),
+        }
     }
 
     /// Returns which of its possible causes the new condition has, as far as `audience` may know.

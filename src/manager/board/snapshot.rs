@@ -125,6 +125,7 @@ pub struct AgentStatus {
     /// Whether the agent has a problem that is not worth an alert yet, for example because of its
     /// `outage_after`.
     pub(crate) is_alert_held: bool,
+    pub(crate) is_flapping: bool,
 }
 
 /// A point-in-time copy of the state of targets and agents, with the number of targets in each
@@ -326,6 +327,7 @@ pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
             note: agent.note.clone(),
             is_muted: agent.muted.is_some(),
             is_alert_held: agent.held_until.is_some(),
+            is_flapping: agent.site.flapping_since.is_some(),
         });
     }
     agents
@@ -464,6 +466,7 @@ impl AgentStatus {
     pub fn needs_attention(&self) -> bool {
         let link = self.link.as_ref();
         self.uplink_down.is_some()
+            || self.is_flapping
             || !self.blindness.is_empty()
             || link
                 .is_some_and(|link| link.problems().count() > 0 || link.clock_skew_ms().is_some())
@@ -491,6 +494,9 @@ impl AgentStatus {
         }
         if self.uplink_down.is_some() {
             notes.push("uplink down".to_string());
+        }
+        if self.is_flapping {
+            notes.push("flapping (no alerts for short outages)".to_string());
         }
         notes.extend(link.problems());
         notes.extend(self.blindness.iter().cloned());

@@ -92,6 +92,7 @@ impl AlertEvent {
             _ if self.is_past() => match self.cause {
                 Some(FailedPart::Host) => "down earlier in a power cut or reboot",
                 Some(FailedPart::Lan) => "down earlier in a LAN outage",
+                Some(FailedPart::Router) => "down earlier in an outage of its router",
                 Some(FailedPart::Line) => "down earlier in an outage of the line",
                 _ => "down earlier",
             },
@@ -107,6 +108,7 @@ impl AlertEvent {
             (_, Some(FailedPart::Host)) => "connected after a power cut or reboot",
             (_, Some(FailedPart::Agent)) => "connected after a stop of the agent",
             (_, Some(FailedPart::Lan)) => "connected after a LAN outage",
+            (_, Some(FailedPart::Router)) => "connected after an outage of its router",
             (_, Some(FailedPart::Line)) => "connected after an outage of the line",
             (Condition::UplinkDown, _) => "connected after a network outage",
             (Condition::Away, _) => "connected after a loss of contact",
@@ -373,6 +375,10 @@ mod tests {
                 "pi cannot store results",
             ),
             (vec![agent("pi", "away", "connected", r#""title":"Mum's","#)], "Mum's: no contact"),
+            (
+                vec![agent("pi", "connected", "away", r#""cause":"router","#)],
+                "pi connected after an outage of its router",
+            ),
             (vec![agent("pi", "connected", "trouble", "")], "pi works again"),
             (
                 vec![event("agent", ("receiver", "mail"), ("trouble", "good"), "")],
