@@ -87,7 +87,7 @@ impl FleetEditor<'static> {
         let copy = fleet_file::copy_path(self.data.as_ref()?);
         let command = control_client::recreate_command(&copy, &self.path);
         Some(format!(
-            "the last fleet file is missing, so this starts a new fleet without its targets ({count}); to keep them, restore it before the manager starts, and repeat this edit: {command}"
+            "the last fleet file is missing, so this starts a new fleet without its targets ({count}); to keep them, restore it before the manager starts and overwrites its copy, and repeat this edit: {command}"
         ))
     }
 

@@ -11,6 +11,7 @@ use crate::model::config::{Columns, FLEET_BYTES_MAX, Fleet, parse_list};
 
 /// Maximum number of errors that are shown for input that is mostly unreadable.
 const ERRORS_MAX: usize = 10;
+const TOO_FEW: &str = "nothing was added, because too few lines could be read; a list needs one host per line, or a table with headings";
 const HEADINGS_HINT: &str = "to have a column used, head it Name, IP, Host, URL, TCP port, Type or Group; for a switch's sockets, use the heading Switch port";
 
 /// Reads a list of targets to import, and decodes it as text. Fails if the input exceeds
@@ -58,8 +59,8 @@ pub(in crate::manager::command) fn add_list(
         }
         outcome.skipped.extend(outcome.remedies.iter().map(|remedy| remedy.to_string()));
     }
-    if usable > 0 {
-        outcome.skipped.push("nothing was added, because too few lines could be read".to_string());
+    if usable > 0 || outcome.invalid > 1 {
+        outcome.skipped.push(TOO_FEW.to_string());
     }
     if outcome.skipped.is_empty() {
         return Ok(outcome);

@@ -112,11 +112,14 @@ impl AddOutcome {
             return;
         }
         self.present.push(name.clone());
-        match &target.group {
-            Some(group) if row.group.is_none() => {
+        match (&target.group, &row.group) {
+            (Some(group), None) => {
                 self.aliases.push(format!("{label} (as {name} in the group {group})"));
             }
-            None if row.group.is_some() => self.aliases.push(format!("{name} (without a group)")),
+            (None, Some(group)) => {
+                let command = hint::manager(&format!("set NAME group={group}"));
+                self.note(format!("to move {{}} into {group}, run for each: {command}"), name);
+            }
             _ if names::fits(row, name) => {}
             _ => self.aliases.push(format!("{label} (as {name})")),
         }
@@ -209,9 +212,10 @@ pub(super) fn add_rows_to(fleet: &mut Fleet, rows: &[Service], group: Option<&Na
         let is_new_in_group = row.group.is_some() && matches!(found, Ok(RowTarget::New(_)));
         let may_own = |at: &usize| **owners.entry(*at).or_insert(&row.group) == row.group;
         if let Some(at) = position.filter(|_| is_new_in_group).filter(may_own) {
-            outcome.remedies.insert(UNGROUPED_HINT);
             if group.is_none() {
                 found = Ok(RowTarget::Present(&fleet.targets[at]));
+            } else {
+                outcome.remedies.insert(UNGROUPED_HINT);
             }
         }
         match found {

@@ -396,6 +396,17 @@ fn a_group_column_counts_if_it_names_an_existing_group() {
 }
 
 #[test]
+fn numbered_and_lettered_groups_are_no_typos() {
+    let groups = br#"{"groups": [{"name": "shop-a"}]}"#;
+    let fleet = crate::model::config::parse_fleet(groups, KeyRule::Waived).unwrap();
+    for (group, is_typo) in
+        [("shop-b", false), ("shop-2", false), ("shpo-a", true), ("shop_a", true)]
+    {
+        assert_eq!(fleet.new_group_warning(&group.parse().unwrap()).is_some(), is_typo, "{group}");
+    }
+}
+
+#[test]
 fn a_list_adds_no_twins_once_its_groups_exist() {
     let nas = "a,nas,10.0.0.7:445";
     let several = "a,tv,ping://10.0.0.4\na,,h:1\nb,job,heartbeat:1d\nb,web,https://h/a";
@@ -417,7 +428,8 @@ fn a_list_adds_no_twins_once_its_groups_exist() {
         let list = format!("Site,Name,Address\n{second}");
         let outcome = add_list(&mut fleet, &list, group.as_ref()).unwrap();
         assert_eq!(outcome.added.join(" "), expected, "{list}");
-        assert!(first != second || outcome.to_string().contains("group=GROUP"), "{outcome}");
+        let hint = if group.is_some() { "group=GROUP" } else { "set NAME group=a" };
+        assert!(first != second || outcome.to_string().contains(hint), "{outcome}");
         assert!(add_list(&mut fleet, &list, group.as_ref()).unwrap().added.is_empty(), "{list}");
     }
 }
@@ -714,7 +726,10 @@ fn a_refused_list_names_each_row_unless_there_are_many_errors() {
         assert!(error.contains(part), "{error}");
     }
     let error = imported(&"a 10.0.0.1 port 1\n".repeat(50), None).unwrap_err();
-    assert!(error.lines().count() == 11 && error.ends_with("and 40 more"), "{error}");
+    assert!(
+        error.lines().count() == 12 && error.contains("and 40 more\nnothing was added"),
+        "{error}"
+    );
 }
 
 #[test]
@@ -965,6 +980,9 @@ fn a_list_without_ports_is_pinged() {
         "127.0.0.1\tlocalhost\n127.0.1.1 desk\n::1 localhost\nfe00::0 ip6-localnet\nff02::1 ip6-allnodes\n0.0.0.0 ads.test\n#10.0.0.20 sold\n10.0.0.7\tnas nas.lan # 2 disks\nprinter h.lan",
         "1800000000 02:00:00:00:00:07 10.0.0.7 nas 01:02:00:00:00:00:07\nprinter h.lan",
         "[all]\nnas ansible_host=10.0.0.7 ansible_user=j.doe\n; 10.0.0.9\nprinter ansible_host=h.lan\n[all:vars]\nntp=ntp.lan",
+        "[all]\nnas ansible_host=10.0.0.7\nprinter ansible_host=h.lan\n[storage]\nnas",
+        "dhcp-host=02:00:00:00:00:07,nas,10.0.0.7,12h\nprinter h.lan",
+        "Starting Nmap 7.93\nNmap scan report for nas (10.0.0.7)\nHost is up.\nNmap scan report for printer (h.lan)",
         r#"[{"name": "nas", "ip": "10.0.0.7"}, {"description": "printer", "host": "h.lan"}]"#,
     ] {
         let (targets, output) = imported(list, None).expect(list);
@@ -976,6 +994,7 @@ fn a_list_without_ports_is_pinged() {
             "hostname\nh.lan\nlocalhost\nfd00::7",
             "h.lan-ping ping://h.lan, fd00--7-ping ping://[fd00::7]",
         ),
+        ("pc1 ansible_host=h.lan\n[more]\npc1\npc2", "pc1 ping://h.lan, pc2-ping ping://pc2"),
         ("a.lan, b.lan", "a.lan-ping ping://a.lan, b.lan-ping ping://b.lan"),
         (
             "10.0.0.9 3dprinter\n10.0.0.8 Living room",

@@ -226,11 +226,13 @@ fn list_selected<'n>(
 
 /// Returns a warning if the name of a new `group` is close to one of the `others`.
 fn suspect_typo<'n>(group: &Name, others: impl IntoIterator<Item = &'n Name>) -> Option<String> {
-    // Numbered groups, such as `shop1` and `shop2`, resemble each other on purpose.
-    let is_letter = |byte: &u8| !byte.is_ascii_digit();
-    let letters = group.as_str().bytes().filter(is_letter);
+    // Groups such as `shop1` and `shop2`, or `dc-a` and `dc-b`, resemble each other on purpose.
+    fn stem(name: &str) -> impl Iterator<Item = u8> {
+        let is_lettered = matches!(name.as_bytes(), [.., b'-' | b'_', _]);
+        name.bytes().take(name.len() - usize::from(is_lettered)).filter(|it| !it.is_ascii_digit())
+    }
     let others = others.into_iter().map(Name::as_str);
-    let others = others.filter(|name| name.bytes().filter(is_letter).ne(letters.clone()));
+    let others = others.filter(|name| stem(name).ne(stem(group.as_str())));
     let similar = closest_match(group.as_str(), others)?;
     Some(format!("the group {group} is new; did you mean {similar}?"))
 }

@@ -22,7 +22,7 @@ const NAME_WORDS_MAX: usize = 6;
 
 /// Parses a line that has no headings.
 pub(super) fn parse_line(line: &str, columns: &mut Columns) -> Vec<Service> {
-    let line = trim_markup(strip_bullet(line.trim()));
+    let line = trim_markup(strip_bullet(line.trim())).trim_start_matches("dhcp-host=");
     if line.starts_with(['#', '[', '/']) || line.starts_with("; ") || line.ends_with(':') {
         columns.note(PROSE, &excerpt(line));
         return Vec::new();

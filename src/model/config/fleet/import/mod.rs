@@ -16,6 +16,7 @@ mod layout;
 mod table;
 mod yaml;
 
+use std::collections::HashSet;
 use std::net::IpAddr;
 use std::str::FromStr;
 
@@ -65,6 +66,7 @@ const NO_HOST: &str = "has no usable IP address or host name";
 const MISALIGNED: &str = "expected one cell under each heading; check the separators and quotes";
 const DHCPD_LEASES: &str =
     "these are dhcpd's leases, whose addresses change; list the hosts as NAME=HOST";
+const NMAP_HOST: &str = "Nmap scan report for ";
 const HAS_RANGE: &str = "has a range of ports instead of one";
 pub(crate) const USES_UDP: &str = "uses UDP, which can't be checked";
 
@@ -190,6 +192,11 @@ pub(crate) fn parse_list(list: &str, columns: &mut Columns) -> Result<Vec<Servic
     if list.lines().any(|line| line.starts_with("lease ") && line.trim_end().ends_with('{')) {
         return Err(DHCPD_LEASES.to_string());
     }
+    // In the output of a ping scan, only these lines have hosts.
+    let scanned: Vec<_> = list.lines().filter_map(|line| line.strip_prefix(NMAP_HOST)).collect();
+    let scanned = scanned.join("\n");
+    let list = if scanned.is_empty() || list.contains("/tcp") { list } else { &scanned };
+
     let mut portless = columns.clone();
     portless.is_portless = true;
     let services = parse_services(list, columns)?;
@@ -199,11 +206,15 @@ pub(crate) fn parse_list(list: &str, columns: &mut Columns) -> Result<Vec<Servic
     // These sections of an Ansible inventory have settings and groups instead of hosts.
     let mut sections: Vec<&str> = list.split("\n[").collect();
     sections.retain(|section| !section.contains(":vars]") && !section.contains(":children]"));
-    let hosts = parse_services(&sections.join("\n["), &mut portless)?;
+    let mut hosts = parse_services(&sections.join("\n["), &mut portless)?;
     if portless.has_ports {
         return Ok(services);
     }
     *columns = portless;
+    // An inventory gives a host's address once, and only its name in further groups.
+    let names = hosts.iter().filter_map(|host| host.names.first().filter(|it| **it != host.text));
+    let names: HashSet<String> = names.cloned().collect();
+    hosts.retain(|host| !host.names.is_empty() || !names.contains(&host.text));
     Ok(hosts.into_iter().filter_map(|host| hosts::ping(host, columns)).collect())
 }
 
