@@ -396,6 +396,24 @@ fn a_group_column_counts_if_it_names_an_existing_group() {
 }
 
 #[test]
+fn an_address_without_a_name_is_unused_only_in_an_address_plan() {
+    for list in [
+        "Name,IP\nnas,10.0.0.1\ntv,10.0.0.2\n,10.0.0.3\n,10.0.0.4",
+        "Name,IP\n,10.0.0.1\n,10.0.0.2\n,10.0.0.3\n,10.0.0.4",
+        "IP,Notes\n10.0.0.1,old\n10.0.0.2,\n10.0.0.3,\n10.0.0.4,",
+    ] {
+        assert_eq!(add_list(&mut Fleet::default(), list, None).unwrap().added.len(), 4, "{list}");
+    }
+}
+
+#[test]
+fn an_ssh_configuration_gives_its_named_hosts() {
+    let list = "Host *\n User me\nHost nas n\n Port 2222\n Hostname 10.0.0.7\n\nHost pi\n# Port 1\nMatch user x\n Port 2";
+    let expected = imported("nas=ssh://10.0.0.7:2222\npi=ssh://pi", None).unwrap();
+    assert_eq!(imported(list, None).unwrap(), expected);
+}
+
+#[test]
 fn numbered_and_lettered_groups_are_no_typos() {
     let groups = br#"{"groups": [{"name": "shop-a"}]}"#;
     let fleet = crate::model::config::parse_fleet(groups, KeyRule::Waived).unwrap();
@@ -981,6 +999,8 @@ fn a_list_without_ports_is_pinged() {
         "1800000000 02:00:00:00:00:07 10.0.0.7 nas 01:02:00:00:00:00:07\nprinter h.lan",
         "[all]\nnas ansible_host=10.0.0.7 ansible_user=j.doe\n; 10.0.0.9\nprinter ansible_host=h.lan\n[all:vars]\nntp=ntp.lan",
         "[all]\nnas ansible_host=10.0.0.7\nprinter ansible_host=h.lan\n[storage]\nnas",
+        "all:\n  hosts:\n    nas:\n      ansible_host: 10.0.0.7\nlab:\n  hosts:\n    nas:\n    printer:\n      ansible_host: h.lan",
+        "Name,IP\n,10.0.0.5\n,10.0.0.6\nnas,10.0.0.7\n,10.0.0.8\nprinter,h.lan",
         "dhcp-host=02:00:00:00:00:07,nas,10.0.0.7,12h\nprinter h.lan",
         "Starting Nmap 7.93\nNmap scan report for nas (10.0.0.7)\nHost is up.\nNmap scan report for printer (h.lan)",
         r#"[{"name": "nas", "ip": "10.0.0.7"}, {"description": "printer", "host": "h.lan"}]"#,

@@ -19,6 +19,7 @@ const NAMED_MAX: usize = 100;
 pub(super) const LOW_NUMBERS: &str = "taken for TCP ports, although all are low (for a switch's sockets, use the heading Switch port)";
 pub(super) const STAND_INS: &str = "taken from a second address column, because the first has none";
 pub(super) const UNGROUPED: &str = "listed without a group (set NAME group=GROUP moves a target)";
+pub(super) const SPARES: &str = "left out as unused addresses, because their rows have no name";
 pub(super) const PROSE: &str = "ignored lines";
 pub(super) const UNUSED: &str = "ignored columns and keys";
 const UNKNOWN_GROUPS: &str = "no such group yet (set NAME group=GROUP moves a target to a new one)";

@@ -41,7 +41,8 @@ pub(super) fn is_document(text: &str) -> bool {
         if key.chars().all(|char| char.is_alphanumeric() || "_-.".contains(char)) {
             let is_target = is_address(value) || super::has_digit(value);
             is_nested |= item.is_some() || indent(line) > indent(lines[0]);
-            has_setting |= !value.is_empty() && (is_host_key(&key) || !is_target);
+            has_setting |=
+                !value.is_empty() && (is_host_key(&key) || key == "ansible_host" || !is_target);
         }
     }
     is_nested && has_setting
@@ -53,9 +54,13 @@ pub(super) fn is_document(text: &str) -> bool {
 ///
 /// Fails if the text is invalid, or if its structure is not understood.
 pub(super) fn parse_document(text: &str, columns: &mut Columns) -> Result<Vec<Service>, String> {
-    let documents = yaml::parse(text).map_err(|line| {
+    let mut documents = yaml::parse(text).map_err(|line| {
         format!("the list looks like JSON or YAML, but line {line} is not valid")
     })?;
+    let lacks_entries = |it| find_entries("", it, is_entry_list, &mut Vec::new()).is_none();
+    if text.contains("ansible_") && documents.iter().all(lacks_entries) {
+        documents.iter_mut().for_each(list_inventory_hosts);
+    }
     let mut entries = Vec::new();
     let mut ignored = Vec::new();
     for document in &documents {
@@ -99,6 +104,24 @@ pub(super) fn parse_document(text: &str, columns: &mut Columns) -> Result<Vec<Se
         services.extend(found);
     }
     Ok(services)
+}
+
+/// Turns the `hosts` of an Ansible inventory, whose keys are their names, into lists of objects.
+fn list_inventory_hosts(node: &mut Node) {
+    let to_entry = |(name, variables): &(String, Node)| {
+        let host = text_at(variables, &["ansible_host"]).unwrap_or(name);
+        let members = [("name", name.as_str()), ("host", host)];
+        Node::Map(members.map(|(key, text)| (key.into(), Node::Text(text.into()))).into())
+    };
+    let Node::Map(members) = node else { return };
+    for (key, it) in members {
+        match it {
+            Node::Map(all) if key == "hosts" => {
+                *it = Node::List(all.iter().map(to_entry).collect())
+            }
+            _ => list_inventory_hosts(it),
+        }
+    }
 }
 
 /// Returns the items of the lists within `node` for which `is_wanted` holds, or `None` if there is

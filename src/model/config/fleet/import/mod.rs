@@ -8,6 +8,7 @@
 //! [`columns`] tracks the rest of the input, so that nothing is skipped silently. A list without any
 //! ports is read a second time, as one of [`hosts`].
 
+mod blocks;
 mod columns;
 mod document;
 mod heading;
@@ -21,7 +22,7 @@ use std::net::IpAddr;
 use std::str::FromStr;
 
 pub(crate) use self::columns::Columns;
-use self::columns::{LOW_NUMBERS, PROSE, STAND_INS, UNGROUPED};
+use self::columns::{LOW_NUMBERS, PROSE, SPARES, STAND_INS, UNGROUPED};
 use self::heading::{Role, heads_names};
 use self::table::Table;
 use super::FleetTarget;
@@ -51,6 +52,8 @@ const SHORT_PORTS: &str = "21 22 23 25 53 110 111 135 139 143 389 443 445 465 51
     636 853 873 990 993 995";
 /// The values with which a column such as `UDP` says no.
 const UNTICKED: &str = " - – — 0 [] ☐ ✗ ✘ ❌ falsch false n n/a nein no non none";
+/// A table with this many addresses that have no name is an address plan, in which they are unused.
+const SPARES_MIN: usize = 3;
 /// Maximum number of combinations of several hosts and several ports in one row.
 const COMBINATIONS_MAX: usize = 256;
 /// The values allowed in the port column for a ping target: an empty string, or the ICMP type of an
@@ -66,7 +69,6 @@ const NO_HOST: &str = "has no usable IP address or host name";
 const MISALIGNED: &str = "expected one cell under each heading; check the separators and quotes";
 const DHCPD_LEASES: &str =
     "these are dhcpd's leases, whose addresses change; list the hosts as NAME=HOST";
-const NMAP_HOST: &str = "Nmap scan report for ";
 const HAS_RANGE: &str = "has a range of ports instead of one";
 pub(crate) const USES_UDP: &str = "uses UDP, which can't be checked";
 
@@ -192,10 +194,8 @@ pub(crate) fn parse_list(list: &str, columns: &mut Columns) -> Result<Vec<Servic
     if list.lines().any(|line| line.starts_with("lease ") && line.trim_end().ends_with('{')) {
         return Err(DHCPD_LEASES.to_string());
     }
-    // In the output of a ping scan, only these lines have hosts.
-    let scanned: Vec<_> = list.lines().filter_map(|line| line.strip_prefix(NMAP_HOST)).collect();
-    let scanned = scanned.join("\n");
-    let list = if scanned.is_empty() || list.contains("/tcp") { list } else { &scanned };
+    let flattened = blocks::flatten(list);
+    let list = flattened.as_deref().unwrap_or(list);
 
     let mut portless = columns.clone();
     portless.is_portless = true;
@@ -214,7 +214,8 @@ pub(crate) fn parse_list(list: &str, columns: &mut Columns) -> Result<Vec<Servic
     // An inventory gives a host's address once, and only its name in further groups.
     let names = hosts.iter().filter_map(|host| host.names.first().filter(|it| **it != host.text));
     let names: HashSet<String> = names.cloned().collect();
-    hosts.retain(|host| !host.names.is_empty() || !names.contains(&host.text));
+    hosts
+        .retain(|host| host.names.iter().any(|it| *it != host.text) || !names.contains(&host.text));
     Ok(hosts.into_iter().filter_map(|host| hosts::ping(host, columns)).collect())
 }
 
@@ -279,6 +280,8 @@ fn parse_table(lines: &[&str], columns: &mut Columns) -> Vec<Service> {
 fn parse_section(mut lines: Vec<Line>, has_header: bool, columns: &mut Columns) -> Vec<Service> {
     let mut rows: Vec<_> = lines.iter_mut().filter_map(|(_, cells)| cells.as_mut()).collect();
     layout::settle_roles(&mut rows, columns);
+    let spares = rows.iter().filter(|cells| table::is_spare(cells)).count();
+    let is_plan = columns.is_portless && (SPARES_MIN..rows.len()).contains(&spares);
     let mut above: &[Cell] = &[];
     for cells in rows {
         table::fill_merged_cells(cells, above);
@@ -293,6 +296,10 @@ fn parse_section(mut lines: Vec<Line>, has_header: bool, columns: &mut Columns) 
             None if has_header && !line.contains(['.', ':']) => Vec::new(),
             None if has_header && columns.is_portless && line.trim().contains(' ') => Vec::new(),
             None if columns.is_portless => hosts::parse_line(line, columns),
+            Some(cells) if is_plan && table::is_spare(&cells) => {
+                columns.note(SPARES, &cells.iter().map(|cell| cell.text).collect::<String>());
+                Vec::new()
+            }
             Some(cells) if parse_cron_row(line).is_none() => services_in_row(cells, ROW, columns),
             _ => parse_row(line, columns),
         };

@@ -144,3 +144,9 @@ mod tests {
         assert!(table.split_row("a,h,80").unwrap().len() < 2 * PADDING_MAX);
     }
 }
+
+/// Returns whether a row has a column for a name, but nothing except an IP address.
+pub(super) fn is_spare(cells: &[Cell]) -> bool {
+    cells.iter().all(|cell| cell.text.is_empty() != (cell.role == Role::Ip))
+        && cells.iter().any(|cell| matches!(cell.role, Role::Name | Role::Label | Role::HostName))
+}
