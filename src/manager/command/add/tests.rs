@@ -1015,6 +1015,7 @@ fn a_list_without_ports_is_pinged() {
             "h.lan-ping ping://h.lan, fd00--7-ping ping://[fd00::7]",
         ),
         ("pc1 ansible_host=h.lan\n[more]\npc1\npc2", "pc1 ping://h.lan, pc2-ping ping://pc2"),
+        ("gw01 ansible_host=10.0.0.1\n10.0.0.2 — tv", "gw01 ping://10.0.0.1, tv ping://10.0.0.2"),
         ("a.lan, b.lan", "a.lan-ping ping://a.lan, b.lan-ping ping://b.lan"),
         (
             "10.0.0.9 3dprinter\n10.0.0.8 Living room",

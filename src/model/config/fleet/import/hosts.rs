@@ -16,7 +16,7 @@ use crate::model::TargetAddress;
 /// The characters that end a name.
 const SEPARATORS: [char; 8] = [',', ';', '|', '\t', '=', '#', '(', ')'];
 /// The marks that do so too, although a name may contain their characters.
-const MARKS: [&str; 4] = [" - ", " – ", ": ", "  "];
+const MARKS: [&str; 5] = [" - ", " – ", " — ", ": ", "  "];
 /// Maximum number of words in a name. A longer text is probably a sentence.
 const NAME_WORDS_MAX: usize = 6;
 

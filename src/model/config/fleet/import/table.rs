@@ -31,7 +31,8 @@ impl<'a> Table<'a> {
         let headings = texts.into_iter().step_by(step).take(COLUMNS_MAX).map(trim_markup);
         // A heading such as `host.name` has one dot at most.
         let is_domain = |text: &str| text.matches('.').count() > 1 && is_host_name(text);
-        if headings.clone().any(|text| is_domain(text) || is_address(text) || is_port_list(text)) {
+        let is_value = |text| is_domain(text) || is_address(text) || is_port_list(text);
+        if headings.clone().any(is_value) || line.contains("ansible_host=") {
             return None;
         }
 
