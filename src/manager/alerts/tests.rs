@@ -37,6 +37,8 @@ struct Site {
     boot: u64,
     is_running: bool,
     cut_at: Option<u64>,
+    /// Whether the agent is holding back the results of `www`.
+    is_holding: bool,
     /// The second from which the agent knows the state of its line.
     knows_line_from: u64,
     /// The targets that don't respond, apart from those that a cut takes with it.
@@ -121,7 +123,9 @@ impl Site {
             slow_addr: None,
             tls: None,
         };
-        self.write(second, Body::Result(sample));
+        if !(self.is_holding && target == "www") {
+            self.write(second, Body::Result(sample));
+        }
     }
 
     fn work(&mut self, second: u64) {
@@ -220,6 +224,7 @@ impl World {
             boot: 1,
             is_running: true,
             cut_at: None,
+            is_holding: false,
             knows_line_from: 0,
             failing: BTreeSet::new(),
             addresses: LineAddresses {
@@ -569,6 +574,44 @@ fn a_cut_is_logged_once_even_if_its_record_follows_the_reconnection() {
         let events = world.board.events_after(0);
         let causes = events.iter().filter(|event| event.text.contains("branch was down for 20s"));
         assert_eq!(causes.count(), 1, "{delay}: {events:?}");
+    }
+}
+
+#[test]
+fn the_log_waits_briefly_for_held_results_that_prolong_an_outage() {
+    for (agent, cut_s, is_released, length) in [
+        ("branch", 60, true, "1m"),
+        ("local", 60, true, "1m5s"),
+        ("branch", 25, true, "30s"),
+        ("branch", 60, false, "1m"),
+        ("local", 60, false, "1m"),
+    ] {
+        let mut world = World::new(&[agent], "");
+        world.sites[0].cut_at = Some(100);
+        world.run(cut_s - 20);
+        world.sites[0].is_holding = true;
+        world.run(20);
+        world.cut(0, 0);
+        world.run(5);
+        let logged = |world: &World| -> Vec<String> {
+            let events = world.board.events_after(0);
+            events.iter().map(|it| it.text.clone()).filter(|it| it.contains("was down")).collect()
+        };
+        assert_starts(&logged(&world), &[]);
+
+        if is_released {
+            let line = Some(PathFault { since: at(100), evidence: PathEvidence::Provider });
+            let site = &mut world.sites[0];
+            site.write_state(world.second, PathState { line, ..PathState::default() });
+            site.write_path(world.second);
+            site.is_holding = false;
+            site.probe(world.second, "www");
+        }
+        world.run(if is_released { 1 } else { 45 });
+        assert_starts(
+            &logged(&world)[..1],
+            &[&format!("the line of {agent} was down for {length}")],
+        );
     }
 }
 

@@ -315,9 +315,12 @@ impl Agents {
         let own_timeline = built_in.map(|own| self.sites.timeline(own));
         let mut changes = Vec::new();
         for &index in &self.active {
+            let is_complete = !self.sites.view(&self.agents, rows).awaits_held_results(index, now);
             let agent = &mut self.agents[index];
             let mut alerts = std::mem::take(&mut agent.site);
-            changes.extend(alerts.evaluate(&self.sites.current(agent, index, now), next_no, now));
+            let mut site = self.sites.current(agent, index, now);
+            site.is_current &= is_complete;
+            changes.extend(alerts.evaluate(&site, next_no, now));
             self.last_period_nos[index] = alerts.last_period_no();
             agent.site = alerts;
             agent.held_until =

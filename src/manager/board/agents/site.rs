@@ -16,7 +16,7 @@ use super::origin::Origin;
 use super::site_alerts::SiteNow;
 use super::stops::Stops;
 use crate::base::units::{AddressScope, Family};
-use crate::manager::board::rows::Rows;
+use crate::manager::board::rows::{LiveRow, Rows};
 use crate::manager::evaluate::behind_line::Lans;
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
@@ -35,6 +35,8 @@ use crate::net::listen;
 /// The longest time to delay announcing a reconnection. The delay gives the agent's backlog of
 /// records a chance to reveal why it was disconnected.
 const CAUSE_WITHIN: Duration = Duration::from_secs(15);
+/// How long after an outage or a reconnection a missing result may still be held back by its agent.
+const HELD_FOR: Duration = Duration::from_secs(45);
 /// Maximum length of each list in the recent history of an agent's location: restarts, network
 /// faults and disconnections. It far exceeds the number of outages that a row remembers, because an
 /// outage behind the line would be blamed on its target once the line's outage is forgotten.
@@ -328,7 +330,8 @@ impl Sites {
         let link = agent.connected_link().filter(|link| has_caught_up(agent, link, now))?;
         // The agent's latest results can be newer than the end of its backlog. Until the records
         // reach them, the rows show provisional timelines, in which the whole disconnection is a gap.
-        if agent.awaited_record.is_some() || self.sites[index].doubts.is_pending() {
+        let is_pending = agent.awaited_record.is_some() || self.sites[index].doubts.is_pending();
+        if is_pending || self.view(agents, rows).awaits_held_results(index, now) {
             return None;
         }
         let span = Span { from, until: link.since };
@@ -413,13 +416,15 @@ impl SitesView<'_> {
             })
     }
 
-    /// Returns whether to delay announcing an agent's reconnection until the cause of its
-    /// disconnection is known. The announcement is delayed only if the cause is expected shortly.
+    /// Returns whether to delay announcing an agent's recovery until the cause and length of its
+    /// outage are known. The announcement is delayed only if the cause is expected shortly.
     pub fn awaits_cause(&self, index: AgentNo, now: Wall) -> bool {
         let agent = &self.agents[index.0];
         let Some(link) = agent.connected_link() else { return false };
         let Some(away_since) = agent.announced.since(Condition::Away) else {
-            return false;
+            let has_recovered =
+                agent.announced.is(Condition::UplinkDown) && agent.uplink_down.is_none();
+            return has_recovered && self.awaits_held_results(index, now);
         };
         let is_pending = self.site(index).lost_at.is_some() || !has_caught_up(agent, link, now);
         is_pending
@@ -428,6 +433,22 @@ impl SitesView<'_> {
             // because it counts as an ordinary restart.
             && link.since.since(away_since) >= RESTART_MAX
             && now.since(link.since) < CAUSE_WITHIN
+    }
+
+    /// Returns whether an agent that has just recovered seems to be holding results back. It does so
+    /// while it confirms a brief cut, and records that cut only just before those results.
+    pub fn awaits_held_results(&self, index: AgentNo, now: Wall) -> bool {
+        let Some(link) = self.agents[index.0].connected_link() else { return false };
+        let site = self.site(index);
+        let ended_at = site.timeline.outages.last().map(|it| it.until).filter(|at| *at < ONGOING);
+        let recovered_at = ended_at.max(site.lost_at.and(Some(link.since)));
+        let is_overdue = |row: &LiveRow| {
+            let delay = now.since(row.timeline.valid_until());
+            row.scope() == Some(AddressScope::Public)
+                && (row.target.timeout..HELD_FOR).contains(&delay)
+        };
+        link.backlog_end.and(recovered_at).is_some_and(|at| now.since(at) < HELD_FOR)
+            && self.rows.of_agent(index).any(|row| is_overdue(&self.rows[row]))
     }
 
     /// Collects the evidence about an agent's disconnection during `span`.
