@@ -133,6 +133,12 @@ pub(super) fn fill_merged_cells<'a>(cells: &mut [Cell<'a>], above: &[Cell<'a>]) 
     }
 }
 
+/// Returns whether a row has a column for a name, but nothing except an IP address.
+pub(super) fn is_spare(cells: &[Cell]) -> bool {
+    cells.iter().all(|cell| cell.text.is_empty() != (cell.role == Role::Ip))
+        && cells.iter().any(|cell| matches!(cell.role, Role::Name | Role::Label | Role::HostName))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -144,10 +150,4 @@ mod tests {
         assert_eq!(table.blank_row.len(), COLUMNS_MAX);
         assert!(table.split_row("a,h,80").unwrap().len() < 2 * PADDING_MAX);
     }
-}
-
-/// Returns whether a row has a column for a name, but nothing except an IP address.
-pub(super) fn is_spare(cells: &[Cell]) -> bool {
-    cells.iter().all(|cell| cell.text.is_empty() != (cell.role == Role::Ip))
-        && cells.iter().any(|cell| matches!(cell.role, Role::Name | Role::Label | Role::HostName))
 }
