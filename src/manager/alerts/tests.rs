@@ -578,6 +578,18 @@ fn a_cut_is_logged_once_even_if_its_record_follows_the_reconnection() {
 }
 
 #[test]
+fn a_cut_is_logged_once_if_its_start_and_end_arrive_together() {
+    let mut world = World::new(&["branch"], "");
+    world.sites[0].cut_at = Some(100);
+    world.run(20);
+    world.sites[0].talk(&mut world.board, true, 120);
+    world.cut(0, 0);
+    world.finish();
+    let events = world.board.events_after(0);
+    assert_eq!(events.iter().filter(|it| it.text.contains("was down")).count(), 1, "{events:?}");
+}
+
+#[test]
 fn the_log_waits_briefly_for_held_results_that_prolong_an_outage() {
     for (agent, cut_s, is_released, length) in [
         ("branch", 60, true, "1m"),

@@ -224,6 +224,7 @@ impl LiveAgent {
         let was = change.was.condition;
         if was.is_site_outage() && !self.announced.is(was) {
             self.resumed_at = now;
+            self.site.logged = Some(Span { from: change.was.since, until: now });
         }
         Some(change)
     }

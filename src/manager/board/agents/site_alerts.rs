@@ -60,8 +60,8 @@ pub(in crate::manager::board) struct SiteAlerts {
     reviewed_until: Wall,
     /// The recent outages, degraded periods and periods on the backup line.
     finished: [FinishedOutages; 3],
-    /// The latest outage whose start is in the event log.
-    logged: Option<Span>,
+    /// The latest outage whose start and end are in the event log.
+    pub(super) logged: Option<Span>,
     pub flapping_since: Option<Wall>,
     pub line: Announced,
     pub backup: Announced,
@@ -101,11 +101,6 @@ impl SiteAlerts {
         self.restarts.retain(|outage| outage.is_restart() && outage.until < ONGOING);
         self.is_recovery_held = site.is_overdue || is_relapse(&incidents, site.outage_after, now);
         let ongoing = site.announced.0.filter(|timed| timed.condition.is_site_outage());
-        match (ongoing, &mut self.logged) {
-            (Some(timed), logged) => *logged = Some(Span { from: timed.since, until: ONGOING }),
-            (None, Some(logged)) => logged.until = logged.until.min(now),
-            (None, None) => {}
-        }
 
         let mut changes = Vec::new();
         self.has_pending = false;
