@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::manager::evaluate::site::QualitySummary;
 use crate::model::Wall;
-use crate::model::line::{LineQuality, LossPlace};
+use crate::model::line::LineQuality;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::stats::charts::Series;
@@ -25,7 +25,7 @@ pub(super) struct LineStats {
 impl LineStats {
     /// Adds the quality of the period that ended at `at`, unless it need not be that of the line.
     pub fn add(&mut self, quality: &LineQuality, at: Wall, window: Span, now: Wall) {
-        if quality.private || quality.place == LossPlace::Lan {
+        if quality.private {
             return;
         }
         let until = at.min(now);
@@ -107,18 +107,6 @@ mod tests {
         {
             let periods = Spans::new(vec![Span { from: minute(from), until: minute(until) }]);
             assert_eq!(two_hours().total(&periods).loss().hundredths(), loss, "{from}");
-        }
-    }
-
-    #[test]
-    fn the_loss_of_a_degraded_lan_is_not_the_lines() {
-        let window = Span { from: minute(0), until: minute(2) };
-        for (place, loss) in [(LossPlace::Lan, None), (LossPlace::Line, Some(5_000))] {
-            let quality =
-                LineQuality { ms: 60_000, sent: 10, lost: 5, place, ..Default::default() };
-            let mut stats = LineStats::default();
-            stats.add(&quality, minute(1), window, minute(1));
-            assert_eq!(stats.total(&Spans::new(vec![window])).loss().hundredths(), loss);
         }
     }
 
