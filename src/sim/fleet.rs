@@ -39,8 +39,8 @@ const TRIED_WITHIN: Duration = Duration::from_secs(310);
 pub const SAVED_WITHIN: Duration = Duration::from_secs(10);
 /// How long a calm continues after the recovery, so that all alerts are delivered.
 const CALM_DURATION: Duration = Duration::from_secs(90);
-/// How much longer the calm lasts after agents have started. After a power cut at all of a
-/// target's sites, its outage is held back for two minutes.
+/// How much longer the calm lasts after agents have started. After a power cut or a router's reboot
+/// at all of a target's sites, its outage is held back for two minutes.
 const STARTING_UP: Duration = Duration::from_secs(45);
 /// The history limit in runs where managers are short of space, in bytes.
 const SMALL_HISTORY_LIMIT: u64 = 128 * 1024;
@@ -75,6 +75,8 @@ pub struct Fleet {
     power_cut_until: [Mono; AGENTS],
     /// [`STARTING_UP`] after the end of that power cut.
     started_up_at: [Mono; AGENTS],
+    /// The same after a loss of the network, which looks like a reboot of the router.
+    router_started_at: [Mono; AGENTS],
     /// The quality of all connections, or `None` to choose one at random for each.
     pub quality: Option<Quality>,
     /// The messages that each manager's receiver has received.
@@ -129,6 +131,7 @@ impl Fleet {
             held_back_at: Mono(0),
             power_cut_until: [Mono(0); AGENTS],
             started_up_at: [Mono(0); AGENTS],
+            router_started_at: [Mono(0); AGENTS],
             history_limit,
             trace: DefaultHasher::new(),
             log: VecDeque::new(),
@@ -212,7 +215,8 @@ impl Fleet {
         }
         // A manager follows a step of its host's clock only after minutes, so that can happen here,
         // and so can quiet hours.
-        let recovered_at = clock::mono();
+        let started = (0..AGENTS).map(|a| self.started_up_at[a].max(self.router_started_at[a]));
+        let recovered_at = clock::mono().max(started.min().expect("a site"));
         while clock::mono() < recovered_at.max(self.held_back_at).after(CALM_DURATION) {
             self.run_until(recovered_at.max(self.held_back_at).after(CALM_DURATION))?;
         }
@@ -363,6 +367,8 @@ impl Fleet {
             self.truth.records(a, results);
             if now < unresponsive_until.min(self.power_cut_until[a]) {
                 self.extend_power_cut(a);
+            } else if now < unresponsive_until {
+                self.router_started_at[a] = now.after(STARTING_UP);
             }
             return Ok(());
         }
