@@ -44,6 +44,9 @@ struct Run {
     /// The periods in which a manager was disconnected from one of its agents.
     cuts: Vec<(usize, Span)>,
     silences: Vec<Span>,
+    /// The names that targets got while the second manager was stopped. If another rename follows, that
+    /// manager may never learn them, and their results then don't count.
+    missed_names: Vec<Name>,
     /// Reports on past periods, each with the index of its manager.
     reports: Vec<(usize, Report)>,
 }
@@ -66,6 +69,7 @@ fn run_seed(seed: u64) -> CheckResult {
         is_exact: seed % 2 == 0,
         cuts: Vec::new(),
         silences: Vec::new(),
+        missed_names: Vec::new(),
         reports: Vec::new(),
     };
     run.play().map_err(|wrong| wrong.to_string())?;
@@ -133,6 +137,10 @@ impl Run {
             |fleet: &Fleet| (0..TARGETS).map(|t| fleet.operator.name(t)).collect::<Vec<_>>();
         let before = names(&self.fleet);
         self.fleet.change_fleet();
+        if self.fleet.managers.get(1).is_some_and(|host| host.program.is_none()) {
+            self.missed_names
+                .extend(names(&self.fleet).into_iter().filter(|it| !before.contains(it)));
+        }
         if names(&self.fleet) != before {
             self.cuts.push((1, Span { from: now, until: now.after(LOADED_WITHIN) }));
         }
@@ -204,7 +212,7 @@ impl Run {
             })
             .and_then(|()| report.outages.iter().try_for_each(|of| self.check_announced(m, of)))
             .and_then(|()| check_pages(&report, manager))
-            .and_then(|()| self.check_result_counts(&report, manager))
+            .and_then(|()| self.check_result_counts(m, &report))
             .and_then(|()| devices_of(&report).try_for_each(check_results))
             .map_err(|wrong| format!("manager {m}: {wrong}"))
     }
@@ -263,16 +271,19 @@ impl Run {
     }
 
     /// Checks that each target that was never withdrawn has all its results.
-    fn check_result_counts(&self, report: &Report, manager: &SimManager) -> CheckResult {
+    fn check_result_counts(&self, m: usize, report: &Report) -> CheckResult {
         if !self.fleet.operator.excluded.is_empty() {
             return Ok(());
         }
-        let results = manager.results();
+        let results = self.manager(m).results();
         for target in &report.targets {
             if number(&target.name).is_none_or(|t| self.fleet.operator.was_withdrawn(t)) {
                 continue;
             }
-            let stored = results.iter().filter(|of| number(of) == number(&target.name)).count();
+            let is_known =
+                |of: &&Name| m == 0 || **of == target.name || !self.missed_names.contains(of);
+            let own = results.iter().filter(|of| number(of) == number(&target.name));
+            let stored = own.filter(is_known).count();
             let counted = target.all.counted.probes;
             if counted < stored as u64 {
                 return Err(format!("{} has {counted} of {stored} results", target.name));
