@@ -439,6 +439,9 @@ impl Prober {
     /// The result is discarded if the target was removed or reconfigured during the probe. The
     /// record of that change has already been written, so managers would wrongly attribute the
     /// result to the new settings.
+    ///
+    /// This is never inlined, because its variables would cost each waiting probe a page of stack.
+    #[inline(never)]
     pub fn handle_result(&self, job: &Job, mut sample: Sample) {
         let mut pool = lock(&self.pool);
         pool.late.add(sample.late_us);

@@ -168,7 +168,8 @@ impl<T> PathMonitor<T> {
         managers.next().filter(|_| managers.next().is_none()).map(|manager| manager.ip)
     }
 
-    /// Queues a checkpoint if one is due.
+    /// Queues a checkpoint if one is due. This is never inlined, to keep the probes' stacks small.
+    #[inline(never)]
     pub(super) fn advance_checkpoint(&mut self, now: Mono) {
         let is_degraded = self.evidence.meter.is_degraded();
         let has_failure = is_degraded || self.state.failing_since().is_some();
