@@ -374,6 +374,12 @@ fn an_outage_that_an_edit_interrupts_is_announced_as_one() {
     assert_eq!(run_seed(30), Ok(()));
 }
 
+/// In this run, a manager learns of a down target's removal before the agent does.
+#[test]
+fn page_and_report_agree_on_the_end_of_a_removed_target() {
+    assert_eq!(run_seed(314), Ok(()));
+}
+
 #[test]
 fn no_edit_changes_what_was_announced() {
     let from = super::setting("TCPMON_SEED", 1);

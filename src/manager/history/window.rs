@@ -480,9 +480,10 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             return restrict(Cow::Borrowed(changes), &selected);
         }
         // End the timeline when the target was removed. The saved timeline may predate the removal,
-        // in which case it doesn't end there by itself.
+        // in which case it doesn't end there by itself. Results count until their agent has stopped.
         let removed = self.scope.catalogue.get(target).and_then(CatalogueTarget::removed);
-        let lifetime = removed.map_or(Span::ALL, |until| Span { until, ..Span::ALL });
+        let end = removed.map(|at| changes.last().map_or(at, |(last, _)| at.max(*last)));
+        let lifetime = end.map_or(Span::ALL, |until| Span { until, ..Span::ALL });
         let spliced = self.saved.timeline(target, changes, complete_from);
         restrict(Cow::Owned(spliced), &Spans::new(selected.within(lifetime).collect()))
     }
