@@ -206,7 +206,6 @@ impl RowTimeline {
         }
         if resumed || has_just_ended {
             self.mark_stale_if_overdue(at);
-            self.former_interval = self.last.map(|_| self.validity());
         } else {
             self.mark_stale(at);
             if self.is_overdue(at) {
@@ -215,6 +214,7 @@ impl RowTimeline {
                 self.health = Health::default();
             }
         }
+        self.former_interval = self.last.map(|_| self.validity());
         self.interval = interval;
         self.changed = true;
         self.open_schedule(at);
@@ -642,6 +642,22 @@ mod tests {
                 row.result(Wall(i as u64 * 10_000), (c == 'u').then_some(1_000));
             }
             assert_eq!(render(&row), "0up 30down 110up", "{first}");
+        }
+    }
+
+    #[test]
+    fn a_shorter_interval_after_the_window_changes_nothing_within_it() {
+        for (until, changes) in [(25_000, "0up"), (35_000, "0up 30stale")] {
+            let window = Span { from: Wall(0), until: Wall(until) };
+            let mut row = RowTimeline::new(window, Versioned::default(), None);
+            row.start_probing(Wall(0), 3 * TEN, false);
+            row.result(Wall(0), Some(1_000));
+            row.stop_probing(Wall(40_000));
+
+            row.start_probing(Wall(500_000), TEN, false);
+            row.result(Wall(501_000), Some(1_000));
+
+            assert_eq!(render(&row), changes);
         }
     }
 
