@@ -368,10 +368,12 @@ fn check_pages(report: &Report, manager: &SimManager) -> CheckResult {
     wrong.map_or(Ok(()), |(due, answer)| Err(format!("no {due} in {answer}")))
 }
 
-/// In this run, `down_when` becomes stricter just after an outage has begun.
+/// In these runs, `down_when` becomes stricter just after an outage has begun. In the second, no agent
+/// has confirmed it yet.
 #[test]
 fn an_outage_that_an_edit_interrupts_is_announced_as_one() {
     assert_eq!(run_seed(30), Ok(()));
+    assert_eq!(run_seed(910), Ok(()));
 }
 
 /// In this run, a manager learns of a down target's removal before the agent does.
@@ -383,9 +385,10 @@ fn page_and_report_agree_on_the_end_of_a_removed_target() {
 #[test]
 fn no_edit_changes_what_was_announced() {
     let from = super::setting("TCPMON_SEED", 1);
-    for seed in from..from + super::setting("TCPMON_SEEDS", super::scaled(3, 1000)) {
-        if let Err(violation) = run_seed(seed) {
-            panic!("seed {seed}: {violation}");
-        }
-    }
+    let seeds = from..from + super::setting("TCPMON_SEEDS", super::scaled(3, 1000));
+    let fails = |seed: &u64| {
+        run_seed(*seed).inspect_err(|violation| println!("seed {seed}: {violation}")).is_err()
+    };
+    let failed: Vec<u64> = seeds.filter(fails).collect();
+    assert!(failed.is_empty(), "these seeds failed: {failed:?}");
 }

@@ -87,6 +87,20 @@ impl Evidence<'_> {
         is_any_missing && has_new_connection
     }
 
+    /// Returns whether an edit of `down_when` has ended `outage`, but an agent that still sees the
+    /// target as up may yet confirm it. Such an agent has had no success since the outage began, or
+    /// was failing when it ended.
+    pub(super) fn may_continue(&self, target: TargetNo, outage: Span) -> bool {
+        self.rows.layout().rows_of(target).any(|no| {
+            let row = &self.rows[no];
+            let down_when = |at| row.timeline.rules.at(at).down_when;
+            let since = if row.last_probe_failed() { outage.until } else { outage.from };
+            down_when(outage.until) != down_when(outage.until.offset_by(-1))
+                && self.rows.timelines().row(no).state().is_responding() == Some(true)
+                && row.last_success_at < Some(since)
+        })
+    }
+
     /// Returns the target's outages, and the period for which results are still to come.
     pub(super) fn possible_outages(&self, target: TargetNo) -> Vec<Span> {
         let layout = self.rows.layout();

@@ -24,11 +24,6 @@ use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
 
-/// How long after an edit its first evaluation may come.
-const EDIT_APPLIED_WITHIN: Duration = Duration::from_secs(1);
-/// How long after its start the other agents may take to confirm an outage.
-const CONFIRMED_WITHIN: Duration = Duration::from_secs(40);
-
 /// What has been announced about a target, and the state needed to decide what to announce next.
 #[derive(Debug, Default)]
 pub(in crate::manager::board) struct LiveTarget {
@@ -55,14 +50,12 @@ pub(in crate::manager::board) struct LiveTarget {
     /// spurious. For example, once an agent is removed, its successful results no longer count, so
     /// the target can appear to have been down.
     pub(super) before_edit: Option<Vec<Span>>,
-    /// When an edit of the rules last ended an outage.
-    cut_short_at: Option<Wall>,
     /// The time of the target's entry in the queue of timers.
     pub(super) timer_at: Option<Wall>,
 }
 
 times!(LiveTarget: announced, certificate, partial_outage, unmuted_at, lost_at, visible_at,
-    held_since, outages, gaps, before_edit, cut_short_at; name, muted, timer_at);
+    held_since, outages, gaps, before_edit; name, muted, timer_at);
 
 /// The inputs of an evaluation round.
 #[derive(Clone, Copy)]
@@ -124,7 +117,8 @@ impl LiveTarget {
         let outages = timeline.outages();
         self.correct_last_recovery(&outages);
         self.correct_announced_start(&outages);
-        let unfinished = outages.last().copied().filter(|last| self.may_continue(last, now));
+        let unrecorded = outages.last().copied().filter(|last| !self.outages.contains(last));
+        let unfinished = unrecorded.filter(|last| evidence.may_continue(target, *last));
         let (certain, pending): (Vec<Span>, Vec<Span>) = outages
             .into_iter()
             .filter(|outage| outage.until < Wall(u64::MAX) && !self.outages.contains(outage))
@@ -179,20 +173,6 @@ impl LiveTarget {
                 || timeline.flapping(now).is_some(),
             timer_at: warning_at.into_iter().chain(partial_outage_at).min(),
         }
-    }
-
-    /// Returns whether an edit of the rules has ended `outage` so soon after its start that the
-    /// results of other agents may yet continue it.
-    fn may_continue(&mut self, outage: &Span, now: Wall) -> bool {
-        if self.before_edit.is_some()
-            && outage.until <= now
-            && now.since(outage.until) < EDIT_APPLIED_WITHIN
-        {
-            self.cut_short_at = Some(outage.until);
-        }
-        self.cut_short_at == Some(outage.until)
-            && now.since(outage.from) < CONFIRMED_WITHIN
-            && !self.outages.contains(outage)
     }
 
     /// Forgets the problems of a target that is paused or relocated, so that they are new if they

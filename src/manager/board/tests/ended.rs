@@ -274,3 +274,36 @@ fn an_edit_ends_a_new_outage_only_if_the_other_agents_do_not_confirm_it() {
         assert_eq!(states, expected, "{events:?}");
     }
 }
+
+#[test]
+fn an_outage_that_an_edit_ends_waits_for_as_long_as_another_agent_may_confirm_it() {
+    // The results of agent b, every ten seconds. The edit follows the seventh.
+    for (results, recovery) in [
+        ("+++++xxxxxxx", None),
+        ("+++++xx+++++", Some(73)),
+        ("+++++xx.....", Some(93)),
+        ("++++++++++++", Some(63)),
+    ] {
+        let mut play = Play::new(&["a", "b"], &["db"], r#""any""#);
+        play.fleet.update_catalogue(at(0));
+        play.show(0);
+        let mut recovered_at = None;
+        for (second, result) in (0..).step_by(10).zip(results.chars()) {
+            play.one(second, "a", "db", second == 0);
+            if result != '.' {
+                play.one(second + 2, "b", "db", result == '+');
+            }
+            if second == 60 {
+                play.fleet.defaults.settings.down_when = Some(crate::model::DownWhen::All);
+                play.fleet.update_catalogue(at(63));
+                play.show(63);
+            }
+            play.settle(second + 3);
+            if !play.ended(second + 3).is_empty() {
+                recovered_at.get_or_insert(second + 3);
+            }
+        }
+
+        assert_eq!(recovered_at, recovery, "{results}");
+    }
+}
