@@ -144,7 +144,7 @@ impl<'a> BlindSpots<'a> {
             reason: own_error.unwrap_or(cause.description()),
             since,
             due,
-            fine_at: row.usable_at.max(row.started_at).max(unmuted_at.unwrap_or_default()),
+            fine_at: row.usable_at.into_iter().chain(unmuted_at).fold(row.started_at, Wall::max),
             is_explained: self.agents[self.rows.layout().agents[index]]
                 .explains(cause, &row.target.name),
         }

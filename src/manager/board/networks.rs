@@ -91,7 +91,7 @@ fn is_revoked(agent: &LiveAgent) -> bool {
 fn latest_outcome(row: &LiveRow) -> Outcome {
     match row.last.as_ref().map(|last| Outcome::of(last.why, row.target.want)) {
         Some(Outcome::Inconclusive) => Outcome::Inconclusive,
-        Some(outcome) if row.usable_at >= row.started_at => outcome,
+        Some(outcome) if row.usable_at >= Some(row.started_at) => outcome,
         _ => Outcome::Untried,
     }
 }

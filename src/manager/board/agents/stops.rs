@@ -24,14 +24,14 @@ pub(in crate::manager::board) struct Stops {
     /// The latest time at which the manager is known to have been running.
     running_at: Wall,
     pub started_at: Wall,
-    saved_at: Wall,
+    saved_at: Option<Wall>,
 }
 
 times!(Stops: periods, running_at, started_at, saved_at);
 
 impl Stops {
     pub fn start(SavedStops { periods, running_at }: SavedStops, now: Wall) -> Stops {
-        let mut stops = Stops { periods, running_at, started_at: now, saved_at: Wall(0) };
+        let mut stops = Stops { periods, running_at, started_at: now, saved_at: None };
         stops.resume(now);
         stops
     }
@@ -64,9 +64,10 @@ impl Stops {
     pub fn advance(&mut self, contacts: impl Iterator<Item = Wall>, now: Wall) -> bool {
         self.running_at = now;
         let ages = contacts.map(|at| now.since(at)).filter(|age| *age >= UNRESPONSIVE_AFTER);
-        let is_due = ages.min().is_some_and(|age| now.since(self.saved_at) >= age / 4);
+        let is_due =
+            ages.min().is_some_and(|age| self.saved_at.is_none_or(|at| now.since(at) >= age / 4));
         if is_due {
-            self.saved_at = now;
+            self.saved_at = Some(now);
         }
         is_due
     }

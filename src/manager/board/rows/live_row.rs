@@ -105,14 +105,13 @@ pub struct LiveRow {
     /// later.
     pub started_at: Wall,
     /// The start time of the latest probe that showed whether the target is up or down.
-    pub usable_at: Wall,
+    pub usable_at: Option<Wall>,
     /// Whether the agent skipped the latest probe because its host was out of resources.
     pub is_skipped: bool,
     /// Whether this agent-target pair is queued for the next evaluation round.
     pub is_dirty: bool,
-    /// When to next check if the latest result has become too old to use. Zero if no check is
-    /// scheduled.
-    pub stale_timer_at: Wall,
+    /// When to next check if the latest result has become too old to use.
+    pub stale_timer_at: Option<Wall>,
     pub recent: RecentLatencies,
     /// The end of the target's latest pause, which is [`Wall::LAST`] while it lasts, and zero if
     /// there has been none.
@@ -221,7 +220,7 @@ impl LiveRow {
             RowRecord::Began { .. } | RowRecord::Ended => {}
         }
         if let RowRecord::Result { answered_us, .. } = record {
-            self.usable_at = at;
+            self.usable_at = Some(at);
             self.recent.push(answered_us);
         }
     }
@@ -460,7 +459,7 @@ impl LiveRow {
     pub fn invalidate(&mut self) {
         self.mark_changed();
         self.is_dirty = false;
-        self.stale_timer_at = Wall(0);
+        self.stale_timer_at = None;
     }
 
     /// Returns when this agent's latest result for the target becomes too old to use, unless
@@ -481,11 +480,11 @@ impl LiveRow {
     /// Returns `None` if the result is already too old, or if an existing timer will fire by then.
     pub fn arm_stale_timer(&mut self, now: Wall) -> Option<Wall> {
         let stale_at = self.stale_at();
-        let has_timer = self.stale_timer_at > now && self.stale_timer_at <= stale_at;
+        let has_timer = self.stale_timer_at.is_some_and(|at| now < at && at <= stale_at);
         if stale_at <= now || has_timer {
             return None;
         }
-        self.stale_timer_at = stale_at;
+        self.stale_timer_at = Some(stale_at);
         Some(stale_at)
     }
 

@@ -209,7 +209,7 @@ impl Rows {
 
         let expired: Vec<RowNo> = take_due(&mut self.stale_timers, now).collect();
         for &row_no in &expired {
-            self.rows[row_no].stale_timer_at = Wall(0);
+            self.rows[row_no].stale_timer_at = None;
         }
         for row_no in dirty.into_iter().chain(expired) {
             let row = &mut self.rows[row_no];
@@ -230,7 +230,7 @@ impl Rows {
         // the first one is accurate.
         while let Some((at, row_no)) = self.stale_timers.first().copied() {
             let row = &mut self.rows[row_no];
-            row.stale_timer_at = Wall(0);
+            row.stale_timer_at = None;
             let Some(later) = row.arm_stale_timer(at) else { return Some(at) };
             self.stale_timers.pop_first();
             self.stale_timers.insert((later, row_no));

@@ -110,8 +110,8 @@ impl Evidence<'_> {
             if self.agents[layout.agents[row]].awaited_record.is_some() {
                 return vec![Span::ALL];
             }
-            if self.rows[row].usable_at > Wall(0) {
-                complete_until = complete_until.min(self.rows[row].usable_at);
+            if let Some(at) = self.rows[row].usable_at {
+                complete_until = complete_until.min(at);
             }
         }
         let mut periods = self.rows.timelines().target(target).outages();
