@@ -6,6 +6,10 @@ use std::collections::BTreeSet;
 use super::{Dice, setting, some_time, spooled};
 use crate::support::{Running, Site, long, own_loopback, until};
 
+/// On a busy machine, the manager may be killed again and again before it has fetched anything. It gets
+/// to catch up after this many kills, because a full spool replaces records with summaries and gaps.
+const KILLS_PER_CATCH_UP: usize = 25;
+
 #[test]
 fn programs_killed_at_any_moment_lose_no_written_records() {
     let kills = long(300, 24);
@@ -20,6 +24,9 @@ fn programs_killed_at_any_moment_lose_no_written_records() {
     let mut manager = Running::start(&mut site.manager(&["serve"]));
     let mut seen = BTreeSet::new();
     for kill in 0..kills {
+        if kill > 0 && kill % KILLS_PER_CATCH_UP == 0 {
+            await_stored(&site, &seen);
+        }
         some_time(&mut dice, 300);
         if kill % 5 == 4 {
             // The next kills come while this new configuration is on its way.
@@ -50,10 +57,15 @@ fn programs_killed_at_any_moment_lose_no_written_records() {
     spooled(&site, "alpha", &mut seen);
     site.audited();
     // What the agent recorded since its last beat may still be on its way.
-    let stored = until("every record of the spools to be stored", || {
+    let stored = await_stored(&site, &seen);
+    println!("{} records in a spool, {stored} stored", seen.len());
+}
+
+/// Waits until the manager has stored all of `records`, and returns how many it has in total.
+fn await_stored(site: &Site, records: &BTreeSet<String>) -> usize {
+    until("every record of the spools to be stored", || {
         let stored = site.stored().remove("alpha").unwrap_or_default();
         let stored: BTreeSet<String> = stored.into_iter().collect();
-        seen.is_subset(&stored).then_some(stored)
-    });
-    println!("{} records in a spool, {} stored", seen.len(), stored.len());
+        records.is_subset(&stored).then_some(stored.len())
+    })
 }
