@@ -597,10 +597,17 @@ impl Board {
     }
 
     /// Returns a target's most recent finished outages, in the order in which the manager learned
-    /// of them.
+    /// of them. The parts before and after a pause are one outage.
     pub fn ended(&self, target: &Name) -> Vec<FinishedOutage> {
         let Some(target) = self.find_target(target) else { return Vec::new() };
-        self.targets[target].finished_outages().to_vec()
+        let target = &self.targets[target];
+        let mut ended: Vec<FinishedOutage> = Vec::new();
+        for outage in target.finished_outages() {
+            let from = target.start_before_pauses(outage.from);
+            ended.retain(|earlier| earlier.from != from);
+            ended.push(FinishedOutage { from, ..*outage });
+        }
+        ended
     }
 
     /// Returns how many milliseconds of `span` don't count as downtime for `target`, because its

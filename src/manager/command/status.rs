@@ -353,8 +353,7 @@ fn outage_rows(core: &Core, target: &Name, snapshot: &Snapshot) -> Vec<[String; 
     keep_latest(&mut outages, OUTAGES_MAX);
     let causes = past_outages::causes(core.data(), &core.fleet(), target, &outages, snapshot.now);
     let mut rows = Vec::new();
-    for (index, &span) in outages.iter().enumerate().rev() {
-        let Span { from, until } = span;
+    for (index, &span @ Span { from, until }) in outages.iter().enumerate().rev() {
         let uncounted = Duration::from_millis(core.board().uncounted_ms(target, span));
         let lasted = format_incident_length(until.since(from).saturating_sub(uncounted));
         let why = match causes.as_ref().map(|causes| &causes[index]) {

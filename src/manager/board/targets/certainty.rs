@@ -110,9 +110,7 @@ impl Evidence<'_> {
             if self.agents[layout.agents[row]].awaited_record.is_some() {
                 return vec![Span::ALL];
             }
-            if let Some(at) = self.rows[row].usable_at {
-                complete_until = complete_until.min(at);
-            }
+            complete_until = complete_until.min(self.rows[row].usable_at.unwrap_or(Wall::LAST));
         }
         let mut periods = self.rows.timelines().target(target).outages();
         periods.push(Span { from: complete_until, until: Wall::LAST });

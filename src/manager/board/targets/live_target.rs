@@ -81,10 +81,8 @@ pub(in crate::manager::board) struct Evaluation {
 
 impl LiveTarget {
     pub(super) fn new(name: Name, previous: Option<LiveTarget>) -> LiveTarget {
-        match previous {
-            Some(previous) => LiveTarget { name, ..previous },
-            None => LiveTarget { name, before_edit: Some(Vec::new()), ..LiveTarget::default() },
-        }
+        let added = || LiveTarget { before_edit: Some(Vec::new()), ..LiveTarget::default() };
+        LiveTarget { name, ..previous.unwrap_or_else(added) }
     }
 
     /// Compares the target's timeline with what has been announced. `last_outage_no` is advanced
@@ -222,20 +220,24 @@ impl LiveTarget {
         self.gaps.uncounted_ms(span)
     }
 
-    /// If `change` ends an outage that continues one from before a pause, moves its start back to
-    /// where reports have it. That is the case if nothing was measured in between.
+    /// If `change` ends an outage that continues one from before a pause, moves its start back.
     pub fn extend_across_pauses(&self, change: &mut Change) {
-        if change.was.condition != Condition::Down || change.lasted().is_none() {
-            return;
+        if change.was.condition == Condition::Down && change.lasted().is_some() {
+            change.was.since = self.start_before_pauses(change.was.since);
         }
+    }
+
+    /// Returns the start that reports give the outage that began at `from`. It continues one from
+    /// before a pause if nothing was measured in between.
+    pub fn start_before_pauses(&self, mut from: Wall) -> Wall {
         for gap in self.gaps.spans().iter().rev() {
-            let from = change.was.since;
             if gap.from < from && from <= gap.until {
                 let mut outages = self.outages.all().iter();
                 let part = outages.rfind(|part| gap.contains(part.until) && part.until <= from);
-                change.was.since = part.map_or(from, |part| part.from);
+                from = part.map_or(from, |part| part.from);
             }
         }
+        from
     }
 
     pub fn outage_change(&self, outage: &FinishedOutage) -> Change {

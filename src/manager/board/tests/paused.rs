@@ -300,5 +300,8 @@ fn an_outage_continues_across_a_pause_unless_the_target_was_up_afterwards() {
         let text = play.message(&mut receiver, 351).unwrap().text();
         assert!(text.starts_with(&format!("{expected};")), "{text}");
         assert_eq!(play.announced().last(), Some(&expected));
+        let listed = play.board.ended(&name("db")).into_iter().map(|it| [it.from, it.until]);
+        let spans = if first == "x+" { &[[20, 340]][..] } else { &[[20, 45], [310, 340]] };
+        assert_eq!(Vec::from_iter(listed), Vec::from_iter(spans.iter().map(|span| span.map(at))));
     }
 }
