@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Report;
 use super::account::PartialOutage;
-use super::ledger::LISTED_MIN_MS;
+use super::ledger::{LISTED_MIN_MS, UnobservedCause::Paused};
 use super::wording::span_ms;
 use crate::manager::display::locations::strip_connect_prefix;
 use crate::manager::evaluate::site::{SiteCause, SiteOutage};
@@ -114,7 +114,8 @@ impl Report {
     }
 
     /// Returns the periods in which a target's state was unknown. Overlapping periods are merged if
-    /// they have the same cause and their targets are in the same group.
+    /// they have the same cause and their targets are in the same group. Pauses must be identical,
+    /// because each target has its own.
     pub(super) fn gap_entries(&self) -> Vec<Entry<'_>> {
         let mut by_group_and_cause: BTreeMap<_, Vec<(Span, Vec<&str>)>> = BTreeMap::new();
         for target in &self.targets {
@@ -132,12 +133,12 @@ impl Report {
         for ((_, cause), mut gaps) in by_group_and_cause {
             gaps.sort_unstable();
             gaps.dedup_by(|(next, more), (span, names)| {
-                let overlaps = next.from < span.until;
-                if overlaps {
+                let is_same = if cause == Paused { next == span } else { next.from < span.until };
+                if is_same {
                     span.until = span.until.max(next.until);
                     names.append(more);
                 }
-                overlaps
+                is_same
             });
             for (span, mut names) in gaps {
                 names.sort_unstable();

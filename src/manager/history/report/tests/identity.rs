@@ -125,6 +125,21 @@ fn a_pause_is_unobserved_and_ends_an_outage() {
     assert!(report.is_final());
 }
 
+#[test]
+fn targets_share_a_listed_pause_only_if_they_were_paused_for_the_same_time() {
+    let data = tempfile::tempdir().unwrap();
+    probe_web(data.path(), 7, "attic", 2_000, (0, 0));
+    let running = fleet_text("db d:80 acme, nas n:80 acme, web w:80 acme");
+    let paused = |count| running.replacen(r#""group""#, r#""paused":true,"group""#, count);
+    let fleet = loaded(&[(2_000, paused(0)), (600, paused(3)), (500, paused(2)), (200, paused(0))]);
+
+    let report = run(data.path(), &fleet, SINCE, NOW).unwrap();
+
+    let pauses = report.gap_entries().into_iter().filter(|entry| entry.kind == "paused");
+    let pauses: Vec<_> = pauses.map(|entry| (entry.names, entry.ms / S)).collect();
+    assert_eq!(pauses, [(vec!["web"], 100), (vec!["db", "nas"], 400)]);
+}
+
 /// Reports on `group` from 1,000 to 500 seconds ago, during which both agents were running.
 fn finished_report(fleet: &Fleet, group: &str) -> Report {
     let data = tempfile::tempdir().unwrap();
