@@ -249,6 +249,8 @@ pub(super) fn changes(before: &Fleet, after: &Fleet, edited: Section) -> Vec<Cha
             changes.extend(key_changes(&entry, &old, &after.written_keys(section, index)));
         }
     }
+    // Once the built-in agent has settings, its entry enables it in place of the key `local`.
+    changes.retain(|it| !(edited == Section::Agent && it.key == "local" && it.new.is_none()));
     changes
 }
 

@@ -378,3 +378,12 @@ fn an_agent_is_created_only_with_a_way_to_reach_it() {
         assert!(set(&mut fleet, command, None).unwrap().contains("created"), "{command}");
     }
 }
+
+#[test]
+fn local_is_reported_as_reset_only_when_it_is_disabled() {
+    let text = r#"{"agents":[{"name":"pi","dials_in":true}],"local":true,"targets":[]}"#;
+    let printed = |command| set(&mut fleet(text), command, None).unwrap();
+
+    assert_eq!(printed("agent:local~outage_after=3m"), "agent:local: outage_after = 3m");
+    assert_eq!(printed("--fleet~local="), "fleet: local reset (was true)");
+}
