@@ -320,6 +320,7 @@ impl Agents {
             let mut alerts = std::mem::take(&mut agent.site);
             let mut site = self.sites.current(agent, index, now);
             site.is_current &= is_complete;
+            site.may_share_loss &= built_in.is_some_and(|own| own != index);
             changes.extend(alerts.evaluate(&site, next_no, now));
             self.last_period_nos[index] = alerts.last_period_no();
             agent.site = alerts;

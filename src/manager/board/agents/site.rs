@@ -26,6 +26,7 @@ use crate::manager::evaluate::site::{
 };
 use crate::model::alert::Condition;
 use crate::model::config::BUILT_IN;
+use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record};
 use crate::model::stats::Spans;
@@ -155,9 +156,7 @@ impl Sites {
             let comparison = compare(&self.view(agents, rows), index, period);
             has_changed |= self.sites[index].doubts.settle(&period, &comparison, now);
         }
-        if has_changed {
-            self.mark_dirty(index);
-        }
+        self.sites[index].built_at.take_if(|_| has_changed);
         has_changed
     }
 
@@ -226,6 +225,7 @@ impl Sites {
         let has_caught_up =
             agent.connected_link().is_some_and(|link| has_caught_up(agent, link, now));
         let is_out = agent.announced.0.is_none_or(|timed| timed.condition.is_site_outage());
+        let place = site.records.line.losses.last().map(|loss| loss.place);
         SiteNow {
             name: &agent.name,
             timeline: &site.timeline,
@@ -237,6 +237,7 @@ impl Sites {
             is_online: matches!(self.connectivity(agent, index), Some(Connectivity::Online)),
             recorded_until: site.records.recorded_until(),
             is_degraded: line.state == LineState::Degraded,
+            may_share_loss: place == Some(LossPlace::ManagerPath),
             is_on_main_line: agent.main_line.now.is_empty() || line.is_backup == Some(false),
             is_overdue: agent.is_overdue(now),
             is_muted: agent.muted.is_some(),

@@ -24,6 +24,8 @@ const RECOVERY_MIN: Duration = Duration::from_secs(90);
 const FLAP_MAX: Duration = Duration::from_secs(80);
 /// How long the record of a fault may lag behind the keepalive that reports a working line.
 const RECORDED_WITHIN: Duration = Duration::from_secs(10);
+/// How long the built-in agent may take to find that its own line loses packets.
+const OWN_LOSS_WITHIN: Duration = Duration::from_secs(120);
 
 /// The subjects of a site, in the order of [`SiteAlerts::finished`].
 const SUBJECTS: [fn(Name) -> Subject; 3] = [Subject::Agent, Subject::Line, Subject::Backup];
@@ -42,6 +44,8 @@ pub(super) struct SiteNow<'a> {
     pub recorded_until: Wall,
     /// Whether the line is degraded, according to the agent's latest keepalive.
     pub is_degraded: bool,
+    /// Whether the latest loss is on the path to a manager that measures its own line.
+    pub may_share_loss: bool,
     /// Whether the site is known to be on its main line, or has no other.
     pub is_on_main_line: bool,
     /// Whether the agent counts as connected, but has missed a keepalive.
@@ -75,7 +79,8 @@ pub(in crate::manager::board) struct SiteAlerts {
     pub vanished_at: Option<Wall>,
     /// Whether it is too early to tell receivers that the site is back.
     pub is_recovery_held: bool,
-    /// Whether a finished outage is waiting to see if another one continues it.
+    /// Whether a finished outage is waiting to see if another one continues it, or a loss to see if
+    /// the manager's line shares it.
     has_pending: bool,
 }
 
@@ -139,10 +144,8 @@ impl SiteAlerts {
             // A cut that was too brief for a message would then hide the whole outage.
             let is_logged = self.logged.is_some_and(|logged| logged.overlap(span).is_some());
             let is_brief = span.until.since(span.from) < SIGNIFICANT;
-            let has_just_booted = self
-                .restarts
-                .last()
-                .is_some_and(|last| last.cause == SiteCause::Host && last.until == span.until)
+            let boot = self.restarts.last().filter(|last| last.cause == SiteCause::Host);
+            let has_just_booted = boot.is_some_and(|boot| boot.until == span.until)
                 && now.since(span.until) <= SIGNIFICANT * 2;
             let has_line = self
                 .online_since
@@ -188,7 +191,10 @@ impl SiteAlerts {
         // one going while there are no records, as after a long outage.
         let line = latest_condition(degraded, Condition::Slow, now);
         let is_bridged = line.is_fine() && site.is_degraded && self.line.is(Condition::Slow);
-        let line = (!is_bridged).then_some(line);
+        let is_held =
+            site.may_share_loss && !line.is_fine() && now.since(line.since) < OWN_LOSS_WITHIN;
+        self.has_pending |= is_held;
+        let line = (!is_bridged && !is_held).then_some(line);
         changes.extend(self.line.update(Subject::Line(site.name.clone()), line));
         let backup = latest_condition(backup, Condition::Partly, now);
         let backup = (site.is_on_main_line || !backup.is_fine()).then_some(backup);

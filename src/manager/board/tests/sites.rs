@@ -647,16 +647,41 @@ fn the_time_away_counts_from_the_last_contact_before_a_restart() {
     assert_eq!(play.board.agents[AgentNo(0)].announced.since(Condition::Away), Some(at(100)));
 }
 
+/// Returns the record of a minute of a line that may have been degraded since second 60.
+fn quality(degraded: bool, place: LossPlace) -> Body {
+    let degraded = degraded.then_some(at(60));
+    let lost = if degraded.is_some() { 10 } else { 0 };
+    let quality =
+        LineQuality { ms: 60_000, sent: 30, lost, degraded, place, ..LineQuality::default() };
+    let evidence = LineEvidence::Quality(quality);
+    Body::Line { boot: "one".into(), up_ms: 0, path: PathState::default(), evidence }
+}
+
+#[test]
+fn loss_on_the_path_to_the_manager_waits_for_the_manager_to_measure_its_own_line() {
+    for (other, is_shared, place, expected) in [
+        ("local", true, LossPlace::ManagerPath, None),
+        ("local", false, LossPlace::ManagerPath, Some(180)),
+        ("local", true, LossPlace::Line, Some(120)),
+        ("b", false, LossPlace::ManagerPath, Some(120)),
+    ] {
+        let mut play = two_websites(&["a", other]);
+        play.record_from("a", 120, quality(true, place));
+
+        let announced_at = (120..240).find(|&second| {
+            if second == 150 {
+                play.record_from(other, second, quality(is_shared, LossPlace::Line));
+            }
+            play.settle(second);
+            play.board.agents[AgentNo(0)].site.line.is(Condition::Slow)
+        });
+
+        assert_eq!(announced_at, expected, "{other} {is_shared} {place:?}");
+    }
+}
+
 #[test]
 fn loss_on_the_path_to_the_manager_is_no_incident_of_the_site_while_the_managers_line_shares_it() {
-    let quality = |degraded: bool, place| {
-        let degraded = degraded.then_some(at(60));
-        let lost = if degraded.is_some() { 10 } else { 0 };
-        let quality =
-            LineQuality { ms: 60_000, sent: 30, lost, degraded, place, ..LineQuality::default() };
-        let evidence = LineEvidence::Quality(quality);
-        Body::Line { boot: "one".into(), up_ms: 0, path: PathState::default(), evidence }
-    };
     for (what, own_until, place, expected) in [
         ("the manager's line is lossy", 2000, LossPlace::ManagerPath, 0),
         ("it is fine", 0, LossPlace::ManagerPath, 1),
