@@ -190,9 +190,14 @@ impl PoolState {
     /// Returns the due time of the first probe that would start late because no idle worker wakes
     /// up in time for it. Only the next two probes are considered.
     fn first_uncovered_tick(&mut self) -> Option<Mono> {
-        // Each of the earlier probes needs its own worker, so check whether that leaves one.
-        let mut ticks = self.schedule.next_two().enumerate();
-        ticks.find(|(earlier, tick)| self.awake_by(*tick) <= *earlier).map(|(_, tick)| tick)
+        for (earlier_ticks, tick) in self.schedule.next_two().enumerate() {
+            // `earlier_ticks` is the number of probes that are due before this one, and each needs
+            // its own worker. Check whether that leaves a worker for this probe.
+            if self.awake_by(tick) <= earlier_ticks {
+                return Some(tick);
+            }
+        }
+        None
     }
 
     fn log_error(&mut self, line: String, now: Mono) {

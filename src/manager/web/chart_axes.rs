@@ -69,8 +69,13 @@ impl TimeAxis {
         }
         // Make the band at least 1/600 of the chart's width: about two pixels, or one on a phone.
         let width = (right - left).max(self.width as f64 / 600.0);
-        let [x, width] = [left, width].map(|number| format!("{number:.2}"));
-        html!("<rect class=\"{}\" x=\"{}\" width=\"{}\" height=\"{}\"/>", class, x, width, height)
+        html!(
+            "<rect class=\"{}\" x=\"{}\" width=\"{}\" height=\"{}\"/>",
+            class,
+            format_args!("{left:.2}"),
+            format_args!("{width:.2}"),
+            height
+        )
     }
 
     /// Draws the labels at round local times, with their baseline at `y`.

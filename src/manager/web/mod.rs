@@ -154,11 +154,13 @@ impl Web {
         if !Arc::ptr_eq(&cache.fleet, &fleet) {
             *cache = NameCache { fleet: Arc::clone(&fleet), by_group: HashMap::new() };
         }
-        let manager = self.access.is_public.then_some(&self.core.identity);
         let names = cache.by_group.entry(group.cloned()).or_insert_with(|| {
             Arc::new(match group {
                 Some(group) => DisplayNames::for_group(&fleet, group),
-                None => DisplayNames::new(fleet, manager),
+                None if self.access.is_public => {
+                    DisplayNames::new(fleet, Some(&self.core.identity))
+                }
+                None => DisplayNames::new(fleet, None),
             })
         });
         Arc::clone(names)

@@ -402,8 +402,14 @@ fn matrix_row(view: &View, row: &MatrixRow<'_>) -> Html {
     let cells: Html = row.cells.iter().map(|cell| matrix_cell(cell.as_ref())).collect();
     let duration = row.since.map(|since| format_elapsed(view.now.since(since))).unwrap_or_default();
     let fault = if view.agents.is_empty() { "" } else { &row.fault };
-    let cells = cells + element("td", duration) + element("td", fault);
-    html!("<tr class=\"{}\"><th scope=\"row\">{}</th>{}</tr>", row.class, name, cells)
+    html!(
+        "<tr class=\"{}\"><th scope=\"row\">{}</th>{}<td>{}</td><td>{}</td></tr>",
+        row.class,
+        name,
+        cells,
+        duration,
+        fault
+    )
 }
 
 fn matrix_cell(cell: Option<&Cell>) -> Html {

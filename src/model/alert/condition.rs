@@ -71,7 +71,13 @@ impl Condition {
             (Condition::Fine, Subject::Agent(_) | Subject::Coverage(_) | Subject::Manager(_)) => {
                 "connected"
             }
-            (Condition::Fine, _) => "good",
+            (
+                Condition::Fine,
+                Subject::Certificate(_)
+                | Subject::Receiver(_)
+                | Subject::Export(_)
+                | Subject::FleetFile(_),
+            ) => "good",
             _ => self.as_str(),
         }
     }
@@ -88,13 +94,22 @@ impl Condition {
     /// Returns the kind of alert event that is sent when `subject` enters this condition.
     pub fn event_kind(self, subject: &Subject) -> EventKind {
         match (subject, self) {
+            (
+                Subject::Agent(_)
+                | Subject::Line(_)
+                | Subject::Backup(_)
+                | Subject::Coverage(_)
+                | Subject::Receiver(_)
+                | Subject::Export(_)
+                | Subject::FleetFile(_),
+                _,
+            ) => EventKind::Agent,
             (Subject::Manager(_), _) => EventKind::Alive,
             (Subject::Certificate(_), _) => EventKind::Certificate,
             (Subject::Locations(_), _) => EventKind::Partly,
-            (Subject::Target(_), Condition::Down | Condition::Flapping) => EventKind::Down,
-            (Subject::Target(_), Condition::Slow) => EventKind::Slow,
-            (Subject::Target(_), _) => EventKind::Up,
-            _ => EventKind::Agent,
+            (_, Condition::Down | Condition::Flapping) => EventKind::Down,
+            (_, Condition::Slow) => EventKind::Slow,
+            _ => EventKind::Up,
         }
     }
 }

@@ -288,12 +288,16 @@ impl Field for AlertEvent {
             Subject::Certificate(_) | Subject::Locations(_) => "target",
             subject => subject.key(),
         };
-        let is_of_agent =
-            matches!(self.subject, Subject::Coverage(_) | Subject::Line(_) | Subject::Backup(_));
+        let agent = match &self.subject {
+            Subject::Coverage(name) | Subject::Line(name) | Subject::Backup(name) => {
+                Some(name.clone())
+            }
+            _ => None,
+        };
         let is_fleet_file = matches!(self.subject, Subject::FleetFile(_));
         object(out, |o| {
             o.field("kind", &self.on)
-                .field("agent", &is_of_agent.then(|| self.subject.name().clone()))
+                .field("agent", &agent)
                 .field("manager", &is_fleet_file.then(|| self.subject.name().clone()))
                 .field(key, self.subject.name())
                 .field("title", &self.title)

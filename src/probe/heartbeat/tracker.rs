@@ -75,9 +75,7 @@ pub(crate) enum CheckIn {
 
 words! {
     /// The event that started the current wait for the job's next check-in.
-    #[derive(Default)]
     pub enum Origin {
-        #[default]
         Created = "created",
         Success = "success",
         Failure = "failure",
@@ -89,9 +87,7 @@ words! {
 
 words! {
     /// Whether the job's next check-in is not due yet, overdue or missed.
-    #[derive(Default)]
     pub enum Phase {
-        #[default]
         Early = "early",
         /// The check-in is overdue, but the grace period has not expired yet. This process was
         /// listening when the check-in became due; otherwise the phase would be `Excused`.
@@ -104,7 +100,7 @@ words! {
 }
 
 /// The part of a tracker that survives a restart.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct SavedState {
     origin: Origin,
     phase: Phase,
@@ -151,13 +147,23 @@ impl Tracker {
     /// Creates a tracker that resumes from `saved`. Without saved state, it starts waiting for the
     /// job's first check-in.
     pub fn new(timing: Timing, saved: Option<SavedState>, now: Moment) -> Tracker {
+        let initial = SavedState {
+            origin: Origin::Created,
+            phase: Phase::Early,
+            since: now.wall,
+            exit_code: None,
+            status: None,
+            due: None,
+            listening_at: None,
+            unheard_ms: 0,
+        };
         let mut tracker = Tracker {
             timing,
             is_restored: saved.is_some(),
             restored_since: saved.as_ref().map(|saved| saved.since),
             provisional_until: saved.is_some().then(|| now.steady.after(PROVISIONAL_MAX)),
             polled_at: saved.is_none().then_some(now),
-            state: saved.unwrap_or(SavedState { since: now.wall, ..SavedState::default() }),
+            state: saved.unwrap_or(initial),
             steady_since: now.steady,
             has_unreported_failure: false,
             has_news: false,

@@ -156,7 +156,9 @@ impl Sites {
             let comparison = compare(&self.view(agents, rows), index, period);
             has_changed |= self.sites[index].doubts.settle(&period, &comparison, now);
         }
-        self.sites[index].built_at.take_if(|_| has_changed);
+        if has_changed {
+            self.mark_dirty(index);
+        }
         has_changed
     }
 

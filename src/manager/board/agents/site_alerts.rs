@@ -144,8 +144,10 @@ impl SiteAlerts {
             // A cut that was too brief for a message would then hide the whole outage.
             let is_logged = self.logged.is_some_and(|logged| logged.overlap(span).is_some());
             let is_brief = span.until.since(span.from) < SIGNIFICANT;
-            let boot = self.restarts.last().filter(|last| last.cause == SiteCause::Host);
-            let has_just_booted = boot.is_some_and(|boot| boot.until == span.until)
+            let has_just_booted = self
+                .restarts
+                .last()
+                .is_some_and(|last| last.cause == SiteCause::Host && last.until == span.until)
                 && now.since(span.until) <= SIGNIFICANT * 2;
             let has_line = self
                 .online_since

@@ -195,8 +195,9 @@ impl LiveTarget {
 
     /// Returns the announced problems of the target and its certificate, and its partial outage.
     pub(super) fn problems(&self) -> impl Iterator<Item = TimedCondition> {
-        let subjects = [self.announced, self.certificate, self.partial_outage.announced];
-        subjects.into_iter().filter_map(Announced::problem)
+        [self.announced, self.certificate, self.partial_outage.announced]
+            .into_iter()
+            .filter_map(Announced::problem)
     }
 
     /// Restores one of the [`LiveTarget::problems`] after a restart.
@@ -367,8 +368,9 @@ impl LiveTarget {
     }
 
     fn is_revealed(&self, outage: &Span) -> bool {
-        let Some(periods) = &self.before_edit else { return false };
-        periods.iter().all(|period| period.overlap(*outage).is_none())
+        self.before_edit
+            .as_ref()
+            .is_some_and(|periods| periods.iter().all(|period| period.overlap(*outage).is_none()))
     }
 
     /// Records a finished outage, and returns a change for it if it was never announced. A muted or

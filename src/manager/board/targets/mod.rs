@@ -172,7 +172,9 @@ impl Targets {
             for gap in target.gaps.spans() {
                 saved.gaps.get_or_insert_default().push((name.clone(), (gap.from, gap.until)));
             }
-            saved.outages.extend(target.finished_outages().iter().map(|it| (name.clone(), *it)));
+            saved
+                .outages
+                .extend(target.finished_outages().iter().map(|outage| (name.clone(), *outage)));
         }
     }
 
