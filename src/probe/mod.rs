@@ -7,9 +7,11 @@ pub(crate) mod allowance;
 mod datagram;
 mod dns;
 pub(crate) mod heartbeat;
+pub(crate) mod hop;
 pub(crate) mod http;
 pub(crate) mod path;
 mod ping;
+pub(crate) mod quality;
 pub mod schedule;
 pub mod tcp;
 

@@ -22,7 +22,7 @@ use crate::manager::evaluate::site::SIGNIFICANT;
 use crate::manager::simulated::SimManager;
 use crate::model::alert::Notification;
 use crate::model::{FailureKind, Mono, Name, Target};
-use crate::probe::path::HopReply;
+use crate::probe::hop::HopReply;
 use crate::sys::clock;
 use crate::sys::clock::simulated::{self as time, SeededRng};
 use crate::sys::files;

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Cuts a site's hoster, line and LAN in turn, and checks that real pings tell them apart and measure the line
 # Needs: root namespaces iproute2 nftables iputils-ping busybox
-# For: src/probe/path src/agent/prober src/agent/link/reconnect.rs src/net/ping
+# For: src/probe/path src/probe/quality src/agent/prober src/agent/link/reconnect.rs src/net/ping
 set -eu
 
 cd "$(dirname "$0")/../.."

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Checks that a dead server, a cut and packet loss are told apart with iputils, BusyBox and no ping, on the router and behind it
 # Needs: root namespaces mounts iproute2 nftables iputils-ping busybox python3
-# For: src/net/ping src/net/position src/probe/path src/agent/prober src/manager/evaluate/site src/manager/evaluate/behind_line.rs
+# For: src/net/ping src/net/position src/probe/path src/probe/quality src/agent/prober src/manager/evaluate/site src/manager/evaluate/behind_line.rs
 # The optional argument is the directory of the programs.
 set -eu
 

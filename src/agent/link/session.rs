@@ -569,7 +569,7 @@ mod tests {
     use crate::net::link::protocol::{
         self, Cursor, EpochRange, Fork, Hello, Message, Offer, Role, Status,
     };
-    use crate::probe::path::HopReply;
+    use crate::probe::hop::HopReply;
     use crate::sys::clock;
     use crate::sys::clock::simulated::{self as time, SeededRng};
     use crate::sys::files::{self, simulated as disk};

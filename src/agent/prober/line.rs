@@ -11,7 +11,8 @@ use crate::model::line::{
 use crate::model::{Measurement, Mono, Sample, Target};
 use crate::net::listen;
 use crate::net::position::HostNetwork;
-use crate::probe::path::{FirstPacket, Quality, Subject, TracedPath};
+use crate::probe::path::{Subject, TracedPath};
+use crate::probe::quality::{FirstPacket, Quality};
 
 /// How often to look up this host's own addresses, which DHCP may change.
 const OWN_ADDRESSES_INTERVAL: Duration = Duration::from_secs(60);

@@ -9,7 +9,7 @@ use crate::model::FailureKind;
 use crate::model::line::HOPS_MAX;
 use crate::net::ping::{self, EchoOutcome, EchoRequest, PingError};
 use crate::net::{dial, listen};
-use crate::probe::path::{HopPing, HopReply};
+use crate::probe::hop::{HopPing, HopReply};
 use crate::sys::threads::{self, STACK_BYTES};
 use crate::sys::{clock, log};
 

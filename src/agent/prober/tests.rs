@@ -172,7 +172,7 @@ fn stale_addresses_are_noticed_between_probes() {
 
 #[test]
 fn lookups_are_not_blamed_while_a_cut_awaits_confirmation() {
-    use crate::probe::path::HopReply;
+    use crate::probe::hop::HopReply;
     for cut_at in [Some(60), None] {
         let (_time, _disk) = (simulated::start(1), crate::sys::files::simulated::start());
         let recorder = recorder(Path::new("/a"));
@@ -242,7 +242,7 @@ fn a_late_answer_brings_the_next_probe_forward() {
 
 #[test]
 fn only_the_first_packet_of_a_probe_measures_the_line() {
-    use crate::probe::path::FirstPacket::{Answered, Late, Lost};
+    use crate::probe::quality::FirstPacket::{Answered, Late, Lost};
     let target = every("web", Duration::from_secs(10));
     for (why, connect, tries, expected) in [
         (None, Some(900), 1, Some(Answered(Some(900)))),

@@ -8,11 +8,11 @@ use super::decision::Cue;
 use super::evidence::Reach;
 use super::far_ends::family_of;
 use super::inquiry::Inquiry;
-use super::reference::{HopPing, Purpose};
 use super::state::{Awaited, FAMILIES, LINE, Part, Phase, State};
 use super::{Action, Findings, PathMonitor, Subject};
 use crate::base::units::{AddressScope, Family};
 use crate::model::{Doubt, Mono};
+use crate::probe::hop::{HopPing, Purpose};
 
 /// Minimum time between connections to a manager. A firewall may allow only five in 30 seconds, and
 /// one of them must be left for reconnecting.

@@ -9,7 +9,6 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::far_ends::{Answers, FarEnd};
-use super::meter::Degradation;
 use super::peers::{Contact, Dialled};
 use super::provider::Provider;
 use super::reference::{Misses, Route};
@@ -19,6 +18,7 @@ use crate::base::json::{Field, Value, object_fields};
 use crate::base::units::Family;
 use crate::model::line::{LineAddresses, LineSettings, LossThreshold};
 use crate::model::{DOUBT_NETWORKS_MAX, Doubt, Mono, Router};
+use crate::probe::quality::Degradation;
 
 /// How often the checkpoint is renewed while something is wrong. Its age then shows for how long the
 /// agent was stopped.
@@ -140,7 +140,7 @@ impl<T> PathMonitor<T> {
                 self.state[Part::Line(doubt.family)].phase = Phase::Doubted(*doubt);
             }
             self.state.router = trouble.router;
-            evidence.meter.degradation = trouble.degradation;
+            evidence.meter.resume(trouble.degradation);
             evidence.far_ends.answers = trouble.answers.into();
             let routers = &mut evidence.routers[evidence.main_side];
             routers.gateway.restore(trouble.misses.0);
@@ -240,7 +240,7 @@ impl<T> PathMonitor<T> {
             is_blocked: self.state.is_blocked(),
             doubts: Part::ALL.iter().filter_map(|part| self.state[*part].phase.doubt()).collect(),
             router: self.state.router,
-            degradation: self.evidence.meter.degradation,
+            degradation: self.evidence.meter.ongoing(),
             answers: self.evidence.far_ends.answers.into(),
             misses: (routers.gateway.save(), routers.outer.save()),
         }

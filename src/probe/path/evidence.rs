@@ -7,13 +7,14 @@ use std::time::Duration;
 use super::Observation;
 use super::facts::{LanFacts, Reference};
 use super::far_ends::{FarEnds, is_web_port, side_of};
-use super::meter::{FirstPacket, LineMeter};
 use super::peers::{Address, Census, Contact, Dialled, Peers, Response};
-use super::reference::{HopPing, HopReply, Point, Purpose, ReferencePoints, Route};
+use super::reference::{Point, ReferencePoints, Route};
 use super::state::{FAMILIES, Fault, State};
 use crate::base::units::{AddressFilter, AddressScope};
 use crate::model::line::{HostPosition, LineSettings};
 use crate::model::{Mono, PathEvidence};
+use crate::probe::hop::{HopPing, HopReply, Purpose};
+use crate::probe::quality::{FirstPacket, LineMeter};
 
 /// When the network appears to have failed, other hosts are probed to confirm it. This is how long
 /// to wait for their responses before treating them as unresponsive. It is longer than it takes to
@@ -248,7 +249,7 @@ impl Evidence {
         }
         let is_manager = contact == Contact::ManagerMessage;
         if is_message && (self.may_ping(address) || (is_manager && self.may_trace(address))) {
-            self.meter.offer_host(address, is_manager, now);
+            self.meter.offer_host(address.ip, is_manager, now);
         }
         self.search_if_due(address, now);
         Some(answer)
@@ -349,7 +350,7 @@ impl Evidence {
     pub fn measure_probe(&mut self, probe: &Observation, address: Address, now: Mono) {
         let Observation { target, started, response, .. } = *probe;
         if response == Response::Answered && !probe.is_rejected && self.may_ping(address) {
-            self.meter.offer_host(address, false, now);
+            self.meter.offer_host(address.ip, false, now);
         }
         if let Some(slow) = probe.slow_ip {
             self.meter.record_probe(slow.to_canonical(), target, FirstPacket::Lost, started);

@@ -1,19 +1,19 @@
-//! Feeds the parts that describe the line beyond up and down: its [quality](super::meter), its
+//! Feeds the parts that describe the line beyond up and down: its [quality](crate::probe::quality), its
 //! addresses and [traces](super::trace).
 
 use std::net::IpAddr;
 use std::time::Duration;
 
 use super::far_ends::side_of;
-use super::meter::Quality;
 use super::provider::Provider;
-use super::reference::{HopPing, HopReply, Purpose};
 use super::state::LINE;
 use super::trace::{Subject, TracedPath};
 use super::{Action, PathMonitor, REPEAT_INTERVAL};
 use crate::base::units::AddressScope;
 use crate::model::Mono;
 use crate::model::line::{HostPosition, LineAddresses, LineSettings};
+use crate::probe::hop::{HopPing, HopReply, Purpose};
+use crate::probe::quality::Quality;
 
 /// How long a target behind the line, such as one in a VPN, gets to return before it is traced.
 const RETURNS_WITHIN: Duration = Duration::from_secs(60);
@@ -36,7 +36,7 @@ impl<T> PathMonitor<T> {
     }
 
     pub(super) fn set_settings(&mut self, settings: LineSettings) {
-        self.evidence.meter.threshold = settings.threshold;
+        self.evidence.meter.configure(settings);
         self.evidence.settings = settings;
         self.summary.settings = settings;
     }
@@ -60,17 +60,8 @@ impl<T> PathMonitor<T> {
         if side_of(ping.destination) != self.evidence.main_side {
             return;
         }
-        let has_replied = matches!(reply, HopReply::TimeExceeded(_) | HopReply::Echo(_));
-        if (has_replied || reply == HopReply::Lost) && !self.state.is_cut_off(AddressScope::Public)
-        {
-            let meter = &mut self.evidence.meter;
-            match ping.purpose {
-                Purpose::Outer | Purpose::ExtraOuter => meter.record_router_ping(ping, has_replied),
-                Purpose::Gateway | Purpose::ExtraGateway => {
-                    meter.record_gateway_ping(ping.sent, has_replied);
-                }
-                _ => {}
-            }
+        if !self.state.is_cut_off(AddressScope::Public) {
+            self.evidence.meter.record_router_ping(ping, reply);
         }
         let routers = &mut self.evidence.routers[self.evidence.main_side];
         match reply {
@@ -151,7 +142,7 @@ impl<T> PathMonitor<T> {
         for routers in &mut self.evidence.routers {
             routers.expects_misses = self.evidence.meter.is_lossy()
                 || self.evidence.meter.wants_router_ping(Purpose::ExtraOuter);
-            routers.is_slow = self.evidence.meter.is_slow;
+            routers.is_slow = self.evidence.meter.is_slow();
         }
         // A target may have failed because of the line, whose own trace should not have to wait.
         let is_recovering =

@@ -29,8 +29,6 @@ mod far_ends;
 mod held;
 mod inquiry;
 mod line;
-mod loss;
-mod meter;
 mod peers;
 mod provider;
 mod reference;
@@ -44,6 +42,8 @@ use std::time::Duration;
 use crate::base::units::{AddressFilter, AddressScope, Family};
 use crate::model::line::{LineAddresses, LineSettings};
 use crate::model::{Doubt, Mono, Router, micros};
+use crate::probe::hop::{HopPing, HopReply, Purpose};
+use crate::probe::quality::{FirstPacket, Quality};
 use actions::{MISSES_BEFORE_CROSS_CHECK, Tests};
 pub(crate) use checkpoint::Checkpoint;
 use checkpoint::Saver;
@@ -53,11 +53,9 @@ pub(crate) use far_ends::is_web_port;
 use far_ends::side_of;
 use held::HeldQueues;
 use line::AddressTracker;
-pub(crate) use meter::{FirstPacket, Quality};
 use peers::{Address, Period, TargetPeer};
 pub(crate) use peers::{Contact, Dialled, Response};
-pub(crate) use reference::{HopPing, HopReply};
-use reference::{Purpose, ReferencePoints};
+use reference::ReferencePoints;
 pub(crate) use state::Fault;
 use state::{LINE, Part, State};
 use trace::Tracer;
@@ -287,7 +285,7 @@ impl<T> PathMonitor<T> {
         for routers in &mut self.evidence.routers {
             routers.set_shortest_interval(interval);
         }
-        self.evidence.meter.shortest_interval = interval;
+        self.evidence.meter.set_shortest_interval(interval);
     }
 
     /// Submits a probe result, which is later returned to the caller in an [`Action::Record`]. A

@@ -18,6 +18,7 @@ use super::facts::Reference;
 use crate::base::json::object_fields;
 use crate::base::units::{AddressFilter, AddressScope};
 use crate::model::{Mono, Router, RouterState};
+use crate::probe::hop::{ECHO_TTL, HopPing, HopReply, PATIENT_TIMEOUT, Purpose};
 
 /// The shortest time between two pings to one router, because routers rate-limit their replies.
 const PERIOD_MIN: Duration = Duration::from_secs(1);
@@ -27,8 +28,6 @@ const STANDBY_PERIOD: Duration = Duration::from_secs(1800);
 /// Maximum time to wait for a router's reply on a fast line. The wait is shorter if the next ping is
 /// due sooner.
 const TIMEOUT_MAX: Duration = Duration::from_secs(2);
-/// The time to wait for a reply that may be late rather than lost.
-pub(super) const PATIENT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The number of consecutive missed pings after which a router is considered unresponsive.
 const MISSES_MIN: u32 = 3;
 /// On a lossy line, it takes this many unanswered probes or pings in a row to show a failure.
@@ -41,8 +40,6 @@ const CONTRADICTIONS_MAX: u32 = 3;
 const LOSSY_CONTRADICTIONS_MAX: u32 = 12;
 /// The number of a router's replies that are remembered: a minute's worth at the highest rate.
 const REPLIES_MAX: usize = 60;
-/// The usual initial TTL, with which a ping reaches any host.
-const ECHO_TTL: u8 = 64;
 /// How often to test whether the gateway answers pings at its own address, until it does.
 const GATEWAY_TRIAL_INTERVAL: Duration = Duration::from_secs(600);
 /// The greatest TTL to try when searching for the ISP's first router.
@@ -65,74 +62,6 @@ pub(crate) struct Route {
 }
 
 object_fields!(Route: outer_ttl <= TTL_MAX, has_gateway, is_ipv6, gateway);
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Purpose {
-    Gateway,
-    /// Like `Gateway`, sent only to find out where packets are lost.
-    ExtraGateway,
-    /// Tests whether the gateway answers at its own address. A miss is no evidence of an outage.
-    GatewayTrial,
-    Outer,
-    Search,
-    /// A ping that reaches its destination, to measure the line.
-    Echo,
-    /// Like `Echo`, sent only because the line seems to be losing packets.
-    ExtraEcho,
-    /// Like `Outer`, sent for the same reason. A miss is no evidence of an outage.
-    ExtraOuter,
-    /// A ping of an address that its target has fallen back from.
-    Abandoned,
-    /// A connection to a manager at this port, which is closed at once.
-    Connection(u16),
-    Trace,
-}
-
-/// A ping or test connection that is due.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct HopPing {
-    pub destination: IpAddr,
-    pub ttl: u8,
-    pub timeout: Duration,
-    pub sent: Mono,
-    pub(super) purpose: Purpose,
-}
-
-impl HopPing {
-    /// Returns a ping that reaches `destination`, or a connection to it.
-    pub(super) fn direct(destination: IpAddr, purpose: Purpose, sent: Mono) -> HopPing {
-        HopPing { destination, ttl: ECHO_TTL, timeout: PATIENT_TIMEOUT, sent, purpose }
-    }
-
-    /// Returns the port to connect to, if this is a test connection instead of a ping.
-    pub fn port(&self) -> Option<u16> {
-        match self.purpose {
-            Purpose::Connection(port) => Some(port),
-            _ => None,
-        }
-    }
-
-    pub fn starts_trace(&self) -> bool {
-        self.purpose == Purpose::Trace && self.ttl == 1
-    }
-}
-
-/// The outcome of a [`HopPing`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum HopReply {
-    TimeExceeded(IpAddr),
-    /// The router at this address replied that it has no route to the destination.
-    Unreachable(IpAddr),
-    /// The destination itself replied, with this round-trip time.
-    Echo(Duration),
-    /// The destination refused a connection.
-    Refused,
-    Lost,
-    /// The host lacked the resources to send the ping.
-    NotSent,
-    /// The host has no working `ping` program.
-    Unusable,
-}
 
 /// The recent replies and missed pings of one monitored router.
 #[derive(Debug, Default)]

@@ -3,9 +3,9 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::reference::{HopPing, HopReply, Purpose};
 use crate::model::Mono;
 use crate::model::line::{HOPS_MAX, Hop};
+use crate::probe::hop::{HopPing, HopReply, Purpose};
 
 /// Minimum time between the starts of two traces.
 const SPACING: Duration = Duration::from_secs(60);

@@ -14,7 +14,8 @@ use crate::model::{Epoch, Failure, FailureKind, Mono, Name, Phases, Sample, Targ
 use crate::net::link::protocol::{EpochRange, Hello, Status};
 use crate::net::resolve::Resolver;
 use crate::probe::heartbeat::CheckIn;
-use crate::probe::path::{Contact, HopPing, HopReply};
+use crate::probe::hop::{HopPing, HopReply};
+use crate::probe::path::Contact;
 use crate::probe::schedule::{Job, host_no};
 use crate::sys::clock;
 use crate::sys::journal::Follower;

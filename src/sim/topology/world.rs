@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::agent::simulated::Finding;
 use crate::model::line::LossPlace;
 use crate::model::{FailureKind, Mono};
-use crate::probe::path::{HopPing, HopReply};
+use crate::probe::hop::{HopPing, HopReply};
 use crate::sys::clock::simulated::SeededRng;
 
 /// The second in which a run ends. The time before it is free of faults, so that the agent can

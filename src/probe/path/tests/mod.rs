@@ -2,7 +2,6 @@
 
 mod far_ends;
 mod line;
-mod meter;
 mod peers;
 mod routers;
 mod steps;

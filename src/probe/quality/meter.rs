@@ -12,12 +12,11 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::loss::{CommonLoss, Count, Kind, OUTAGE_RUN_MIN, POINTS, PacketLog, ROUTER};
-use super::peers::Address;
-use super::reference::{HopPing, HopReply, Purpose};
 use crate::base::json::object_fields;
 use crate::base::units::AddressScope;
-use crate::model::line::{LineLatency, LineQuality, LossPlace, LossThreshold};
+use crate::model::line::{LineLatency, LineQuality, LineSettings, LossPlace, LossThreshold};
 use crate::model::{INITIAL_RTO_US, Mono, micros, millis, network_of};
+use crate::probe::hop::{HopPing, HopReply, Purpose};
 
 const MINUTE: Duration = Duration::from_secs(60);
 /// The period of the first record is short, so that a new site soon has figures.
@@ -191,7 +190,7 @@ impl Router {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Degradation {
+pub(crate) struct Degradation {
     pub since: Mono,
     pub place: LossPlace,
     /// The last loss at which the recent loss was at least half the threshold.
@@ -211,10 +210,10 @@ impl Degradation {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct LineMeter {
-    pub threshold: LossThreshold,
+pub(crate) struct LineMeter {
+    threshold: LossThreshold,
     /// The shortest interval of any target, which a period without loss follows.
-    pub shortest_interval: Duration,
+    shortest_interval: Duration,
     /// The hosts by the index of their point. The entry for the router stays empty.
     hosts: [Option<Host>; POINTS],
     router: Router,
@@ -224,7 +223,7 @@ pub(super) struct LineMeter {
     lan_log: PacketLog,
     device_probed_at: Mono,
     /// Whether the latest round trip took so long that a timeout or a slow handshake shows no loss.
-    pub is_slow: bool,
+    is_slow: bool,
     /// The longest round trip of this period while several hosts were that slow.
     slow_us: Option<u64>,
     /// Whether the record of the last period had such a round trip.
@@ -245,7 +244,7 @@ pub(super) struct LineMeter {
     suspected_at: Mono,
     /// Whether at least two points have lost packets in the window that caused the suspicion.
     is_suspicion_shared: bool,
-    pub degradation: Option<Degradation>,
+    degradation: Option<Degradation>,
 
     /// When the current period began and when it ends, or `None` if there is nothing to measure.
     period: Option<(Mono, Mono)>,
@@ -259,6 +258,28 @@ pub(super) struct LineMeter {
 }
 
 impl LineMeter {
+    pub fn configure(&mut self, settings: LineSettings) {
+        self.threshold = settings.threshold;
+    }
+
+    pub fn set_shortest_interval(&mut self, interval: Duration) {
+        self.shortest_interval = interval;
+    }
+
+    /// Returns what [`LineMeter::resume`] needs after a short stop.
+    pub fn ongoing(&self) -> Option<Degradation> {
+        self.degradation
+    }
+
+    pub fn resume(&mut self, ongoing: Option<Degradation>) {
+        self.degradation = ongoing;
+    }
+
+    /// Returns whether replies take so long that a short timeout would miss them.
+    pub fn is_slow(&self) -> bool {
+        self.is_slow
+    }
+
     /// Returns where packets are lost, if the line is degraded.
     pub fn place(&self) -> Option<LossPlace> {
         self.degradation.map(|degradation| degradation.place)
@@ -330,16 +351,15 @@ impl LineMeter {
 
     /// Offers a host that has just responded as a point. A private one is only used for lack of a
     /// public one.
-    pub fn offer_host(&mut self, address: Address, is_manager: bool, now: Mono) {
-        let Address { ip, scope } = address;
+    pub fn offer_host(&mut self, ip: IpAddr, is_manager: bool, now: Mono) {
         if let Some(host) = self.point_of(ip).and_then(|point| self.hosts[point].as_mut()) {
             host.seen_at = now;
             host.is_manager |= is_manager;
             return;
         }
-        let is_private = scope != AddressScope::Public;
+        let is_private = !AddressScope::is_public(ip);
         if !is_private {
-            self.retain_hosts(|ip| AddressScope::classify(ip, |_| false) == AddressScope::Public);
+            self.retain_hosts(AddressScope::is_public);
         } else if self.hosts().next().is_some() {
             return;
         }
@@ -414,17 +434,26 @@ impl LineMeter {
         self.record_packet(point, packet, sent, Kind::REGULAR);
     }
 
-    /// Measures a ping of the ISP's router. It has no round-trip time, because `ping` prints none.
-    pub fn record_router_ping(&mut self, ping: &HopPing, has_replied: bool) {
-        self.router.record(ping.sent, has_replied);
-        let packet = if has_replied { FirstPacket::Answered(None) } else { FirstPacket::Lost };
-        let kind = Kind { is_echo: false, is_extra: ping.purpose == Purpose::ExtraOuter };
-        self.record_packet(ROUTER, packet, ping.sent, kind);
-    }
-
-    pub fn record_gateway_ping(&mut self, sent: Mono, has_replied: bool) {
-        self.gateway.record(sent, has_replied);
-        self.lan_log.add(ROUTER, sent, !has_replied, Kind::REGULAR);
+    /// Measures a ping of the gateway or the ISP's router.
+    pub fn record_router_ping(&mut self, ping: &HopPing, reply: HopReply) {
+        let packet = match reply {
+            HopReply::TimeExceeded(_) | HopReply::Echo(_) => FirstPacket::Answered(None),
+            HopReply::Lost => FirstPacket::Lost,
+            _ => return,
+        };
+        let has_replied = packet != FirstPacket::Lost;
+        match ping.purpose {
+            Purpose::Outer | Purpose::ExtraOuter => {
+                self.router.record(ping.sent, has_replied);
+                let kind = Kind { is_echo: false, is_extra: ping.purpose == Purpose::ExtraOuter };
+                self.record_packet(ROUTER, packet, ping.sent, kind);
+            }
+            Purpose::Gateway | Purpose::ExtraGateway => {
+                self.gateway.record(ping.sent, has_replied);
+                self.lan_log.add(ROUTER, ping.sent, !has_replied, Kind::REGULAR);
+            }
+            _ => {}
+        }
     }
 
     /// Measures a probe that a device in the LAN has answered, in place of the gateway.

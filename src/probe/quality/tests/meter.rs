@@ -1,17 +1,18 @@
 //! Tests which packets the meter counts, which hosts it measures, and what it sends to do so.
 
+use std::time::Duration;
+
 use super::super::loss::{Kind, PacketLog, ROUTER};
-use super::super::meter::{Degradation, LineMeter};
+use super::super::meter::{Degradation, FirstPacket, LineMeter};
 use super::*;
 use crate::model::line::{LineQuality, LossPlace};
+use crate::probe::hop::{HopPing, HopReply, Purpose};
 
-const MANAGER: &str = "198.19.0.1";
 const ECHO: HopReply = HopReply::Echo(Duration::from_millis(20));
 const ANSWERED: FirstPacket = FirstPacket::Answered(Some(20_000));
 
 fn offer(meter: &mut LineMeter, host: &str, second: u64) {
-    let scope = AddressScope::classify(ip(host), |_| false);
-    meter.offer_host(Address { ip: ip(host), scope }, host == MANAGER, at(second));
+    meter.offer_host(ip(host), host == MANAGER, at(second));
 }
 
 fn meter(hosts: &[&str]) -> LineMeter {
@@ -22,6 +23,11 @@ fn meter(hosts: &[&str]) -> LineMeter {
 
 fn ping(host: &str, purpose: Purpose, second: u64) -> HopPing {
     HopPing::direct(ip(host), purpose, at(second))
+}
+
+fn ping_router(meter: &mut LineMeter, purpose: Purpose, second: u64, has_replied: bool) {
+    let reply = if has_replied { HopReply::TimeExceeded(ip(NAS)) } else { HopReply::Lost };
+    meter.record_router_ping(&ping(WEB, purpose, second), reply);
 }
 
 /// Records a ping of `host` for each letter, one a second: `.` is answered, `x` is lost, `n` is not
@@ -82,13 +88,12 @@ fn four_hosts_are_measured_in_as_many_networks_as_possible() {
 
 #[test]
 fn a_manager_that_ignores_pings_gets_connections_even_if_its_host_is_also_a_target() {
-    let address = Address { ip: ip(MANAGER), scope: AddressScope::Public };
     for (offers, expected) in
         [([false, true], true), ([true, false], true), ([false, false], false)]
     {
         let mut meter = LineMeter::default();
         for is_manager in offers {
-            meter.offer_host(address, is_manager, at(0));
+            meter.offer_host(ip(MANAGER), is_manager, at(0));
         }
         echoes(&mut meter, MANAGER, "xxx");
         assert_eq!(meter.connections().is_some(), expected, "{offers:?}");
@@ -169,7 +174,7 @@ fn a_manager_is_measured_with_connections_only_if_it_ignores_pings() {
     ] {
         let mut meter = meter(hosts);
         echoes(&mut meter, MANAGER, "x");
-        meter.record_router_ping(&ping(WEB, Purpose::Outer, 1), has_router);
+        ping_router(&mut meter, Purpose::Outer, 1, has_router);
         assert_eq!(meter.connections().is_some(), expected, "{hosts:?} {has_router}");
     }
 }
@@ -186,7 +191,7 @@ fn a_figure_is_confirmed_by_a_second_network_or_by_the_router() {
         let mut meter = meter(hosts);
         hosts.iter().for_each(|host| echoes(&mut meter, host, "..."));
         for (round, letter) in (1..).zip(router.chars()) {
-            meter.record_router_ping(&ping(WEB, Purpose::Outer, 10 * round), letter == '.');
+            ping_router(&mut meter, Purpose::Outer, 10 * round, letter == '.');
         }
         assert_eq!(figures(&meter).unconfirmed, !is_confirmed, "{hosts:?} {router}");
     }
@@ -207,7 +212,7 @@ fn without_a_gateway_to_ping_the_devices_show_loss_in_the_lan() {
                 meter.record_echo(&ping(host, Purpose::Echo, second), reply);
             }
             if has_gateway {
-                meter.record_gateway_ping(at(second), true);
+                ping_router(&mut meter, Purpose::Gateway, second, true);
             }
             let is_late = device_loses && second % 3 == 2;
             let packet = if is_late { FirstPacket::Late(S) } else { ANSWERED };
@@ -238,7 +243,7 @@ fn the_packets_of_an_outage_are_discarded_even_if_they_are_reported_later() {
 #[test]
 fn a_degradation_and_the_records_end_with_the_last_host() {
     let mut meter = meter(&[WEB]);
-    meter.degradation = Some(Degradation { since: at(0), place: LossPlace::Line, lossy_at: at(0) });
+    meter.resume(Some(Degradation { since: at(0), place: LossPlace::Line, lossy_at: at(0) }));
     assert_eq!(meter.advance(at(1)), None);
     meter.retain_hosts(|_| false);
     assert_eq!(meter.advance(at(2)).unwrap().degraded, None);
