@@ -6,10 +6,8 @@
 
 use std::io::{self, BufRead, Read};
 
+use super::chunks::{ChunkHeader, ChunkSize};
 use crate::base::text::http::{is_header_value, is_token};
-
-/// Maximum length of the line that announces a chunk, including its extensions.
-const CHUNK_LINE_BYTES_MAX: usize = 4096;
 
 /// The reason that a message could not be read.
 #[derive(Debug)]
@@ -126,7 +124,7 @@ impl Headers {
         }
         let mut framing = Framing::Unmarked;
         for digits in self.list("content-length") {
-            match parse_number(digits, 10).map(Framing::Length) {
+            match parse_number(digits).map(Framing::Length) {
                 Some(length) if framing == Framing::Unmarked || framing == length => {
                     framing = length;
                 }
@@ -149,12 +147,12 @@ fn parse_header(line: &[u8]) -> Option<Header<'_>> {
 }
 
 /// Parses digits without a sign or whitespace.
-fn parse_number(digits: &[u8], radix: u32) -> Option<u64> {
+fn parse_number(digits: &[u8]) -> Option<u64> {
     let digits = std::str::from_utf8(digits).ok()?;
     if digits.starts_with('+') {
         return None;
     }
-    u64::from_str_radix(digits, radix).ok()
+    digits.parse().ok()
 }
 
 /// How the end of a body is marked.
@@ -176,9 +174,7 @@ pub(crate) struct Body<'s> {
     /// The length of the slice that was returned last. Those bytes have not yet been consumed from
     /// the source's buffer.
     lent: usize,
-    /// Whether at least one chunk has been read. If so, the line ending after that chunk must be
-    /// skipped before reading the next chunk's size.
-    has_read_chunk: bool,
+    next_chunk: ChunkHeader,
 }
 
 impl<'s> Body<'s> {
@@ -188,7 +184,7 @@ impl<'s> Body<'s> {
             Framing::Chunked => 0,
             Framing::Unmarked => u64::MAX,
         };
-        Body { source, framing, remaining, lent: 0, has_read_chunk: false }
+        Body { source, framing, remaining, lent: 0, next_chunk: ChunkHeader::default() }
     }
 
     /// Returns the next bytes of the body, or an empty slice at its end. Trailers are not read.
@@ -235,23 +231,15 @@ impl<'s> Body<'s> {
     }
 
     fn read_chunk_size(&mut self) -> Result<u64, MessageError> {
-        if self.has_read_chunk && !self.read_chunk_line()?.is_empty() {
-            return Err(MessageError::Malformed("chunk size"));
+        let mut header = std::mem::replace(&mut self.next_chunk, ChunkHeader::after_chunk());
+        for byte in (&mut self.source).bytes() {
+            match header.push(byte?) {
+                ChunkSize::Incomplete => {}
+                ChunkSize::Known(size) => return Ok(size),
+                ChunkSize::Invalid => return Err(MessageError::Malformed("chunk size")),
+            }
         }
-        self.has_read_chunk = true;
-        let line = self.read_chunk_line()?;
-        let digits = line.split(|byte| *byte == b';').next().unwrap_or_default();
-        parse_number(digits.trim_ascii(), 16).ok_or(MessageError::Malformed("chunk size"))
-    }
-
-    fn read_chunk_line(&mut self) -> Result<Vec<u8>, MessageError> {
-        let mut line = Vec::new();
-        let mut budget = CHUNK_LINE_BYTES_MAX;
-        match read_line(self.source, &mut line, &mut budget) {
-            Ok(()) => Ok(line),
-            Err(MessageError::TooLong) => Err(MessageError::Malformed("chunk size")),
-            Err(error) => Err(error),
-        }
+        Err(MessageError::Truncated)
     }
 }
 

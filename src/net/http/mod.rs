@@ -5,6 +5,7 @@
 //! deadline and every buffer is bounded, regardless of what the peer does.
 
 pub mod access;
+pub(crate) mod chunks;
 mod client;
 mod dialer;
 pub(crate) mod exchange;

@@ -8,6 +8,8 @@
 
 use std::collections::VecDeque;
 
+use crate::net::http::chunks::{ChunkHeader, ChunkSize};
+
 /// Maximum number of buffered bytes per header or chunk-size line. The lines that affect decoding
 /// are typically shorter than 100 bytes.
 const LINE_BYTES_MAX: usize = 4096;
@@ -23,12 +25,10 @@ enum HttpPart {
     AfterInterim,
     /// Inside a body of known length. Holds the number of bytes remaining.
     Body(u64),
-    /// A chunk-size line.
-    Size,
+    /// The framing in front of a chunk's data.
+    ChunkHeader,
     /// Inside a chunk's data. Holds the number of bytes remaining.
     Chunk(u64),
-    /// The line break after a chunk's data.
-    ChunkEnd,
     /// The trailer fields after the last chunk.
     Trailer,
 }
@@ -39,9 +39,10 @@ pub(super) struct ResponseDecoder {
     /// One entry per unanswered request. The entry is `true` if the response will have no body.
     pending_requests: VecDeque<bool>,
     part: HttpPart,
-    /// The header line being read. In a chunked body, this instead buffers the framing between two
-    /// chunks (a line break and the next chunk's size), which is left out of the output.
+    /// The header line being read.
     line: Vec<u8>,
+    /// The framing in front of the next chunk, which is left out of the output if it is valid.
+    chunk_header: ChunkHeader,
     /// How many bytes of the current response's status line and headers have been received so far.
     head_len: usize,
     status: Option<u16>,
@@ -102,15 +103,11 @@ impl ResponseDecoder {
     /// If the input ended between two chunks with an incomplete line still buffered, writes that
     /// line to `output`. Call this at the end of the input. Returns whether anything was written.
     pub fn flush(&mut self, output: &mut Vec<u8>) -> bool {
-        let has_withheld = self.is_between_chunks() && !self.line.is_empty();
+        let has_withheld = !self.chunk_header.bytes().is_empty();
         if has_withheld {
             self.pass_through(output);
         }
         has_withheld
-    }
-
-    fn is_between_chunks(&self) -> bool {
-        matches!(self.part, HttpPart::Size | HttpPart::ChunkEnd)
     }
 
     /// Returns whether this is an interim response, meaning any 1xx status other than 101 (RFC
@@ -131,14 +128,12 @@ impl ResponseDecoder {
 
     /// Stops decoding, and passes all data through until the next request is sent.
     fn pass_through(&mut self, output: &mut Vec<u8>) {
-        if self.is_between_chunks() {
-            self.emit_line(output);
-        }
+        self.emit_chunk_header(output);
         *self = ResponseDecoder::default();
     }
 
     fn decode_byte(&mut self, byte: u8, output: &mut Vec<u8>) {
-        if self.is_between_chunks() {
+        if self.part == HttpPart::ChunkHeader {
             return self.buffer_chunk_size(byte, output);
         }
         self.emit(&[byte], output);
@@ -146,7 +141,10 @@ impl ResponseDecoder {
             HttpPart::Head | HttpPart::Trailer => self.read_header_byte(byte, output),
             HttpPart::Body(1) => self.start_response(),
             HttpPart::Body(remaining) => self.part = HttpPart::Body(remaining - 1),
-            HttpPart::Chunk(1) => self.part = HttpPart::ChunkEnd,
+            HttpPart::Chunk(1) => {
+                self.chunk_header = ChunkHeader::after_chunk();
+                self.part = HttpPart::ChunkHeader;
+            }
             HttpPart::Chunk(remaining) => self.part = HttpPart::Chunk(remaining - 1),
             _ => {}
         }
@@ -158,41 +156,30 @@ impl ResponseDecoder {
         }
     }
 
-    fn emit_line(&mut self, output: &mut Vec<u8>) {
-        let line = std::mem::take(&mut self.line);
-        self.emit(&line, output);
+    fn emit_chunk_header(&mut self, output: &mut Vec<u8>) {
+        let header = std::mem::take(&mut self.chunk_header);
+        self.emit(header.bytes(), output);
     }
 
     /// Handles a byte that lies between two chunks of the body. Such bytes are buffered until it is
     /// clear whether they form a valid chunk-size line.
     fn buffer_chunk_size(&mut self, byte: u8, output: &mut Vec<u8>) {
-        let is_first = self.line.trim_ascii_start().is_empty();
-        self.line.push(byte);
-        match (self.part, byte) {
-            _ if self.line.len() > LINE_BYTES_MAX => self.pass_through(output),
-            (HttpPart::ChunkEnd, b'\r') if self.line.len() == 1 => {}
-            (HttpPart::ChunkEnd, b'\n') => self.part = HttpPart::Size,
-            (HttpPart::Size, b'\n') if !is_first => self.begin_chunk(output),
-            (HttpPart::Size, _) if !is_first || byte.is_ascii_hexdigit() => {}
-            _ => self.pass_through(output),
+        let size = self.chunk_header.push(byte);
+        if !self.chunk_header.is_plausible() || self.chunk_header.bytes().len() > LINE_BYTES_MAX {
+            return self.pass_through(output);
         }
-    }
-
-    /// Parses and discards a chunk-size line. The final `0` line is kept, because a script may be
-    /// waiting for it.
-    fn begin_chunk(&mut self, output: &mut Vec<u8>) {
-        let digits = self.line.split(|byte| *byte == b';').next().unwrap_or_default();
-        let digits = std::str::from_utf8(digits).unwrap_or_default().trim();
-        match u64::from_str_radix(digits, 16) {
-            Ok(0) => {
-                self.emit_line(output);
+        match size {
+            ChunkSize::Incomplete => {}
+            // The final `0` line is kept, because a script may be waiting for it.
+            ChunkSize::Known(0) => {
+                self.emit_chunk_header(output);
                 self.part = HttpPart::Trailer;
             }
-            Ok(size) => {
-                self.line.clear();
+            ChunkSize::Known(size) => {
+                self.chunk_header = ChunkHeader::default();
                 self.part = HttpPart::Chunk(size);
             }
-            Err(_) => self.pass_through(output),
+            ChunkSize::Invalid => self.pass_through(output),
         }
     }
 
@@ -256,7 +243,7 @@ impl ResponseDecoder {
             (Some(101), ..) => self.pass_through(output),
             (Some(204 | 304), ..) | (_, false, Some(0)) => self.start_response(),
             _ if has_no_body => self.start_response(),
-            (_, true, _) => self.part = HttpPart::Size,
+            (_, true, _) => self.part = HttpPart::ChunkHeader,
             (_, false, Some(length)) => self.part = HttpPart::Body(length),
             _ => self.pass_through(output),
         }
