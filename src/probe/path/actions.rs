@@ -8,7 +8,9 @@ use super::decision::Cue;
 use super::evidence::Reach;
 use super::far_ends::family_of;
 use super::inquiry::Inquiry;
+use super::older_managers;
 use super::state::{Awaited, FAMILIES, LINE, Part, Phase, State};
+use super::survey::FailedProbe;
 use super::{Action, Findings, PathMonitor, Subject};
 use crate::base::units::{AddressScope, Family};
 use crate::model::{Doubt, Mono};
@@ -35,7 +37,7 @@ pub(super) struct Tests {
     /// When to ping an address that its target has fallen back from.
     abandoned_at: Option<Mono>,
     /// The last failure whose target was probed again.
-    retested: Option<(Mono, usize)>,
+    retested: Option<FailedProbe>,
 }
 
 impl<T> PathMonitor<T> {
@@ -130,9 +132,11 @@ impl<T> PathMonitor<T> {
         };
         if awaited == Awaited::Retest && self.tests.retested != survey.last_failure {
             self.tests.retested = survey.last_failure;
-            self.actions.extend(survey.last_failure.map(|(_, target)| Action::Recheck(target)));
+            self.actions.extend(survey.last_failure.map(|probe| Action::Recheck(probe.target)));
         }
-        if survey.lost_since.is_none() || now.since(survey.asked_at) >= self.evidence.patience() {
+        if survey.lost_since.is_none()
+            || now.since(survey.questioned_at) >= self.evidence.patience()
+        {
             return;
         }
         self.actions.extend(survey.cross_checks.into_iter().map(Action::CrossCheck));
@@ -179,7 +183,9 @@ impl<T> PathMonitor<T> {
     fn next_connection(&self) -> Option<(Mono, IpAddr)> {
         let far_ends = &self.evidence.far_ends;
         let (ip, pace) = match far_ends.manager_to_test(!self.tests.wants_connection) {
-            _ if self.state.is_cut_off(AddressScope::Public) && !self.state.is_blocked() => {
+            _ if self.state.is_cut_off(AddressScope::Public)
+                && !older_managers::is_blocked(&self.state) =>
+            {
                 return None;
             }
             Some(ip) => (ip, Duration::ZERO),

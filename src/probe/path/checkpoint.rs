@@ -9,6 +9,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::far_ends::{Answers, FarEnd};
+use super::older_managers;
 use super::peers::{Contact, Dialled};
 use super::provider::Provider;
 use super::reference::{Misses, Route};
@@ -237,7 +238,7 @@ impl<T> PathMonitor<T> {
             at: now,
             lan: self.state[Part::Lan].phase.fault(),
             line: self.state[LINE].phase.fault(),
-            is_blocked: self.state.is_blocked(),
+            is_blocked: older_managers::is_blocked(&self.state),
             doubts: Part::ALL.iter().filter_map(|part| self.state[*part].phase.doubt()).collect(),
             router: self.state.router,
             degradation: self.evidence.meter.ongoing(),

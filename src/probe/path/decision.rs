@@ -1,20 +1,16 @@
 //! Decides whether the LAN and the line work. Nothing else changes the [`State`].
 //!
-//! [`next_state`] is the entry point. Failures begin in a periodic review, which applies the tables
-//! [`decide_lan`] and [`decide_line`]. They end as soon as an [`Answer`] arrives that reaches far
-//! enough. To add a rule, add a row to one of the tables, and any input that it needs to
-//! [`super::facts`].
+//! [`next_state`] is the entry point. Failures begin in a periodic review, which applies the
+//! [rules](super::rules). They end as soon as an [`Answer`] arrives that reaches far enough.
 
 use super::evidence::{Answer, Evidence, Reach};
-use super::facts::{Context, LanFacts, LineFacts, Reference, WIDESPREAD_MIN};
 use super::far_ends::TOGETHER;
 use super::inquiry::Inquiry;
-use super::state::{Awaited, Fault, Interruption, LINE, Part, PartState, Phase, State};
+use super::older_managers;
+use super::rules::{LanVerdict, LineVerdict, decide_lan, decide_line};
+use super::state::{Fault, Interruption, LINE, Part, PartState, Phase, State};
 use crate::base::units::{AddressScope, Family};
 use crate::model::{Doubt, Mono, PathEvidence, Router, RouterState};
-
-/// The number of networks from which their failure puts the line in doubt.
-const DOUBTFUL_MIN: usize = 2;
 
 /// The occasion for a decision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,25 +19,8 @@ pub(super) enum Cue {
     Answer(Answer),
     /// The evidence has changed, or time has passed while a verdict is open.
     Review,
-    /// A manager has reported that other agents can't reach the lost hosts either.
+    /// See [`older_managers`].
     Overruled,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum LanVerdict {
-    Works,
-    Wait,
-    Down(PathEvidence),
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum LineVerdict {
-    Works,
-    Wait(Awaited),
-    /// The line is in doubt. With evidence, it is down unless another place shows otherwise.
-    Doubt(Option<PathEvidence>),
-    /// The far ends and the ISP's router have all stopped responding.
-    Down,
 }
 
 /// Returns the state that follows from `state` and the `evidence`.
@@ -53,10 +32,8 @@ pub(super) fn next_state(state: &State, cue: Cue, evidence: &Evidence, now: Mono
             (Cue::Answer(answer), _) if ends(answer, part, current.phase) => {
                 recover(part, state, now)
             }
-            (Cue::Overruled, LINE) if is_guess(current.phase) => {
-                PartState { phase: Phase::Works, ..current }
-            }
-            (Cue::Answer(_) | Cue::Overruled, _) => continue,
+            (Cue::Answer(_), _) => current,
+            (Cue::Overruled, _) => older_managers::overrule(part, current),
             (Cue::Review, _) if is_untestable(part, current.phase, evidence, now) => {
                 PartState { awaited: None, ..recover(part, state, now) }
             }
@@ -68,73 +45,6 @@ pub(super) fn next_state(state: &State, cue: Cue, evidence: &Evidence, now: Mono
     }
     next.router = follow_router(&next, evidence);
     next
-}
-
-/// Decides whether the LAN is down. It is if nothing responds, and either the gateway is
-/// unresponsive or, without a gateway to ping, three addresses have stopped together.
-pub(super) fn decide_lan(facts: &LanFacts) -> LanVerdict {
-    let basis = match facts.gateway {
-        _ if facts.has_answer => return LanVerdict::Works,
-        Reference::Answers => return LanVerdict::Works,
-        Reference::Awaited => return LanVerdict::Wait,
-        Reference::Silent => PathEvidence::Gateway,
-        Reference::Missing if facts.addresses.may_reach(WIDESPREAD_MIN) => PathEvidence::Guess,
-        Reference::Missing => return LanVerdict::Works,
-    };
-    if facts.addresses.awaited > 0 { LanVerdict::Wait } else { LanVerdict::Down(basis) }
-}
-
-/// Decides whether the line works, or one IP family of it. The first row that matches applies.
-///
-/// A router that answers never clears the line. It only shows that the line isn't cut before it.
-pub(super) fn decide_line(facts: &LineFacts) -> LineVerdict {
-    use LineVerdict::{Doubt, Down, Wait, Works};
-    let Context { lan, is_one_family, may_be_over, may_be_one_family, is_overruled } =
-        facts.context;
-    let is_cut = facts.is_silent && facts.router == Reference::Silent;
-    let may_be_cut = facts.is_silent && facts.router == Reference::Awaited;
-    match weigh_far_ends(facts) {
-        _ if is_overruled && facts.router == Reference::Missing => Works,
-        Works if !is_cut && !may_be_cut => Works,
-        // The whole line may be returning from a cut, one family after the other.
-        _ if is_one_family && may_be_over => Wait(Awaited::Retest),
-        Works if may_be_cut => Wait(Awaited::Router),
-        _ if may_be_cut || (is_cut && facts.may_respond) => Wait(Awaited::FarEnds),
-        Wait(awaited) if !is_cut => Wait(awaited),
-        _ if may_be_over => Wait(Awaited::Retest),
-        // A dead LAN would explain it all.
-        _ if facts.is_silent && decide_lan(&lan) != LanVerdict::Works => Wait(Awaited::FarEnds),
-        _ if is_cut => Down,
-        Doubt(None) if may_be_one_family => Wait(Awaited::FarEnds),
-        // A single far end that has stopped doesn't show that its whole family has.
-        Doubt(None) if is_one_family && facts.networks.lost < DOUBTFUL_MIN => Works,
-        by_far_ends => by_far_ends,
-    }
-}
-
-/// Returns what the far ends alone show. The first row that matches applies.
-///
-/// A far end that accepts a connection where no portal can needs no row, because the failures before
-/// that aren't counted as lost.
-fn weigh_far_ends(facts: &LineFacts) -> LineVerdict {
-    use LineVerdict::{Doubt, Wait, Works};
-    let LineFacts { networks, addresses, has_response, has_web_success, has_echo, .. } = *facts;
-    let may_guess = facts.router == Reference::Missing
-        && !(has_response || has_echo || facts.is_manager_reached);
-    let may_be_doubted =
-        networks.may_reach(DOUBTFUL_MIN) || (may_guess && addresses.may_reach(WIDESPREAD_MIN));
-    let may_be_websites = facts.is_only_web_lost && has_response && has_echo;
-    let may_presume = !(facts.is_manager_reached || facts.has_datagram || may_be_websites);
-    match networks.lost {
-        _ if facts.is_manager_reached && has_web_success => Works,
-        _ if may_be_doubted && facts.is_awaiting => Wait(Awaited::FarEnds),
-        _ if may_guess && addresses.lost >= WIDESPREAD_MIN => Doubt(Some(PathEvidence::Guess)),
-        WIDESPREAD_MIN.. if may_presume => Doubt(Some(PathEvidence::Networks)),
-        _ if has_web_success && has_echo => Works,
-        DOUBTFUL_MIN.. => Doubt(None),
-        _ if facts.is_manager_lost && !has_response && !facts.is_awaiting => Doubt(None),
-        _ => Works,
-    }
 }
 
 /// Returns whether `answer` ends the `phase` of `part`. Its request must have been sent after the
@@ -175,10 +85,6 @@ fn is_untestable(part: Part, phase: Phase, evidence: &Evidence, now: Mono) -> bo
     }
 }
 
-fn is_guess(phase: Phase) -> bool {
-    phase.fault().is_some_and(|fault| fault.evidence == PathEvidence::Guess)
-}
-
 /// Returns the state of a `part` that has turned out to work at `now`.
 fn recover(part: Part, state: &State, now: Mono) -> PartState {
     let current = state[part];
@@ -189,9 +95,7 @@ fn recover(part: Part, state: &State, now: Mono) -> PartState {
             let interruption = Interruption { part, fault, until: now, router: state.router };
             PartState { interruption: Some(interruption), ..works }
         }
-        Phase::Blocked(_) => {
-            PartState { recovered_at: Some(now), unblocked_at: Some(now), ..works }
-        }
+        Phase::Blocked(_) => older_managers::unblock(current, now),
         Phase::Down(_) => PartState { recovered_at: Some(now), ..works },
     }
 }
@@ -201,10 +105,16 @@ fn recover(part: Part, state: &State, now: Mono) -> PartState {
 fn follow_router(state: &State, evidence: &Evidence) -> Option<Router<Mono>> {
     let since = Part::ALL.into_iter().filter_map(|part| state[part].phase.since()).min()?;
     let found = evidence.references().router(since);
-    let is_unchanged = found.state == RouterState::Unknown;
-    Some(state.router.filter(|known| is_unchanged || known.state == found.state).unwrap_or(found))
+    match state.router {
+        Some(known) if found.state == known.state || found.state == RouterState::Unknown => {
+            Some(known)
+        }
+        _ => Some(found),
+    }
 }
 
+/// Applies the rules to the LAN. It is suspected if it would be down without any further response.
+/// Once it is down, only an answer changes that.
 fn review_lan(state: &State, evidence: &Evidence, now: Mono) -> Phase {
     if let Phase::Down(fault) = state[Part::Lan].phase {
         return Phase::Down(fault);
@@ -222,14 +132,17 @@ fn review_lan(state: &State, evidence: &Evidence, now: Mono) -> Phase {
     phase.unwrap_or_default()
 }
 
+/// Applies the rules to the line, or to one `family` of it.
 fn review_line(family: Family, state: &State, evidence: &Evidence, now: Mono) -> PartState {
     let part = Part::Line(family);
     let mut next = PartState { awaited: None, ..state[part] };
+    // Unlike a doubt or a fault, a suspicion has to be raised again by each review.
     if state.is_suspected(part) {
         next.phase = Phase::Works;
     }
     let Some(inquiry) = Inquiry::open(family, state, evidence, now) else { return next };
-    let doubt = match decide_line(&inquiry.facts) {
+    let mut new_doubt = None;
+    match decide_line(&inquiry.facts).verdict() {
         // A doubt remains even so, because only an answer shows that the lost far ends are back.
         LineVerdict::Works => return next,
         LineVerdict::Wait(awaited) => {
@@ -237,54 +150,49 @@ fn review_line(family: Family, state: &State, evidence: &Evidence, now: Mono) ->
             if part == LINE && next.phase == Phase::Works {
                 next.phase = suspect(&inquiry).map_or(Phase::Works, Phase::Suspected);
             }
-            None
         }
-        LineVerdict::Down if part == LINE => {
-            next.phase = Phase::Down(inquiry.cut());
-            None
-        }
-        LineVerdict::Down => inquiry.doubt(Some(PathEvidence::Provider)),
-        LineVerdict::Doubt(basis) => inquiry.doubt(basis),
-    };
-    if let Some(doubt) = doubt {
-        next.phase = raise(next.phase, doubt, evidence.settings.settles_doubts);
+        LineVerdict::Down if part == LINE => next.phase = Phase::Down(inquiry.cut()),
+        // A single family is never down, because targets may fall back to the other.
+        LineVerdict::Down => new_doubt = inquiry.doubt(Some(PathEvidence::Provider)),
+        LineVerdict::Doubt(basis) => new_doubt = inquiry.doubt(basis),
     }
-    PartState { other_responded_at: inquiry.other_responded_at, ..next }
+    if let Some(new_doubt) = new_doubt {
+        let doubt = merge_doubts(next.phase.doubt(), new_doubt);
+        next.phase = if evidence.settings.settles_doubts {
+            Phase::Doubted(doubt)
+        } else {
+            older_managers::settle_alone(doubt, next.phase)
+        };
+    }
+    next.other_responded_at = inquiry.other_responded_at;
+    next
 }
 
 /// Returns the fault that would be confirmed if no pending probe or ping got a response.
 fn suspect(inquiry: &Inquiry<'_>) -> Option<Fault> {
     let worst_case = inquiry.worst_case();
-    match decide_line(&worst_case) {
+    match decide_line(&worst_case).verdict() {
         LineVerdict::Down => Some(inquiry.cut()),
         LineVerdict::Doubt(Some(basis)) if !worst_case.has_response => inquiry.presumed(basis),
         _ => None,
     }
 }
 
-/// Returns the phase after a `new` finding of doubt. A doubt only grows until a far end is back,
+/// Combines the `ongoing` doubt with a `new` finding. A doubt only grows until a far end is back,
 /// because the failures that raised it age out of the evidence.
-fn raise(phase: Phase, new: Doubt<Mono>, is_settled_by_manager: bool) -> Phase {
-    let doubt = match phase.doubt() {
-        Some(old) if new.since.since(old.since) <= TOGETHER => Doubt {
+fn merge_doubts(ongoing: Option<Doubt<Mono>>, new: Doubt<Mono>) -> Doubt<Mono> {
+    let Some(old) = ongoing else { return new };
+    let is_same_failure = new.since <= old.since.after(TOGETHER);
+    if is_same_failure {
+        return Doubt {
             networks: old.networks.max(new.networks),
             manager: old.manager || new.manager,
             evidence: old.evidence.or(new.evidence),
             ..old
-        },
-        Some(old) if old.evidence.is_some() || new.networks <= 1 => old,
-        _ => new,
-    };
-    // A manager may already know of a doubt that had evidence before, and then settles it.
-    let is_left_to_manager = is_settled_by_manager
-        || doubt.family != Family::Any
-        || phase.doubt().is_some_and(|old| old.evidence.is_some());
-    match doubt.evidence {
-        Some(evidence) if !is_left_to_manager => {
-            Phase::Blocked(Fault { since: doubt.since, evidence })
-        }
-        _ => Phase::Doubted(doubt),
+        };
     }
+    // Only a doubt without evidence yields to a later failure, and only to one of several networks.
+    if old.evidence.is_none() && new.networks > 1 { new } else { old }
 }
 
 #[cfg(test)]
@@ -310,8 +218,7 @@ mod tests {
             (weak, doubt(61, 2, None), doubt(61, 2, None)),
             (strong, doubt(61, 4, None), strong),
         ] {
-            let phase = raise(Phase::Doubted(first), second, true);
-            assert_eq!(phase, Phase::Doubted(expected), "{first:?}, then {second:?}");
+            assert_eq!(merge_doubts(Some(first), second), expected, "{first:?}, then {second:?}");
         }
     }
 

@@ -7,6 +7,8 @@ use std::time::Duration;
 use super::Observation;
 use super::facts::{LanFacts, Reference};
 use super::far_ends::{FarEnds, is_web_port, side_of};
+use super::last_time::LastTime;
+use super::older_managers::Overruling;
 use super::peers::{Address, Census, Contact, Dialled, Peers, Response};
 use super::reference::{Point, ReferencePoints, Route};
 use super::state::{FAMILIES, Fault, State};
@@ -66,8 +68,7 @@ pub(super) struct Evidence {
     pub lan_answered: Option<Mono>,
     /// The same for a public host. A message on an old connection counts too.
     pub line_answered: Option<Mono>,
-    /// Until when a manager's report holds that other agents can't reach the lost hosts either.
-    pub overruled_until: Option<Mono>,
+    pub overruling: Option<Overruling>,
     /// Whether an observation has arrived that calls for a review.
     pub has_news: bool,
 
@@ -190,7 +191,7 @@ impl Evidence {
         if previous != Some(Response::Unanswered) {
             peer.failing_since = started;
         }
-        let is_outdated = peer.counted == 0 && Some(peer.silent_since) <= self.lan_answered;
+        let is_outdated = peer.counted == 0 && self.lan_answered.happened_since(peer.silent_since);
         if previous != Some(Response::Unanswered) || is_outdated {
             peer.silent_since = started;
         }
@@ -242,7 +243,7 @@ impl Evidence {
 
         let answer = self.record_answer(Answer { ip: address.ip, sent, reach }, now);
         if address.scope == AddressScope::Public {
-            self.line_answered = self.line_answered.max(Some(sent));
+            self.line_answered.advance_to(sent);
         }
         if contact == Contact::AgentMessage && !self.peers.counts_agents {
             return Some(answer);
@@ -334,9 +335,9 @@ impl Evidence {
 
     fn record_answer(&mut self, answer: Answer, now: Mono) -> Answer {
         let Answer { ip, sent, reach } = answer;
-        self.lan_answered = self.lan_answered.max(Some(sent));
+        self.lan_answered.advance_to(sent);
         if reach >= Reach::Public {
-            self.line_answered = self.line_answered.max(Some(sent));
+            self.line_answered.advance_to(sent);
             self.far_ends.record_response(ip, sent);
             self.routers[side_of(ip)].record_public_answer(sent, now);
         } else {
@@ -427,7 +428,7 @@ impl Evidence {
     pub fn lan_facts(&self, since: Mono, now: Mono) -> LanFacts {
         let mut facts = LanFacts {
             // A router is attached to each of its networks by itself, so nothing is in between.
-            has_answer: self.lan_answered >= Some(since) || self.position.is_router,
+            has_answer: self.lan_answered.happened_since(since) || self.position.is_router,
             gateway: self.references().gateway_state(since),
             addresses: self.census.addresses,
         };
@@ -455,7 +456,8 @@ impl Evidence {
         let is_public = scope == AddressScope::Public;
         let answered = if is_public { self.line_answered } else { self.lan_answered };
         let last_proof = router.replied.max(answered);
-        let held = self.held.iter().filter(|(to, at)| *to >= scope && Some(*at) > last_proof);
+        let held =
+            self.held.iter().filter(|(to, at)| *to >= scope && !last_proof.happened_since(*at));
         held.map(|(_, started)| *started).fold(router.first_miss, Mono::min)
     }
 }

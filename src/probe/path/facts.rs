@@ -1,5 +1,4 @@
-//! The inputs of the [decision tables](super::decision): the evidence, reduced to a few counts and
-//! answers.
+//! The inputs of the [rules](super::rules): the evidence, reduced to a few counts and answers.
 
 /// The number of addresses or networks that must stop responding together to indicate a network
 /// outage rather than a coincidence.
@@ -96,6 +95,6 @@ pub(super) struct Context {
     pub may_be_over: bool,
     /// Whether the failures may yet turn out to be those of a single family.
     pub may_be_one_family: bool,
-    /// Whether a manager has reported that other agents can't reach the lost hosts either.
+    /// Whether an [older manager](super::older_managers) has recently overruled a guess.
     pub is_overruled: bool,
 }

@@ -8,20 +8,18 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::facts::{LineFacts, Tally, WIDESPREAD_MIN};
-use super::peers::{CONTACT_TIMEOUT, CROSS_CHECKS_MAX};
+use super::last_time::LastTime;
+use super::peers::CONTACT_TIMEOUT;
 use super::{Observation, Response};
 use crate::base::json::object_fields;
 use crate::base::units::{AddressScope, Family};
-use crate::model::{DOUBT_NETWORKS_MAX, Mono, network_of};
+use crate::model::{DOUBT_NETWORKS_MAX, Mono};
 use crate::probe::schedule::host_no;
 
 /// The ports on which a portal may answer in place of the host.
 const WEB_PORTS: [u16; 2] = [80, 443];
 /// Far ends have stopped together if they did so within this time.
 pub(super) const TOGETHER: Duration = Duration::from_secs(60);
-/// How long to wait for a reply to a ping, if something may be answering in place of the far ends.
-const ECHO_PATIENCE: Duration = Duration::from_secs(6);
 /// The time between a manager's keepalives.
 const KEEPALIVE: Duration = Duration::from_secs(10);
 /// The number of missed pings after which a manager that can't be dialled has stopped.
@@ -53,22 +51,22 @@ pub(super) struct FarEnd {
     pub port: u16,
     /// Identifies the host name, which counts once however many networks it leads to.
     pub host: u64,
-    has_worked: bool,
+    pub has_worked: bool,
     /// When the latest probe started that succeeded.
-    worked_at: Option<Mono>,
+    pub worked_at: Option<Mono>,
     /// When the latest attempt started.
-    tried_at: Mono,
+    pub tried_at: Mono,
     /// When the first of the consecutive failures started.
-    stopped_at: Option<Mono>,
-    failures: u64,
+    pub stopped_at: Option<Mono>,
+    pub failures: u64,
     /// Whether the latest failure was a response.
-    is_rejected: bool,
+    pub is_rejected: bool,
     /// Whether probes no longer go to this address, for example after a fallback to the other family.
-    is_idle: bool,
+    pub is_idle: bool,
     /// Whether the target has an address in the other family too.
     is_dual_stack: bool,
     /// See [`Observation::is_datagram`].
-    is_datagram: bool,
+    pub is_datagram: bool,
 }
 
 object_fields!(FarEnd: ip, port, host, has_worked or true, worked_at, tried_at or Mono(0), stopped_at,
@@ -96,6 +94,16 @@ impl FarEnd {
         self.host == MANAGER_HOST
     }
 
+    /// Returns whether the next message of this remote agent is overdue.
+    pub fn is_overdue(&self, now: Mono) -> bool {
+        now.since(self.tried_at) >= CONTACT_TIMEOUT
+    }
+
+    /// Returns whether this address has failed, and its target no longer tries it.
+    fn is_abandoned(&self) -> bool {
+        self.is_idle && self.stopped_at.is_some()
+    }
+
     /// Forgets everything except that the address has worked.
     pub fn forget_history(&mut self) {
         let is_datagram = self.is_datagram;
@@ -116,8 +124,8 @@ impl FarEnd {
 }
 
 #[derive(Debug)]
-struct Manager {
-    end: FarEnd,
+pub(super) struct Manager {
+    pub end: FarEnd,
     /// When its last message arrived, unless the next one is overdue.
     heard_at: Option<Mono>,
     answers_echo: bool,
@@ -130,7 +138,7 @@ impl Manager {
     }
 
     /// Returns whether it has stopped for certain, rather than missed a keepalive or a ping.
-    fn is_lost(&self) -> bool {
+    pub fn is_lost(&self) -> bool {
         match self.end.failures {
             _ if self.end.stopped_at.is_none() => false,
             failures if self.is_dialled() => failures > 0,
@@ -139,7 +147,7 @@ impl Manager {
     }
 
     /// Returns when it was last reached. If it can't be tested, its messages have to do.
-    fn reached_at(&self) -> Option<Mono> {
+    pub fn reached_at(&self) -> Option<Mono> {
         let contact = self.end.stopped_at.is_none().then_some(self.end.tried_at);
         if self.is_dialled() || self.answers_echo { contact } else { contact.max(self.heard_at) }
     }
@@ -149,50 +157,43 @@ impl Manager {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Answers {
     /// Any response to a probe or a connection.
-    any: Option<Mono>,
-    echo: Option<Mono>,
+    pub any: Option<Mono>,
+    pub echo: Option<Mono>,
     /// The success of a ping or DNS target.
-    datagram: Option<Mono>,
+    pub datagram: Option<Mono>,
     /// Proof from a target or, for a manager's built-in agent, from a remote agent.
-    proof: Option<Mono>,
+    pub proof: Option<Mono>,
     /// Proof from a manager.
-    manager: Option<Mono>,
+    pub manager: Option<Mono>,
 }
 
 object_fields!(Answers: any, echo, datagram, proof, manager);
 
-/// What the far ends of one family, or of both, show about the line.
-#[derive(Debug, Default)]
-pub(super) struct Survey {
-    /// The facts, apart from the router and the context.
-    pub facts: LineFacts,
-    /// Since when no public address has responded, if one has failed to.
-    pub silent_since: Option<Mono>,
-    /// When the first of the lost far ends stopped.
-    pub lost_since: Option<Mono>,
-    /// When so many far ends had stopped that they raised the question. Only later responses count.
-    pub asked_at: Mono,
-    /// When the latest failed probe of a lost far end started, and the index of its target.
-    pub last_failure: Option<(Mono, usize)>,
-    /// Whether a target has fallen back from a lost far end to the other family.
-    pub has_fallback: bool,
-    /// The indexes of targets whose next probe would help to decide.
-    pub cross_checks: Vec<usize>,
-    /// Whether new contact with a manager would help to decide.
-    pub wants_manager: bool,
+/// One address of the target with this `index`.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct TargetEnd<'e> {
+    pub index: usize,
+    pub end: &'e FarEnd,
 }
 
-/// What a [`Survey`] needs to know apart from the far ends.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Circumstances {
-    /// The number of consecutive failures after which a target is lost.
-    pub failures_min: u32,
-    /// Whether some target has not been probed yet, and so may turn out to be a far end.
-    pub has_unprobed: bool,
-    /// When the ISP's router stopped responding, if it has.
-    pub router_silent_since: Option<Mono>,
-    /// How long to wait for the far ends that have not been tried yet.
-    pub patience: Duration,
+/// The far ends that count for one IP family, or for the whole line.
+pub(super) struct Candidates<'e> {
+    pub targets: Vec<TargetEnd<'e>>,
+    pub managers: Vec<&'e Manager>,
+    pub agents: Vec<&'e FarEnd>,
+    pub answers: Answers,
+}
+
+impl<'e> Candidates<'e> {
+    pub fn targets_and_managers(&self) -> impl Iterator<Item = &'e FarEnd> {
+        let managers = self.managers.iter().map(|manager| &manager.end);
+        self.targets.iter().map(|target| target.end).chain(managers)
+    }
+
+    /// Returns whether the next message of some remote agent may still arrive in time.
+    pub fn expects_agent_message(&self, now: Mono) -> bool {
+        self.agents.iter().any(|agent| !agent.is_overdue(now))
+    }
 }
 
 #[derive(Debug, Default)]
@@ -241,9 +242,9 @@ impl FarEnds {
     pub fn record_success(&mut self, probe: &Observation, ip: IpAddr) -> bool {
         let answers = &mut self.answers[side_of(ip)];
         if probe.is_datagram {
-            answers.datagram = answers.datagram.max(Some(probe.started));
+            answers.datagram.advance_to(probe.started);
         } else if !is_web_port(probe.port) {
-            answers.proof = answers.proof.max(Some(probe.started));
+            answers.proof.advance_to(probe.started);
         }
         let ends = self.ends_of(probe.target);
         let end = FarEnd::new(ip, probe.port, probe.host, probe.started);
@@ -292,7 +293,7 @@ impl FarEnds {
     /// Records any response from `ip` to new contact that began at `sent`.
     pub fn record_response(&mut self, ip: IpAddr, sent: Mono) {
         let answers = &mut self.answers[side_of(ip)];
-        answers.any = answers.any.max(Some(sent));
+        answers.any.advance_to(sent);
     }
 
     pub fn record_agent_message(&mut self, ip: IpAddr, now: Mono) {
@@ -305,7 +306,7 @@ impl FarEnds {
     /// Records that new contact with the manager at `ip` has succeeded.
     pub fn record_manager_reached(&mut self, ip: IpAddr, sent: Mono) {
         let answers = &mut self.answers[side_of(ip)];
-        answers.manager = answers.manager.max(Some(sent));
+        answers.manager.advance_to(sent);
         let end = &mut self.manager(ip).end;
         end.reset();
         end.has_worked = true;
@@ -393,7 +394,7 @@ impl FarEnds {
         }
         if has_replied {
             let answers = &mut self.answers[side_of(ip)];
-            answers.echo = answers.echo.max(Some(sent));
+            answers.echo.advance_to(sent);
         }
         for end in self.ends_mut().filter(|end| end.is_idle && end.ip == ip) {
             has_returned |= has_replied && end.stopped_at.is_some();
@@ -406,7 +407,7 @@ impl FarEnds {
     /// ago. Only a ping can show that it works again.
     pub fn abandoned(&self, family: Family) -> Option<IpAddr> {
         let ends = self.target_ends(family).map(|(_, end)| end);
-        let abandoned = ends.filter(|end| end.is_idle && end.stopped_at.is_some());
+        let abandoned = ends.filter(|end| end.is_abandoned());
         Some(abandoned.min_by_key(|end| end.tried_at)?.ip)
     }
 
@@ -464,7 +465,7 @@ impl FarEnds {
             }
         }
         for agent in self.agents.iter_mut().filter(|it| it.stopped_at.is_none()) {
-            if self.counts_agents && now.since(agent.tried_at) >= CONTACT_TIMEOUT {
+            if self.counts_agents && agent.is_overdue(now) {
                 agent.stopped_at = Some(agent.tried_at.after(KEEPALIVE));
                 has_expired = true;
             }
@@ -539,200 +540,21 @@ impl FarEnds {
         }
     }
 
-    /// Collects what the far ends in `family` show about the line.
-    pub fn survey(&self, family: Family, circumstances: Circumstances, now: Mono) -> Survey {
-        let answers = self.answers(family);
-        // A fallback says something about one family, but nothing about the line as a whole.
-        let targets = self
-            .target_ends(family)
-            .filter(|(_, end)| !end.is_idle || (end.stopped_at.is_some() && family != Family::Any));
-        let targets: Vec<(usize, &FarEnd)> = targets.collect();
-        let managers: Vec<&Manager> = self.public_managers(family).collect();
-
-        let mut survey = Survey::default();
-        let agents = self.agents.iter().filter(|agent| family.includes(agent.ip)).collect();
-        let candidates = Candidates { targets, managers, agents, answers, circumstances, now };
-        candidates.find_silence(&mut survey);
-        candidates.find_lost(&mut survey);
-        survey
-    }
-}
-
-/// The far ends that one [`Survey`] covers.
-struct Candidates<'e> {
-    targets: Vec<(usize, &'e FarEnd)>,
-    managers: Vec<&'e Manager>,
-    agents: Vec<&'e FarEnd>,
-    answers: Answers,
-    circumstances: Circumstances,
-    now: Mono,
-}
-
-impl Candidates<'_> {
-    fn ends(&self) -> impl Iterator<Item = &FarEnd> {
-        let managers = self.managers.iter().map(|manager| &manager.end);
-        self.targets.iter().map(|(_, end)| *end).chain(managers)
-    }
-
-    fn awaits_agent(&self) -> bool {
-        self.agents.iter().any(|agent| self.now.since(agent.tried_at) < CONTACT_TIMEOUT)
-    }
-
-    /// Finds out whether nothing has responded since a public address failed to.
-    fn find_silence(&self, survey: &mut Survey) {
-        let responded = self.answers.any.max(self.answers.echo);
-        let unanswered = self.ends().chain(self.agents.iter().copied()).filter_map(|end| {
-            let stopped_at = end.stopped_at.filter(|_| !end.is_rejected)?;
-            (Some(stopped_at.max(end.tried_at)) > responded).then_some(stopped_at)
-        });
-        let Some(first) = unanswered.min() else { return };
-        let since = first.max(responded.map_or(first, |at| at.after(TICK)));
-        survey.silent_since = Some(since);
-        survey.facts.is_silent = true;
-
-        let Some(router_since) = self.circumstances.router_silent_since else { return };
-        let may_respond = self.awaits_agent()
-            || self.ends().any(|end| end.has_worked && end.stopped_at.is_none());
-        survey.facts.may_respond = (may_respond || self.circumstances.has_unprobed)
-            && self.now.since(since.max(router_since)) < self.circumstances.patience;
-    }
-
-    /// Finds the far ends that have stopped together, and those that may yet turn out to.
-    fn find_lost(&self, survey: &mut Survey) {
-        let Answers { any, echo, datagram, proof, manager } = self.answers;
-        let counts =
-            |end: &FarEnd| end.has_worked && (!end.is_datagram || end.stopped_at > datagram);
-        let stops = self.ends().filter(|end| counts(end)).filter_map(|end| end.stopped_at);
-        let Some(latest) = stops.max().filter(|at| Some(*at) > proof) else { return };
-        let is_manager_reached = self.managers.iter().any(|m| m.reached_at() >= Some(latest));
-        let disproved_at = if is_manager_reached { proof } else { proof.max(manager) };
-        // While nothing responds, failures belong together however slowly the probes find them.
-        let together_at = latest.min(any.unwrap_or_default());
-        let is_recent = |at: Mono| Some(at) > disproved_at && together_at.since(at) <= TOGETHER;
-        let has_stopped = |end: &FarEnd| counts(end) && end.stopped_at.is_some_and(is_recent);
-
-        let mut stopped: Vec<&FarEnd> = self.ends().filter(|end| has_stopped(end)).collect();
-        stopped.sort_unstable_by_key(|end| end.stopped_at);
-        let mut count = Count::default();
-        for end in &stopped {
-            if count.add(end) && count.networks.len() <= WIDESPREAD_MIN {
-                survey.asked_at = end.stopped_at.unwrap_or(latest);
+    /// Returns the far ends that count for `family`.
+    pub fn candidates(&self, family: Family) -> Candidates<'_> {
+        let mut targets = Vec::new();
+        for (index, end) in self.target_ends(family) {
+            // A fallback says something about one family, but nothing about the line as a whole.
+            if !end.is_idle || (end.is_abandoned() && family != Family::Any) {
+                targets.push(TargetEnd { index, end });
             }
         }
-        // The line can't have failed before the last of them worked.
-        let Some(worked_at) = stopped.iter().map(|end| end.worked_at).max() else { return };
-        survey.lost_since =
-            stopped.iter().filter_map(|end| end.stopped_at).find(|at| Some(*at) >= worked_at);
-        let asked_at = Some(survey.asked_at);
-
-        let mut lost = Count::default();
-        let mut awaited = Vec::new();
-        let facts = &mut survey.facts;
-        facts.has_datagram = datagram >= asked_at;
-        let is_open = WEB_PORTS.map(|port| {
-            let mut ends = self.targets.iter().filter(|(_, end)| end.port == port);
-            ends.any(|(_, end)| end.stopped_at.is_none() && Some(end.tried_at) >= asked_at)
-        });
-        for &(index, end) in self.targets.iter().filter(|(_, end)| end.has_worked) {
-            // Whether a host or a portal has answered on a web port, it will do so again.
-            let web_index = WEB_PORTS.iter().position(|port| *port == end.port);
-            if !has_stopped(end) {
-                let is_tried = web_index.is_some_and(|i| is_open[i])
-                    || (end.is_datagram && facts.has_datagram);
-                let is_untried = end.stopped_at.is_none() && !is_tried;
-                awaited.extend(is_untried.then_some((index, end)));
-            } else if end.is_idle || end.failures >= self.circumstances.failures_min.into() {
-                lost.add(end);
-                survey.has_fallback |= end.is_idle;
-                survey.last_failure = survey.last_failure.max(Some((end.tried_at, index)));
-            } else {
-                awaited.push((index, end));
-            }
+        Candidates {
+            targets,
+            managers: self.public_managers(family).collect(),
+            agents: self.agents.iter().filter(|agent| family.includes(agent.ip)).collect(),
+            answers: self.answers(family),
         }
-        for manager in self.managers.iter().filter(|m| m.end.has_worked && !is_manager_reached) {
-            if !manager.is_lost() {
-                survey.wants_manager = true;
-                count.add(&manager.end);
-            } else if has_stopped(&manager.end) {
-                facts.is_manager_lost = true;
-                lost.add(&manager.end);
-            }
-        }
-        // Any message from an agent is proof, so these have all been silent since the targets stopped.
-        for agent in
-            self.agents.iter().filter(|agent| survey.asked_at.since(agent.tried_at) <= TOGETHER)
-        {
-            count.add(agent);
-            if self.now.since(agent.tried_at) >= CONTACT_TIMEOUT {
-                lost.add(agent);
-            }
-        }
-
-        facts.is_manager_reached = is_manager_reached;
-        facts.has_response = any >= asked_at;
-        facts.has_web_success = is_open.contains(&true);
-        facts.has_echo = echo >= asked_at || facts.has_datagram;
-        facts.is_only_web_lost =
-            stopped.iter().all(|end| is_web_port(end.port)) && !facts.is_manager_lost;
-        facts.networks.lost = lost.networks.len();
-        facts.addresses.lost = lost.addresses.len();
-        let waited = self.now.since(survey.asked_at);
-        if waited >= self.circumstances.patience {
-            survey.wants_manager = false;
-            return;
-        }
-
-        // Prefer the targets that can give proof, and then those in other networks.
-        for is_preferred in [true, false] {
-            for (index, end) in awaited.iter().filter(|(_, e)| is_web_port(e.port) != is_preferred)
-            {
-                let is_new =
-                    count.add(end) || end.stopped_at.is_some() || awaited.len() <= CROSS_CHECKS_MAX;
-                if is_new && survey.cross_checks.len() < CROSS_CHECKS_MAX {
-                    survey.cross_checks.push(*index);
-                }
-            }
-        }
-        let unprobed = if self.circumstances.has_unprobed { WIDESPREAD_MIN } else { 0 };
-        let tally =
-            |lost: usize, all: usize| Tally { lost, awaited: all.saturating_sub(lost) + unprobed };
-        facts.networks = tally(lost.networks.len(), count.networks.len());
-        facts.addresses = tally(lost.addresses.len(), count.addresses.len());
-        let awaits_echo = facts.has_response
-            && (facts.has_web_success || facts.is_only_web_lost)
-            && !(facts.has_echo || is_manager_reached)
-            && waited < ECHO_PATIENCE;
-        facts.is_awaiting = !awaited.is_empty()
-            || survey.wants_manager
-            || unprobed > 0
-            || awaits_echo
-            || self.awaits_agent();
-    }
-}
-
-/// The distinct networks and addresses of some far ends, up to [`DOUBT_NETWORKS_MAX`] of each.
-#[derive(Default)]
-struct Count {
-    hosts: Vec<u64>,
-    networks: Vec<IpAddr>,
-    addresses: Vec<IpAddr>,
-}
-
-impl Count {
-    /// Adds a far end unless its name has been counted. Returns whether it is in a new network.
-    fn add(&mut self, end: &FarEnd) -> bool {
-        let network = network_of(end.ip);
-        let is_new_network = !self.networks.contains(&network);
-        let is_new_address =
-            self.addresses.len() < WIDESPREAD_MIN && !self.addresses.contains(&end.ip);
-        let is_full = self.networks.len() >= DOUBT_NETWORKS_MAX;
-        if is_full || !(is_new_network || is_new_address) || self.hosts.contains(&end.host) {
-            return false;
-        }
-        self.hosts.push(end.host);
-        self.addresses.push(end.ip);
-        self.networks.extend(is_new_network.then_some(network));
-        is_new_network
     }
 }
 

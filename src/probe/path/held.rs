@@ -8,9 +8,10 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::decision::{LanVerdict, decide_lan};
+use super::older_managers;
 use super::peers::Address;
 use super::reference::LOSSY_MISSES_MIN;
+use super::rules::{LanVerdict, decide_lan};
 use super::state::{Awaited, FAMILIES, Interruption, LINE, Part};
 use super::{Action, Fault, Findings, Observation, PathMonitor, Response};
 use crate::base::units::AddressScope;
@@ -183,7 +184,7 @@ impl<T> PathMonitor<T> {
     /// evidence is needed.
     fn obvious_verdict(&self, target: usize, held: &Held<T>) -> Option<bool> {
         if held.is_rejected {
-            if self.state.is_blocked() || Some(held.started) < self.state[LINE].unblocked_at {
+            if older_managers::excuses_refusal(&self.state, held.started) {
                 return Some(true);
             }
             // Only a target that has just stopped working can be the first sign of a blocked line.

@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use super::evidence::Evidence;
 use super::facts::{Context, LineFacts, Reference};
-use super::far_ends::{Circumstances, Survey, TOGETHER};
+use super::far_ends::TOGETHER;
+use super::last_time::LastTime;
 use super::reference::{LOSSY_MISSES_MIN, ReferencePoints};
-use super::state::{Awaited, FAMILIES, Fault, Part, State};
+use super::state::{FAMILIES, Fault, Part, State};
+use super::survey::{Circumstances, Survey};
 use crate::base::units::{AddressScope, Family};
 use crate::model::{Doubt, Mono, PathEvidence};
 
@@ -23,7 +25,7 @@ pub(super) struct Inquiry<'m> {
     family: Family,
     evidence: &'m Evidence,
     state: &'m State,
-    /// The routers that speak for the family. Those of a dead family say nothing about the whole line.
+    /// See [`routers_for`].
     routers: Vec<&'m ReferencePoints>,
 }
 
@@ -44,15 +46,7 @@ impl<'m> Inquiry<'m> {
             Family::V6 => evidence.far_ends.alive_at(Family::V4)?,
             Family::Any => now,
         };
-        let mut routers = Vec::new();
-        for side in [evidence.main_side, 1 - evidence.main_side] {
-            let is_relevant = match family {
-                Family::Any => state.dead_family() != Some(FAMILIES[side]),
-                _ => family == FAMILIES[side],
-            };
-            routers
-                .extend(Some(&evidence.routers[side]).filter(|it| is_relevant && it.is_in_use()));
-        }
+        let routers = routers_for(family, state, evidence);
         let silent = routers.iter().find(|it| it.outer_state(now) == Reference::Silent);
         let circumstances = Circumstances {
             failures_min: if evidence.meter.is_lossy() { LOSSY_MISSES_MIN } else { 1 },
@@ -60,14 +54,17 @@ impl<'m> Inquiry<'m> {
             router_silent_since: silent.map(|routers| routers.outer.first_miss),
             patience: evidence.patience(),
         };
-        let survey = evidence.far_ends.survey(family, circumstances, now);
-        if Some(other_alive_at) < Some(survey.asked_at).max(survey.silent_since) {
+        let survey = Survey::new(&evidence.far_ends, family, circumstances, now);
+        let has_other_stopped_too = other_alive_at < survey.questioned_at
+            || survey.silent_since.happened_after(other_alive_at);
+        if has_other_stopped_too {
             return None;
         }
 
-        let earlier = state[Part::Line(family)].other_responded_at;
-        let other_responded_at =
-            earlier.filter(|at| *at >= survey.asked_at).or(Some(other_alive_at));
+        let other_responded_at = match state[Part::Line(family)].other_responded_at {
+            Some(first) if first >= survey.questioned_at => Some(first),
+            _ => Some(other_alive_at),
+        };
         let facts = survey.facts;
         let mut inquiry =
             Inquiry { facts, survey, other_responded_at, family, evidence, state, routers };
@@ -79,49 +76,69 @@ impl<'m> Inquiry<'m> {
     /// Returns when the far ends stopped responding, or else stopped working. One that has long been
     /// dead doesn't date that, or a reply of the router from before a cut would count.
     fn failing_since(&self) -> Mono {
-        let Survey { silent_since, lost_since, asked_at, .. } = self.survey;
-        silent_since.map_or(asked_at, |since| since.max(lost_since.unwrap_or(since)))
+        let Survey { silent_since, lost_since, questioned_at, .. } = self.survey;
+        match (silent_since, lost_since) {
+            (Some(silent), Some(lost)) => silent.max(lost),
+            (Some(silent), None) => silent,
+            (None, _) => questioned_at,
+        }
     }
 
     /// Returns the most hopeful state of the ISP's routers.
     fn router(&self) -> Reference {
         let since = self.failing_since();
-        let is_found = |state: &_| self.routers.iter().any(|it| it.outer_state(since) == *state);
-        match [Reference::Answers, Reference::Awaited, Reference::Silent].into_iter().find(is_found)
-        {
-            Some(Reference::Awaited) if self.evidence.is_out_of_time => Reference::Missing,
-            found => found.unwrap_or_default(),
+        let states: Vec<Reference> =
+            self.routers.iter().map(|routers| routers.outer_state(since)).collect();
+        if states.contains(&Reference::Answers) {
+            Reference::Answers
+        } else if states.contains(&Reference::Awaited) {
+            // Without time to wait for its reply, the far ends have to decide alone.
+            if self.evidence.is_out_of_time { Reference::Missing } else { Reference::Awaited }
+        } else if states.contains(&Reference::Silent) {
+            Reference::Silent
+        } else {
+            Reference::Missing
         }
     }
 
+    /// Collects what else may explain the failures of the far ends.
     fn context(&self, now: Mono) -> Context {
         let is_one_family = self.family != Family::Any;
-        let waited = now.since(self.survey.asked_at);
-        let may_be_over = self.survey.last_failure.is_some_and(|(failed_at, _)| {
-            if is_one_family {
-                let is_confirmed = Some(failed_at) >= self.other_responded_at;
-                !is_confirmed && !self.survey.has_fallback && waited < TOGETHER
-            } else {
-                let is_reply_late =
-                    self.facts.router == Reference::Answers && !self.has_router_replied_during();
-                self.facts.is_silent && is_reply_late && waited < self.evidence.patience()
-            }
-        });
-        let awaits_far_ends =
-            |family| self.state[Part::Line(family)].awaited.is_some_and(|it| it != Awaited::Router);
+        let is_family_undecided =
+            FAMILIES.into_iter().any(|family| self.state[Part::Line(family)].awaits_far_ends());
         Context {
             lan: self.evidence.lan_facts(self.cut_since(), now),
             is_one_family,
-            may_be_over,
-            may_be_one_family: !is_one_family && FAMILIES.into_iter().any(awaits_far_ends),
-            is_overruled: self.evidence.overruled_until.is_some_and(|until| now < until),
+            may_be_over: self.may_be_over(now),
+            may_be_one_family: !is_one_family && is_family_undecided,
+            is_overruled: self
+                .evidence
+                .overruling
+                .is_some_and(|overruling| overruling.is_current(now)),
+        }
+    }
+
+    /// Returns whether the failures may belong to a short cut that has ended. They may if the ISP's
+    /// router, or for a single family the other one, has only responded after the last of them.
+    fn may_be_over(&self, now: Mono) -> bool {
+        let Some(last_failure) = self.survey.last_failure else { return false };
+        let waited = now.since(self.survey.questioned_at);
+        if self.family == Family::Any {
+            let is_reply_late =
+                self.facts.router == Reference::Answers && !self.has_router_replied_during();
+            self.facts.is_silent && is_reply_late && waited < self.evidence.patience()
+        } else {
+            let is_response_late = self.other_responded_at.happened_after(last_failure.started);
+            is_response_late && !self.survey.has_fallback && waited < TOGETHER
         }
     }
 
     /// Returns whether the ISP's router replied while far ends were failing, rather than afterwards.
     fn has_router_replied_during(&self) -> bool {
-        let Some((last, _)) = self.survey.last_failure else { return false };
-        self.routers.iter().any(|it| it.outer.has_replied_during(self.survey.asked_at, last))
+        let Some(last) = self.survey.last_failure else { return false };
+        self.routers
+            .iter()
+            .any(|it| it.outer.has_replied_during(self.survey.questioned_at, last.started))
     }
 
     /// Returns when the far ends began to fail, or when the ISP's router did if that is later. Responses
@@ -176,4 +193,25 @@ impl<'m> Inquiry<'m> {
             evidence,
         })
     }
+}
+
+/// Returns the routers that speak for `family`, with those that are pinged regularly first. The routers
+/// of a dead family say nothing about the whole line.
+fn routers_for<'m>(
+    family: Family,
+    state: &State,
+    evidence: &'m Evidence,
+) -> Vec<&'m ReferencePoints> {
+    let mut found = Vec::new();
+    for side in [evidence.main_side, 1 - evidence.main_side] {
+        let is_relevant = match family {
+            Family::Any => state.dead_family() != Some(FAMILIES[side]),
+            Family::V4 | Family::V6 => family == FAMILIES[side],
+        };
+        let routers = &evidence.routers[side];
+        if is_relevant && routers.is_in_use() {
+            found.push(routers);
+        }
+    }
+    found
 }

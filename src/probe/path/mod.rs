@@ -6,7 +6,7 @@
 //! 1. Each probe, ping and exchange with a manager updates the [`evidence`]. The LAN is judged by its
 //!    [`peers`], and the line by its [far ends](far_ends). Two [routers](mod@reference) only show where
 //!    it fails.
-//! 2. [`decision::next_state`] derives the next [`state`] from the evidence. It has the decision tables.
+//! 2. [`decision::next_state`] derives the next [`state`] from the evidence, by the [`rules`].
 //! 3. [`actions`] follow from the change of state, and [`held`] releases the results of unanswered
 //!    probes once the state shows who is to blame.
 //!
@@ -28,11 +28,16 @@ mod facts;
 mod far_ends;
 mod held;
 mod inquiry;
+mod last_time;
 mod line;
+mod older_managers;
 mod peers;
 mod provider;
 mod reference;
+mod rules;
 mod state;
+mod stoppage;
+mod survey;
 mod trace;
 
 use std::collections::VecDeque;
@@ -68,10 +73,6 @@ const REVIEW_SPACING: Duration = Duration::from_millis(100);
 /// unknown. This is also the minimum interval between the agent's connectivity test requests to its
 /// managers.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How long the agent stops treating unresponsive hosts as a sign of an internet outage, after a
-/// manager has overruled its diagnosis of such an outage. A manager does that if other agents can't
-/// reach those hosts either.
-const OVERRULED_FOR: Duration = Duration::from_secs(30);
 /// How often an ongoing network fault is recorded again. This must be under an hour, because a
 /// report looks back only one hour before its period to find faults that had already begun.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
@@ -330,7 +331,7 @@ impl<T> PathMonitor<T> {
     /// this inference for a while. A manager requests this when other agents can't reach those
     /// hosts either, unless it settles doubts itself.
     pub fn overrule_guess(&mut self, now: Mono) {
-        self.evidence.overruled_until = Some(now.after(OVERRULED_FOR));
+        self.evidence.overruling = Some(older_managers::Overruling { received_at: now });
         self.evidence.has_news |= self.held.count > 0;
         self.step(Cue::Overruled, now);
         self.advance(now);

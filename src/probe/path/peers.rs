@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::facts::{Tally, WIDESPREAD_MIN};
+use super::last_time::LastTime;
 use crate::base::units::AddressScope;
 use crate::model::{Mono, network_of};
 
@@ -212,7 +213,7 @@ impl Peers {
 
     /// Counts the other hosts that have stopped responding or may still respond.
     pub fn census(&self, period: Period) -> Census {
-        let after_answer = period.answered.map_or(Mono(0), |answered| Mono(answered.0 + 1));
+        let after_answer = period.answered.just_after();
         let mut failing = Vec::new();
         let mut awaited = Vec::new();
         let mut unprobed = 0;
@@ -225,9 +226,9 @@ impl Peers {
             if address.scope == AddressScope::Own || latest == Response::Inconclusive {
                 continue;
             }
-            if latest == Response::Answered || Some(target.failed_at) < period.recovered {
+            if latest == Response::Answered || period.recovered.happened_after(target.failed_at) {
                 awaited.push(address.ip);
-            } else if Some(target.failed_at) > period.answered {
+            } else if !period.answered.happened_since(target.failed_at) {
                 failing.push((address.ip, target.silent_since));
                 let is_new = target.silent_since >= after_answer;
                 has_private_target |= is_new && address.scope == AddressScope::Private;
@@ -235,7 +236,7 @@ impl Peers {
         }
 
         for contact in self.contacts.iter().filter(|peer| peer.address.scope != AddressScope::Own) {
-            let is_new = Some(contact.silent_since) > period.answered;
+            let is_new = !period.answered.happened_since(contact.silent_since);
             // After an outage has ended, give managers and remote agents time to reconnect.
             let may_reconnect =
                 is_new && period.recovered.is_some_and(|at| period.now < at.after(CONTACT_TIMEOUT));

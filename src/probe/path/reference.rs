@@ -15,6 +15,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::facts::Reference;
+use super::last_time::LastTime;
 use crate::base::json::object_fields;
 use crate::base::units::{AddressFilter, AddressScope};
 use crate::model::{Mono, Router, RouterState};
@@ -109,7 +110,7 @@ impl Point {
 
     fn record_reply(&mut self, router: IpAddr, sent: Mono) {
         self.router = Some(router);
-        self.replied = self.replied.max(Some(sent));
+        self.replied.advance_to(sent);
         if self.replies.len() == REPLIES_MAX {
             self.replies.pop_front();
         }
@@ -120,9 +121,9 @@ impl Point {
     }
 
     fn record_miss(&mut self, sent: Mono) {
-        if self.replied.max(self.series_ended) > Some(sent) {
+        if self.replied.happened_after(sent) || self.series_ended.happened_after(sent) {
             // A later packet has overtaken this ping.
-        } else if self.passed >= Some(sent) {
+        } else if self.passed.happened_since(sent) {
             self.contradictions = self.contradictions.saturating_add(1);
         } else {
             let Misses { count, since } = self.all_misses;
@@ -138,7 +139,7 @@ impl Point {
     /// Records that this router forwarded a packet, which shows that it was working. `sent` is when
     /// the packet was sent.
     fn record_passage(&mut self, sent: Mono) {
-        self.passed = self.passed.max(Some(sent));
+        self.passed.advance_to(sent);
         if self.all_misses.since <= sent {
             self.all_misses.count = 0;
         }
@@ -171,7 +172,7 @@ impl Point {
     fn state(&self, since: Mono, misses_min: u32) -> Reference {
         if self.misses >= misses_min {
             Reference::Silent
-        } else if self.replied >= Some(since) {
+        } else if self.replied.happened_since(since) {
             Reference::Answers
         } else {
             Reference::Awaited
@@ -362,7 +363,7 @@ impl ReferencePoints {
     /// gateway, it is up, even if it drops the pings that it has no route for.
     pub fn record_target_answer(&mut self, ip: IpAddr, sent: Mono) {
         if self.gateway.router == Some(ip) {
-            self.gateway.replied = self.gateway.replied.max(Some(sent));
+            self.gateway.replied.advance_to(sent);
             self.gateway.all_misses.count = 0;
         }
     }

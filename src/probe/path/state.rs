@@ -46,8 +46,7 @@ pub(super) enum Phase {
     /// Far ends have stopped together. Their failures are stored as they are, and the manager decides
     /// whether they count.
     Doubted(Doubt<Mono>),
-    /// The same, but the manager doesn't settle doubts, so the agent itself blames the line for all
-    /// failures, including refusals.
+    /// What replaces a doubt under an [older manager](super::older_managers).
     Blocked(Fault),
     /// Nothing responds, and the unanswered probes are excused.
     Down(Fault),
@@ -105,11 +104,18 @@ pub(super) struct PartState {
     pub awaited: Option<Awaited>,
     /// When the latest fault ended.
     pub recovered_at: Option<Mono>,
-    /// When the latest fault ended that excused refusals too.
+    /// When [`Phase::Blocked`] last ended.
     pub unblocked_at: Option<Mono>,
     pub interruption: Option<Interruption>,
     /// When the other family first responded after the far ends of this one had stopped.
     pub other_responded_at: Option<Mono>,
+}
+
+impl PartState {
+    /// Returns whether the verdict is waiting for a probe of some far end.
+    pub fn awaits_far_ends(&self) -> bool {
+        matches!(self.awaited, Some(Awaited::FarEnds | Awaited::Retest))
+    }
 }
 
 /// The state of all parts, which can be indexed by [`Part`].
@@ -152,10 +158,6 @@ impl State {
         failing.filter_map(|part| self[part].phase.since()).min()
     }
 
-    pub fn is_blocked(&self) -> bool {
-        matches!(self[LINE].phase, Phase::Blocked(_))
-    }
-
     pub fn is_suspected(&self, part: Part) -> bool {
         matches!(self[part].phase, Phase::Suspected(_))
     }
@@ -167,7 +169,7 @@ impl State {
 
     /// Returns whether a failure may turn out to be one of a blocked line or a dead family.
     pub fn awaits_far_ends(&self) -> bool {
-        self.lines.iter().any(|line| line.awaited.is_some_and(|it| it != Awaited::Router))
+        self.lines.iter().any(PartState::awaits_far_ends)
     }
 
     /// Returns whether the reply to a ping could change a verdict.

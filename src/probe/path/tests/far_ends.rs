@@ -1,6 +1,6 @@
 //! Tests what the far ends show about the line, and which of them are asked for more evidence.
 
-use super::super::far_ends::{Circumstances, Survey};
+use super::super::survey::{Circumstances, Survey};
 use super::*;
 
 const MANAGER: &str = "198.19.0.1";
@@ -43,7 +43,7 @@ fn far_ends(targets: &str) -> FarEnds {
 }
 
 fn survey(ends: &FarEnds, second: u64) -> Survey {
-    ends.survey(Family::Any, USUAL, at(second))
+    Survey::new(ends, Family::Any, USUAL, at(second))
 }
 
 /// Names the evidence in `survey` other than the numbers.
@@ -80,7 +80,7 @@ fn cross_checks_go_to_the_far_ends_that_can_add_most() {
 
     // On a lossy line, a single failure is asked again.
     let lossy = Circumstances { failures_min: 2, ..USUAL };
-    let survey = far_ends("x1:22 x1:22 .1:22 .1:22").survey(Family::Any, lossy, at(102));
+    let survey = Survey::new(&far_ends("x1:22 x1:22 .1:22 .1:22"), Family::Any, lossy, at(102));
     assert_eq!((survey.cross_checks, survey.facts.networks.lost), (vec![0, 1], 0));
 }
 
@@ -108,7 +108,7 @@ fn a_survey_waits_only_for_evidence_that_may_still_come() {
     assert_eq!(observed(&survey(&ends, 102)), "response echo only-web");
 
     let unprobed = Circumstances { has_unprobed: true, ..USUAL };
-    let evidence = far_ends("x1:22").survey(Family::Any, unprobed, at(102)).facts;
+    let evidence = Survey::new(&far_ends("x1:22"), Family::Any, unprobed, at(102)).facts;
     assert!(evidence.is_awaiting && evidence.networks.awaited == 3);
 }
 
@@ -125,7 +125,7 @@ fn a_silent_router_leaves_time_for_the_far_ends_that_have_not_been_tried() {
         let mut ends = far_ends(targets);
         agent_heard.inspect(|second| ends.record_agent_message(ip(WEB), at(*second)));
         let silent = Circumstances { has_unprobed, router_silent_since: Some(at(105)), ..USUAL };
-        let evidence = ends.survey(Family::Any, silent, at(second)).facts;
+        let evidence = Survey::new(&ends, Family::Any, silent, at(second)).facts;
         assert_eq!(evidence.may_respond, expected, "{targets} {agent_heard:?} at {second}");
     }
 }
@@ -250,7 +250,8 @@ fn an_address_is_abandoned_by_a_fallback_and_returns_with_a_ping() {
     let mut ends = moved(true);
     assert_eq!([Family::V4, Family::V6].map(|family| ends.abandoned(family)), [Some(v4), None]);
     assert_eq!((ends.stopped_at(0), ends.first_victim(Family::V4, at(0))), (None, None));
-    let surveys = [Family::V4, Family::Any].map(|family| ends.survey(family, USUAL, at(101)));
+    let surveys =
+        [Family::V4, Family::Any].map(|family| Survey::new(&ends, family, USUAL, at(101)));
     assert_eq!(
         surveys.map(|it| (it.has_fallback, it.facts.networks.lost)),
         [(true, 1), (false, 0)]

@@ -1,17 +1,17 @@
-//! Tests the decision's truth table, and the monitor in a small network that fails on a script.
+//! Tests the monitor in a small network that fails on a script.
 
 mod far_ends;
 mod line;
 mod peers;
 mod routers;
+mod rules;
 mod steps;
 mod trace;
 
 use std::ops::Range;
 
-use super::decision::{LanVerdict, LineVerdict, decide_lan, decide_line};
 use super::evidence::CONFIRMATION_TIMEOUT;
-use super::facts::{Context, LanFacts, LineFacts, Reference, Tally};
+use super::facts::{Reference, Tally};
 use super::far_ends::FarEnds;
 use super::reference::Route;
 use super::state::Phase;
@@ -33,111 +33,6 @@ const WEB: &str = "203.0.113.10";
 const ONE_HOSTER: [&str; 3] = ["203.0.113.10", "203.0.113.20", "203.0.113.30"];
 const THREE_NETWORKS: [&str; 3] = ["203.0.113.10", "192.0.2.10", "198.18.0.10"];
 const DEVICES: [&str; 3] = ["192.168.1.10", "192.168.1.11", "192.168.1.12"];
-
-#[test]
-fn the_lan_is_down_only_if_nothing_answers() {
-    use LanVerdict::{Down, Wait, Works};
-    use Reference::{Answers, Awaited, Missing, Silent};
-    for (has_answer, gateway, (lost, awaited), expected) in [
-        (true, Silent, (3, 0), Works),
-        (false, Answers, (3, 0), Works),
-        (false, Silent, (2, 0), Down(Gateway)),
-        (false, Silent, (1, 1), Wait),
-        (false, Awaited, (3, 0), Wait),
-        (false, Missing, (3, 0), Down(Guess)),
-        (false, Missing, (2, 0), Works),
-        (false, Missing, (2, 1), Wait),
-        (false, Missing, (1, 1), Works),
-    ] {
-        let evidence = LanFacts { has_answer, gateway, addresses: Tally { lost, awaited } };
-        assert_eq!(decide_lan(&evidence), expected, "{evidence:?}");
-    }
-}
-
-#[test]
-fn far_ends_decide_about_the_line_and_the_router_only_locates_its_failure() {
-    use LineVerdict::{Doubt, Down, Works};
-    use Reference::{Answers, Awaited, Missing, Silent};
-    let [awaits_router, wait, retest] =
-        [state::Awaited::Router, state::Awaited::FarEnds, state::Awaited::Retest]
-            .map(LineVerdict::Wait);
-    // The columns: the router, the lost networks and addresses, and what else was observed.
-    for (router, networks, addresses, observed, expected) in [
-        (Silent, 1, 1, "", Down),
-        (Silent, 1, 1, "untried", wait),
-        (Silent, 1, 1, "refusal", Works),
-        (Awaited, 1, 1, "", awaits_router),
-        (Awaited, 3, 3, "", wait),
-        (Answers, 1, 3, "", Works),
-        (Answers, 1, 1, "untried", wait),
-        (Answers, 1, 1, "manager-lost", Doubt(None)),
-        (Answers, 1, 1, "manager-lost refusal", Works),
-        (Answers, 2, 2, "", Doubt(None)),
-        (Answers, 2, 2, "website", Doubt(None)),
-        (Answers, 2, 2, "website echo", Works),
-        (Answers, 3, 3, "", Doubt(Some(Networks))),
-        (Answers, 3, 3, "untried", wait),
-        (Answers, 3, 3, "website echo", Doubt(Some(Networks))),
-        (Answers, 3, 3, "only-web echo", Doubt(Some(Networks))),
-        (Answers, 3, 3, "only-web refusal echo", Doubt(None)),
-        (Answers, 3, 3, "manager", Doubt(None)),
-        (Answers, 3, 3, "manager website", Works),
-        (Answers, 1, 1, "manager", Works),
-        (Missing, 1, 3, "", Doubt(Some(Guess))),
-        (Missing, 1, 3, "manager", Works),
-        (Missing, 1, 3, "echo", Works),
-        (Missing, 1, 3, "refusal", Works),
-        (Missing, 0, 2, "untried", wait),
-        (Answers, 0, 2, "untried", Works),
-        (Answers, 0, 0, "manager-lost untried", Works),
-        (Answers, 1, 1, "manager website untried", Works),
-        (Answers, 2, 2, "echo", Doubt(None)),
-        (Answers, 3, 3, "only-web refusal", Doubt(Some(Networks))),
-        (Missing, 1, 2, "", Works),
-        (Missing, 3, 3, "refusal", Doubt(Some(Networks))),
-        (Answers, 3, 3, "manager-lost ping-target", Doubt(None)),
-        (Answers, 1, 1, "manager-lost ping-target", Works),
-        (Missing, 3, 3, "overruled", Works),
-        (Answers, 3, 3, "overruled", Doubt(Some(Networks))),
-        (Answers, 3, 3, "over", retest),
-        (Answers, 1, 1, "over", Works),
-        (Silent, 1, 1, "family over", retest),
-        (Answers, 1, 1, "family manager-lost", Works),
-        (Answers, 2, 2, "family", Doubt(None)),
-        (Answers, 2, 2, "may-be-family", wait),
-        (Silent, 1, 1, "gateway-silent", wait),
-    ] {
-        let has = |word| observed.split(' ').any(|found| found == word);
-        let has_response = has("refusal") || has("website") || has("manager") || has("ping-target");
-        let awaited = has("untried").into();
-        let evidence = LineFacts {
-            is_silent: !has_response,
-            may_respond: has("untried"),
-            router,
-            networks: Tally { lost: networks, awaited },
-            addresses: Tally { lost: addresses, awaited },
-            is_awaiting: has("untried"),
-            is_manager_lost: has("manager-lost"),
-            is_manager_reached: has("manager"),
-            has_response,
-            has_web_success: has("website"),
-            has_echo: has("echo"),
-            has_datagram: has("ping-target"),
-            is_only_web_lost: has("only-web"),
-            context: Context {
-                lan: LanFacts {
-                    gateway: if has("gateway-silent") { Silent } else { Answers },
-                    ..LanFacts::default()
-                },
-                is_one_family: has("family"),
-                may_be_over: has("over"),
-                may_be_one_family: has("may-be-family"),
-                is_overruled: has("overruled"),
-            },
-        };
-        assert_eq!(decide_line(&evidence), expected, "{router:?} {networks} {observed}");
-    }
-}
 
 /// An agent behind a router, and the seconds in which the parts of its network are down.
 struct Scenario {
