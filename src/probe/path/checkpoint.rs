@@ -1,37 +1,38 @@
 //! The one thing that the monitor saves about the line, so that a restart changes no verdict.
 //!
-//! A [`Checkpoint`] always has the line's settings, routes and far ends. While something is wrong, it also has
-//! the state and the evidence for it, with their times. After a short stop, the monitor's clock
-//! continues from there, and so does the monitor. After any other stop, the checkpoint only says which
-//! hosts to test.
+//! A [`Checkpoint`] always has the line's settings, routes and far ends. While something is wrong,
+//! it also has the state and the evidence for it, with their times. After a short stop, the
+//! monitor's clock continues from there, and so does the monitor. After any other stop, the
+//! checkpoint only says which hosts to test.
 
 use std::net::IpAddr;
 use std::time::Duration;
 
+use super::evidence::Evidence;
 use super::far_ends::{Answers, FarEnd};
+use super::findings::{Findings, PathSummary};
 use super::older_managers;
-use super::peers::{Contact, Dialled};
-use super::provider::Provider;
 use super::reference::{Misses, Route};
-use super::state::{Fault, LINE, Part, Phase};
-use super::{Action, Findings, PathMonitor};
+use super::state::{Fault, LINE, Part, Phase, State};
 use crate::base::json::{Field, Value, object_fields};
 use crate::base::units::Family;
 use crate::model::line::{LineAddresses, LineSettings, LossThreshold};
 use crate::model::{DOUBT_NETWORKS_MAX, Doubt, Mono, Router};
-use crate::probe::quality::Degradation;
+use crate::probe::quality::{Degradation, LineMeter};
 
-/// How often the checkpoint is renewed while something is wrong. Its age then shows for how long the
-/// agent was stopped.
+/// How often the checkpoint is renewed while something is wrong. Its age then shows for how long
+/// the agent was stopped.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(30);
 /// Maximum age of a checkpoint whose state still holds.
 const RESUMABLE_FOR: Duration = Duration::from_secs(90);
-/// How long a suspicion must last to be saved, and how long after the last failure. Most end at once.
+/// How long a suspicion must last to be saved, and how long after the last failure. Most end at
+/// once.
 const SUSPICION_DELAY: Duration = Duration::from_secs(1);
 const SUSPICION_SPACING: Duration = Duration::from_secs(60);
 /// How often the far ends of a healthy line are compared with the saved ones.
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(5);
-/// How often a mere change of their addresses is saved. Some names lead elsewhere with every lookup.
+/// How often a mere change of their addresses is saved. Some names lead elsewhere with every
+/// lookup.
 const ADDRESSES_INTERVAL: Duration = Duration::from_secs(3600);
 /// Maximum number of saved far ends, which is far more than any verdict needs.
 const FAR_ENDS_MAX: usize = 64;
@@ -86,22 +87,169 @@ impl Field for Mono {
     }
 }
 
+/// The parts of the monitor from which a checkpoint is taken.
+pub(super) struct Situation<'m> {
+    pub state: &'m State,
+    pub evidence: &'m Evidence,
+    pub meter: &'m LineMeter,
+    pub summary: PathSummary,
+}
+
+impl Situation<'_> {
+    /// Returns whether there is a fault, a doubt or a degradation.
+    fn has_failure(&self) -> bool {
+        self.meter.is_degraded() || self.state.failing_since().is_some()
+    }
+
+    /// Returns whether there is a failure, or the suspicion of one.
+    fn is_troubled(&self) -> bool {
+        self.has_failure() || self.state.suspects_own_network() || self.state.awaits_far_ends()
+    }
+
+    fn outline(&self) -> Outline {
+        Outline {
+            findings: self.summary.findings,
+            dead_family: self.summary.dead_family,
+            is_degraded: self.meter.is_degraded(),
+        }
+    }
+
+    /// Takes a checkpoint. Without trouble, it has no times, so that it rarely changes.
+    fn checkpoint(&self, now: Mono) -> Checkpoint {
+        let trouble = self.is_troubled().then(|| self.trouble(now));
+        let recent = self.evidence.far_ends().recent(self.state.failing_since().unwrap_or(now));
+        let mut far_ends: Vec<FarEnd> = recent.take(FAR_ENDS_MAX).collect();
+        if trouble.is_none() {
+            far_ends.iter_mut().for_each(FarEnd::forget_history);
+        }
+        Checkpoint {
+            threshold: self.summary.settings.threshold,
+            addresses: self.summary.addresses,
+            settles_doubts: self.summary.settings.settles_doubts,
+            is_degraded: self.meter.is_degraded(),
+            routes: self.evidence.routes().collect(),
+            far_ends,
+            trouble,
+        }
+    }
+
+    fn trouble(&self, now: Mono) -> Trouble {
+        let routers = self.evidence.main_routers();
+        Trouble {
+            at: now,
+            lan: self.state[Part::Lan].phase.fault(),
+            line: self.state[LINE].phase.fault(),
+            is_blocked: older_managers::is_blocked(self.state),
+            doubts: Part::ALL.iter().filter_map(|part| self.state[*part].phase.doubt()).collect(),
+            router: self.state.router,
+            degradation: self.meter.ongoing(),
+            answers: self.evidence.far_ends().answers.into(),
+            misses: (routers.gateway.save(), routers.outer.save()),
+        }
+    }
+}
+
 impl Checkpoint {
     pub fn add_route(&mut self, route: Option<Route>) {
         self.routes.extend(route);
     }
 
-    /// Prepares for a restart at which the checkpoint has this `age`, or `None` if the clocks can't be
-    /// trusted. Returns the time from which the monitor's clock has to continue, if its state does.
+    /// Prepares for a restart at which the checkpoint has this `age`, or `None` if the clocks can't
+    /// be trusted. Returns the time from which the monitor's clock has to continue, if its state
+    /// does.
     pub fn resume_after(&mut self, age: Option<Duration>) -> Option<Mono> {
-        let age = age.filter(|age| *age <= RESUMABLE_FOR);
-        let resumed_at = age.zip(self.trouble.as_ref()).map(|(age, trouble)| trouble.at.after(age));
-        if resumed_at.is_none() {
-            self.trouble = None;
-            self.far_ends.iter_mut().for_each(FarEnd::forget_history);
+        if let (Some(age), Some(trouble)) = (age, &self.trouble) {
+            if age <= RESUMABLE_FOR {
+                return Some(trouble.at.after(age));
+            }
         }
-        resumed_at
+        self.trouble = None;
+        self.far_ends.iter_mut().for_each(FarEnd::forget_history);
+        None
     }
+
+    pub(super) fn addresses(&self) -> LineAddresses {
+        self.addresses
+    }
+
+    fn settings(&self) -> LineSettings {
+        LineSettings {
+            threshold: self.threshold,
+            public: self.addresses.public,
+            settles_doubts: self.settles_doubts,
+        }
+    }
+
+    /// Returns the saved faults and doubts. The next review raises any suspicion again.
+    pub(super) fn state(&self) -> State {
+        let mut state = State::default();
+        let Some(trouble) = &self.trouble else { return state };
+        if let Some(fault) = trouble.lan {
+            state[Part::Lan].phase = Phase::Down(fault);
+        }
+        if let Some(fault) = trouble.line {
+            state[LINE].phase =
+                if trouble.is_blocked { Phase::Blocked(fault) } else { Phase::Down(fault) };
+        }
+        for doubt in &trouble.doubts {
+            state[Part::Line(doubt.family)].phase = Phase::Doubted(*doubt);
+        }
+        state.router = trouble.router;
+        state
+    }
+
+    /// Passes the saved evidence on, except for the targets, whose indexes aren't known yet.
+    pub(super) fn restore_evidence(&self, evidence: &mut Evidence, now: Mono) {
+        evidence.configure(self.settings());
+        for route in &self.routes {
+            evidence.restore_route(*route);
+        }
+        for manager in self.far_ends.iter().filter(|end| end.is_manager()) {
+            evidence.restore_manager(*manager, now);
+        }
+        if let Some(trouble) = &self.trouble {
+            let (gateway, outer) = trouble.misses;
+            evidence.restore_failure(trouble.answers.into(), gateway, outer);
+        }
+    }
+
+    /// Passes the saved settings on to the `meter`, and any degradation that still holds.
+    pub(super) fn restore_meter(&self, meter: &mut LineMeter) {
+        meter.configure(self.settings());
+        if let Some(trouble) = &self.trouble {
+            meter.resume(trouble.degradation);
+        }
+    }
+
+    pub(super) fn far_end(&self, host: u64, port: u16) -> Option<FarEnd> {
+        self.far_ends.iter().find(|end| end.host == host && end.port == port).copied()
+    }
+
+    /// Returns the address of the manager at `port`, unless there are several.
+    pub(super) fn manager_address(&self, port: u16) -> Option<IpAddr> {
+        let mut managers = self.far_ends.iter().filter(|end| end.is_manager() && end.port == port);
+        match (managers.next(), managers.next()) {
+            (Some(only), None) => Some(only.ip),
+            _ => None,
+        }
+    }
+
+    /// Returns whether the line's settings, addresses or routes have changed since this checkpoint.
+    fn is_outdated(&self, situation: &Situation<'_>) -> bool {
+        let PathSummary { settings, addresses, .. } = situation.summary;
+        self.threshold != settings.threshold
+            || self.settles_doubts != settings.settles_doubts
+            || self.addresses != addresses
+            || !situation.evidence.routes().eq(self.routes.iter().copied())
+    }
+}
+
+/// The conclusions that are saved as soon as they change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+struct Outline {
+    findings: Findings,
+    dead_family: Option<Family>,
+    is_degraded: bool,
 }
 
 /// Decides when to save a checkpoint.
@@ -109,158 +257,98 @@ impl Checkpoint {
 pub(super) struct Saver {
     saved: Checkpoint,
     saved_at: Mono,
-    /// What is saved as soon as it changes.
-    outline: (Findings, Option<Family>, bool),
-    pub due: Option<Mono>,
+    /// When a checkpoint was last taken and compared with the saved one, and the outline at that
+    /// time.
     compared_at: Mono,
+    outline: Outline,
+    /// When to save the current trouble, for the first time or again.
+    due: Option<Mono>,
     /// The earliest time at which a mere suspicion may be saved.
     suspicion_at: Mono,
 }
 
-impl<T> PathMonitor<T> {
-    /// Continues from the `checkpoint` of the previous run. Pass each target to
-    /// [`PathMonitor::restore_target`] next.
-    pub fn restore(&mut self, checkpoint: Checkpoint, now: Mono) {
-        let Checkpoint { threshold, addresses, settles_doubts, .. } = checkpoint;
-        self.set_settings(LineSettings { threshold, public: addresses.public, settles_doubts });
-        self.summary.addresses = addresses;
-        self.addresses.provider = Provider::new(addresses.provider);
-        let evidence = &mut self.evidence;
-        checkpoint.routes.iter().for_each(|route| evidence.restore_route(*route));
-        for manager in checkpoint.far_ends.iter().filter(|end| end.is_manager()) {
-            evidence.far_ends.restore(None, *manager);
-            // This makes the manager known, without a claim that it responds or has stopped.
-            let contact = Contact::ManagerDialled(manager.port, Dialled::Refused);
-            evidence.peers.record_contact(evidence.classify(manager.ip), contact, now);
-        }
-        if let Some(trouble) = &checkpoint.trouble {
-            let line_phase = if trouble.is_blocked { Phase::Blocked } else { Phase::Down };
-            self.state[Part::Lan].phase = trouble.lan.map_or(Phase::Works, Phase::Down);
-            self.state[LINE].phase = trouble.line.map_or(Phase::Works, line_phase);
-            for doubt in &trouble.doubts {
-                self.state[Part::Line(doubt.family)].phase = Phase::Doubted(*doubt);
-            }
-            self.state.router = trouble.router;
-            evidence.meter.resume(trouble.degradation);
-            evidence.far_ends.answers = trouble.answers.into();
-            let routers = &mut evidence.routers[evidence.main_side];
-            routers.gateway.restore(trouble.misses.0);
-            routers.outer.restore(trouble.misses.1);
-        }
-        self.review.request();
-        self.saver = Saver { saved: checkpoint, saved_at: now, ..Saver::default() };
-    }
-
-    /// Makes the target with this `index` a far end, if the checkpoint has its `host` and `port`.
-    /// Returns its last address then.
-    pub fn restore_target(&mut self, index: usize, host: u64, port: u16) -> Option<IpAddr> {
-        let mut saved = self.saver.saved.far_ends.iter();
-        let end = *saved.find(|end| end.host == host && end.port == port)?;
-        let address = self.evidence.classify(end.ip);
-        self.evidence.peers.target(index)?.address = Some(address);
-        self.evidence.far_ends.restore(Some(index), end);
-        Some(end.ip)
-    }
-
-    /// Returns the last address of the manager that the agent dials at `port`, unless it has several.
-    pub fn manager_address(&self, port: u16) -> Option<IpAddr> {
-        let saved = self.saver.saved.far_ends.iter();
-        let mut managers = saved.filter(|end| end.is_manager() && end.port == port);
-        managers.next().filter(|_| managers.next().is_none()).map(|manager| manager.ip)
-    }
-
-    /// Queues a checkpoint if one is due. This is never inlined, to keep the probes' stacks small.
-    #[inline(never)]
-    pub(super) fn advance_checkpoint(&mut self, now: Mono) {
-        let is_degraded = self.evidence.meter.is_degraded();
-        let has_failure = is_degraded || self.state.failing_since().is_some();
-        let is_suspicious = self.suspects_own_network() || self.state.awaits_far_ends();
-        let saver = &mut self.saver;
-        let outline = (self.summary.findings, self.summary.dead_family, is_degraded);
-        let has_changed = std::mem::replace(&mut saver.outline, outline) != outline;
-        let is_troubled = has_failure || is_suspicious;
-        // The first miss of the ISP's router dates a cut that has yet to be confirmed.
-        let has_unsaved_miss = self.evidence.references().outer.misses > 0
-            && saver.saved.trouble.as_ref().is_some_and(|saved| saved.misses.1.count == 0);
-        let is_due = match (is_troubled, saver.saved.trouble.is_some()) {
-            _ if has_changed => true,
-            (true, true) if has_unsaved_miss && !has_failure => true,
-            (false, true) => true,
-            (false, false) => {
-                saver.due = None;
-                now.since(saver.compared_at) >= COMPARISON_INTERVAL
-            }
-            (true, _) => {
-                now >= *saver.due.get_or_insert(now.after(SUSPICION_DELAY).max(saver.suspicion_at))
-            }
-        };
-        let LineSettings { threshold, settles_doubts, .. } = self.evidence.settings;
-        let addresses = self.summary.addresses;
-        let saved = &saver.saved;
-        let is_outdated = (saved.threshold, saved.settles_doubts, saved.addresses)
-            != (threshold, settles_doubts, addresses)
-            || !self.evidence.routes().eq(saved.routes.iter().copied());
-        if !is_due && !is_outdated {
-            return;
-        }
-
-        let trouble = is_troubled.then(|| self.trouble(now));
-        let far_ends = self.evidence.far_ends.recent(self.state.failing_since().unwrap_or(now));
-        let mut far_ends: Vec<FarEnd> = far_ends.take(FAR_ENDS_MAX).collect();
-        if trouble.is_none() {
-            far_ends.iter_mut().for_each(FarEnd::forget_history);
-        }
-        let routes = self.evidence.routes().collect();
-        let checkpoint = Checkpoint {
-            threshold,
-            addresses,
-            settles_doubts,
-            is_degraded,
-            routes,
-            far_ends,
-            trouble,
-        };
-        self.saver.compared_at = now;
-        self.saver.due = is_troubled.then(|| now.after(RENEWAL_INTERVAL));
-        if is_outdated || self.saver.is_worth_saving(&checkpoint, now) {
-            if is_troubled && !has_failure {
-                self.saver.suspicion_at = now.after(SUSPICION_SPACING);
-            }
-            self.saver.saved = checkpoint.clone();
-            self.saver.saved_at = now;
-            self.actions.push_back(Action::Save(Box::new(checkpoint)));
-        }
-    }
-
-    fn trouble(&self, now: Mono) -> Trouble {
-        let routers = self.evidence.references();
-        Trouble {
-            at: now,
-            lan: self.state[Part::Lan].phase.fault(),
-            line: self.state[LINE].phase.fault(),
-            is_blocked: older_managers::is_blocked(&self.state),
-            doubts: Part::ALL.iter().filter_map(|part| self.state[*part].phase.doubt()).collect(),
-            router: self.state.router,
-            degradation: self.evidence.meter.ongoing(),
-            answers: self.evidence.far_ends.answers.into(),
-            misses: (routers.gateway.save(), routers.outer.save()),
-        }
-    }
-}
-
 impl Saver {
+    /// Continues from the checkpoint that the previous run has `saved`.
+    pub fn new(saved: Checkpoint, now: Mono) -> Saver {
+        Saver { saved, saved_at: now, ..Saver::default() }
+    }
+
+    pub fn saved(&self) -> &Checkpoint {
+        &self.saved
+    }
+
+    pub fn due(&self) -> Option<Mono> {
+        self.due
+    }
+
+    /// Returns the checkpoint to save now, if there is one.
+    pub fn take_due(&mut self, situation: &Situation<'_>, now: Mono) -> Option<Box<Checkpoint>> {
+        let is_troubled = situation.is_troubled();
+        if !is_troubled {
+            self.due = None;
+        } else if self.due.is_none() {
+            self.due = Some(now.after(SUSPICION_DELAY).max(self.suspicion_at));
+        }
+        let is_outdated = self.saved.is_outdated(situation);
+        if !is_outdated && !self.is_comparison_due(situation, now) {
+            return None;
+        }
+
+        let checkpoint = situation.checkpoint(now);
+        self.compared_at = now;
+        self.outline = situation.outline();
+        self.due = is_troubled.then(|| now.after(RENEWAL_INTERVAL));
+        if !is_outdated && !self.is_worth_saving(&checkpoint, now) {
+            return None;
+        }
+
+        if is_troubled && !situation.has_failure() {
+            self.suspicion_at = now.after(SUSPICION_SPACING);
+        }
+        self.saved = checkpoint.clone();
+        self.saved_at = now;
+        Some(Box::new(checkpoint))
+    }
+
+    /// Returns whether it is time to take a checkpoint and compare it with the saved one.
+    fn is_comparison_due(&self, situation: &Situation<'_>, now: Mono) -> bool {
+        if situation.outline() != self.outline {
+            true
+        } else if situation.is_troubled() {
+            self.due.is_some_and(|due| due <= now) || self.lacks_first_miss(situation)
+        } else {
+            let has_trouble_ended = self.saved.trouble.is_some();
+            has_trouble_ended || now.since(self.compared_at) >= COMPARISON_INTERVAL
+        }
+    }
+
+    /// Returns whether a suspicion was saved before the ISP's router began to miss pings. The first
+    /// miss dates a cut that has yet to be confirmed.
+    fn lacks_first_miss(&self, situation: &Situation<'_>) -> bool {
+        let Some(trouble) = &self.saved.trouble else { return false };
+        let (_, saved_outer) = trouble.misses;
+        let is_missing_pings = situation.evidence.main_routers().outer.misses > 0;
+        is_missing_pings && saved_outer.count == 0 && !situation.has_failure()
+    }
+
+    /// Returns whether `checkpoint` has or ends any trouble, or has other far ends than the saved
+    /// one.
     fn is_worth_saving(&self, checkpoint: &Checkpoint, now: Mono) -> bool {
         // Targets get other indexes after a restart, so the order of the far ends doesn't matter.
-        let may_skip_addresses = now.since(self.saved_at) < ADDRESSES_INTERVAL;
-        let is_saved = |end: &FarEnd| {
-            self.saved.far_ends.iter().any(|saved| {
-                let has_moved = saved.ip != end.ip && (end.is_manager() || !may_skip_addresses);
-                saved.host == end.host && saved.port == end.port && !has_moved
-            })
-        };
         checkpoint.trouble.is_some()
             || self.saved.trouble.is_some()
             || checkpoint.far_ends.len() != self.saved.far_ends.len()
-            || !checkpoint.far_ends.iter().all(is_saved)
+            || !checkpoint.far_ends.iter().all(|end| self.has_saved(end, now))
+    }
+
+    /// Returns whether the saved checkpoint has this far end. For a while, a target's old address
+    /// will do.
+    fn has_saved(&self, end: &FarEnd, now: Mono) -> bool {
+        let may_have_moved = !end.is_manager() && now.since(self.saved_at) < ADDRESSES_INTERVAL;
+        self.saved.far_ends.iter().any(|saved| {
+            saved.host == end.host
+                && saved.port == end.port
+                && (saved.ip == end.ip || may_have_moved)
+        })
     }
 }

@@ -8,7 +8,7 @@ use super::far_ends::TOGETHER;
 use super::inquiry::Inquiry;
 use super::older_managers;
 use super::rules::{LanVerdict, LineVerdict, decide_lan, decide_line};
-use super::state::{Fault, Interruption, LINE, Part, PartState, Phase, State};
+use super::state::{Fault, Interruption, LINE, Part, PartState, Phase, Recovery, State};
 use crate::base::units::{AddressScope, Family};
 use crate::model::{Doubt, Mono, PathEvidence, Router, RouterState};
 
@@ -21,6 +21,47 @@ pub(super) enum Cue {
     Review,
     /// See [`older_managers`].
     Overruled,
+}
+
+/// A change of phase that the other parts of the monitor have to follow.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Transition {
+    /// A doubt has begun or grown.
+    Doubted,
+    /// An answer has ended a suspected cut of the line before it could be confirmed.
+    Interrupted {
+        since: Mono,
+    },
+    Recovered(Recovery),
+    /// A manager has [overruled](older_managers) a guess.
+    Retracted,
+}
+
+impl Transition {
+    /// Returns how `part` has changed from the `old` state to the `new` one, for which `cue` was
+    /// the occasion. Returns `None` if nothing follows from that.
+    pub fn of(part: Part, old: &State, new: &State, cue: Cue) -> Option<Transition> {
+        let from = old[part].phase;
+        let to = new[part].phase;
+        if from == to {
+            return None;
+        }
+        match (from, to) {
+            (_, Phase::Works) if cue == Cue::Overruled => Some(Transition::Retracted),
+            (Phase::Suspected(fault), Phase::Works) if part == LINE && cue != Cue::Review => {
+                Some(Transition::Interrupted { since: fault.since })
+            }
+            (
+                Phase::Doubted(Doubt { since, .. }) | Phase::Blocked(Fault { since, .. }),
+                Phase::Works,
+            ) => Some(Transition::Recovered(Recovery { part, since, was_down: false })),
+            (Phase::Down(Fault { since, .. }), Phase::Works) => {
+                Some(Transition::Recovered(Recovery { part, since, was_down: true }))
+            }
+            (_, Phase::Doubted(_) | Phase::Blocked(_)) => Some(Transition::Doubted),
+            (_, Phase::Works | Phase::Suspected(_) | Phase::Down(_)) => None,
+        }
+    }
 }
 
 /// Returns the state that follows from `state` and the `evidence`.
@@ -75,11 +116,11 @@ fn ends(answer: Answer, part: Part, phase: Phase) -> bool {
 fn is_untestable(part: Part, phase: Phase, evidence: &Evidence, now: Mono) -> bool {
     match (phase, part) {
         (Phase::Doubted(_) | Phase::Blocked(_), Part::Line(family)) => {
-            !evidence.far_ends.has_failure(family)
+            !evidence.far_ends().has_failure(family)
         }
         (Phase::Down(_), _) => {
             let scope = if part == LINE { AddressScope::Public } else { AddressScope::Private };
-            !evidence.references().is_in_use() && !evidence.peers.has_unresponsive(scope, now)
+            !evidence.main_routers().is_in_use() && !evidence.peers().has_unresponsive(scope, now)
         }
         _ => false,
     }
@@ -100,11 +141,11 @@ fn recover(part: Part, state: &State, now: Mono) -> PartState {
     }
 }
 
-/// Returns the state of the site's router during a failure. That changes only with a reply, or after
-/// several missed pings.
+/// Returns the state of the site's router during a failure. That changes only with a reply, or
+/// after several missed pings.
 fn follow_router(state: &State, evidence: &Evidence) -> Option<Router<Mono>> {
     let since = Part::ALL.into_iter().filter_map(|part| state[part].phase.since()).min()?;
-    let found = evidence.references().router(since);
+    let found = evidence.main_routers().router(since);
     match state.router {
         Some(known) if found.state == known.state || found.state == RouterState::Unknown => {
             Some(known)
@@ -119,11 +160,11 @@ fn review_lan(state: &State, evidence: &Evidence, now: Mono) -> Phase {
     if let Phase::Down(fault) = state[Part::Lan].phase {
         return Phase::Down(fault);
     }
-    let Some(started) = evidence.census.first_failure else { return Phase::Works };
+    let Some(started) = evidence.census().first_failure else { return Phase::Works };
     let facts = evidence.lan_facts(started, now);
     let mut worst_case = facts;
     worst_case.addresses.awaited = 0;
-    worst_case.gateway = facts.gateway.at_worst(evidence.references().gateway.misses);
+    worst_case.gateway = facts.gateway.at_worst(evidence.main_routers().gateway.misses);
     let phase = match (decide_lan(&facts), decide_lan(&worst_case)) {
         (LanVerdict::Down(basis), _) => evidence.lan_fault(basis, state).map(Phase::Down),
         (_, LanVerdict::Down(basis)) => evidence.lan_fault(basis, state).map(Phase::Suspected),
@@ -158,7 +199,7 @@ fn review_line(family: Family, state: &State, evidence: &Evidence, now: Mono) ->
     }
     if let Some(new_doubt) = new_doubt {
         let doubt = merge_doubts(next.phase.doubt(), new_doubt);
-        next.phase = if evidence.settings.settles_doubts {
+        next.phase = if evidence.settings().settles_doubts {
             Phase::Doubted(doubt)
         } else {
             older_managers::settle_alone(doubt, next.phase)

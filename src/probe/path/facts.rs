@@ -20,7 +20,8 @@ pub(super) enum Reference {
 }
 
 impl Reference {
-    /// Predicts the state without waiting for further pings, from the number of consecutive `misses`.
+    /// Predicts the state without waiting for further pings, from the number of consecutive
+    /// `misses`.
     pub fn at_worst(self, misses: u32) -> Reference {
         match self {
             Reference::Missing => self,
@@ -77,7 +78,8 @@ pub(super) struct LineFacts {
     pub has_web_success: bool,
     /// Whether a far end has answered a ping since. Some blocked lines let pings pass.
     pub has_echo: bool,
-    /// Whether a ping or DNS target has worked since, which it may while all connections are blocked.
+    /// Whether a ping or DNS target has worked since, which it may while all connections are
+    /// blocked.
     pub has_datagram: bool,
     pub is_only_web_lost: bool,
 

@@ -1,16 +1,18 @@
 //! Tracks the *far ends*: the public targets and managers that have answered this agent before.
 //!
 //! Only new contact with a far end shows that the line works, because an old connection can outlive
-//! a full connection table. A refusal or a success on a web port shows only that something responds,
-//! because a firewall or a portal may have answered. Any other connection is *proof*, and discards the
-//! failures that began before it. A ping or DNS target discards only the failures of its like.
+//! a full connection table. A refusal or a success on a web port shows only that something
+//! responds, because a firewall or a portal may have answered. Any other connection is *proof*, and
+//! discards the failures that began before it. A ping or DNS target discards only the failures of
+//! its like.
 
 use std::net::IpAddr;
 use std::time::Duration;
 
 use super::last_time::LastTime;
+use super::observation::{Observation, Response};
 use super::peers::CONTACT_TIMEOUT;
-use super::{Observation, Response};
+use super::sides::{FAMILIES, other_side, side_of};
 use crate::base::json::object_fields;
 use crate::base::units::{AddressScope, Family};
 use crate::model::{DOUBT_NETWORKS_MAX, Mono};
@@ -33,15 +35,6 @@ pub(crate) fn is_web_port(port: u16) -> bool {
     WEB_PORTS.contains(&port)
 }
 
-/// Returns the index of the family of `ip` in arrays that have an entry for IPv4 and for IPv6.
-pub(super) fn side_of(ip: IpAddr) -> usize {
-    usize::from(ip.is_ipv6())
-}
-
-pub(super) fn family_of(ip: IpAddr) -> Family {
-    if ip.is_ipv6() { Family::V6 } else { Family::V4 }
-}
-
 /// One address of a target or a manager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct FarEnd {
@@ -61,7 +54,8 @@ pub(super) struct FarEnd {
     pub failures: u64,
     /// Whether the latest failure was a response.
     pub is_rejected: bool,
-    /// Whether probes no longer go to this address, for example after a fallback to the other family.
+    /// Whether probes no longer go to this address, for example after a fallback to the other
+    /// family.
     pub is_idle: bool,
     /// Whether the target has an address in the other family too.
     is_dual_stack: bool,
@@ -132,24 +126,36 @@ pub(super) struct Manager {
 }
 
 impl Manager {
+    /// Returns whether it dials this agent, which therefore knows no port to connect to.
+    fn dials_agent(&self) -> bool {
+        self.end.port == 0
+    }
+
     /// Returns whether a connection to its port would be proof.
-    fn is_dialled(&self) -> bool {
-        self.end.port != 0 && !is_web_port(self.end.port)
+    fn has_testable_port(&self) -> bool {
+        !self.dials_agent() && !is_web_port(self.end.port)
+    }
+
+    /// Returns whether a connection or a ping can test it.
+    fn is_testable(&self) -> bool {
+        self.has_testable_port() || self.answers_echo
     }
 
     /// Returns whether it has stopped for certain, rather than missed a keepalive or a ping.
     pub fn is_lost(&self) -> bool {
-        match self.end.failures {
-            _ if self.end.stopped_at.is_none() => false,
-            failures if self.is_dialled() => failures > 0,
-            failures => self.heard_at.is_none() || failures >= MISSED_ECHOES_MIN,
+        if self.end.stopped_at.is_none() {
+            false
+        } else if self.has_testable_port() {
+            self.end.failures > 0
+        } else {
+            self.heard_at.is_none() || self.end.failures >= MISSED_ECHOES_MIN
         }
     }
 
     /// Returns when it was last reached. If it can't be tested, its messages have to do.
     pub fn reached_at(&self) -> Option<Mono> {
         let contact = self.end.stopped_at.is_none().then_some(self.end.tried_at);
-        if self.is_dialled() || self.answers_echo { contact } else { contact.max(self.heard_at) }
+        if self.is_testable() { contact } else { contact.max(self.heard_at) }
     }
 }
 
@@ -214,21 +220,24 @@ pub(super) struct FarEnds {
 }
 
 impl FarEnds {
-    /// Returns the far ends that work, or that stopped no earlier than a failure from `since` on may have.
+    /// Returns the far ends in use that have worked, except those that stopped long before `since`.
     pub fn recent(&self, since: Mono) -> impl Iterator<Item = FarEnd> {
-        let managers = self.public_managers(Family::Any).map(|manager| &manager.end);
-        let ends = managers.chain(self.target_ends(Family::Any).map(|(_, end)| end));
-        let is_recent =
-            move |end: &&FarEnd| end.stopped_at.is_none_or(|at| since.since(at) <= TOGETHER);
-        ends.filter(|end| end.has_worked && !end.is_idle).filter(is_recent).copied()
+        let managers = self.public_managers(Family::Any).map(|manager| manager.end);
+        let targets = self.target_ends(Family::Any).map(|(_, end)| *end);
+        managers.chain(targets).filter(move |end| {
+            let is_long_dead = end.stopped_at.is_some_and(|at| at.after(TOGETHER) < since);
+            end.has_worked && !end.is_idle && !is_long_dead
+        })
     }
 
-    /// Adds a far end from before a restart: the `target` with this index, or else a manager.
-    pub fn restore(&mut self, target: Option<usize>, end: FarEnd) {
-        match target {
-            Some(index) => self.ends_of(index)[side_of(end.ip)] = Some(end),
-            None => self.manager(end.ip).end = end,
-        }
+    /// Adds the target with this `index` as it was before a restart.
+    pub fn restore_target(&mut self, index: usize, end: FarEnd) {
+        self.ends_of(index)[side_of(end.ip)] = Some(end);
+    }
+
+    /// Adds a manager as it was before a restart.
+    pub fn restore_manager(&mut self, end: FarEnd) {
+        self.manager(end.ip).end = end;
     }
 
     pub fn remove_target(&mut self, index: usize) {
@@ -237,8 +246,8 @@ impl FarEnds {
         }
     }
 
-    /// Records a probe of the public address `ip` that succeeded. Returns whether the target had been
-    /// failing.
+    /// Records a probe of the public address `ip` that succeeded. Returns whether the target had
+    /// been failing.
     pub fn record_success(&mut self, probe: &Observation, ip: IpAddr) -> bool {
         let answers = &mut self.answers[side_of(ip)];
         if probe.is_datagram {
@@ -250,7 +259,7 @@ impl FarEnds {
         let end = FarEnd::new(ip, probe.port, probe.host, probe.started);
         let end = FarEnd { worked_at: Some(probe.started), is_datagram: probe.is_datagram, ..end };
         let previous = ends[side_of(ip)].replace(end).filter(|previous| !previous.is_idle);
-        if let Some(other) = ends[1 - side_of(ip)].as_mut().filter(|other| !other.is_idle) {
+        if let Some(other) = ends[other_side(side_of(ip))].as_mut().filter(|other| !other.is_idle) {
             // The address that worked last is tried first, so it has failed if it was tried at all.
             other.is_idle = true;
             other.reset();
@@ -263,26 +272,30 @@ impl FarEnds {
 
     /// Records a probe that failed. `ip` is the public address that it tried, if any.
     pub fn record_failure(&mut self, probe: &Observation, ip: Option<IpAddr>) {
-        let is_known = self.targets.get(probe.target).is_some_and(Option::is_some);
-        let is_forgiven = ip.is_some_and(|ip| probe.started < self.forgiven_at[side_of(ip)]);
-        if is_forgiven || (ip.is_none() && !is_known) {
+        if ip.is_some_and(|ip| probe.started < self.forgiven_at[side_of(ip)]) {
             return;
         }
-        let ends = self.ends_of(probe.target);
-        if let Some(ip) = ip.filter(|_| !is_known) {
+        let is_known = self.targets.get(probe.target).is_some_and(Option::is_some);
+        if !is_known {
+            let Some(ip) = ip else { return };
             let end = FarEnd::new(ip, probe.port, probe.host, probe.started);
-            ends[side_of(ip)] = Some(FarEnd { has_worked: false, ..end });
+            self.ends_of(probe.target)[side_of(ip)] = Some(FarEnd { has_worked: false, ..end });
         }
+
+        // The failure belongs to the address in use, or to both if neither is.
+        let ends = self.ends_of(probe.target);
         let are_all_idle = ends.iter().flatten().all(|end| end.is_idle);
         for end in ends.iter_mut().flatten().filter(|end| are_all_idle || !end.is_idle) {
-            end.is_idle = probe.response == Response::Inconclusive;
             end.is_dual_stack = probe.is_dual_stack;
+            // A probe that has sent no packet says nothing about the address.
+            end.is_idle = probe.response == Response::Inconclusive;
             if !end.is_idle {
                 end.fail(probe.started, probe.is_rejected);
             }
         }
     }
 
+    /// Returns the IPv4 and IPv6 address of `target`, whose entry is added if necessary.
     fn ends_of(&mut self, target: usize) -> &mut [Option<FarEnd>; 2] {
         if self.targets.len() <= target {
             self.targets.resize_with(target + 1, || None);
@@ -296,6 +309,8 @@ impl FarEnds {
         answers.any.advance_to(sent);
     }
 
+    /// Records a message from the remote agent at `ip`, which is proof. Only the latest agents are
+    /// kept.
     pub fn record_agent_message(&mut self, ip: IpAddr, now: Mono) {
         self.agents.retain(|agent| agent.ip != ip);
         self.agents.truncate(DOUBT_NETWORKS_MAX - 1);
@@ -323,23 +338,25 @@ impl FarEnds {
     /// Records that the ISP's router has been missing pings `since` some time. A manager that would
     /// have to dial this agent, and hasn't since a restart, can't show a failure in any other way.
     pub fn record_router_missed(&mut self, since: Mono) {
-        let dialling = self.managers.iter_mut().filter(|it| it.end.port == 0);
-        for manager in dialling.filter(|it| it.heard_at.is_none()) {
-            manager.end.stopped_at.get_or_insert(since);
+        for manager in &mut self.managers {
+            if manager.dials_agent() && manager.heard_at.is_none() {
+                manager.end.stopped_at.get_or_insert(since);
+            }
         }
     }
 
-    /// Records a message on an existing connection. Returns whether that is all the contact that the
-    /// agent can have across its line.
+    /// Records a message on an existing connection. Returns whether that is all the contact that
+    /// the agent can have across its line.
     pub fn record_manager_message(&mut self, ip: IpAddr, now: Mono) -> bool {
         let has_targets = self.target_ends(Family::Any).next().is_some();
         let manager = self.manager(ip);
         manager.heard_at = Some(now);
         manager.end.has_worked = true;
-        if manager.end.failures == 0 || !(manager.is_dialled() || manager.answers_echo) {
+        // A message makes up for an overdue one, but not for a failed test.
+        if manager.end.failures == 0 || !manager.is_testable() {
             manager.end.reset();
         }
-        !(has_targets || manager.is_dialled() || manager.answers_echo)
+        !has_targets && !manager.is_testable()
     }
 
     /// Registers a manager that this agent dials.
@@ -347,6 +364,7 @@ impl FarEnds {
         self.manager(ip).end.port = port;
     }
 
+    /// Returns the manager at `ip`, which is added if necessary.
     fn manager(&mut self, ip: IpAddr) -> &mut Manager {
         let known = self.managers.iter().position(|manager| manager.end.ip == ip);
         let index = known.unwrap_or_else(|| {
@@ -368,30 +386,28 @@ impl FarEnds {
         self.managers.iter().any(|manager| manager.end.ip == ip && manager.heard_at.is_some())
     }
 
-    /// Returns the public manager whose port was tried longest ago. With `only_failing`, it must
-    /// have missed new contact while its old connection lives, so that no redial will test it.
-    pub fn manager_to_test(&self, only_failing: bool) -> Option<IpAddr> {
+    /// Returns the public manager whose port was tried longest ago.
+    pub fn manager_to_test(&self) -> Option<IpAddr> {
+        let managers =
+            self.public_managers(Family::Any).filter(|manager| manager.has_testable_port());
+        Some(managers.min_by_key(|manager| manager.end.tried_at)?.end.ip)
+    }
+
+    /// Like [`FarEnds::manager_to_test`], among those that have left a new connection unanswered
+    /// while their old one lives. No reconnection will test those.
+    pub fn manager_to_retest(&self) -> Option<IpAddr> {
         let managers = self.public_managers(Family::Any).filter(|manager| {
-            let is_failing = manager.is_lost() && manager.heard_at.is_some();
-            manager.is_dialled() && (!only_failing || (is_failing && !manager.end.is_rejected))
+            let is_unanswered =
+                manager.has_testable_port() && manager.is_lost() && !manager.end.is_rejected;
+            is_unanswered && manager.heard_at.is_some()
         });
         Some(managers.min_by_key(|manager| manager.end.tried_at)?.end.ip)
     }
 
-    /// Records the outcome of a ping of `ip`. Returns whether it shows that a lost far end is back.
+    /// Records the outcome of a ping of `ip`. Returns whether it shows that a lost far end is back:
+    /// a manager that dials this agent, or an abandoned address.
     pub fn record_echo(&mut self, ip: IpAddr, sent: Mono, has_replied: bool) -> bool {
-        let mut has_returned = false;
-        let dialling = self.managers.iter_mut().find(|it| it.end.ip == ip && it.end.port == 0);
-        if let Some(manager) = dialling {
-            manager.answers_echo |= has_replied;
-            // A manager that has sent nothing may have been stopped, which no ping shows.
-            if has_replied && manager.heard_at.is_some() {
-                has_returned = manager.is_lost();
-                self.record_manager_reached(ip, sent);
-            } else if !has_replied && manager.answers_echo && sent > manager.end.tried_at {
-                self.record_manager_missed(ip, sent, false);
-            }
-        }
+        let mut has_returned = self.record_manager_echo(ip, sent, has_replied);
         if has_replied {
             let answers = &mut self.answers[side_of(ip)];
             answers.echo.advance_to(sent);
@@ -403,8 +419,30 @@ impl FarEnds {
         has_returned
     }
 
-    /// Returns the address in `family` that targets have fallen back from and that was tried longest
-    /// ago. Only a ping can show that it works again.
+    /// Treats a ping of `ip` as a test, if that is a manager that dials this agent. Returns whether
+    /// the manager had been lost, and is back.
+    fn record_manager_echo(&mut self, ip: IpAddr, sent: Mono, has_replied: bool) -> bool {
+        let found =
+            self.managers.iter_mut().find(|manager| manager.end.ip == ip && manager.dials_agent());
+        let Some(manager) = found else { return false };
+        if !has_replied {
+            if manager.answers_echo && sent > manager.end.tried_at {
+                self.record_manager_missed(ip, sent, false);
+            }
+            return false;
+        }
+        manager.answers_echo = true;
+        // A manager that has sent nothing may have been stopped, which no ping shows.
+        if manager.heard_at.is_none() {
+            return false;
+        }
+        let was_lost = manager.is_lost();
+        self.record_manager_reached(ip, sent);
+        was_lost
+    }
+
+    /// Returns the address in `family` that targets have fallen back from and that was tried
+    /// longest ago. Only a ping can show that it works again.
     pub fn abandoned(&self, family: Family) -> Option<IpAddr> {
         let ends = self.target_ends(family).map(|(_, end)| end);
         let abandoned = ends.filter(|end| end.is_abandoned());
@@ -416,18 +454,19 @@ impl FarEnds {
         self.ends_mut().filter(|end| end.is_idle).for_each(FarEnd::reset);
     }
 
-    /// Discards the failures in `family` that belong to an outage from `since` until `now`. Returns the
-    /// indexes of the targets that no longer count as stopped.
+    /// Discards the failures in `family` that belong to an outage from `since` until `now`. Returns
+    /// the indexes of the targets that no longer count as stopped.
     pub fn forgive(&mut self, family: Family, since: Mono, now: Mono) -> Vec<usize> {
         let mut targets: Vec<usize> =
             (0..self.targets.len()).filter(|target| self.stopped_at(*target).is_some()).collect();
-        for (side, spared) in [Family::V6, Family::V4].into_iter().enumerate() {
-            if family != spared {
+        for (side, side_family) in FAMILIES.into_iter().enumerate() {
+            if family == Family::Any || family == side_family {
                 self.forgiven_at[side] = now;
             }
         }
         for end in self.ends_mut().filter(|end| family.includes(end.ip)) {
-            if end.stopped_at.is_some_and(|at| since.since(at) < TOGETHER) {
+            // A far end that had stopped long before the outage has a failure of its own.
+            if end.stopped_at.is_some_and(|at| since < at.after(TOGETHER)) {
                 end.reset();
             }
         }
@@ -435,13 +474,19 @@ impl FarEnds {
         targets
     }
 
-    /// Records the start of a suspected cut that has ended, or `None` if the failures have outlasted it.
-    pub fn record_interruption(&mut self, since: Option<Mono>) {
-        self.interrupted_since = since.map(|since| self.interrupted_since.unwrap_or(since));
+    /// Records the start of a suspected cut that has ended, unless an earlier one has yet to be
+    /// forgiven.
+    pub fn record_interruption(&mut self, since: Mono) {
+        self.interrupted_since.get_or_insert(since);
     }
 
-    /// Discards the failures of that cut, because a host in `family` has responded. A router's reply is
-    /// not enough: one that limits its replies would hide a lasting failure behind it.
+    /// Forgets the interruption, but keeps its failures.
+    pub fn dismiss_interruption(&mut self) {
+        self.interrupted_since = None;
+    }
+
+    /// Discards the failures of an interruption, if a host in `family` has answered a request that
+    /// was `sent` after its start.
     pub fn forgive_interruption(&mut self, family: Family, sent: Mono, now: Mono) {
         if let Some(since) = self.interrupted_since.take_if(|since| *since <= sent) {
             self.forgive(family, since, now);
@@ -451,20 +496,23 @@ impl FarEnds {
     /// Returns when the next message of a manager or an agent is overdue.
     pub fn next_at(&self) -> Option<Mono> {
         let heard = self.public_managers(Family::Any).filter_map(|manager| manager.heard_at);
-        let agents = self.agents.iter().filter(|it| self.counts_agents && it.stopped_at.is_none());
+        let agents =
+            self.agents.iter().filter(|agent| self.counts_agents && agent.stopped_at.is_none());
         Some(heard.chain(agents.map(|agent| agent.tried_at)).min()?.after(CONTACT_TIMEOUT))
     }
 
-    /// Marks the managers and agents whose messages are overdue as stopped, and returns whether there were any.
+    /// Marks the managers and agents whose messages are overdue as stopped, and returns whether
+    /// there were any.
     pub fn expire_messages(&mut self, now: Mono) -> bool {
         let mut has_expired = false;
         for Manager { end, heard_at, .. } in &mut self.managers {
             if let Some(at) = heard_at.take_if(|at| now.since(*at) >= CONTACT_TIMEOUT) {
+                // It stopped when its keepalive was due, but not before it was last reached.
                 end.stopped_at.get_or_insert(at.after(KEEPALIVE).max(end.tried_at.after(TICK)));
                 has_expired = true;
             }
         }
-        for agent in self.agents.iter_mut().filter(|it| it.stopped_at.is_none()) {
+        for agent in self.agents.iter_mut().filter(|agent| agent.stopped_at.is_none()) {
             if self.counts_agents && agent.is_overdue(now) {
                 agent.stopped_at = Some(agent.tried_at.after(KEEPALIVE));
                 has_expired = true;
@@ -483,6 +531,8 @@ impl FarEnds {
         targets.chain(self.managers.iter_mut().map(|manager| &mut manager.end))
     }
 
+    /// Returns each address in `family` with the index of its target, which has a slot for each
+    /// side.
     fn target_ends(&self, family: Family) -> impl Iterator<Item = (usize, &FarEnd)> {
         (0..2 * self.targets.len()).filter_map(move |slot| {
             let end = self.targets[slot / 2].as_ref()?[slot % 2].as_ref()?;
@@ -525,6 +575,7 @@ impl FarEnds {
         answers.any.max(answers.echo).max(messages.max())
     }
 
+    /// Returns the latest answers of each kind in `family`.
     fn answers(&self, family: Family) -> Answers {
         let [v4, v6] = self.answers;
         match family {

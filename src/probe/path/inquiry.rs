@@ -8,7 +8,8 @@ use super::facts::{Context, LineFacts, Reference};
 use super::far_ends::TOGETHER;
 use super::last_time::LastTime;
 use super::reference::{LOSSY_MISSES_MIN, ReferencePoints};
-use super::state::{FAMILIES, Fault, Part, State};
+use super::sides::{FAMILIES, other_side};
+use super::state::{Fault, Part, State};
 use super::survey::{Circumstances, Survey};
 use crate::base::units::{AddressScope, Family};
 use crate::model::{Doubt, Mono, PathEvidence};
@@ -30,31 +31,31 @@ pub(super) struct Inquiry<'m> {
 }
 
 impl<'m> Inquiry<'m> {
-    /// Collects the facts about `family`. Returns `None` if there is nothing to decide, because no far
-    /// end is failing, the agent is already cut off, or the other family has stopped too.
+    /// Collects the facts about `family`. Returns `None` if there is nothing to decide, because no
+    /// far end is failing, the agent is already cut off, or the other family has stopped too.
     pub fn open(
         family: Family,
         state: &'m State,
         evidence: &'m Evidence,
         now: Mono,
     ) -> Option<Inquiry<'m>> {
-        if !evidence.far_ends.has_failure(family) || state.is_cut_off(AddressScope::Public) {
+        if !evidence.far_ends().has_failure(family) || state.is_cut_off(AddressScope::Public) {
             return None;
         }
         let other_alive_at = match family {
-            Family::V4 => evidence.far_ends.alive_at(Family::V6)?,
-            Family::V6 => evidence.far_ends.alive_at(Family::V4)?,
+            Family::V4 => evidence.far_ends().alive_at(Family::V6)?,
+            Family::V6 => evidence.far_ends().alive_at(Family::V4)?,
             Family::Any => now,
         };
         let routers = routers_for(family, state, evidence);
-        let silent = routers.iter().find(|it| it.outer_state(now) == Reference::Silent);
+        let silent = routers.iter().find(|routers| routers.outer_state(now) == Reference::Silent);
         let circumstances = Circumstances {
-            failures_min: if evidence.meter.is_lossy() { LOSSY_MISSES_MIN } else { 1 },
-            has_unprobed: !evidence.peers.are_all_probed(),
+            failures_min: if evidence.is_lossy() { LOSSY_MISSES_MIN } else { 1 },
+            has_unprobed: !evidence.peers().are_all_probed(),
             router_silent_since: silent.map(|routers| routers.outer.first_miss),
             patience: evidence.patience(),
         };
-        let survey = Survey::new(&evidence.far_ends, family, circumstances, now);
+        let survey = Survey::new(evidence.far_ends(), family, circumstances, now);
         let has_other_stopped_too = other_alive_at < survey.questioned_at
             || survey.silent_since.happened_after(other_alive_at);
         if has_other_stopped_too {
@@ -73,8 +74,8 @@ impl<'m> Inquiry<'m> {
         Some(inquiry)
     }
 
-    /// Returns when the far ends stopped responding, or else stopped working. One that has long been
-    /// dead doesn't date that, or a reply of the router from before a cut would count.
+    /// Returns when the far ends stopped responding, or else stopped working. One that has long
+    /// been dead doesn't date that, or a reply of the router from before a cut would count.
     fn failing_since(&self) -> Mono {
         let Survey { silent_since, lost_since, questioned_at, .. } = self.survey;
         match (silent_since, lost_since) {
@@ -93,7 +94,7 @@ impl<'m> Inquiry<'m> {
             Reference::Answers
         } else if states.contains(&Reference::Awaited) {
             // Without time to wait for its reply, the far ends have to decide alone.
-            if self.evidence.is_out_of_time { Reference::Missing } else { Reference::Awaited }
+            if self.evidence.is_out_of_time() { Reference::Missing } else { Reference::Awaited }
         } else if states.contains(&Reference::Silent) {
             Reference::Silent
         } else {
@@ -111,10 +112,7 @@ impl<'m> Inquiry<'m> {
             is_one_family,
             may_be_over: self.may_be_over(now),
             may_be_one_family: !is_one_family && is_family_undecided,
-            is_overruled: self
-                .evidence
-                .overruling
-                .is_some_and(|overruling| overruling.is_current(now)),
+            is_overruled: self.evidence.is_overruled(now),
         }
     }
 
@@ -133,16 +131,17 @@ impl<'m> Inquiry<'m> {
         }
     }
 
-    /// Returns whether the ISP's router replied while far ends were failing, rather than afterwards.
+    /// Returns whether the ISP's router replied while far ends were failing, rather than
+    /// afterwards.
     fn has_router_replied_during(&self) -> bool {
         let Some(last) = self.survey.last_failure else { return false };
-        self.routers
-            .iter()
-            .any(|it| it.outer.has_replied_during(self.survey.questioned_at, last.started))
+        self.routers.iter().any(|routers| {
+            routers.outer.has_replied_during(self.survey.questioned_at, last.started)
+        })
     }
 
-    /// Returns when the far ends began to fail, or when the ISP's router did if that is later. Responses
-    /// from before then don't help to locate a cut.
+    /// Returns when the far ends began to fail, or when the ISP's router did if that is later.
+    /// Responses from before then don't help to locate a cut.
     fn cut_since(&self) -> Mono {
         let missing = self.routers.iter().filter(|routers| routers.outer.misses > 0);
         missing.map(|routers| routers.outer.first_miss).fold(self.failing_since(), Mono::max)
@@ -162,15 +161,15 @@ impl<'m> Inquiry<'m> {
 
     /// Describes the failure as a cut before the ISP's router.
     pub fn cut(&self) -> Fault {
-        let routers = self.routers.first().copied().unwrap_or(self.evidence.references());
+        let routers = self.routers.first().copied().unwrap_or(self.evidence.main_routers());
         let is_at_gateway = routers.is_missing_gateway(self.cut_since());
         let evidence = if is_at_gateway { PathEvidence::Gateway } else { PathEvidence::Provider };
         let since = self.evidence.cut_at(AddressScope::Public, &routers.outer);
         Fault { since: since.max(self.state.recovered_at(AddressScope::Public)), evidence }
     }
 
-    /// Describes the failure as one of the line that no router confirms. It is only placed beyond the
-    /// ISP's router if that has replied meanwhile.
+    /// Describes the failure as one of the line that no router confirms. It is only placed beyond
+    /// the ISP's router if that has replied meanwhile.
     pub fn presumed(&self, basis: PathEvidence) -> Option<Fault> {
         let since = self.survey.lost_since?.max(self.state.recovered_at(AddressScope::Public));
         let evidence = if self.has_router_replied_during() { basis } else { PathEvidence::Guess };
@@ -182,7 +181,7 @@ impl<'m> Inquiry<'m> {
         let since = self.survey.lost_since.or(self.survey.silent_since)?;
         let recovered_at = self.state.recovered_at(AddressScope::Public);
         // A doubt continues a fault if only a router has responded in between.
-        let alive_at = self.evidence.far_ends.alive_at(self.family).unwrap_or_default();
+        let alive_at = self.evidence.far_ends().alive_at(self.family).unwrap_or_default();
         let continues_fault = recovered_at.since(alive_at) > SEEMING_END_AFTER
             && since.since(recovered_at) < TOGETHER;
         Some(Doubt {
@@ -195,20 +194,20 @@ impl<'m> Inquiry<'m> {
     }
 }
 
-/// Returns the routers that speak for `family`, with those that are pinged regularly first. The routers
-/// of a dead family say nothing about the whole line.
+/// Returns the routers that speak for `family`, with those that are pinged regularly first. The
+/// routers of a dead family say nothing about the whole line.
 fn routers_for<'m>(
     family: Family,
     state: &State,
     evidence: &'m Evidence,
 ) -> Vec<&'m ReferencePoints> {
     let mut found = Vec::new();
-    for side in [evidence.main_side, 1 - evidence.main_side] {
+    for side in [evidence.main_side(), other_side(evidence.main_side())] {
         let is_relevant = match family {
             Family::Any => state.dead_family() != Some(FAMILIES[side]),
             Family::V4 | Family::V6 => family == FAMILIES[side],
         };
-        let routers = &evidence.routers[side];
+        let routers = evidence.routers(side);
         if is_relevant && routers.is_in_use() {
             found.push(routers);
         }

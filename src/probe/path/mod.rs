@@ -1,43 +1,53 @@
 //! Determines whether unanswered probes are the fault of their targets, the agent's LAN or its
 //! internet connection (called the *line* in the code).
 //!
-//! [`PathMonitor`] works in three steps:
+//! [`PathMonitor`] only coordinates its parts, each of which owns its state. It works in three
+//! steps:
 //!
 //! 1. Each probe, ping and exchange with a manager updates the [`evidence`]. The LAN is judged by its
 //!    [`peers`], and the line by its [far ends](far_ends). Two [routers](mod@reference) only show where
 //!    it fails.
-//! 2. [`decision::next_state`] derives the next [`state`] from the evidence, by the [`rules`].
-//! 3. [`actions`] follow from the change of state, and [`held`] releases the results of unanswered
-//!    probes once the state shows who is to blame.
+//! 2. [`decision::next_state`] derives the next [`state`]. An [`inquiry`] reduces the evidence to
+//!    [`facts`], and the [`rules`] turn those into a verdict.
+//! 3. Actions follow. [`checks`] asks for missing evidence, [`findings`] reports the state, and the
+//!    [`held`] results of unanswered probes are released once it is clear whom to [`blame`].
 //!
 //! A [`checkpoint`] carries the state across a restart.
 //!
-//! The agent attributes a failure to its own network (*excuses* it) if the failure is in its LAN, or
-//! if the ISP's router has stopped too. Otherwise it reports a [`Doubt`], which the manager settles by
-//! comparing places. `agent::prober::unresponsive` stores each [`Action::Report`] as a record, from which
-//! `manager::evaluate::site` derives the outages of the site.
+//! The agent attributes a failure to its own network (*excuses* it) if the failure is in its LAN,
+//! or if the ISP's router has stopped too. Otherwise it reports a [doubt](crate::model::Doubt),
+//! which the manager settles by comparing places. `agent::prober::unresponsive` stores each
+//! [`Action::Report`] as a record, from which `manager::evaluate::site` derives the outages of the
+//! site.
 //!
-//! The same responses describe the [line](mod@line) further: its quality, its addresses, and where
-//! the path ends. This module does no I/O and takes the time as an argument.
+//! The same responses are [`samples`] of the line's quality, and show its [`addresses`]. A
+//! [`trace`] finds where the path ends. This module does no I/O and takes the time as an argument.
 
-mod actions;
+mod addresses;
+mod blame;
 mod checkpoint;
+mod checks;
 mod decision;
 mod evidence;
 mod facts;
 mod far_ends;
+mod findings;
 mod held;
 mod inquiry;
 mod last_time;
-mod line;
+mod observation;
 mod older_managers;
 mod peers;
 mod provider;
 mod reference;
 mod rules;
+mod samples;
+mod sides;
 mod state;
 mod stoppage;
+mod surroundings;
 mod survey;
+mod throttled;
 mod trace;
 
 use std::collections::VecDeque;
@@ -45,83 +55,37 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use crate::base::units::{AddressFilter, AddressScope, Family};
-use crate::model::line::{LineAddresses, LineSettings};
-use crate::model::{Doubt, Mono, Router, micros};
+use crate::model::Mono;
+use crate::model::line::{HostPosition, LineAddresses, LineSettings};
 use crate::probe::hop::{HopPing, HopReply, Purpose};
-use crate::probe::quality::{FirstPacket, Quality};
-use actions::{MISSES_BEFORE_CROSS_CHECK, Tests};
+use crate::probe::quality::{LineMeter, Quality};
+use addresses::AddressTracker;
+use blame::{Cause, Judge, Ruling};
 pub(crate) use checkpoint::Checkpoint;
-use checkpoint::Saver;
-use decision::Cue;
-use evidence::{Answer, Evidence, Reach};
+use checkpoint::{Saver, Situation};
+use checks::{Checks, Requests};
+use decision::{Cue, Transition};
+use evidence::{Evidence, Novelty, Reach, ReviewInput, Update};
 pub(crate) use far_ends::is_web_port;
-use far_ends::side_of;
-use held::HeldQueues;
-use line::AddressTracker;
-use peers::{Address, Period, TargetPeer};
-pub(crate) use peers::{Contact, Dialled, Response};
-use reference::ReferencePoints;
+use findings::Reporter;
+pub(crate) use findings::{Findings, PathSummary};
+use held::{HeldProbe, HeldResults};
+pub(crate) use observation::{Contact, Dialled, Observation, Response};
+use provider::Sighting;
+use reference::Expectations;
+use sides::side_of;
 pub(crate) use state::Fault;
-use state::{LINE, Part, State};
+use state::{LINE, Part, Recovery, State};
+use surroundings::{Address, Surroundings};
+use throttled::Throttled;
 use trace::Tracer;
 pub(crate) use trace::{Subject, TracedPath};
 
-/// Minimum time between reviews of the network's state, each of which takes time proportional to the
-/// number of targets.
+/// Minimum time between reviews of the network's state, each of which takes time proportional to
+/// the number of targets.
 const REVIEW_SPACING: Duration = Duration::from_millis(100);
-/// How often to review the agent's network while the cause of some failed probes is still
-/// unknown. This is also the minimum interval between the agent's connectivity test requests to its
-/// managers.
+/// How often to review the agent's network while the cause of some failed probes is still unknown.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How often an ongoing network fault is recorded again. This must be under an hour, because a
-/// report looks back only one hour before its period to find faults that had already begun.
-const REPEAT_INTERVAL: Duration = Duration::from_secs(1800);
-
-/// The monitor's conclusions about the LAN and the internet connection. This is
-/// [`crate::model::PathState`] with monotonic times.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Findings {
-    pub lan: Option<Fault>,
-    pub line: Option<Fault>,
-    pub doubt: Option<Doubt<Mono>>,
-    pub router: Option<Router<Mono>>,
-    pub is_guessing: bool,
-    /// Whether the agent is retracting an internet outage that it had only guessed at, because a
-    /// manager has evidence that the connection works.
-    pub is_overruled: bool,
-}
-
-impl Findings {
-    /// Returns when the LAN or the internet connection went down, if either is down.
-    pub fn down_since(&self) -> Option<Mono> {
-        self.lan.into_iter().chain(self.line).map(|fault| fault.since).min()
-    }
-
-    /// Returns whether the line is down, or in doubt for more than a single far end or IP family.
-    fn is_about_whole_line(&self) -> bool {
-        let is_wide = |doubt: Doubt<Mono>| doubt.family == Family::Any && doubt.networks > 1;
-        self.line.is_some() || self.doubt.is_some_and(is_wide)
-    }
-}
-
-/// A summary of the state of the agent's network. Any change to it must be sent to managers
-/// immediately.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct PathSummary {
-    pub findings: Findings,
-    /// Whether the agent has determined the state of its network since it started, or since its LAN
-    /// returned.
-    pub is_known: bool,
-    /// A counter that is incremented to make the agent test its network by contacting its managers.
-    pub queries: u64,
-    pub settings: LineSettings,
-    /// The addresses that were last recorded.
-    pub addresses: LineAddresses,
-    /// Whether this host's `ping` has turned out to be missing, or not to report routers.
-    pub cannot_trace: bool,
-    /// The IP family that has failed while the other works.
-    pub dead_family: Option<Family>,
-}
 
 /// An action that the network monitor asks its caller to perform. Actions must be performed in
 /// order.
@@ -148,74 +112,25 @@ pub(crate) enum Action<T> {
     Save(Box<Checkpoint>),
 }
 
-/// What the network monitor needs to know about a finished probe.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Observation {
-    /// The target's index in the schedule.
-    pub target: usize,
-    /// The address that was probed, if there was one.
-    pub ip: Option<IpAddr>,
-    pub port: u16,
-    /// Identifies the target's host name or address.
-    pub host: u64,
-    /// Whether the probe was a ping or a DNS query rather than a connection.
-    pub is_datagram: bool,
-    /// Whether a failed target has addresses in both IP families.
-    pub is_dual_stack: bool,
-    /// Whether the probe tried another address, or the same one again, before it got this result.
-    pub has_fallen_back: bool,
-    pub response: Response,
-    /// Whether the response is a failure that a firewall or portal may have caused.
-    pub is_rejected: bool,
-    /// The fate of the first packet to `ip`, if the result shows it.
-    pub first_packet: Option<FirstPacket>,
-    /// An address that was tried before `ip`, and did not respond in time.
-    pub slow_ip: Option<IpAddr>,
-    pub started: Mono,
-}
-
-/// A task that runs on request, but not too often.
-#[derive(Debug, Default)]
-struct Throttled {
-    due: Option<Mono>,
-    not_before: Mono,
-}
-
-impl Throttled {
-    fn request(&mut self) {
-        self.due = Some(self.not_before);
-    }
-
-    /// Returns whether the task has to run now. If so, it won't run again within `spacing`.
-    fn take(&mut self, spacing: Duration, now: Mono) -> bool {
-        let is_due = self.due.take_if(|due| *due <= now).is_some();
-        if is_due {
-            self.not_before = now.after(spacing);
-        }
-        is_due
-    }
-}
-
 /// Monitors the agent's LAN and internet connection, to tell their failures from those of targets.
 /// `T` is a probe result.
 #[derive(Debug)]
 pub(crate) struct PathMonitor<T> {
     evidence: Evidence,
     state: State,
+    /// See [`PathSummary::is_known`].
+    is_known: bool,
     review: Throttled,
 
-    held: HeldQueues<T>,
-    tests: Tests,
+    held: HeldResults<T>,
+    checks: Checks,
+    reporter: Reporter,
+    meter: LineMeter,
     tracer: Tracer,
     addresses: AddressTracker,
     saver: Saver,
 
     actions: VecDeque<Action<T>>,
-    summary: PathSummary,
-    /// When to report an ongoing fault again.
-    repeat_at: Option<Mono>,
-    /// Asks the agent to test its connections to the managers.
-    query: Throttled,
 }
 
 impl<T> Default for PathMonitor<T> {
@@ -224,44 +139,43 @@ impl<T> Default for PathMonitor<T> {
     }
 }
 
+/// Setting up, and continuing after a restart.
 impl<T> PathMonitor<T> {
-    /// Creates a monitor without targets.
+    /// Creates a monitor without targets, which only pings the addresses within `reach`.
     pub fn new(reach: AddressFilter, is_own_address: fn(IpAddr) -> bool) -> PathMonitor<T> {
         PathMonitor {
-            evidence: Evidence::new(reach, is_own_address),
+            evidence: Evidence::new(Surroundings::new(reach, is_own_address)),
             state: State::default(),
+            is_known: false,
             review: Throttled::default(),
-            held: HeldQueues::new(),
-            tests: Tests::default(),
+            held: HeldResults::new(),
+            checks: Checks::default(),
+            reporter: Reporter::default(),
+            meter: LineMeter::default(),
             tracer: Tracer::default(),
             addresses: AddressTracker::default(),
             saver: Saver::default(),
             actions: VecDeque::new(),
-            summary: PathSummary::default(),
-            repeat_at: None,
-            query: Throttled::default(),
         }
     }
 
-    pub fn summary(&self) -> PathSummary {
-        self.summary
+    /// Applies the settings from a manager.
+    pub fn configure_line(&mut self, settings: LineSettings, now: Mono) {
+        self.evidence.configure(settings);
+        self.meter.configure(settings);
+        self.advance(now);
     }
 
-    /// Returns whether a fault of the agent's own network explains why no manager is connected.
-    pub fn is_cut_off_from_managers(&self) -> bool {
-        let scope = self.evidence.peers.manager_scope.unwrap_or(AddressScope::Public);
-        let doubt = self.state[Part::leading_to(scope)].phase.doubt();
-        self.state.is_cut_off(scope) || doubt.is_some_and(|doubt| doubt.evidence.is_some())
+    /// Sets this host's addresses on its default routes, and where it is in its site's network.
+    pub fn set_position(&mut self, addresses: &[IpAddr], position: HostPosition) {
+        self.addresses.set_own(addresses);
+        self.evidence.set_position(position);
     }
 
-    /// Returns whether the LAN or the whole line is suspected or presumed to be down.
-    pub fn may_be_offline(&self) -> bool {
-        let doubt = self.state[LINE].phase.doubt();
-        self.suspects_own_network() || doubt.is_some_and(|doubt| doubt.evidence.is_some())
-    }
-
-    pub fn next_action(&mut self) -> Option<Action<T>> {
-        self.actions.pop_front()
+    /// Sets how often the routers are pinged, based on the shortest probe interval of any target.
+    pub fn set_shortest_interval(&mut self, interval: Duration) {
+        self.evidence.set_shortest_interval(interval);
+        self.meter.set_shortest_interval(interval);
     }
 
     /// Resets the slot at `index` for a new target. Returns the previous target's unanswered probes
@@ -270,40 +184,114 @@ impl<T> PathMonitor<T> {
     /// `is_evidence` is true if probes of the new target can show whether the agent's network is
     /// up. It is false for a loopback address, for example.
     pub fn reset_target(&mut self, index: usize, is_evidence: bool) -> Vec<T> {
-        let targets = &mut self.evidence.peers.targets;
-        if targets.len() <= index {
-            targets.resize_with(index + 1, || None);
-        }
-        targets[index] = is_evidence.then(TargetPeer::default);
-        self.evidence.far_ends.remove_target(index);
+        self.evidence.reset_target(index, is_evidence);
         self.tracer.cancel(Subject::Target(index));
         self.review.request();
         self.held.take(index)
     }
 
-    /// Sets how often the routers are pinged, based on the shortest probe interval of any target.
-    pub fn set_shortest_interval(&mut self, interval: Duration) {
-        for routers in &mut self.evidence.routers {
-            routers.set_shortest_interval(interval);
-        }
-        self.evidence.meter.set_shortest_interval(interval);
+    /// Continues from the `checkpoint` of the previous run. Pass each target to
+    /// [`PathMonitor::restore_target`] next.
+    pub fn restore(&mut self, checkpoint: Checkpoint, now: Mono) {
+        checkpoint.restore_evidence(&mut self.evidence, now);
+        checkpoint.restore_meter(&mut self.meter);
+        self.state = checkpoint.state();
+        self.addresses.restore(checkpoint.addresses());
+        self.saver = Saver::new(checkpoint, now);
+        self.review.request();
     }
 
+    /// Makes the target with this `index` a far end, if the checkpoint has its `host` and `port`.
+    /// Returns its last address then.
+    pub fn restore_target(&mut self, index: usize, host: u64, port: u16) -> Option<IpAddr> {
+        let end = self.saver.saved().far_end(host, port)?;
+        let is_restored = self.evidence.restore_target(index, end);
+        is_restored.then_some(end.ip)
+    }
+}
+
+/// Reading the monitor's conclusions.
+impl<T> PathMonitor<T> {
+    pub fn next_action(&mut self) -> Option<Action<T>> {
+        self.actions.pop_front()
+    }
+
+    pub fn summary(&self) -> PathSummary {
+        PathSummary {
+            findings: self.reporter.findings(),
+            is_known: self.is_known,
+            queries: self.checks.queries(),
+            settings: self.evidence.settings(),
+            addresses: self.addresses.recorded(),
+            cannot_trace: self.tracer.is_unusable(),
+            dead_family: self.reporter.dead_family(),
+        }
+    }
+
+    /// Returns the quality since the last record, or `None` if no public address is known.
+    pub fn quality(&self, now: Mono) -> Option<Quality> {
+        self.meter.quality(now)
+    }
+
+    /// Returns the last address of the manager that the agent dials at `port`, unless it has
+    /// several.
+    pub fn manager_address(&self, port: u16) -> Option<IpAddr> {
+        self.saver.saved().manager_address(port)
+    }
+
+    /// Returns whether a fault of the agent's own network explains why no manager is connected.
+    pub fn is_cut_off_from_managers(&self) -> bool {
+        let scope = self.evidence.peers().manager_scope.unwrap_or(AddressScope::Public);
+        self.state.is_cut_off(scope) || self.state.is_presumed_down(Part::leading_to(scope))
+    }
+
+    /// Returns whether the LAN or the whole line is suspected or presumed to be down.
+    pub fn may_be_offline(&self) -> bool {
+        self.state.suspects_own_network() || self.state.is_presumed_down(LINE)
+    }
+
+    /// Returns the probe results that are held back until their cause is known.
+    pub fn held(&self) -> impl Iterator<Item = &T> {
+        self.held.results()
+    }
+
+    /// Returns a value that changes with the set of held results, and when the agent's own network
+    /// becomes or ceases to be their suspected cause.
+    pub fn held_version(&self) -> (u64, bool) {
+        (self.held.version(), !self.held.is_empty() && self.state.suspects_own_network())
+    }
+
+    /// Returns whether there is evidence that the agent's own network has caused the held failures.
+    /// That is their verdict if an edit or a restart cuts the wait short.
+    pub fn may_excuse_held(&self) -> bool {
+        self.state.suspects_own_network()
+            || self.held.probes().any(|probe| self.judge().may_excuse(probe))
+    }
+}
+
+/// Recording observations.
+impl<T> PathMonitor<T> {
     /// Submits a probe result, which is later returned to the caller in an [`Action::Record`]. A
     /// failure may be held back until it is known whether the agent's own network caused it.
     pub fn record_result(&mut self, probe: Observation, result: T, now: Mono) {
-        let (address, answer) = self.evidence.record_probe(&probe, now);
-        if answer.is_some() {
+        let (update, address) = self.evidence.record_probe(&probe, now);
+        if update.answer.is_some() {
             self.end_trace(Subject::Target(probe.target));
         }
-        self.follow_answer(answer, now);
-        if let Some(address) = address.filter(|address| address.scope != AddressScope::Own) {
-            self.addresses.due.get_or_insert(now);
-            if !self.state.is_cut_off(AddressScope::Public) {
-                self.evidence.measure_probe(&probe, address, now);
+        self.follow_update(update, now);
+        if let Some(address) = address.filter(Address::is_remote) {
+            self.addresses.start(now);
+            if self.is_measuring() {
+                samples::add_probe(
+                    &mut self.meter,
+                    &probe,
+                    address,
+                    self.evidence.surroundings(),
+                    now,
+                );
             }
         }
-        self.hold_or_record(&probe, address, result);
+        self.hold_or_release(HeldProbe::new(&probe, address), result);
         self.advance(now);
     }
 
@@ -315,26 +303,176 @@ impl<T> PathMonitor<T> {
 
     /// Like [`PathMonitor::record_contact`], for an exchange that began at `sent`.
     fn record_exchange(&mut self, ip: IpAddr, contact: Contact, sent: Mono, now: Mono) {
-        let known = self.evidence.peers.contact_scope(ip).map(|scope| Address { ip, scope });
-        let address = known.unwrap_or_else(|| self.evidence.classify(ip));
-        let answer = self.evidence.record_exchange(address, contact, sent, now);
-        self.follow_answer(answer, now);
-        if address.scope != AddressScope::Own {
-            self.addresses.due.get_or_insert(now);
+        let address = self.evidence.classify_contact(ip);
+        let update = self.evidence.record_exchange(address, contact, sent, now);
+        samples::add_contact(&mut self.meter, contact, address, &self.evidence, now);
+        self.follow_update(update, now);
+        if address.is_remote() {
+            self.addresses.start(now);
             if let Contact::ManagerDialled(..) = contact {
-                self.tests.dialled_at = self.tests.dialled_at.max(Some(sent));
+                self.checks.record_dial(sent);
             }
         }
     }
 
     /// Retracts an internet outage that was only inferred from unresponsive hosts, and disables
-    /// this inference for a while. A manager requests this when other agents can't reach those
-    /// hosts either, unless it settles doubts itself.
+    /// this inference for a while. Only [`older_managers`] request this.
     pub fn overrule_guess(&mut self, now: Mono) {
-        self.evidence.overruling = Some(older_managers::Overruling { received_at: now });
-        self.evidence.has_news |= self.held.count > 0;
+        self.evidence.record_overruling(now);
         self.step(Cue::Overruled, now);
+        if !self.held.is_empty() {
+            self.review.request();
+        }
         self.advance(now);
+    }
+
+    /// Records the outcome of a ping from [`PathMonitor::take_pings`].
+    pub fn record_ping(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
+        match ping.purpose {
+            Purpose::Echo | Purpose::ExtraEcho | Purpose::Abandoned => {
+                self.meter.record_echo(ping, reply);
+                let update = self.evidence.record_echo(ping, reply);
+                self.follow_update(update, now);
+            }
+            Purpose::Connection(port) => {
+                samples::add_connection(&mut self.meter, ping, reply);
+                if let Some(dialled) = Dialled::from_reply(reply) {
+                    let contact = Contact::ManagerDialled(port, dialled);
+                    self.record_exchange(ping.destination, contact, ping.sent, now);
+                }
+            }
+            Purpose::Trace => {
+                let provider = self.evidence.routers(side_of(ping.destination)).outer.router;
+                if let Some(path) = self.tracer.record(reply, provider, now) {
+                    self.report_trace(path);
+                }
+            }
+            Purpose::Gateway
+            | Purpose::ExtraGateway
+            | Purpose::GatewayTrial
+            | Purpose::Outer
+            | Purpose::ExtraOuter
+            | Purpose::Search => self.record_router_ping(ping, reply, now),
+        }
+        self.advance(now);
+    }
+
+    /// Records the outcome of a ping of a router, or of a search for one. Only the main routers
+    /// count for the line's quality and addresses.
+    fn record_router_ping(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
+        let update = self.evidence.record_router_ping(ping, reply, now);
+        self.follow_update(update, now);
+        self.checks.follow_router_ping(ping, &self.evidence);
+        if side_of(ping.destination) == self.evidence.main_side() {
+            if self.is_measuring() {
+                self.meter.record_router_ping(ping, reply);
+            }
+            self.follow_provider(ping, reply, now);
+        }
+    }
+
+    /// Updates the address of the ISP's router from the outcome of a `ping`.
+    fn follow_provider(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
+        let routers = self.evidence.main_routers();
+        if let Some(router) = routers.provider_in(ping, reply) {
+            self.tracer.mark_usable();
+            match self.addresses.record_provider(router) {
+                Sighting::Known => {}
+                Sighting::Stranger => self.evidence.bring_router_pings_forward(now),
+                // On another line, the ISP's first router may be nearer.
+                Sighting::Replacement => self.evidence.request_router_search(),
+            }
+        } else if ping.purpose == Purpose::Search && routers.has_given_up() {
+            self.addresses.forget_provider();
+        }
+    }
+
+    /// Reacts to new evidence. An answer ends the failures that it disproves at once, and anything
+    /// else that may change a verdict is left to a review.
+    fn follow_update(&mut self, update: Update, now: Mono) {
+        if self.has_news(update) {
+            self.review.request();
+        }
+        if let Some(answer) = update.answer {
+            self.step(Cue::Answer(answer), now);
+            if answer.reach > Reach::Lan {
+                self.is_known = true;
+            }
+        }
+    }
+
+    /// Returns whether an `update` calls for a review.
+    fn has_news(&self, update: Update) -> bool {
+        let may_change_verdict = match update.novelty {
+            Novelty::Routine => false,
+            Novelty::RoutinePing => self.state.is_undecided(),
+            Novelty::Change => true,
+        };
+        let may_release_results = update.answer.is_some() && !self.held.is_empty();
+        may_change_verdict || may_release_results
+    }
+}
+
+/// Running the tasks that are due.
+impl<T> PathMonitor<T> {
+    /// Returns the next time at which [`PathMonitor::advance`] or [`PathMonitor::take_pings`]
+    /// should be called, or `None` if nothing is scheduled.
+    pub fn next_at(&self) -> Option<Mono> {
+        let times = [
+            self.evidence.far_ends().next_at(),
+            self.review.due(),
+            self.reporter.repeat_at(),
+            self.meter.period_end(),
+            self.addresses.due(),
+            self.saver.due(),
+            self.checks.next_query_at(),
+            self.next_ping_at(),
+        ];
+        times.into_iter().flatten().min()
+    }
+
+    /// Reviews the state, queues records and a checkpoint, and queries the managers, as far as each
+    /// of these is due.
+    pub fn advance(&mut self, now: Mono) {
+        let update = self.evidence.expire_messages(now);
+        self.follow_update(update, now);
+        if self.review.take(REVIEW_SPACING, now) {
+            self.run_review(now);
+        }
+        if let Some(findings) = self.reporter.take_repetition(now) {
+            self.actions.push_back(Action::Report(findings));
+        }
+        self.advance_meter(now);
+        self.tracer.defer_targets(trace::has_line_priority(&self.state, &self.evidence, now));
+        if let Some(addresses) = self.addresses.take_record(self.evidence.settings().public, now) {
+            self.actions.push_back(Action::Addresses(addresses));
+        }
+        self.advance_checkpoint(now);
+        self.checks.issue_query(now);
+    }
+
+    /// Queues a checkpoint if one is due. This is never inlined, to keep the probes' stacks small.
+    #[inline(never)]
+    fn advance_checkpoint(&mut self, now: Mono) {
+        let situation = Situation {
+            state: &self.state,
+            evidence: &self.evidence,
+            meter: &self.meter,
+            summary: self.summary(),
+        };
+        if let Some(checkpoint) = self.saver.take_due(&situation, now) {
+            self.actions.push_back(Action::Save(checkpoint));
+        }
+    }
+
+    fn next_ping_at(&self) -> Option<Mono> {
+        let times = [
+            self.evidence.next_router_ping_at(),
+            self.tracer.next_at(),
+            self.checks.next_ping_at(&self.state, &self.evidence, &self.meter),
+            self.next_meter_ping_at(),
+        ];
+        times.into_iter().flatten().min()
     }
 
     /// Returns the pings and test connections that are due. The outcome of each must be passed to
@@ -343,157 +481,283 @@ impl<T> PathMonitor<T> {
         if self.next_ping_at().is_none_or(|due| due > now) {
             return Vec::new();
         }
-        self.evidence.choose_destinations(&self.state);
-        let mut pings = Vec::new();
-        for routers in &mut self.evidence.routers {
-            pings.extend(routers.take_due(&self.evidence.allowed, now));
-        }
+        self.refresh_hosts();
+        let mut pings = self.evidence.take_router_pings(now);
         pings.extend(self.tracer.take_ping(now));
-        pings.extend(self.take_tests(now));
-        if self.round_at().is_some_and(|due| due <= now) {
-            pings.extend(self.evidence.meter.take_pings(now));
-            let extra = self.evidence.references().extra_pings(now).into_iter();
-            pings.extend(extra.filter(|ping| self.evidence.meter.wants_router_ping(ping.purpose)));
+        pings.extend(self.checks.take_connection(&self.state, &self.evidence, &self.meter, now));
+        pings.extend(self.checks.take_abandoned_ping(&self.state, &self.evidence, now));
+        pings.extend(self.take_meter_pings(now));
+        pings
+    }
+
+    /// Stops pinging the hosts that are no longer targets or managers.
+    fn refresh_hosts(&mut self) {
+        self.evidence.refresh_hosts(&self.state);
+        self.meter.retain_hosts(|ip| self.evidence.peers().contains(ip));
+    }
+}
+
+/// Measuring the line's quality.
+impl<T> PathMonitor<T> {
+    /// Returns whether packets say anything about the line's quality. They don't while it is down.
+    fn is_measuring(&self) -> bool {
+        !self.state.is_cut_off(AddressScope::Public)
+    }
+
+    fn next_meter_ping_at(&self) -> Option<Mono> {
+        if self.is_measuring() { self.meter.round_at() } else { None }
+    }
+
+    /// Returns the pings of hosts and routers that the meter wants sent now.
+    fn take_meter_pings(&mut self, now: Mono) -> Vec<HopPing> {
+        if self.next_meter_ping_at().is_none_or(|due| due > now) {
+            return Vec::new();
+        }
+        let mut pings = self.meter.take_pings(now);
+        for ping in self.evidence.main_routers().extra_pings(now) {
+            if self.meter.wants_router_ping(ping.purpose) {
+                pings.push(ping);
+            }
         }
         pings
     }
 
-    fn next_ping_at(&self) -> Option<Mono> {
-        let [v4, v6] = self.evidence.routers.each_ref().map(ReferencePoints::next_at);
-        let times = [v4, v6, self.tracer.next_at(), self.round_at(), self.next_test_at()];
-        times.into_iter().flatten().min()
-    }
-
-    /// Returns when the next pings that measure the line are due. None are sent while it is down.
-    fn round_at(&self) -> Option<Mono> {
-        self.evidence.meter.round_at().filter(|_| !self.state.is_cut_off(AddressScope::Public))
-    }
-
-    /// Records the outcome of a ping from [`PathMonitor::take_pings`].
-    pub fn record_ping(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
-        match ping.purpose {
-            Purpose::Echo | Purpose::ExtraEcho | Purpose::Abandoned => {
-                let answer = self.evidence.record_echo(ping, reply);
-                self.evidence.has_news |= self.state.is_undecided();
-                self.follow_answer(answer, now);
-            }
-            Purpose::Connection(port) => self.record_connection(ping, port, reply, now),
-            Purpose::Trace => self.continue_trace(ping.destination, reply, now),
-            _ => self.record_router_ping(ping, reply, now),
+    /// Queues the record of the line's quality if it is due, traces a line that has become
+    /// degraded, and updates what is expected of the routers.
+    fn advance_meter(&mut self, now: Mono) {
+        let was_degraded = self.meter.is_degraded();
+        if let Some(quality) = self.meter.advance(now) {
+            self.actions.push_back(Action::Quality(quality));
         }
-        self.advance(now);
-    }
-
-    /// Records the outcome of a test connection to a manager.
-    fn record_connection(&mut self, ping: &HopPing, port: u16, reply: HopReply, now: Mono) {
-        let (dialled, packet) = match reply {
-            HopReply::Echo(took) => {
-                (Dialled::Accepted, Some(FirstPacket::of_handshake(micros(took))))
-            }
-            HopReply::Refused => (Dialled::Refused, None),
-            HopReply::Lost => (Dialled::Unanswered, Some(FirstPacket::Lost)),
-            _ => return,
-        };
-        if let Some(packet) = packet {
-            self.evidence.meter.record_connection(ping, packet);
+        if self.meter.is_degraded() && !was_degraded {
+            self.tracer.request_line(&self.evidence);
         }
-        let contact = Contact::ManagerDialled(port, dialled);
-        self.record_exchange(ping.destination, contact, ping.sent, now);
+        self.evidence.set_expectations(Expectations {
+            has_misses: self.meter.is_lossy() || self.meter.wants_router_ping(Purpose::ExtraOuter),
+            is_slow: self.meter.is_slow(),
+        });
     }
+}
 
-    /// Records the outcome of a router ping. Repeated misses cause other hosts to be probed early.
-    fn record_router_ping(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
-        let answer = self.evidence.record_router_ping(ping, reply, now);
-        self.evidence.has_news |= self.state.is_undecided();
-        self.follow_answer(answer, now);
-        let routers = &self.evidence.routers[side_of(ping.destination)];
-        self.tests.wants_line_check |=
-            ping.purpose == Purpose::Outer && routers.outer.misses == MISSES_BEFORE_CROSS_CHECK;
-        self.tests.wants_lan_check |=
-            ping.purpose == Purpose::Gateway && routers.gateway.misses == MISSES_BEFORE_CROSS_CHECK;
-        self.measure_router(ping, reply, now);
-    }
-
-    /// Returns the next time at which [`PathMonitor::advance`] or [`PathMonitor::take_pings`]
-    /// should be called, or `None` if nothing is scheduled.
-    pub fn next_at(&self) -> Option<Mono> {
-        let Evidence { meter, far_ends, .. } = &self.evidence;
-        let records = [self.repeat_at, meter.period_end(), self.addresses.due, far_ends.next_at()];
-        let tasks = [self.review.due, self.query.due, self.saver.due, self.next_ping_at()];
-        tasks.into_iter().chain(records).flatten().min()
-    }
-
-    /// Performs whichever of these tasks are due:
-    ///
-    /// - Reviewing the state of the LAN and the internet connection.
-    /// - Repeating the report of an ongoing outage.
-    /// - Recording the line's quality and addresses, and saving a checkpoint.
-    /// - Incrementing `summary.queries`, which tells the agent to test its connections to managers.
-    pub fn advance(&mut self, now: Mono) {
-        self.evidence.has_news |= self.evidence.far_ends.expire_messages(now);
-        if std::mem::take(&mut self.evidence.has_news) {
-            self.review.request();
-        }
-        if self.review.take(REVIEW_SPACING, now) {
-            self.run_review(now);
-            let is_open = self.held.count > 0 || self.state.awaits_far_ends();
-            self.review.due = is_open.then(|| now.after(POLL_INTERVAL));
-        }
-        if self.summary.findings.down_since().is_none() && self.summary.findings.doubt.is_none() {
-            self.repeat_at = None;
-        } else if now >= *self.repeat_at.get_or_insert(now.after(REPEAT_INTERVAL)) {
-            self.repeat_at = Some(now.after(REPEAT_INTERVAL));
-            self.actions.push_back(Action::Report(self.summary.findings));
-        }
-        self.advance_line(now);
-        self.advance_checkpoint(now);
-        if self.query.take(POLL_INTERVAL, now) {
-            self.summary.queries += 1;
-        }
-    }
-
-    /// Takes the next state, and acts on the change.
-    fn step(&mut self, cue: Cue, now: Mono) {
-        let next = decision::next_state(&self.state, cue, &self.evidence, now);
-        let old = std::mem::replace(&mut self.state, next);
-        self.act(&old, cue, now);
-    }
-
-    /// Ends the failures that an `answer` disproves, without waiting for the next review.
-    fn follow_answer(&mut self, answer: Option<Answer>, now: Mono) {
-        let Some(answer) = answer else { return };
-        self.step(Cue::Answer(answer), now);
-        self.evidence.has_news |= self.held.count > 0;
-        self.summary.is_known |= answer.reach > Reach::Lan;
-    }
-
-    /// Weighs all the evidence, and releases the held results whose cause is then known.
+/// Deciding, and acting on the decision.
+impl<T> PathMonitor<T> {
+    /// Weighs all the evidence, releases the held results whose cause is then known, and tests the
+    /// network for the others.
     fn run_review(&mut self, now: Mono) {
-        let evidence = &mut self.evidence;
-        evidence.choose_destinations(&self.state);
-        let recovered = self.state[Part::Lan].recovered_at;
-        let period = Period { answered: evidence.lan_answered, recovered, now };
-        evidence.census = evidence.peers.census(period);
-        evidence.held = self.held.unanswered();
-        evidence.is_out_of_time = self.held.is_full();
+        self.refresh_hosts();
+        let input = ReviewInput {
+            unanswered: self.held.unanswered(),
+            is_out_of_time: self.held.is_full(),
+            is_lossy: self.meter.is_lossy(),
+        };
+        self.evidence.begin_review(input, &self.state, now);
 
         // A manager must learn of a doubt before it sees the failures that it may explain.
         self.step(Cue::Review, now);
-        self.release_held(now);
-        self.cross_check(AddressScope::Private, now);
-        self.cross_check(AddressScope::Public, now);
-        let Evidence { lan_answered, peers, .. } = &self.evidence;
-        // The line of a router that has just started takes a while, so only its answer settles that.
-        let awaits_line = self.evidence.references().is_in_use();
-        self.summary.is_known |= self.held.count == 0
-            && lan_answered.is_some()
-            && peers.are_all_probed()
-            && !awaits_line;
+        self.held.remember_interruptions(&self.state);
+        for target in self.held.targets() {
+            self.release_decided(target, now);
+        }
+        self.cross_check(now);
+
+        if self.held.is_empty() && self.evidence.is_complete_without_line() {
+            self.is_known = true;
+        }
+        let is_open = !self.held.is_empty() || self.state.awaits_far_ends();
+        self.review.reschedule(is_open.then(|| now.after(POLL_INTERVAL)));
     }
 
-    /// Returns whether the LAN or the line will count as down unless a response arrives soon.
-    fn suspects_own_network(&self) -> bool {
-        self.state.is_suspected(Part::Lan) || self.state.is_suspected(LINE)
+    /// Takes the next state, acts on what has changed, and reports it.
+    fn step(&mut self, cue: Cue, now: Mono) {
+        let old = self.state;
+        self.state = decision::next_state(&old, cue, &self.evidence, now);
+        let mut has_recovered = false;
+        for part in Part::ALL {
+            match Transition::of(part, &old, &self.state, cue) {
+                Some(Transition::Recovered(recovery)) => {
+                    self.follow_recovery(recovery, now);
+                    has_recovered = true;
+                }
+                Some(Transition::Interrupted { since }) => self.evidence.record_interruption(since),
+                Some(Transition::Doubted) => self.evidence.dismiss_interruption(),
+                Some(Transition::Retracted) => {
+                    self.tracer.cancel(Subject::Line);
+                    let retraction = self.reporter.retract_line_fault(&self.state);
+                    self.actions.push_back(Action::Report(retraction));
+                }
+                None => {}
+            }
+        }
+        match cue {
+            Cue::Answer(answer) => self.evidence.forgive_interruption(answer, now),
+            Cue::Review => self.request_awaited(now),
+            Cue::Overruled => {}
+        }
+        if cue == Cue::Review || has_recovered || self.state.router != old.router {
+            self.report_findings(cue);
+        }
+    }
+
+    /// Passes the end of a fault or doubt on to the parts of the monitor.
+    fn follow_recovery(&mut self, recovery: Recovery, now: Mono) {
+        self.evidence.record_recovery(recovery, &self.state, now);
+        match recovery.part {
+            Part::Lan => {
+                self.meter.discard_outage(recovery.since, now);
+                if self.evidence.main_routers().is_in_use() {
+                    // The line has yet to show that it is back too.
+                    self.is_known = false;
+                }
+            }
+            Part::Line(Family::Any) => {
+                self.meter.discard_outage(recovery.since, now);
+                self.end_trace(Subject::Line);
+            }
+            Part::Line(Family::V4 | Family::V6) => {}
+        }
+        if !recovery.was_down {
+            // Far ends that had stopped before the doubt are still failing, and may raise another.
+            self.review.request();
+        }
+        // Contact the managers now, instead of waiting for the reconnection backoff to expire.
+        self.checks.request_query();
+    }
+
+    /// Reports the findings if they have changed, and traces a line that has just failed.
+    fn report_findings(&mut self, cue: Cue) {
+        let previous = self.reporter.findings();
+        // This looks at every target, so it is left to reviews.
+        let is_guessing = if cue == Cue::Review { self.evidence.is_guessing() } else { None };
+        self.reporter.update(&self.state, &self.evidence, is_guessing);
+        let findings = self.reporter.findings();
+        if findings.is_about_whole_line() && !previous.is_about_whole_line() {
+            self.tracer.request_line(&self.evidence);
+        }
+        if findings != previous {
+            self.actions.push_back(Action::Report(findings));
+        }
+    }
+
+    /// Asks for the evidence that the verdicts on the line and its families are waiting for.
+    fn request_awaited(&mut self, now: Mono) {
+        for family in [Family::V4, Family::V6, Family::Any] {
+            let requests = self.checks.request_awaited(family, &self.state, &self.evidence, now);
+            self.dispatch(requests, now);
+        }
+    }
+
+    /// Tests the LAN and the line, if unanswered probes or pings have called them into question.
+    fn cross_check(&mut self, now: Mono) {
+        for probe in self.held.take_new_failures() {
+            self.checks.follow_failure(&probe, &self.evidence);
+        }
+        let last_failed = self.held.last_failed();
+        for scope in [AddressScope::Private, AddressScope::Public] {
+            let requests =
+                self.checks.take_cross_check(scope, last_failed, &self.state, &self.evidence);
+            self.dispatch(requests, now);
+        }
+    }
+
+    /// Passes each of the `requests` on to the part that can carry it out.
+    fn dispatch(&mut self, requests: Requests, now: Mono) {
+        self.actions.extend(requests.recheck.map(Action::Recheck));
+        self.actions.extend(requests.cross_checks.into_iter().map(Action::CrossCheck));
+        if requests.wants_echoes {
+            self.meter.request_round();
+        }
+        if requests.wants_router_pings {
+            self.evidence.bring_router_pings_forward(now);
+        }
+    }
+
+    /// Ends the trace for a failure that is over, and reports it if it had found where the path
+    /// ends.
+    fn end_trace(&mut self, subject: Subject) {
+        if let Some(path) = self.tracer.cancel(subject) {
+            self.report_trace(path);
+        }
+    }
+
+    /// Queues the record of a finished trace, unless it explains no failure.
+    fn report_trace(&mut self, path: TracedPath) {
+        let is_degraded = self.meter.is_degraded();
+        if let Some(path) = self.tracer.conclude(path, &self.state, &self.evidence, is_degraded) {
+            self.actions.push_back(Action::Trace(path));
+        }
+    }
+}
+
+/// Holding and releasing results.
+impl<T> PathMonitor<T> {
+    fn judge(&self) -> Judge<'_> {
+        Judge { state: &self.state, evidence: &self.evidence, meter: &self.meter }
+    }
+
+    /// Releases a new `result` at once if its cause is obvious and no earlier one of its target is
+    /// held. Otherwise holds it for a review.
+    fn hold_or_release(&mut self, probe: HeldProbe, result: T) {
+        if self.held.probes_of(probe.target).is_none() {
+            if let Some(cause) = self.judge().obvious_cause(&probe) {
+                self.release(&probe, result, cause);
+                return;
+            }
+        }
+        self.held.push(probe, result);
+        self.review.request();
+    }
+
+    /// Releases the held results of `target` in order, up to the first whose cause is still
+    /// unknown.
+    fn release_decided(&mut self, target: usize, now: Mono) {
+        while let Some(queue) = self.held.probes_of(target) {
+            match self.judge().rule_on_oldest(queue, now) {
+                Ruling::Release(cause) => {
+                    let Some((probe, result)) = self.held.pop(target) else { return };
+                    self.release(&probe, result, cause);
+                }
+                Ruling::Recheck => {
+                    if self.held.claim_recheck(target) {
+                        self.actions.push_back(Action::Recheck(target));
+                    }
+                    return;
+                }
+                Ruling::Wait => return,
+            }
+        }
+    }
+
+    /// Queues the record of a `result` whose `cause` is known, and traces a target that it shows to
+    /// be down.
+    fn release(&mut self, probe: &HeldProbe, result: T, cause: Cause) {
+        if cause == Cause::Interruption {
+            self.report_interruptions(probe);
+        }
+        let is_excused = cause != Cause::Target;
+        if probe.is_unanswered() && !is_excused {
+            self.evidence.record_blame(probe.target);
+            if self.judge().is_newly_down(probe.target) {
+                self.tracer.request_target(probe.target, &self.evidence);
+            }
+        } else {
+            self.evidence.reset_blame(probe.target);
+        }
+        self.actions.push_back(Action::Record { result, is_excused });
+    }
+
+    /// Reports the start and the end of each interruption that made `probe` fail, unless that has
+    /// been done. Its lost packets then no longer count against the line's quality.
+    fn report_interruptions(&mut self, probe: &HeldProbe) {
+        let current = self.reporter.findings();
+        for interruption in probe.interruptions(&self.state) {
+            if let Some(unreported) =
+                self.reporter.take_unreported(interruption, self.meter.is_lossy())
+            {
+                self.meter.discard_outage(unreported.fault.since, unreported.until);
+                self.actions.push_back(Action::Report(current.during(unreported)));
+                self.actions.push_back(Action::Report(current));
+            }
+        }
     }
 }
 

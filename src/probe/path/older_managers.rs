@@ -1,8 +1,9 @@
 //! The rules that apply only while no manager settles doubts, as older releases don't.
 //!
-//! The agent then has to decide by itself. A doubt with evidence becomes the fault [`Phase::Blocked`],
-//! which excuses refusals as well as unanswered probes. If that fault was only a guess, the manager
-//! may *overrule* it, by reporting that other agents can't reach the lost hosts either.
+//! The agent then has to decide by itself. A doubt with evidence becomes the fault
+//! [`Phase::Blocked`], which excuses refusals as well as unanswered probes. If that fault was only
+//! a guess, the manager may *overrule* it, by reporting that other agents can't reach the lost
+//! hosts either.
 
 use std::time::Duration;
 

@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use super::facts::{Tally, WIDESPREAD_MIN};
 use super::last_time::LastTime;
+use super::observation::{Contact, Dialled, Observation, Response};
+use super::surroundings::{Address, Surroundings};
 use crate::base::units::AddressScope;
 use crate::model::{Mono, network_of};
 
@@ -25,42 +27,6 @@ const CONTACTS_MAX: usize = 32;
 /// test whether the agent's network works.
 pub(super) const CROSS_CHECKS_MAX: usize = 3;
 
-/// What a probe or a connection reveals about the network.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Response {
-    /// The host responded, even if only with a refusal.
-    Answered,
-    Unanswered,
-    /// No packet was sent, for example because the name did not resolve.
-    Inconclusive,
-}
-
-/// An exchange with a manager or a remote agent.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Contact {
-    /// A session with a manager has begun, on a new connection.
-    ManagerSession,
-    ManagerMessage,
-    /// This agent has tried to connect to a manager at this port.
-    ManagerDialled(u16, Dialled),
-    AgentMessage,
-}
-
-/// The outcome of an attempt to connect to a manager.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Dialled {
-    Accepted,
-    Refused,
-    Unanswered,
-}
-
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Address {
-    pub ip: IpAddr,
-    /// The scope is private for any address on this side of the line.
-    pub scope: AddressScope,
-}
-
 #[derive(Debug, Default)]
 pub(super) struct TargetPeer {
     pub address: Option<Address>,
@@ -75,6 +41,54 @@ pub(super) struct TargetPeer {
     /// The number of consecutive unanswered probes that were blamed on the target rather than on
     /// the agent's own network.
     pub counted: u32,
+}
+
+impl TargetPeer {
+    /// Returns whether `probe` got the same response as the previous one, from the same address.
+    pub fn is_repeated_by(&self, probe: &Observation) -> bool {
+        let known_ip = self.address.map(|address| address.ip);
+        self.latest == Some(probe.response)
+            && probe.tested_ip().is_none_or(|ip| known_ip == Some(ip))
+    }
+
+    /// Records a probe, and returns the address that it has tested, if any. `lan_answered` is when
+    /// any host last answered.
+    pub fn record_probe(
+        &mut self,
+        probe: &Observation,
+        surroundings: &Surroundings,
+        lan_answered: Option<Mono>,
+    ) -> Option<Address> {
+        let Some(ip) = probe.tested_ip() else {
+            self.latest = Some(Response::Inconclusive);
+            return None;
+        };
+        let is_answered = probe.response == Response::Answered;
+        // A failure may mean that the address is no longer assigned to this host, which changes its
+        // scope.
+        if !is_answered || !self.is_repeated_by(probe) {
+            self.address = Some(surroundings.classify(ip));
+        }
+        if is_answered {
+            self.counted = 0;
+        } else {
+            self.record_miss(probe.started, lan_answered);
+        }
+        self.latest = Some(probe.response);
+        self.address
+    }
+
+    /// Starts or extends the streak of unanswered probes. `self.latest` is still the previous
+    /// outcome.
+    fn record_miss(&mut self, started: Mono, lan_answered: Option<Mono>) {
+        if self.latest != Some(Response::Unanswered) {
+            self.failing_since = started;
+            self.silent_since = started;
+        } else if self.counted == 0 && lan_answered.happened_since(self.silent_since) {
+            self.silent_since = started;
+        }
+        self.failed_at = started;
+    }
 }
 
 #[derive(Debug)]
@@ -124,7 +138,19 @@ pub(super) struct Peers {
 }
 
 impl Peers {
-    pub fn target(&mut self, index: usize) -> Option<&mut TargetPeer> {
+    /// Forgets the target with this `index`. Its successor is tracked only if it `is_evidence`.
+    pub fn reset_target(&mut self, index: usize, is_evidence: bool) {
+        if self.targets.len() <= index {
+            self.targets.resize_with(index + 1, || None);
+        }
+        self.targets[index] = is_evidence.then(TargetPeer::default);
+    }
+
+    pub fn target(&self, index: usize) -> Option<&TargetPeer> {
+        self.targets.get(index)?.as_ref()
+    }
+
+    pub fn target_mut(&mut self, index: usize) -> Option<&mut TargetPeer> {
         self.targets.get_mut(index)?.as_mut()
     }
 
@@ -171,7 +197,10 @@ impl Peers {
         self.contacts.retain(|contact| answered.since(contact.active_at) < CONTACT_LIFETIME);
     }
 
+    /// Lets remote agents stand in for public targets, if no target or manager has turned out to be
+    /// public.
     pub fn choose_stand_ins(&mut self) {
+        // Leave the agents themselves out of the addresses.
         self.counts_agents = false;
         let has_public = self.addresses().any(|address| address.scope == AddressScope::Public);
         self.counts_agents = !has_public && self.are_all_probed();
@@ -185,6 +214,11 @@ impl Peers {
                 || (self.counts_agents && contact.address.scope == AddressScope::Public)
         });
         targets.chain(contacts.map(|contact| contact.address))
+    }
+
+    /// Returns whether `ip` is one of the [`Peers::addresses`].
+    pub fn contains(&self, ip: IpAddr) -> bool {
+        self.addresses().any(|address| address.ip == ip)
     }
 
     pub fn are_all_probed(&self) -> bool {
@@ -213,57 +247,19 @@ impl Peers {
 
     /// Counts the other hosts that have stopped responding or may still respond.
     pub fn census(&self, period: Period) -> Census {
-        let after_answer = period.answered.just_after();
-        let mut failing = Vec::new();
-        let mut awaited = Vec::new();
-        let mut unprobed = 0;
-        let mut has_private_target = false;
+        let mut roll_call = RollCall::default();
         for target in self.targets.iter().flatten() {
-            let (Some(latest), Some(address)) = (target.latest, target.address) else {
-                unprobed += usize::from(target.latest.is_none());
-                continue;
-            };
-            if address.scope == AddressScope::Own || latest == Response::Inconclusive {
-                continue;
-            }
-            if latest == Response::Answered || period.recovered.happened_after(target.failed_at) {
-                awaited.push(address.ip);
-            } else if !period.answered.happened_since(target.failed_at) {
-                failing.push((address.ip, target.silent_since));
-                let is_new = target.silent_since >= after_answer;
-                has_private_target |= is_new && address.scope == AddressScope::Private;
-            }
+            roll_call.add_target(target, period);
         }
-
-        for contact in self.contacts.iter().filter(|peer| peer.address.scope != AddressScope::Own) {
-            let is_new = !period.answered.happened_since(contact.silent_since);
-            // After an outage has ended, give managers and remote agents time to reconnect.
-            let may_reconnect =
-                is_new && period.recovered.is_some_and(|at| period.now < at.after(CONTACT_TIMEOUT));
-            if contact.silent_since > period.now || may_reconnect {
-                awaited.push(contact.address.ip);
-            } else {
-                failing.push((contact.address.ip, contact.silent_since));
-            }
+        for contact in self.contacts.iter().filter(|contact| contact.address.is_remote()) {
+            roll_call.add_contact(contact, period);
         }
-
-        let earliest = after_answer.max(period.recovered.unwrap_or_default());
-        let first_failure = failing.iter().map(|(_, since)| earliest.max(*since)).min();
-        // Only the hosts that have stopped since the last response from any host count as lost.
-        failing.retain(|(_, since)| *since >= after_answer);
-        let first_silent = failing.iter().map(|(_, since)| earliest.max(*since)).min();
-        let silent: Vec<IpAddr> = failing.into_iter().map(|(ip, _)| ip).collect();
-        let lost = count_distinct(silent.iter().copied());
-        let all = count_distinct(silent.iter().chain(&awaited).copied());
-
-        // Don't wait for a host that is already unresponsive on another port, because it is unlikely
-        // to respond on this one. Each target that has not been probed yet may still respond.
-        let is_any_awaited = awaited.iter().any(|ip| !silent.contains(ip));
-        let awaited = (all - lost).max(is_any_awaited.into()) + unprobed;
-        // A manager or agent may have been stopped on purpose, and a public target can be
-        // unreachable while the LAN still works.
-        let lost = if has_private_target { lost } else { 0 };
-        Census { addresses: Tally { lost, awaited }, first_failure, first_silent }
+        let earliest = period.answered.just_after().max(period.recovered.unwrap_or_default());
+        Census {
+            addresses: roll_call.tally(),
+            first_failure: roll_call.first_failure.map(|at| at.max(earliest)),
+            first_silent: roll_call.first_silent.map(|at| at.max(earliest)),
+        }
     }
 
     /// Chooses the targets to probe in order to test whether the agent can reach addresses in
@@ -289,24 +285,105 @@ impl Peers {
             }
         }
 
-        let mut chosen = Vec::new();
-        // In the first pass, choose at most one target per network (IPv4 /16 or IPv6 /32). If that
-        // yields too few targets, a second pass allows one per IP address.
-        for group_of in [network_of, std::convert::identity] {
-            let mut covered: Vec<IpAddr> = failed.iter().map(|ip| group_of(*ip)).collect();
-            covered.sort_unstable();
-            for (index, ip) in &candidates {
-                if chosen.len() == CROSS_CHECKS_MAX {
-                    return chosen;
-                }
-                if let Err(position) = covered.binary_search(&group_of(*ip)) {
-                    covered.insert(position, group_of(*ip));
-                    failed.push(*ip);
-                    chosen.push(*index);
-                }
+        choose_diverse(&candidates, failed)
+    }
+}
+
+/// Returns the indexes of up to [`CROSS_CHECKS_MAX`] `candidates` that differ from each other and
+/// from the `taken` addresses: in their network if possible, and otherwise at least in their
+/// address.
+fn choose_diverse(candidates: &[(usize, IpAddr)], mut taken: Vec<IpAddr>) -> Vec<usize> {
+    let mut chosen = Vec::new();
+    for group_of in [network_of, std::convert::identity] {
+        let mut covered: Vec<IpAddr> = taken.iter().map(|ip| group_of(*ip)).collect();
+        covered.sort_unstable();
+        for &(index, ip) in candidates {
+            if chosen.len() == CROSS_CHECKS_MAX {
+                return chosen;
+            }
+            if let Err(position) = covered.binary_search(&group_of(ip)) {
+                covered.insert(position, group_of(ip));
+                taken.push(ip);
+                chosen.push(index);
             }
         }
-        chosen
+    }
+    chosen
+}
+
+/// Sorts the peers for a [`Census`].
+#[derive(Default)]
+struct RollCall {
+    /// The hosts that have stopped since the last response from any host.
+    silent: Vec<IpAddr>,
+    has_silent_private_target: bool,
+    /// The hosts that may still respond.
+    awaited: Vec<IpAddr>,
+    /// The number of targets that have not been probed yet.
+    unprobed: usize,
+    first_failure: Option<Mono>,
+    first_silent: Option<Mono>,
+}
+
+impl RollCall {
+    /// Adds a target, unless it tests nothing, or some host has answered since its last failure.
+    fn add_target(&mut self, target: &TargetPeer, period: Period) {
+        let Some(latest) = target.latest else {
+            self.unprobed += 1;
+            return;
+        };
+        let Some(address) = target.address else { return };
+        if !address.is_remote() || latest == Response::Inconclusive {
+            return;
+        }
+        if latest == Response::Answered || period.recovered.happened_after(target.failed_at) {
+            self.awaited.push(address.ip);
+        } else if !period.answered.happened_since(target.failed_at) {
+            let is_silent = self.add_failing(address.ip, target.silent_since, period);
+            if is_silent && address.scope == AddressScope::Private {
+                self.has_silent_private_target = true;
+            }
+        }
+    }
+
+    /// Adds a manager or remote agent, which is awaited until its next message is overdue.
+    fn add_contact(&mut self, contact: &ContactPeer, period: Period) {
+        // After an outage has ended, give managers and remote agents time to reconnect.
+        let has_just_recovered =
+            period.recovered.is_some_and(|at| period.now < at.after(CONTACT_TIMEOUT));
+        let may_reconnect =
+            has_just_recovered && !period.answered.happened_since(contact.silent_since);
+        if contact.silent_since > period.now || may_reconnect {
+            self.awaited.push(contact.address.ip);
+        } else {
+            self.add_failing(contact.address.ip, contact.silent_since, period);
+        }
+    }
+
+    /// Adds a host that has been failing `since` some time. Returns whether it is one of the silent
+    /// ones, because no other host has answered since.
+    fn add_failing(&mut self, ip: IpAddr, since: Mono, period: Period) -> bool {
+        self.first_failure = Some(self.first_failure.map_or(since, |first| first.min(since)));
+        if period.answered.happened_since(since) {
+            return false;
+        }
+        self.first_silent = Some(self.first_silent.map_or(since, |first| first.min(since)));
+        self.silent.push(ip);
+        true
+    }
+
+    /// Counts the distinct addresses that are lost, and the further ones that may still respond.
+    fn tally(&self) -> Tally {
+        let silent = count_distinct(self.silent.iter().copied());
+        let all = count_distinct(self.silent.iter().chain(&self.awaited).copied());
+        // Both counts are capped, so their difference can miss a host that may still respond. One
+        // that is already silent on another port is unlikely to.
+        let is_any_awaited = self.awaited.iter().any(|ip| !self.silent.contains(ip));
+        let awaited = (all - silent).max(is_any_awaited.into()) + self.unprobed;
+        // A manager or agent may have been stopped on purpose, and a public target can be
+        // unreachable while the LAN still works.
+        let lost = if self.has_silent_private_target { silent } else { 0 };
+        Tally { lost, awaited }
     }
 }
 

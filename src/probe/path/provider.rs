@@ -10,6 +10,17 @@ const REPLIES_MIN: usize = 3;
 /// Maximum number of routers that are known to share the load with the current one.
 const SIBLINGS_MAX: usize = 16;
 
+/// What a reply shows about the ISP's router.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Sighting {
+    /// It is unchanged, or the first that was seen.
+    Known,
+    /// Another router has replied, and it takes more replies to tell whether that is a change.
+    Stranger,
+    /// Another router has taken its place.
+    Replacement,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Provider {
     pub address: Option<IpAddr>,
@@ -24,27 +35,23 @@ impl Provider {
         Provider { address, ..Provider::default() }
     }
 
-    /// Returns whether more replies are needed to tell if the router has changed.
-    pub fn is_undecided(&self) -> bool {
-        !self.strangers.is_empty()
-    }
-
-    /// Records a reply from `router`, and returns whether it has replaced another router.
-    pub fn record_reply(&mut self, router: IpAddr) -> bool {
+    /// Records a reply from `router`. Strangers become siblings if a known router replies after
+    /// them.
+    pub fn record_reply(&mut self, router: IpAddr) -> Sighting {
         let address = *self.address.get_or_insert(router);
         if router == address || self.siblings.contains(&router) {
             // A router in another network is more likely a short switch to a backup line.
             let near = self.strangers.drain(..).filter(|ip| network_of(*ip) == network_of(address));
             self.siblings.extend(near);
             self.siblings.truncate(SIBLINGS_MAX);
-            return false;
+            return Sighting::Known;
         }
         self.strangers.push(router);
         if self.strangers.len() < REPLIES_MIN {
-            return false;
+            return Sighting::Stranger;
         }
         *self = Provider::new(Some(router));
-        true
+        Sighting::Replacement
     }
 }
 

@@ -26,8 +26,8 @@ const PERIOD_MIN: Duration = Duration::from_secs(1);
 const PERIOD_MAX: Duration = Duration::from_secs(10);
 /// The time between pings in the second IP family, while nothing suggests that it has failed.
 const STANDBY_PERIOD: Duration = Duration::from_secs(1800);
-/// Maximum time to wait for a router's reply on a fast line. The wait is shorter if the next ping is
-/// due sooner.
+/// Maximum time to wait for a router's reply on a fast line. The wait is shorter if the next ping
+/// is due sooner.
 const TIMEOUT_MAX: Duration = Duration::from_secs(2);
 /// The number of consecutive missed pings after which a router is considered unresponsive.
 const MISSES_MIN: u32 = 3;
@@ -82,6 +82,7 @@ pub(super) struct Point {
     counts_from: Mono,
     /// The send time of the latest packet that is known to have passed through this router.
     passed: Option<Mono>,
+    /// How often, since its last reply, the router has missed pings while it forwarded traffic.
     contradictions: u32,
     /// The send time of the packet that ended the latest series of misses. Earlier pings that were
     /// still in flight belong to that series, which counts as one contradiction.
@@ -120,6 +121,8 @@ impl Point {
         self.contradictions = 0;
     }
 
+    /// Records an unanswered ping. It is only a miss if nothing shows that the router has worked
+    /// since.
     fn record_miss(&mut self, sent: Mono) {
         if self.replied.happened_after(sent) || self.series_ended.happened_after(sent) {
             // A later packet has overtaken this ping.
@@ -169,6 +172,8 @@ impl Point {
         (1..MISSES_MIN).contains(&self.misses) || self.contradictions > 0
     }
 
+    /// Returns whether the router has missed `misses_min` pings, or else has replied from `since`
+    /// on.
     fn state(&self, since: Mono, misses_min: u32) -> Reference {
         if self.misses >= misses_min {
             Reference::Silent
@@ -191,6 +196,15 @@ struct Search {
     due: Option<Mono>,
 }
 
+/// What the line's quality leads the agent to expect of the routers.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Expectations {
+    /// Whether pings are missed although the line is up.
+    pub has_misses: bool,
+    /// Whether replies take longer than a second.
+    pub is_slow: bool,
+}
+
 /// The two routers of one IP family that are pinged to test the network (the gateway and the ISP's
 /// router), and the schedule of those pings.
 #[derive(Debug, Default)]
@@ -205,14 +219,11 @@ pub(super) struct ReferencePoints {
     gateway_echoes_at: Option<IpAddr>,
     gateway_trial_at: Mono,
     period: Duration,
-    /// Whether missed pings are to be expected although the line is up.
-    pub expects_misses: bool,
-    /// Whether replies are known to take longer than a second.
-    pub is_slow: bool,
+    expected: Expectations,
     /// Whether this host is the site's router.
     is_router: bool,
     /// Whether the other family's routers watch the line, so that these are rarely pinged.
-    pub is_standby: bool,
+    is_standby: bool,
     last_round: Option<Mono>,
     next_round: Mono,
     /// The earliest time at which another round of pings may be sent ahead of schedule.
@@ -227,7 +238,8 @@ pub(super) struct ReferencePoints {
 }
 
 impl ReferencePoints {
-    /// Creates the state without a route or a ping destination. A search for the routers is due at once.
+    /// Creates the state without a route or a ping destination. A search for the routers is due at
+    /// once.
     pub fn new() -> ReferencePoints {
         let search_at = Some(Mono(0));
         ReferencePoints { period: PERIOD_MAX, search_at, ..ReferencePoints::default() }
@@ -248,6 +260,14 @@ impl ReferencePoints {
             self.next_round.min(self.last_round.unwrap_or_default().after(self.period));
     }
 
+    pub fn set_expectations(&mut self, expected: Expectations) {
+        self.expected = expected;
+    }
+
+    pub fn set_standby(&mut self, is_standby: bool) {
+        self.is_standby = is_standby;
+    }
+
     /// Sets whether this host is the site's router. A change moves the ISP's router.
     pub fn set_router(&mut self, is_router: bool) {
         if std::mem::replace(&mut self.is_router, is_router) != is_router {
@@ -255,9 +275,11 @@ impl ReferencePoints {
         }
     }
 
-    /// Returns whether the reply to `ping` from `router` comes from the ISP's network.
-    pub fn is_provider(&self, ping: &HopPing, router: IpAddr) -> bool {
-        (ping.ttl > 1 || self.is_router) && is_provider_address(router)
+    /// Returns the router at which `ping` has expired, if that is in the ISP's network.
+    pub fn provider_in(&self, ping: &HopPing, reply: HopReply) -> Option<IpAddr> {
+        let HopReply::TimeExceeded(router) = reply else { return None };
+        let is_beyond_gateway = ping.ttl > 1 || self.is_router;
+        (is_beyond_gateway && is_provider_address(router)).then_some(router)
     }
 
     fn has_gateway(&self) -> bool {
@@ -333,9 +355,11 @@ impl ReferencePoints {
             && self.router(since).state != RouterState::Up
     }
 
+    /// Returns what the ISP's router has done from `since` on. On a lossy line, it may miss more
+    /// pings.
     pub fn outer_state(&self, since: Mono) -> Reference {
         // With a long period, extra pings between the regular ones rule out bad luck.
-        let needs_more = self.expects_misses && self.period < PERIOD_MAX / 2;
+        let needs_more = self.expected.has_misses && self.period < PERIOD_MAX / 2;
         let misses_min = if needs_more { LOSSY_MISSES_MIN } else { MISSES_MIN };
         if self.is_in_use() { self.outer.state(since, misses_min) } else { Reference::Missing }
     }
@@ -382,16 +406,21 @@ impl ReferencePoints {
         self.search.is_none() && now >= due
     }
 
+    /// Starts a search for the ISP's router. The regular pings make way, because of the routers'
+    /// rate limits.
     pub fn start_search(&mut self, destination: IpAddr, now: Mono) {
         let due = Some(now.max(self.earliest_ping()));
         self.search = Some(Search { destination, ttl: 1, is_retry: false, gateway: None, due });
         self.next_round = self.next_round.max(now.after(2 * PERIOD_MIN));
     }
 
-    /// Cancels the search for the ISP's first router if the address being traced no longer belongs
-    /// to a target or manager, as determined by `is_peer`.
-    pub fn retain_search(&mut self, is_peer: impl Fn(IpAddr) -> bool) {
-        self.search.take_if(|search| !is_peer(search.destination));
+    /// Returns the destination of the running search for the ISP's router.
+    pub fn search_destination(&self) -> Option<IpAddr> {
+        self.search.as_ref().map(|search| search.destination)
+    }
+
+    pub fn cancel_search(&mut self) {
+        self.search = None;
     }
 
     /// Reschedules the next round of router pings to run as soon as possible. Does nothing if a
@@ -404,6 +433,7 @@ impl ReferencePoints {
         }
     }
 
+    /// Returns when the routers' rate limits allow the next ping.
     fn earliest_ping(&self) -> Mono {
         self.last_round.map_or(Mono(0), |at| at.after(PERIOD_MIN))
     }
@@ -414,6 +444,7 @@ impl ReferencePoints {
         search.into_iter().chain(self.round_at()).min()
     }
 
+    /// Returns when both routers are pinged next. A missed ping ends their rest on standby.
     fn round_at(&self) -> Option<Mono> {
         let is_resting = self.is_standby && self.outer.misses == 0;
         let standby_at = self.last_round.unwrap_or_default().after(STANDBY_PERIOD);
@@ -424,15 +455,7 @@ impl ReferencePoints {
     /// its outcome. The gateway's own address is only used if `reach` allows it.
     pub fn take_due(&mut self, reach: &AddressFilter, now: Mono) -> Vec<HopPing> {
         let mut pings = Vec::new();
-        if let Some(search) = &mut self.search {
-            if search.due.take_if(|due| *due <= now).is_some() {
-                let timeout = if search.is_retry { TIMEOUT_MAX } else { PERIOD_MIN };
-                let timeout = if self.is_slow { PATIENT_TIMEOUT } else { timeout };
-                let direct = HopPing::direct(search.destination, Purpose::Search, now);
-                pings.push(HopPing { ttl: search.ttl as u8, timeout, ..direct });
-            }
-        }
-
+        pings.extend(self.take_search_ping(now));
         let (Some(route), Some(destination)) = (self.route, self.destination) else {
             return pings;
         };
@@ -445,12 +468,29 @@ impl ReferencePoints {
             if !self.is_router {
                 pings.extend(self.gateway_pings(ping, reach));
             }
-            let is_patient = self.is_slow || self.outer.may_be_slow();
+            let is_patient = self.expected.is_slow || self.outer.may_be_slow();
             let timeout = if is_patient { PATIENT_TIMEOUT } else { timeout };
             let ttl = route.outer_ttl as u8;
             pings.push(HopPing { ttl, timeout, purpose: Purpose::Outer, ..ping });
         }
         pings
+    }
+
+    /// Returns the next ping of the search for the ISP's router, if it is due.
+    fn take_search_ping(&mut self, now: Mono) -> Option<HopPing> {
+        let search = self.search.as_mut()?;
+        if now < search.due? {
+            return None;
+        }
+        search.due = None;
+        let timeout = if search.is_retry { TIMEOUT_MAX } else { PERIOD_MIN };
+        Some(HopPing {
+            destination: search.destination,
+            ttl: search.ttl as u8,
+            timeout: if self.expected.is_slow { PATIENT_TIMEOUT } else { timeout },
+            sent: now,
+            purpose: Purpose::Search,
+        })
     }
 
     /// Returns one round's pings of the gateway. `expiring` is the ping whose TTL expires there.
@@ -503,28 +543,34 @@ impl ReferencePoints {
             return false;
         };
         let is_direct = ping.ttl == ECHO_TTL;
-        let router = match reply {
-            HopReply::Echo(_) if is_direct => Some(ping.destination),
+        match reply {
+            HopReply::Echo(_) if is_direct => {
+                route.has_gateway = true;
+                self.gateway.record_reply(ping.destination, ping.sent);
+                return true;
+            }
             // The address is no longer the gateway's, for example because this host has moved.
             HopReply::TimeExceeded(_) | HopReply::Unreachable(_) if is_direct => {
                 self.gateway_echoes_at = None;
                 return true;
             }
-            HopReply::TimeExceeded(router) => Some(router),
+            HopReply::TimeExceeded(router) => {
+                route.has_gateway = true;
+                self.gateway.record_reply(router, ping.sent);
+                return true;
+            }
             // Count "unreachable" as proof that the gateway is up. Many routers send this reply
             // while the internet connection is down, because they have deleted their default route.
-            HopReply::Unreachable(router) if route.has_gateway => Some(router),
-            _ => None,
-        };
-        if let Some(router) = router {
-            route.has_gateway = true;
-            self.gateway.record_reply(router, ping.sent);
-            return true;
-        }
-        if reply == HopReply::Lost {
-            self.gateway.record_miss(ping.sent);
+            HopReply::Unreachable(router) if route.has_gateway => {
+                self.gateway.record_reply(router, ping.sent);
+                return true;
+            }
+            HopReply::Lost => self.gateway.record_miss(ping.sent),
+            _ => {}
         }
         if is_direct && self.gateway.contradictions > 0 {
+            // It has stopped answering at its own address, so return to the pings that expire
+            // there.
             self.gateway_echoes_at = None;
             self.gateway_trial_at = Mono(0);
         } else if self.gateway.contradictions >= CONTRADICTIONS_MAX {
@@ -547,8 +593,11 @@ impl ReferencePoints {
             HopReply::Unreachable(router) if self.outer.router == Some(router) => router,
             HopReply::Unreachable(_) | HopReply::Lost => {
                 self.outer.record_miss(ping.sent);
-                let contradictions_max =
-                    if self.expects_misses { LOSSY_CONTRADICTIONS_MAX } else { CONTRADICTIONS_MAX };
+                let contradictions_max = if self.expected.has_misses {
+                    LOSSY_CONTRADICTIONS_MAX
+                } else {
+                    CONTRADICTIONS_MAX
+                };
                 if self.outer.contradictions >= contradictions_max {
                     self.forget_route();
                 }
@@ -579,8 +628,7 @@ impl ReferencePoints {
     /// router was found, and otherwise retries or tries the next TTL. If the search fails, another
     /// is scheduled with exponential backoff.
     fn continue_search(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
-        let is_provider =
-            matches!(reply, HopReply::TimeExceeded(router) if self.is_provider(ping, router));
+        let is_provider = self.provider_in(ping, reply).is_some();
         let Some(search) = &mut self.search else {
             return;
         };

@@ -1,7 +1,8 @@
 //! The rules that turn [facts](super::facts) into a verdict on the LAN or the line.
 //!
-//! To add a rule, name it in [`Rule`], give it a verdict, and add its condition to [`decide_line`] or
-//! [`weigh_far_ends`]. The tests then ask for an example, and for a row in `docs/inside/decisions.md`.
+//! To add a rule, name it in [`Rule`], give it a verdict, and add its condition to [`decide_line`]
+//! or [`weigh_far_ends`]. The tests then ask for an example, and for a row in
+//! `docs/inside/decisions.md`.
 
 use super::facts::{LanFacts, LineFacts, Reference, WIDESPREAD_MIN};
 use super::older_managers;
@@ -102,8 +103,9 @@ pub(super) fn decide_lan(facts: &LanFacts) -> LanVerdict {
 
 /// Returns the rule that decides whether the line works, or one IP family of it.
 ///
-/// The far ends decide, unless the ISP's router shows a cut, or something else may yet explain their
-/// failures. A router that answers never clears the line. It only shows that there is no cut before it.
+/// The far ends decide, unless the ISP's router shows a cut, or something else may yet explain
+/// their failures. A router that answers never clears the line. It only shows that there is no cut
+/// before it.
 pub(super) fn decide_line(facts: &LineFacts) -> Rule {
     let context = facts.context;
     let by_far_ends = weigh_far_ends(facts);
@@ -142,8 +144,8 @@ pub(super) fn decide_line(facts: &LineFacts) -> Rule {
 
 /// Returns the rule that applies to the far ends alone.
 ///
-/// A far end that accepts a connection where no portal can needs no rule, because the failures before
-/// that aren't counted as lost.
+/// A far end that accepts a connection where no portal can needs no rule, because the failures
+/// before that aren't counted as lost.
 fn weigh_far_ends(facts: &LineFacts) -> Rule {
     let LineFacts { networks, addresses, has_response, has_web_success, has_echo, .. } = *facts;
     let has_sign_of_life = has_response || has_echo || facts.is_manager_reached;

@@ -3,11 +3,10 @@
 
 use std::ops::{Index, IndexMut};
 
+use super::sides::FAMILIES;
 use crate::base::units::{AddressScope, Family};
 use crate::model::{Doubt, Mono, PathEvidence, Router};
 
-/// The IP families, in the order of the arrays that have an entry for each.
-pub(super) const FAMILIES: [Family; 2] = [Family::V4, Family::V6];
 pub(super) const LINE: Part = Part::Line(Family::Any);
 
 /// A part of the path that can fail.
@@ -36,15 +35,16 @@ pub(crate) struct Fault {
     pub evidence: PathEvidence,
 }
 
-/// Whether one part of the path works. The LAN is never in doubt, and a single family is never down.
+/// Whether one part of the path works. The LAN is never in doubt, and a single family is never
+/// down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) enum Phase {
     #[default]
     Works,
     /// The fault would be confirmed if none of the pending probes and pings got a response.
     Suspected(Fault),
-    /// Far ends have stopped together. Their failures are stored as they are, and the manager decides
-    /// whether they count.
+    /// Far ends have stopped together. Their failures are stored as they are, and the manager
+    /// decides whether they count.
     Doubted(Doubt<Mono>),
     /// What replaces a doubt under an [older manager](super::older_managers).
     Blocked(Fault),
@@ -97,6 +97,16 @@ pub(super) struct Interruption {
     pub router: Option<Router<Mono>>,
 }
 
+/// The end of a fault or a doubt.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Recovery {
+    pub part: Part,
+    /// When the failure began.
+    pub since: Mono,
+    /// Whether the part was [`Phase::Down`], rather than in doubt or blocked.
+    pub was_down: bool,
+}
+
 /// The state of one part of the path.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct PartState {
@@ -112,6 +122,15 @@ pub(super) struct PartState {
 }
 
 impl PartState {
+    /// Returns whether the part is failing or suspected, or its verdict is still open.
+    pub fn is_in_question(&self) -> bool {
+        self.awaited.is_some() || self.phase != Phase::Works
+    }
+
+    pub fn awaits_router(&self) -> bool {
+        self.awaited == Some(Awaited::Router)
+    }
+
     /// Returns whether the verdict is waiting for a probe of some far end.
     pub fn awaits_far_ends(&self) -> bool {
         matches!(self.awaited, Some(Awaited::FarEnds | Awaited::Retest))
@@ -160,6 +179,30 @@ impl State {
 
     pub fn is_suspected(&self, part: Part) -> bool {
         matches!(self[part].phase, Phase::Suspected(_))
+    }
+
+    /// Returns whether the LAN or the line will count as down unless a response arrives soon.
+    pub fn suspects_own_network(&self) -> bool {
+        self.is_suspected(Part::Lan) || self.is_suspected(LINE)
+    }
+
+    /// Returns whether `part` is in doubt, and counts as down unless another place shows otherwise.
+    pub fn is_presumed_down(&self, part: Part) -> bool {
+        self[part].phase.doubt().is_some_and(|doubt| doubt.evidence.is_some())
+    }
+
+    /// Returns the latest interruption of each part on the way to `scope`, if it was in progress at
+    /// `time`.
+    pub fn interruptions_at(
+        &self,
+        scope: AddressScope,
+        time: Mono,
+    ) -> impl Iterator<Item = Interruption> {
+        let latest = [self.lan.interruption, self[Part::leading_to(scope)].interruption];
+        latest
+            .into_iter()
+            .flatten()
+            .filter(move |outage| (outage.fault.since..outage.until).contains(&time))
     }
 
     /// Returns the family that has failed while the other works.

@@ -1,5 +1,5 @@
-//! Finds the [far ends](super::far_ends) that have stopped together, and those that may yet turn out
-//! to have.
+//! Finds the [far ends](super::far_ends) that have stopped together, and those that may yet turn
+//! out to have.
 
 use std::net::IpAddr;
 
@@ -10,8 +10,8 @@ use crate::model::{DOUBT_NETWORKS_MAX, Mono, network_of};
 
 /// Far ends that have stopped together.
 ///
-/// A far end has *stopped* with its first failure, and is *lost* once that is certain. It is *awaited*
-/// while its next probe could still change the verdict.
+/// A far end has *stopped* with its first failure, and is *lost* once that is certain. It is
+/// *awaited* while its next probe could still change the verdict.
 #[derive(Default)]
 pub(super) struct Stoppage<'e> {
     /// The targets and managers that have stopped, earliest first.
@@ -28,14 +28,14 @@ pub(super) struct Stoppage<'e> {
     pub awaited_targets: Vec<TargetEnd<'e>>,
     pub lost_managers: Vec<&'e FarEnd>,
     pub awaited_managers: Vec<&'e FarEnd>,
-    /// The remote agents that were heard from shortly before the others stopped. None has sent anything
-    /// since, because that would have been proof.
+    /// The remote agents that were heard from shortly before the others stopped. None has sent
+    /// anything since, because that would have been proof.
     pub quiet_agents: Vec<&'e FarEnd>,
 }
 
 impl<'e> Stoppage<'e> {
-    /// Finds the latest stoppage among `candidates`, or `None` if the line has provably worked since. A
-    /// target is lost after `failures_min` consecutive failures.
+    /// Finds the latest stoppage among `candidates`, or `None` if the line has provably worked
+    /// since. A target is lost after `failures_min` consecutive failures.
     pub fn find(candidates: &Candidates<'e>, failures_min: u32) -> Option<Stoppage<'e>> {
         let window = Window::around_latest_stop(candidates)?;
         let mut stopped: Vec<&FarEnd> =
@@ -105,8 +105,8 @@ impl<'e> Stoppage<'e> {
         }
     }
 
-    /// Returns when the line failed, if it is the cause. That is the first stop after which none of the
-    /// stopped far ends has worked.
+    /// Returns when the line failed, if it is the cause. That is the first stop after which none of
+    /// the stopped far ends has worked.
     pub fn began_at(&self) -> Option<Mono> {
         let last_success = self.stopped.iter().filter_map(|end| end.worked_at).max();
         let mut stops = self.stopped.iter().filter_map(|end| end.stopped_at);
@@ -121,8 +121,8 @@ impl<'e> Stoppage<'e> {
         Spread::of(targets.chain(managers).chain(agents))
     }
 
-    /// Counts the far ends that have stopped, and the managers and agents that may have. The targets
-    /// that haven't been tried yet are left out.
+    /// Counts the far ends that have stopped, and the managers and agents that may have. The
+    /// targets that haven't been tried yet are left out.
     pub fn count_suspects(&self) -> Spread {
         let suspects = self.stopped.iter().chain(&self.awaited_managers).chain(&self.quiet_agents);
         Spread::of(suspects.copied())
@@ -150,7 +150,8 @@ impl Window {
             .managers
             .iter()
             .any(|manager| manager.reached_at().happened_since(latest_stop));
-        // A manager that is still reachable proves nothing, because the line may let only it through.
+        // A manager that is still reachable proves nothing, because the line may let only it
+        // through.
         let last_proof =
             if is_manager_reached { answers.proof } else { answers.proof.max(answers.manager) };
         // While nothing responds, failures belong together however slowly the probes find them.
@@ -165,16 +166,17 @@ impl Window {
     }
 }
 
-/// Returns when `end` stopped, unless that says nothing about the line: it has never worked, or it is
-/// a ping or DNS target and another one has worked since.
+/// Returns when `end` stopped, unless that says nothing about the line: it has never worked, or it
+/// is a ping or DNS target and another one has worked since.
 fn relevant_stop(end: &FarEnd, answers: &Answers) -> Option<Mono> {
     let stop = end.stopped_at?;
     let is_disproved = end.is_datagram && answers.datagram.happened_since(stop);
     (end.has_worked && !is_disproved).then_some(stop)
 }
 
-/// Returns when the `stopped` far ends, which are in order of time, had spread to [`WIDESPREAD_MIN`]
-/// networks, or to their last network if they are in fewer. Returns `None` if there are none.
+/// Returns when the `stopped` far ends, which are in order of time, had spread to
+/// [`WIDESPREAD_MIN`] networks, or to their last network if they are in fewer. Returns `None` if
+/// there are none.
 fn questioned_at(stopped: &[&FarEnd]) -> Option<Mono> {
     let mut spread = Spread::default();
     let mut questioned_at = None;

@@ -170,8 +170,8 @@ fn choose_cross_checks(stoppage: &Stoppage<'_>) -> Vec<usize> {
     chosen
 }
 
-/// Returns since when nothing public has responded, or `None` if no request has gone unanswered since
-/// the last response.
+/// Returns since when nothing public has responded, or `None` if no request has gone unanswered
+/// since the last response.
 fn silent_since(candidates: &Candidates<'_>) -> Option<Mono> {
     let last_response = candidates.answers.any.max(candidates.answers.echo);
     let mut stops = Vec::new();
@@ -186,8 +186,8 @@ fn silent_since(candidates: &Candidates<'_>) -> Option<Mono> {
     Some(first_stop.max(last_response.just_after()))
 }
 
-/// Returns whether the ISP's router has stopped too, but it is still worth waiting for a far end that
-/// has not failed yet.
+/// Returns whether the ISP's router has stopped too, but it is still worth waiting for a far end
+/// that has not failed yet.
 fn may_disprove_cut(
     candidates: &Candidates<'_>,
     circumstances: Circumstances,

@@ -3,6 +3,9 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use super::evidence::Evidence;
+use super::state::{LINE, State};
+use crate::base::units::AddressScope;
 use crate::model::Mono;
 use crate::model::line::{HOPS_MAX, Hop};
 use crate::probe::hop::{HopPing, HopReply, Purpose};
@@ -13,6 +16,8 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 const TRIES_PER_HOP: u64 = 2;
 /// The path is taken to have ended after this many hops in a row that don't reply.
 const SILENT_HOPS_MAX: u64 = 4;
+/// How long a target behind the line, such as one in a VPN, gets to return before it is traced.
+const RETURNS_WITHIN: Duration = Duration::from_secs(60);
 
 /// The failure that a trace explains. The line sorts first, so it is traced first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,10 +53,81 @@ pub(super) struct Tracer {
     running: Option<Running>,
     next_start: Mono,
     /// Whether only the line may be traced for now.
-    pub defers_targets: bool,
+    defers_targets: bool,
+    is_unusable: bool,
+}
+
+/// Returns whether the traces of targets have to wait. They may have failed because of the line,
+/// whose own trace should not queue behind theirs.
+pub(super) fn has_line_priority(state: &State, evidence: &Evidence, now: Mono) -> bool {
+    let is_recovering = state[LINE].recovered_at.is_some_and(|at| now.since(at) < RETURNS_WITHIN);
+    is_recovering
+        || state.is_cut_off(AddressScope::Public)
+        || evidence.main_routers().is_missing_outer()
 }
 
 impl Tracer {
+    pub fn defer_targets(&mut self, defers_targets: bool) {
+        self.defers_targets = defers_targets;
+    }
+
+    /// Returns whether this host's `ping` has turned out to be missing, or not to report routers.
+    pub fn is_unusable(&self) -> bool {
+        self.is_unusable
+    }
+
+    /// Records that `ping` has reported a router.
+    pub fn mark_usable(&mut self) {
+        self.is_unusable = false;
+    }
+
+    /// Requests a trace for a fault or degradation of the line, preferably along the route of the
+    /// router pings.
+    pub fn request_line(&mut self, evidence: &Evidence) {
+        let destination =
+            evidence.main_routers().destination.or_else(|| evidence.pingable_peers().next());
+        if let Some(destination) = destination {
+            self.request(Subject::Line, destination);
+        }
+    }
+
+    /// Requests a trace for a target that has stopped responding, unless it is in the LAN.
+    pub fn request_target(&mut self, target: usize, evidence: &Evidence) {
+        let Some(address) = evidence.peers().target(target).and_then(|peer| peer.address) else {
+            return;
+        };
+        if evidence.surroundings().may_trace(address) {
+            self.request(Subject::Target(target), address.ip);
+        }
+    }
+
+    /// Returns a finished trace if it is worth recording. The line is removed from its subjects if
+    /// the hops would mislead, and may then be traced again.
+    pub fn conclude(
+        &mut self,
+        mut path: TracedPath,
+        state: &State,
+        evidence: &Evidence,
+        is_degraded: bool,
+    ) -> Option<TracedPath> {
+        if let Some(line) = path.subjects.iter().position(|subject| *subject == Subject::Line) {
+            let is_complete = path.hops.last().is_some_and(|hop| hop.address == path.destination);
+            let may_be_cut =
+                state[LINE].phase.fault().is_none() && evidence.main_routers().is_missing_outer();
+            if is_complete && !is_degraded {
+                // A trace that gets through was made after the outage, or over the backup line.
+                path.subjects.remove(line);
+            } else if !is_complete && is_degraded && may_be_cut {
+                // A lossy line was cut during its trace, and the hops would be taken for those of
+                // the cut.
+                path.subjects.remove(line);
+                self.request_line(evidence);
+            }
+        }
+        if path.hops.is_empty() || path.subjects.is_empty() { None } else { Some(path) }
+    }
+
+    /// Queues a trace for `subject`, or changes the destination of the one that is waiting.
     pub fn request(&mut self, subject: Subject, destination: IpAddr) {
         match self.position(subject) {
             Ok(index) => self.waiting[index].1 = destination,
@@ -85,18 +161,31 @@ impl Tracer {
         (first == Subject::Line || !self.defers_targets).then_some(self.next_start)
     }
 
+    /// Returns the ping that is due, which may be the first of a new trace.
     pub fn take_ping(&mut self, now: Mono) -> Option<HopPing> {
-        self.next_at().filter(|due| *due <= now)?;
+        if now < self.next_at()? {
+            return None;
+        }
         if self.running.is_none() {
             self.start(now);
         }
-        self.running.take_if(|running| running.path.subjects.is_empty());
         let running = self.running.as_mut()?;
+        if running.path.subjects.is_empty() {
+            // All the failures that this trace was for are over.
+            self.running = None;
+            return None;
+        }
         running.due = None;
-        let direct = HopPing::direct(running.path.destination, Purpose::Trace, now);
-        Some(HopPing { ttl: running.ttl as u8, timeout: TIMEOUT, ..direct })
+        Some(HopPing {
+            destination: running.path.destination,
+            ttl: running.ttl as u8,
+            timeout: TIMEOUT,
+            sent: now,
+            purpose: Purpose::Trace,
+        })
     }
 
+    /// Starts the first waiting trace, which also serves all others to the same destination.
     fn start(&mut self, now: Mono) {
         let Some(&(_, destination)) = self.waiting.first() else { return };
         let same = self.waiting.iter().filter(|(_, other)| *other == destination);
@@ -115,6 +204,7 @@ impl Tracer {
         provider: Option<IpAddr>,
         now: Mono,
     ) -> Option<TracedPath> {
+        self.is_unusable = reply == HopReply::Unusable;
         let running = self.running.as_mut()?;
         let TracedPath { destination, hops, .. } = &mut running.path;
         let hop = running.ttl;
@@ -140,7 +230,9 @@ impl Tracer {
             }
             HopReply::Lost => {
                 running.misses += 1;
-                running.ttl += u64::from(running.misses % TRIES_PER_HOP == 0);
+                if running.misses % TRIES_PER_HOP == 0 {
+                    running.ttl += 1;
+                }
                 running.misses == TRIES_PER_HOP * SILENT_HOPS_MAX
             }
             // Drop the trace, because its hops so far would show a wrong end of the path.
@@ -153,9 +245,10 @@ impl Tracer {
                 true
             }
         };
+        if is_finished || running.ttl > HOPS_MAX {
+            return self.running.take().map(|ended| ended.path);
+        }
         running.due = Some(now);
-        self.running
-            .take_if(|running| is_finished || running.ttl > HOPS_MAX)
-            .map(|ended| ended.path)
+        None
     }
 }

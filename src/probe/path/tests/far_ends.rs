@@ -189,7 +189,7 @@ fn a_manager_is_dialled_as_a_test_only_if_no_reconnection_will_do_that() {
         (None, "elll", false, false),
     ] {
         let ends = with_manager("", port, letters);
-        let tested = [true, false].map(|only_failing| ends.manager_to_test(only_failing).is_some());
+        let tested = [ends.manager_to_retest().is_some(), ends.manager_to_test().is_some()];
         assert_eq!(tested, [is_failing, is_dialled], "{port:?} {letters}");
         assert_eq!(ends.manager_port(ip(MANAGER)), port);
         assert_eq!(ends.is_connected(ip(MANAGER)), !letters.contains('!'));

@@ -13,11 +13,12 @@ use std::ops::Range;
 use super::evidence::CONFIRMATION_TIMEOUT;
 use super::facts::{Reference, Tally};
 use super::far_ends::FarEnds;
-use super::reference::Route;
+use super::reference::{ReferencePoints, Route};
 use super::state::Phase;
 use super::*;
-use crate::model::PathEvidence;
 use crate::model::line::HostPosition;
+use crate::model::{Doubt, PathEvidence, micros};
+use crate::probe::quality::FirstPacket;
 use crate::probe::schedule::host_no;
 use PathEvidence::{Gateway, Guess, Networks, Provider};
 
@@ -209,7 +210,7 @@ impl Scenario {
                 }
             }
         }
-        outcome.route = monitor.evidence.references().route;
+        outcome.route = monitor.evidence.main_routers().route;
         outcome
     }
 }

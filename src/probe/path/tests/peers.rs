@@ -1,6 +1,6 @@
 //! Tests the census of an agent's peers, and the choice of cross-checks.
 
-use super::super::peers::Peers;
+use super::super::peers::{Peers, Period, TargetPeer};
 use super::*;
 
 const MANAGER: &str = "192.168.1.2";

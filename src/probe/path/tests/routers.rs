@@ -71,7 +71,7 @@ fn a_search_tries_each_hop_twice_and_ends_at_the_destination() {
 fn a_search_waits_longer_for_a_retry_and_on_a_slow_line() {
     for (is_slow, expected) in [(false, [1, 2]), (true, [5, 5])] {
         let mut routers = ReferencePoints::new();
-        routers.is_slow = is_slow;
+        routers.set_expectations(Expectations { is_slow, has_misses: false });
         routers.start_search(ip(WEB), at(0));
         assert!(routers.is_learning());
         let timeouts = [0, 1].map(|second| {
@@ -109,7 +109,7 @@ fn a_reply_to_an_abandoned_search_is_ignored() {
         let mut routers = ReferencePoints::new();
         routers.start_search(ip(WEB), at(0));
         let old = HopPing { ttl: 2, ..take(&mut routers, 0)[0] };
-        routers.retain_search(|_| false);
+        routers.cancel_search();
         routers.start_search(ip(destination), at(1));
         if is_in_flight {
             take(&mut routers, 1);
@@ -197,7 +197,7 @@ fn the_gateway_is_pinged_at_its_own_address_while_it_answers_there() {
 fn a_router_is_silent_after_three_misses_or_six_on_a_lossy_line() {
     for (expects_misses, interval_s, misses) in [(false, 1, 3), (true, 1, 6), (true, 10, 3)] {
         let mut routers = found();
-        routers.expects_misses = expects_misses;
+        routers.set_expectations(Expectations { has_misses: expects_misses, is_slow: false });
         routers.set_shortest_interval(Duration::from_secs(interval_s));
         assert!(!routers.is_missing_outer());
         for count in 1..=misses {
@@ -250,7 +250,7 @@ fn a_router_that_forwards_but_keeps_ignoring_pings_is_given_up() {
     for (expects_misses, outer_rounds) in [(false, 3), (true, 12)] {
         for passes_first in [true, false] {
             let mut routers = found();
-            routers.expects_misses = expects_misses;
+            routers.set_expectations(Expectations { has_misses: expects_misses, is_slow: false });
             // A reply clears the earlier contradictions.
             for second in [10, 20, 30] {
                 routers.record_public_answer(at(second), at(second));
@@ -302,7 +302,7 @@ fn a_reply_may_be_late_after_a_miss_until_the_router_is_silent() {
     let [mut contradicted, mut slow] = [found(), found()];
     contradicted.record_public_answer(at(10), at(10));
     round(&mut contradicted, 10, |_| Lost);
-    slow.is_slow = true;
+    slow.set_expectations(Expectations { is_slow: true, has_misses: false });
     for mut routers in [contradicted, slow] {
         assert_eq!(take(&mut routers, 20).pop().unwrap().timeout.as_secs(), 5);
     }
@@ -338,7 +338,7 @@ fn early_and_extra_pings_respect_a_routers_rate_limit() {
 #[test]
 fn routers_on_standby_are_pinged_rarely_until_one_is_missed() {
     let mut routers = found();
-    routers.is_standby = true;
+    routers.set_standby(true);
     assert_eq!(routers.next_at(), Some(at(1_800)));
     round(&mut routers, 1_800, |_| Lost);
     assert_eq!(routers.next_at(), Some(at(1_810)));

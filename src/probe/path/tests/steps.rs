@@ -83,7 +83,7 @@ fn failures_from_a_brief_outage_remain_excusable_after_its_end() {
         probe_all(&mut monitor, &hosts, false, 10);
         let saved = monitor.held_version();
         for second in 11..30 {
-            if is_gateway_silent && !monitor.suspects_own_network() {
+            if is_gateway_silent && !monitor.state.suspects_own_network() {
                 for ping in monitor.take_pings(at(second)) {
                     monitor.record_ping(&ping, HopReply::Lost, at(second));
                 }
@@ -93,7 +93,7 @@ fn failures_from_a_brief_outage_remain_excusable_after_its_end() {
         assert_eq!((monitor.held().count(), monitor.may_excuse_held()), (2, is_gateway_silent));
         assert_eq!(monitor.held_version() != saved, is_gateway_silent, "saved for a restart");
         monitor.record_result(observation(1, ip(WEB), true, at(30)), 1, at(30));
-        assert!(!monitor.suspects_own_network());
+        assert!(!monitor.state.suspects_own_network());
         assert_eq!(monitor.may_excuse_held(), is_gateway_silent);
     }
 }
@@ -152,7 +152,7 @@ fn a_removed_target_hands_back_its_held_results_in_order() {
     assert_eq!(monitor.reset_target(0, false), [0, 7]);
     assert_ne!(monitor.held_version(), changes);
     monitor.advance(at(12));
-    assert_eq!(monitor.review.due, None, "nothing is left to decide");
+    assert_eq!(monitor.review.due(), None, "nothing is left to decide");
 }
 
 #[test]
@@ -174,7 +174,10 @@ fn the_state_is_known_once_every_target_is_probed_or_the_internet_has_answered()
 fn a_response_from_before_an_outage_does_not_end_it() {
     for hosts in [DEVICES, THREE_NETWORKS] {
         let mut monitor = monitor(3, None);
-        monitor.evidence.position.is_router = hosts == THREE_NETWORKS;
+        monitor.set_position(
+            &[],
+            HostPosition { is_router: hosts == THREE_NETWORKS, ..HostPosition::default() },
+        );
         probe_all(&mut monitor, &hosts, true, 1);
         probe_all(&mut monitor, &hosts, false, 10);
         for (started, down_since) in [(9, Some(at(10))), (11, None)] {
@@ -197,7 +200,7 @@ fn a_doubt_explains_the_absence_of_a_manager_only_with_evidence() {
         monitor.configure_line(settings, at(0));
         manager.inspect(|host| monitor.record_contact(ip(host), Contact::ManagerMessage, at(1)));
         probe_all(&mut monitor, hosts, true, 1);
-        monitor.evidence.position.is_router = true;
+        monitor.set_position(&[], HostPosition { is_router: true, ..HostPosition::default() });
         probe_all(&mut monitor, hosts, false, 10);
         assert!(monitor.summary().findings.doubt.is_some());
         assert_eq!(monitor.is_cut_off_from_managers(), expected, "{hosts:?} {manager:?}");
@@ -208,8 +211,11 @@ fn a_doubt_explains_the_absence_of_a_manager_only_with_evidence() {
 fn only_addresses_beyond_the_attached_networks_are_outside_the_lan() {
     let mut monitor = monitor(0, None);
     let is_outside = |monitor: &PathMonitor<usize>, host| {
-        let address = monitor.evidence.classify(ip(host));
-        (address.scope == AddressScope::Public, monitor.evidence.is_outside_lan(address))
+        let address = monitor.evidence.surroundings().classify(ip(host));
+        (
+            address.scope == AddressScope::Public,
+            monitor.evidence.surroundings().is_outside_lan(address),
+        )
     };
     assert_eq!(is_outside(&monitor, "10.8.0.1"), (false, false), "the LANs are not known yet");
 
@@ -240,7 +246,7 @@ fn a_doubt_grows_with_the_failures_that_belong_to_it() {
     let settings =
         LineSettings { threshold: Default::default(), public: None, settles_doubts: true };
     monitor.configure_line(settings, at(0));
-    monitor.evidence.position.is_router = true;
+    monitor.set_position(&[], HostPosition { is_router: true, ..HostPosition::default() });
     probe_all(&mut monitor, &hosts, true, 1);
     for (count, second, expected) in [(2, 10, (2, false)), (4, 40, (4, true))] {
         probe_all(&mut monitor, &hosts[..count], false, second);
@@ -271,7 +277,7 @@ fn a_manager_cannot_overrule_an_outage_that_was_not_guessed() {
     let mut monitor = monitor(0, None);
     let fault = Fault { since: at(2), evidence: Networks };
     monitor.state[LINE].phase = Phase::Blocked(fault);
-    monitor.summary.findings.line = Some(fault);
+    monitor.reporter.update(&monitor.state, &monitor.evidence, None);
     monitor.overrule_guess(at(3));
     assert_eq!(monitor.summary().findings.line, Some(fault));
 }

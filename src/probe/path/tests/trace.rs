@@ -84,7 +84,7 @@ fn a_cancelled_trace_is_kept_only_if_it_has_found_where_the_replies_stop() {
 #[test]
 fn the_line_goes_first_and_one_trace_serves_all_failures_at_its_destination() {
     let mut tracer = Tracer::default();
-    tracer.defers_targets = true;
+    tracer.defer_targets(true);
     tracer.request(Subject::Target(1), ip(NAS));
     tracer.request(Subject::Target(2), ip(NAS));
     tracer.request(Subject::Target(2), ip(WEB));
@@ -93,7 +93,7 @@ fn the_line_goes_first_and_one_trace_serves_all_failures_at_its_destination() {
     tracer.request(Subject::Line, ip(WEB));
     let (_, path) = answer(&mut tracer, "E");
     assert_eq!(path.unwrap().subjects, [Subject::Line, Subject::Target(2)]);
-    tracer.defers_targets = false;
+    tracer.defer_targets(false);
     assert_eq!(tracer.take_ping(at(60)), None);
     let ping = tracer.take_ping(at(61)).unwrap();
     assert!(ping.starts_trace() && ping.destination == ip(NAS));

@@ -303,7 +303,7 @@ impl Run<'_> {
                 self.carry_out(action, now);
             }
             self.log.dead_families.extend(self.monitor.summary().dead_family);
-            if self.monitor.suspects_own_network() != (self.log.suspicions.len() % 2 == 1) {
+            if self.monitor.state.suspects_own_network() != (self.log.suspicions.len() % 2 == 1) {
                 self.log.suspicions.push(now);
             }
             let times = self.events.iter().map(|(at, _)| *at).chain(self.monitor.next_at());
