@@ -480,6 +480,8 @@ pub(crate) mod in_sys_files {
     use crate::base::error::Result;
     use crate::base::json::Field;
     use crate::sys::files::StateFile;
+    pub use crate::sys::host::name as host_name;
+    pub use crate::sys::service::start_command as service_start_command;
 
     pub fn read_state_file<T>(
         path: &Path,

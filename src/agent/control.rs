@@ -12,6 +12,7 @@ use crate::base::text;
 use crate::base::units::{format_latency, format_size, pluralize};
 use crate::net::control_socket;
 use crate::sys::files;
+use crate::sys::service;
 
 /// The request for full statistics as JSON.
 const JSON: &str = "status --json";
@@ -78,7 +79,7 @@ fn readiness(agent: &Agent, dir: &Path, needs_http: bool) -> Readiness {
 pub fn not_running(dir: &Path) -> Error {
     let is_service = files::service_dir("agent").is_some_and(|service| service == dir);
     let start = if is_service {
-        files::service_start_command("agent")
+        service::start_command("agent")
     } else {
         hint::command("tcpmon-agent", &[])
     };

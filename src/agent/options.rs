@@ -21,6 +21,7 @@ use crate::net::http::access::{self, Access};
 use crate::net::listen;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::files::{self, KeyFile, KeyHolder};
+use crate::sys::host;
 use crate::sys::log;
 
 old_names!(in_agent_options);
@@ -131,7 +132,7 @@ impl AgentOptions {
 
         let name_in_key = keys.iter().flatten().find_map(|key| key.agent.clone());
         let name = args.parsed("--name", str::parse)?.or(name_in_key);
-        let name = name.unwrap_or_else(|| files::host_name("agent"));
+        let name = name.unwrap_or_else(|| host::name("agent"));
         let flush = args.parsed("--flush", |text| parse_flush_delay(FLUSH_MAX, text))?;
         let alert = read_alert(args)?;
         let limit =

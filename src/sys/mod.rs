@@ -9,6 +9,7 @@ pub mod clock;
 pub(crate) mod container;
 pub(crate) mod environment;
 pub mod files;
+pub(crate) mod host;
 pub mod journal;
 pub mod line_reader;
 pub mod log;

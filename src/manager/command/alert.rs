@@ -22,7 +22,7 @@ use crate::net::delivery::{Attempt, Receipt, deliver};
 use crate::net::http::DeliveryError;
 use crate::net::resolve::Resolver;
 use crate::sys::cli::{Args, EarlyExit, Program};
-use crate::sys::{clock, files};
+use crate::sys::{clock, host};
 
 old_names!(in_manager_command_alert);
 
@@ -53,7 +53,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     owner::run_as_owner(args, |args| {
         let fleet = fleet_file::read(&fleet_path(args)?)?;
         let rule = find_rule(&fleet, receiver_name(args))?;
-        let attempt = test_notification(&fleet, rule, files::host_name("manager")).into();
+        let attempt = test_notification(&fleet, rule, host::name("manager")).into();
         let start = clock::mono();
         let result = deliver(&Resolver::default(), rule, &attempt, &fleet.base);
         let text = describe_result(rule, result, start);

@@ -17,6 +17,7 @@ use crate::model::maintenance::AGENT;
 use crate::net::control_socket;
 use crate::sys::clock;
 use crate::sys::files::{self, Account, Owner};
+use crate::sys::service;
 use crate::sys::threads::{self, STACK_BYTES};
 
 /// The default fleet file, relative to the current directory.
@@ -148,7 +149,7 @@ fn agent_status_command() -> Option<String> {
 pub fn start_command(path: &Path) -> String {
     match path.to_str() {
         Some(SERVICE_FLEET_FILE) if !hint::needs_data_option(SERVE) => {
-            files::service_start_command("manager")
+            service::start_command("manager")
         }
         Some(FLEET_FILE) => hint::command(SERVE, &[]),
         _ => hint::command(SERVE, &["--config", &absolute_path(path).to_string_lossy()]),

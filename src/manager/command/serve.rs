@@ -27,6 +27,7 @@ use crate::net::listen;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::files::zoneinfo::machine_zone;
 use crate::sys::files::{self, Owner};
+use crate::sys::host;
 use crate::sys::terminal::lines;
 use crate::sys::{clock, container, log};
 
@@ -246,7 +247,7 @@ fn parse_options(args: &Args) -> Result<ManagerOptions, EarlyExit> {
     let name = args.parsed("--name", str::parse::<Name>)?;
     Ok(ManagerOptions {
         data: args::data_dir(args)?,
-        name: name.unwrap_or_else(|| files::host_name("manager")),
+        name: name.unwrap_or_else(|| host::name("manager")),
         take_over: args.flag("--take-over"),
         flush: args.value("--flush", |text| parse_flush_delay(FLUSH_MAX, text))?,
         history_limit: args

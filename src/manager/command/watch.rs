@@ -23,6 +23,7 @@ use crate::model::{Epoch, Name, Wall};
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::clock;
 use crate::sys::files::{self, Owner, TempDir};
+use crate::sys::host;
 use crate::sys::terminal::lines;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -91,7 +92,7 @@ fn start_temporary_manager(args: &Args) -> Result<TempDir, EarlyExit> {
     files::replace(&path, fleet.to_json().as_bytes())?;
     let core = Core::start(ManagerOptions {
         data: dir.path.clone(),
-        name: files::host_name("manager"),
+        name: host::name("manager"),
         take_over: false,
         flush: Duration::ZERO,
         history_limit: HISTORY_LIMIT_MIN,

@@ -12,11 +12,8 @@ use std::time::SystemTime;
 
 use crate::base::crypto::base64_encode;
 use crate::base::error::{Context, Error, Result, tidy_os_message};
-use crate::base::hint;
 use crate::base::units::format_size;
-use crate::model::key::Identity;
-use crate::model::{Name, Wall};
-use crate::sys::child_process;
+use crate::model::Wall;
 use crate::sys::clock;
 use crate::sys::log;
 
@@ -24,6 +21,7 @@ pub mod ca_store;
 #[cfg(not(test))]
 pub mod disk;
 mod edit;
+mod identity;
 mod limits;
 mod lock;
 mod mount_watch;
@@ -40,13 +38,10 @@ use disk::FileMode;
 
 old_names!(in_sys_files);
 
-/// Maximum size of an identity file.
-const ID_BYTES_MAX: usize = 128;
-const HOST_NAME_BYTES_MAX: usize = 4096;
-
 pub use disk::FileMetadata as Stamp;
 pub use edit::replace_if_unchanged;
 pub(crate) use edit::{Account, OthersAccess, compare_and_replace, has_acl};
+pub use identity::load_or_create_identity;
 pub(crate) use limits::process_limits;
 pub use lock::{CONTROL_SOCKET, DirLock, is_locked, lock, still_locks, try_lock};
 pub use mount_watch::{check_dir_identity, watch_data_dir};
@@ -283,55 +278,6 @@ pub fn list_dir(dir: &Path) -> Result<Vec<String>> {
     }
 }
 
-/// Returns the host name from the kernel or the environment, or `fallback` if neither provides a
-/// valid name.
-pub fn host_name(fallback: &str) -> Name {
-    let kernel = if cfg!(all(unix, not(target_os = "linux"))) {
-        child_process::output("/usr/bin/uname", &["-n"])
-    } else {
-        let bytes = read_bounded(Path::new("/proc/sys/kernel/hostname"), HOST_NAME_BYTES_MAX);
-        bytes.ok().and_then(|bytes| String::from_utf8(bytes).ok())
-    };
-    let names = kernel.into_iter().chain(
-        ["HOSTNAME", "COMPUTERNAME"].into_iter().filter_map(|name| std::env::var(name).ok()),
-    );
-    let mut valid = names.filter_map(|name| name.trim().parse().ok());
-    valid.next().unwrap_or_else(|| fallback.parse().expect("the fallback is a valid name"))
-}
-
-/// Loads the identity from the file `id` in a data directory, creating it on first use.
-///
-/// If the file is corrupt, it is restored from `id.copy`. If it is missing, a new identity is
-/// generated even if the copy exists, because users delete `id` to give a cloned directory its own
-/// identity.
-pub fn load_or_create_identity(dir: &Path) -> Result<Identity> {
-    let [file, copy] = ["id", "id.copy"]
-        .map(|name| StateFile::new(dir.join(name), "an id").with_limit(ID_BYTES_MAX));
-    let mut stored = None;
-    let mut stored_copy = None;
-    if exists(file.path()) {
-        stored_copy = copy.load_with(parse_identity)?;
-        stored = file.load_with(parse_identity)?;
-    }
-    let identity = match stored.as_ref().or(stored_copy.as_ref()) {
-        Some(identity) => identity.clone(),
-        None => Identity::new(random_secret()?),
-    };
-
-    for (file, stored) in [(copy, stored_copy), (file, stored)] {
-        if stored.is_none_or(|stored| stored.id != identity.id) {
-            let hint = "the first start must write this file; free up disk space, or choose another directory with --data";
-            file.save_bytes(identity.line().as_bytes())
-                .map_err(|error| Error::new(format!("{error}; {hint}")))?;
-        }
-    }
-    Ok(identity)
-}
-
-fn parse_identity(bytes: &[u8]) -> Result<Identity, String> {
-    String::from_utf8_lossy(bytes).trim_end().parse()
-}
-
 /// Returns a file's metadata, or `None` if it is unavailable. Comparing the results of two calls
 /// shows whether the file was modified or replaced in between.
 pub fn stamp(path: &Path) -> Option<Stamp> {
@@ -359,11 +305,6 @@ pub fn data_dir(program: &str, given: Option<&str>) -> Result<PathBuf> {
 pub fn service_dir(program: &str) -> Option<PathBuf> {
     let dir = PathBuf::from(format!("/var/lib/tcpmon-{program}"));
     fs::read_dir(&dir).is_ok().then_some(dir)
-}
-
-/// Returns the shell command that starts the service, now and at boot.
-pub fn service_start_command(program: &str) -> String {
-    hint::command(&format!("tcpmon-{program} up"), &[])
 }
 
 /// Returns whether the service's data directory exists but is inaccessible to this user.

@@ -4,9 +4,8 @@
 use std::path::Path;
 use std::time::Duration;
 
-use super::{
-    DirLock, ID_BYTES_MAX, disk, display_path, parse_identity, read_bounded, still_locks, try_lock,
-};
+use super::identity::{ID_BYTES_MAX, parse_identity};
+use super::{DirLock, disk, display_path, read_bounded, still_locks, try_lock};
 use crate::base::error::{Error, Result};
 use crate::model::Id;
 use crate::sys::clock;

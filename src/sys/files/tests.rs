@@ -39,29 +39,6 @@ fn lengths_and_times_beyond_32_bits_are_right() {
 }
 
 #[test]
-fn a_damaged_id_is_restored_from_its_copy() {
-    for damaged in ["", "0000000000", "\0\0\0\0", &"0".repeat(ID_BYTES_MAX + 1)] {
-        let dir = tempfile::tempdir().unwrap();
-        let own = || load_or_create_identity(dir.path()).unwrap().id;
-        let first = own();
-        for name in ["id", "id.copy"] {
-            fs::write(dir.path().join(name), damaged).unwrap();
-            assert_eq!(own(), first);
-        }
-        for name in ["id", "id.copy"] {
-            fs::write(dir.path().join(name), damaged).unwrap();
-        }
-        let other = own();
-        assert_ne!(other, first);
-        assert_eq!(own(), other);
-        let aside = fs::read_to_string(dir.path().join("id.bad")).unwrap();
-        assert_eq!(aside, damaged);
-        fs::remove_file(dir.path().join("id")).unwrap();
-        assert_ne!(own(), other);
-    }
-}
-
-#[test]
 fn replacing_a_file_leaves_no_temporary_file() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("fleet.json");

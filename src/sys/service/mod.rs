@@ -9,6 +9,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use crate::base::error::{Context, Error, Result};
+use crate::base::hint;
 use crate::sys::{child_process, clock, files};
 
 /// How long to wait for a service to respond, or for an agent to connect.
@@ -220,6 +221,11 @@ impl Service {
         };
         log.unwrap_or_default()
     }
+}
+
+/// Returns the shell command that starts the service, now and at boot.
+pub fn start_command(program: &str) -> String {
+    hint::command(&format!("tcpmon-{program} up"), &[])
 }
 
 /// Polls `condition` for at most `limit`, and returns whether it became true.
