@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::fs;
 use std::path::Path;
 
-use super::read_bounded;
+use super::{exists, read_bounded};
 use crate::base::error::{Error, Result};
 use crate::base::time_zone::Zone;
 
@@ -37,7 +37,7 @@ impl ZoneLoader {
         }
         let mut zone: Zone = text.parse()?;
         if zone.needs_file() {
-            zone = read_zone_file(text).map_err(|error| {
+            zone = read_zone_file(ZONEINFO_DIR.as_ref(), text).map_err(|error| {
                 let install = if cfg!(unix) { " install tzdata," } else { "" };
                 format!(
                     "{error}: check the name,{install} or write the rule, such as {EXAMPLE_RULE}"
@@ -49,22 +49,30 @@ impl ZoneLoader {
     }
 }
 
-fn read_zone_file(name: &str) -> Result<Zone> {
+fn read_zone_file(database: &Path, name: &str) -> Result<Zone> {
     // Use the built-in rules if there is no time zone database. Always use them on Windows, where
     // any user could plant a fake database by creating `ZONEINFO_DIR`.
-    if cfg!(not(unix)) || !Path::new(ZONEINFO_DIR).is_dir() {
+    if cfg!(not(unix)) || !database.is_dir() {
         return built_in_zone(name).ok_or_else(|| Error::new(format!("unknown time zone {name}")));
     }
-    let path = Path::new(ZONEINFO_DIR).join(name);
+    let path = database.join(name);
+    // Debian 13 has moved older names, such as US/Eastern, to a package that an upgrade doesn't install.
+    if !exists(&path) {
+        if let Some(zone) = built_in_zone(name) {
+            return Ok(zone);
+        }
+    }
     Zone::from_tzif(name, &read_bounded(&path, ZONE_BYTES_MAX)?).ok_or_else(|| {
         Error::new(format!("read {}: not a time zone file for Unix time", path.display()))
     })
 }
 
 fn built_in_zone(name: &str) -> Option<Zone> {
+    // Older databases have a copy of every zone in this directory.
+    let plain_name = name.strip_prefix("posix/").unwrap_or(name);
     for line in BUILT_IN_RULES.lines().filter(|line| !line.starts_with('#')) {
         let (rule, zones) = line.split_once(' ')?;
-        if zones.split(' ').any(|zone| zone == name) {
+        if zones.split(' ').any(|zone| zone == plain_name) {
             return Zone::from_named_rule(name, rule);
         }
     }

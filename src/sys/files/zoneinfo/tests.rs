@@ -120,3 +120,23 @@ fn the_built_in_rules_include_the_changes_of_2026() {
         assert_eq!(&built_in_zone(zone).unwrap().local(noon).to_string()[11..16], time, "{zone}");
     }
 }
+
+#[cfg(unix)]
+#[test]
+fn a_name_that_the_database_lacks_has_its_built_in_rules() {
+    let database = tempfile::tempdir().unwrap();
+    let noon = parse_utc("2027-01-15T12:00Z").unwrap();
+    for (name, time) in [
+        ("US/Eastern", "07:00"),
+        ("Europe/Kiev", "14:00"),
+        ("Japan", "21:00"),
+        ("CET", "13:00"),
+        ("posix/Europe/Berlin", "13:00"),
+    ] {
+        let zone = read_zone_file(database.path(), name).unwrap();
+        assert_eq!((zone.name(), &zone.local(noon).to_string()[11..16]), (name, time));
+    }
+    assert!(read_zone_file(database.path(), "Europe/Berlim").is_err());
+    fs::write(database.path().join("Japan"), "damaged").unwrap();
+    assert!(read_zone_file(database.path(), "Japan").is_err());
+}
