@@ -11,7 +11,7 @@ services:
       target: manager
       args: &build-args
         BUILDER: docker.io/library/rust:1-slim-trixie
-    restart: always
+    restart: always # the programs exit if they were started before the host had a name server
     volumes:
       - manager:/data
     ports:

@@ -24,6 +24,7 @@ use crate::model::Name;
 use crate::model::config::{FleetAgent, KeyRule};
 use crate::net::http::access::Access;
 use crate::net::listen;
+use crate::net::resolve::container_restart;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::files::zoneinfo::machine_zone;
 use crate::sys::files::{self, Owner};
@@ -201,6 +202,7 @@ pub fn serve(args: &Args) -> Result<String, EarlyExit> {
     let path = startup_fleet_path(args)?;
     core.load_at_startup(&path)?;
     prune_catalogue(&core);
+    container_restart::watch(core.data()).unwrap_or_else(log::line);
     start_listeners(&core, access)?;
     log_events(&core, last_event)
 }

@@ -1,5 +1,7 @@
-//! Encodes DNS queries and parses their replies (RFC 1035, section 4). Only [`transport`] does I/O.
+//! Encodes DNS queries and parses their replies (RFC 1035, section 4). Only [`transport`] and
+//! [`multicast`] do I/O.
 
+pub(crate) mod multicast;
 mod records;
 pub(crate) mod transport;
 
@@ -7,7 +9,7 @@ use std::fmt;
 
 use crate::model::RecordType;
 pub(crate) use records::Answers;
-use records::Reader;
+use records::{Reader, Record};
 
 const HEADER_BYTES: usize = 12;
 const LABEL_BYTES_MAX: usize = 63;
@@ -16,6 +18,8 @@ const NAME_BYTES_MAX: usize = 255;
 /// The length of a question's type and class.
 const TYPE_AND_CLASS_BYTES: usize = 4;
 const CLASS_INTERNET: u16 = 1;
+/// The bit of a record's class that multicast DNS uses as a flag (RFC 6762, section 10.2).
+const CACHE_FLUSH: u16 = 0x8000;
 
 const FLAG_REPLY: u16 = 0x8000;
 const OPCODE_MASK: u16 = 0x7800;
@@ -43,7 +47,7 @@ impl fmt::Display for ResponseCode {
     }
 }
 
-/// An encoded recursive query with one question.
+/// An encoded query with one question.
 #[derive(Debug)]
 pub(crate) struct Query {
     bytes: Vec<u8>,
@@ -60,7 +64,7 @@ pub(crate) struct Reply {
 }
 
 impl Query {
-    /// Encodes a query for `name`, which may end with a dot. `id` should be unpredictable.
+    /// Encodes a recursive query for `name`, which may end with a dot. `id` should be unpredictable.
     ///
     /// Returns `None` if a label is empty, or if a label or the whole name is too long.
     pub(crate) fn new(id: u16, name: &str, record_type: RecordType) -> Option<Query> {
@@ -84,6 +88,13 @@ impl Query {
         bytes.extend(record_type.code().to_be_bytes());
         bytes.extend(CLASS_INTERNET.to_be_bytes());
         Some(Query { bytes })
+    }
+
+    /// Encodes a multicast DNS query for the IPv4 addresses of `name`. Such a query has no flags.
+    fn multicast(id: u16, name: &str) -> Option<Query> {
+        let mut query = Query::new(id, name, RecordType::A)?;
+        query.bytes[2..4].fill(0);
+        Some(query)
     }
 
     pub(crate) fn as_bytes(&self) -> &[u8] {
@@ -117,14 +128,34 @@ impl Query {
     /// malformed.
     pub(crate) fn parse_answers(&self, message: &[u8]) -> Option<Answers> {
         let reply = self.parse_reply(message)?;
+        // The reply repeats the question after its header, so the answers start at an offset equal
+        // to the query's length.
+        let mut reader = Reader { message, offset: self.bytes.len() };
+        self.select_answers(&reader.records(reply.answer_count, &[CLASS_INTERNET])?)
+    }
+
+    /// Like [`Query::parse_answers`], for the reply of a device. A simple responder may use the form
+    /// of a multicast reply, which has no question, and a flag in each record's class.
+    fn parse_multicast_answers(&self, message: &[u8]) -> Option<Answers> {
+        let header = message.get(..HEADER_BYTES)?;
+        let flags = read_u16(header, 2) & (FLAG_REPLY | OPCODE_MASK | RESPONSE_CODE_MASK);
+        if header[..2] != self.bytes[..2] || flags != FLAG_REPLY {
+            return None;
+        }
+        let mut reader = Reader { message, offset: HEADER_BYTES };
+        for _ in 0..read_u16(header, 4) {
+            reader.name()?;
+            reader.bytes(TYPE_AND_CLASS_BYTES)?;
+        }
+        let classes = [CLASS_INTERNET, CLASS_INTERNET | CACHE_FLUSH];
+        self.select_answers(&reader.records(read_u16(header, 6), &classes)?)
+    }
+
+    fn select_answers(&self, records: &[Record]) -> Option<Answers> {
         let mut question = Reader { message: &self.bytes, offset: HEADER_BYTES };
         let name = question.name()?;
         let record_type = RecordType::from_code(question.u16()?)?;
-
-        // The reply repeats the question after its header, so the answers start at an offset equal
-        // to the query's length.
-        let records = Reader { message, offset: self.bytes.len() }.records(reply.answer_count)?;
-        Some(records::answers_for(&name, record_type, &records))
+        Some(records::answers_for(&name, record_type, records))
     }
 
     /// Returns whether `body` begins with this query's question. Domain names are compared

@@ -2,7 +2,7 @@
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-use super::{CLASS_INTERNET, LABEL_BYTES_MAX, NAME_BYTES_MAX};
+use super::{LABEL_BYTES_MAX, NAME_BYTES_MAX};
 use crate::model::RecordType;
 
 /// The bits that mark a length byte as the start of a compression pointer.
@@ -64,8 +64,8 @@ pub(super) struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// Reads `count` records, and skips those of other classes and unsupported types.
-    pub(super) fn records(&mut self, count: u16) -> Option<Vec<Record>> {
+    /// Reads `count` records, and skips those of unsupported types or outside `classes`.
+    pub(super) fn records(&mut self, count: u16, classes: &[u16]) -> Option<Vec<Record>> {
         let mut records = Vec::new();
         for _ in 0..count {
             let owner = self.name()?;
@@ -76,7 +76,7 @@ impl<'a> Reader<'a> {
             let start = self.offset;
             self.bytes(len)?;
 
-            if let (Some(record_type), CLASS_INTERNET) = (record_type, class) {
+            if let Some(record_type) = record_type.filter(|_| classes.contains(&class)) {
                 let mut reader = Reader { message: &self.message[..self.offset], offset: start };
                 let data = reader.data(record_type)?;
                 records.push(Record { owner, record_type, data });
@@ -157,7 +157,7 @@ impl<'a> Reader<'a> {
         self.bytes(N)?.try_into().ok()
     }
 
-    fn bytes(&mut self, len: usize) -> Option<&'a [u8]> {
+    pub(super) fn bytes(&mut self, len: usize) -> Option<&'a [u8]> {
         let bytes = self.message.get(self.offset..self.offset + len)?;
         self.offset += len;
         Some(bytes)

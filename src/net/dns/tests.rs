@@ -159,3 +159,26 @@ fn parsing_a_reply_never_panics() {
         query().parse_answers(&reply_with(&query(), &[records.to_vec(), Vec::new()]));
     });
 }
+
+#[test]
+fn a_multicast_reply_must_have_the_id_and_the_name_of_the_query() {
+    let query = Query::multicast(0x1234, "www.example.org").unwrap();
+    assert_eq!(query.as_bytes()[2..4], [0, 0]);
+    for (field, offset, byte, is_answer) in [
+        ("authoritative", 2, 0x84, true),
+        ("cache flush", 37, 0x80, true),
+        ("id", 1, 0x35, false),
+        ("reply flag", 2, 0, false),
+        ("response code", 3, 3, false),
+        ("name", 13, b'x', false),
+        ("class", 38, 3, false),
+    ] {
+        let mut reply = REPLY.to_vec();
+        reply[offset] = byte;
+        let records = query.parse_multicast_answers(&reply).unwrap_or_default().records;
+        assert_eq!(records == ["192.0.2.7"], is_answer, "{field}");
+    }
+    for len in 0..REPLY.len() {
+        assert!(query.parse_multicast_answers(&REPLY[..len]).is_none(), "{len}");
+    }
+}

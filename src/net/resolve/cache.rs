@@ -62,6 +62,8 @@ const NO_ANSWER: &str = "no name server gave an answer";
 /// they answer other queries.
 pub(super) const SHORT_NAME_REJECTED: &str = "the name server works, but does not know this name";
 pub(super) const LOCAL_NAME_REJECTED: &str = "the name server does not serve .local names";
+/// The error for a name whose device has stopped answering multicast queries.
+pub(super) const NO_DEVICE: &str = "no device answers to this name any more";
 
 /// A name server's answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -336,8 +338,9 @@ fn interpret_error(error: &io::Error) -> Result<&'static str, String> {
     let by_code = NEGATIVE_CODES.iter().find(|(code, _)| error.raw_os_error() == Some(*code));
     let by_text = NEGATIVE_TEXTS.iter().find(|(known, _)| text.eq_ignore_ascii_case(known));
     let negative = by_code.map(|(_, answer)| *answer).or(by_text.map(|(_, answer)| *answer));
-    let rejection = [SHORT_NAME_REJECTED, LOCAL_NAME_REJECTED].into_iter().find(|own| *own == text);
-    negative.or(rejection).ok_or_else(|| format!("{NO_ANSWER}: {}", tidy_os_message(text)))
+    let own =
+        [SHORT_NAME_REJECTED, LOCAL_NAME_REJECTED, NO_DEVICE].into_iter().find(|own| *own == text);
+    negative.or(own).ok_or_else(|| format!("{NO_ANSWER}: {}", tidy_os_message(text)))
 }
 
 #[cfg(test)]

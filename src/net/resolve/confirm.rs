@@ -24,6 +24,7 @@ use crate::sys::clock;
 use crate::sys::files;
 
 const NSSWITCH: &str = "/etc/nsswitch.conf";
+pub(super) const RESOLV_CONF: &str = "/etc/resolv.conf";
 const DNS_PORT: u16 = 53;
 /// How long to wait for each name server on the first and the second attempt.
 const TIMEOUTS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
@@ -33,25 +34,24 @@ const SERVERS_MAX: usize = 3;
 const SEARCH_DOMAINS_MAX: usize = 6;
 const CONFIG_BYTES_MAX: usize = 64 * 1024;
 
-/// Looks `host` up with the system's resolver.
+/// Asks the name servers about `host`, for which the system's resolver has returned `error`.
 ///
 /// # Errors
 ///
 /// Returns the system's error, unless the name servers contradict it or show that the name is gone.
 /// If they don't confirm a "no such name" error, the cause of that is returned instead.
-pub(super) fn lookup(host: &str) -> io::Result<Vec<IpAddr>> {
-    let error = match system_lookup(host) {
-        // Windows has no `resolv.conf`, and has its own error code for an unresponsive name server.
-        Err(error) if !cfg!(windows) => error,
-        result => return result,
-    };
+pub(super) fn check_failure(host: &str, error: io::Error) -> io::Result<Vec<IpAddr>> {
+    // Windows has no `resolv.conf`, and has its own error code for an unresponsive name server.
+    if cfg!(windows) {
+        return Err(error);
+    }
     let is_negative = is_negative_answer(&error);
-    let may_be_rejected = !host.contains('.') || needs_missing_mdns(host);
+    let may_be_rejected = !host.contains('.') || is_multicast_name(host);
     if !(is_negative || may_be_rejected) || !uses_dns(&read_config(NSSWITCH)?) {
         return Err(error);
     }
 
-    let config = ResolverConfig::parse(&read_config("/etc/resolv.conf")?);
+    let config = ResolverConfig::parse(&read_config(RESOLV_CONF)?);
     match config.verdict(host, is_negative, &TIMEOUTS) {
         // The server may have only just recovered.
         Ok(Verdict::Exists) => system_lookup(host),
@@ -62,25 +62,24 @@ pub(super) fn lookup(host: &str) -> io::Result<Vec<IpAddr>> {
     }
 }
 
-/// Returns whether `host` is a multicast DNS name, such as `printer.local`, although this program
-/// has no way to use multicast DNS.
-pub(super) fn needs_missing_mdns(host: &str) -> bool {
-    let domain = host.trim_end_matches('.').split_once('.').map(|(_, domain)| domain);
-    if !cfg!(target_os = "linux") || !domain.is_some_and(|name| name.eq_ignore_ascii_case("local"))
-    {
-        return false;
-    }
-    // Only a dynamically linked glibc loads the modules in `nsswitch.conf`.
-    let has_modules = cfg!(all(target_env = "gnu", not(target_feature = "crt-static")));
-    !has_modules || read_config(NSSWITCH).is_ok_and(|nsswitch| !uses_mdns(&nsswitch))
+/// Returns whether a server in `resolv.conf` can answer for names on the internet.
+pub(super) fn has_working_server() -> bool {
+    let (Ok(text), Some(query)) = (read_config(RESOLV_CONF), control_query()) else { return false };
+    ask(&ResolverConfig::parse(&text).servers, &query, false, &TIMEOUTS).is_ok()
 }
 
-fn system_lookup(host: &str) -> io::Result<Vec<IpAddr>> {
+/// Returns whether `host` is a name that multicast DNS may know, such as `printer.local`.
+pub(super) fn is_multicast_name(host: &str) -> bool {
+    let domain = host.trim_end_matches('.').split_once('.').map(|(_, domain)| domain);
+    domain.is_some_and(|domain| domain.eq_ignore_ascii_case("local"))
+}
+
+pub(super) fn system_lookup(host: &str) -> io::Result<Vec<IpAddr>> {
     Ok((host, 0).to_socket_addrs()?.map(|addr| addr.ip()).collect())
 }
 
 /// Reads a system configuration file. A missing file counts as empty.
-fn read_config(path: &str) -> io::Result<String> {
+pub(super) fn read_config(path: &str) -> io::Result<String> {
     let path = Path::new(path);
     if !files::exists(path) {
         return Ok(String::new());
@@ -98,10 +97,6 @@ fn host_modules(nsswitch: &str) -> impl Iterator<Item = &str> {
 
 fn uses_dns(nsswitch: &str) -> bool {
     host_modules(nsswitch).any(|module| module == "dns" || module == "resolve")
-}
-
-fn uses_mdns(nsswitch: &str) -> bool {
-    host_modules(nsswitch).any(|module| module.starts_with("mdns") || module == "resolve")
 }
 
 /// What the name servers report about a name.
@@ -198,9 +193,7 @@ impl ResolverConfig {
         if host.contains('.') && !is_in_local(host) {
             return false;
         }
-        // No cache holds a random name, and a container's resolver has to forward it.
-        let unique = format!("tcpmon-{:016x}.example.com", clock::random());
-        let (Some(control), Some(query)) = (address_query(&unique), address_query(host)) else {
+        let (Some(control), Some(query)) = (control_query(), address_query(host)) else {
             return false;
         };
         self.servers.chunks(1).all(|server| {
@@ -208,6 +201,11 @@ impl ResolverConfig {
                 && ask(server, &query, true, timeouts).is_ok_and(|reply| !is_definite(reply))
         })
     }
+}
+
+/// Returns a query for a random name. No cache holds it, and a container's resolver has to forward it.
+fn control_query() -> Option<Query> {
+    address_query(&format!("tcpmon-{:016x}.example.com", clock::random()))
 }
 
 fn address_query(name: &str) -> Option<Query> {
@@ -397,12 +395,10 @@ mod tests {
     }
 
     #[test]
-    fn multicast_dns_needs_a_module() {
-        assert!(uses_mdns("hosts: files mdns4_minimal [NOTFOUND=return] dns"));
-        assert!(uses_mdns("hosts: resolve [!UNAVAIL=return] dns"));
-        assert!(!uses_mdns("hosts: files dns # mdns4") && !uses_mdns(""));
+    fn multicast_dns_is_only_for_names_directly_in_local() {
+        assert!(is_multicast_name("printer.local") && is_multicast_name("Printer.LOCAL."));
         for host in ["printer", "local", "printer.lan", "files.corp.local"] {
-            assert!(!needs_missing_mdns(host), "{host}");
+            assert!(!is_multicast_name(host), "{host}");
         }
     }
 }

@@ -6,6 +6,8 @@
 
 pub mod cache;
 mod confirm;
+pub(crate) mod container_restart;
+mod local_names;
 mod queue;
 
 use std::collections::HashMap;
@@ -20,6 +22,7 @@ use crate::model::{Failure, FailureKind, Mono};
 use crate::sys::threads::{Pool, STACK_BYTES, lock};
 use crate::sys::{budget, clock};
 use cache::CachedName;
+use local_names::LocalNames;
 use queue::{LookupQueue, Ticket};
 
 /// The maximum number of concurrent lookups. Threads are only started when they are needed.
@@ -34,7 +37,7 @@ const NAMES_MAX: usize = 100_000;
 /// How long [`Resolver::refresh`] waits for a name server that may be dead.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(2);
 
-const NO_MDNS: &str = "; .local names can't be resolved here (no mDNS), so use the IP address";
+const MDNS_HINT: &str = "; if the device is on, mDNS doesn't reach it, so use its IP address";
 
 type Lookup = dyn Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync;
 
@@ -73,7 +76,8 @@ impl Default for Resolver {
     fn default() -> Self {
         let descriptors = budget::ledger().capacity().of(Resource::Descriptors) as usize;
         let threads = (descriptors / DESCRIPTORS_PER_LOOKUP).clamp(THREADS_MIN, THREADS_MAX);
-        Resolver::with_threads(Box::new(confirm::lookup), threads)
+        let local_names = LocalNames::default();
+        Resolver::with_threads(Box::new(move |host| look_up(host, &local_names)), threads)
     }
 }
 
@@ -125,9 +129,8 @@ impl Resolver {
         let has_ever_resolved = entry.has_ever_resolved();
         drop(state);
         addrs.map_err(|(why, text)| {
-            // An ordinary name server can serve `.local` names too.
-            let lacks_mdns = !has_ever_resolved && confirm::needs_missing_mdns(host);
-            let hint = if lacks_mdns { NO_MDNS } else { "" };
+            let is_unknown_device = !has_ever_resolved && confirm::is_multicast_name(host);
+            let hint = if is_unknown_device { MDNS_HINT } else { "" };
             Failure { why, text: format!("resolve {host}: {text}{hint}") }
         })
     }
@@ -309,6 +312,19 @@ impl Resolver {
         drop(state);
         self.0.lookup_finished.notify_all();
     }
+}
+
+/// Looks `host` up without the cache, which may block for a long time.
+fn look_up(host: &str, local_names: &LocalNames) -> io::Result<Vec<IpAddr>> {
+    let result = if confirm::is_multicast_name(host) {
+        local_names.lookup(host)
+    } else {
+        confirm::system_lookup(host).or_else(|error| confirm::check_failure(host, error))
+    };
+    if result.as_ref().is_err_and(|error| !cache::is_negative_answer(error)) {
+        container_restart::record_unanswered_lookup();
+    }
+    result
 }
 
 /// Returns the name that must be looked up for `address`, or `None` if it is an IP address.

@@ -115,14 +115,14 @@ fn the_zone_of_a_link_local_address_selects_an_interface_without_a_lookup() {
 }
 
 #[test]
-fn a_local_name_that_has_never_resolved_gets_a_hint_if_mdns_is_missing() {
+fn a_local_name_that_has_never_resolved_gets_a_hint() {
     let resolver = Resolver::with(|_| Err(io::Error::other("Name does not resolve")));
     let host = "printer.local";
     let has_hint = || {
         let failure = resolver.resolve(&"printer.local:631".parse().unwrap(), within(0));
-        failure.unwrap_err().text.ends_with(NO_MDNS)
+        failure.unwrap_err().text.ends_with(MDNS_HINT)
     };
-    assert_eq!(has_hint(), confirm::needs_missing_mdns(host));
+    assert!(has_hint());
     resolver.answer(host, Ok(vec!["10.0.0.1".parse().unwrap()]));
     resolver.answer(host, Err(io::Error::other("Name does not resolve")));
     assert!(!has_hint());
