@@ -23,7 +23,6 @@ esac
 
 if [ -d /run/systemd/system ]; then
     units=/usr/local/lib/systemd/system options=/etc/default
-    service() { systemctl "$1" "$name"; }
     add_service() {
         install -D -m 644 "lib/systemd/system/$name.service" "$units/$name.service"
         systemctl daemon-reload
@@ -35,13 +34,12 @@ if [ -d /run/systemd/system ]; then
     }
 elif [ -d /run/openrc ]; then
     options=/etc/conf.d
-    service() { rc-service -q "$name" "$1"; }
     add_service() {
         install -d "$options"
         install -m 755 share/doc/tcpmon/examples/openrc "/etc/init.d/$name"
     }
     remove_service() {
-        service stop || :
+        rc-service -q "$name" stop || :
         rc-update -q del "$name" default || :
         rm -f "/etc/init.d/$name"
     }
@@ -60,7 +58,7 @@ if [ "$1" = remove ]; then
         removed=yes
     done
     [ -n "$removed" ] || fail "there is nothing to remove in $bin"
-    for kept in /var/lib/tcpmon-* /etc/tcpmon "$options"/tcpmon-*; do
+    for kept in /var/lib/tcpmon-* /var/lib/private/tcpmon-* /etc/tcpmon "$options"/tcpmon-*; do
         [ ! -e "$kept" ] || echo "kept $kept"
     done
     exit
@@ -95,8 +93,6 @@ add_service
 echo "installed $version"
 command -v ping >/dev/null || echo "To monitor hosts without a TCP port, install ping (iputils-ping on Debian)"
 
-# `up` would leave the old program running.
-service stop >/dev/null 2>&1 || :
 [ -n "${2-}" ] || exec "$bin/$name" up </dev/null
 # The service runs even if the invitation doesn't work. Its options may need the key, so a failure doesn't count yet.
 "$bin/$name" up </dev/null >/dev/null 2>&1 || :

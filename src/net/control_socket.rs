@@ -39,6 +39,9 @@ const RESPONSE_BYTES_MAX: usize = 32 << 20;
 /// Delay after a failed `accept`.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 const ERROR_PREFIX: &str = "error: ";
+/// The request for the program's version, which every program answers alike.
+const VERSION_REQUEST: &str = "installed version";
+const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// Serves the control socket of `dir` on `thread_count` background threads.
 ///
@@ -61,6 +64,21 @@ pub const CONTROL_REQUEST: FileOperation =
 /// Like [`CONTROL_REQUEST`], but with a timeout suitable for long-running requests.
 pub const SLOW_CONTROL_REQUEST: FileOperation =
     FileOperation("@await", |dir, request| ask(dir, request, SLOW_RESPONSE_TIMEOUT));
+
+/// Returns whether the program that is running in `dir` has this one's version, and has not been
+/// replaced on disk since it started.
+pub(crate) fn runs_current_program(dir: &Path) -> bool {
+    let response = CONTROL_REQUEST.run(dir, VERSION_REQUEST.as_bytes());
+    response.is_ok_and(|version| version.as_deref() == Some(VERSION.as_bytes()))
+}
+
+fn installed_version() -> Result<String> {
+    // Linux appends " (deleted)" to the path of a program whose file was replaced.
+    if std::env::current_exe().is_ok_and(|path| !files::exists(&path)) {
+        return Err(Error::new("this program has been replaced"));
+    }
+    Ok(VERSION.to_string())
+}
 
 fn ask(dir: &Path, request: &[u8], read_timeout: Duration) -> Result<Option<Vec<u8>>> {
     let path = dir.join(CONTROL_SOCKET);
@@ -109,7 +127,8 @@ fn handle_connection(
     if !constant_time_eq(presented.as_bytes(), token.as_bytes()) {
         return Ok(());
     }
-    let reply = match handler(request) {
+    let response = if request == VERSION_REQUEST { installed_version() } else { handler(request) };
+    let reply = match response {
         Ok(text) => json::quote(&text),
         Err(error) => format!("{ERROR_PREFIX}{error}"),
     };

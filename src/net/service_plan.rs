@@ -5,6 +5,7 @@ use std::io::ErrorKind::AddrInUse;
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 
+use super::control_socket;
 use crate::base::error::{Error, Result};
 use crate::base::text::hex;
 use crate::sys::cli::{self, Program};
@@ -101,7 +102,7 @@ impl<'a> ServicePlan<'a> {
     }
 
     /// Enables the service, and prints that it is running once `is_ready` returns true. A service
-    /// that is ready and has the planned options is left alone.
+    /// that is ready, and has the installed program and the planned options, is left alone.
     pub(crate) fn carry_out(&self, is_ready: &dyn Fn() -> bool) -> Result<()> {
         let name = self.service.name;
         if !self.was_active && is_ready() && !self.service.is_active() {
@@ -112,10 +113,11 @@ impl<'a> ServicePlan<'a> {
             create_token(&self.data)?;
         }
 
+        let has_new_unit = self.service.load_changed_unit()?;
         self.service.enable()?;
         let started = if self.is_changed {
             self.service.restart_with(&self.options, is_ready)
-        } else if is_ready() {
+        } else if !has_new_unit && is_ready() && control_socket::runs_current_program(&self.data) {
             Ok(())
         } else {
             self.service.restart(is_ready)

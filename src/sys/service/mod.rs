@@ -118,6 +118,20 @@ impl Service {
         self.control(if self.init == Init::Systemd { "is-active" } else { "status" }).is_ok()
     }
 
+    /// Makes systemd read the service's unit again if that has changed, and returns whether it has.
+    pub(crate) fn load_changed_unit(&self) -> Result<bool> {
+        if self.init != Init::Systemd {
+            return Ok(false);
+        }
+        let args = ["show", "--property=NeedDaemonReload", self.name];
+        let property = child_process::output("systemctl", &args).unwrap_or_default();
+        let has_changed = property.trim_end().ends_with("yes");
+        if has_changed {
+            run("systemctl", &["daemon-reload"])?;
+        }
+        Ok(has_changed)
+    }
+
     /// Makes the service start at boot.
     pub(crate) fn enable(&self) -> Result<()> {
         match self.init {
@@ -184,6 +198,14 @@ impl Service {
         match self.init {
             Init::Systemd => format!("sudo journalctl -u {}", self.name),
             Init::OpenRc => format!("sudo tail {}", self.log_file()),
+        }
+    }
+
+    /// Returns the command that stops the service.
+    pub(crate) fn stop_command(&self) -> String {
+        match self.init {
+            Init::Systemd => format!("sudo systemctl stop {}", self.name),
+            Init::OpenRc => format!("sudo rc-service {} stop", self.name),
         }
     }
 
