@@ -12,7 +12,7 @@ use crate::base::memory;
 use crate::base::units::{AddressFilter, timestamp};
 use crate::model::config::AGENT_CONFIG_BYTES_MAX;
 use crate::model::config::{self, Problem};
-use crate::model::{Id, Revision, Target, Wall};
+use crate::model::{Id, Name, Revision, Target, Wall};
 use crate::sys::files::{self, StateFile};
 use crate::sys::log::{self, LogLimit};
 
@@ -44,7 +44,7 @@ fn replaces(
         let since = since.map(|since| format!(", since {}", timestamp(since)));
         let since = since.unwrap_or_default();
         return Err(format!(
-            "the configuration belongs to manager {owner} ({id}){since}; --take-over replaces it"
+            "the configuration belongs to manager {owner} ({id}){since}; if that is gone, invite the agent again, or start with --take-over"
         ));
     }
     if offered.counter <= current.counter {
@@ -76,8 +76,7 @@ impl ActiveConfig {
     /// The address filter `reach` applies only to configurations that managers send later. The
     /// saved targets are not checked against it.
     pub fn open(dir: &Path, reach: AddressFilter) -> (ActiveConfig, Vec<Target>) {
-        let file = StateFile::new(dir.join("config.jsonl"), "a configuration")
-            .with_limit(AGENT_CONFIG_BYTES_MAX + REVISION_BYTES_MAX);
+        let file = config_file(dir);
         let was_saved = files::exists(file.path());
         let saved = file.load_with(parse).inspect_err(|error| log::line(error)).unwrap_or_default();
         if was_saved && saved.is_none() {
@@ -102,7 +101,7 @@ impl ActiveConfig {
         &mut self,
         offered: &Revision,
         take_over: bool,
-        mut text: String,
+        text: String,
     ) -> Result<Option<Vec<Target>>, Vec<String>> {
         // If the active configuration has no targets and belongs to another manager, treat it as
         // absent. This lets any manager replace it.
@@ -114,9 +113,17 @@ impl ActiveConfig {
         }
         let targets =
             config::parse_agent_config(text.as_bytes(), &self.reach).map_err(problem_texts)?;
-        let mut head = offered.json();
+        self.save(offered, &targets, text).map_err(|error| vec![error.to_string()])?;
+        self.revision = Some(offered.clone());
+        self.is_empty = targets.is_empty();
+        Ok(Some(targets))
+    }
+
+    /// Saves a configuration. `text` is the JSON form of `targets`.
+    fn save(&self, revision: &Revision, targets: &[Target], mut text: String) -> Result<()> {
+        let mut head = revision.json();
         // Release 0.3.0 ignores unknown keys only in this line, and must start after a rollback.
-        if let Some((without_secrets, secrets)) = config::split_secrets(&targets) {
+        if let Some((without_secrets, secrets)) = config::split_secrets(targets) {
             text = without_secrets;
             head.insert_str(head.len() - "}".len(), &format!(",\"secrets\":{}", secrets.json()));
         }
@@ -124,11 +131,24 @@ impl ActiveConfig {
         // to copy.
         text.insert_str(0, &format!("{head}\n"));
         text.push('\n');
-        self.file.save_bytes(text.as_bytes()).map_err(|error| vec![error.to_string()])?;
+        self.file.save_bytes(text.as_bytes())?;
         memory::release(text.into_bytes());
-        self.revision = Some(offered.clone());
-        self.is_empty = targets.is_empty();
-        Ok(Some(targets))
+        Ok(())
+    }
+
+    pub(super) fn has_targets(&self) -> bool {
+        !self.is_empty
+    }
+
+    /// Gives the configuration to the manager `to`, which is called `name`, if it belongs to `from`.
+    /// Returns whether it did.
+    pub(super) fn transfer(&mut self, from: Id, to: Id, name: &Name) -> Result<bool> {
+        let saved = self.file.read_with(parse)?.filter(|(revision, _)| revision.owner == from);
+        let Some((revision, targets)) = saved else { return Ok(false) };
+        let revision = Revision { owner: to, owner_name: name.clone(), ..revision };
+        self.save(&revision, &targets, config::agent_config_json(&targets))?;
+        self.revision = Some(revision);
+        Ok(true)
     }
 
     /// Deletes the active configuration if it belongs to `owner`. Returns whether it was deleted.
@@ -141,6 +161,16 @@ impl ActiveConfig {
         self.is_empty = true;
         Ok(true)
     }
+}
+
+fn config_file(dir: &Path) -> StateFile {
+    StateFile::new(dir.join("config.jsonl"), "a configuration")
+        .with_limit(AGENT_CONFIG_BYTES_MAX + REVISION_BYTES_MAX)
+}
+
+/// Returns the revision of the configuration in `dir`, if that is usable. An agent may be running.
+pub(super) fn saved_revision(dir: &Path) -> Option<Revision> {
+    config_file(dir).read_with(parse).ok()?.map(|(revision, _)| revision)
 }
 
 fn problem_texts(problems: Vec<Problem>) -> Vec<String> {
@@ -188,7 +218,7 @@ mod tests {
             (
                 revision(2, 9, 0xb),
                 false,
-                "belongs to manager manager-1 (0000000000000001), since 1970-01-01T00:00:07.000Z; --take-over",
+                "belongs to manager manager-1 (0000000000000001), since 1970-01-01T00:00:07.000Z; if that is gone",
             ),
             (revision(2, 9, 0xb), true, "replace"),
         ] {
@@ -236,6 +266,11 @@ mod tests {
         let saved = std::fs::read_to_string(dir.path().join("config.jsonl")).unwrap();
         assert!(!saved.lines().nth(1).unwrap().contains("\"secrets\""));
         assert_eq!(Some(open().1), taken);
+
+        let inherited = revision(2, 1, 1);
+        assert_eq!(open().0.transfer(Id(3), Id(2), &inherited.owner_name), Ok(false));
+        assert_eq!(open().0.transfer(Id(1), Id(2), &inherited.owner_name), Ok(true));
+        assert_eq!((saved_revision(dir.path()), Some(open().1)), (Some(inherited), taken));
     }
 
     #[test]

@@ -4,12 +4,13 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::{Agent, join, lock};
+use super::{Agent, handover, joined, lock};
 use crate::base::error::{Error, Result};
 use crate::base::hint;
 use crate::base::json::document;
 use crate::base::text;
 use crate::base::units::{format_latency, format_size, pluralize};
+use crate::model::Id;
 use crate::net::control_socket;
 use crate::sys::files;
 use crate::sys::service;
@@ -19,6 +20,8 @@ const JSON: &str = "status --json";
 /// The requests for the agent's [`Readiness`], without and with the need for an HTTP server.
 const READINESS: &str = "readiness";
 const HTTP_READINESS: &str = "readiness with http";
+/// The request for the ID of the manager that owns the configuration.
+const OWNER: &str = "owner";
 
 /// How far a service has got towards what `up` wants of it. It is sent as its number.
 #[derive(Clone, Copy, PartialEq)]
@@ -37,6 +40,7 @@ pub fn listen(agent: &Arc<Agent>, dir: &Path) -> Result<()> {
         READINESS | HTTP_READINESS => {
             Ok((readiness(&agent, &own_dir, request == HTTP_READINESS) as u8).to_string())
         }
+        OWNER => Ok(handover::owner(&agent).map(|id| id.to_string()).unwrap_or_default()),
         JSON => Ok(json_line(&agent)),
         _ => Ok(status_text(&agent)),
     })
@@ -62,12 +66,19 @@ pub(super) fn query_readiness(dir: &Path, needs_http: bool) -> Readiness {
     }
 }
 
+pub(super) fn query_owner(dir: &Path) -> Option<Id> {
+    let response = control_socket::CONTROL_REQUEST.run(dir, OWNER.as_bytes()).ok()??;
+    String::from_utf8_lossy(&response).parse().ok()
+}
+
 fn readiness(agent: &Agent, dir: &Path, needs_http: bool) -> Readiness {
-    let saved_key = join::saved_key(dir).filter(|_| join::has_address(dir));
+    let saved_key = joined::saved_key(dir).filter(|_| joined::has_address(dir));
     let lacks_key = saved_key
         .is_some_and(|saved| agent.keys.iter().flatten().all(|key| key.id() != saved.id()));
     if lacks_key || (needs_http && agent.http_address.get().is_none()) {
         Readiness::NeedsRestart
+    } else if handover::is_undecided(agent, dir) {
+        Readiness::Disconnected
     } else if lock(&agent.managers).links().any(|(_, is_connected)| is_connected) {
         Readiness::Connected
     } else {

@@ -4,13 +4,15 @@
 //! be started without arguments.
 
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 
+use super::replacement::Replacement;
+use super::{active_config, joined};
 use crate::base::error::{Error, ErrorKind, Result};
 use crate::base::hint;
-use crate::base::text::encoding;
-use crate::base::units::{AddressScope, HostPort};
+use crate::base::json::Field;
+use crate::base::units::AddressScope;
 use crate::model::invitation::Invitation;
 use crate::model::key::Key;
 use crate::model::{Id, Name};
@@ -19,14 +21,9 @@ use crate::net::link::protocol::Role;
 use crate::net::resolve::Resolver;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
-use crate::sys::files::{self, FileOperation, StateFile};
+use crate::sys::files::{self, FileOperation};
 use crate::sys::log;
 
-const KEY_FILE: &str = "manager.key";
-const ADDRESS_FILE: &str = "manager.address";
-/// Maximum size of the file that holds the manager's address. The limit leaves room for an editor
-/// to save the file as UTF-16.
-const ADDRESS_BYTES_MAX: usize = 1024;
 /// Maximum number of positional arguments. A pasted invitation may be split into several words, and
 /// may include the command itself.
 pub(super) const WORDS_MAX: usize = 8;
@@ -56,6 +53,11 @@ pub fn main(args: Vec<OsString>, run: impl FnOnce(&Path) -> Result<(), EarlyExit
         join(&dir, &invitation)?;
         let Invitation { agent, manager, .. } = &invitation;
         cli::print(&format!("joined the manager at {manager} as {agent}\n"));
+        if let Some(replacement) = Replacement::read(&dir) {
+            let how_to_empty =
+                format!("stop the agent and delete everything in {}", files::display_path(&dir));
+            cli::print(&describe_replacement(&replacement.former_name, &how_to_empty));
+        }
         if !args.flag("--no-run") {
             let command = hint::command("tcpmon-agent", &[]);
             log::line(format_args!(
@@ -65,6 +67,17 @@ pub fn main(args: Vec<OsString>, run: impl FnOnce(&Path) -> Result<(), EarlyExit
         }
         Ok(ExitCode::SUCCESS)
     })
+}
+
+/// Explains what happens to an agent that the manager `former` has configured, and that has just
+/// joined another.
+pub(super) fn describe_replacement(former: &Name, how_to_empty: &str) -> String {
+    format!(
+        "\nIt replaces the former manager ({former}), unless that is still in contact and\n\
+         hasn't revoked this agent. The results that are stored here go to the new manager.\n\
+         To start empty for another customer, do this before you use a new invitation:\n  \
+         {how_to_empty}\n\n"
+    )
 }
 
 /// Fails if the user probably meant to run `join` for the system-wide agent service. This is
@@ -103,14 +116,18 @@ fn join(dir: &Path, invitation: &Invitation) -> Result<()> {
 
 /// Like [`join`], but an agent may be running, and keeps its old key until it is restarted. The input
 /// is the invitation. The output is `None` if it is spent, and this host has joined under its name.
+/// If the manager is to replace another one, the output is that one's revision, as JSON.
 pub(super) const JOIN: FileOperation = FileOperation("@join", |dir, input| {
     let invitation = String::from_utf8_lossy(input).parse()?;
     let _lock = files::try_lock(dir)?;
-    let Err(error) = redeem(dir, &invitation) else { return Ok(Some(Vec::new())) };
+    let Err(error) = redeem(dir, &invitation) else {
+        let former = Replacement::read(dir).and_then(|_| active_config::saved_revision(dir));
+        return Ok(Some(former.map(|revision| revision.json().into_bytes()).unwrap_or_default()));
+    };
     if error.kind() == ErrorKind::AuthenticationFailed && has_joined_as(dir, &invitation.agent) {
-        if !has_address(dir) {
+        if !joined::has_address(dir) {
             // An earlier run was interrupted after it had saved the key.
-            save_address(dir, &invitation)?;
+            joined::save_address(dir, &invitation.manager)?;
         }
         return Ok(None);
     }
@@ -128,12 +145,9 @@ fn redeem(dir: &Path, invitation: &Invitation) -> Result<()> {
     let keys = Some(vec![invitation.key.clone()]);
     let channel = channel::dial(&Resolver::default(), &invitation.manager, keys, &mut 0, &me)?;
     let key = Key::new(invitation.agent.clone(), channel.session_secret);
-    files::replace(&dir.join(KEY_FILE), key.line().as_bytes())?;
-    save_address(dir, invitation)
-}
-
-fn save_address(dir: &Path, invitation: &Invitation) -> Result<()> {
-    address_file(dir).save_bytes(format!("{}\n", invitation.manager).as_bytes())
+    Replacement::request(dir, &channel.peer, &invitation.manager, &key)?;
+    joined::save_key(dir, &key)?;
+    joined::save_address(dir, &invitation.manager)
 }
 
 /// Adds troubleshooting advice to an error from connecting to the manager.
@@ -172,37 +186,6 @@ fn explain_rejection(error: Error, dir: &Path, invitation: &Invitation) -> Error
     ))
 }
 
-/// Returns the key that the last `join` saved in `dir`, if there is one.
-pub(super) fn saved_key(dir: &Path) -> Option<Key> {
-    files::read_keys(&dir.join(KEY_FILE)).ok()?.pop()
-}
-
 fn has_joined_as(dir: &Path, agent: &Name) -> bool {
-    saved_key(dir).is_some_and(|key| key.agent.as_ref() == Some(agent))
-}
-
-/// Returns whether `dir` holds the address of a manager that the agent has joined.
-pub(super) fn has_address(dir: &Path) -> bool {
-    files::exists(&dir.join(ADDRESS_FILE))
-}
-
-/// The manager that an agent has joined, and the file that holds the agent's key.
-pub struct Joined {
-    pub manager: HostPort,
-    pub key_file: PathBuf,
-}
-
-/// Loads what the last `join` saved in `dir`. Returns `None` if the agent has never joined a
-/// manager.
-pub fn load_joined(dir: &Path) -> Result<Option<Joined>> {
-    // A damaged file stays in place, so that the agent doesn't start as if it had never joined.
-    let address = address_file(dir).read_with(|bytes| {
-        let address = encoding::single_value(bytes).parse();
-        address.map_err(|problem: String| format!("{problem}; join again"))
-    })?;
-    Ok(address.map(|manager| Joined { manager, key_file: dir.join(KEY_FILE) }))
-}
-
-fn address_file(dir: &Path) -> StateFile {
-    StateFile::new(dir.join(ADDRESS_FILE), "an address").with_limit(ADDRESS_BYTES_MAX)
+    joined::saved_key(dir).is_some_and(|key| key.agent.as_ref() == Some(agent))
 }

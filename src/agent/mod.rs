@@ -6,9 +6,11 @@
 mod active_config;
 mod control;
 pub mod embedded;
+mod handover;
 pub(crate) mod heartbeat_route;
 mod http;
 mod join;
+mod joined;
 mod known_managers;
 mod link;
 mod manager_watchdog;
@@ -16,6 +18,7 @@ pub mod options;
 mod plugin;
 mod prober;
 mod recorder;
+mod replacement;
 mod rollbacks;
 mod routine;
 mod run_log;
@@ -38,7 +41,7 @@ use crate::model::{Id, Name};
 use crate::net::connection_limiter::{self, ConnectionLimiter};
 use crate::net::control_socket;
 use crate::net::listen;
-use crate::net::resolve::Resolver;
+use crate::net::resolve::{Resolver, container_restart};
 use crate::sys::child_process;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
@@ -95,9 +98,10 @@ pub fn main(mut args: Vec<OsString>) -> ExitCode {
         }
         let dir = own_dir(&args)?;
         if !args.flag("--forget") {
+            container_restart::watch(&dir).unwrap_or_else(log::line);
             up::join_from_environment(&dir)?;
         }
-        let options = AgentOptions::read(&args, join::load_joined(&dir)?)?;
+        let options = AgentOptions::read(&args, joined::load(&dir)?)?;
         if args.flag("--json") {
             return Err(EarlyExit::Usage("--json: requires --status".into()));
         }
@@ -116,7 +120,7 @@ fn register_commands(args: &Args) {
 
 /// Runs the agent with the default options, after it has joined a manager.
 fn run_joined(dir: &Path) -> Result<(), EarlyExit> {
-    let options = AgentOptions::with_defaults(join::load_joined(dir)?)?;
+    let options = AgentOptions::with_defaults(joined::load(dir)?)?;
     Ok(run(dir, options)?)
 }
 
@@ -182,7 +186,7 @@ fn forget(dir: &Path, name: &Name) -> Result<()> {
     let suffix = if config.forget(id)? { " and its configuration" } else { "" };
     managers.forget(id)?;
     cli::print(&format!("forgot manager {name}{suffix}\n"));
-    if let Ok(Some(joined)) = join::load_joined(dir) {
+    if let Ok(Some(joined)) = joined::load(dir) {
         cli::print(&format!(
             "this agent has joined {}, and will connect to it again; to end that, revoke the agent there\n",
             joined.manager
@@ -230,9 +234,7 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
         manager_watchdog::start(&agent, resolver.clone(), receiver, dir)?;
     }
     link::accept::start_contact_reports(&agent, !managers.is_empty())?;
-    for address in managers {
-        link::reconnect::start(&agent, resolver.clone(), address)?;
-    }
+    handover::connect_to_managers(&agent, &resolver, dir, managers, listener.is_some())?;
 
     let Some(listener) = listener else {
         loop {

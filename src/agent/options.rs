@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf, absolute};
 use std::time::Duration;
 
-use super::join::Joined;
+use super::joined::Joined;
 use super::known_managers::MANAGERS_MAX;
 use super::manager_watchdog::{AlertReceiver, DELIVERY_TIMEOUT};
 use super::{http, spool};

@@ -7,15 +7,18 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use super::control::{self, Readiness};
-use super::{join, options};
+use super::{handover, join, joined, options};
 use crate::base::crypto::sha256;
 use crate::base::error::{Error, Result};
+use crate::base::hint;
+use crate::base::json::{self, Field};
 use crate::base::text::hex;
+use crate::model::Revision;
 use crate::model::invitation::Invitation;
 use crate::net::listen;
-use crate::net::service_plan::ServicePlan;
+use crate::net::service_plan::{ServicePlan, TOKEN_FILE};
 use crate::sys::cli::{self, Args, EarlyExit, Program};
-use crate::sys::container::{self, INVITATION_VARIABLE};
+use crate::sys::container::{self, INVITATION_VARIABLE, REMOVE_AGENT};
 use crate::sys::files::{self, StateFile};
 use crate::sys::service::{self, Service};
 use crate::sys::{clock, environment, log};
@@ -58,12 +61,13 @@ fn up(args: &Args) -> Result<(), EarlyExit> {
     let service = Service::find("tcpmon-agent", &foreground_command)?;
     let is_shared = args.flag("--share");
     let plan = ServicePlan::new(&service, &options::PROGRAM, "", is_shared)?;
+    let mut former = None;
     if let Some(invitation) = &invitation {
         if plan.has_option("--insecure") {
             let file = service.options_file.display();
             return Err(Error::new(format!("to join, remove --insecure from {file}")).into());
         }
-        join_for_service(&plan.data, invitation)?;
+        former = join_for_service(&plan.data, invitation, &emptying_command(&service, &plan.data))?;
     }
 
     let readiness = || control::query_readiness(&plan.data, is_shared);
@@ -78,10 +82,23 @@ fn up(args: &Args) -> Result<(), EarlyExit> {
 
     let is_connected = || readiness() == Readiness::Connected;
     let log = service.log_command();
-    let limit = if invitation.is_some() { service::WAIT_MAX } else { RECONNECT_WAIT };
-    if !join::has_address(&plan.data) && !is_connected() {
+    let limit = if former.is_some() {
+        service::WAIT_MAX + handover::LISTEN_WAIT
+    } else if is_joining {
+        service::WAIT_MAX
+    } else {
+        RECONNECT_WAIT
+    };
+    if !joined::has_address(&plan.data) && !is_connected() {
         cli::print("\nTo join a manager, run this on its host: sudo tcpmon-manager invite NAME\n");
     } else if service::wait_until(limit, &is_connected) {
+        if let Some(Revision { owner, owner_name, .. }) = &former {
+            if control::query_owner(&plan.data) == Some(*owner) {
+                cli::print(&(handover::describe_kept(owner_name) + "\n"));
+                return Ok(());
+            }
+            cli::print(&(handover::describe_replaced(owner_name) + "\n"));
+        }
         cli::print("connected to the manager\n");
         if invitation.is_some() {
             cli::print(
@@ -98,6 +115,16 @@ fn up(args: &Args) -> Result<(), EarlyExit> {
     Ok(())
 }
 
+/// Returns the command that deletes the service's data, except for the token that its options name.
+fn emptying_command(service: &Service, data: &Path) -> String {
+    // The final slash makes `find` follow the link that systemd creates.
+    let dir = hint::quote(&format!("{}/", data.display()));
+    format!(
+        "{} && sudo find {dir} -mindepth 1 ! -name {TOKEN_FILE} -delete",
+        service.stop_command()
+    )
+}
+
 /// Joins with the invitation in the environment, unless it was used at an earlier start.
 ///
 /// An agent that has never joined keeps trying, because its container would only be started again.
@@ -110,16 +137,16 @@ pub(super) fn join_from_environment(data: &Path) -> Result<()> {
     files::ensure_dir(data)?;
     let used = StateFile::new(data.join("invitation.used"), "a hash");
     let hash = hex::encode(&sha256(text.as_bytes()));
-    if join::has_address(data) && used.load::<String>()?.as_ref() == Some(&hash) {
+    if joined::has_address(data) && used.load::<String>()?.as_ref() == Some(&hash) {
         return Ok(());
     }
     loop {
         let invitation = text.parse::<Invitation>().map_err(Error::new);
-        match invitation.and_then(|invitation| join_for_service(data, &invitation)) {
-            Ok(()) => return used.save(&hash),
+        match invitation.and_then(|invitation| join_for_service(data, &invitation, REMOVE_AGENT)) {
+            Ok(_) => return used.save(&hash),
             Err(error) => log::line(format_args!("{INVITATION_VARIABLE}: {error}")),
         }
-        if join::has_address(data) {
+        if joined::has_address(data) {
             return Ok(());
         }
         clock::sleep(JOIN_RETRY_DELAY);
@@ -127,18 +154,29 @@ pub(super) fn join_from_environment(data: &Path) -> Result<()> {
 }
 
 /// Joins with the service's data directory. The service may be running, and is left alone.
-fn join_for_service(data: &Path, invitation: &Invitation) -> Result<()> {
+///
+/// Returns the revision of the agent's configuration if another manager owns that.
+fn join_for_service(
+    data: &Path,
+    invitation: &Invitation,
+    how_to_empty: &str,
+) -> Result<Option<Revision>> {
     let Invitation { agent, manager, .. } = invitation;
     // The service takes over a directory that it doesn't own yet when it starts.
     let is_new = !files::exists(data);
     files::ensure_dir(data)?;
-    let joined = join::JOIN.run(data, invitation.line().as_bytes());
-    if is_new && join::saved_key(data).is_none() {
+    let outcome = join::JOIN.run(data, invitation.line().as_bytes());
+    if is_new && joined::saved_key(data).is_none() {
         files::remove_dir(data)?;
     }
-    cli::print(&match joined? {
-        Some(_) => format!("joined the manager at {manager} as {agent}\n"),
-        None => format!("this host has already joined as {agent}\n"),
-    });
-    Ok(())
+    let Some(output) = outcome? else {
+        cli::print(&format!("this host has already joined as {agent}\n"));
+        return Ok(None);
+    };
+    cli::print(&format!("joined the manager at {manager} as {agent}\n"));
+    let former = json::parse(&output).ok().and_then(|value| Revision::read(&value).ok());
+    if let Some(former) = &former {
+        cli::print(&join::describe_replacement(&former.owner_name, how_to_empty));
+    }
+    Ok(former)
 }

@@ -14,6 +14,8 @@ use crate::sys::files::{self, StateFile};
 const HOST_VARIABLE: &str = "TCPMON_HOST";
 /// The variable with the invitation that an agent uses when it starts.
 pub(crate) const INVITATION_VARIABLE: &str = "TCPMON_INVITATION";
+/// The command that removes an agent's container with all its data.
+pub(crate) const REMOVE_AGENT: &str = "docker rm -f tcpmon-agent && docker volume rm tcpmon-agent";
 
 pub(crate) fn is_inside() -> bool {
     env::var_os(HOST_VARIABLE).is_some()

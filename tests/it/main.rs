@@ -16,6 +16,7 @@ mod first;
 mod fleet;
 mod guest;
 mod guide;
+mod handover;
 mod heartbeats;
 mod help;
 #[cfg(unix)]

@@ -404,6 +404,13 @@ impl KnownManagers {
         current.filter_map(|known| known.contact_log.poll(&known.name, agent)).collect()
     }
 
+    /// Returns whether a manager is connected and takes records. One that refuses the agent, or only
+    /// looks at it, has a brief session too.
+    pub(super) fn is_receiving(&self, id: Id) -> bool {
+        let known = self.known.iter().find(|known| known.id == id);
+        known.is_some_and(|known| known.cursors.values().any(|it| known.has_session(it.serial)))
+    }
+
     /// Returns each manager's name and whether it is connected.
     pub fn links(&self) -> impl Iterator<Item = (&Name, bool)> {
         self.known.iter().map(|known| (&known.name, known.session.is_some()))

@@ -4,6 +4,7 @@
 //! handshake, the session is the same as for an incoming connection.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use super::accept;
@@ -11,7 +12,8 @@ use super::session::{self, Session};
 use crate::agent::{Agent, JOIN_HINT};
 use crate::base::error::{Error, ErrorKind, Result};
 use crate::base::units::HostPort;
-use crate::model::FailureKind;
+use crate::model::key::Key;
+use crate::model::{FailureKind, Id};
 use crate::net::backoff::backoff_delay;
 use crate::net::dial::DialResult;
 use crate::net::link::channel::{self, Channel};
@@ -25,24 +27,73 @@ use crate::sys::threads::{self, STACK_BYTES};
 /// network has recovered, or if a connection attempt is needed to test the network.
 const EARLY_RETRY_DELAY: Duration = Duration::from_secs(2);
 
-/// Starts a thread that maintains a session with the manager at `address`.
-pub fn start(agent: &Arc<Agent>, resolver: Resolver, address: HostPort) -> Result<()> {
-    agent.prober.recall_manager(&address);
-    let agent = Arc::clone(agent);
-    threads::start("reconnect", STACK_BYTES, move || reconnect_loop(&agent, &resolver, &address))
-        .map(drop)
+/// Restricts a link to a manager that the agent had joined before the present one.
+pub(crate) struct FormerLink {
+    manager: Id,
+    key: Key,
+    has_connected: AtomicBool,
+    is_closed: AtomicBool,
 }
 
-/// Connects to the manager at `address` and runs a session, then reconnects with backoff, forever.
-/// The backoff is reset only by a session in which the manager asked for records.
-fn reconnect_loop(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
+impl FormerLink {
+    pub(crate) fn new(manager: Id, key: Key) -> FormerLink {
+        FormerLink { manager, key, has_connected: false.into(), is_closed: false.into() }
+    }
+
+    pub(crate) fn has_connected(&self) -> bool {
+        self.has_connected.load(Ordering::SeqCst)
+    }
+
+    /// Prevents further sessions.
+    pub(crate) fn close(&self) {
+        self.is_closed.store(true, Ordering::SeqCst);
+    }
+
+    fn is_closed(&self) -> bool {
+        self.is_closed.load(Ordering::SeqCst)
+    }
+
+    /// Records a connection to `peer`, or fails if the link is closed or is for another manager.
+    fn admit(&self, peer: Id) -> Result<()> {
+        if self.is_closed() || peer != self.manager {
+            return Err(Error::new("this agent has joined another manager"));
+        }
+        self.has_connected.store(true, Ordering::SeqCst);
+        Ok(())
+    }
+}
+
+/// Starts a thread that maintains a session with the manager at `address`.
+pub fn start(
+    agent: &Arc<Agent>,
+    resolver: Resolver,
+    address: HostPort,
+    former: Option<Arc<FormerLink>>,
+) -> Result<()> {
+    agent.prober.recall_manager(&address);
+    let agent = Arc::clone(agent);
+    threads::start("reconnect", STACK_BYTES, move || {
+        reconnect_loop(&agent, &resolver, &address, former.as_deref())
+    })
+    .map(drop)
+}
+
+/// Connects to the manager at `address` and runs a session, then reconnects with backoff, forever
+/// or until `former` is closed. The backoff is reset only by a session in which the manager asked
+/// for records.
+fn reconnect_loop(
+    agent: &Arc<Agent>,
+    resolver: &Resolver,
+    address: &HostPort,
+    former: Option<&FormerLink>,
+) {
     let mut failures = 0u32;
     let mut last_logged = String::new();
     // The index of the key to try. A key that works is reused, and after a rejection the next key
     // is tried.
     let mut key_index = 0usize;
-    loop {
-        let outcome = connect(agent, resolver, address, &mut key_index);
+    while !former.is_some_and(FormerLink::is_closed) {
+        let outcome = connect(agent, resolver, address, former, &mut key_index);
         let is_connect_failure =
             outcome.as_ref().is_err_and(|error| error.kind() == ErrorKind::ConnectFailed);
         match outcome {
@@ -57,7 +108,7 @@ fn reconnect_loop(agent: &Arc<Agent>, resolver: &Resolver, address: &HostPort) {
             Err(error) => {
                 let mut text = error.to_string();
                 let is_auth_failure = error.kind() == ErrorKind::AuthenticationFailed;
-                if is_auth_failure {
+                if is_auth_failure && former.is_none() {
                     text += &format!("; to join again, {JOIN_HINT}");
                 }
                 let key_count = agent.keys.as_ref().map_or(0, Vec::len);
@@ -112,13 +163,17 @@ fn connect(
     agent: &Arc<Agent>,
     resolver: &Resolver,
     address: &HostPort,
+    former: Option<&FormerLink>,
     key_index: &mut usize,
 ) -> Result<(Channel, Arc<Session>)> {
-    let keys = agent.keys.clone();
+    let keys = former.map(|link| vec![link.key.clone()]).or_else(|| agent.keys.clone());
     let mut channel =
         channel::dial_observed(resolver, address, keys, key_index, &agent.me(), &mut |dialled| {
             record_attempt(agent, dialled)
         })?;
+    if let Some(link) = former {
+        link.admit(channel.peer.id)?;
+    }
     let peer = channel.reader.stream().peer();
     match session::admit(agent, &channel.peer, channel.key.as_ref(), peer) {
         Ok(session) => Ok((channel, session)),
