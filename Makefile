@@ -23,11 +23,13 @@ ARCH       ?= $(shell dpkg --print-architecture 2>/dev/null)
 TO = $(DESTDIR)$(PREFIX)
 # The OpenRC scripts are installed only on a machine that runs OpenRC.
 OPENRC_SCRIPTS = $(if $(DESTDIR),,$(if $(wildcard /run/openrc),/etc/init.d/tcpmon-agent /etc/init.d/tcpmon-manager))
+# With DESTDIR, the files are for another machine, so the services of this one are left alone.
+SERVICES = $(if $(DESTDIR),:,sh docs/packaging/services.sh)
 
-.PHONY: help build programs run-server run-agent run-manager demo drill test crypto stale check suite suites bench install uninstall static deb agent manager dist clean
+.PHONY: help rust build programs run-server run-agent run-manager demo drill test crypto stale check suite suites bench install uninstall static deb agent manager dist clean
 
 # What a newcomer runs prints only its results, not each command.
-.SILENT: build run-server run-agent run-manager demo test crypto install
+.SILENT: build run-server run-agent run-manager demo test crypto install uninstall
 
 # BSD make runs this rule first, and GNU make ignores it.
 .BEGIN:
@@ -37,6 +39,20 @@ help: ## shows this list
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-12s %s\n", $$1, $$2}' Makefile
 	@echo "  The run-* commands pass ARGS='...' on to the program. Without ARGS, CONFIG and DATA, their files are in $(TRYOUT)."
 	@echo "  Without any variable, they use a quick, unoptimised build, as demo and test do."
+
+# An old cargo fails on a key in Cargo.toml before it gets to the version that the file asks for.
+build run-server run-agent run-manager demo test crypto stale check bench static deb agent manager dist: rust
+rust:
+	@needed=$$(sed -n 's/^rust-version = "1\.\([0-9]*\).*/\1/p' Cargo.toml 2>/dev/null); \
+	if version=$$($(CARGO) --version 2>/dev/null); then \
+	    found=$$(echo "$$version" | sed -n 's/^cargo 1\.\([0-9]*\).*/\1/p'); \
+	    [ -n "$$found" ] && [ "$$found" -lt "$${needed:-0}" ] || exit 0; \
+	    problem="this is cargo 1.$$found"; \
+	else problem="there is no working cargo in the PATH"; fi; \
+	echo "tcpmon needs Rust 1.$$needed or newer, but $$problem." >&2; \
+	echo "Install it from https://rustup.rs, and open a new terminal. If you have rustup: rustup update stable && rustup default stable" >&2; \
+	echo 'For a small machine, build on another one: see "On a Raspberry Pi" in README.md.' >&2; \
+	exit 1
 
 build: ## builds the three programs, optimised, in target/release
 	$(BUILD)
@@ -146,17 +162,17 @@ install: ## installs programs, manuals, completions and units: PREFIX= DESTDIR=
 	    docs/integrations/alerts.yml docs/integrations/prometheus.yml docs/integrations/grafana.json $(TO)/share/doc/tcpmon/examples
 	install -m 755 docs/packaging/procd $(TO)/share/doc/tcpmon/examples
 	test -e $(DESTDIR)$(SYSCONFDIR)/tcpmon/fleet.json || install -m 644 docs/packaging/fleet.json $(DESTDIR)$(SYSCONFDIR)/tcpmon/fleet.json
-	$(if $(DESTDIR),,echo "installed tcpmon-manager, tcpmon-agent and tcpmon-server in $(TO)/bin")
-	$(if $(DESTDIR),,for p in tcpmon-agent tcpmon-manager; do \
-	    if $(if $(OPENRC_SCRIPTS),rc-service $$p status,systemctl is-active $$p) >/dev/null 2>&1; then \
-	    echo "$$p still runs the old program: run sudo $(if $(OPENRC_SCRIPTS),rc-service $$p restart,systemctl restart $$p)"; fi; done)
+	$(SERVICES) installed $(TO)/bin
 
-uninstall: ## removes the installed files, except the configuration
+uninstall: ## stops the services and removes the installed files; keeps data and configuration
+	$(SERVICES) remove $(TO)/bin $(SYSCONFDIR)
 	rm -f $(TO)/bin/tcpmon-server $(TO)/bin/tcpmon-agent $(TO)/bin/tcpmon-manager
 	rm -f $(TO)/share/man/man1/tcpmon-*.1 $(TO)/share/man/man5/tcpmon-fleet.5
 	rm -f $(TO)/share/bash-completion/completions/tcpmon-* $(TO)/share/zsh/site-functions/_tcpmon $(TO)/share/fish/vendor_completions.d/tcpmon-*
-	rm -f $(DESTDIR)$(UNITDIR)/tcpmon-agent.service $(DESTDIR)$(UNITDIR)/tcpmon-manager.service $(OPENRC_SCRIPTS)
+	rm -f $(DESTDIR)$(UNITDIR)/tcpmon-agent.service $(DESTDIR)$(UNITDIR)/tcpmon-manager.service
 	rm -rf $(TO)/share/doc/tcpmon
+	$(SERVICES) reload
+	echo "removed tcpmon from $(TO)"
 
 static: ## builds small, static programs for TARGET=
 	sh docs/packaging/static.sh $(TARGET)

@@ -360,6 +360,29 @@ fn an_agent_is_installed_on_another_machine() {
 }
 
 #[test]
+fn make_says_which_rust_it_needs() {
+    let session = Session::new();
+    for name in ["Makefile", "Cargo.toml"] {
+        fs::write(session.path(name), document(name)).unwrap();
+    }
+    let oldest = env!("CARGO_PKG_RUST_VERSION");
+    for (cargo, is_enough) in [
+        ("no-such-cargo", false),
+        ("echo cargo 1.65.0", false),
+        (&format!("echo cargo {oldest}.0"), true),
+        ("echo cargo 1.100.0-nightly", true),
+    ] {
+        let done =
+            run(session.shell(&format!("make build CARGO='{cargo}'")).env_remove("MAKEFLAGS"));
+        if is_enough {
+            done.code(0).stdout_has(" build ");
+        } else {
+            done.code(2).stderr_has(&format!("Rust {oldest} or newer")).stderr_has("rustup.rs");
+        }
+    }
+}
+
+#[test]
 fn every_command_of_the_readme_works() {
     assert!(follow(&["README.md"]) >= 2);
 }

@@ -84,6 +84,8 @@ for release in bookworm trixie; do
         empty_machine
         boot restore
         empty_machine
+        boot life-cycle
+        empty_machine
         if [ $init = systemd ]; then
             boot by-hand
             empty_machine
