@@ -1,7 +1,7 @@
 #!/bin/sh
 # Builds a Debian package:
 #   sh docs/packaging/deb.sh ARCH [BINS OUT]
-# Packages the programs in BINS and writes the result to OUT. Without BINS, builds the programs first, using cross.sh
+# Packages the programs in BINS and writes the result to OUT. Without BINS, builds the programs first, using dynamic.sh
 # for a foreign architecture. The fleet file is a conffile, so dpkg asks before replacing a modified one.
 set -eu
 
@@ -10,7 +10,7 @@ arch=${1:?usage: sh docs/packaging/deb.sh ARCH [BINS OUT]} bins=${2:-} out=${3:-
 if [ -z "$bins" ] && [ "$arch" = "$(dpkg --print-architecture)" ]; then
     bins=$(make -s programs PROFILE=dist)
 fi
-[ -n "$bins" ] || bins=$(sh docs/packaging/cross.sh "$arch" dynamic)
+[ -n "$bins" ] || bins=$(sh docs/packaging/dynamic.sh "$arch")
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
 # Use the time of the last commit to make the package reproducible.
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || stat -c %Y Cargo.toml)}

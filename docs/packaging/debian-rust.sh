@@ -19,7 +19,7 @@ if [ ! -x "$cache/rustc" ] || [ ! -d "$cache/debian/usr/lib/rustlib/src/rust/lib
     apt update >/dev/null 2>&1 || :
     (cd "$cache/debs" && apt download "rustc-web=$version.*" "libstd-rust-web-$version" "libstd-rust-web-dev=$version.*" \
         "libstd-rust-web-dev:arm64=$version.*" "libstd-rust-web-dev:armhf=$version.*" "rust-web-src=$version.*" \
-        libllvm19 libz3-4 2>/dev/null)
+        libllvm19 libz3-4 2>/dev/null) || { echo "cross: apt can't download that Rust, which only Debian 12 has" >&2; exit 1; }
     for package in "$cache"/debs/*.deb; do dpkg -x "$package" "$cache/debian"; done
     rm -rf "$cache/debs" "$cache/lists" "$cache/archives"
     mkdir -p "$cache/debian/usr/lib/rustlib/src"

@@ -2,8 +2,8 @@
 # Builds everything for a release in target/dist: an archive of static programs for each type of machine, one for
 # Windows, the Debian packages, and SHA256SUMS:
 #   sh docs/packaging/dist.sh [TARGET]          with TARGET, builds only the archive for it
-# The build is reproducible in any directory (see tests/suites/dist.sh) and embeds no local paths. Requires Debian with
-# cross compilers, mingw, rustup and zip.
+# The build is reproducible in any directory (see tests/suites/dist.sh) and embeds no local paths. One archive requires
+# only rustup (see static.sh), and the rest Debian with cross compilers, mingw and zip.
 set -eu
 
 cd "$(dirname "$0")/../.."
@@ -11,7 +11,7 @@ version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}
 export SOURCE_DATE_EPOCH
 out=$PWD/target/dist
-rm -rf "$out"
+if [ $# = 0 ]; then rm -rf "$out"; else rm -f "$out"/tcpmon-*-"$1".tar* "$out/SHA256SUMS"; fi
 mkdir -p "$out"
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
@@ -35,13 +35,13 @@ archive() {
 }
 
 for target in ${1:-x86_64-unknown-linux-musl aarch64-unknown-linux-musl riscv64gc-unknown-linux-musl arm-unknown-linux-musleabihf \
-    armv7-unknown-linux-gnueabihf}; do
+    armv7-unknown-linux-musleabihf}; do
     bins=$(sh docs/packaging/static.sh "$target")
     archive "$target" "$bins"
 done
-[ $# = 0 ] || exit 0
+[ $# = 0 ] || { echo "built target/dist/$name.tar.gz"; exit; }
 for arch in amd64 arm64 armhf; do
-    bins=$(sh docs/packaging/cross.sh $arch dynamic)
+    bins=$(sh docs/packaging/dynamic.sh $arch)
     sh docs/packaging/deb.sh $arch "$bins" "$out" >&2
 done
 

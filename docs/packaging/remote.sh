@@ -32,18 +32,13 @@ case $machine in
 "Linux x86_64") target=x86_64-unknown-linux-musl ;;
 "Linux aarch64") target=aarch64-unknown-linux-musl ;;
 "Linux riscv64") target=riscv64gc-unknown-linux-musl ;;
-"Linux armv7l")
-    # The glibc build works after 2038, but needs Debian's cross compiler.
-    target=armv7-unknown-linux-gnueabihf
-    if ! command -v arm-linux-gnueabihf-gcc >/dev/null || [ "$(dpkg --print-architecture 2>/dev/null)" != amd64 ]; then
-        target=armv7-unknown-linux-musleabihf
-        echo "remote: this build for 32-bit ARM stops working in 2038; see docs/packaging/README.md" >&2
-    fi ;;
+"Linux armv7l") target=armv7-unknown-linux-musleabihf ;;
 "Linux armv6l") target=arm-unknown-linux-musleabihf ;;
 *) echo "remote: $host has the unsupported architecture $machine: see docs/packaging/README.md" >&2; exit 1 ;;
 esac
 STD=rustup sh docs/packaging/dist.sh "$target"
 set -- target/dist/tcpmon-*-"$target".tar.gz
-there "$host" "rm -rf tcpmon-*-$target && tar -xz" <"$1"
+# Up to 0.6.0, the archive for ARMv7 could have the second name.
+there "$host" "sh -c 'rm -rf tcpmon-*-$target tcpmon-*-armv7-unknown-linux-gnueabihf' && tar -xz" <"$1"
 # sudo may ask for a password, which needs a terminal.
 there -t "$host" "cd tcpmon-*-$target && \$(command -v sudo) ./install.sh $program ${invitation:+'$invitation'}"

@@ -20,8 +20,9 @@ arm-unknown-linux-musleabihf) zig="arm-linux-musleabihf -mcpu=arm1176jzf_s" ;;
 x86_64-pc-windows-gnu) zig= ;;
 mips-unknown-linux-musl) zig="mips-linux-musl -mcpu=mips32r2+soft_float" ;;
 mipsel-unknown-linux-musl) zig="mipsel-linux-musl -mcpu=mips32r2+soft_float" ;;
-# Use glibc for its 64-bit time_t, so that these programs work after 2038 (see docs/packaging/README.md).
-armv7-unknown-linux-gnueabihf) exec sh docs/packaging/cross.sh armhf static ;;
+# Earlier releases had this target. Even a static glibc loads its host's modules to look up names, and crashes if
+# those belong to another version.
+armv7-unknown-linux-gnueabihf) exec sh docs/packaging/static.sh armv7-unknown-linux-musleabihf ;;
 *)
     echo "static: $target: unknown target. The supported targets are:" >&2
     sed -n 's/^\([a-z0-9_]*-[a-z0-9-]*\)) .*/  \1/p' docs/packaging/static.sh >&2
@@ -54,8 +55,12 @@ elif said=$(rustup target add "$target" 2>&1 && rustup component add rust-src 2>
     esac
 else
     said=$(echo "$said" | grep -m 1 -e '^error' -e 'not found' || echo "$said" | tail -n 1)
-    [ -n "$zig" ] || { echo "static: $target: $said" >&2; exit 1; }
-    echo "static: using Debian's Rust and zig, because rustup failed: $said" >&2
+    command -v rustup >/dev/null || said="rustup is not installed: get it from https://rustup.rs"
+    if [ -z "$zig" ] || [ "$(dpkg --print-architecture 2>/dev/null)" != amd64 ]; then
+        echo "static: $target: $said" >&2
+        exit 1
+    fi
+    echo "static: using Debian's Rust and zig, because rustup can't be used: $said" >&2
     . docs/packaging/debian-rust.sh
     std=${std%,backtrace-trace-only}
     rustc=$cache/rustc out=$cache/static linker=$cache/zig-$target flags="$small -C link-self-contained=no"

@@ -1,18 +1,19 @@
 #!/bin/sh
-# Runs tests and programs on emulated 32-bit ARM, also past the end of 32-bit time in 2038, and programs on MIPS
-# Needs: qemu-user-static qemu-user gcc-arm-linux-gnueabihf libc6-dev-armhf-cross libfaketime
-# For: src/sys/clock src/sys/files src/base/crypto src/sys/journal
-# The suite `static` tests 64-bit ARM.
+# Runs the archives for ARM in Debian 12 and 13, programs for ARMv6 and MIPS, and on 32-bit ARM the tests and the year 2038
+# Needs: root namespaces mounts debootstrap dnsmasq-base avahi-daemon iproute2 openssl qemu-user-static qemu-user gcc-arm-linux-gnueabihf libc6-dev-armhf-cross libfaketime
+# For: src/sys/clock src/sys/files src/base/crypto src/sys/journal src/net/resolve docs/packaging/static.sh
+# ARGS selects some of the parts armv7, arm64, armv6, mips, 2038 and library. DEBIAN=DIR keeps the systems for the next time.
 set -eu
 
 cd "$(dirname "$0")/../.."
 end_ms=2147483648000
-dir= pids=
+dir= pids= systems=$(mktemp -d)
 finish() {
     status=$?
     trap - EXIT INT TERM HUP
     for pid in $pids; do kill "$pid" 2>/dev/null || :; done
     [ -z "$dir" ] || rm -rf "$dir"
+    rm -rf "$systems"
     exit "$status"
 }
 trap finish EXIT
@@ -61,6 +62,7 @@ joined() {
 # past_2038 DIR: runs the agent and manager in DIR from half a minute before the end of 32-bit time. libfaketime
 # changes their clock. It works only with a dynamic program, so they run under qemu-arm, not qemu-arm-static.
 past_2038() {
+    export QEMU_LD_PREFIX=/usr/arm-linux-gnueabihf
     dir=$(mktemp -d)
     faketime="env LD_PRELOAD=$(dpkg -L libfaketime | grep 'libfaketimeMT.so.1$') FAKETIME_DONT_FAKE_MONOTONIC=1"
     start server qemu-arm "$1/tcpmon-server" --quiet --listen 127.0.0.1:0
@@ -87,14 +89,57 @@ END
     stop_all
 }
 
-joined "$(sh docs/packaging/static.sh mips-unknown-linux-musl)" qemu-mips
-joined "$(sh docs/packaging/static.sh mipsel-unknown-linux-musl)" qemu-mipsel
-built=$(sh docs/packaging/cross.sh armhf static)
-past_2038 "$built"
+# unpack_debian RELEASE ARCH DIR: creates a system with libnss-mdns. The packages are only unpacked, because their
+# scripts would need an emulator in the kernel.
+unpack_debian() {
+    rm -rf "$3.part"
+    debootstrap --foreign --variant=minbase --arch="$2" --no-resolve-deps --include=libnss-mdns,libc6,libc-bin "$1" "$3.part" \
+        >"$systems/log" 2>&1 || { tail "$systems/log"; exit 1; }
+    for package in libnss-mdns libc6 libc-bin; do
+        dpkg-deb --fsys-tarfile "$3.part/var/cache/apt/archives/$package"_*.deb | tar -x --keep-directory-symlink -C "$3.part"
+    done
+    echo 'hosts: files mdns4_minimal [NOTFOUND=return] dns' >"$3.part/etc/nsswitch.conf"
+    mv "$3.part" "$3"
+}
+
+# archive_in_debian TARGET ARCH EMULATOR
+archive_in_debian() {
+    sh docs/packaging/dist.sh "$1"
+    for release in bookworm trixie; do
+        root=${DEBIAN:-$systems}/$release-$2
+        [ -d "$root" ] || unpack_debian "$release" "$2" "$root"
+        unshare --mount --net --pid --fork --kill-child --mount-proc \
+            sh tests/suites/arm/by-name.sh "$root" target/dist/tcpmon-*-"$1".tar.gz "$3"
+        echo "arm: $1 in $release: joined by name, and probed names over TCP and HTTPS"
+    done
+}
+
 # Only these modules depend on the word size. The others are skipped because emulation is slow.
-# The tests are optimised for size, because a static program with over 16 MiB of code crashes in glibc's startup code.
-CARGO_PROFILE_TEST_OPT_LEVEL=z CARGO_PROFILE_TEST_CODEGEN_UNITS=16 CARGO_PROFILE_TEST_DEBUG=false \
-    sh tests/filters.sh run sh docs/packaging/cross.sh armhf static test --lib -- \
-    crc32:: crypto:: files:: journal:: json:: model:: protocol:: record:: schedule:: spool:: stats:: tls:: units:: \
-    --skip spool::tests::short_runs_cost --skip spool::tests::when_sums_are_not_enough --skip compact::tests::whatever_is_thinned \
-    --skip tls::tests::missing_or_changed_bytes
+test_library() {
+    CARGO_PROFILE_TEST_OPT_LEVEL=z CARGO_PROFILE_TEST_CODEGEN_UNITS=16 CARGO_PROFILE_TEST_DEBUG=false \
+        sh tests/filters.sh run sh docs/packaging/dynamic.sh armhf test --lib -- \
+        crc32:: crypto:: files:: journal:: json:: model:: protocol:: record:: schedule:: spool:: stats:: tls:: units:: \
+        --skip spool::tests::short_runs_cost --skip spool::tests::when_sums_are_not_enough --skip compact::tests::whatever_is_thinned \
+        --skip tls::tests::missing_or_changed_bytes
+}
+
+for part in ${*:-armv7 arm64 armv6 mips 2038 library}; do
+    case $part in
+    armv7) archive_in_debian armv7-unknown-linux-musleabihf armhf qemu-arm-static ;;
+    arm64) archive_in_debian aarch64-unknown-linux-musl arm64 qemu-aarch64-static ;;
+    armv6)
+        # This is the processor of the Raspberry Pi 1 and Zero.
+        export QEMU_CPU=arm1176
+        joined "$(sh docs/packaging/static.sh arm-unknown-linux-musleabihf)" qemu-arm
+        unset QEMU_CPU
+        ;;
+    mips)
+        joined "$(sh docs/packaging/static.sh mips-unknown-linux-musl)" qemu-mips
+        joined "$(sh docs/packaging/static.sh mipsel-unknown-linux-musl)" qemu-mipsel
+        ;;
+    # Only the programs of the Debian package have 64-bit time.
+    2038) past_2038 "$(sh docs/packaging/dynamic.sh armhf)" ;;
+    library) test_library ;;
+    *) echo "arm: unknown part $part" >&2; exit 2 ;;
+    esac
+done
