@@ -133,8 +133,12 @@ fn describe_joining(name: &Name, invitation: &str) -> String {
             format!("Or, in a container:\n\n{}\n\n", container::agent_command(invitation));
     }
     format!(
-        "Install tcpmon on {name}, and run this there:\n\n\
+        "If tcpmon is installed on {name}, run this there:\n\n\
          sudo tcpmon-agent up '{invitation}'\n\n\
+         If not, install it over ssh, from tcpmon's source on your computer:\n\n\
+         make agent HOST=USER@ADDRESS JOIN='{invitation}'\n\n\
+         Or unpack an archive there (see the README), and run:\n\n\
+         sudo ./install.sh agent '{invitation}'\n\n\
          {in_container}\
          Or, to run the agent in a terminal instead of as a service:\n\n\
          {join}\n\n\
