@@ -7,7 +7,7 @@ use crate::base::error::{Context, Error, Result};
 use crate::base::text::{encoding, limit_lines};
 use crate::base::units::format_size;
 use crate::model::Name;
-use crate::model::config::{Columns, FLEET_BYTES_MAX, Fleet, parse_list};
+use crate::model::config::{FLEET_BYTES_MAX, Fleet, parse_list};
 
 /// Maximum number of errors that are shown for input that is mostly unreadable.
 const ERRORS_MAX: usize = 10;
@@ -37,16 +37,15 @@ pub(in crate::manager::command) fn add_list(
     list: &str,
     group: Option<&Name>,
 ) -> Result<AddOutcome> {
-    let mut columns = Columns::new(fleet, group);
-    let rows = parse_list(list, &mut columns).map_err(Error::new)?;
-    let mut outcome = add_rows_to(fleet, &rows, group);
+    let list = parse_list(list, fleet, group).map_err(Error::new)?;
+    let mut outcome = add_rows_to(fleet, &list.services, list.ping_count, group);
     for target in fleet.targets.iter_mut().rev().take(outcome.added.len()) {
-        target.settings.interval = columns.intervals.get(&target.address).copied();
+        target.settings.interval = list.intervals.get(&target.address).copied();
     }
-    outcome.ignored = columns.into_notes();
+    outcome.ignored = list.notes.into_lines();
     // If most lines of a list are valid, skip the invalid ones. Otherwise the input may not be a
     // list of targets at all.
-    let usable = outcome.added.len() + outcome.present.len();
+    let usable = outcome.added.len() + outcome.present.len() + outcome.covered;
     if usable > outcome.invalid {
         return Ok(outcome);
     }

@@ -3,6 +3,7 @@
 mod list;
 mod names;
 mod rows;
+mod twins;
 mod typed;
 
 use std::collections::HashSet;
@@ -54,8 +55,8 @@ file is created if it is missing, and existing targets are left unchanged.
 A heartbeat, such as backup=heartbeat:1d, is a job that must call a secret URL
 once per period, or with backup='heartbeat:30 2 * * 1-5' after each start of
 that cron schedule. `status NAME` prints the URL.
-A LIST is a table, a hosts file, or lines such as NAME=HOST:PORT. A list without
-any ports is pinged. In other lists, an entry needs a port or the type ping.
+A LIST is a table, a hosts file, or lines such as NAME=HOST:PORT. A row without
+a port is pinged too, unless its host already has a target in the same group.
 The exit code is 1 if a line can't be parsed.",
     free_max: TARGETS_MAX,
 };

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt;
 
-use super::{LISTED_NAMES_MAX, names};
+use super::{LISTED_NAMES_MAX, names, twins};
 use crate::base::error::Result;
 use crate::base::hint;
 use crate::base::secret::Credentials;
@@ -42,6 +42,8 @@ pub struct AddOutcome {
     pub(super) skipped: Vec<String>,
     /// The number of skipped rows that were invalid, as opposed to valid but unsupported.
     pub(super) invalid: usize,
+    /// The number of skipped rows that have no port, and whose hosts have other targets.
+    pub(super) covered: usize,
     /// Lines that name the columns, values and lines of a list that were not used.
     pub(super) ignored: Vec<String>,
     /// The names of the new heartbeat targets.
@@ -118,7 +120,7 @@ impl AddOutcome {
             }
             (None, Some(group)) => {
                 let command = hint::manager(&format!("set NAME group={group}"));
-                self.note(format!("to move {{}} into {group}, run for each: {command}"), name);
+                self.note(format!("already present without a group: {{}}; if {group} has other devices at these addresses, import their rows with --group {group}; otherwise, run for each: {command}"), name);
             }
             _ if names::fits(row, name) => {}
             _ => self.aliases.push(format!("{label} (as {name})")),
@@ -178,15 +180,20 @@ type TargetIndex = HashMap<String, Vec<usize>>;
 ///
 /// Rows that are invalid or unsupported are skipped, and are listed in the outcome.
 pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
-    add_rows_to(fleet, rows, None)
+    add_rows_to(fleet, rows, 0, None)
 }
 
-/// Like [`add_rows`]. `group` is the value of `--group`.
+/// Like [`add_rows`]. The last `ping_count` rows had no port, and are added only if their hosts have
+/// no other target in their groups.
 ///
-/// A group column has no effect until its group exists, so an earlier import may have added a row
-/// without its group. Such a target stands for the rows of one group, unless a row without a group
-/// matches it too. With `--group`, however, the user says that the devices are at another site.
-pub(super) fn add_rows_to(fleet: &mut Fleet, rows: &[Service], group: Option<&Name>) -> AddOutcome {
+/// One of the [`twins`] stands for the rows of one group, unless a row without a group matches it
+/// too. With `group`, the value of `--group`, the user says that the devices are at another site.
+pub(super) fn add_rows_to(
+    fleet: &mut Fleet,
+    rows: &[Service],
+    ping_count: usize,
+    group: Option<&Name>,
+) -> AddOutcome {
     let mut index = TargetIndex::new();
     for (position, target) in fleet.targets.iter().enumerate() {
         index_target(&mut index, target, position);
@@ -200,14 +207,21 @@ pub(super) fn add_rows_to(fleet: &mut Fleet, rows: &[Service], group: Option<&Na
     let mut row_names = RowNames::new();
     // The group whose rows each ungrouped target stands for, by the target's position.
     let mut owners = HashMap::new();
-    let ungrouped: Vec<_> = rows.iter().map(|row| find_ungrouped(fleet, &index, row)).collect();
+    let mut ungrouped: Vec<_> = rows.iter().map(|row| find_ungrouped(fleet, &index, row)).collect();
+    let first_ping = rows.len() - ping_count;
+    twins::rule_out_other_sites(fleet, rows, first_ping, &mut ungrouped);
+    let mut checked = HashSet::new();
+    if ping_count > 0 {
+        checked.extend(fleet.targets.iter().map(|it| host_key(&it.address.host, &it.group)));
+        checked.extend(rows[..first_ping].iter().filter_map(row_host_key));
+    }
     for (row, position) in rows.iter().zip(&ungrouped) {
         owners.extend(position.filter(|_| row.group.is_none()).map(|at| (at, &row.group)));
         let Some(name) = row.names.first() else { continue };
         let host = row.endpoint.as_ref().ok().map(|(address, _)| &address.endpoint.host);
         row_names.entry(name).or_default().extend(host);
     }
-    for (row, position) in rows.iter().zip(ungrouped) {
+    for (number, (row, position)) in rows.iter().zip(ungrouped).enumerate() {
         let mut found = new_target(row, &row_names, fleet, &index, &mut next_numbers, first_new);
         let is_new_in_group = row.group.is_some() && matches!(found, Ok(RowTarget::New(_)));
         let may_own = |at: &usize| **owners.entry(*at).or_insert(&row.group) == row.group;
@@ -222,6 +236,16 @@ pub(super) fn add_rows_to(fleet: &mut Fleet, rows: &[Service], group: Option<&Na
             Ok(RowTarget::Present(target)) => {
                 let is_repeated = !row.is_named && !listed.insert(target.name.clone());
                 outcome.record_present(row, target, is_repeated);
+            }
+            Ok(_)
+                if number >= first_ping
+                    && row_host_key(row).is_some_and(|key| checked.contains(&key)) =>
+            {
+                outcome
+                    .skipped
+                    .push(format!("{} {NO_PORT}, and its host already has a target", label(row)));
+                outcome.remedies.insert(PING_HINT);
+                outcome.covered += 1;
             }
             Ok(RowTarget::Moved(message)) => outcome.skipped.push(message),
             Ok(RowTarget::New(mut target)) => {
@@ -292,6 +316,15 @@ fn index_target(index: &mut TargetIndex, target: &FleetTarget, position: usize) 
 fn address_key(address: &TargetAddress, group: Option<&Name>) -> String {
     let address = address.to_string().to_lowercase();
     format!("{address} {}", group.map_or("", Name::as_str))
+}
+
+/// Identifies a host within a group.
+fn host_key(host: &Host, group: &Option<Name>) -> (String, Option<Name>) {
+    (host.to_string().to_lowercase(), group.clone())
+}
+
+fn row_host_key(row: &Service) -> Option<(String, Option<Name>)> {
+    Some(host_key(&row.host()?, &row.group))
 }
 
 /// Returns the targets that are indexed under `key`.
@@ -398,7 +431,11 @@ fn new_target<'f>(
         let target = fleet.targets[..first_new].get(*index.get(name)?.first()?)?;
         (counts(&target) && !hosts?.contains(&target.address.host)).then_some(target)
     };
-    if let Some(target) = find_moved(&names[0]).filter(|target| !target.kind.is_heartbeat()) {
+    // An earlier import may also have taken the name for the host.
+    let by_host =
+        names.last().and_then(find_moved).filter(|it| it.address.host == Host::from(&*names[0]));
+    let moved = find_moved(&names[0]).or(by_host.filter(|_| !is_named));
+    if let Some(target) = moved.filter(|target| !target.kind.is_heartbeat()) {
         let same_port =
             names.iter().filter_map(find_moved).find(|it| it.address.port == address.endpoint.port);
         let target @ FleetTarget { name, .. } = same_port.unwrap_or(target);

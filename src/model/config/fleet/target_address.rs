@@ -291,6 +291,9 @@ fn encode_path(path: &str) -> String {
 /// Percent-encodes the punctuation in URL passwords, so that the target list parser does not
 /// mistake it for separators or markup.
 pub(super) fn protect_passwords(text: &str) -> String {
+    if !text.contains('@') {
+        return text.to_string();
+    }
     let mut protected = String::new();
     for word in text.split_inclusive(char::is_whitespace) {
         protected += protect_password(word).as_deref().unwrap_or(word);

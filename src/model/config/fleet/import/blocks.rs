@@ -1,10 +1,63 @@
-//! Rewrites lists that have several lines for each host: an SSH configuration, and nmap's ping scan.
+//! Rewrites other programs' files as one line for each host: an SSH configuration, nmap's ping
+//! scan, and an Ansible inventory in INI format.
 
-/// Returns one line for each host, or `None` if `list` has another format.
-pub(super) fn flatten(list: &str) -> Option<String> {
-    let scanned = list.lines().filter_map(|line| line.strip_prefix("Nmap scan report for "));
-    let scanned = scanned.collect::<Vec<_>>().join("\n");
-    if scanned.is_empty() || list.contains("/tcp") { ssh_hosts(list) } else { Some(scanned) }
+use super::text::has_markdown_table;
+use super::words::{is_address, is_host_name, is_one_of};
+
+/// Returns `list` unchanged if it has another format.
+///
+/// # Errors
+///
+/// Fails for blocks of settings, whose lines would pass for names, hosts and ports.
+pub(super) fn flatten(list: &str) -> Result<String, String> {
+    let is_page = has_markdown_table(list);
+    for line in list.lines().filter(|line| line.contains('{') || line.trim() == "define host") {
+        let (keyword, _) = line.trim().split_once([' ', '\t']).unwrap_or_default();
+        if is_one_of("define lease object", keyword) && !is_page {
+            return Err("dhcpd's leases and the objects of Nagios or Icinga can't be imported; list one host per line, such as router=10.0.0.1 or nas=10.0.0.7:445".into());
+        }
+    }
+    let scanned: Vec<_> =
+        list.lines().filter_map(|line| line.strip_prefix("Nmap scan report for ")).collect();
+    if !scanned.is_empty() && !list.contains("/tcp") {
+        return Ok(scanned.join("\n"));
+    }
+    Ok(ssh_hosts(list).unwrap_or_else(|| inventory_hosts(list)))
+}
+
+fn inventory_hosts(list: &str) -> String {
+    let is_inventory = list.contains("ansible_") || list.contains(":vars]");
+    let mut lines = String::new();
+    let mut section = "";
+    for line in list.lines() {
+        if line.starts_with(['[', '`']) {
+            section = line;
+        }
+        // These sections have settings and groups instead of hosts.
+        if section.contains(":vars]") || section.contains(":children]") {
+            continue;
+        }
+        let may_be_host = is_inventory && (section.starts_with('[') || line.contains("ansible_"));
+        lines += may_be_host.then_some(line).and_then(inventory_host).as_deref().unwrap_or(line);
+        lines.push('\n');
+    }
+    lines
+}
+
+/// Rewrites `HOST KEY=VALUE…`. A host is checked at its SSH port only if the line has one.
+fn inventory_host(line: &str) -> Option<String> {
+    let line = line.split(" #").next()?.replace("ansible_ssh_", "ansible_");
+    let mut words = line.split_whitespace().peekable();
+    let name = words.next().filter(|name| !name.starts_with([';', '#']))?;
+    if words.peek().is_some_and(|word| !word.contains('=')) {
+        return None;
+    }
+    let settings: Vec<_> = words.filter_map(|word| word.split_once('=')).collect();
+    let port = setting(&settings, "ansible_port").unwrap_or_default().trim_matches(['"', '\'']);
+    match setting(&settings, "ansible_host").or(setting(&settings, "ip")) {
+        Some(host) => Some(format!("{name}={host} {port}")),
+        None => (is_host_name(name) || is_address(name)).then(|| format!("={name} {port}")),
+    }
 }
 
 fn ssh_hosts(list: &str) -> Option<String> {

@@ -5,14 +5,10 @@
 //! columns. Every key that leads to neither is reported as ignored, and a document without any
 //! entry is refused.
 
-use super::super::target_address::protect_passwords;
-use super::columns::{Columns, UNUSED};
-use super::heading::{Role, heads_names};
-use super::hosts::is_domain;
+use super::notes::{SKIPPED, UNUSED, USED};
+use super::words::{has_digit, is_address, is_domain, is_one_of};
 use super::yaml::{self, Node, split_key, strip_comment, strip_dash};
-use super::{
-    Cell, NO_HOST, Service, SkipReason, is_address, is_one_of, layout, parse_row, services_in_row,
-};
+use super::{Cell, Duration, NO_HOST, Notes, Role, Row, SkipReason, Surroundings, Table};
 use crate::base::units::parse_seconds;
 use crate::model::{INTERVAL_MAX, INTERVAL_MIN};
 
@@ -39,7 +35,7 @@ pub(super) fn is_document(text: &str) -> bool {
             return true;
         }
         if key.chars().all(|char| char.is_alphanumeric() || "_-.".contains(char)) {
-            let is_target = is_address(value) || super::has_digit(value);
+            let is_target = is_address(value) || has_digit(value);
             is_nested |= item.is_some() || indent(line) > indent(lines[0]);
             has_setting |=
                 !value.is_empty() && (is_host_key(&key) || key == "ansible_host" || !is_target);
@@ -48,62 +44,55 @@ pub(super) fn is_document(text: &str) -> bool {
     is_nested && has_setting
 }
 
-/// Returns the services in a JSON or YAML text.
+/// Returns the documents in a JSON or YAML text.
 ///
 /// # Errors
 ///
-/// Fails if the text is invalid, or if its structure is not understood.
-pub(super) fn parse_document(text: &str, columns: &mut Columns) -> Result<Vec<Service>, String> {
+/// Fails if the text is invalid.
+pub(super) fn parse(text: &str) -> Result<Vec<Node>, String> {
     let mut documents = yaml::parse(text).map_err(|line| {
         format!("the list looks like JSON or YAML, but line {line} is not valid")
     })?;
-    let lacks_entries = |it| find_entries("", it, is_entry_list, &mut Vec::new()).is_none();
+    let lacks_entries = |it| find_entries("", it, is_entry_list, &mut Notes::default()).is_none();
     if text.contains("ansible_") && documents.iter().all(lacks_entries) {
         documents.iter_mut().for_each(list_inventory_hosts);
     }
+    Ok(documents)
+}
+
+/// Returns a table with a row for each entry.
+///
+/// # Errors
+///
+/// Fails if the structure is not understood.
+pub(super) fn split(documents: &[Node]) -> Result<(Vec<Table<'_>>, Notes), String> {
     let mut entries = Vec::new();
-    let mut ignored = Vec::new();
-    for document in &documents {
+    let mut notes = Notes::default();
+    for document in documents {
         if has_key(document, |key| key == "apiVersion") {
             return Err(format!("a Kubernetes manifest can't be imported: {EXPECTED}"));
         }
         // In a Prometheus configuration, the other objects with a URL are not what it monitors.
         let kinds = [|key: &str, _: &[Node]| key == "targets", is_entry_list, is_host_list];
-        let found = kinds.into_iter().find_map(|it| find_entries("", document, it, &mut ignored));
+        let found = kinds.into_iter().find_map(|it| find_entries("", document, it, &mut notes));
         let found = found.or_else(|| is_named_host(document).then(|| vec![document]));
         entries.extend(found.unwrap_or_default());
     }
     if entries.is_empty() {
         return Err(format!("the structure of this JSON or YAML is not understood: {EXPECTED}"));
     }
-    ignored.into_iter().for_each(|key| columns.note(UNUSED, key));
+    let rows = (1..).zip(entries).map(|(number, entry)| to_row(number, entry, &mut notes));
+    Ok((vec![rows.collect()], notes))
+}
 
-    let values: Vec<_> = entries.iter().map(|entry| known_values(entry, columns)).collect();
-    let mut rows: Vec<Vec<Cell>> = values
-        .iter()
-        .map(|values| values.iter().map(|(key, text)| Cell::in_column(key, text)).collect())
-        .collect();
-    layout::settle_roles(&mut rows.iter_mut().collect::<Vec<_>>(), columns);
+/// Returns the interval that an entry gives for its address.
+pub(super) fn interval(row: &Row) -> Option<Duration> {
+    let Row::Cells(cells) = row else { return None };
+    parse_interval(cells.iter().find(|cell| cell.role == Role::Interval)?.text)
+}
 
-    let mut services = Vec::new();
-    // Each entry gives at least one service, so that all are accounted for.
-    for ((number, entry), cells) in (1..).zip(entries).zip(rows) {
-        let found = match entry {
-            Node::Text(text) if text.contains(' ') => parse_row(&protect_passwords(text), columns),
-            _ => read_object(cells, format!("entry {number}"), columns),
-        };
-        let address = found.first().and_then(|service| service.endpoint.as_ref().ok());
-        // Only the format with a `tcp` object is known to count seconds.
-        let seconds = text_at(entry, &["tcp", "port"]).and(text_at(entry, &["interval"]));
-        let interval =
-            seconds.and_then(parse_seconds).filter(|it| (INTERVAL_MIN..=INTERVAL_MAX).contains(it));
-        if let Some((interval, (address, _))) = interval.zip(address) {
-            columns.intervals.insert(address.endpoint.clone(), interval);
-            columns.record("interval", true);
-        }
-        services.extend(found);
-    }
-    Ok(services)
+fn parse_interval(seconds: &str) -> Option<Duration> {
+    parse_seconds(seconds).filter(|it| (INTERVAL_MIN..=INTERVAL_MAX).contains(it))
 }
 
 /// Turns the `hosts` of an Ansible inventory, whose keys are their names, into lists of objects.
@@ -125,12 +114,12 @@ fn list_inventory_hosts(node: &mut Node) {
 }
 
 /// Returns the items of the lists within `node` for which `is_wanted` holds, or `None` if there is
-/// no such list. `key` leads to `node`. Adds the keys beside those lists to `ignored`.
+/// no such list. `key` leads to `node`. Notes the keys beside those lists.
 fn find_entries<'n>(
     key: &'n str,
     node: &'n Node,
     is_wanted: fn(&str, &[Node]) -> bool,
-    ignored: &mut Vec<&'n str>,
+    notes: &mut Notes,
 ) -> Option<Vec<&'n Node>> {
     let children: Vec<(&str, &Node)> = match node {
         Node::List(items) if is_wanted(key, items) => return Some(items.iter().collect()),
@@ -139,34 +128,56 @@ fn find_entries<'n>(
         Node::Text(_) | Node::Opaque => return None,
     };
     let results: Vec<_> =
-        children.iter().map(|(key, child)| find_entries(key, child, is_wanted, ignored)).collect();
+        children.iter().map(|(key, child)| find_entries(key, child, is_wanted, notes)).collect();
     // The keys of several lists tell them apart, as the names of customers do, and are not used.
     let lists = results.iter().flatten().count();
-    let keys = children.iter().zip(&results).filter(|(_, found)| found.is_none() || lists > 1);
-    ignored.extend(keys.map(|(child, _)| child.0).filter(|child| lists > 0 && *child != key));
+    for (&(child, _), found) in children.iter().zip(&results) {
+        if child != key && (lists > 1 || (lists == 1 && found.is_none())) {
+            notes.add(UNUSED, child);
+        }
+    }
     (lists > 0).then(|| results.into_iter().flatten().flatten().collect())
 }
 
-/// Returns the members of `entry` whose keys are known. The others may hold secrets.
-fn known_values<'n>(entry: &'n Node, columns: &mut Columns) -> Vec<(&'n str, String)> {
+/// Returns a row with the members of `entry` whose keys are known. The others may hold secrets.
+fn to_row<'n>(number: usize, entry: &'n Node, notes: &mut Notes) -> Row<'n> {
     let members = match entry {
-        Node::Map(members) => members,
-        Node::Text(text) if !text.is_empty() => return vec![("address", protect_passwords(text))],
-        _ => return Vec::new(),
+        Node::Map(members) => &members[..],
+        Node::Text(text) if text.contains(' ') => return Row::Line(text, Surroundings::Lines),
+        Node::Text(text) if !text.is_empty() => {
+            return Row::Cells(vec![Cell::in_column("address", text)]);
+        }
+        _ => &[],
     };
-    let mut values = Vec::new();
+    let nested_port = text_at(entry, &["tcp", "port"]);
+    let mut cells = Vec::new();
     for (key, value) in members {
-        let role = Role::of(key);
-        let is_known = role <= Role::Status || role.is_other_host() || heads_names(key, role);
-        match (value, text_at(value, &["port"])) {
+        let cell = Cell::in_column(key, text_at(value, &[]).unwrap_or_default());
+        let is_known = cell.role <= Role::Status || cell.role.is_other_host() || cell.may_name;
+        match (value, nested_port) {
             // A form's placeholder, such as `https://`, is no value.
-            (Node::Text(text), _) if text.is_empty() || text.ends_with("://") => {}
-            (Node::Text(text), _) if is_known => values.push((&**key, protect_passwords(text))),
-            (_, Some(port)) if key == "tcp" => values.push(("port", port.to_string())),
-            _ => columns.record(key, false),
+            (Node::Text(_), _) if cell.text.is_empty() || cell.text.ends_with("://") => {}
+            (Node::Text(_), _) if is_known => cells.push(cell),
+            (_, Some(port)) if key == "tcp" => cells.push(Cell::in_column("port", port)),
+            // Only the format with a `tcp` object is known to count seconds.
+            (_, Some(_)) if key == "interval" && parse_interval(cell.text).is_some() => {
+                cells.push(Cell { role: Role::Interval, ..cell });
+                notes.add(USED, key);
+            }
+            _ => notes.add(SKIPPED, key),
         }
     }
-    values
+
+    let reason = if cells.iter().any(|cell| cell.role == Role::Type && cell.text == "dns") {
+        "is a DNS query, which is written as dns://SERVER/NAME"
+    } else if cells.is_empty() {
+        NO_HOST
+    } else {
+        return Row::Cells(cells);
+    };
+    let address = cells.iter().find(|cell| cell.role.is_address());
+    let label = address.map_or(format!("entry {number}"), |cell| cell.text.to_string());
+    Row::Refused(label, SkipReason::Unsupported(reason))
 }
 
 /// Returns the scalar to which the `keys` lead from `node`.
@@ -176,21 +187,6 @@ fn text_at<'n>(node: &'n Node, keys: &[&str]) -> Option<&'n str> {
         (Node::Map(all), [key, rest @ ..]) => text_at(&all.iter().find(|it| it.0 == *key)?.1, rest),
         _ => None,
     }
-}
-
-/// Reads one entry, which `label` describes if it has no address.
-fn read_object(cells: Vec<Cell>, label: String, columns: &mut Columns) -> Vec<Service> {
-    // Describe the entry without its other values, which may be secrets.
-    let mut described = cells.iter().filter(|cell| cell.role.is_address());
-    let text = described.next().map_or(label, |cell| cell.text.to_string());
-    let reason = if cells.iter().any(|cell| cell.role == Role::Type && cell.text == "dns") {
-        "is a DNS query, which is written as dns://SERVER/NAME"
-    } else if cells.is_empty() {
-        NO_HOST
-    } else {
-        return services_in_row(cells, &text, columns);
-    };
-    vec![Service::new(&text, Err(SkipReason::Unsupported(reason)))]
 }
 
 /// Returns whether `key` plainly announces a host, and can't be a target's name, as `server` can.

@@ -3,7 +3,7 @@
 //! Every word of a heading counts. `IP address` and `Port` are the device's own, whereas `Gateway IP`
 //! and `Switch port` are not, and a word that isn't known here may mean the same.
 
-use super::is_one_of;
+use super::words::{is_digit, is_one_of};
 
 /// What a column holds. The roles up to `Url` hold the device's address, and the first of them that
 /// a table has decides.
@@ -24,13 +24,15 @@ pub(super) enum Role {
     /// A word that doesn't change the meaning of the others.
     Filler,
     Group,
+    /// A group column that names some of the fleet's groups, in a fleet whose groups have agents.
+    Customer,
     /// The protocol to check.
     Type,
     /// The protocol to check, or a name.
     Service,
     /// A row's status or firewall action.
     Status,
-    /// A word that says which of a device's ports is meant.
+    /// A word that says which of a device's ports is meant, or a column with words instead of ports.
     PortKind,
     /// A host with a qualifier, such as `Mail server`, which may be the device or another one.
     OtherHost,
@@ -38,6 +40,8 @@ pub(super) enum Role {
     Neighbor,
     /// Something that looks like an address or a port, but is not where the device is reached.
     Foreign,
+    /// The seconds between two probes.
+    Interval,
     Unknown,
 }
 
@@ -93,6 +97,11 @@ pub(super) fn is_private(heading: &str) -> bool {
     is_login(heading) || has_word(heading, NOTES)
 }
 
+/// Returns whether a group column has sites or customers, rather than categories.
+pub(super) fn heads_sites(heading: &str) -> bool {
+    !is_private(heading) && !has_word(heading, "group gruppe team")
+}
+
 fn has_word(heading: &str, beginnings: &str) -> bool {
     let heading = heading.to_lowercase();
     let mut found = beginnings.split(' ').flat_map(|beginning| heading.match_indices(beginning));
@@ -113,7 +122,7 @@ pub(super) fn heads_names(heading: &str, role: Role) -> bool {
 
 impl Role {
     pub fn of(heading: &str) -> Role {
-        let text = heading.to_lowercase().replace(|char: char| char.is_ascii_digit(), "");
+        let text = heading.to_lowercase().replace(is_digit, "");
         let text = text.replace("dns name", "fqdn");
         let words: Vec<&str> = text.split(|char: char| !char.is_alphabetic()).collect();
         let mut roles = vec![Role::of_word(&words.concat())];
@@ -143,12 +152,18 @@ impl Role {
     }
 
     fn of_word(word: &str) -> Role {
-        let found = WORDS.iter().find(|(_, words)| words.split(' ').any(|known| known == word));
+        // Searching for the text first is much faster than splitting every list.
+        let mut lists = WORDS.iter().filter(|(_, words)| words.contains(word));
+        let found = lists.find(|(_, words)| words.split(' ').any(|known| known == word));
         found.map_or(Role::Unknown, |(role, _)| *role)
     }
 
     pub fn is_address(self) -> bool {
         self <= Role::Url
+    }
+
+    pub fn is_group(self) -> bool {
+        matches!(self, Role::Group | Role::Customer)
     }
 
     /// Returns whether the column may hold the device's address, or that of another device.

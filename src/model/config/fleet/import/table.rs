@@ -1,38 +1,120 @@
-//! Splits the rows of a table into cells under the headings of its first row.
+//! Splits a text into tables, each of which starts at a header row.
 
-use super::heading::{Role, is_login, is_private};
-use super::{
-    Cell, ROW, detect_separator, is_address, is_host_name, is_host_placeholder, is_one_of,
-    is_port_list, split_cells, trim_markup,
-};
+use super::heading::{is_login, is_private};
+use super::line::parse_cron;
+use super::ports::is_port_list;
+use super::text::{detect_separator, has_markdown_table, is_divider, split_at_most, split_cells};
+use super::words::{has_digit, is_address, is_host_name, is_one_of, trim_markup};
+use super::{Cell, ROW, Role, Row, SkipReason, Surroundings, Table, has_role};
 
 /// Maximum number of columns, as in a spreadsheet. Any further text belongs to the last one.
 const COLUMNS_MAX: usize = 16_384;
 /// The number of empty cells that a short row may get, so that memory follows the size of the input.
 const PADDING_MAX: usize = 16;
+const MISALIGNED: &str = "expected one cell under each heading; check the separators and quotes";
 
-pub(super) struct Table<'a> {
-    header: &'a str,
+/// Returns the tables in `text`. The first has the lines in front of any header row.
+pub(super) fn split(text: &str) -> Vec<Table<'_>> {
+    let mut tables = Vec::new();
+    let mut rows = Vec::new();
+    let mut header: Option<Header> = None;
+    let mut is_in_table = false;
+    // What surrounds the lines outside the tables. That is known only at the end.
+    let mut outside = Surroundings::Lines;
+    let mut current = Surroundings::Lines;
+
+    let mut lines = split_cells(text, '\n').into_iter().peekable();
+    while let Some(line) = lines.next() {
+        if is_divider(line) {
+            if !line.contains(['-', '=']) {
+                is_in_table = false;
+                current = Surroundings::Lines;
+            }
+            continue;
+        }
+        if let Some(next) = Header::parse(line, is_in_table) {
+            tables.push(std::mem::take(&mut rows));
+            let has_addresses = next.blank_row.len() > 1 && next.find(Role::is_address).is_some();
+            outside = outside.max(if has_addresses {
+                Surroundings::Page
+            } else {
+                Surroundings::Headings
+            });
+            // A short row of a spreadsheet may have no separator, unlike one in Markdown.
+            if next.separator != '|' {
+                current = Surroundings::Headings;
+            }
+            header = Some(next);
+            is_in_table = true;
+            continue;
+        }
+        // A table with unknown headings doesn't continue the previous one.
+        let is_underlined = lines.peek().is_some_and(|it| it.contains('-') && is_divider(it));
+        if !is_in_table && is_underlined && line.contains('|') && !is_address(line) {
+            header = None;
+        }
+        if let Some(header) = header.as_ref().filter(|header| header.is_misaligned(line)) {
+            rows.extend(line.lines().map(|row| header.refuse(row)));
+            continue;
+        }
+        let cells = header.as_ref().and_then(|header| header.split_row(line));
+        is_in_table = cells.is_some();
+        rows.push(match cells {
+            Some(cells) if parse_cron(line).is_none() => Row::Cells(cells),
+            _ => Row::Line(line, current),
+        });
+    }
+    tables.push(rows);
+
+    locate_lines(&mut tables, text, outside);
+    tables
+}
+
+/// Settles the surroundings of the lines that are `outside` the tables with known headings.
+fn locate_lines(tables: &mut [Table], text: &str, outside: Surroundings) {
+    let is_page = has_markdown_table(text)
+        && text.lines().any(|line| line.starts_with('|') && line.split('|').any(is_address));
+    let mut is_start = outside == Surroundings::Lines;
+    for row in tables.iter_mut().flatten() {
+        let Row::Line(line, surroundings @ Surroundings::Lines) = row else { continue };
+        if is_page && !line.contains('|') {
+            *surroundings = Surroundings::Page;
+        } else {
+            is_start &=
+                !line.split([',', ';', '|', '=']).any(|it| is_address(it) || is_port_list(it));
+            *surroundings =
+                if is_start && !has_digit(line) { Surroundings::Start } else { outside };
+        }
+    }
+}
+
+/// Returns whether `line` has the headings of a table.
+pub(crate) fn is_header_row(line: &str) -> bool {
+    detect_separator(line) != ' ' && Header::parse(line, false).is_some()
+}
+
+struct Header<'a> {
+    line: &'a str,
     separator: char,
     /// An empty cell under each heading.
     blank_row: Vec<Cell<'a>>,
 }
 
-impl<'a> Table<'a> {
-    /// Starts a table if `line` is a header row: it has known headings, and no addresses or ports.
+impl<'a> Header<'a> {
+    /// Returns `None` unless `line` is a header row: it has known headings, and no addresses or ports.
     ///
     /// Within a table, a row such as `Server;Office` must not pass for a header, so one of the
     /// headings must then be unmistakable.
-    pub fn start(line: &'a str, is_in_table: bool) -> Option<Table<'a>> {
+    fn parse(line: &'a str, is_in_table: bool) -> Option<Header<'a>> {
         let separator = detect_separator(line);
         // Jira and Confluence double the separators of a header row.
         let step = if line.starts_with("||") && line.ends_with("||") { 2 } else { 1 };
-        let texts = split_cells(line, separator, COLUMNS_MAX + 1);
+        let texts = split_at_most(line, separator, COLUMNS_MAX + 1);
         let headings = texts.into_iter().step_by(step).take(COLUMNS_MAX).map(trim_markup);
         // A heading such as `host.name` has one dot at most.
         let is_domain = |text: &str| text.matches('.').count() > 1 && is_host_name(text);
         let is_value = |text| is_domain(text) || is_address(text) || is_port_list(text);
-        if headings.clone().any(is_value) || line.contains("ansible_host=") {
+        if headings.clone().any(is_value) || (separator == ' ' && line.contains('=')) {
             return None;
         }
 
@@ -44,37 +126,46 @@ impl<'a> Table<'a> {
             !matches!(cell.role, Role::Unknown | Role::OtherHost) || (hides && !is_in_table)
         };
         let known = cells.iter().enumerate().filter(is_known).count();
-        let has = |role| cells.iter().any(|cell| cell.role == role);
+        let has = |role| has_role(&cells, role);
         let is_unmistakable = has(Role::Name) || has(Role::Ip) || has(Role::Url);
         let is_header =
             if is_in_table { known > 1 && is_unmistakable } else { known > 1 || has(Role::Ip) };
         // Words that are separated by single spaces could be a sentence.
         let is_tabular = separator != ' ' || line.contains("  ") || known == cells.len();
-        (is_header && is_tabular).then_some(Table { header: line, separator, blank_row: cells })
+        (is_header && is_tabular).then_some(Header { line, separator, blank_row: cells })
     }
 
     /// Returns whether the cells of `line` may be under the wrong headings, because a stray quote
     /// joined several rows, or because a surplus separator may precede the port.
-    pub fn is_misaligned(&self, line: &str) -> bool {
+    fn is_misaligned(&self, line: &str) -> bool {
         let width = self.blank_row.len();
-        let port = self.blank_row.iter().position(|it| it.role == Role::Port);
-        let address = self.blank_row.iter().position(|it| it.role.is_address());
+        let port = self.find(|role| role == Role::Port);
+        let address = self.find(Role::is_address);
         let may_shift = port > Some(0) && port != address.map(|index| index + 1);
-        let is_too_long = split_cells(line, self.separator, usize::MAX).len() > width;
+        let is_shifted = may_shift && split_cells(line, self.separator).len() > width;
         let rows = line.lines().filter(|part| part.split(self.separator).count() >= width);
-        self.separator != ' ' && ((may_shift && is_too_long) || rows.count() > 1)
+        self.separator != ' ' && (is_shifted || rows.count() > 1)
     }
 
-    /// Returns the cell by which a message can refer to the row in `line`.
-    pub fn label<'l>(&self, line: &'l str) -> &'l str {
+    /// Returns the index of the first column with such a role.
+    fn find(&self, is_wanted: fn(Role) -> bool) -> Option<usize> {
+        self.blank_row.iter().position(|cell| is_wanted(cell.role))
+    }
+
+    /// Refuses a misaligned `line`, of which a message shows only the name or the address.
+    fn refuse(&self, line: &str) -> Row<'a> {
         let column = self.blank_row.iter().position(|it| it.may_name || it.role.is_address());
-        column.and_then(|column| line.split(self.separator).nth(column)).map_or(ROW, trim_markup)
+        let label = column.and_then(|column| line.split(self.separator).nth(column));
+        Row::Refused(
+            label.map_or(ROW, trim_markup).into(),
+            SkipReason::Unparsable(MISALIGNED.into()),
+        )
     }
 
     /// Returns the cells of `line`, or `None` if it doesn't have the shape of a row.
-    pub fn split_row(&self, line: &'a str) -> Option<Vec<Cell<'a>>> {
+    fn split_row(&self, line: &'a str) -> Option<Vec<Cell<'a>>> {
         // Any text beyond the last column stays in the last cell.
-        let texts = split_cells(line, self.separator, self.blank_row.len());
+        let texts = split_at_most(line, self.separator, self.blank_row.len());
         if !line.contains(self.separator) || texts.len() > self.blank_row.len() {
             return None;
         }
@@ -83,7 +174,7 @@ impl<'a> Table<'a> {
             self.blank_row.iter().take(line.len() + PADDING_MAX).copied().collect();
         let mut aligned = Vec::new();
         for Cell { heading, .. } in cells.iter().filter(|_| self.separator == ' ') {
-            let start = position(heading, self.header);
+            let start = position(heading, self.line);
             aligned.push(texts.iter().find(|text| position(text.trim(), line) == start));
         }
         let is_aligned = aligned.iter().flatten().count() == texts.len();
@@ -99,9 +190,8 @@ impl<'a> Table<'a> {
 /// Lets the first column supply the names, unless another heading announces them. A column that
 /// numbers the rows doesn't count.
 fn name_after_first_column(cells: &mut [Cell]) {
-    let has = |role| cells.iter().any(|cell| cell.role == role);
     let has_names = cells.iter().any(|cell| cell.may_name && cell.role == Role::Unknown)
-        || (has(Role::Host) && has(Role::Ip));
+        || (has_role(cells, Role::Host) && has_role(cells, Role::Ip));
     let first = cells.iter_mut().find(|cell| !is_one_of(" # id no no. nr nr.", cell.heading));
     if let Some(first) = first.filter(|it| it.role != Role::Group && !is_private(it.heading)) {
         first.may_name |= !has_names;
@@ -113,32 +203,6 @@ fn position(part: &str, line: &str) -> usize {
     line[..part.as_ptr().addr() - line.as_ptr().addr()].chars().count()
 }
 
-/// Fills in the host and group of a row that only adds a service to the device `above` it, as merged
-/// cells do. Such a row has no address, no name and nothing in front of the address column, except
-/// after a bullet.
-pub(super) fn fill_merged_cells<'a>(cells: &mut [Cell<'a>], above: &[Cell<'a>]) {
-    let address = cells.iter().position(|cell| cell.role.is_address());
-    for (index, cell) in cells.iter().enumerate() {
-        let is_own = (Some(index) < address && cell.role != Role::Group)
-            || (cell.role <= Role::Label && cell.role != Role::Port);
-        let is_blank = cell.text.is_empty() || cell.text.starts_with(['-', '↳', '└']);
-        if (is_own && !is_blank) || is_address(cell.text) || is_host_placeholder(cell.text) {
-            return;
-        }
-    }
-    for (cell, above) in cells.iter_mut().zip(above) {
-        if cell.text.is_empty() && (cell.role.is_address() || cell.role == Role::Group) {
-            cell.text = above.text;
-        }
-    }
-}
-
-/// Returns whether a row has a column for a name, but nothing except an IP address.
-pub(super) fn is_spare(cells: &[Cell]) -> bool {
-    cells.iter().all(|cell| cell.text.is_empty() != (cell.role == Role::Ip))
-        && cells.iter().any(|cell| matches!(cell.role, Role::Name | Role::Label | Role::HostName))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -146,7 +210,7 @@ mod tests {
     #[test]
     fn a_short_row_of_a_wide_table_has_few_cells() {
         let header = "Name,IP,Port".to_string() + &",".repeat(2 * COLUMNS_MAX);
-        let table = Table::start(&header, false).unwrap();
+        let table = Header::parse(&header, false).unwrap();
         assert_eq!(table.blank_row.len(), COLUMNS_MAX);
         assert!(table.split_row("a,h,80").unwrap().len() < 2 * PADDING_MAX);
     }

@@ -6,6 +6,7 @@
 
 use std::borrow::Cow;
 
+use super::protect_passwords;
 use crate::base::json;
 
 /// Maximum nesting of collections, which bounds the recursion.
@@ -13,7 +14,7 @@ const DEPTH_MAX: usize = 32;
 
 #[derive(Debug, PartialEq)]
 pub(super) enum Node {
-    /// A scalar. It is empty for `null`.
+    /// A scalar, in which the password of a URL is percent-encoded. It is empty for `null`.
     Text(String),
     /// An alias or a block of text, whose content is not read.
     Opaque,
@@ -131,7 +132,7 @@ fn plain_scalar(text: &str) -> Node {
     match text {
         "null" | "~" => Node::Text(String::new()),
         _ if text.starts_with('*') => Node::Opaque,
-        _ => Node::Text(text.replace('\n', "")),
+        _ => Node::Text(protect_passwords(&text.replace('\n', ""))),
     }
 }
 
@@ -270,7 +271,7 @@ impl Flow<'_> {
         if self.0.starts_with(['"', '\'']) {
             let (text, rest) = split_quoted(self.0)?;
             self.0 = rest;
-            return Some(Node::Text(text.into_owned()));
+            return Some(Node::Text(protect_passwords(&text)));
         }
         let item = self.0.split([',', '[', ']', '{', '}']).next()?;
         let text = item.split(": ").next().filter(|text| !text.is_empty())?;

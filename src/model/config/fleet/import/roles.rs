@@ -5,14 +5,17 @@
 use std::collections::{BTreeMap, HashSet};
 
 use super::super::target_address::{parse_address, parse_host_and_port};
-use super::columns::{Columns, LOW_NUMBERS};
-use super::heading::Role;
-use super::hosts::is_domain;
-use super::{
-    Cell, Protocol, has_digit, is_address, is_host_name, is_host_placeholder, is_one_of,
-    parse_ports, row_protocol,
+use super::heading::heads_sites;
+use super::notes::LOW_NUMBERS;
+use super::ports::{Protocol, parse_ports, row_protocol};
+use super::words::{
+    has_digit, has_letter, has_port, is_address, is_digit, is_domain, is_host_name,
+    is_host_placeholder, is_one_of,
 };
+use super::{Cell, Groups, Notes, Role, Row, Table};
 
+/// A table with this many addresses that have no name is an address plan, in which they are unused.
+const SPARES_MIN: usize = 3;
 /// The number of sockets of a large switch: 48, and four uplinks.
 const SOCKETS_MAX: u16 = 52;
 /// The TCP ports up to [`SOCKETS_MAX`] that are in use, from echo to TACACS+.
@@ -21,6 +24,7 @@ const LOW_PORTS: [u16; 9] = [7, 9, 21, 22, 23, 25, 37, 43, 49];
 struct Column<'a> {
     heading: &'a str,
     role: Role,
+    may_name: bool,
     texts: Vec<&'a str>,
 }
 
@@ -55,20 +59,57 @@ impl Column<'_> {
     }
 }
 
-/// Corrects the roles in the `rows` of one table or document.
-pub(super) fn settle_roles(rows: &mut [&mut Vec<Cell<'_>>], notes: &mut Columns) {
+/// Gives the cells of `table` their final roles, fills in merged cells, and removes the blank rows
+/// of an address plan.
+pub(super) fn assign<'a>(mut table: Table<'a>, groups: &Groups) -> (Table<'a>, Notes) {
+    let mut notes = Notes::default();
+    let mut rows = Vec::new();
+    for row in &mut table {
+        if let Row::Cells(cells) = row {
+            rows.push(cells);
+        }
+    }
+    settle_roles(&mut rows, groups, &mut notes);
+
+    let spares = rows.iter().filter_map(|cells| spare_address(cells)).count();
+    let is_plan = (SPARES_MIN..rows.len()).contains(&spares);
+    let mut above: &[Cell] = &[];
+    for cells in rows {
+        fill_merged_cells(cells, above);
+        above = cells;
+    }
+    table.retain(|row| {
+        let Row::Cells(cells) = row else { return true };
+        let Some(address) = spare_address(cells).filter(|_| is_plan) else { return true };
+        notes.add("left out as unused addresses, because their rows have no name", address);
+        false
+    });
+    (table, notes)
+}
+
+fn settle_roles(rows: &mut [&mut Vec<Cell>], groups: &Groups, notes: &mut Notes) {
     let mut by_heading = BTreeMap::new();
-    for &Cell { heading, role, text, .. } in rows.iter().flat_map(|cells| cells.iter()) {
-        let column = Column { heading, role, texts: Vec::new() };
+    for &Cell { heading, role, text, may_name } in rows.iter().flat_map(|cells| cells.iter()) {
+        let column = Column { heading, role, may_name, texts: Vec::new() };
         by_heading.entry(heading).or_insert(column).texts.push(text);
     }
     let mut columns: Vec<Column> = by_heading.into_values().collect();
 
     let headed = columns.iter().filter(|column| column.role.is_address()).count();
     if let Some(heading) = infer_address_column(&mut columns) {
-        notes.note("no heading says IP, Host or URL, so the addresses were taken from", heading);
+        notes.add("no heading says IP, Host or URL, so the addresses were taken from", heading);
     }
-    let has_role = |role| columns.iter().any(|column| column.role == role);
+    // Of `Server` and `Host`, one may have only labels.
+    let has_host_names = columns.iter().any(|it| {
+        it.role == Role::HostName
+            || (it.role == Role::Host && headed > 1 && !it.has(resembles_host))
+    });
+    let has_names = columns.iter().any(|it| match it.role {
+        Role::Host => headed > 1,
+        Role::Address | Role::Url | Role::Type | Role::Ip | Role::Qualified | Role::Port => false,
+        Role::Name | Role::Label | Role::HostName => true,
+        _ => it.may_name && it.has(has_letter),
+    });
     let address = columns.iter().min_by_key(|column| column.role).map_or("", |it| it.heading);
     let best_port = columns.iter().filter_map(|column| rank_port(column, address)).min();
     let is_best_port = |column| best_port.is_some() && rank_port(column, address) == best_port;
@@ -82,15 +123,21 @@ pub(super) fn settle_roles(rows: &mut [&mut Vec<Cell<'_>>], notes: &mut Columns)
             // A postal address.
             Role::Address if headed > 1 && !column.has(resembles_host) => Role::Foreign,
             // Beside a host name, an address under `Host` is that host's, as in a scanner's output.
-            Role::Host if has_role(Role::HostName) && column.has(is_address) => Role::Qualified,
+            Role::Host if has_host_names && column.has(is_address) => Role::Qualified,
             Role::Port if has_switch && column.may_have_sockets() => Role::Foreign,
             Role::Port if column.has(has_digit) && !is_best_port(column) => Role::Foreign,
+            Role::Port if !column.has(has_digit) && column.has(has_letter) => Role::PortKind,
+            Role::Group if groups.have_agents && column.has(|it| groups.find(it).is_some()) => {
+                Role::Customer
+            }
             role => role,
         };
-        roles.insert(column.heading, role);
+        // In a list of websites or branches, these are the only labels.
+        let names_sites = role.is_group() && !has_names && heads_sites(column.heading);
+        roles.insert(column.heading, (role, column.may_name || names_sites));
     }
     for cell in rows.iter_mut().flat_map(|cells| cells.iter_mut()) {
-        cell.role = roles[cell.heading];
+        (cell.role, cell.may_name) = roles[cell.heading];
     }
     rule_out_shared_hosts(rows, address);
     if let Some(heading) = low_ports {
@@ -100,7 +147,7 @@ pub(super) fn settle_roles(rows: &mut [&mut Vec<Cell<'_>>], notes: &mut Columns)
 
 /// Keeps a row with nothing usable under the heading `address` from falling back on a host that
 /// other devices have too, such as their hypervisor or their router's public address.
-fn rule_out_shared_hosts(rows: &mut [&mut Vec<Cell<'_>>], address: &str) {
+fn rule_out_shared_hosts(rows: &mut [&mut Vec<Cell>], address: &str) {
     let has_own = |row: &[Cell]| row.iter().any(|it| it.heading == address && is_address(it.text));
     let others = rows.iter().filter(|row| has_own(row)).flat_map(|row| row.iter());
     let shared: HashSet<&str> = others.map(|it| it.text).filter(|it| !it.is_empty()).collect();
@@ -115,8 +162,8 @@ fn rule_out_shared_hosts(rows: &mut [&mut Vec<Cell<'_>>], address: &str) {
 
 /// Notes the low port that a row has under `heading`. It is taken for a socket instead if the row is
 /// marked as ping, if its address has a port already, or if it is a name such as `Gi1/0/12`.
-fn settle_low_port(cells: &mut [Cell<'_>], heading: &str, notes: &mut Columns) {
-    let is_ping = row_protocol(&cells.iter().collect::<Vec<_>>()) == Some(Protocol::Icmp);
+fn settle_low_port(cells: &mut [Cell], heading: &str, notes: &mut Notes) {
+    let is_ping = row_protocol(cells) == Some(Protocol::Icmp);
     let address = cells.iter().filter(|it| !it.text.is_empty()).min_by_key(|it| it.role);
     let has_port = address.is_some_and(|cell| parse_address(cell.text).is_ok());
     let is_low =
@@ -124,8 +171,10 @@ fn settle_low_port(cells: &mut [Cell<'_>], heading: &str, notes: &mut Columns) {
     for cell in cells.iter_mut().filter(is_low) {
         let ports = parse_ports(cell.text, None);
         let is_valid = ports.iter().all(|port| parse_host_and_port("host", port.number).is_ok());
-        if is_valid && !is_ping && !has_port {
-            notes.note(LOW_NUMBERS, cell.text);
+        let is_mistyped =
+            cell.text.starts_with(is_digit) && cell.text.ends_with(char::is_alphabetic);
+        if (is_valid || is_mistyped) && !is_ping && !has_port {
+            notes.add(LOW_NUMBERS, cell.text);
         } else {
             cell.role = Role::Foreign;
         }
@@ -137,7 +186,7 @@ fn settle_low_port(cells: &mut [Cell<'_>], heading: &str, notes: &mut Columns) {
 ///
 /// A heading that starts like the address's is best, so that `Internal port` goes with `Internal IP`.
 /// Next is the plainest one that is not the inner side of a mapping. Possible sockets come last.
-fn rank_port(column: &Column<'_>, address: &str) -> Option<[bool; 4]> {
+fn rank_port(column: &Column, address: &str) -> Option<[bool; 4]> {
     let [port, address] = [column.heading, address].map(str::to_lowercase);
     let is_outer =
         |heading: &str| ["ext", "public", "wan"].iter().any(|it| heading.starts_with(it));
@@ -168,4 +217,31 @@ fn infer_address_column<'a>(columns: &mut [Column<'a>]) -> Option<&'a str> {
 /// Returns whether `text` is typical of a column of network addresses, as even `DHCP` is.
 fn resembles_host(text: &str) -> bool {
     is_domain(text) || is_host_placeholder(text) || is_address(text)
+}
+
+/// Returns the IP address of a row that has nothing else, although it has a column for a name.
+fn spare_address<'a>(cells: &[Cell<'a>]) -> Option<&'a str> {
+    let is_spare = cells.iter().all(|cell| cell.text.is_empty() != (cell.role == Role::Ip))
+        && cells.iter().any(|cell| matches!(cell.role, Role::Name | Role::Label | Role::HostName));
+    cells.iter().map(|cell| cell.text).find(|text| is_spare && has_digit(text) && !has_port(text))
+}
+
+/// Fills in the host and group of a row that only adds a service to the device `above` it, as merged
+/// cells do. Such a row has no address, no name and nothing in front of the address column, except
+/// after a bullet.
+fn fill_merged_cells<'a>(cells: &mut [Cell<'a>], above: &[Cell<'a>]) {
+    let address = cells.iter().position(|cell| cell.role.is_address());
+    for (index, cell) in cells.iter().enumerate() {
+        let is_own = (Some(index) < address && !cell.role.is_group())
+            || (cell.role <= Role::Label && cell.role != Role::Port);
+        let is_blank = cell.text.is_empty() || cell.text.starts_with(['-', '↳', '└']);
+        if (is_own && !is_blank) || is_address(cell.text) || is_host_placeholder(cell.text) {
+            return;
+        }
+    }
+    for (cell, above) in cells.iter_mut().zip(above) {
+        if cell.text.is_empty() && (cell.role.is_address() || cell.role.is_group()) {
+            cell.text = above.text;
+        }
+    }
 }

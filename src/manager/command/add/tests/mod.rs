@@ -1,5 +1,8 @@
 //! Tests for importing target lists in many formats.
 
+mod releases;
+mod rows;
+
 use std::io::{self, Read};
 
 use super::list::{add_list, read_list};
@@ -203,9 +206,8 @@ fn typed_names_are_kept_or_refused() {
 
 #[test]
 fn errors_about_hosts_without_a_port_say_what_to_write() {
-    let list = "Name,IP,Port\ntv,10.0.0.4,\nvpn,10.0.0.5,500";
-    let error = add_list(&mut Fleet::default(), list, None).err().unwrap().to_string();
-    assert!(error.ends_with("write it as ping://HOST"), "{error}");
+    let (_, output) = imported("Name,IP,Port\ntv,10.0.0.4,\nweb,10.0.0.4,80", None).unwrap();
+    assert!(output.ends_with("write it as ping://HOST"), "{output}");
     for typed in ["tv=10.0.0.300", "shop=www.example.org/health"] {
         let outcome = add_rows(&mut Fleet::default(), &parse_typed_targets(&[typed.to_string()]));
         assert!(outcome.skipped[0].ends_with("starts with https://"), "{:?}", outcome.skipped);
@@ -739,8 +741,8 @@ fn a_document_names_the_keys_that_tell_its_lists_apart() {
 
 #[test]
 fn a_refused_list_names_each_row_unless_there_are_many_errors() {
-    let error = imported("a 10.0.0.1 port 1\nb h.lan:80\nc 10.0.0.3", None).unwrap_err();
-    for part in ["a 10.0.0.1 …", "c has no port", "nothing was added"] {
+    let error = imported("a 10.0.0.1 port 1\nb h.lan:80\nc 10.0.0.3 udp", None).unwrap_err();
+    for part in ["a 10.0.0.1 …", "c uses UDP", "nothing was added"] {
         assert!(error.contains(part), "{error}");
     }
     let error = imported(&"a 10.0.0.1 port 1\n".repeat(50), None).unwrap_err();
@@ -1028,12 +1030,11 @@ fn a_list_without_ports_is_pinged() {
 }
 
 #[test]
-fn nothing_is_pinged_beside_a_port_or_without_a_host() {
+fn a_list_without_enough_hosts_is_refused() {
     for list in [
-        "Name,IP,Port\nnas,10.0.0.7,\nvpn,10.0.0.9,1194/udp",
+        "Name,IP,Port\nvpn,10.0.0.9,1194/udp",
         "nas 10.0.0.7\nweb 10.0.0.8 70000",
         "nas 10.0.0.7\n10.0.0.8:80 web",
-        "a ansible_host=10.0.0.7\nb ansible_host=10.0.0.8 ansible_port=2222",
         "Name,IP\nlaptop,DHCP\nguests,10.0.1.0/24\nvm,192.168.1.x",
         "home.lan,10.2.5.256",
         "Shopping for the week\nmilk\nbread",
@@ -1046,7 +1047,7 @@ fn nothing_is_pinged_beside_a_port_or_without_a_host() {
     assert!(imported("lease 10.0.0.7 {\n}", None).unwrap_err().contains("leases"));
     assert_eq!(
         imported("# 10.0.0.8 22\nnas h.lan:445\ntv 10.0.0.4", None).unwrap().0,
-        "nas h.lan:445"
+        "nas h.lan:445, tv ping://10.0.0.4"
     );
 }
 

@@ -1,0 +1,212 @@
+//! Tests that each row of a list is decided on its own.
+
+use super::{add_list, imported};
+use crate::model::config::{Fleet, FleetTarget, KeyRule, parse_fleet};
+use crate::sys::clock::simulated::SeededRng;
+
+const TABLE: &str = "| Device | IP |\n|---|---|\n| nas | 10.0.0.7 |\n\n";
+
+#[track_caller]
+fn assert_imports(list: &str, expected: &str) {
+    assert_eq!(imported(list, None).expect(list).0, expected, "{list}");
+}
+
+/// Returns the names that `list` adds to a fleet with two sites and these targets, and the output.
+fn add_to_sites(targets: &str, list: &str) -> (String, String) {
+    let text = format!(
+        r#"{{"local": true, "targets": [{targets}],
+        "agents": [{{"name": "a", "dials_in": true}}, {{"name": "b", "dials_in": true}}],
+        "groups": [{{"name": "shop", "agents": ["a"]}}, {{"name": "bakery", "agents": ["b"]}}]}}"#
+    );
+    let mut fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+    let outcome = add_list(&mut fleet, list, None).expect(list);
+    assert!(add_list(&mut fleet, list, None).unwrap().added.is_empty(), "{list}");
+    (outcome.added.join(" "), outcome.to_string())
+}
+
+#[test]
+fn a_row_without_a_port_is_pinged_beside_rows_with_ports() {
+    for (list, expected) in [
+        ("router=10.0.0.1\nnas=h:445", "nas h:445, router ping://10.0.0.1"),
+        ("nas=10.0.0.1\nnas=h:445", "nas h:445, nas-ping ping://10.0.0.1"),
+        ("Name,Host,Port\ntv,fd00::4,n/a\nnas,h,445", "nas h:445, tv ping://[fd00::4]"),
+        ("| tv | 10.0.0.4 | 4TB |\n| nas | h | 445 |", "nas h:445, tv ping://10.0.0.4"),
+    ] {
+        assert_imports(list, expected);
+        assert!(imported(list, None).unwrap().1.contains("checked with ping"), "{list}");
+    }
+}
+
+#[test]
+fn a_faulty_port_a_checked_host_and_a_blank_row_are_not_pinged() {
+    let lines = [
+        "x=H.lan",
+        "x=10.9.9.9",
+        "x=10.0.0.4:44x",
+        "x=10.0.0.4:",
+        "x,10.0.0.4,8O80",
+        "x 10.0.0.4 70000/tcp",
+        "x,10.0.0.4,53/udp",
+        "x,10.0.0.4,30000-30010",
+        "10.0.0.4 445 x",
+        "10.0.0.4 80,443 x",
+    ];
+    let rows = ["x,10.0.0.4,eighty,", "x,10.0.0.4,,1194", ",10.0.0.4,,\n,10.0.0.5,,\n,10.0.0.6,,"];
+    let lines = lines.map(|line| format!("{line}\na=h.lan:80\nb=h.lan:81"));
+    let rows = rows.map(|row| format!("Name,IP,Port,UDP port\n{row}\na,h.lan,80,\nb,h.lan,81,"));
+    for list in lines.iter().chain(&rows) {
+        assert_imports(list, "a h.lan:80, b h.lan:81");
+        assert!(imported(list, None).unwrap().1.contains("left out"), "{list}");
+    }
+    assert_imports("x=10.9.9.9", "");
+    assert_imports("x=ping://10.9.9.9", "x ping://10.9.9.9");
+    assert_imports("Name,IP,Site\nx,10.9.9.9,bakery", "x ping://10.9.9.9 in bakery");
+}
+
+#[test]
+fn links_and_code_beside_a_table_are_no_targets() {
+    for table in [TABLE, &TABLE.replace("Device | IP", "Thing | Where")] {
+        for line in [
+            "https://example.org/",
+            "- [Manual](http://10.0.0.7/help)",
+            "- Manual: in the drawer",
+            "Docs: https://example.org/?a=b",
+            "<img src=\"https://example.org/a.png\">",
+            "setup.sh",
+            "```\nimage: redis:7\nDB_HOST=10.0.0.9\ncurl http://localhost:8080\n```",
+        ] {
+            assert_imports(&format!("{table}{line}"), "nas ping://10.0.0.7");
+        }
+    }
+    for line in ["web=http://h.lan", "- web: http://h.lan"] {
+        assert_imports(&format!("{TABLE}{line}"), "web h.lan:80 script=http, nas ping://10.0.0.7");
+    }
+}
+
+#[test]
+fn an_inventory_gives_every_host() {
+    assert_imports(
+        "[a]\nattic\ndhcp ansible_host=10.0.0.2 http_port=80\nh.lan ansible_port=2222\n\
+         vm ansible_ssh_host=fd00::1 ansible_ssh_port='22'\n[b]\nvm\n[b:vars]\nproxy=i.lan:3128",
+        "h.lan-2222 h.lan:2222, vm [fd00::1]:22, attic-ping ping://attic, dhcp ping://10.0.0.2",
+    );
+}
+
+#[test]
+fn a_name_is_a_plain_label_or_the_address() {
+    for (list, name) in [
+        ("Branch,IP\nNorth,10.0.0.7", "North"),
+        ("VLAN,IP,Notes,Site\n10,10.0.0.7,old,North", "North"),
+        ("Site,Description,IP\nNorth,nas,10.0.0.7", "nas"),
+        ("Group,IP\nstorage,10.0.0.7", "10.0.0.7-ping"),
+        ("IP,Site password,\n10.0.0.7,hunter2,old", "10.0.0.7-ping"),
+        ("IP,Name\n10.0.0.7,[nas](docs/nas.md)", "nas"),
+        ("- [Step 1](#step)\n- [nas](docs/nas.md): 10.0.0.7", "nas"),
+        ("10.0.0.7 dev eth0 lladdr 02:00:00:00:00:07 REACHABLE", "10.0.0.7-ping"),
+        ("? (10.0.0.7) at 02:00:00:00:00:07 [ether] on eth0", "10.0.0.7-ping"),
+        ("10.0.0.7 dev dev.lan", "dev"),
+        ("address 10.0.0.7", "10.0.0.7-ping"),
+    ] {
+        assert_imports(list, &format!("{name} ping://10.0.0.7"));
+    }
+    for list in ["define host {\n address 10.0.0.7\n}", "10.0.0.7 445 nas"] {
+        assert!(imported(list, None).unwrap_err().contains("nas=10.0.0.7:"), "{list}");
+    }
+}
+
+#[test]
+fn a_label_that_was_taken_for_the_host_gets_a_command_instead_of_a_twin() {
+    let list = "Server,Host,Port\nwiki,10.0.0.7,80\nnas,10.0.0.8,445";
+    let (added, output) = add_to_sites(r#""wiki:80""#, list);
+    assert_eq!(added, "nas");
+    assert!(output.contains("set wiki-80 address=10.0.0.7:80"), "{output}");
+}
+
+#[test]
+fn a_router_at_head_office_does_not_stand_for_that_of_a_shop() {
+    let router = "Name,IP,Port,Site\nrouter,10.0.0.1,80,shop";
+    let three = &format!("{router}\ntill,10.0.0.2,80,shop\nfax,10.0.0.3,80,shop");
+    let portless = &format!("{router}\ntill,10.0.0.2,,shop\nfax,10.0.0.3,,shop");
+    let pinned =
+        |agent| format!(r#"{{"name": "router", "address": "10.0.0.1:80", "agents": ["{agent}"]}}"#);
+    for (targets, list, expected) in [
+        (&*pinned("local"), router, "shop-router"),
+        (r#""router=10.0.0.1:80""#, three, "shop-router till fax"),
+        // These targets are the shop's own, or come from an earlier import of the list.
+        (&*pinned("a"), three, "till fax"),
+        (r#""router=10.0.0.1:80", "till=10.0.0.2:80""#, three, "fax"),
+        (r#""router=10.0.0.1:80""#, portless, "till fax"),
+    ] {
+        assert_eq!(add_to_sites(targets, list).0, expected, "{targets}: {list}");
+    }
+}
+
+#[test]
+fn a_private_address_of_an_unknown_customer_is_left_out() {
+    for (first, address, is_added) in [
+        ("bakery", "10.0.0.2:80", false),
+        ("bakery", "10.0.0.2", false),
+        ("bakery", "http://till.lan/", false),
+        ("bakery", "https://example.org/", true),
+        ("bakery", "heartbeat:1d", true),
+        ("florist", "10.0.0.2:80", true),
+    ] {
+        let list =
+            format!("Customer,Name,Address\n{first},oven,10.0.0.1:80\nbakkery,till,{address}");
+        let (added, output) = add_to_sites("", &list);
+        assert_eq!(added, if is_added { "oven till" } else { "oven" }, "{list}");
+        assert!(output.contains("till") && output.contains("bakkery"), "{output}");
+    }
+}
+
+fn one_of<'t>(dice: &mut SeededRng, texts: &[&'t str]) -> &'t str {
+    texts[dice.below(texts.len() as u64) as usize]
+}
+
+fn targets_of(list: &str) -> Vec<FleetTarget> {
+    let mut fleet = Fleet::default();
+    // A list that is mostly unreadable is refused as a whole, but its rows still have their targets.
+    let _ = add_list(&mut fleet, list, None);
+    fleet.targets
+}
+
+#[test]
+fn an_appended_line_changes_no_earlier_target() {
+    let forms: [(&str, &[&str]); 6] = [
+        ("", &["NAME=HOST", "NAME=HOST:PORT", "HOST NAME", "NAME HOST PORT", "NAME,HOST,PORT"]),
+        ("[all]\n", &["NAME ansible_host=HOST", "NAME ansible_host=HOST ansible_port=PORT"]),
+        ("Name,IP,Port,Notes\n", &["NAME,HOST,PORT,\"a\nb\"", "NAME,HOST,,", "NAME,DHCP,PORT,"]),
+        ("Site;URL\n", &["NAME;https://HOST/", "NAME;HOST", "NAME;HOST:PORT"]),
+        ("Host\tType\tName\n", &["HOST\tssh\tNAME", "HOST\t\tNAME", "HOST\tping\tNAME"]),
+        ("| Device | Address |\n|-|-|\n", &["| NAME | HOST |", "| [NAME](a.md) | HOST:PORT |"]),
+    ];
+    let others = [
+        "# port 80",
+        "# a 19\" rack",
+        "# \"old",
+        "#10.0.0.99:22",
+        "\nhttps://example.org/",
+        "- [Manual](https://example.org/a)",
+    ];
+    let mut compared = 0;
+    for seed in 0..300 {
+        let mut dice = SeededRng::new(seed);
+        let (header, rows) = forms[seed as usize % forms.len()];
+        let mut list = header.to_string();
+        let mut earlier = Vec::new();
+        for number in 1..=8 {
+            let lines = if number > 1 && dice.once_in(3) { &others[..] } else { rows };
+            list += &one_of(&mut dice, lines)
+                .replace("NAME", "box%")
+                .replace("HOST", one_of(&mut dice, &["10.0.0.%", "h%.example.org"]))
+                .replace("PORT", one_of(&mut dice, &["22", "13", "8080", "44x", "53/udp"]))
+                .replace('%', &number.to_string());
+            list.push('\n');
+            let targets = targets_of(&list);
+            assert!(earlier.iter().all(|target| targets.contains(target)), "seed {seed}:\n{list}");
+            compared += earlier.len();
+            earlier = targets;
+        }
+    }
+    assert!(compared > 3000, "{compared}");
+}

@@ -1,0 +1,47 @@
+//! Collects the input that an import did not use, or had to interpret.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::base::text::format_list;
+use crate::model::config::quoted;
+
+/// Maximum number of different columns, values or lines that each note names.
+const NAMED_MAX: usize = 100;
+
+// The subjects that several stages have in common.
+pub(super) const LOW_NUMBERS: &str = "taken for TCP ports, although all are low (for a switch's sockets, use the heading Switch port)";
+pub(super) const PROSE: &str = "ignored lines";
+pub(super) const UNUSED: &str = "ignored columns and keys";
+// The columns that a row has skipped or used. Only those that no row has used are `UNUSED`.
+pub(super) const SKIPPED: &str = "skipped";
+pub(super) const USED: &str = "used";
+
+/// The texts that each note names, by its subject.
+#[derive(Default)]
+pub(crate) struct Notes(BTreeMap<&'static str, BTreeSet<String>>);
+
+impl Notes {
+    pub(super) fn add(&mut self, subject: &'static str, text: &str) {
+        self.0.entry(subject).or_default().insert(text.to_string());
+    }
+
+    pub(super) fn merge(&mut self, other: Notes) {
+        for (subject, texts) in other.0 {
+            self.0.entry(subject).or_default().extend(texts);
+        }
+    }
+
+    /// Returns a line for each subject.
+    pub fn into_lines(mut self) -> Vec<String> {
+        let used = self.0.remove(USED).unwrap_or_default();
+        for heading in self.0.remove(SKIPPED).unwrap_or_default().difference(&used) {
+            self.add(UNUSED, heading);
+        }
+        let mut lines = Vec::new();
+        for (subject, texts) in self.0 {
+            let texts: Vec<String> = texts.iter().map(|text| quoted(text)).collect();
+            lines.push(format!("{subject}: {}", format_list(&texts, NAMED_MAX)));
+        }
+        lines
+    }
+}

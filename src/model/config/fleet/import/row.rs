@@ -1,0 +1,149 @@
+//! Decides what one row stands for, without looking at any other row.
+
+use super::super::target_address::{EXPECTED, parse_address};
+use super::SkipReason::{Unparsable, Unsupported};
+use super::notes::PROSE;
+use super::text::{detect_separator, excerpt};
+use super::words::{is_ip, strip_bullet, trim_markup};
+use super::{
+    Cell, Groups, NO_PORT, Notes, Origin, Role, Row, Service, Surroundings, USES_UDP, cells,
+    is_private, line,
+};
+
+const UNKNOWN_CUSTOMER: &str = "has a private address and an unknown group, so another group's agent might probe it; correct the group, or import the row with --group";
+
+/// Returns the services of `row`. If there are none, the notes name it.
+pub(super) fn read(row: Row, groups: &Groups, origin: Origin) -> (Vec<Service>, Notes) {
+    let mut notes = Notes::default();
+    let mut cells = Vec::new();
+    let mut group = groups.given.cloned();
+    let mut services = match row {
+        Row::Cells(row) => {
+            cells = row;
+            group = groups.take(&mut cells, &mut notes);
+            cells::read(&cells, &mut notes)
+        }
+        Row::Line(line, surroundings) => read_line(line, surroundings, origin, &mut notes)
+            .unwrap_or_else(|| {
+                notes = Notes::default();
+                notes.add(PROSE, &excerpt(line));
+                Vec::new()
+            }),
+        Row::Refused(label, reason) => vec![Service::new(&label, Err(reason))],
+    };
+
+    cells.retain(|cell| group.is_none() && cell.role.is_group());
+    let is_unknown = cells.iter().any(|cell| cell.role == Role::Customer && !cell.text.is_empty());
+    for service in &mut services {
+        service.group = group.clone();
+        match service.host() {
+            Some(host) if is_unknown && is_private(&host) => {
+                service.endpoint = Err(Unsupported(UNKNOWN_CUSTOMER))
+            }
+            Some(_) if !cells.is_empty() => {
+                let name = service.names.first().unwrap_or(&service.text);
+                notes.add("listed without a group (set NAME group=GROUP moves a target)", name);
+            }
+            _ => {}
+        }
+    }
+    (services, notes)
+}
+
+/// Reads a line as a check or, failing that, as a host without a port. Returns `None` for prose.
+fn read_line(
+    line: &str,
+    surroundings: Surroundings,
+    origin: Origin,
+    notes: &mut Notes,
+) -> Option<Vec<Service>> {
+    let item = trim_markup(strip_bullet(line.trim()));
+    let is_beside_table = surroundings > Surroundings::Lines;
+    // A title such as `Inventory 2026` is no host and port.
+    if is_beside_table && !line.contains(['.', ':']) {
+        return None;
+    }
+
+    let mut services = read_checks(line, origin, notes);
+    let is_check =
+        services.iter().any(|it| matches!(it.endpoint, Ok(_) | Err(Unsupported(USES_UDP))));
+    if origin == Origin::Import && !is_check {
+        let is_remark = item.starts_with(['#', '[', '/'])
+            || item.starts_with("; ")
+            || (item.ends_with(':') && !item.contains('='));
+        if (is_remark && !item.contains("]:")) || (is_beside_table && line.trim().contains(' ')) {
+            return None;
+        }
+        services = read_hosts(item, services, notes);
+    }
+
+    let is_prose = match surroundings {
+        Surroundings::Page if !services.iter().all(|it| counts_on_page(item, it)) => true,
+        _ if !services.iter().any(is_unparsable) => false,
+        // These may be headings in a language that we don't know.
+        Surroundings::Start => detect_separator(line) != ' ' || Role::of(line).is_address(),
+        _ => is_beside_table,
+    };
+    (!is_prose).then_some(services)
+}
+
+/// Reads a line as hosts without ports. `failed` is the result of reading it as a check, and is
+/// kept if there is no better one.
+fn read_hosts(line: &str, mut failed: Vec<Service>, notes: &mut Notes) -> Vec<Service> {
+    if line::has_faulty_port(line) {
+        for service in failed.iter_mut().filter(|it| it.host().is_some()) {
+            service.endpoint = Err(Unparsable(EXPECTED.to_string()));
+        }
+        return failed;
+    }
+    let Some(hosts) = line::to_hosts(line) else {
+        // The text behind this address was no port.
+        for service in failed.iter_mut().filter(|it| is_unparsable(it) && is_ip(&it.text)) {
+            service.endpoint = Err(Unsupported(NO_PORT));
+        }
+        return failed;
+    };
+    *notes = Notes::default();
+    let rows = hosts
+        .iter()
+        .map(|(name, host)| [Cell::new(Role::Name, name), Cell::new(Role::Address, host)]);
+    rows.flat_map(|cells| cells::read(&cells, notes)).collect()
+}
+
+fn is_unparsable(service: &Service) -> bool {
+    matches!(service.endpoint, Err(Unparsable(_)))
+}
+
+/// Returns whether a `line` that stands apart from a table is meant as a target. It may also be a
+/// link, or code such as `setup.sh`, `DB_HOST=10.0.0.9` and `image: redis:7`.
+fn counts_on_page(line: &str, service: &Service) -> bool {
+    let (name, _) = line.split_once('=').unwrap_or_default();
+    let is_assignment = name.contains(char::is_lowercase) && !name.contains([':', '<']);
+    if is_assignment || is_ip(line) || line.contains('|') {
+        return true;
+    }
+    let Ok((address, _)) = &service.endpoint else { return false };
+    if service.text.starts_with("http") {
+        return line.contains(": ") && !line.contains('[') && is_private(&address.endpoint.host);
+    }
+    service.text.contains('.') || !line.contains(": ")
+}
+
+/// Reads a line that has to say how to check its hosts.
+pub(super) fn read_checks(line: &str, origin: Origin, notes: &mut Notes) -> Vec<Service> {
+    if let Some(service) = line::parse_cron(line) {
+        return vec![service];
+    }
+    // If the line is just several addresses separated by spaces, parse each one on its own.
+    let words: Vec<&str> = line.split_whitespace().collect();
+    if words.len() > 1 && words.iter().all(|word| word.contains(':') && !word.ends_with(':')) {
+        return words.into_iter().flat_map(|word| read_checks(word, origin, notes)).collect();
+    }
+    if let Some(cells) = line::to_cells(line, origin) {
+        return cells::read(&cells, notes);
+    }
+    // If the last word resembles an address, explain what is wrong with that address.
+    let word = words.last().filter(|word| word.contains(':') || word.contains("${"));
+    let error = word.and_then(|word| parse_address(word).err()).unwrap_or(EXPECTED.to_string());
+    vec![Service::new(&excerpt(line), Err(Unparsable(error)))]
+}
