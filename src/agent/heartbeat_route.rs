@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::prober::Prober;
 use crate::model::config::quoted;
-use crate::model::heartbeat::PATH_PREFIX;
+use crate::model::heartbeat::{PATH_PREFIX, SecretHash};
 use crate::net::http::reply::Reply;
 use crate::net::http::request::{Method, Request, Upload};
 use crate::probe::heartbeat::CheckIn;
@@ -89,6 +89,7 @@ impl HeartbeatRoute {
         if !self.0.receive_heartbeat(secret, due.map_or(CheckIn::Start, CheckIn::clone)) {
             return HeartbeatRoute::not_found();
         }
+        self.0.heartbeats.wait_until_saved(SecretHash::of(secret));
         check_in.err().unwrap_or_else(|| Reply::text(200, "OK"))
     }
 

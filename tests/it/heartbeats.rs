@@ -212,8 +212,32 @@ fn the_url_and_the_state_survive_swapped_names_and_a_restart_but_not_a_removal()
     run(&mut site.reading_command(&["remove", "a"])).code(0);
     manager.stderr.line("a was removed");
     let renewed = Url::find(&site.reading(&["add", "a=heartbeat:1d"])).unwrap();
+    assert_eq!(Url::of(&site, "a"), renewed);
     renewed.call("");
     get(renewed.server, &bad.path).status(404);
+}
+
+#[test]
+fn a_call_is_saved_before_its_response_even_during_another_write() {
+    let site = Site::new(1);
+    write_fleet(&site, r#"{"targets":["job heartbeat:1d"]}"#);
+    let _manager = serve_http(&site);
+    let url = Url::of(&site, "job");
+    url.call("");
+    let files = files_in(&site.path("manager/local/heartbeats"));
+    let file = files.iter().find(|file| file.extension().is_some_and(|it| it == "json")).unwrap();
+    for code in 100..150 {
+        std::thread::scope(|scope| {
+            for _ in 0..4 {
+                scope.spawn(|| {
+                    url.call(&format!("/{code}"));
+                    let saved = fs::read_to_string(file).unwrap();
+                    let mut numbers = saved.split(|c: char| !c.is_ascii_digit());
+                    assert!(numbers.any(|it| it == code.to_string()), "{code}: {saved}");
+                });
+            }
+        });
+    }
 }
 
 #[test]

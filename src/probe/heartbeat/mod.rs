@@ -10,8 +10,8 @@ mod tracker;
 use std::collections::HashMap;
 use std::hash::BuildHasherDefault;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Condvar, Mutex};
 use std::time::Duration;
 
 use super::{ProbeRequest, start_sample};
@@ -26,12 +26,17 @@ use crate::sys::threads::lock;
 pub(crate) use tracker::CheckIn;
 use tracker::{Moment, SavedState, Tracker};
 
+/// How long a check-in waits for another thread's write, so that a hung disk doesn't hang every job.
+const SAVE_WAIT_MAX: Duration = Duration::from_secs(5);
+
 /// The state of all heartbeat targets whose check-ins this process receives.
 pub(crate) struct Inbox {
     /// The directory of the state files, which are named after the hashes of the secrets.
     dir: PathBuf,
     has_listener: AtomicBool,
     table: Mutex<Table>,
+    /// Notified whenever a write of a state file ends.
+    write_ended: Condvar,
 }
 
 #[derive(Default)]
@@ -77,7 +82,12 @@ impl Inbox {
     pub fn new(data: &Path) -> Inbox {
         let dir = data.join("heartbeats");
         files::remove_leftovers(&dir);
-        Inbox { dir, has_listener: AtomicBool::new(false), table: Mutex::default() }
+        Inbox {
+            dir,
+            has_listener: AtomicBool::new(false),
+            table: Mutex::default(),
+            write_ended: Condvar::new(),
+        }
     }
 
     /// Sets whether this process accepts HTTP requests. If it doesn't, no check-in can arrive, so
@@ -182,6 +192,7 @@ impl Inbox {
             drop(table);
             let outcome = self.write(hash, &state);
             table = lock(&self.table);
+            self.write_ended.notify_all();
 
             let Some(entry) = table.entries.get_mut(&hash) else {
                 // The heartbeat was removed during the write. Delete its state file, which the
@@ -198,6 +209,16 @@ impl Inbox {
             }
             entry.on_disk = Some(state);
         }
+    }
+
+    /// Waits for the thread to which [`Inbox::save`] has left a change, if there is one, but at most
+    /// for [`SAVE_WAIT_MAX`].
+    pub fn wait_until_saved(&self, hash: SecretHash) {
+        let waited =
+            self.write_ended.wait_timeout_while(lock(&self.table), SAVE_WAIT_MAX, |table| {
+                table.entries.get(&hash).is_some_and(|entry| entry.is_saving)
+            });
+        drop(waited.expect("mutex poisoned"));
     }
 
     fn write(&self, hash: SecretHash, state: &SavedState) -> Result<()> {

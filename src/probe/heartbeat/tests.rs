@@ -30,6 +30,7 @@ fn open(data: &Path, targets: &[Target]) -> Inbox {
 fn call(inbox: &Inbox, secret: &str, call: CheckIn) -> Option<String> {
     let receipt = inbox.receive(SecretHash::of(secret), call);
     inbox.save(SecretHash::of(secret));
+    inbox.wait_until_saved(SecretHash::of(secret));
     Some(receipt?.target.to_string())
 }
 
