@@ -109,18 +109,20 @@ fn derive_secret(secret: &[u8; SECRET_LEN], info: &str) -> [u8; 32] {
 #[derive(Clone)]
 pub struct Identity {
     secret: [u8; SECRET_LEN],
+    public: [u8; 32],
     pub id: Id,
 }
 
 impl Identity {
     /// Creates an identity from 32 random bytes.
     pub fn new(secret: [u8; SECRET_LEN]) -> Identity {
-        Identity { secret, id: id_from_public_key(&x25519_public(&secret)) }
+        let public = x25519_public(&secret);
+        Identity { secret, public, id: id_from_public_key(&public) }
     }
 
     /// Returns the X25519 public key, from which this identity's ID is derived.
     pub fn public(&self) -> [u8; 32] {
-        x25519_public(&self.secret)
+        self.public
     }
 
     /// Computes the X25519 shared secret with a peer. Returns `None` if the peer's key is invalid.

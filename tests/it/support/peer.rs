@@ -48,9 +48,10 @@ impl Peer {
         identity: &Identity,
         hello: &Hello,
     ) -> Peer {
-        let mut peer = Peer::connect(addr);
         let agent = Some(&hello.name).filter(|_| hello.role == Role::Agent);
         let opening = Opening::new(Side::Dialler, agent, key, [hello.instance.0 as u8; 32]);
+        // The other side's time limit starts with the connection, so the key is computed first.
+        let mut peer = Peer::connect(addr);
         peer.send(opening.line.as_bytes());
         let line = peer.line().expect("the other side closed the connection");
         let theirs = read_opening(line.as_bytes()).expect("an opening");
