@@ -18,7 +18,6 @@ use super::host::Host;
 use super::operator::{JOB, JOB_PERIOD, Operator, name_of, number};
 use super::wire::{Quality, Wire};
 use crate::agent::simulated::{Finding, SimAgent};
-use crate::manager::evaluate::site::SIGNIFICANT;
 use crate::manager::simulated::SimManager;
 use crate::model::alert::Notification;
 use crate::model::{FailureKind, Mono, Name, Target};
@@ -35,6 +34,8 @@ const STORM_MAX_S: u64 = 400;
 const CALM_WITHIN: Duration = Duration::from_secs(240);
 /// A manager must retry a failing receiver within this time.
 const TRIED_WITHIN: Duration = Duration::from_secs(310);
+/// A failure of the network that begins this soon after a boot may count as part of the power cut.
+const POWER_CUT_MARGIN: Duration = Duration::from_secs(30);
 /// After its disk is repaired, a manager must save the state of its alerts within this time.
 pub const SAVED_WITHIN: Duration = Duration::from_secs(10);
 /// How long a calm continues after the recovery, so that all alerts are delivered.
@@ -381,7 +382,7 @@ impl Fleet {
                 self.truth.lost_probes.end_loss(a);
                 host.program = Some(agent);
                 if host.boot.0 > 0 {
-                    self.power_cut_until[a] = now.after(SIGNIFICANT);
+                    self.power_cut_until[a] = now.after(POWER_CUT_MARGIN);
                     self.extend_power_cut(a);
                 }
                 self.log_event(&format!("agent {a} starts"));

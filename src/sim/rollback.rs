@@ -104,6 +104,7 @@ impl Fleet {
         let (takes, why) = found;
         self.agents[a].enter();
         let sample = sample(&target, takes, why, Duration::ZERO);
+        self.truth.records_erased(a, sample.clone());
         Record { seq, at: sample.at, body: Body::Result(sample) }
     }
 

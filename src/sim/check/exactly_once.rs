@@ -40,6 +40,12 @@ impl AgentResults {
         }
     }
 
+    /// Adds a result that a rollback erases. The erased period takes no simulated time, so a probe
+    /// that starts just afterwards can have the same key.
+    pub fn add_erased(&mut self, result: Sample) {
+        *self.1.entry(key(result)).or_default() += 1;
+    }
+
     /// Discards the results that a crash at `now` may have lost.
     pub fn crash(&mut self, now: Mono) {
         self.0.retain(|_, (_, made)| made.after(CRASH_LOSS_MAX) <= now);
@@ -117,4 +123,23 @@ impl Fleet {
         }
         Ok(())
     }
+}
+
+#[test]
+fn an_erased_result_allows_one_more_copy_of_its_own_key_and_requires_none() {
+    let _time = clock::simulated::start(1);
+    let [erased, other] = ["db", "web"].map(|name| {
+        crate::agent::simulated::sample(
+            &name.parse().unwrap(),
+            Duration::ZERO,
+            None,
+            Duration::ZERO,
+        )
+    });
+    let mut results = AgentResults::default();
+    results.add_erased(erased.clone());
+    assert!(results.0.is_empty());
+    results.add(vec![erased.clone(), other.clone()], Epoch(1), Mono(0));
+    assert_eq!(results.1.get(&key(erased)), Some(&1));
+    assert_eq!(results.1.get(&key(other)), None);
 }

@@ -8,6 +8,8 @@ use crate::model::{Epoch, Mono};
 use crate::net::link::protocol::Fork;
 use crate::sys::clock;
 
+/// An agent writes a record within this time, after which a kill must not lose it.
+pub const WRITTEN_WITHIN: Duration = Duration::from_millis(50);
 /// A program syncs a record within this time, and then notices if its file is gone. Successful
 /// results wait for 15 s, and a slow disk takes up to 10 s more.
 pub const SYNCED_WITHIN: Duration = Duration::from_secs(30);

@@ -87,7 +87,7 @@ use std::sync::Arc;
 pub use alerts::Delivery;
 use alerts::Notified;
 use exactly_once::{AgentResults, Counts};
-use losses::{Losses, RecordTimes, SYNCED_WITHIN};
+use losses::{Losses, RecordTimes, SYNCED_WITHIN, WRITTEN_WITHIN};
 use lost_probes::LostProbes;
 use stored::stored_last;
 use times::Times;
@@ -98,7 +98,7 @@ use super::extremes::{HOSTILE, HOSTILE_ID};
 use super::fleet::Fleet;
 use super::host::Host;
 use super::operator::{JOB, first_name, number};
-use crate::agent::simulated::{FLUSH_DEFAULT, SimAgent};
+use crate::agent::simulated::SimAgent;
 use crate::base::json;
 use crate::manager::command::audit::{self, EpochAudit};
 use crate::manager::evaluate::health::State;
@@ -298,6 +298,11 @@ impl Truth {
     pub fn records(&mut self, a: usize, results: Vec<Sample>) {
         let agent = &mut self.agents[a];
         agent.made.add(results, agent.current.expect("a running agent"), clock::mono());
+    }
+
+    /// Adds a result that agent `a` has sent in a period that a rollback erases.
+    pub fn records_erased(&mut self, a: usize, result: Sample) {
+        self.agents[a].made.add_erased(result);
     }
 
     /// Returns whether `losses` include record `seq` of `epoch`.
@@ -519,7 +524,7 @@ impl Truth {
         let agent = &mut self.agents[a];
         agent.made.crash(clock::mono());
         let current = agent.current.take();
-        let in_time = Mono(clock::mono().0.saturating_sub(micros(FLUSH_DEFAULT)));
+        let in_time = Mono(clock::mono().0.saturating_sub(micros(WRITTEN_WITHIN)));
         if refused || power {
             agent.lost.add_since(agent.synced_until);
         }

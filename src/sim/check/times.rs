@@ -12,13 +12,14 @@ use crate::manager::store::replay;
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Mono, Name, Wall};
 use crate::sys::clock;
-use crate::sys::clock::steady::NEVER_SET;
 
 /// Maximum error, in milliseconds. Keepalives may be late, and small offsets are not corrected.
 const ERROR_MAX_MS: i64 = 10_000;
 /// Maximum error for a boot without a clock. Its results are placed just before the next boot,
 /// which may have begun this much later, unless the manager has missed that one too.
 const ESTIMATE_ERROR_MAX_MS: i64 = 200_000;
+/// The start of 2025. An earlier time must be recognised as that of a clock that was never set.
+const NEVER_SET: Wall = Wall(1_735_689_600_000);
 
 /// The true time of each result, and the boots of agents' hosts that each manager has seen.
 #[derive(Debug, Default)]
