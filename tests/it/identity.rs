@@ -36,6 +36,7 @@ struct Provider {
     group_agents: [usize; 3],
     devices: Vec<Device>,
     maintenance: Vec<String>,
+    interval: &'static str,
     manager: Option<Running>,
     /// The `--since` and `--until` of the recorded period.
     period: [String; 2],
@@ -70,6 +71,7 @@ impl Provider {
             group_agents: [0, 1, 2],
             devices,
             maintenance: Vec::new(),
+            interval: "500ms",
             manager: None,
             period: [now(), String::new()],
             random: seed,
@@ -141,8 +143,9 @@ impl Provider {
         }
         let [agents, groups, targets, maintenance] =
             [&agents, &groups, &targets, &self.maintenance].map(|entries| entries.join(","));
+        let interval = self.interval;
         let text = format!(
-            r#"{{"defaults":{{"interval":"500ms"}},"agents":[{agents}],"groups":[{groups}],
+            r#"{{"defaults":{{"interval":"{interval}"}},"agents":[{agents}],"groups":[{groups}],
                 "targets":[{targets}],"maintenance":[{maintenance}]}}"#
         );
         fs::write(self.site.path("fleet.new"), text).unwrap();
@@ -292,6 +295,9 @@ fn no_operation_changes_a_finished_period() {
         assert!(targets.iter().any(|line| line.contains("outages=(1)")), "{group:#?}");
     }
 
+    // Every report reads the later results too, and a slow machine gives them more time to pile up.
+    provider.interval = "20s";
+    provider.edit();
     let mut done = Vec::new();
     while done.len() < long(1_000, 200) {
         let Some(operation) = provider.operate() else { continue };

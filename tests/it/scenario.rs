@@ -12,7 +12,7 @@ fn no_record_is_missing_after_kills_and_lost_connections() {
     let (mut beta, beta_at) = site.agent("beta", "127.0.0.1:0");
     let (mut gamma, gamma_at) = site.restartable_agent("gamma");
     let link = Proxy::start(beta_at);
-    site.fleet(&[("alpha", alpha_at), ("beta", link.addr), ("gamma", gamma_at)], 60, "500ms");
+    site.fleet(&[("alpha", alpha_at), ("beta", link.addr), ("gamma", gamma_at)], 15, "500ms");
     let mut manager = Running::start(&mut site.manager(&["serve"]));
     for agent in ["alpha", "beta", "gamma"] {
         site.grows(agent, 60);

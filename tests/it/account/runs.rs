@@ -121,10 +121,11 @@ fn standby(work: &Work, at: SocketAddr) -> Running {
 #[test]
 fn a_restored_manager_gets_records_that_a_standby_already_has() {
     let _turn = take_turn_at_high_load();
-    // The agent has room for all records of this test, even on a busy machine.
-    let mut work = Work::of_room("4MiB", 20);
+    // A full spool would drop records. One target takes about half an hour to fill this one.
+    let mut work = Work::of_room("4MiB", 1);
     let link = Proxy::start(work.at);
-    work.account.fleet(&work.site, &[("alpha", link.addr)], 20);
+    let agents = [("alpha", link.addr)];
+    work.account.fleet(&work.site, &agents, 1);
     let mut spare = standby(&work, link.addr);
     spare.stderr.line("agent alpha connected");
     work.holds();
@@ -132,8 +133,15 @@ fn a_restored_manager_gets_records_that_a_standby_already_has() {
     work.manager.kill();
     copy_dir(&work.site.path("manager"), &work.site.path("backup"));
     work.start_manager();
-    // Several segments of records, which the agent now keeps only for the standby.
-    work.account.comes("alpha", 2600);
+    // Fill a segment with records, which the agent now keeps only for the standby.
+    work.manager.stderr.line("agent alpha connected");
+    let spool = work.site.path("alpha/spool");
+    let newest = segments(&spool).pop();
+    work.account.fleet_with_fillers(&work.site, &agents, 1, 20);
+    until("a new segment", || (segments(&spool).pop() != newest).then_some(()));
+    work.account.fleet(&work.site, &agents, 1);
+    work.agent.stderr.line(": 21 targets");
+    work.agent.stderr.line(": 1 target");
     work.holds();
     work.manager.kill();
     fs::remove_dir_all(work.site.path("manager")).unwrap();
@@ -149,4 +157,5 @@ fn a_restored_manager_gets_records_that_a_standby_already_has() {
     link.set(Link::default());
     let reckoning = work.account.caught_up(&work.site, "manager");
     assert!(reckoning.holds() && reckoning.lost == 0, "{reckoning}");
+    assert!(reckoning.clean && reckoning.told == 0, "{reckoning}");
 }

@@ -22,6 +22,8 @@ use super::{Running, Site, segments, until};
 const KILL_COSTS_MAX: Duration = Duration::from_secs(5);
 /// Maximum number of ranges of lost probes listed per agent in a failure message.
 const STRETCHES_MAX: usize = 8;
+/// The start of the names of targets whose probes are not counted.
+const FILLER: &str = "filler-";
 
 /// A listener that counts probes. It uses one port per agent to tell the agents apart.
 pub struct Account {
@@ -108,6 +110,21 @@ impl Account {
 
     /// Writes a fleet of these agents, each with `count` targets probed ten times a second.
     pub fn fleet(&self, site: &Site, at: &[(&str, SocketAddr)], count: usize) {
+        self.fleet_with_fillers(site, at, count, 0);
+    }
+
+    /// Like [`Account::fleet`], with further targets that only fill the spool. They aren't counted,
+    /// so a test can remove them although that discards their probes in flight.
+    pub fn fleet_with_fillers(
+        &self,
+        site: &Site,
+        at: &[(&str, SocketAddr)],
+        count: usize,
+        fillers: usize,
+    ) {
+        let mut targets = self.targets(at, count);
+        // Long names and failures make large records.
+        targets.extend((0..fillers).map(|n| format!(r#""{FILLER}{n:050} 127.0.0.1:1""#)));
         self.targets.store(count, Ordering::SeqCst);
         let agent = |(name, addr): &(&str, SocketAddr)| {
             format!(r#"{{"name":"{name}","address":"{addr}"}}"#)
@@ -116,7 +133,7 @@ impl Account {
         let text = format!(
             r#"{{"agents":[{}],"defaults":{{"interval":"100ms","retries":0}},"targets":[{}]}}"#,
             agents.join(","),
-            self.targets(at, count).join(",")
+            targets.join(",")
         );
         site.write_fleet(&text);
     }
@@ -312,6 +329,9 @@ impl Stored {
     }
 
     fn add_line(&mut self, run: &str, line: &str) {
+        if line.contains(FILLER) {
+            return;
+        }
         let Some((number, connection)) = result(line) else {
             return;
         };

@@ -321,7 +321,7 @@ pub fn until<T>(what: &str, mut found: impl FnMut() -> Option<T>) -> T {
 /// Sleeps between polls, longer if the last poll was slow, so that polling doesn't starve the
 /// programs.
 fn rest_after(look: Duration) {
-    std::thread::park_timeout((look * 3).max(Duration::from_millis(5)));
+    std::thread::park_timeout((look * 3).max(Duration::from_millis(20)));
 }
 
 fn describe(command: &Command) -> String {

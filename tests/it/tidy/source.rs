@@ -131,6 +131,13 @@ fn blanked(raw: &str) -> String {
     let mut rest = raw;
     let mut before = ' ';
     while let Some(first) = rest.chars().next() {
+        let plain = plain_len(rest);
+        if plain > 0 {
+            out.push_str(&rest[..plain]);
+            before = rest[..plain].chars().next_back().unwrap();
+            rest = &rest[plain..];
+            continue;
+        }
         let len = comment(rest).or_else(|| literal(rest, before));
         let taken = &rest[..len.unwrap_or(first.len_utf8())];
         match len {
@@ -141,6 +148,19 @@ fn blanked(raw: &str) -> String {
         rest = &rest[taken.len()..];
     }
     out
+}
+
+/// Returns the number of bytes at the start of `text` at which no comment or literal can begin.
+fn plain_len(text: &str) -> usize {
+    let mut rest = text.as_bytes();
+    loop {
+        match rest {
+            [] | [b'/' | b'"' | b'\'', ..] | [b'r', b'"' | b'#', ..] | [b'b', b'r', ..] => {
+                return text.len() - rest.len();
+            }
+            [_, tail @ ..] => rest = tail,
+        }
+    }
 }
 
 fn blank(text: &str, out: &mut String) {

@@ -6,7 +6,7 @@
 //! the size.
 
 use super::{LISTEN, memory_kib, peak_kib};
-use crate::support::{Peer, Site, run, verdict};
+use crate::support::{Peer, Site, run, take_turn_at_high_load, verdict};
 
 /// Size of the large texts. It is several pages of 64 KiB, but too little for a huge page.
 const LARGE_BYTES: usize = 1 << 19;
@@ -97,6 +97,8 @@ fn a_manager_needs_little_memory_for_a_broken_fleet_file() {
 
 #[test]
 fn an_agent_needs_little_memory_for_a_broken_configuration() {
+    // The agent has to parse each text before its link times out.
+    let _turn = take_turn_at_high_load();
     let site = Site::new(1);
     let mut agent = site.agent_with("attic", &LISTEN);
     let at = agent.listening();
