@@ -1,8 +1,8 @@
 #!/bin/sh
 # Shows a few test targets on loopback in the live view:
 #   sh tests/demo.sh PROGRAM_DIR
-# In a terminal, it runs until you press Enter. Otherwise it prints the first records as JSON lines. On exit, it stops
-# all programs and deletes their files.
+# In a terminal, it runs until you press Enter. Otherwise it prints the first records as JSON lines, and then the
+# table of states on standard error. On exit, it stops all programs and deletes their files.
 set -eu
 
 programs=${1:?usage: sh tests/demo.sh PROGRAM_DIR}
@@ -31,6 +31,12 @@ server() {
     done
 }
 
+# Succeeds once each target is up or down, or has a reason to be neither, as on a machine without ping or curl.
+has_states() {
+    states=$("$programs/tcpmon-manager" status --json --data "$dir/data") &&
+        ! printf '%s\n' "$states" | grep -Eq '"state":"unknown","at":[^}]*"why":(null|"refused")'
+}
+
 server web; web=$address
 server mail; mail=$address
 server restarting --flap 20s,10s; restarting=$address
@@ -55,6 +61,11 @@ if [ -t 0 ] && [ -t 1 ]; then
     "$programs/tcpmon-manager" watch --data "$dir/data"
 else
     "$programs/tcpmon-manager" watch --data "$dir/data" | head -n 24
+    until has_states; do
+        kill -0 $! 2>/dev/null || { cat "$dir/log" >&2 && exit 1; }
+        sleep 1
+    done
+    "$programs/tcpmon-manager" status --data "$dir/data" >&2
 fi
 command -v tcpmon-manager >/dev/null || echo "To install tcpmon: make build && sudo make install" >&2
 echo "To watch your own: tcpmon-manager watch NAME=HOST:PORT" >&2

@@ -68,6 +68,11 @@ fn the_demo_shows_results_and_how_to_watch_own_targets() {
     let demo = run(Command::new("sh").arg(demo).arg(programs).env("TMPDIR", site.path("")));
     demo.code(0).stderr_has("To watch your own: tcpmon-manager watch NAME=HOST:PORT");
     assert!(demo.stdout.contains(r#""target":"web","ok":true"#), "{}", demo.stdout);
+    assert!(demo.stdout.lines().all(|line| line.starts_with('{')), "{demo}");
+    for (target, state) in [("TARGET ", " STATE "), ("web ", " up "), ("printer ", " down ")] {
+        let row = demo.stderr.lines().find(|line| line.starts_with(target));
+        assert!(row.is_some_and(|row| row.contains(state)), "{demo}");
+    }
 }
 
 #[test]
