@@ -10,6 +10,7 @@
 //! can't affect other managers.
 
 use super::spool::{RunPart, Spool};
+use crate::base::sort::CompactSort;
 use crate::model::Epoch;
 use crate::model::record::{self, GapReason, Record, SEQ_MAX};
 use crate::net::link::protocol::{EpochRange, Fork};
@@ -35,7 +36,7 @@ pub fn parts(forks: &[Fork], run: RunPart) -> Vec<RunPart> {
     starts.extend(own_forks.map(|fork| (fork.after, fork.epoch)));
     // Use a stable sort. If two forks (changes of epoch ID after a snapshot restore) start at the
     // same sequence number, the newer fork must stay last, so that it gets the records that follow.
-    starts.sort_by_key(|(after, _)| *after);
+    starts.compact_sort_by_key(|(after, _)| *after);
 
     let mut parts = Vec::with_capacity(starts.len());
     for (index, &(after, epoch)) in starts.iter().enumerate() {

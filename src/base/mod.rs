@@ -10,6 +10,7 @@ pub mod json;
 pub mod keyword;
 pub(crate) mod memory;
 pub(crate) mod secret;
+pub(crate) mod sort;
 pub mod text;
 pub mod time_zone;
 pub mod units;

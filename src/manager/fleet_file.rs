@@ -206,6 +206,21 @@ pub(crate) fn revise<T>(
     rule: KeyRule,
     mut change: impl FnMut(&mut Fleet) -> Result<T>,
 ) -> Result<(T, Option<Revision>)> {
+    let mut output = None;
+    let revision = revise_file(path, data, rule, &mut |fleet| {
+        output = Some(change(fleet)?);
+        Ok(())
+    })?;
+    Ok((output.expect("the change has run"), revision))
+}
+
+/// The non-generic part of [`revise`], which is compiled only once.
+fn revise_file(
+    path: &Path,
+    data: Option<&Path>,
+    rule: KeyRule,
+    change: &mut dyn FnMut(&mut Fleet) -> Result<()>,
+) -> Result<Option<Revision>> {
     loop {
         let bytes = READ.run(path, b"")?;
         let before = match &bytes {
@@ -213,7 +228,7 @@ pub(crate) fn revise<T>(
             None => Fleet::default(),
         };
         let mut fleet = before.clone();
-        let output = change(&mut fleet)?;
+        change(&mut fleet)?;
         // Compare the text, because an entry that was parsed again lacks its derived fields.
         let mut text = fleet.to_json();
         let text_before = before.to_json();
@@ -221,7 +236,7 @@ pub(crate) fn revise<T>(
         let reader = if access.can_read() { OutsideReader::of(path, data) } else { None };
         if text == text_before {
             warn_if_exposed(path, &WrittenSecrets::of(&before), reader);
-            return Ok((output, None));
+            return Ok(None);
         }
         if let Some(original) = bytes.as_ref().filter(|bytes| **bytes != text_before.as_bytes()) {
             text = fleet.to_json_as_written(original, &before);
@@ -261,7 +276,7 @@ pub(crate) fn revise<T>(
             {
                 print_notice(&format!("other users can no longer read {}", path.display()));
             }
-            return Ok((output, Some(revision)));
+            return Ok(Some(revision));
         }
     }
 }

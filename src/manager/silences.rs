@@ -16,6 +16,7 @@ use std::time::Duration;
 use crate::base::error::{Error, Result};
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
+use crate::base::sort::CompactSort;
 use crate::base::text;
 use crate::base::time_zone::Zone;
 use crate::base::units::parse_human_duration;
@@ -274,7 +275,7 @@ impl Silences {
         }
         let pending = self.silences.iter().filter(|silence| !silence.is_over(now));
         entries.extend(pending.map(|silence| silence.period.clone()));
-        entries.sort_by_key(|entry| (entry.from, entry.until));
+        entries.compact_sort_by_key(|entry| (entry.from, entry.until));
         entries
     }
 

@@ -14,6 +14,7 @@ use super::fleet::{AGENTS, Fleet, TARGETS};
 use super::operator::number;
 use super::wire::Quality;
 use crate::base::json::{self, Value};
+use crate::base::sort::CompactSort;
 use crate::manager::history::report::{Report, ReportStats, TargetReport};
 use crate::manager::history::uptime::Uptime;
 use crate::manager::history::window::Outage;
@@ -342,7 +343,7 @@ fn statistics(report: &Report) -> Vec<String> {
             goal.map(|key| target.get(key).map(Value::brief))
         ));
     }
-    lines.sort();
+    lines.compact_sort();
     lines
 }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::fleet::{Fleet, fleet_path};
 use super::wire::Quality;
+use crate::base::sort::CompactSort;
 use crate::manager::alerts::rehearse;
 use crate::manager::fleet_file;
 use crate::model::Wall;
@@ -53,7 +54,7 @@ fn changes(messages: &[Notification]) -> Vec<(Subject, EventKind, Wall)> {
         events.map(|event| (event.subject.clone(), event.on, message.at)).collect::<Vec<_>>()
     };
     let mut changes: Vec<_> = messages.iter().flat_map(of).collect();
-    changes.sort_by(|a, b| a.0.cmp(&b.0));
+    changes.compact_sort_by(|a, b| a.0.cmp(&b.0));
     changes
 }
 

@@ -83,8 +83,12 @@ fn field_error(key: &str, text: &str) -> String {
 
 /// Like [`Value::field`], but looks up the key in an already parsed list of object members.
 pub fn read_member<T: Field>(members: &[Member<'_>], key: &str) -> Result<T, String> {
-    let member = members.iter().rfind(|member| member.key == key);
-    read_field(member.map(|member| member.value), key)
+    read_field(last_value(members, key), key)
+}
+
+/// The non-generic part of [`read_member`], which is compiled only once.
+fn last_value<'a>(members: &[Member<'a>], key: &str) -> Option<Value<'a>> {
+    members.iter().rfind(|member| member.key == key).map(|member| member.value)
 }
 
 impl Object<'_> {
@@ -199,7 +203,13 @@ impl Field for IpAddr {
 
 impl<T: Field> Field for Vec<T> {
     fn read(value: &Value<'_>) -> Result<Vec<T>, String> {
-        value.expected(value.array(), "a list")?.iter().map(T::read).collect()
+        // A loop compiles to far less code for each type than `collect` does.
+        let values = value.expected(value.array(), "a list")?;
+        let mut items = Vec::new();
+        for value in &values {
+            items.push(T::read(value)?);
+        }
+        Ok(items)
     }
 
     fn write(&self, out: &mut String) {
@@ -294,7 +304,9 @@ fn write_pair(out: &mut String, (a, b): (&impl Field, &impl Field)) {
 impl<K: Field + Ord, V: Field> Field for BTreeMap<K, V> {
     fn read(value: &Value<'_>) -> Result<BTreeMap<K, V>, String> {
         // Avoid `collect`, which compiles a sort and a bulk loader for each type of map.
-        Vec::<(K, V)>::read(value).map(BTreeMap::from_iter)
+        let mut map = BTreeMap::new();
+        map.extend(Vec::<(K, V)>::read(value)?);
+        Ok(map)
     }
 
     fn write(&self, out: &mut String) {

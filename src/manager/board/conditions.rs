@@ -13,6 +13,7 @@ use super::shared_agent::{VisibleTrouble, visible_problem, visible_trouble};
 use super::site_text::SiteText;
 use super::subject::SubjectIndex;
 use super::titles::Names;
+use crate::base::sort::CompactSort;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
 use crate::model::alert::{AgentView, AlertEvent, Change, Condition, Subject, TimedCondition};
@@ -384,7 +385,7 @@ impl AlertSource for BoardView<'_> {
             }
         }
         events.extend(self.board.agents.finished_after(no).map(|change| self.event(change)));
-        events.sort_by_key(|event| event.began());
+        events.compact_sort_by_key(|event| event.began());
         events
     }
 

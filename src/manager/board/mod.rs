@@ -288,7 +288,8 @@ impl Board {
         let agent = self.agents.find(name);
         let mut row = None;
         if let Some(agent) = agent {
-            let manager_time = |at| manager_time(at).min(now);
+            // With `dyn`, the path of a record is compiled once instead of once for each caller.
+            let manager_time: &mut dyn FnMut(Wall) -> Wall = &mut |at| manager_time(at).min(now);
             row = self.agents.apply_record(&mut self.rows, agent, epoch, record, manager_time, now);
             self.agents.record_arrival(&mut self.rows, agent, record, row, now);
         }
@@ -316,6 +317,7 @@ impl Board {
     ) -> Option<RowNo> {
         let agent =
             self.agents.find(name).filter(|_| manager_time(record.at).since(now) < AHEAD_MAX)?;
+        let manager_time: &mut dyn FnMut(Wall) -> Wall = &mut manager_time;
         self.agents.apply_record(&mut self.rows, agent, epoch, record, manager_time, now)
     }
 

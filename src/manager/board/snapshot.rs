@@ -10,6 +10,7 @@ use std::time::Duration;
 use super::Board;
 use super::agents::LinkState;
 use super::event::Event;
+use crate::base::sort::CompactSort;
 use crate::base::text::with_cause;
 use crate::base::time_zone::Zone;
 use crate::base::units::{AddressScope, format_age, format_count, format_latency};
@@ -263,7 +264,7 @@ pub(super) fn snapshot_page(board: &Board, now: Wall, first: usize, count: usize
     let mut targets: Vec<(TargetNo, OverallStatus)> =
         board.targets.all().map(|target| (target, overall(board, target, now))).collect();
     // The sort is stable, so targets of equal severity stay in name order.
-    targets.sort_by_key(|(_, overall)| {
+    targets.compact_sort_by_key(|(_, overall)| {
         let severity =
             if overall.flapping { overall.state.min(State::Slow) } else { overall.state };
         (severity, !overall.is_partly_down)
@@ -529,7 +530,7 @@ impl Snapshot {
     /// Returns the targets whose details are in this snapshot, sorted by name.
     pub fn targets(&self) -> Vec<TargetStatus<'_>> {
         let mut targets = self.targets_by_severity();
-        targets.sort_by_key(|target| target.name);
+        targets.compact_sort_by_key(|target| target.name);
         targets
     }
 

@@ -6,6 +6,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use crate::base::sort::CompactSort;
 use crate::manager::evaluate::blindness::Blindness;
 use crate::manager::evaluate::layout::FleetLayout;
 use crate::manager::silences::Muted;
@@ -69,7 +70,7 @@ impl Unassigned {
                 is_muted: false,
             });
         }
-        self.0.sort_by(|a, b| a.name.cmp(&b.name));
+        self.0.compact_sort_by(|a, b| a.name.cmp(&b.name));
     }
 
     pub fn update_mutes(&mut self, muted: &Muted<'_>, now: Wall) {

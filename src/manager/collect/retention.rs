@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::base::error::{Error, Result};
+use crate::base::sort::CompactSort;
 use crate::base::units::{format_count, format_size};
 use crate::manager::shared::{HistorySlot, Shared};
 use crate::manager::store::history::{History, SEGMENT_BYTES_MAX};
@@ -143,9 +144,9 @@ impl Shared {
             // Shrink the oldest history first. An agent has several histories if its machine was
             // replaced.
             let oldest_first = replay::histories(self.data())?;
-            usage
-                .histories
-                .sort_by_key(|id| oldest_first.iter().position(|(_, other_id, _)| other_id == id));
+            usage.histories.compact_sort_by_key(|id| {
+                oldest_first.iter().position(|(_, other_id, _)| other_id == id)
+            });
         }
         for id in &usage.histories {
             if self.compact_oldest(*id)? {

@@ -17,6 +17,7 @@ use std::process::ExitCode;
 
 use crate::base::error::Result;
 use crate::base::json::{Object, document};
+use crate::base::sort::CompactSort;
 use crate::base::text::table::table;
 use crate::base::units::format_count;
 use crate::manager::command::args::{self, DATA, JSON};
@@ -108,7 +109,7 @@ pub fn run(data: &Path) -> Result<Audit> {
             audit.add(data, name, id, &state.announced_epochs)?;
         }
     }
-    audit.agents.sort_by(|a, b| a.name.cmp(&b.name));
+    audit.agents.compact_sort_by(|a, b| a.name.cmp(&b.name));
     Ok(audit)
 }
 
@@ -245,7 +246,7 @@ impl Audit {
                 scans.push(EpochScan::empty(epoch, order, runs_after.get(epoch).deleted.last));
             }
         }
-        scans.sort_by_key(|scan| scan.order);
+        scans.compact_sort_by_key(|scan| scan.order);
 
         let mut epochs = Vec::new();
         for scan in scans {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use crate::base::error::{Error, Result};
 use crate::base::hint;
+use crate::base::sort::CompactSort;
 use crate::base::text::table::fitted_table;
 use crate::base::text::{display_width, escape, format_list, wrap_sentences};
 use crate::base::time_zone::Zone;
@@ -349,7 +350,7 @@ fn settings_table(fleet: &Fleet, target: &Name, columns: usize) -> String {
 fn outage_rows(core: &Core, target: &Name, snapshot: &Snapshot) -> Vec<[String; 4]> {
     let ended = core.board().ended(target).into_iter();
     let mut outages: Vec<Span> = ended.map(|it| Span { from: it.from, until: it.until }).collect();
-    outages.sort_by_key(|outage| outage.from);
+    outages.compact_sort_by_key(|outage| outage.from);
     keep_latest(&mut outages, OUTAGES_MAX);
     let causes = past_outages::causes(core.data(), &core.fleet(), target, &outages, snapshot.now);
     let mut rows = Vec::new();

@@ -9,6 +9,7 @@ use std::net::IpAddr;
 use std::ops::{Index, IndexMut, Range};
 
 use super::record_router::host_id;
+use crate::base::sort::CompactSort;
 use crate::model::config::{Catalogue, CatalogueTarget, Fleet};
 use crate::model::maintenance::Span;
 use crate::model::{ByName, Name, Rules, Versioned, Wall};
@@ -175,7 +176,7 @@ impl FleetLayout {
         }
 
         let is_former = |span: &Span| span.until != Span::ALL.until;
-        edges.sort_by_key(|(.., span)| is_former(span));
+        edges.compact_sort_by_key(|(.., span)| is_former(span));
         for (target, parent, span) in edges {
             // Skip a former dependency that would form a cycle with those added so far.
             if !is_former(&span) || !self.depends_on(parent, target) {

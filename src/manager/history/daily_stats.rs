@@ -9,6 +9,7 @@ use std::path::Path;
 
 use crate::base::error::Result;
 use crate::base::json::object_fields;
+use crate::base::sort::CompactSort;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::timeline::{StateChange, merge_old_slow_periods, restrict};
 use crate::model::config::{Catalogue, CatalogueTarget, TargetId};
@@ -82,7 +83,7 @@ impl DailyStats {
             saved.forget(&target.forgotten());
             !target.is_forgotten()
         });
-        self.targets.sort_by(|a, b| a.name.cmp(&b.name));
+        self.targets.compact_sort_by(|a, b| a.name.cmp(&b.name));
         self.targets.dedup_by(|next, kept| {
             if next.name == kept.name {
                 kept.merge(next);
@@ -226,7 +227,7 @@ impl SavedTarget {
         self.days = encode_days(&days);
 
         let mut parts = [self.changes(), other.changes()];
-        parts.sort_by_key(|changes| changes.first().map(|(at, _)| *at));
+        parts.compact_sort_by_key(|changes| changes.first().map(|(at, _)| *at));
         let [mut changes, later] = parts;
         changes.retain(|(at, _)| later.first().is_none_or(|(first, _)| at < first));
         changes.extend(later);

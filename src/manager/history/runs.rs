@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::uptime::DownSpan;
+use crate::base::sort::CompactSort;
 use crate::model::Wall;
 use crate::model::heartbeat::{JobRun, Timing};
 use crate::model::wording::RunResult;
@@ -43,7 +44,7 @@ pub(crate) fn latest_runs(
             deadline = deadline_after(next_check_in, timing);
         }
     }
-    runs.sort_by_key(|(at, _)| *at);
+    runs.compact_sort_by_key(|(at, _)| *at);
     let skipped = runs.len().saturating_sub(RUNS_MAX);
     runs.into_iter().skip(skipped).map(|(_, result)| result).collect()
 }

@@ -9,6 +9,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::sites::SiteReport;
+use crate::base::sort::CompactSort;
 use crate::base::text::table::fitted_table;
 use crate::base::text::with_cause;
 use crate::base::time_zone::Zone;
@@ -142,7 +143,7 @@ impl SiteReport {
         incidents.extend(self.backup.iter().map(|span| period(IncidentKind::Backup, *span, end)));
         let unresolved = self.unresolved.iter();
         incidents.extend(unresolved.map(|span| period(IncidentKind::Unresolved, *span, end)));
-        incidents.sort_by_key(|incident| incident.from);
+        incidents.compact_sort_by_key(|incident| incident.from);
         incidents
     }
 
@@ -192,7 +193,7 @@ pub(crate) fn summarise(incidents: &[SiteIncident<'_>]) -> String {
         *length += incident.length;
     }
     let mut totals = Vec::from_iter(totals);
-    totals.sort_by_key(|(_, (count, _))| Reverse(*count));
+    totals.compact_sort_by_key(|(_, (count, _))| Reverse(*count));
 
     let mut parts = Vec::new();
     for (label, (count, length)) in totals {

@@ -10,6 +10,7 @@ use std::time::Duration;
 use super::uptime::Uptime;
 use crate::base::error::Result;
 use crate::base::json::{Object, object_fields};
+use crate::base::sort::CompactSort;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::site::{
     DatedTrace, ONGOING, PeriodLoss, QualitySummary, SiteOutage, SiteTimeline, trace_during,
@@ -169,7 +170,7 @@ pub(super) fn write_trace(o: &mut Object<'_>, hops: &[Hop]) {
 pub(crate) fn newest_outages(sites: &[SiteReport]) -> Vec<(&SiteReport, &SiteOutage)> {
     let outages = sites.iter().flat_map(|site| site.outages.iter().map(move |it| (site, it)));
     let mut all: Vec<_> = outages.collect();
-    all.sort_by_key(|(_, outage)| Reverse(outage.from));
+    all.compact_sort_by_key(|(_, outage)| Reverse(outage.from));
     all
 }
 

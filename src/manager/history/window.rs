@@ -18,6 +18,7 @@ use super::sites::{SavedSites, SiteReport, write_trace};
 use super::uptime::{DownSpan, Uptime};
 use crate::base::error::Result;
 use crate::base::json::Object;
+use crate::base::sort::CompactSort;
 use crate::manager::evaluate::fleet_timelines::{FleetTimelines, combine_rows};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, FleetLayout, RowNo};
@@ -433,7 +434,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let rows = self.agents_of(target).flat_map(|agent| self.rows_of(target, agent));
         let mut runs: Vec<_> = rows.flat_map(|row| &row.check_ins).map(|(_, run)| *run).collect();
         runs.retain(|run| selected.contains(run.at));
-        runs.sort_by_key(|run| run.at);
+        runs.compact_sort_by_key(|run| run.at);
         runs
     }
 
@@ -604,7 +605,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             let outages = self.uptime(name, None, window, selection).outages;
             down_spans.extend(outages.into_iter().map(|outage| (outage, name)));
         }
-        down_spans.sort_by_key(|(outage, target)| (Reverse(outage.from), *target));
+        down_spans.compact_sort_by_key(|(outage, target)| (Reverse(outage.from), *target));
         if let Some((from, name)) = after {
             down_spans
                 .retain(|(outage, target)| (Reverse(outage.from), *target) > (Reverse(from), name));
@@ -696,7 +697,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let mut former: Vec<&Name> =
             self.replays.keys().filter(|name| !current.contains(name)).collect();
         former.retain(|name| !self.scope.catalogue.has_forgotten(name, now));
-        former.sort();
+        former.compact_sort();
 
         let report = |name: &Name| self.site_report(name, window, selection, now);
         let mut sites: Vec<SiteReport> = current.into_iter().map(report).collect();
@@ -724,7 +725,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
                 report.addresses.extend(first.map(|span| (span.from, addresses)));
             }
         }
-        report.addresses.sort_by_key(|(at, _)| *at);
+        report.addresses.compact_sort_by_key(|(at, _)| *at);
         // Earlier notes are not kept, and the current one may be about a later customer's line.
         if periods.covers(Span { from: window.until, until: Wall::LAST }) {
             report.note = self.fleet.agent(agent).and_then(|entry| entry.note.clone());

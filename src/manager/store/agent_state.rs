@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use crate::base::error::Result;
 use crate::base::json::object_fields;
+use crate::base::sort::CompactSort;
 use crate::manager::board::RowState;
 use crate::manager::evaluate::site::{Absence, ONGOING, RESTART_MAX, SiteContext, Verdict};
 use crate::model::heartbeat::KnownCheckIn;
@@ -251,7 +252,7 @@ pub fn names(data: &Path) -> Result<Vec<Name>> {
     let files = files::list_dir(&data.join("agents"))?;
     let names = files.iter().filter_map(|file| file.strip_suffix(".json")?.parse().ok());
     let mut names: Vec<Name> = names.collect();
-    names.sort();
+    names.compact_sort();
     Ok(names)
 }
 

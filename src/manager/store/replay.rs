@@ -10,6 +10,7 @@ use std::thread::{self, Builder, Scope};
 use std::time::Duration;
 
 use crate::base::error::{Context, Result};
+use crate::base::sort::CompactSort;
 use crate::manager::store::agent_state::{self, AgentState};
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::history::read_agent_name;
@@ -183,7 +184,7 @@ fn lines_within(
         rank = clocks.rank(segments[0].epoch).or(rank);
         dated.push(((rank, start), segments));
     }
-    dated.sort_by_key(|(order, _)| *order);
+    dated.compact_sort_by_key(|(order, _)| *order);
     let epochs: Vec<_> = dated.into_iter().map(|(_, segments)| segments).collect();
     let mut segments_left = count_until(dir, &epochs.concat(), clocks, period.until);
 
@@ -347,7 +348,7 @@ pub fn histories(data: &Path) -> Result<Vec<(Name, Id, PathBuf)>> {
         let name = name.unwrap_or_else(|| id.to_string().parse().expect("hex digits are a name"));
         entries.push((name, id, dir));
     }
-    entries.sort();
+    entries.compact_sort();
     for namesakes in
         entries.chunk_by_mut(|(a, ..), (b, ..)| a == b).filter(|namesakes| namesakes.len() > 1)
     {

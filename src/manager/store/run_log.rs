@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 
 use crate::base::error::{Context, Result};
 use crate::base::json::{self, Field, object_fields};
+use crate::base::sort::CompactSort;
 use crate::model::{Epoch, Id, record};
 use crate::sys::files::{self, StateFile, disk};
 use crate::sys::journal::{Index, SegmentHeader, SyncTrust, Totals};
@@ -181,7 +182,7 @@ impl Runs {
     /// Returns all known runs, oldest first.
     pub fn oldest_first(&self) -> Vec<KnownRun> {
         let mut runs: Vec<KnownRun> = self.runs.values().copied().collect();
-        runs.sort_by_key(|run| (run.order, run.run));
+        runs.compact_sort_by_key(|run| (run.order, run.run));
         runs
     }
 

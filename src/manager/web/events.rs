@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::components::{describe_cause, list_item, site_link, target_link, time_element};
 use super::{View, sites};
 use crate::base::html::Html;
+use crate::base::sort::CompactSort;
 use crate::base::text::with_cause;
 use crate::base::units::{format_spaced_length, millis};
 use crate::manager::board::MIN_DISCONNECTED_TIME;
@@ -28,7 +29,7 @@ struct Ended<'v> {
 /// time when it happened, however late its results were delivered.
 pub fn recent(view: &View, sites: &[SiteReport]) -> Html {
     let mut changes: Vec<&Change> = view.changes.iter().rev().collect();
-    changes.sort_by_key(|change| Reverse(change.is.since));
+    changes.compact_sort_by_key(|change| Reverse(change.is.since));
 
     let mut listed: Vec<Ended<'_>> = Vec::new();
     for change in changes {

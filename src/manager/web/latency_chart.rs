@@ -4,6 +4,7 @@ use super::chart_axes::{HEIGHT, LatencyAxis, TimeAxis};
 use super::components::{describe_latencies, format_ms};
 use super::{ListedTarget, View};
 use crate::base::html::{Html, html};
+use crate::base::sort::CompactSort;
 use crate::base::text::truncate;
 use crate::base::units::pluralize;
 use crate::manager::board::{RowStatus, State, TargetStatus};
@@ -132,7 +133,7 @@ fn line_labels(rows: &[&RowStatus], lines: &[Vec<u64>], axis: &LatencyAxis) -> H
         let text = format!("{} {value}", truncate(row.agent.as_str(), 12));
         labels.push(LineLabel { y, line_index, text });
     }
-    labels.sort();
+    labels.compact_sort();
 
     // Move labels down where they would overlap.
     let mut out = Html::default();

@@ -10,6 +10,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
 use super::components::UptimeSummary;
+use crate::base::sort::CompactSort;
 use crate::base::text::hex;
 use crate::base::units::HostPort;
 use crate::manager::board::Event;
@@ -109,7 +110,7 @@ impl DisplayNames {
         let all_targets = positions_by_name(targets);
         let mut public_targets = all_targets.clone();
         public_targets.retain(|position| public_names.contains_key(&targets[position.index].name));
-        public_targets.sort_by_key(|position| &public_names[&targets[position.index].name]);
+        public_targets.compact_sort_by_key(|position| &public_names[&targets[position.index].name]);
 
         DisplayNames {
             part: Selection::except(&fleet.page.hide),
@@ -186,7 +187,7 @@ fn positions_by_name(targets: &[FleetTarget]) -> Vec<Position> {
         let group_rank = target.group.as_ref().map_or(ranks.len(), |group| ranks[group]);
         positions.push(Position { index, group_rank });
     }
-    positions.sort_by_key(|position| &targets[position.index].name);
+    positions.compact_sort_by_key(|position| &targets[position.index].name);
     positions
 }
 

@@ -6,6 +6,7 @@ use super::components::{format_uptime, list_item, site_link, time_element};
 use super::outages::RECENT;
 use super::page::Page;
 use crate::base::html::{Html, element, html};
+use crate::base::sort::CompactSort;
 use crate::base::units::{format_spaced_length, millis};
 use crate::manager::board::AgentStatus;
 use crate::manager::display::locations::StateClass;
@@ -39,7 +40,7 @@ pub fn statistics(agent: &AgentStatus, sites: &[SiteReport]) -> Vec<Html> {
 /// is empty if there are no outages.
 pub fn add_outages(page: &mut Page, view: &View, sites: &[SiteReport]) {
     let mut outages = newest_outages(sites);
-    outages.sort_by_key(|(site, outage)| site.end_of(outage).is_some());
+    outages.compact_sort_by_key(|(site, outage)| site.end_of(outage).is_some());
     if outages.is_empty() {
         page.add_live_element("o", "", "section", &[("section", Html::default())]);
         return;

@@ -14,6 +14,7 @@ use super::query::Query;
 use super::{ListedTarget, View, events, sites};
 use crate::base::hint;
 use crate::base::html::{Html, ToHtml, element, html};
+use crate::base::sort::CompactSort;
 use crate::base::text::{format_list, truncate};
 use crate::base::units::pluralize;
 use crate::manager::alerts::receiver::Receiver;
@@ -286,7 +287,7 @@ fn site_problems(view: &View, headline: Option<&SiteHeadline<'_>>) -> Html {
     let mut sites: Vec<_> =
         view.agents.iter().filter_map(|agent| Some((agent.site_problem()?, agent))).collect();
     let is_headline = |agent: &AgentStatus| headline.is_some_and(|h| h.site == Some(&agent.name));
-    sites.sort_by_key(|((problem, _), agent)| (!is_headline(agent), *problem));
+    sites.compact_sort_by_key(|((problem, _), agent)| (!is_headline(agent), *problem));
 
     let mut out = Html::default();
     for &((problem, since), agent) in sites.iter().take(SITE_PROBLEMS_MAX) {
@@ -344,7 +345,7 @@ fn summary(table: &Table<'_>, total: &UptimeSummary) -> Html {
 fn target_problems(view: &View) -> Html {
     let mut problems: Vec<&ListedTarget> = view.targets.iter().collect();
     problems.retain(|target| target.overall.needs_attention() && !has_lost_agents(view, target));
-    problems.sort_by_key(|target| (target.class(), Reverse(target.overall.since)));
+    problems.compact_sort_by_key(|target| (target.class(), Reverse(target.overall.since)));
     if problems.is_empty() {
         return Html::default();
     }
@@ -429,7 +430,7 @@ fn add_targets(page: &mut Page, table: &Table<'_>, query: &Query) {
     add_filter_bar(page, query, table, matching.len());
 
     // Put every target that needs attention on the first page.
-    matching.sort_by_key(|target| !needs_attention(&target.overall));
+    matching.compact_sort_by_key(|target| !needs_attention(&target.overall));
     let attention_count = matching.partition_point(|target| needs_attention(&target.overall));
     let mut pages = matching.chunks(attention_count.clamp(ROWS_MAX, ENLARGED_ROWS_MAX));
     let page_count = pages.len();
@@ -655,7 +656,7 @@ fn pagination(query: &Query, page_count: usize) -> Html {
 /// agent's host and network.
 fn agent_list(view: &View, sites: &[SiteReport]) -> Html {
     let mut agents: Vec<&AgentStatus> = view.agents.iter().collect();
-    agents.sort_by_key(|agent| agent.is_connected());
+    agents.compact_sort_by_key(|agent| agent.is_connected());
 
     let mut out = html!("<h2>Seen from</h2>");
     for agent in agents.iter().take(AGENTS_MAX) {

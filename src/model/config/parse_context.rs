@@ -8,6 +8,7 @@ use std::fmt;
 
 use super::PROBLEMS_MAX;
 use crate::base::json::{self, Kind, Value, line_column};
+use crate::base::sort::CompactSort;
 use crate::base::text::{self, encoding};
 use crate::base::units::format_count;
 
@@ -69,7 +70,7 @@ impl Problems {
     /// Returns the problems in source order, followed by a count of any that were omitted. Lines
     /// and columns are only filled in if `source` is given.
     pub fn into_list(mut self, source: Option<&[u8]>) -> Vec<Problem> {
-        self.collected.sort_by_key(|(offset, _)| *offset);
+        self.collected.compact_sort_by_key(|(offset, _)| *offset);
         let mut list = Vec::new();
         for (offset, mut problem) in self.collected {
             if let Some(source) = source {

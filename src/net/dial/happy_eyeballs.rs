@@ -9,6 +9,7 @@ use std::sync::{Arc, Condvar, LazyLock, Mutex};
 use std::time::Duration;
 
 use super::errors::ErrorClass;
+use crate::base::sort::CompactSort;
 use crate::model::Mono;
 use crate::model::budget::TASKS_MAX;
 use crate::net::stream::time_left;
@@ -190,7 +191,7 @@ fn choose_outcome(
     }
     // Sort the attempts in the order in which their addresses were tried, so that ties go to the
     // earlier address.
-    attempts.sort_by_key(|attempt| tried.iter().position(|addr| *addr == attempt.addr));
+    attempts.compact_sort_by_key(|attempt| tried.iter().position(|addr| *addr == attempt.addr));
     let slowest = attempts.iter().rev().max_by_key(|attempt| attempt.took);
     let slowest_addr = slowest.map(|attempt| attempt.addr);
 

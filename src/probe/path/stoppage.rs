@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use super::facts::WIDESPREAD_MIN;
 use super::far_ends::{Answers, Candidates, FarEnd, TOGETHER, TargetEnd, is_web_port};
 use super::last_time::LastTime;
+use crate::base::sort::CompactSort;
 use crate::model::{DOUBT_NETWORKS_MAX, Mono, network_of};
 
 /// Far ends that have stopped together.
@@ -84,7 +85,7 @@ impl<'e> Stoppage<'e> {
                 self.awaited_targets.push(target);
             }
         }
-        self.awaited_targets.sort_by_key(|target| is_web_port(target.end.port));
+        self.awaited_targets.compact_sort_by_key(|target| is_web_port(target.end.port));
     }
 
     /// Returns whether a probe like that of `end` has already succeeded, so that another would add

@@ -10,6 +10,7 @@ use super::link::sender::Sender;
 use super::link::session::{self, Session};
 use super::{Agent, AgentOptions, lock, spool, start};
 use crate::base::error::Result;
+use crate::base::sort::CompactSort;
 use crate::model::{Epoch, Failure, FailureKind, Mono, Name, Phases, Sample, Target, micros};
 use crate::net::link::protocol::{EpochRange, Hello, Status};
 use crate::net::resolve::Resolver;
@@ -167,7 +168,7 @@ impl SimAgent {
         mut ping: impl FnMut(&HopPing) -> HopReply,
     ) -> Vec<Sample> {
         let now = clock::mono();
-        self.probes.sort_by_key(|probe| probe.0);
+        self.probes.compact_sort_by_key(|probe| probe.0);
         while self.probes.first().is_some_and(|probe| probe.0 <= now) {
             let (_, job, sample) = self.probes.remove(0);
             self.agent.prober.handle_result(&job, sample.clone());

@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use crate::agent::simulated::Finding;
+use crate::base::sort::CompactSort;
 use crate::model::line::LossPlace;
 use crate::model::{FailureKind, Mono};
 use crate::probe::hop::{HopPing, HopReply};
@@ -225,7 +226,7 @@ impl World {
             let until = from.after(Duration::from_secs(length_s));
             faults.push(Fault { object: *dice.one_of(&objects), from, until });
         }
-        faults.sort_by_key(|fault| fault.from);
+        faults.compact_sort_by_key(|fault| fault.from);
         World {
             servers,
             hosters,

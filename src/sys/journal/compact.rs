@@ -21,6 +21,7 @@ use std::path::Path;
 use super::index::{InFlight, Segment};
 use super::segment::{Scanner, SegmentHeader, gap_line};
 use crate::base::error::{Context, Result};
+use crate::base::sort::CompactSort;
 use crate::model::record::{
     self, Body, GapReason, Record, SUMMARY_RESULTS_MAX, SUMMARY_SPAN_MAX, SUMMARY_TARGETS_MAX,
     SeqSpan, TargetSummary,
@@ -237,7 +238,7 @@ impl<'u> Compactor<'u> {
         let window = std::mem::take(&mut self.window);
         let summaries = window.rows.into_iter().map(|(target, mut results)| {
             // Sort by time, because the wall clock may have been set back slightly between results.
-            results.sort_by_key(|result| result.0);
+            results.compact_sort_by_key(|result| result.0);
             TargetSummary::from_results(target, &results)
         });
         let summaries: Vec<TargetSummary> = summaries.collect();

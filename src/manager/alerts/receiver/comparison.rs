@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::Receiver;
 use super::state::{Notified, covers};
+use crate::base::sort::CompactSort;
 use crate::manager::alerts::coverage::{AgentReview, Observer, Review};
 use crate::manager::board::{AlertSource, BlindSpot, Visibility, VisibleTrouble};
 use crate::manager::evaluate::blindness::Blindness;
@@ -35,7 +36,7 @@ impl Receiver {
         // entry with a notification first.
         let notified = self.state.notified.iter().map(|(subject, known)| (subject, Some(known)));
         let mut subjects: Vec<_> = notified.chain(failing.iter().map(|new| (new, None))).collect();
-        subjects.sort_by_key(|(subject, _)| *subject);
+        subjects.compact_sort_by_key(|(subject, _)| *subject);
         subjects.dedup_by_key(|(subject, _)| *subject);
         // Skip the `Coverage` subjects, which report that an agent can't check some targets. Their
         // state is specific to each receiver, so `coverage_changes` handles them separately.
@@ -310,7 +311,7 @@ impl Receiver {
         finished_outages: Vec<AlertEvent>,
     ) -> (Vec<AlertEvent>, Vec<Change>) {
         // Sort new events before reminders.
-        differences.sort_by_key(|change| {
+        differences.compact_sort_by_key(|change| {
             (change.was.condition == change.is.condition, change.is.condition)
         });
         let closes_incident = |change: &Change| self.rule.has_incidents() && change.is_recovery();
@@ -322,7 +323,7 @@ impl Receiver {
         // Limit the number of state changes in this message. The rest go into the next one.
         wanted.truncate(self.events_max());
         // A lock screen shows only the beginning, which must not be good news beside a problem.
-        wanted.sort_by_key(Change::is_recovery);
+        wanted.compact_sort_by_key(Change::is_recovery);
         let mut events: Vec<AlertEvent> =
             wanted.into_iter().map(|change| source.event_for(change, &self.part)).collect();
         let for_audience = |outage: AlertEvent| source.event_for(outage.change, &self.part);

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::{RETRY_MAX, RETRY_MIN};
 use crate::base::json::object_fields;
+use crate::base::sort::CompactSort;
 use crate::model::Wall;
 use crate::model::alert::Mailbox;
 use crate::net::delivery::{Attempt, Receipt, RefusedRecipient};
@@ -89,7 +90,7 @@ impl Recipients {
         }
         self.deferred
             .push(Deferred { attempt, try_at: now.after(age.clamp(RETRY_MIN, RETRY_MAX)) });
-        self.deferred.sort_by_key(|deferred| deferred.attempt.message.at);
+        self.deferred.compact_sort_by_key(|deferred| deferred.attempt.message.at);
         self.deferred.drain(..self.deferred.len().saturating_sub(DEFERRED_MAX));
     }
 

@@ -11,6 +11,7 @@ use std::thread::{self, Scope};
 use std::time::Duration;
 
 use crate::base::error::Result;
+use crate::base::sort::CompactSort;
 use crate::manager::board::LinkState;
 use crate::manager::store::agent_state::{AgentState, Disconnection};
 use crate::manager::store::clock_correction::Clocks;
@@ -109,7 +110,7 @@ impl Arrivals {
 fn link_changes_within(histories: &[AgentHistory], span: Span) -> Vec<LinkChange> {
     let mut all: Vec<_> = histories.iter().flat_map(AgentHistory::link_changes).collect();
     all.retain(|change| change.at < span.until);
-    all.sort_by(|a, b| (a.at, &a.agent).cmp(&(b.at, &b.agent)));
+    all.compact_sort_by(|a, b| (a.at, &a.agent).cmp(&(b.at, &b.agent)));
     let within = all.split_off(all.partition_point(|change| change.at < span.from));
 
     let mut initial = BTreeMap::new();

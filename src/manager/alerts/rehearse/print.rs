@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::{ReceiverComparison, Rehearsal, ReportedOutage};
 use crate::base::json::document;
+use crate::base::sort::CompactSort;
 use crate::base::text;
 use crate::base::text::table::table;
 use crate::base::time_zone::Zone;
@@ -82,7 +83,7 @@ impl Rehearsal {
         for ReceiverComparison { receiver, candidate, .. } in &self.receivers {
             messages.extend(candidate.iter().flatten().map(|message| (receiver, message)));
         }
-        messages.sort_by_key(|(_, message)| message.at);
+        messages.compact_sort_by_key(|(_, message)| message.at);
 
         let omitted = messages.len().saturating_sub(LINES_MAX);
         if omitted > 0 {
@@ -105,7 +106,7 @@ impl Rehearsal {
         if missed.is_empty() {
             return;
         }
-        missed.sort_by_key(|outage| Reverse(self.outage_duration(outage)));
+        missed.compact_sort_by_key(|outage| Reverse(self.outage_duration(outage)));
 
         let receiver = &compared.receiver;
         let count = pluralize(missed.len(), "outage");

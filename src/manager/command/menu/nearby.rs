@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 
 use super::{Console, Menu, add_line};
+use crate::base::sort::CompactSort;
 use crate::base::{hint, json};
 use crate::manager::command::control_client::FREE_AGENT;
 use crate::manager::fleet_file;
@@ -20,7 +21,7 @@ const INSPECTED_FILES_MAX: usize = 200;
 pub(super) fn fleet_files(dir: &Path) -> Vec<String> {
     let mut names = files::list_dir(dir).unwrap_or_default();
     names.retain(|name| name.ends_with(".json") && dir.join(name).is_file());
-    names.sort();
+    names.compact_sort();
     names.truncate(INSPECTED_FILES_MAX);
     names.retain(|name| {
         let bytes = fleet_file::read_bytes(&dir.join(name)).unwrap_or_default();

@@ -8,6 +8,7 @@ mod plain;
 mod sites;
 mod table;
 
+use crate::base::sort::CompactSort;
 use crate::base::text;
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_count, pluralize};
@@ -201,7 +202,7 @@ fn notes_and_events(snapshot: &Snapshot, max_lines: usize) -> Vec<StyledLine> {
 /// `max_lines`, the last line counts the rest.
 fn agent_notes(snapshot: &Snapshot, max_lines: usize) -> Vec<String> {
     let mut agents: Vec<_> = snapshot.agents.iter().collect();
-    agents.sort_by_key(|agent| (!agent.has_reported, !agent.needs_attention()));
+    agents.compact_sort_by_key(|agent| (!agent.has_reported, !agent.needs_attention()));
 
     let mut lines = Vec::new();
     for agent in agents {

@@ -2,6 +2,7 @@
 
 use super::sites::sites_table;
 use super::{Colour, draw_line, table};
+use crate::base::sort::CompactSort;
 use crate::base::text::table::fitted_table;
 use crate::base::units::{format_age, format_count};
 use crate::base::{hint, text};
@@ -27,7 +28,7 @@ pub fn tables(
     width: usize,
 ) -> String {
     let mut targets = snapshot.targets_by_severity();
-    targets.sort_by_key(|target| target.needs_attention());
+    targets.compact_sort_by_key(|target| target.needs_attention());
     let empty_note =
         if snapshot.total + snapshot.unassigned == 0 { "The fleet has no targets.\n" } else { "" };
     let tables = [

@@ -6,6 +6,7 @@
 
 use std::collections::HashMap;
 
+use crate::base::sort::CompactSort;
 use crate::base::text::table::following_table;
 use crate::base::units::format_count;
 use crate::manager::board::{Snapshot, TargetStatus};
@@ -84,7 +85,7 @@ pub(super) fn sites_table(snapshot: &Snapshot, fleet: &Fleet) -> String {
     }
 
     let mut sites: Vec<(String, Site)> = sites.into_iter().collect();
-    sites.sort_by_key(|(name, site)| (!site.is_healthy(), name.clone()));
+    sites.compact_sort_by_key(|(name, site)| (!site.is_healthy(), name.clone()));
     let rows =
         sites.into_iter().map(|(name, it)| [name, it.describe_targets(), it.describe_agents()]);
     following_table(["SITE", "TARGETS", "AGENTS"], rows.collect())

@@ -11,6 +11,7 @@ use std::time::Duration;
 use super::ONGOING;
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
+use crate::base::sort::CompactSort;
 use crate::base::units::{Cidr, Family};
 use crate::manager::evaluate::behind_line::Lans;
 use crate::manager::evaluate::timeline::keep_latest;
@@ -542,7 +543,7 @@ pub(super) fn backup_periods<'l>(
     networks: &Versioned<Vec<Cidr>>,
 ) -> Vec<Span> {
     let mut changes: Vec<_> = lines.flat_map(|line| &line.addresses).collect();
-    changes.sort_by_key(|(at, _)| *at);
+    changes.compact_sort_by_key(|(at, _)| *at);
     let mut times: Vec<Wall> =
         changes.iter().map(|(at, _)| *at).chain(networks.changes()).collect();
     times.sort_unstable();

@@ -46,6 +46,7 @@ use std::time::Duration;
 
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
+use crate::base::sort::CompactSort;
 use crate::base::units::{Cidr, Family};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::timeline::Timeline;
@@ -457,7 +458,7 @@ pub(crate) fn downtime_timeline(periods: &[Span]) -> Timeline {
 /// Makes outages disjoint and sorts them by time. Where they overlap, the one whose [`SiteCause`]
 /// variant is declared first takes precedence.
 fn resolve_overlaps(mut outages: Vec<SiteOutage>) -> Vec<SiteOutage> {
-    outages.sort_by_key(|outage| (outage.cause, outage.from));
+    outages.compact_sort_by_key(|outage| (outage.cause, outage.from));
     merge_same_cause(&mut outages);
 
     let mut resolved: Vec<SiteOutage> = Vec::new();
@@ -467,7 +468,7 @@ fn resolve_overlaps(mut outages: Vec<SiteOutage>) -> Vec<SiteOutage> {
             let parts = subtract(outage.span(), &covered);
             resolved.extend(parts.into_iter().filter_map(|part| outage.within(part)));
         }
-        resolved.sort_by_key(|outage| outage.from);
+        resolved.compact_sort_by_key(|outage| outage.from);
     }
     resolved
 }

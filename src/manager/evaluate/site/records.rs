@@ -13,6 +13,7 @@ use super::{
     DoubtedPeriod, ONGOING, RESTART_MAX, SIGNIFICANT, SiteCause, SiteContext, SiteOutage, Verdict,
     subtract,
 };
+use crate::base::sort::CompactSort;
 use crate::manager::evaluate::behind_line::{Cut, NetworkFaults};
 use crate::manager::evaluate::suppression::Suppression;
 use crate::manager::evaluate::timeline::keep_latest;
@@ -454,7 +455,7 @@ fn runs_by_machine<'r>(histories: &[&'r SiteRecords]) -> Vec<(usize, &'r Run)> {
     for (machine, records) in histories.iter().enumerate() {
         runs.extend(records.runs.iter().map(|run| (machine, run)));
     }
-    runs.sort_by_key(|(_, run)| run.first);
+    runs.compact_sort_by_key(|(_, run)| run.first);
     runs
 }
 
@@ -568,7 +569,7 @@ pub(crate) fn network_faults(
         let outage = confirmed_outage(&period, &context);
         faults.doubts.extend(outage.map(|outage| (outage.family, suppression(outage.span()))));
     }
-    faults.doubts.sort_by_key(|(_, doubt)| doubt.span.from);
+    faults.doubts.compact_sort_by_key(|(_, doubt)| doubt.span.from);
     faults
 }
 

@@ -11,6 +11,7 @@
 use std::time::Duration;
 
 use super::{ONGOING, SIGNIFICANT, SiteCause, SiteOutage, subtract};
+use crate::base::sort::CompactSort;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{PathEvidence, Router, RouterState, Wall};
@@ -83,7 +84,7 @@ pub(super) fn split_by_router(outages: &[SiteOutage], routers: &[RouterPeriod]) 
             parts.extend(rest.into_iter().filter_map(|span| of_line.within(span)));
         }
     }
-    parts.sort_by_key(|outage| outage.from);
+    parts.compact_sort_by_key(|outage| outage.from);
     parts
 }
 

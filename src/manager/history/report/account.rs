@@ -8,6 +8,7 @@ use std::time::Duration;
 use super::comments::Comments;
 use super::ledger::{Explanation, LISTED_MIN_MS, Ledger, UnobservedCause};
 use super::{Replayed, ReportStats, TargetReport};
+use crate::base::sort::CompactSort;
 use crate::manager::evaluate::behind_line::RETURNS_WITHIN;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::row::stale_after;
@@ -365,7 +366,7 @@ impl<'w> Accountant<'w> {
                 outages.extend(self.partial_outages(target, agent));
             }
         }
-        outages.sort_by_key(|outage| outage.span);
+        outages.compact_sort_by_key(|outage| outage.span);
         outages
     }
 
@@ -464,7 +465,7 @@ fn widened(periods: &Spans, margin: Duration) -> Spans {
 /// Merges the entries of different targets that describe the same occurrence of a maintenance
 /// window, and sorts the result by time.
 pub(super) fn merge_maintenance(mut entries: Vec<MaintenanceEntry>) -> Vec<MaintenanceEntry> {
-    entries.sort_by(|a, b| a.occurrence().cmp(&b.occurrence()));
+    entries.compact_sort_by(|a, b| a.occurrence().cmp(&b.occurrence()));
     entries.dedup_by(|next, previous| {
         let is_same = next.occurrence() == previous.occurrence();
         // Count each target only once, even if two identical windows cover it.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::TargetReport;
+use crate::base::sort::CompactSort;
 use crate::model::config::Fleet;
 use crate::model::maintenance::{Maintenance, Span, Weekly, any_matches};
 
@@ -34,7 +35,7 @@ impl<'f> Comments<'f> {
             by_schedule.entry(Schedule::of(window)).or_default().push(window);
         }
         for windows in by_schedule.values_mut() {
-            windows.sort_by(|a, b| a.targets.cmp(&b.targets));
+            windows.compact_sort_by(|a, b| a.targets.cmp(&b.targets));
         }
         Comments { by_schedule }
     }

@@ -6,6 +6,7 @@ use std::collections::HashMap;
 use super::account::Accountant;
 use super::ledger::TimeTotals;
 use super::{Report, ReportStats, TargetReport, statistics};
+use crate::base::sort::CompactSort;
 use crate::manager::history::window::Outage;
 use crate::model::config::{CatalogueTarget, Selection};
 use crate::model::maintenance::Span;
@@ -116,7 +117,7 @@ impl TargetReport {
                 }
             }
         }
-        parts.sort_by_key(|part| part.from);
+        parts.compact_sort_by_key(|part| part.from);
         parts
     }
 }

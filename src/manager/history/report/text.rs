@@ -8,6 +8,7 @@ use super::ledger::LISTED_MIN_MS;
 use super::lists::Entry;
 use super::part::Row;
 use super::{Audience, Report, ReportStats, UnobservedRule};
+use crate::base::sort::CompactSort;
 use crate::base::text::table::fitted_table;
 use crate::base::text::{escape, wrap_sentences};
 use crate::base::units::{format_count, format_latency, format_length, pluralize};
@@ -236,7 +237,7 @@ impl Report {
 
     /// Formats a table of the `entries` that are not minor, newest first.
     fn list_table(&self, title: &str, mut entries: Vec<Entry<'_>>, width: usize) -> String {
-        entries.sort_by_key(|entry| Reverse(entry.from));
+        entries.compact_sort_by_key(|entry| Reverse(entry.from));
         let mut rows = Vec::new();
         for entry in entries.into_iter().filter(|entry| !entry.is_minor) {
             let began = self.local(entry.from);

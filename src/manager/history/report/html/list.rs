@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{intro, length_html, section, table};
 use crate::base::html::{Html, element, html};
+use crate::base::sort::CompactSort;
 use crate::base::units::{format_spaced_length, pluralize};
 use crate::manager::history::report::Report;
 use crate::manager::history::report::ledger::LISTED_MIN_MS;
@@ -55,7 +56,7 @@ impl Report {
 
     /// Formats a table of `entries`, oldest first. `noun` says what one is, such as `outage`.
     pub(super) fn list_html(&self, noun: &str, mut entries: Vec<Entry<'_>>) -> Html {
-        entries.sort_by_key(|entry| entry.from);
+        entries.compact_sort_by_key(|entry| entry.from);
         // A provider needs the exact time of each incident.
         let is_long = entries.len() > ENTRIES_MAX && !self.is_for_provider();
         let is_same_day = |a: &Entry<'_>, b: &Entry<'_>| {
@@ -151,7 +152,7 @@ pub(super) fn tally(entries: &[Entry<'_>], max: usize) -> Html {
         *ms += entry.ms;
     }
     let mut totals = Vec::from_iter(totals);
-    totals.sort_by_key(|(_, (_, ms))| Reverse(*ms));
+    totals.compact_sort_by_key(|(_, (_, ms))| Reverse(*ms));
 
     let mut parts = Vec::new();
     for &(kind, (count, ms)) in totals.iter().take(max) {

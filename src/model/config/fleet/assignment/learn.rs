@@ -11,6 +11,7 @@ use std::net::IpAddr;
 use super::placement::{Placement, Placements, Stage, UNTRIED, add_name, key_of, written_scope};
 use super::{BUILT_IN_ONLY, Candidate, Roster, Rule};
 use crate::base::memory;
+use crate::base::sort::CompactSort;
 use crate::base::units::AddressScope;
 use crate::model::config::{Fleet, FleetTarget};
 use crate::model::{FailureKind, Name, Want};
@@ -115,7 +116,7 @@ impl Placements {
             })
             .map(|target| (key_of(target), target))
             .collect();
-        keyed.sort_by(|a, b| a.0.cmp(&b.0));
+        keyed.compact_sort_by(|a, b| a.0.cmp(&b.0));
 
         let roster = Roster::of(fleet);
         let mut learned = Placements {

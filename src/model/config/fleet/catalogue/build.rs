@@ -10,6 +10,7 @@ use super::revisions::{RevisionKind, Rewrite};
 use super::target::{CatalogueTarget, Version};
 use super::windows::ListedWindow;
 use super::{Catalogue, Dated, FORGOTTEN, NEVER, eras};
+use crate::base::sort::CompactSort;
 use crate::model::config::Settings;
 use crate::model::config::fleet::rules::rules;
 use crate::model::maintenance::Span;
@@ -232,7 +233,9 @@ impl Catalogue {
         // are still in the fleet come first, followed by removed targets, most recently removed
         // first.
         let mut order: Vec<usize> = (0..self.targets.len()).collect();
-        order.sort_by_key(|index| Reverse((self.targets[*index].latest().span.until, *index)));
+        order.compact_sort_by_key(|index| {
+            Reverse((self.targets[*index].latest().span.until, *index))
+        });
         let forgotten = forgotten_label();
         let mut labels = HashSet::with_capacity(order.len());
         // Each search for a free suffix continues where the last one for that name ended.

@@ -20,6 +20,7 @@ use std::time::Duration;
 
 use super::target::{CatalogueTarget, Version};
 use super::{Catalogue, NEVER};
+use crate::base::sort::CompactSort;
 use crate::base::units::HostPort;
 use crate::model::line::{LineEvidence, Trace};
 use crate::model::maintenance::Span;
@@ -346,7 +347,7 @@ impl Matcher {
                 }
             }
         }
-        all.sort_by_key(|assignment| (assignment.span.until, assignment.span.from));
+        all.compact_sort_by_key(|assignment| (assignment.span.until, assignment.span.from));
         let mut earliest = NEVER;
         for assignment in all.iter_mut().rev() {
             earliest = earliest.min(assignment.span.from);

@@ -20,6 +20,7 @@ use super::graft::Graft;
 use super::identify::{GroupChange, renamed_groups};
 use super::update::{diff_windows, state_of, traits_of};
 use super::{Catalogue, FORGOTTEN};
+use crate::base::sort::CompactSort;
 use crate::model::config::parse_context::parse;
 use crate::model::config::schema::{Entry, Keys, to_json_line};
 use crate::model::config::{
@@ -123,7 +124,7 @@ impl Catalogue {
         changes[edits.len()].push(Change::Started);
 
         let mut added = [introductions, entries_of(changes, &edits, &stamps)].concat();
-        added.sort_by_key(|entry| entry.stamp);
+        added.compact_sort_by_key(|entry| entry.stamp);
         Catalogue::build([&self.entries[..], &added].concat(), now)
     }
 }

@@ -2,6 +2,7 @@
 
 use std::slice::from_ref;
 
+use crate::base::sort::CompactSort;
 use crate::model::Name;
 use crate::model::config::{Fleet, FleetTarget};
 use crate::model::maintenance::{Pattern, any_matches};
@@ -59,7 +60,7 @@ impl Fleet {
     ) {
         let patterns = self.pattern_lists().flat_map(|list| list.iter());
         let mut orphans: Vec<Pattern> = patterns.filter(|it| matched_before(it)).cloned().collect();
-        orphans.sort();
+        orphans.compact_sort();
         orphans.dedup();
         orphans.retain(|pattern| !self.matches_any(pattern));
 
