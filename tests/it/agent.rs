@@ -446,10 +446,11 @@ fn errors_about_options_say_what_was_expected() {
 
 #[cfg(unix)]
 #[test]
+#[ignore = "make suite NAME=faults"]
 fn the_managers_status_points_to_the_agent_on_its_machine() {
     // An installed service takes the place of the default directories.
-    if ["agent", "manager"].iter().any(|it| Path::new(&format!("/var/lib/tcpmon-{it}")).exists()) {
-        return;
+    for dir in ["/var/lib/tcpmon-agent", "/var/lib/tcpmon-manager"] {
+        assert!(!Path::new(dir).exists(), "this test needs a host without {dir}");
     }
     let home = tempfile::tempdir().unwrap();
     let state = home.path().join(".local/state/tcpmon");

@@ -93,6 +93,13 @@ mount -o remount,rw "$dir/data"
 wait_for 20 "the agent to write again" logged readonly "spool: writing again"
 kill -9 "$last"
 
+say "a restart after a full or read-only disk"
+TCPMON_BINS=$release sh tests/filters.sh run cargo test --profile quick --test it -- --ignored account::disks
+
+say "no manager, on a host without installed services"
+TCPMON_BINS=$release unshare --mount sh -ec 'mount -t tmpfs tcpmon /var/lib && exec "$@"' faults \
+    sh tests/filters.sh run cargo test --profile quick --test it -- --ignored agent
+
 say "a data directory of another user"
 mkdir "$dir/rooted"
 chmod 700 "$dir/rooted"

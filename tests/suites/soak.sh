@@ -5,4 +5,4 @@ set -eu
 
 cd "$(dirname "$0")/../.."
 TCPMON_SCALE=100 TCPMON_SOAK_S=${SOAK_S:-7200} TCPMON_SEED=${SEED:-1} \
-    sh tests/filters.sh run cargo test --profile torture --test it -- --nocapture soak::
+    sh tests/filters.sh run cargo test --profile torture --test it -- --nocapture --ignored torture::soak

@@ -18,7 +18,7 @@ for part; do
             sim:: tls::tests near_its_limit tests::live whatever_
         ;;
     programs)
-        sh tests/filters.sh run cargo test --profile torture --test it -- --nocapture \
+        sh tests/filters.sh run cargo test --profile torture --test it -- --nocapture --include-ignored --skip account::disks \
             account:: alerts:: torture::kills torture::links torture::load torture::segments trust::
         ;;
     *) echo "torture: $part: expected fleets, library or programs" >&2; exit 2 ;;

@@ -1,7 +1,7 @@
 //! Tests a manager whose clock is temporarily wrong, and an agent whose clock runs fast.
 //!
-//! `clock.c` is compiled into a library that alters the time seen by the program. The tests are
-//! skipped without Linux and a C compiler.
+//! `clock.c` is compiled into a library that alters the time seen by the program. That takes
+//! `cc`, which Rust needs for linking anyway, and dynamically linked programs.
 
 use std::fs;
 use std::path::PathBuf;
@@ -9,17 +9,14 @@ use std::process::Command;
 
 use crate::support::{Running, Sink, Site, program, run, until};
 
-/// Compiles the library that changes the clock. `None` if that is impossible here.
-fn wrong_clock(site: &Site) -> Option<PathBuf> {
+/// Compiles the library that changes the clock.
+fn wrong_clock(site: &Site) -> PathBuf {
     let library = site.path("clock.so");
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/account/clock.c");
     let mut cc = Command::new("cc");
     cc.args(["-shared", "-fPIC", "-o"]).arg(&library).arg(source);
-    if !cfg!(target_os = "linux") || !cc.status().is_ok_and(|status| status.success()) {
-        println!("skipped: needs Linux and a C compiler, cc");
-        return None;
-    }
-    Some(library)
+    run(&mut cc).code(0);
+    library
 }
 
 /// Sets how many seconds the clock of programs with `library` is ahead.
@@ -38,9 +35,7 @@ fn serve(site: &Site, library: &PathBuf) -> Running {
 #[test]
 fn brief_clock_errors_end_no_silence_and_send_no_reminder() {
     let mut site = Site::new(1);
-    let Some(library) = wrong_clock(&site) else {
-        return;
-    };
+    let library = wrong_clock(&site);
     let (_agent, at) = site.agent("alpha", "127.0.0.1:0");
     let target = site.ports[0];
     let fleet = format!(
@@ -68,9 +63,7 @@ fn brief_clock_errors_end_no_silence_and_send_no_reminder() {
 #[test]
 fn an_agent_says_when_no_manager_is_there_and_when_one_is_back() {
     let mut site = Site::new(1);
-    let Some(library) = wrong_clock(&site) else {
-        return;
-    };
+    let library = wrong_clock(&site);
     set_clock(&site, 0);
     let sink = Sink::start("127.0.0.1:0".parse().unwrap(), Some("200 OK"), 4);
     let mut agent = program("tcpmon-agent");

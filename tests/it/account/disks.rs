@@ -1,6 +1,6 @@
 //! Tests an agent whose disk refuses writes while its manager is connected. After the disk is
 //! repaired and the agent restarted, no record may be lost silently. The tests mount a file system,
-//! which needs root. Without root they are skipped.
+//! which needs root.
 
 use std::fs;
 use std::io::Write;
@@ -8,30 +8,26 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use super::Work;
-use crate::support::copy_dir;
+use crate::support::{copy_dir, run};
 
 /// A small file system for one test. It is unmounted when dropped.
 struct Disk(PathBuf);
 
 impl Disk {
-    /// Stops the agent and puts its directory on a disk of 1 MiB. `None` if that can't be mounted.
-    fn under_agent(work: &mut Work) -> Option<Disk> {
+    /// Stops the agent and puts its directory on a disk of 1 MiB.
+    fn under_agent(work: &mut Work) -> Disk {
         work.kill_agent();
         let dir = work.site.path("alpha");
         let before = work.site.path("before");
         copy_dir(&dir, &before);
         let mounted = Disk(dir);
-        if !mounted.mount(&["-t", "tmpfs", "-o", "size=1m", "tcpmon-test"]) {
-            println!("skipped: can't mount a file system");
-            return None;
-        }
+        mounted.mount(&["-t", "tmpfs", "-o", "size=1m", "tcpmon-test"]);
         copy_dir(&before, &mounted.0);
-        Some(mounted)
+        mounted
     }
 
-    fn mount(&self, args: &[&str]) -> bool {
-        let done = Command::new("mount").args(args).arg(&self.0).output();
-        done.is_ok_and(|done| done.status.success())
+    fn mount(&self, args: &[&str]) {
+        run(Command::new("mount").args(args).arg(&self.0)).code(0);
     }
 
     /// Fills the disk with one file. Returns its path.
@@ -64,11 +60,10 @@ fn restart(work: &mut Work, repair: impl FnOnce()) {
 }
 
 #[test]
+#[ignore = "make suite NAME=faults"]
 fn no_record_is_lost_silently_after_a_full_disk_and_a_restart() {
     let mut work = Work::begin(4);
-    let Some(disk) = Disk::under_agent(&mut work) else {
-        return;
-    };
+    let disk = Disk::under_agent(&mut work);
     work.start_agent();
     work.holds();
     let filler = disk.fill();
@@ -76,12 +71,11 @@ fn no_record_is_lost_silently_after_a_full_disk_and_a_restart() {
 }
 
 #[test]
+#[ignore = "make suite NAME=faults"]
 fn no_record_is_lost_silently_after_a_read_only_disk_and_a_restart() {
     let mut work = Work::begin(4);
-    let Some(disk) = Disk::under_agent(&mut work) else {
-        return;
-    };
-    assert!(disk.mount(&["-o", "remount,ro"]));
+    let disk = Disk::under_agent(&mut work);
+    disk.mount(&["-o", "remount,ro"]);
     work.start_agent();
-    restart(&mut work, || assert!(disk.mount(&["-o", "remount,rw"])));
+    restart(&mut work, || disk.mount(&["-o", "remount,rw"]));
 }

@@ -4,6 +4,7 @@
 //! clock fault, then compares the probes counted by a listener with the results that the manager
 //! stored.
 
+#[cfg(all(target_os = "linux", not(target_feature = "crt-static")))]
 mod clocks;
 mod disks;
 mod every_file;

@@ -1,12 +1,13 @@
 //! Rules that apply to a single file. Each returns one complaint per violation, with its line.
 
+use super::root;
 use super::source::{Source, occurrences};
 
 const DEV_DEPENDENCIES: [&str; 2] = ["assert_cmd", "tempfile"];
 
 /// Macros and attributes that are banned everywhere.
-const BANNED: [&str; 8] =
-    ["todo!", "unimplemented!", "dbg!", "#[allow", "#![allow", "#[expect", "#![expect", "#[ignore"];
+const BANNED: [&str; 7] =
+    ["todo!", "unimplemented!", "dbg!", "#[allow", "#![allow", "#[expect", "#![expect"];
 /// Markers of unfinished work, which are banned in comments too. They are split here so that this
 /// file does not contain them.
 const UNFINISHED: [&str; 2] = [concat!("FIX", "ME"), concat!("XX", "X")];
@@ -40,13 +41,14 @@ const RESTRICTED_APIS: [(&str, &[&str], &[&str]); 3] = [
 ];
 
 /// The rules about a single file.
-pub const ALL: [fn(&Source) -> Vec<String>; 7] = [
+pub const ALL: [fn(&Source) -> Vec<String>; 8] = [
     module_header,
     banned_words,
     unfinished_work,
     printing,
     wide_atomics,
     sleeping_tests,
+    ignored_tests,
     restricted_apis,
 ];
 
@@ -102,6 +104,30 @@ fn sleeping_tests(source: &Source) -> Vec<String> {
         .collect()
 }
 
+fn ignored_tests(source: &Source) -> Vec<String> {
+    let text = r#"expected #[ignore = "make suite NAME=…"], with a suite that runs this module"#;
+    occurrences(&source.code, "#[ignore")
+        .filter(|at| !names_its_suite(&source.raw[*at..], &source.module()))
+        .map(|at| source.complain(at, text))
+        .collect()
+}
+
+/// Returns whether `attribute` names a suite that selects the ignored tests of `module`.
+fn names_its_suite(attribute: &str, module: &str) -> bool {
+    let Some(rest) = attribute.strip_prefix("#[ignore = \"make suite NAME=") else {
+        return false;
+    };
+    let suite = rest.split('"').next().unwrap_or_default();
+    let path = root().join(format!("tests/suites/{suite}.sh"));
+    let script = std::fs::read_to_string(path).unwrap_or_default().replace("\\\n", " ");
+    let filter = module.trim_start_matches("tests::it::");
+    script.lines().any(|line| {
+        line.contains("-ignored ")
+            && line.split(' ').any(|word| word == filter)
+            && !line.contains(&format!("--skip {filter}"))
+    })
+}
+
 fn restricted_apis(source: &Source) -> Vec<String> {
     let mut complaints = Vec::new();
     for (what, words, allowed) in RESTRICTED_APIS {
@@ -153,6 +179,9 @@ fn each_rule_finds_files_that_break_it() {
         ("src/a.rs", "//! x\n#[cfg(test)]\nmod tests {\ntodo!()}", 4),
         ("src/a.rs", "//! x\n#[allow(dead_code)]", 2),
         ("tests/it/a.rs", "//! x\n#[ignore]", 2),
+        ("tests/it/a.rs", "//! x\n#[ignore = \"slow\"]", 2),
+        ("tests/it/a.rs", "//! x\n#[ignore = \"make suite NAME=soak\"]", 2),
+        ("tests/it/account/disks.rs", "//! x\n#[ignore = \"make suite NAME=torture\"]", 2),
         ("tests/it/a.rs", "//! x\n\nthread::sleep(d)", 3),
         ("src/sys/clock/mod.rs", "//! x\n#[cfg(test)]\nmod tests {\nthread::sleep(d)}", 4),
         ("src/a.rs", "//! x\nfn f() { println!(); }", 2),

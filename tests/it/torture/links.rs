@@ -6,8 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::{Dice, setting, wait_until};
 use crate::support::{
-    Link, Proxy, Running, Site, Way, has_more_than_zero, is_long, long, own_loopback, program, run,
-    until,
+    Link, Proxy, Running, Site, Way, has_more_than_zero, long, own_loopback, program, run, until,
 };
 
 /// A change of a target's state is announced within this time. The target is probed every five
@@ -37,12 +36,10 @@ fn fleet(site: &Site, agent: SocketAddr, targets: usize, interval: &str, odd: So
     fs::write(site.path("fleet.json"), text).unwrap();
 }
 
+/// The simulation has slow links, too, and `agent::session` tests in which order an agent sends.
 #[test]
+#[ignore = "make suite NAME=torture"]
 fn current_states_pass_a_slow_link_before_backlog_and_configuration() {
-    // The simulation has slow links, too, and `agent::session` tests in which order an agent sends.
-    if !is_long() {
-        return;
-    }
     let targets = 20_000;
     let site = Site::new(20);
     let own = format!("{}:0", own_loopback());

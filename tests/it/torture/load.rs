@@ -11,7 +11,7 @@ use tcpmon::net::link::protocol::Message;
 
 use super::wait_until;
 use crate::support::{
-    Peer, Running, Site, is_long, long, own_loopback, program, take_turn_at_high_load, until,
+    Peer, Running, Site, long, own_loopback, program, take_turn_at_high_load, until,
 };
 
 /// What is stored of a target: results, and skipped ticks.
@@ -21,12 +21,10 @@ struct Served {
     skipped: u64,
 }
 
+/// The test counts what a busy machine skips as well.
 #[test]
+#[ignore = "make suite NAME=torture"]
 fn silent_targets_cause_almost_no_skipped_ticks() {
-    // The test counts what a busy machine skips as well.
-    if !is_long() {
-        return;
-    }
     // The number of targets. Half of them each keep a worker busy until the probe times out.
     let crowd = 50_000_usize;
     let seconds = 120_u64;

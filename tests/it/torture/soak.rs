@@ -9,9 +9,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use super::{Dice, setting, spooled, wait_until};
-use crate::support::{
-    Link, Proxy, Running, Site, has_more_than_zero, is_long, own_loopback, run, until,
-};
+use crate::support::{Link, Proxy, Running, Site, has_more_than_zero, own_loopback, run, until};
 
 const NAMES: [&str; 3] = ["alpha", "beta", "gamma"];
 const TARGETS: usize = 500;
@@ -218,13 +216,11 @@ fn stopped(program: &Running, until: Instant) {
     run(std::process::Command::new("kill").args(["-CONT", &pid])).code(0);
 }
 
+/// A short run proves nothing about growth, and the simulation has the same faults.
 #[cfg(target_os = "linux")]
 #[test]
+#[ignore = "make suite NAME=soak"]
 fn random_faults_lose_no_records_and_leak_no_resources() {
-    // A short run proves nothing about growth, and the simulation has the same faults.
-    if !is_long() {
-        return;
-    }
     let seconds = setting("TCPMON_SOAK_S", 24);
     let every = Duration::from_secs(20);
     let seed = setting("TCPMON_SEED", 0x50a);
