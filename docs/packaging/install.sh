@@ -93,6 +93,8 @@ add_service
 echo "installed $version"
 command -v ping >/dev/null || echo "To monitor hosts without a TCP port, install ping (iputils-ping on Debian)"
 
+# This makes the commands that `up` suggests begin with sudo.
+[ -z "${SUDO_COMMAND-}" ] || SUDO_COMMAND="$bin/$name up"
 [ -n "${2-}" ] || exec "$bin/$name" up </dev/null
 # The service runs even if the invitation doesn't work. Its options may need the key, so a failure doesn't count yet.
 "$bin/$name" up </dev/null >/dev/null 2>&1 || :

@@ -35,6 +35,7 @@ install -m 600 -o "$(stat -Lc %u /var/lib/tcpmon-manager)" /proc/sys/kernel/rand
 mkdir -p /etc/conf.d
 echo "TCPMON_MANAGER_ARGS='--listen 0.0.0.0:65434 --http 0.0.0.0:65430 --http-token-file $token'" | tee /etc/default/tcpmon-manager >/etc/conf.d/tcpmon-manager
 check "the manager starts with a token in its data directory" ./install.sh manager
+check "after sudo, the suggested commands have it too" prints "sudo tcpmon-manager status" sudo ./install.sh manager
 check "the token opens the page" busybox wget -q -O /dev/null --header "Authorization: Bearer $(cat $token)" http://127.0.0.1:65430/
 check "the agent installs" ./install.sh agent
 invitation=$(invite attic)
