@@ -101,8 +101,7 @@ impl Client {
         if !self.may_answer(sender) {
             return None;
         }
-        let answers = query.parse_multicast_answers(&buffer[..len])?;
-        let addrs: Vec<IpAddr> = answers.records.iter().filter_map(|it| it.parse().ok()).collect();
+        let addrs = query.parse_multicast_answers(&buffer[..len])?.addresses();
         (!addrs.is_empty()).then_some(addrs)
     }
 

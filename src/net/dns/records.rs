@@ -1,6 +1,6 @@
 //! Parses the records in the answer section of a DNS reply.
 
-use std::net::{Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use super::{LABEL_BYTES_MAX, NAME_BYTES_MAX};
 use crate::model::RecordType;
@@ -30,6 +30,12 @@ pub(crate) struct Answers {
     pub(crate) records: Vec<String>,
     /// The name at the end of the chain of aliases, if the question's name is an alias.
     pub(crate) alias_for: Option<String>,
+}
+
+impl Answers {
+    pub(crate) fn addresses(&self) -> Vec<IpAddr> {
+        self.records.iter().filter_map(|data| data.parse().ok()).collect()
+    }
 }
 
 /// Returns the records that answer a question for `name`, following any aliases. The result is

@@ -9,6 +9,9 @@
 //! The opposite happens too. systemd-resolved rejects an unknown name without a dot with SERVFAIL,
 //! which is also what a resolver replies when the server behind it is dead. A query that only
 //! that server can answer tells the two apart.
+//!
+//! musl discards a name's IPv4 addresses if the query for its IPv6 addresses gets an error, which
+//! home routers often give for their own names. The server's reply then supplies the addresses.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
@@ -25,6 +28,7 @@ use crate::sys::files;
 
 const NSSWITCH: &str = "/etc/nsswitch.conf";
 pub(super) const RESOLV_CONF: &str = "/etc/resolv.conf";
+const IS_MUSL: bool = cfg!(target_env = "musl");
 const DNS_PORT: u16 = 53;
 /// How long to wait for each name server on the first and the second attempt.
 const TIMEOUTS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
@@ -47,14 +51,15 @@ pub(super) fn check_failure(host: &str, error: io::Error) -> io::Result<Vec<IpAd
     }
     let is_negative = is_negative_answer(&error);
     let may_be_rejected = !host.contains('.') || is_multicast_name(host);
-    if !(is_negative || may_be_rejected) || !uses_dns(&read_config(NSSWITCH)?) {
+    if !(is_negative || may_be_rejected || IS_MUSL) || !uses_dns(&read_config(NSSWITCH)?) {
         return Err(error);
     }
 
     let config = ResolverConfig::parse(&read_config(RESOLV_CONF)?);
     match config.verdict(host, is_negative, &TIMEOUTS) {
+        Ok(Verdict::Exists(addrs)) if IS_MUSL && !addrs.is_empty() => Ok(addrs),
         // The server may have only just recovered.
-        Ok(Verdict::Exists) => system_lookup(host),
+        Ok(Verdict::Exists(_)) => system_lookup(host),
         Ok(Verdict::Rejected) if host.contains('.') => Err(io::Error::other(LOCAL_NAME_REJECTED)),
         Ok(Verdict::Rejected) => Err(io::Error::other(SHORT_NAME_REJECTED)),
         Err(cause) if is_negative => Err(cause),
@@ -102,7 +107,8 @@ fn uses_dns(nsswitch: &str) -> bool {
 /// What the name servers report about a name.
 #[derive(Debug, PartialEq, Eq)]
 enum Verdict {
-    Exists,
+    /// The name has records, with these IPv4 addresses among them.
+    Exists(Vec<IpAddr>),
     Absent,
     /// They reply to this name with an error, although they work.
     Rejected,
@@ -176,7 +182,10 @@ impl ResolverConfig {
             // An error for a `.local` name doesn't contradict what multicast DNS has found.
             let accept_errors = is_in_local(&name) && (is_reported_absent || name != host);
             match ask(&self.servers, &query, accept_errors, timeouts) {
-                Ok(reply) if reply.answer_count > 0 => return Ok(Verdict::Exists),
+                Ok((reply, message)) if reply.answer_count > 0 => {
+                    let answers = query.parse_answers(&message).unwrap_or_default();
+                    return Ok(Verdict::Exists(answers.addresses()));
+                }
                 Ok(_) => {}
                 Err(_) if name == host && self.all_reject(host, timeouts) => {
                     return Ok(Verdict::Rejected);
@@ -198,7 +207,7 @@ impl ResolverConfig {
         };
         self.servers.chunks(1).all(|server| {
             ask(server, &control, false, timeouts).is_ok()
-                && ask(server, &query, true, timeouts).is_ok_and(|reply| !is_definite(reply))
+                && ask(server, &query, true, timeouts).is_ok_and(|(reply, _)| !is_definite(reply))
         })
     }
 }
@@ -222,13 +231,15 @@ fn ask(
     query: &Query,
     accept_errors: bool,
     timeouts: &[Duration],
-) -> io::Result<Reply> {
+) -> io::Result<(Reply, Vec<u8>)> {
     let mut last_error = String::new();
     for timeout in timeouts {
         for server in servers {
             let cause = match exchange(*server, query, *timeout) {
-                Ok(reply) if accept_errors || is_definite(reply) => return Ok(reply),
-                Ok(reply) => reply.code.to_string(),
+                Ok((reply, message)) if accept_errors || is_definite(reply) => {
+                    return Ok((reply, message));
+                }
+                Ok((reply, _)) => reply.code.to_string(),
                 Err(error) => tidy_os_message(&error.to_string()),
             };
             last_error = format!("name server {}: {cause}", server.ip());
@@ -257,13 +268,13 @@ fn is_in_local(name: &str) -> bool {
 }
 
 /// Sends `query` over UDP and waits for its reply, ignoring any other datagrams.
-fn exchange(server: SocketAddr, query: &Query, timeout: Duration) -> io::Result<Reply> {
+fn exchange(server: SocketAddr, query: &Query, timeout: Duration) -> io::Result<(Reply, Vec<u8>)> {
     let deadline = clock::mono().after(timeout);
     let client = UdpClient::connect(server)?;
     client.send(query)?;
     while let Some(message) = client.receive(deadline)? {
         if let Some(reply) = query.parse_reply(&message) {
-            return Ok(reply);
+            return Ok((reply, message));
         }
     }
     Err(io::ErrorKind::TimedOut.into())
@@ -312,13 +323,13 @@ mod tests {
         for (host, replies, expected) in [
             ("shop.example.org", &[(NXDOMAIN, 0)][..], Ok(Verdict::Absent)),
             ("shop.example.org", &[(NOERROR, 0)], Ok(Verdict::Absent)),
-            ("shop.example.org", &[(NOERROR, 1)], Ok(Verdict::Exists)),
+            ("shop.example.org", &[(NOERROR, 1)], Ok(Verdict::Exists(Vec::new()))),
             ("shop.example.org", &[(SERVFAIL, 0), (NXDOMAIN, 0), (SERVFAIL, 0)], failed()),
             ("shop.example.org", &[(REFUSED, 0)], Err("name server 127.0.0.1: REFUSED")),
             ("printer.local", &[(REFUSED, 0)], Ok(Verdict::Absent)),
             // The first query is for `nas.lan`.
             ("nas", &[(NXDOMAIN, 0), (NXDOMAIN, 0)], Ok(Verdict::Absent)),
-            ("nas", &[(NOERROR, 1)], Ok(Verdict::Exists)),
+            ("nas", &[(NOERROR, 1)], Ok(Verdict::Exists(Vec::new()))),
             ("nas", &[(SERVFAIL, 0), (NXDOMAIN, 0), (SERVFAIL, 0)], failed()),
         ] {
             let result = config(&[server(replies)]).verdict(host, true, &LONG);

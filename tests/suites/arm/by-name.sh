@@ -30,8 +30,9 @@ ip address add 192.168.77.5/24 dev lan
 ip link set lan up
 ip link set switch up
 echo "nameserver 127.0.0.53" >"$root/etc/resolv.conf"
+# Like many home routers, this gives an error for the IPv6 addresses of its names: NXDOMAIN, and for nas.lan REFUSED.
 dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --no-hosts --listen-address=127.0.0.53 --bind-interfaces \
-    --local=/test/local/ --address=/home.test/192.168.77.5 2>"$dir/dnsmasq.log" &
+    --local=/test/local/ --address=/home.test/nas.lan/192.168.77.5 2>"$dir/dnsmasq.log" &
 printf '[server]\nhost-name=printer\nenable-dbus=no\n' >"$dir/avahi.conf"
 avahi-daemon --no-chroot --no-drop-root --no-rlimits -f "$dir/avahi.conf" 2>"$dir/avahi.log" &
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -subj /CN=shop.home.test \
@@ -40,12 +41,12 @@ openssl s_server -quiet -www -accept 443 -key "$dir/web.key" -cert "$dir/web.crt
 emulated /tmp/bin/tcpmon-server --quiet --listen 0.0.0.0:631 >"$dir/server.log" 2>&1 &
 
 # Any program with this system's glibc loads the module, whichever name it looks up.
-loads_module() { emulated -E LD_DEBUG=files /usr/bin/getent hosts nas.home.test 2>&1 | grep 'calling init.*libnss_mdns4_minimal'; }
+loads_module() { emulated -E LD_DEBUG=files /usr/bin/getent hosts nas.lan 2>&1 | grep 'calling init.*libnss_mdns4_minimal'; }
 eventually loads_module
 
 cat >"$dir/fleet.json" <<'END'
 { "defaults": { "interval": "3s" },
-  "targets": [ "nas nas.home.test:631", "printer printer.local:631", "shop https://shop.home.test/" ] }
+  "targets": [ "nas nas.lan:631", "printer printer.local:631", "shop https://shop.home.test/" ] }
 END
 manager serve --listen 0.0.0.0:65434 --config /tmp/fleet.json >"$dir/manager.log" 2>&1 &
 eventually manager status --check
