@@ -99,6 +99,8 @@ unpack_debian() {
         dpkg-deb --fsys-tarfile "$3.part/var/cache/apt/archives/$package"_*.deb | tar -x --keep-directory-symlink -C "$3.part"
     done
     echo 'hosts: files mdns4_minimal [NOTFOUND=return] dns' >"$3.part/etc/nsswitch.conf"
+    # In a container, debootstrap makes this a link to the host's.
+    if [ -L "$3.part/proc" ]; then rm "$3.part/proc" && mkdir "$3.part/proc"; fi
     mv "$3.part" "$3"
 }
 
