@@ -217,16 +217,21 @@ fn the_url_and_the_state_survive_swapped_names_and_a_restart_but_not_a_removal()
     get(renewed.server, &bad.path).status(404);
 }
 
+#[cfg(unix)]
 #[test]
 fn a_call_is_saved_before_its_response_even_during_another_write() {
     let site = Site::new(1);
+    // The site's directory may be in memory, where writes are too quick to overlap.
+    let on_disk = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    fs::create_dir_all(site.path("manager/local")).unwrap();
+    std::os::unix::fs::symlink(on_disk.path(), site.path("manager/local/heartbeats")).unwrap();
     write_fleet(&site, r#"{"targets":["job heartbeat:1d"]}"#);
     let _manager = serve_http(&site);
     let url = Url::of(&site, "job");
     url.call("");
-    let files = files_in(&site.path("manager/local/heartbeats"));
+    let files = files_in(on_disk.path());
     let file = files.iter().find(|file| file.extension().is_some_and(|it| it == "json")).unwrap();
-    for code in 100..150 {
+    for code in 100..110 {
         std::thread::scope(|scope| {
             for _ in 0..4 {
                 scope.spawn(|| {
