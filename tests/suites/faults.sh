@@ -97,7 +97,8 @@ say "a restart after a full or read-only disk"
 TCPMON_BINS=$release sh tests/filters.sh run cargo test --profile quick --test it -- --ignored account::disks
 
 say "no manager, on a host without installed services"
-TCPMON_BINS=$release unshare --mount sh -ec 'mount -t tmpfs tcpmon /var/lib && exec "$@"' faults \
+hide_services='if ls -d /var/lib/tcpmon-* >/dev/null 2>&1; then mount -t tmpfs tcpmon /var/lib; fi; exec "$@"'
+TCPMON_BINS=$release unshare --mount sh -ec "$hide_services" faults \
     sh tests/filters.sh run cargo test --profile quick --test it -- --ignored agent
 
 say "a data directory of another user"

@@ -2,6 +2,7 @@
 # Cuts a site's hoster, line and LAN in turn, and checks that real pings tell them apart and measure the line
 # Needs: root namespaces iproute2 nftables iputils-ping busybox
 # For: src/probe/path src/probe/quality src/agent/prober src/agent/link/reconnect.rs src/net/ping
+# ARGS=cuts ends after the three cuts.
 set -eu
 
 cd "$(dirname "$0")/../.."
@@ -98,6 +99,10 @@ for part in line lan; do
     wait_for 15 "the targets to be up again" all_are up
     expect "$part: outages of each target" "$(outages)" 1
 done
+if [ "${1-}" = cuts ]; then
+    summary
+    exit
+fi
 
 say "path: the line loses 30 % of the replies"
 echo "table ip cut { chain c { type filter hook prerouting priority -300; iifname up0 numgen random mod 10 < 3 drop; }; }" |
