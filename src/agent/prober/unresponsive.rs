@@ -214,6 +214,7 @@ impl Prober {
             }
         }
 
+        self.resume_after_doubt(pool, now);
         if pool.schedule.next_at() != first_due {
             self.wake.notify_one();
         }
@@ -226,6 +227,16 @@ impl Prober {
         let has_unsaved = pool.path.held_version() != pool.saved_version;
         if has_unsaved || pool.path.next_at().is_some_and(|due| due < pool.path_wakes_at) {
             self.path_wake.notify();
+        }
+    }
+
+    /// Tells the schedule if a presumed outage of the line has just ended.
+    fn resume_after_doubt(&self, pool: &mut PoolState, now: Mono) {
+        let Some(doubt) = pool.notified_path.findings.doubt else { return };
+        let findings = pool.path.summary().findings;
+        let has_ended = findings.doubt.is_none() && findings.down_since().is_none();
+        if has_ended && doubt.evidence.is_some() {
+            pool.schedule.resume_after_outage(self.path_clock.process_time(doubt.since), now);
         }
     }
 

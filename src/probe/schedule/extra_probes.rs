@@ -27,6 +27,20 @@ impl Schedule {
         }
     }
 
+    /// Resumes the probes that were slowed down because an outage of the line, which began at
+    /// `since` and has now ended, looked like a rate limit. Their targets would otherwise seem to
+    /// stay down.
+    pub(crate) fn resume_after_outage(&mut self, since: Mono, now: Mono) {
+        let ports = self.ports.end_pacing_since(since);
+        for index in 0..self.slots.len() {
+            let Some(slot) = &self.slots[index] else { continue };
+            let was_paced = slot.port.is_some_and(|port| ports.contains(&port.id));
+            if was_paced && !slot.is_waiting && slot.due.is_some_and(|due| due > now) {
+                self.set_due(index, now);
+            }
+        }
+    }
+
     /// Probes a target ahead of schedule as a cross-check: if it responds, the agent's network works.
     /// Does nothing if the target's next probe is due soon anyway.
     pub(crate) fn cross_check(&mut self, index: usize, now: Mono) {

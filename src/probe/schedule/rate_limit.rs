@@ -121,6 +121,8 @@ struct Port {
     /// Whether the current failures look like rate limiting, because they began just as the number
     /// of connections reached the firewall's presumed limit.
     seems_limited: bool,
+    /// Whether the latest failure was a refusal.
+    is_refusing: bool,
     /// Whether the port has accepted more connections than the presumed rate limit allows, which
     /// shows that it has no such limit.
     is_unlimited: bool,
@@ -171,6 +173,26 @@ impl Ports {
 
     pub fn is_paced(&self, load: PortLoad, now: Mono) -> bool {
         self.0.get(&load.id).is_some_and(|port| now < port.paced_until)
+    }
+
+    /// Ends the pacing that an outage of the agent's line from `since` on has triggered, and
+    /// returns the IDs of those ports.
+    ///
+    /// A port keeps its pace if it refuses connections, as a firewall does, or if it has seemed
+    /// limited before.
+    pub fn end_pacing_since(&mut self, since: Mono) -> Vec<u64> {
+        let mut ended = Vec::new();
+        for (id, port) in &mut self.0 {
+            let is_newly_paced =
+                port.paced_for == PACED_MIN && port.paced_until >= since.after(PACED_MIN);
+            if is_newly_paced && port.failures >= FAILURES_MIN && !port.is_refusing {
+                port.paced_until = Mono(0);
+                // If there is a limit after all, a single further failure restores the pace.
+                port.failures = FAILURES_MIN - 1;
+                ended.push(*id);
+            }
+        }
+        ended
     }
 
     /// Returns when the next connection to a rate-limited port is allowed, or `None` if it is
@@ -247,6 +269,7 @@ impl Ports {
         // A firewall is assumed to count a rejected connection twice.
         port.counted.add(2, now);
         port.last_failure = Some(now);
+        port.is_refusing = outcome == ConnectOutcome::Refused;
         port.next_turn = port.next_turn.max(now.after(BACKOFF));
         port.failures = port.failures.saturating_add(1);
         if port.failures == 1 {

@@ -485,6 +485,35 @@ fn a_slowed_interval_is_repeated_every_half_hour_and_on_request() {
 }
 
 #[test]
+fn the_end_of_an_outage_ends_only_the_pacing_that_it_has_triggered() {
+    use ConnectOutcome::{Accepted, Failed, Refused};
+    for (what, during, since_s, afterwards, expected) in [
+        ("a cut", Failed, 5, Accepted, 8..12),
+        ("a limit that drops packets", Failed, 5, Failed, 1..2),
+        ("a limit that refuses", Refused, 5, Accepted, 0..1),
+        ("a later cut", Failed, 12, Accepted, 0..1),
+    ] {
+        let mut schedule = schedule(vec![remote_target("ssh", 1)]);
+        for _ in 0..5 {
+            let job = take(&mut schedule);
+            schedule.record_connect(&job, Accepted, 1, job.due);
+            schedule.finish(&job, true, job.due);
+        }
+        announcements(&mut schedule, during, 15);
+        schedule.resume_after_outage(Mono(since_s * S), Mono(15 * S));
+
+        let mut probes = 0;
+        while let Some(at) = schedule.next_at().filter(|at| at.0 < 25 * S) {
+            let Some(job) = schedule.take_due(at, SkipReason::Workers) else { continue };
+            schedule.record_connect(&job, afterwards, 1, at);
+            schedule.finish(&job, afterwards == Accepted, at);
+            probes += 1;
+        }
+        assert!(expected.contains(&probes), "{what}: {probes}");
+    }
+}
+
+#[test]
 fn a_configured_interval_is_never_repeated() {
     let mut schedule = schedule(vec![remote_target("ssh", 10)]);
     schedule.repeat_slowed_intervals();
