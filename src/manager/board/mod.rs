@@ -234,7 +234,11 @@ impl Board {
         let agent = agents.find(agent)?;
         let link = agents[agent].connected_link()?;
         let is_waiting = targets.awaits_backlog(Evidence { rows, agents }, now);
-        Some(is_waiting || !has_caught_up(&agents[agent], link, now))
+        Some(
+            is_waiting
+                || agents.has_open_absence(agent)
+                || !has_caught_up(&agents[agent], link, now),
+        )
     }
 
     /// Returns the state of each of `agent`'s targets, as that agent sees it. The states are saved

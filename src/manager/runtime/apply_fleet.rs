@@ -143,6 +143,7 @@ impl Core {
     ) -> Result<()> {
         let agent = &link.name;
         let state = link.state();
+        let was_away = link.has_open_absence();
         let now = self.now();
         let since = state.resume_at(now).before(lookback);
         self.board().set_replay_start(agent, since);
@@ -159,7 +160,6 @@ impl Core {
         }
         let mut board = self.board();
         board.restore_verdicts(agent, &state.verdicts);
-        let was_away = state.is_away() && state.away.last().is_some_and(|away| !away.since_start);
         board.restore_contact(agent, state.last_contact(), was_away);
         for row_state in &state.states {
             board.restore_row(agent, row_state, state.saved);

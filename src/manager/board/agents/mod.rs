@@ -111,7 +111,9 @@ impl Agents {
         // last contact with a connected agent is saved only now and then.
         let is_recent = self.stops().started_at.since(at) <= SIGNIFICANT * 3 / 2;
         if (was_away || is_recent) && self.agents[agent].name.as_str() != BUILT_IN {
-            self.sites.begin_absence(agent, at);
+            // The records of an agent that was away may be a backlog, which is no sign of contact.
+            let lost_at = if was_away { saved.unwrap_or(at) } else { at };
+            self.sites.begin_absence(agent, lost_at);
         }
     }
 
@@ -230,7 +232,11 @@ impl Agents {
     /// what is wrong with the link.
     pub fn set_link(&mut self, rows: &Rows, index: AgentNo, mut link: LinkState) -> Option<String> {
         let agent = &mut self.agents[index];
-        agent.earlier_contact.take_if(|_| link.connected);
+        if link.connected {
+            if let Some(contact) = agent.earlier_contact.take() {
+                self.sites.record_first_return(index, Span { from: contact, until: link.since });
+            }
+        }
         link.last_seen = link.last_seen.or(agent.earlier_contact);
         self.active.insert(index);
         let mut notice = None;
@@ -437,6 +443,11 @@ impl Agents {
 
     pub fn take_unexplained_absence(&mut self, agent: AgentNo) -> Option<Span> {
         self.sites.take_unexplained_absence(agent)
+    }
+
+    /// See [`Sites::has_open_absence`].
+    pub fn has_open_absence(&self, agent: AgentNo) -> bool {
+        self.sites.has_open_absence(agent)
     }
 
     pub fn update_mutes(&mut self, muted: &Muted<'_>) {

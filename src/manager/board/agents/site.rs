@@ -10,7 +10,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::doubts::Doubts;
-use super::link_state::LinkState;
+use super::link_state::{AWAY_AFTER, LinkState};
 use super::live_agent::LiveAgent;
 use super::origin::Origin;
 use super::site_alerts::SiteNow;
@@ -295,6 +295,29 @@ impl Sites {
         self.sites[index].lost_at.get_or_insert(last_contact);
     }
 
+    /// Records that an agent has connected for the first time since the manager started, after
+    /// going `unheard` since the last known contact.
+    ///
+    /// That contact may not have been the real last one. If the manager's stop can't explain such a
+    /// late return, the absence therefore counts from the manager's start.
+    pub fn record_first_return(&mut self, index: AgentNo, unheard: Span) {
+        let started_at = self.stops.started_at;
+        if unheard.until.since(started_at) >= AWAY_AFTER && !self.stops.explain(unheard) {
+            self.begin_absence(index, started_at);
+        }
+    }
+
+    /// Describes a disconnection that began with the last contact, or with the manager's start.
+    fn absence(&self, span: Span, is_unexplained: bool) -> Absence {
+        Absence { span, follows_contact: span.from != self.stops.started_at, is_unexplained }
+    }
+
+    /// Returns whether the cause of an agent's latest disconnection has yet to be found or saved.
+    pub fn has_open_absence(&self, index: AgentNo) -> bool {
+        let site = &self.sites[index];
+        site.lost_at.is_some() || site.unsaved.is_some()
+    }
+
     /// Returns the last contact before an agent's latest disconnection, which may have ended.
     pub fn last_lost_at(&self, index: AgentNo) -> Option<Wall> {
         let site = &self.sites[index];
@@ -342,10 +365,11 @@ impl Sites {
         let is_unexplained = length >= RESTART_MAX
             && self.view(agents, rows).disconnection(index, span, now).is_unexplained();
 
+        let absence = self.absence(span, is_unexplained);
         let site = &mut self.sites[index];
         site.lost_at = None;
         site.built_at = None;
-        site.absences.push(Absence { span, follows_contact: true, is_unexplained });
+        site.absences.push(absence);
         site.absences.drain(..site.absences.len().saturating_sub(RECENT_MAX));
         if is_unexplained {
             site.unsaved = Some(span);
@@ -504,7 +528,7 @@ impl SitesView<'_> {
         };
         if let Some((from, link)) = self.site(index).lost_at.zip(agent.connected_link()) {
             let span = Span { from, until: link.since };
-            context.absences.push(Absence { span, follows_contact: true, is_unexplained: false });
+            context.absences.push(self.sites.absence(span, false));
         }
         self.rows.timelines().add_anchors(self.rows.layout(), index, &mut context);
         SiteTimeline::new(&[&self.site(index).records], &context, now)

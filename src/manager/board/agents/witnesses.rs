@@ -13,6 +13,7 @@ use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::manager::evaluate::site::{
     Comparison, DoubtedPeriod, LostTarget, ONGOING, Presence, SIGNIFICANT, Testimony,
 };
+use crate::manager::evaluate::timeline::Timeline;
 use crate::model::config::BUILT_IN;
 use crate::model::maintenance::Span;
 use crate::model::{Doubt, PathEvidence, Wall};
@@ -107,17 +108,49 @@ impl Inquiry<'_> {
     }
 
     /// Returns what the agent of `row` saw of its target, whether or not it is a witness.
+    ///
+    /// It is asked about the start of the doubt. If it wasn't probing then, for example because it
+    /// was restarting, it is asked about the time when it resumed.
     fn testimony(&self, row: RowNo, manager: Presence) -> Testimony {
-        let SitesView { agents, rows, .. } = *self.view;
+        let rows = self.view.rows;
         let DoubtedPeriod { doubt, span, recorded_at } = self.period;
-        let live = &rows[row];
-        let agent = &agents[rows.layout().agents[row].0];
         // If only targets were lost, they may have failed too briefly for a witness to see them down.
         let rules = rows.rules(rows.layout().target_of(row));
         let noticed_within =
             if doubt.manager { Duration::ZERO } else { rules.interval * rules.down_after };
         let until = recorded_at.max(span.from.after(noticed_within));
-        let asked = Span { from: recorded_at, until: until.min(span.until).offset_by(1) };
+        if let Some(testimony) = self.testimony_between(row, recorded_at, until, manager) {
+            return testimony;
+        }
+
+        // The target may have returned during the gap. The doubt must therefore have outlasted the
+        // next probe of the agent in doubt.
+        let length = noticed_within.max(rules.interval + START_TOLERANCE);
+        let rest = Span { from: recorded_at, until: span.until };
+        for from in possible_resumptions(&rows.timelines().measured[row], rest) {
+            if let Some(testimony) = self.testimony_between(row, from, from.after(length), manager)
+            {
+                return testimony;
+            }
+        }
+        Testimony::Absent
+    }
+
+    /// Returns what the agent of `row` saw of its target in one period, or `None` if its results
+    /// have a gap there. It has only reached the target if the doubt lasted until the period's end.
+    fn testimony_between(
+        &self,
+        row: RowNo,
+        from: Wall,
+        until: Wall,
+        manager: Presence,
+    ) -> Option<Testimony> {
+        let SitesView { agents, rows, .. } = *self.view;
+        let DoubtedPeriod { doubt, span, .. } = self.period;
+        let live = &rows[row];
+        let agent = &agents[rows.layout().agents[row].0];
+        let rules = rows.rules(rows.layout().target_of(row));
+        let asked = Span { from, until: until.min(span.until).offset_by(1) };
 
         let timeline = &rows.timelines().measured[row];
         let states = || timeline.periods().filter(|(period, _)| period.overlap(asked).is_some());
@@ -128,7 +161,7 @@ impl Inquiry<'_> {
         // The doubting agent still reached the target then, so this failure is the witness's own.
         let was_down =
             timeline.at(span.from.before(rules.interval + START_TOLERANCE)) == Some(State::Down);
-        if agent.awaited_record.is_some() {
+        let testimony = if agent.awaited_record.is_some() {
             Testimony::Awaited
         } else if was_down && live.last_success_at < Some(span.from) {
             Testimony::Absent
@@ -143,13 +176,14 @@ impl Inquiry<'_> {
             let may_deliver =
                 agent.connected_link().is_some() || (manager != Presence::Present && !is_urgent);
             if may_deliver { Testimony::Awaited } else { Testimony::Absent }
-        } else if timeline.at(recorded_at).is_some()
+        } else if timeline.at(from).and_then(State::is_responding).is_some()
             && states().all(|(_, state)| state.is_responding() == Some(true))
         {
             Testimony::Reached
         } else {
-            Testimony::Absent
-        }
+            return None;
+        };
+        Some(testimony)
     }
 
     /// Returns whether nothing suggests that the line of `witness` failed at the same time. Sites that
@@ -198,6 +232,15 @@ impl Inquiry<'_> {
     fn is_at_home(&self, ip: IpAddr) -> bool {
         self.view.is_at_home(ip, self.built_in)
     }
+}
+
+/// Returns the times within `span` at which a gap in `timeline` may have ended, in order.
+fn possible_resumptions(timeline: &Timeline, span: Span) -> Vec<Wall> {
+    let starts = timeline.scheduled.iter().map(|scheduled| scheduled.from);
+    let changes = timeline.changes.iter().map(|(at, _)| *at);
+    let mut times: Vec<Wall> = starts.chain(changes).filter(|at| span.contains(*at)).collect();
+    times.sort_unstable();
+    times
 }
 
 /// Returns the address of a row's target, if that is known to be public.

@@ -555,6 +555,26 @@ fn the_manager_is_a_far_end_if_it_was_running_for_most_of_a_doubt() {
 }
 
 #[test]
+fn a_witness_that_missed_the_start_of_a_doubt_testifies_about_the_rest() {
+    // The stopped manager is no far end, so only the witness can confirm the cut.
+    for (what, resumed, rows, is_line) in [
+        ("it reaches the targets", 160, "++ ++ ++ ++ ++", true),
+        ("they are down for it too", 160, "xx xx xx xx ++", false),
+        ("they may have just returned", 192, "++ ++", false),
+    ] {
+        let mut play = Play::new(&["a", "b"], &["crm", "www"], MAJORITY)
+            .at_addresses(&["192.0.2.1", "198.18.0.1"]);
+        play.stop_between(90, 155);
+        play.link("b", resumed, true);
+        play.locate("b", "10.2.0.2");
+        play.rows(resumed, "b", rows);
+        play.deliver_cut();
+        let verdicts = play.board.take_changed_verdicts(&name("a"));
+        assert_eq!(verdicts, Some(vec![Verdict::new(at(100), is_line)]), "{what}");
+    }
+}
+
+#[test]
 fn a_quick_restart_does_not_turn_a_disproved_doubt_into_an_outage_of_the_line() {
     let mut play = two_websites(&["a"]);
     play.stop_between(135, 137);
@@ -617,6 +637,26 @@ fn a_quick_restart_of_the_manager_does_not_explain_a_long_absence() {
             play.deliver(E, second, answer(second), 290);
         }
         let expected = is_outage.then_some(Span { from: at(100), until: at(290) });
+        assert_eq!(play.board.take_unexplained_absence(&name("a")), expected, "{what}");
+    }
+}
+
+#[test]
+fn a_late_return_counts_from_the_managers_start_if_the_last_contact_was_not_saved() {
+    for (what, stop, is_outage) in [
+        ("a quick restart", (160, 162), true),
+        ("a return within a minute", (240, 242), false),
+        ("a long stop", (101, 220), false),
+    ] {
+        let mut play = lost_branch(&["a"], "10.0.0.7");
+        play.stop_between(stop.0, stop.1);
+        play.board.restore_contact(&name("a"), Some(at(100)), false);
+        play.link("a", stop.1, false);
+        play.regain("a", E, 18, GUESSING);
+        for second in (110..290).step_by(10) {
+            play.deliver(E, second, answer(second), 290);
+        }
+        let expected = is_outage.then_some(Span { from: at(stop.1), until: at(290) });
         assert_eq!(play.board.take_unexplained_absence(&name("a")), expected, "{what}");
     }
 }

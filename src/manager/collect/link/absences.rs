@@ -4,6 +4,7 @@
 use super::{Link, lock};
 use crate::manager::board::AWAY_AFTER;
 use crate::manager::evaluate::site::{SIGNIFICANT, SiteContext};
+use crate::manager::store::agent_state::AgentState;
 use crate::model::Wall;
 
 impl Link {
@@ -11,6 +12,11 @@ impl Link {
     /// location had an outage.
     pub(crate) fn site_context(&self, now: Wall) -> SiteContext {
         lock(&self.inner).state.site_context(now)
+    }
+
+    /// Returns whether the agent's saved state has a disconnection whose cause is still open.
+    pub(crate) fn has_open_absence(&self) -> bool {
+        has_open_absence(&lock(&self.inner).state)
     }
 
     /// Updates the agent's disconnections ("absences") and the verdicts on its doubts in its persistent
@@ -48,6 +54,12 @@ impl Link {
         inner.is_save_due |=
             inner.shown.connected && unsaved.is_some_and(|at| now.since(at) >= SIGNIFICANT / 2);
 
+        // Save that the backlog of a disconnection has been evaluated, so that a restart doesn't
+        // take the agent to have been away ever since.
+        if inner.shown.connected && has_open_absence(&inner.state) {
+            inner.is_save_due |= self.manager.board().has_backlog(&self.name, now) == Some(false);
+        }
+
         inner.unsaved |= inner.is_save_due;
         inner.is_save_due
     }
@@ -69,4 +81,13 @@ impl Link {
         drop(inner);
         self.manager.report_if_failed(self.save_if_changed());
     }
+}
+
+/// Returns whether the agent's connection was lost, and either it hasn't returned, or the backlog
+/// that may explain its absence has yet to be evaluated.
+fn has_open_absence(state: &AgentState) -> bool {
+    let Some(away) = state.away.last().filter(|away| !away.since_start) else { return false };
+    let Some(until) = away.until else { return true };
+    let awaits_backlog = state.evaluated_until.is_some_and(|evaluated| evaluated < until);
+    awaits_backlog && !away.unexplained
 }
