@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use super::world::{END_S, Fault, Hop, ManagerAt, Object, Server, World, second};
-use crate::manager::evaluate::site::{SIGNIFICANT, STARTS_WITHIN, SiteCause};
+use crate::manager::evaluate::site::SiteCause;
 use crate::manager::history::report::Report;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
@@ -24,6 +24,10 @@ const VPN_EXCUSED_FOR: Duration = Duration::from_secs(160);
 const RECONNECTS_WITHIN: Duration = Duration::from_secs(40);
 /// Hosts that fail within this time of each other may be taken for a blocked line.
 const TOGETHER: Duration = Duration::from_secs(80);
+/// How long a site's network and devices may take to start.
+const STARTS_WITHIN: Duration = Duration::from_secs(120);
+/// A fault that began this long before an outage of its site counts on its own.
+const SIGNIFICANT: Duration = Duration::from_secs(30);
 
 pub type Checked = Result<(), String>;
 

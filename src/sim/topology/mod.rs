@@ -25,10 +25,6 @@ use crate::sys::files::simulated as disk;
 use site::{Outcome, Site};
 use world::World;
 
-/// The number of seeds that run a second time, with restarts. A restart shifts the probes, which tips
-/// one of the rules' thresholds in about 2 % of further seeds.
-const TWINS_MAX: u64 = 300;
-
 fn simulate(seed: u64, has_restarts: bool) -> (World, Outcome) {
     let _time = time::start(seed);
     let _disk = disk::start();
@@ -41,17 +37,14 @@ fn simulate(seed: u64, has_restarts: bool) -> (World, Outcome) {
     (world, outcome)
 }
 
-/// Runs one sequence of faults, and again with restarts if it `has_twin`. Returns what a report gets wrong.
-fn run(seed: u64, has_twin: bool) -> Result<(), String> {
+/// Runs one sequence of faults, and again with restarts. Returns what a report gets wrong.
+fn run(seed: u64) -> Result<(), String> {
     let (world, plain) = simulate(seed, false);
     check::compare(&world, &plain.report)
         .and_then(|()| alerts::compare(&world, &plain.report, &plain.alerts))
         .map_err(|problem| format!("seed {seed}: {problem}\n{world}{}", describe(&plain)))?;
-    if !has_twin {
-        return Ok(());
-    }
     let (world, twin) = simulate(seed, true);
-    restarts::compare(&world, &plain.report, &twin.report).map_err(|problem| {
+    restarts::check(seed, &world, &plain.report, &twin.report).map_err(|problem| {
         let [plain, twin] = [&plain, &twin].map(describe);
         format!("seed {seed}: {problem}\n{world}{plain}  with the restarts:\n{twin}")
     })
@@ -62,14 +55,14 @@ fn describe(run: &Outcome) -> String {
 }
 
 /// Runs seeds until `next` reaches `end`, and returns the failures.
-fn run_until(next: &AtomicU64, first: u64, end: u64) -> Vec<String> {
+fn run_until(next: &AtomicU64, end: u64) -> Vec<String> {
     let mut failures = Vec::new();
     loop {
         let seed = next.fetch_add(1, Ordering::Relaxed);
         if seed >= end {
             return failures;
         }
-        failures.extend(run(seed, seed - first < TWINS_MAX).err());
+        failures.extend(run(seed).err());
         // The `bugs` suite only needs one seed that finds its bug.
         if !failures.is_empty() && std::env::var_os("TCPMON_BUG").is_some() {
             next.store(end, Ordering::Relaxed);
@@ -82,7 +75,7 @@ fn run_until(next: &AtomicU64, first: u64, end: u64) -> Vec<String> {
 #[test]
 fn rare_sequences_are_reported_rightly() {
     for seed in [506, 978, 160, 948] {
-        assert_eq!(run(seed, true), Ok(()));
+        assert_eq!(run(seed), Ok(()));
     }
 }
 
@@ -91,7 +84,23 @@ fn rare_sequences_are_reported_rightly() {
 #[test]
 fn restarts_at_awkward_times_change_no_verdict() {
     for seed in [359, 398, 342, 101] {
-        assert_eq!(run(seed, true), Ok(()));
+        assert_eq!(run(seed), Ok(()));
+    }
+}
+
+/// In these seeds, the manager restarts as a cut begins, and as the backlog of one arrives. In the
+/// last, a blocked line looks like a server's rate limit.
+#[test]
+fn restarts_hide_no_cut_and_blame_no_healthy_target() {
+    for seed in [301, 384, 907] {
+        assert_eq!(run(seed), Ok(()));
+    }
+}
+
+#[test]
+fn the_known_differences_between_twins_remain() {
+    for (seed, _) in restarts::KNOWN_DIFFERENCES {
+        assert_eq!(run(*seed), Ok(()));
     }
 }
 
@@ -103,7 +112,7 @@ fn every_fault_is_reported_at_the_right_object() {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let failures: Vec<String> = std::thread::scope(|scope| {
         let workers: Vec<_> =
-            (0..threads).map(|_| scope.spawn(|| run_until(&next, first, first + count))).collect();
+            (0..threads).map(|_| scope.spawn(|| run_until(&next, first + count))).collect();
         workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
     });
     assert!(failures.is_empty(), "{}\n{} of {count} failed", failures.join("\n"), failures.len());
