@@ -304,9 +304,11 @@ fn site_hints(fleet: &Fleet) -> Vec<String> {
 }
 
 fn index_target(index: &mut TargetIndex, target: &FleetTarget, position: usize) {
-    let address = target.full_address();
-    let in_group = target.group.as_ref().map(|group| address_key(&address, Some(group)));
-    for key in [target.name.to_string(), address_key(&address, None)].into_iter().chain(in_group) {
+    let mut keys = vec![target.name.to_string(), address_key(&target.full_address(), None)];
+    if let Some(group) = &target.group {
+        keys.push(address_key(&target.full_address(), Some(group)));
+    }
+    for key in keys {
         index.entry(key).or_default().push(position);
     }
 }
