@@ -3,10 +3,13 @@
 //! The fates of packets go into the [`LineMeter`]. Out come the figures of each period, the line's
 //! condition, and the pings that the meter wants sent. It does no I/O and takes the time as an argument.
 
+mod hosts;
 mod loss;
 mod meter;
+mod threshold;
 
-pub(crate) use meter::{Degradation, FirstPacket, LineMeter, Quality};
+pub(crate) use meter::{FirstPacket, LineMeter, Quality};
+pub(crate) use threshold::Degradation;
 
 #[cfg(test)]
 mod tests;

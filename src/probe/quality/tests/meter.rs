@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use super::super::loss::{Kind, PacketLog, ROUTER};
-use super::super::meter::{Degradation, FirstPacket, LineMeter};
+use super::super::meter::{FirstPacket, LineMeter};
+use super::super::threshold::Degradation;
 use super::*;
 use crate::model::line::{LineQuality, LossPlace};
 use crate::probe::hop::{HopPing, HopReply, Purpose};
