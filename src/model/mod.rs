@@ -32,6 +32,7 @@ mod rules;
 pub(crate) mod sample;
 pub mod script;
 pub mod stats;
+pub(crate) mod symptom;
 mod target;
 pub(crate) mod wording;
 

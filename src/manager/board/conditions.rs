@@ -16,7 +16,9 @@ use super::titles::Names;
 use crate::base::sort::CompactSort;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
-use crate::model::alert::{AgentView, AlertEvent, Change, Condition, Subject, TimedCondition};
+use crate::model::alert::{
+    AgentView, AlertEvent, Change, Condition, LineAlert, Subject, TimedCondition,
+};
 use crate::model::config::{Catalogue, Selection};
 use crate::model::line::LossPlace;
 use crate::model::wording::{FailedPart, Problem};
@@ -204,7 +206,7 @@ impl BoardView<'_> {
             (SubjectIndex::Agent(agent), Condition::Trouble) => {
                 visible_problem(self.board, agent, audience)
             }
-            (SubjectIndex::Agent(agent), Condition::Slow) => {
+            (SubjectIndex::Agent(agent), is) if LineAlert::of(&change.subject, is).is_some() => {
                 match agents.line(agent, self.now).place {
                     LossPlace::Line => None,
                     LossPlace::Lan => Some(Problem::LossyLan),

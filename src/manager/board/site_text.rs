@@ -17,6 +17,7 @@ use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::config::BUILT_IN;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
+use crate::model::symptom::Symptom;
 
 /// An agent that has sent nothing for this long is about to be disconnected.
 const OVERDUE_AFTER: Duration = Duration::from_secs(20);
@@ -173,7 +174,7 @@ impl SiteText<'_> {
         addresses.extend(line.provider.map(|ip| format!("provider's router {ip}")));
         let is_degraded = matches!(change.subject, Subject::Line(_));
         if is_degraded && line.place == LossPlace::Lan {
-            details.push("the packets are lost between the agent and its router".to_string());
+            details.push(format!("{} between the agent and its router", Symptom::Loss.effect()));
         } else if is_degraded && line.place == LossPlace::ManagerPath {
             details.extend(self.describe_shared_loss());
         } else if !addresses.is_empty() {

@@ -4,6 +4,7 @@ use crate::base::units::format_latency;
 use crate::manager::board::AgentStatus;
 use crate::manager::evaluate::site::{LineState, QualitySummary};
 use crate::model::line::LossPlace;
+use crate::model::symptom::Symptom;
 
 use super::locations::StateClass;
 
@@ -65,7 +66,10 @@ pub(crate) fn line_facts(agent: &AgentStatus) -> Vec<(&'static str, String)> {
         facts.push(("IP families", format!("IPv{family} is down, and the other family works")));
     }
     if line.state == LineState::Degraded && line.place != LossPlace::Line {
-        facts.push(("Packet loss", format!("in the {}", line.place.describe(agent.name.as_str()))));
+        facts.push((
+            Symptom::Loss.title(),
+            format!("in the {}", line.place.describe(agent.name.as_str())),
+        ));
     }
     let addresses = [("Public address", line.public_address), ("Provider's router", line.provider)];
     for (label, address) in addresses {

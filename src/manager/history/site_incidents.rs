@@ -14,11 +14,13 @@ use crate::base::text::table::fitted_table;
 use crate::base::text::with_cause;
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_count, format_length, millis};
-use crate::manager::evaluate::site::{ONGOING, SiteCause, SiteOutage, describe_trace};
+use crate::manager::evaluate::site::{
+    DegradedPeriod, ONGOING, SiteCause, SiteOutage, describe_trace,
+};
 use crate::model::Wall;
-use crate::model::line::{Hop, LossPlace};
+use crate::model::line::Hop;
 use crate::model::maintenance::Span;
-use crate::model::stats::Ratio;
+use crate::model::symptom::{Extent, LineCondition};
 
 /// The longest time between the changes of a site's two addresses that count as one change.
 const SECOND_STEP_WITHIN: Duration = Duration::from_secs(30);
@@ -26,8 +28,7 @@ const SECOND_STEP_WITHIN: Duration = Duration::from_secs(30);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum IncidentKind {
     Outage(SiteOutage),
-    /// This part of the path lost this share of its packets.
-    Degraded(LossPlace, Ratio),
+    Degraded(LineCondition, Extent),
     Backup,
     /// No name server responded.
     Unresolved,
@@ -45,7 +46,7 @@ impl IncidentKind {
                 SiteCause::Line => "line down",
                 SiteCause::Unknown => "no contact",
             },
-            IncidentKind::Degraded(place, _) => place.label(),
+            IncidentKind::Degraded(condition, _) => condition.place.label(),
             IncidentKind::Backup => "on the backup line",
             IncidentKind::Unresolved => "name lookups failed",
         }
@@ -79,8 +80,8 @@ impl SiteIncident<'_> {
                 evidence.extend(outage.describe_evidence());
                 evidence.extend(describe_trace(self.trace));
             }
-            IncidentKind::Degraded(_, loss) => {
-                evidence.extend(loss.short_percent().map(|share| format!("{share} packet loss")));
+            IncidentKind::Degraded(_, extent) => {
+                evidence.extend(extent.describe());
             }
             IncidentKind::Backup => {}
             IncidentKind::Unresolved => evidence.push("no name server responded".to_string()),
@@ -136,8 +137,8 @@ impl SiteReport {
                 trace: if was_off { &[] } else { self.trace(outage.span()) },
             });
         }
-        for &span in &self.degraded {
-            let kind = IncidentKind::Degraded(self.place_during(span), self.loss_during(span));
+        for DegradedPeriod { span, condition, extent } in self.degraded_periods() {
+            let kind = IncidentKind::Degraded(condition, extent);
             incidents.push(SiteIncident { trace: self.trace(span), ..period(kind, span, end) });
         }
         incidents.extend(self.backup.iter().map(|span| period(IncidentKind::Backup, *span, end)));

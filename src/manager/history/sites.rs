@@ -13,12 +13,13 @@ use crate::base::json::{Object, object_fields};
 use crate::base::sort::CompactSort;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::site::{
-    DatedTrace, ONGOING, PeriodLoss, QualitySummary, SiteOutage, SiteTimeline, trace_during,
+    DatedTrace, DegradedPeriod, ONGOING, PeriodLoss, QualitySummary, SiteOutage, SiteTimeline,
+    trace_during,
 };
 use crate::manager::evaluate::timeline::{StateChange, keep_latest};
-use crate::model::line::{Hop, LineAddresses, LossPlace};
+use crate::model::line::{Hop, LineAddresses};
 use crate::model::maintenance::Span;
-use crate::model::stats::{Ratio, Spans};
+use crate::model::stats::Spans;
 use crate::model::{Id, Name, Wall};
 use crate::sys::files::StateFile;
 
@@ -99,16 +100,19 @@ impl SiteReport {
         }
     }
 
-    /// Returns the packet loss in a degraded period, including any part outside the report's period.
-    pub fn loss_during(&self, span: Span) -> Ratio {
-        let during = self.losses.iter().filter(|loss| loss.span().overlap(span).is_some());
-        during.map(PeriodLoss::loss).sum()
+    /// Returns the degraded periods, oldest first. Their extents include any part outside the report's
+    /// period.
+    pub fn degraded_periods(&self) -> Vec<DegradedPeriod> {
+        self.degraded
+            .iter()
+            .map(|span| DegradedPeriod::of_heavy_loss(*span, &self.losses))
+            .collect()
     }
 
-    /// Returns where the packets were lost in a degraded period.
-    pub fn place_during(&self, span: Span) -> LossPlace {
-        let mut during = self.losses.iter().filter(|loss| loss.span().overlap(span).is_some());
-        during.next().map(|loss| loss.place).unwrap_or_default()
+    /// Returns where the packets were lost in one of the `degraded` periods.
+    #[cfg(test)]
+    pub fn place_during(&self, span: Span) -> crate::model::line::LossPlace {
+        DegradedPeriod::of_heavy_loss(span, &self.losses).condition.place
     }
 
     /// Returns the hops that replied when the path was traced during `span`, which is an outage or
@@ -133,10 +137,10 @@ impl SiteReport {
                 .field("cause", &outage.cause);
             write_trace(o, self.trace(outage.span()));
         });
-        o.objects("degraded", &self.degraded, |o, span| {
-            write_period(o, *span);
-            o.f64("loss", self.loss_during(*span).fraction());
-            write_trace(o, self.trace(*span));
+        o.objects("degraded", self.degraded_periods(), |o, period| {
+            write_period(o, period.span);
+            o.f64("loss", period.extent.loss().fraction());
+            write_trace(o, self.trace(period.span));
         });
         o.objects("backup", &self.backup, |o, span| write_period(o, *span));
         if !self.unresolved.is_empty() {

@@ -1,6 +1,6 @@
 //! The conditions of targets, certificates, agents and managers that alerts report.
 
-use super::{Change, EventKind, Subject};
+use super::{Change, EventKind, LineAlert, Subject};
 use crate::base::json::{Field, Value};
 use crate::base::keyword::words;
 use crate::model::Wall;
@@ -59,13 +59,14 @@ impl Condition {
     /// Returns the name of this condition as shown to users. For example, `Fine` is shown as `up`
     /// for a target and as `connected` for an agent.
     pub fn display_name(self, subject: &Subject) -> &'static str {
+        if let Some(alert) = LineAlert::of(subject, self) {
+            return alert.display_name();
+        }
         match (self, subject) {
             (Condition::Fine, Subject::Target(_) | Subject::Locations(_) | Subject::Line(_)) => {
                 "up"
             }
             (Condition::Fine, Subject::Backup(_)) => "main",
-            (Condition::Slow, Subject::Line(_)) => "degraded",
-            (Condition::Down, Subject::Line(_)) => "degraded earlier",
             (Condition::Partly, Subject::Backup(_)) => "backup",
             (Condition::Down, Subject::Backup(_)) => "backup earlier",
             (Condition::Fine, Subject::Agent(_) | Subject::Coverage(_) | Subject::Manager(_)) => {

@@ -18,6 +18,7 @@ use crate::model::{FailureKind, Name, Wall};
 
 mod condition;
 mod endpoint;
+mod line;
 mod mail;
 mod message;
 mod quiet;
@@ -25,6 +26,7 @@ mod quiet;
 pub(crate) use condition::Urgency;
 pub use condition::{Condition, TimedCondition};
 pub(crate) use endpoint::{Endpoint, ProxyUrl, ServerUrl, UrlTemplate};
+pub(crate) use line::LineAlert;
 pub(crate) use mail::{MailSettings, Mailbox, RECIPIENTS_MAX, SmtpUrl, is_atom_char};
 pub(crate) use quiet::QuietHours;
 

@@ -12,7 +12,7 @@ use crate::manager::board::saved::{FinishedOutage, SavedSite};
 use crate::manager::evaluate::site::{
     ONGOING, SIGNIFICANT, STARTS_WITHIN, SiteCause, SiteOutage, SiteTimeline, downtime_timeline,
 };
-use crate::model::alert::{Change, Condition, Subject, TimedCondition};
+use crate::model::alert::{Change, Condition, LineAlert, Subject, TimedCondition};
 use crate::model::maintenance::Span;
 use crate::model::{Epoch, Name, Wall};
 
@@ -191,8 +191,9 @@ impl SiteAlerts {
 
         // Only a record starts a degraded period, because it brings the figures. The keepalive keeps
         // one going while there are no records, as after a long outage.
-        let line = latest_condition(degraded, Condition::Slow, now);
-        let is_bridged = line.is_fine() && site.is_degraded && self.line.is(Condition::Slow);
+        let line = latest_condition(degraded, LineAlert::Degraded.condition(), now);
+        let is_bridged =
+            line.is_fine() && site.is_degraded && self.line.is(LineAlert::Degraded.condition());
         let is_held =
             site.may_share_loss && !line.is_fine() && now.since(line.since) < OWN_LOSS_WITHIN;
         self.has_pending |= is_held;
@@ -298,7 +299,7 @@ impl SiteAlerts {
             reviewed_until: self.known_from.map(|from| from.max(self.reviewed_until)),
             flapping_since: self.flapping_since,
             vanished_at: self.vanished_at,
-            degraded_since: self.line.since(Condition::Slow),
+            degraded_since: self.line.since(LineAlert::Degraded.condition()),
             backup_since: self.backup.since(Condition::Partly),
             outages,
             degraded,
@@ -310,7 +311,7 @@ impl SiteAlerts {
         self.known_from = saved.reviewed_until;
         self.flapping_since = saved.flapping_since;
         self.vanished_at = saved.vanished_at;
-        self.line = Announced(saved.degraded_since.map(|since| Condition::Slow.since(since)));
+        self.line = Announced(saved.degraded_since.map(|since| LineAlert::Degraded.since(since)));
         self.backup = Announced(saved.backup_since.map(|since| Condition::Partly.since(since)));
         let lists = [&saved.outages, &saved.degraded, &saved.backup];
         for (finished, list) in self.finished.iter_mut().zip(lists) {

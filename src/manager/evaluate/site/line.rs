@@ -20,6 +20,7 @@ use crate::model::line::{
 };
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
+use crate::model::symptom::{Extent, LineCondition};
 use crate::model::{Versioned, Wall, millis};
 
 /// The period that the current quality covers.
@@ -336,6 +337,26 @@ impl PeriodLoss {
         self.lost_ms += lost_ms;
         self.measured_ms += measured_ms;
         self.until = self.until.max(at);
+    }
+}
+
+/// A period in which a line had one symptom.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct DegradedPeriod {
+    /// It may end at [`ONGOING`].
+    pub span: Span,
+    pub condition: LineCondition,
+    pub extent: Extent,
+}
+
+impl DegradedPeriod {
+    /// Describes a `span` in which the loss had reached its threshold, from the `losses` that
+    /// overlap it.
+    pub fn of_heavy_loss(span: Span, losses: &[PeriodLoss]) -> DegradedPeriod {
+        let during = losses.iter().filter(|loss| loss.span().overlap(span).is_some());
+        let place = during.clone().next().map(|loss| loss.place).unwrap_or_default();
+        let extent = Extent::Loss(during.map(PeriodLoss::loss).sum());
+        DegradedPeriod { span, condition: LineCondition::heavy_loss(place), extent }
     }
 }
 

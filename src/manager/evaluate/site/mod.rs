@@ -58,8 +58,8 @@ pub(crate) use absence::{Away, Disconnection, OtherAgent, OwnSite, RowHistory};
 pub(crate) use comparison::{Comparison, DoubtedPeriod, LostTarget, Presence, Testimony, Verdict};
 pub(crate) use guess::{Guess, is_guess};
 pub(crate) use line::{
-    Anchors, Connectivity, CurrentLine, DatedTrace, LineLink, LineState, PeriodLoss,
-    QualitySummary, describe_trace, offline_since, trace_during,
+    Anchors, Connectivity, CurrentLine, DatedTrace, DegradedPeriod, LineLink, LineState,
+    PeriodLoss, QualitySummary, describe_trace, offline_since, trace_during,
 };
 use records::Recorded;
 pub(crate) use records::{SiteRecords, network_faults};

@@ -145,7 +145,9 @@ fn plain_label(kind: IncidentKind) -> &'static str {
             SiteCause::Line => "internet line down",
             SiteCause::Unknown => "no contact with the site",
         },
-        IncidentKind::Degraded(LossPlace::Line, _) => "internet line unstable",
+        IncidentKind::Degraded(condition, _) if condition.place == LossPlace::Line => {
+            "internet line unstable"
+        }
         IncidentKind::Degraded(..) | IncidentKind::Backup | IncidentKind::Unresolved => {
             kind.label()
         }
