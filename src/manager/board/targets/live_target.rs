@@ -13,7 +13,7 @@ use super::missed_turn::is_excused;
 use super::partial_outage::PartialOutage;
 use crate::manager::board::announced::Announced;
 use crate::manager::board::outages::FinishedOutages;
-use crate::manager::board::rows::Rows;
+use crate::manager::board::rows::{Rows, latest_result};
 use crate::manager::board::saved::FinishedOutage;
 use crate::manager::evaluate::certificate::{latest_warning, next_warning};
 use crate::manager::evaluate::health::State;
@@ -23,6 +23,11 @@ use crate::manager::silences::{Cause, Muted};
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
+
+/// How long a slow target that may be wavering around its limit must be fast to have recovered, unless
+/// this many probes take longer.
+const STEADY_MIN: Duration = Duration::from_secs(300);
+const STEADY_PROBES_MIN: u32 = 6;
 
 /// What has been announced about a target, and the state needed to decide what to announce next.
 #[derive(Debug, Default)]
@@ -130,6 +135,8 @@ impl LiveTarget {
         changes.extend(self.announce_previous_recovery(timeline, now));
 
         let condition = self.condition(timeline, now).filter(|_| unfinished.is_none());
+        let is_wavering = condition.is_some_and(|is| self.is_wavering(rows, target, is, now));
+        let condition = condition.filter(|_| !is_wavering);
         let is_new_outage = condition.is_some_and(|current| current.condition == Condition::Down)
             && !self.announced.is(Condition::Down);
         let held_since = self.held_since.take().unwrap_or(now).min(now);
@@ -167,6 +174,7 @@ impl LiveTarget {
             has_new_gaps,
             is_unsettled: !pending.is_empty()
                 || awaits_turn
+                || is_wavering
                 || self.held_since.is_some()
                 || timeline.flapping(now).is_some(),
             timer_at: warning_at.into_iter().chain(partial_outage_at).min(),
@@ -298,6 +306,26 @@ impl LiveTarget {
             (State::Slow, None) => Condition::Slow.since(since),
             (_, None) => Condition::Fine.since(since),
         })
+    }
+
+    /// Returns whether it is too early to announce that a slow target `is` fine again, because its replies
+    /// still take more than half of its limit, or because it has just relapsed once.
+    fn is_wavering(&self, rows: &Rows, target: TargetNo, is: TimedCondition, now: Wall) -> bool {
+        if !(self.announced.is(Condition::Slow) && is.is_fine()) {
+            return false;
+        }
+        let rules = rows.rules(target);
+        let steady_min = STEADY_MIN.max(rules.interval * STEADY_PROBES_MIN);
+        let Some(limit) = rules.slow.filter(|_| now.since(is.since) < steady_min) else {
+            return false;
+        };
+        let has_relapsed = matches!(
+            rows.timelines().target(target).changes[..],
+            [.., (_, State::Slow), (up_at, State::Up), (slow_at, State::Slow), _]
+                if slow_at.since(up_at) < steady_min
+        );
+        let latest = latest_result(&rows.agreeing(target, Condition::Fine));
+        has_relapsed || latest.is_some_and(|last| Duration::from_micros(last.us) > limit / 2)
     }
 
     /// Returns the condition of a target's certificate (fine, expiring or invalid), or `None` if the

@@ -86,6 +86,17 @@ fn a_slow_event_says_how_long_the_answer_took() {
 }
 
 #[test]
+fn a_target_that_wavers_around_its_limit_is_one_problem_and_can_still_go_down() {
+    for (end, last) in [("+".repeat(31), "web up from a"), ("xxx".to_string(), "web down from a")] {
+        let mut play = web();
+        play.play(10, &format!("+{}{end}", "~~~+++".repeat(6)));
+        let messages = play.announced();
+        assert_eq!(messages.len(), 4, "{messages:?}");
+        assert!(messages[3].starts_with(last), "{messages:?}");
+    }
+}
+
+#[test]
 fn packet_loss_makes_a_target_slow_if_the_fleet_file_says_so() {
     for (loss, expected) in [
         (None, vec![]),
