@@ -124,7 +124,7 @@ groups:
           summary: "agent {{ $labels.agent }} has lost its uplink"
       - alert: TcpmonLineDegraded
         expr: |
-          max without (state) (tcpmon_line_state{state="degraded"}) == 1
+          max without (grade) (tcpmon_line_alert{grade="severe"}) == 1
           unless on (instance, agent) (
             tcpmon_agent_muted == 1
             unless on (instance, agent) ALERTS{alertname="TcpmonLineDegraded", alertstate="firing"}
@@ -135,6 +135,20 @@ groups:
           severity: warning
         annotations:
           summary: "the line of {{ $labels.agent }} is degraded"
+      # The manager keeps this alert open while mild symptoms come and go.
+      - alert: TcpmonLinePoor
+        expr: |
+          max without (grade) (tcpmon_line_alert{grade="mild"}) == 1
+          unless on (instance, agent) (
+            tcpmon_agent_muted == 1
+            unless on (instance, agent) ALERTS{alertname="TcpmonLinePoor", alertstate="firing"}
+          )
+          or max without (alertname) (tcpmon:held{alertname="TcpmonLinePoor"})
+        for: 30s
+        labels:
+          severity: info
+        annotations:
+          summary: "the line of {{ $labels.agent }} is or was recently slow, lossy or unsteady"
       - alert: TcpmonLineOnBackup
         expr: |
           tcpmon_line_backup == 1

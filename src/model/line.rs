@@ -3,9 +3,11 @@
 
 use std::net::IpAddr;
 
+use super::stats::Ratio;
+pub(crate) use super::symptom::LossPlace;
+use super::symptom::{BySymptom, PER_MILLION, SymptomRecord, SymptomSettings};
 use super::{Name, Wall};
 use crate::base::json::object_fields;
-use crate::base::keyword::words;
 use crate::base::units::{Cidr, Family};
 
 /// The greatest TTL that a trace tries.
@@ -42,42 +44,11 @@ pub struct LineSettings {
     /// Whether the manager settles a [doubt](super::Doubt). For one that doesn't, the agent has to
     /// decide alone.
     pub(crate) settles_doubts: bool,
+    pub(crate) symptoms: SymptomSettings,
 }
 
-object_fields!(LineSettings: threshold or LossThreshold::default(), public, settles_doubts or false);
-
-words! {
-    /// The part of the path that loses packets.
-    #[derive(Default)]
-    pub enum LossPlace {
-        #[default]
-        Line = "line",
-        /// The gateway shares the loss.
-        Lan = "lan",
-        /// Only the manager can be measured, and no router shares its loss.
-        ManagerPath = "manager",
-    }
-}
-
-impl LossPlace {
-    /// Names this part of a site's path without an article, as in `LAN of branch`.
-    pub(crate) fn describe(self, site: &str) -> String {
-        match self {
-            LossPlace::Line => format!("line of {site}"),
-            LossPlace::Lan => format!("LAN of {site}"),
-            LossPlace::ManagerPath => format!("path from {site} to the manager"),
-        }
-    }
-
-    /// Returns a few words that say that this part loses packets.
-    pub(crate) fn label(self) -> &'static str {
-        match self {
-            LossPlace::Line => "line degraded",
-            LossPlace::Lan => "LAN degraded",
-            LossPlace::ManagerPath => "path to the manager degraded",
-        }
-    }
-}
+object_fields!(LineSettings: threshold or LossThreshold::default(), public, settles_doubts or false,
+    symptoms or SymptomSettings::default());
 
 /// The distribution of round-trip times to the nearest host beyond the line, in microseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -94,6 +65,21 @@ pub struct LineLatency {
 object_fields!(LineLatency: min_us <= US_MAX, p25_us <= US_MAX, p50_us <= US_MAX, p75_us <= US_MAX,
     max_us <= US_MAX, jitter_us <= US_MAX);
 
+/// The quality of the path to the site's router during one period.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct GatewayQuality {
+    pub p50_us: u64,
+    pub lost_per_million: u64,
+}
+
+object_fields!(GatewayQuality: p50_us <= US_MAX, lost_per_million <= PER_MILLION or 0);
+
+impl GatewayQuality {
+    pub fn loss(self) -> Ratio {
+        Ratio(self.lost_per_million, PER_MILLION)
+    }
+}
+
 /// The quality of a line during one period, which normally lasts a minute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct LineQuality {
@@ -106,7 +92,7 @@ pub struct LineQuality {
     /// Whether fewer than two points beyond the gateway support the loss.
     pub unconfirmed: bool,
     pub latency: Option<LineLatency>,
-    /// When the loss began, if the line is degraded at the end of the period.
+    /// When the loss began, if it is above its threshold at the end of the period.
     pub degraded: Option<Wall>,
     /// The loss for which the line is degraded. Unlike `lost`, it covers up to five minutes, without
     /// the time before the loss began or after it ended.
@@ -121,11 +107,22 @@ pub struct LineQuality {
     /// The longest round-trip time in microseconds, if the line itself was so slow that a handshake
     /// could be taken for a retransmission.
     pub(crate) slow_us: Option<u64>,
+
+    // Keepalives leave out the remaining fields.
+    /// The other symptoms at the end of the period. Managers before 0.7 would take them for loss if they
+    /// set `degraded`.
+    pub(crate) symptoms: BySymptom<SymptomRecord>,
+    pub(crate) gateway: Option<GatewayQuality>,
+    /// The latency that the agent has learned to expect.
+    pub(crate) usual_us: Option<u64>,
+    /// The median time of the name lookups.
+    pub(crate) lookup_us: Option<u64>,
 }
 
 object_fields!(LineQuality: ms <= COUNT_MAX, sent <= COUNT_MAX, lost <= COUNT_MAX or 0,
     unconfirmed or false, latency, degraded, degraded_per_mille <= PER_MILLE,
-    place or LossPlace::Line, recovering or false, private or false, slow_us <= US_MAX);
+    place or LossPlace::Line, recovering or false, private or false, slow_us <= US_MAX,
+    symptoms or BySymptom::default(), gateway, usual_us <= US_MAX, lookup_us <= US_MAX);
 
 /// The last known addresses of a site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -139,6 +136,19 @@ pub struct LineAddresses {
 }
 
 object_fields!(LineAddresses: provider, public, lan);
+
+impl LineAddresses {
+    /// Returns whether a site with these addresses is on its backup line, or `None` if none of them is
+    /// in an IP family that `main_line` lists.
+    pub(crate) fn is_backup(&self, main_line: &[Cidr]) -> Option<bool> {
+        let mut known: Vec<IpAddr> = self.provider.into_iter().chain(self.public).collect();
+        known.retain(|ip| main_line.iter().any(|net| net.is_ipv6() == ip.to_canonical().is_ipv6()));
+        if known.is_empty() {
+            return None;
+        }
+        Some(!known.iter().any(|ip| main_line.iter().any(|net| net.contains(*ip))))
+    }
+}
 
 /// Where a host is in its site's network. The default means that nothing is known.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -179,7 +189,7 @@ object_fields!(Trace: target, destination, hops <= HOPS_MAX);
 /// The content of a record about the line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LineEvidence {
-    Quality(LineQuality),
+    Quality(Box<LineQuality>),
     Addresses(LineAddresses),
     /// The agent's [`HostPosition::lans`]. Only agents that can read their routes record them.
     Lans(Vec<Cidr>),
@@ -199,19 +209,19 @@ pub struct LineStatus {
     pub(crate) settles_doubts: Option<bool>,
     /// The IP family that has failed while the other works, even if no target fails because of it.
     pub(crate) dead_family: Option<Family>,
+    /// See [`LineSettings::symptoms`]. Agents before 0.7 don't report it.
+    pub(crate) symptoms: Option<SymptomSettings>,
 }
 
 object_fields!(LineStatus: quality, addresses or LineAddresses::default(),
-    threshold or LossThreshold::default(), cannot_trace or false, settles_doubts, dead_family);
+    threshold or LossThreshold::default(), cannot_trace or false, settles_doubts, dead_family, symptoms);
 
 impl LineStatus {
-    /// Returns the settings that the agent is using.
-    pub(crate) fn settings(&self) -> LineSettings {
-        LineSettings {
-            threshold: self.threshold,
-            public: self.addresses.public,
-            // An older agent would ignore it.
-            settles_doubts: self.settles_doubts.unwrap_or(true),
-        }
+    /// Returns whether the agent uses `settings`, apart from those that it is too old to know.
+    pub(crate) fn has_applied(&self, settings: LineSettings) -> bool {
+        self.threshold == settings.threshold
+            && self.addresses.public == settings.public
+            && self.settles_doubts.is_none_or(|applied| applied == settings.settles_doubts)
+            && self.symptoms.is_none_or(|applied| applied == settings.symptoms)
     }
 }

@@ -25,6 +25,8 @@ pub(crate) enum Purpose {
     ExtraEcho,
     /// Like `Outer`, sent for the same reason. A miss is no evidence of an outage.
     ExtraOuter,
+    /// A ping of a host or the gateway that looks for symptoms. It is no evidence about any failure.
+    Sample,
     /// A ping of an address that its target has fallen back from.
     Abandoned,
     /// A connection to a manager at this port, which is closed at once.
@@ -48,12 +50,22 @@ impl HopPing {
         HopPing { destination, ttl: ECHO_TTL, timeout: PATIENT_TIMEOUT, sent, purpose }
     }
 
+    /// Returns whether the ping is meant to reach its destination, rather than a router on the way.
+    pub(super) fn is_direct(&self) -> bool {
+        self.ttl == ECHO_TTL
+    }
+
     /// Returns the port to connect to, if this is a test connection instead of a ping.
     pub fn port(&self) -> Option<u16> {
         match self.purpose {
             Purpose::Connection(port) => Some(port),
             _ => None,
         }
+    }
+
+    #[cfg(test)]
+    pub fn is_sample(&self) -> bool {
+        self.purpose == Purpose::Sample
     }
 
     pub fn starts_trace(&self) -> bool {

@@ -17,7 +17,9 @@ SERIES = {
     **{name: f"tcpmon_agent_{name}{{{AGENT}}}" for name in [
         "connected", "alert_held", "uplink_down", "spool_trouble", "config_pending", "config_rejected", "skipped_probes_total"]},
     "site_muted": f"tcpmon_agent_muted{{{AGENT}}}",
-    "degraded": f'tcpmon_line_state{{{AGENT},state="degraded"}}',
+    "degraded": f'tcpmon_line_alert{{{AGENT},grade="severe"}}',
+    "poor": f'tcpmon_line_alert{{{AGENT},grade="mild"}}',
+    "symptom": f'tcpmon_line_state{{{AGENT},state="degraded"}}',
     "backup": f"tcpmon_line_backup{{{AGENT}}}",
     **{name: f'tcpmon_{name}{{instance="m",export="influx"}}' for name in [
         "export_failing", "export_missed_records_total", "export_refused_results_total"]},
@@ -70,6 +72,9 @@ SCENARIOS = [
     ({"uplink_down": ON, "site_muted": ON}, ""),
     ({"uplink_down": ON, "site_muted": LATER}, "AgentUplinkDown"),
     ({"uplink_down": ON, "alert_held": ON}, ""),
+    ({"poor": ON}, "LinePoor"),
+    ({"poor": ON, "site_muted": ON}, ""),
+    ({"symptom": ON}, ""),
     ({"degraded": ON}, "LineDegraded"),
     ({"degraded": ON, "site_muted": ON}, ""),
     ({"degraded": ON, "site_muted": LATER}, "LineDegraded"),

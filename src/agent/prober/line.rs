@@ -8,7 +8,7 @@ use crate::base::units::Cidr;
 use crate::model::line::{
     HostPosition, LineEvidence, LineQuality, LineSettings, LineStatus, Trace,
 };
-use crate::model::{Measurement, Mono, Sample, Target};
+use crate::model::{Measurement, Mono, Sample, Target, micros};
 use crate::net::listen;
 use crate::net::position::HostNetwork;
 use crate::probe::path::{Subject, TracedPath};
@@ -70,6 +70,7 @@ impl Prober {
             cannot_trace: summary.cannot_trace,
             settles_doubts: Some(summary.settings.settles_doubts),
             dead_family: summary.dead_family,
+            symptoms: Some(summary.settings.symptoms),
         }
     }
 
@@ -99,7 +100,15 @@ impl Prober {
         }
     }
 
-    pub(super) fn line_quality(&self, quality: Quality) -> LineQuality {
+    /// Records a finished period. This is never inlined, to keep the probes' stacks small.
+    #[inline(never)]
+    pub(super) fn record_quality(&self, quality: &Quality) {
+        let lookup_us = self.resolver.take_lookup_time().map(micros);
+        let quality = LineQuality { lookup_us, ..self.line_quality(*quality) };
+        self.recorder.record_line(LineEvidence::Quality(Box::new(quality)));
+    }
+
+    fn line_quality(&self, quality: Quality) -> LineQuality {
         let degraded = quality.degraded.map(|since| self.path_clock.wall(since));
         LineQuality { degraded, ..quality.figures }
     }

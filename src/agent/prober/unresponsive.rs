@@ -200,9 +200,7 @@ impl Prober {
                 Action::Report(findings) => {
                     self.recorder.record_path(path_state(findings, self.path_clock))
                 }
-                Action::Quality(quality) => {
-                    self.recorder.record_line(LineEvidence::Quality(self.line_quality(quality)));
-                }
+                Action::Quality(quality) => self.record_quality(&quality),
                 Action::Addresses(addresses) => {
                     self.recorder.record_line(LineEvidence::Addresses(addresses));
                 }

@@ -75,6 +75,10 @@ impl Mono {
         Mono(self.0.saturating_add(micros(d)))
     }
 
+    pub(crate) fn before(self, d: Duration) -> Mono {
+        Mono(self.0.saturating_sub(micros(d)))
+    }
+
     pub fn since(self, earlier: Mono) -> Duration {
         Duration::from_micros(self.0.saturating_sub(earlier.0))
     }

@@ -138,7 +138,7 @@ impl Site {
             }
         }
         if second % 60 == 0 && self.cut_at.is_none() {
-            self.write_evidence(second, LineEvidence::Quality(self.quality()));
+            self.write_evidence(second, LineEvidence::Quality(self.quality().into()));
         }
     }
 

@@ -10,7 +10,7 @@ use super::blind_spots::{BlindSpot, Visibility};
 use super::change_text::{describe_change, describe_time};
 use super::rows::latest_failure;
 use super::shared_agent::{VisibleTrouble, visible_problem, visible_trouble};
-use super::site_text::SiteText;
+use super::site_text::{SiteText, line_conditions};
 use super::subject::SubjectIndex;
 use super::titles::Names;
 use crate::base::sort::CompactSort;
@@ -20,7 +20,7 @@ use crate::model::alert::{
     AgentView, AlertEvent, Change, Condition, LineAlert, Subject, TimedCondition,
 };
 use crate::model::config::{Catalogue, Selection};
-use crate::model::line::LossPlace;
+use crate::model::symptom::{LineCondition, LossPlace};
 use crate::model::wording::{FailedPart, Problem};
 use crate::model::{Name, Wall};
 
@@ -31,7 +31,8 @@ pub trait AlertSource {
     /// a removed one, so that its incidents are closed without a recovery.
     fn fact(&self, subject: &Subject) -> Option<TimedCondition>;
     /// Returns a condition for which [`AlertSource::fact`] has `None`, but which may still close an
-    /// incident: that of a muted subject, or of a certificate that is no longer used.
+    /// incident: that of a muted subject, of a certificate that is no longer used, or of a line
+    /// whose mild symptoms have paused.
     fn withheld_fact(&self, _subject: &Subject) -> Option<TimedCondition> {
         None
     }
@@ -180,15 +181,15 @@ impl BoardView<'_> {
     }
 
     /// If `change` ends an outage of a site, returns the part that was down for longest. The end of
-    /// packet loss has a part only if that was the LAN.
+    /// a degraded period has a part only if that was the LAN.
     fn failed_part(&self, change: &Change) -> Option<FailedPart> {
         let name = change.subject.name();
         let timeline = self.board.site_timeline(name).filter(|_| change.is.is_fine())?;
         match change.subject {
             Subject::Agent(_) if change.was.condition.is_site_outage() || change.is_past() => {}
             Subject::Line(_) => {
-                let loss = timeline.losses.iter().rfind(|loss| loss.from < change.is.since)?;
-                return (loss.place == LossPlace::Lan).then_some(FailedPart::Lan);
+                let condition = *self.line_conditions(change).first()?;
+                return (condition.place == LossPlace::Lan).then_some(FailedPart::Lan);
             }
             _ => return None,
         }
@@ -199,15 +200,19 @@ impl BoardView<'_> {
         }
     }
 
+    fn line_conditions(&self, change: &Change) -> Vec<LineCondition> {
+        line_conditions(self.board, change, self.now)
+    }
+
     /// Returns which of its possible causes the new condition has, as far as `audience` may know.
     fn problem(&self, change: &Change, audience: &Selection) -> Option<Problem> {
-        let Board { rows, agents, .. } = self.board;
+        let rows = &self.board.rows;
         match (self.board.find_subject(&change.subject)?, change.is.condition) {
             (SubjectIndex::Agent(agent), Condition::Trouble) => {
                 visible_problem(self.board, agent, audience)
             }
-            (SubjectIndex::Agent(agent), is) if LineAlert::of(&change.subject, is).is_some() => {
-                match agents.line(agent, self.now).place {
+            (SubjectIndex::Agent(_), is) if LineAlert::of(&change.subject, is).is_some() => {
+                match self.line_conditions(change).first()?.place {
                     LossPlace::Line => None,
                     LossPlace::Lan => Some(Problem::LossyLan),
                     LossPlace::ManagerPath => Some(Problem::LossyPath),
@@ -284,7 +289,8 @@ impl AlertSource for BoardView<'_> {
                 let agent = &self.board.agents[agent];
                 let is_line = matches!(subject, Subject::Line(_));
                 let announced = if is_line { agent.site.line } else { agent.site.backup };
-                announced.0.filter(|_| agent.muted.is_none())
+                let is_idle = is_line && agent.site.is_line_alert_idle;
+                announced.0.filter(|_| agent.muted.is_none() && !is_idle)
             }
             Some(index) if index.target().is_some_and(is_muted) => None,
             Some(index) => self.confirmed_condition(index),
@@ -306,6 +312,9 @@ impl AlertSource for BoardView<'_> {
             }
             target => return self.confirmed_condition(target),
         };
+        if matches!(subject, Subject::Line(_)) && agent.site.is_line_alert_idle {
+            return agent.site.line.0;
+        }
         agent.muted?;
         match subject {
             Subject::Line(_) => agent.site.line.0,
@@ -446,6 +455,7 @@ impl AlertSource for BoardView<'_> {
         event.url = self.url_of(&event.subject, audience);
         event.cause = self.failed_part(&event.change);
         event.problem = self.problem(&event.change, audience);
+        event.symptoms = self.line_conditions(&event.change).iter().map(|it| it.symptom).collect();
         event.title = names.title(&event.subject).map(str::to_string);
         if event.is.condition == Condition::Gone {
             event.is_paused = board.is_paused(&event.subject, audience);

@@ -25,6 +25,7 @@ mod announced;
 mod blind_spots;
 mod change_text;
 mod conditions;
+mod damper;
 mod event;
 mod networks;
 mod outages;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::damper::Damper;
 use super::event::Event;
 use crate::base::json::object_fields;
 use crate::model::alert::Condition;
@@ -51,6 +52,7 @@ pub(crate) struct SavedSite {
     pub flapping_since: Option<Wall>,
     pub vanished_at: Option<Wall>,
     pub degraded_since: Option<Wall>,
+    pub mild: Damper,
     pub backup_since: Option<Wall>,
     /// The most recent finished periods of each kind.
     pub outages: Vec<FinishedOutage>,
@@ -88,7 +90,8 @@ times!(FinishedOutage: from, until; no);
 object_fields!(SavedAnnouncements: events, targets, outages, ended, uplink_down, named_at, gaps, sites,
     stops);
 object_fields!(SavedSite: agent, evaluated, reviewed_until, flapping_since, vanished_at, degraded_since,
-    backup_since, outages or Vec::new(), degraded or Vec::new(), backup or Vec::new());
+    mild or Damper::default(), backup_since, outages or Vec::new(),
+    degraded or Vec::new(), backup or Vec::new());
 object_fields!(SavedStops: periods, running_at);
 object_fields!(TargetState: target, condition, since);
 object_fields!(FinishedOutage: no, from, until);

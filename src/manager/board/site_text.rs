@@ -5,9 +5,9 @@ use std::time::Duration;
 use super::Board;
 use super::agents::{AWAY_AFTER, LiveAgent, MAX_LISTED_NAMES};
 use super::titles::Names;
-use crate::base::text::format_list;
+use crate::base::text::{format_list, with_cause};
 use crate::base::time_zone::Zone;
-use crate::base::units::format_incident_length;
+use crate::base::units::{format_incident_length, format_latency};
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
     LineState, SiteCause, SiteOutage, SiteTimeline, describe_trace, trace_during,
@@ -17,7 +17,7 @@ use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::config::BUILT_IN;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
-use crate::model::symptom::Symptom;
+use crate::model::symptom::{BySymptom, Grade, LineCondition, Symptom};
 
 /// An agent that has sent nothing for this long is about to be disconnected.
 const OVERDUE_AFTER: Duration = Duration::from_secs(20);
@@ -69,8 +69,7 @@ impl SiteText<'_> {
         let length = format_incident_length(change.counted());
         let text = match change.subject {
             Subject::Line(_) => {
-                let loss = self.timeline().losses.iter().rfind(|loss| loss.from < change.is.since);
-                let part = loss.map(|loss| loss.place).unwrap_or_default().describe(site);
+                let part = self.degraded_part();
                 format!("the {part} was degraded for {length}")
             }
             Subject::Backup(_) => format!("{site} was on its backup line for {length}"),
@@ -98,18 +97,44 @@ impl SiteText<'_> {
         let (site, change) = (self.site(), self.change);
         let length = change.lasted().map(format_incident_length);
         let suffix = length.map_or(String::new(), |length| format!(" after {length}"));
-        let line = self.board.agents.line(self.agent, self.now);
-        let loss = line.quality.loss().short_percent().filter(|_| !line.is_recovering);
-        let part = line.place.describe(site);
+        let part = self.degraded_part();
         match (&change.subject, change.is.is_fine()) {
             (Subject::Backup(_), false) => format!("{site} is on its backup line"),
             (Subject::Backup(_), true) => format!("{site} is back on its main line{suffix}"),
+            // A receiver that gets no mild symptoms must not be told that all is well.
+            (_, true) if self.timeline().symptoms.iter().any(|it| it.is_present(self.now)) => {
+                format!("the {part} is within its limits again{suffix}")
+            }
             (_, true) => format!("the {part} is no longer degraded{suffix}"),
-            (_, false) => match loss {
-                Some(loss) => format!("the {part} is degraded: {loss} packet loss"),
-                None => format!("the {part} is degraded"),
-            },
+            (_, false) => self.describe_degraded(&part),
         }
+    }
+
+    fn describe_degraded(&self, part: &str) -> String {
+        let line = self.board.agents.line(self.agent, self.now);
+        let state = match self.change.grades() {
+            (Some(Grade::Severe), Some(Grade::Mild)) => "has improved, but is still degraded",
+            _ => "is degraded",
+        };
+        let mut text = with_cause(
+            &format!("the {part} {state}"),
+            &line.describe_symptoms().unwrap_or_default(),
+        );
+        if let Some(usual_us) = line.usual_us.filter(|_| line.symptoms[Symptom::Latency].is_some())
+        {
+            text += &format!(", usually {}", format_latency(usual_us));
+        }
+        text
+    }
+
+    /// Returns the main condition of the line that the change is about.
+    fn condition(&self) -> Option<LineCondition> {
+        line_conditions(self.board, self.change, self.now).first().copied()
+    }
+
+    /// Names the part of the site's path that is or was degraded.
+    fn degraded_part(&self) -> String {
+        self.condition().map(|condition| condition.place).unwrap_or_default().describe(self.site())
     }
 
     /// Describes a site that keeps going down. If this takes the place of a recovery, it also says that
@@ -162,6 +187,13 @@ impl SiteText<'_> {
             if is_outage && !matches!(outages[..], [only] if only.is_restart()) {
                 details.extend(describe_trace(trace_during(traces, change.previous_span())));
             }
+            // A lasting change ends the symptom too, by becoming usual.
+            if self.condition().is_some_and(|condition| condition.symptom == Symptom::Latency) {
+                let latency = self.board.agents.line(self.agent, self.now).quality.latency();
+                details.extend(
+                    latency.map(|it| format!("the latency is now {}", format_latency(it.p50_us))),
+                );
+            }
             return details;
         }
         if was.condition == is.condition || is.condition == Condition::Trouble {
@@ -172,29 +204,35 @@ impl SiteText<'_> {
         let mut addresses = Vec::new();
         addresses.extend(line.public_address.map(|ip| format!("public address {ip}")));
         addresses.extend(line.provider.map(|ip| format!("provider's router {ip}")));
-        let is_degraded = matches!(change.subject, Subject::Line(_));
-        if is_degraded && line.place == LossPlace::Lan {
-            details.push(format!("{} between the agent and its router", Symptom::Loss.effect()));
-        } else if is_degraded && line.place == LossPlace::ManagerPath {
-            details.extend(self.describe_shared_loss());
-        } else if !addresses.is_empty() {
+        let condition = self.condition();
+        details.extend(condition.and_then(LineCondition::describe_origin));
+        let place = condition.map(|condition| condition.place).unwrap_or_default();
+        if place == LossPlace::ManagerPath {
+            details.extend(self.describe_shared_symptom());
+        } else if place == LossPlace::Line && !addresses.is_empty() {
             let prefix = if is.condition == Condition::Away { "last " } else { "" };
             details.push(format!("{prefix}{}", addresses.join(", ")));
         }
         if is.condition == Condition::Away {
             details.extend(self.describe_other_sites(is.since));
         }
+        if change.grades().1 == Some(Grade::Mild) && self.live().site.mild.is_chronic {
+            details.push(
+                "this keeps happening, so the recovery waits for three good days".to_string(),
+            );
+        }
         details.extend(self.live().note.as_ref().map(|note| format!("note: {note}")));
         details
     }
 
-    /// Points to the manager's own line, if the path to the manager is degraded from another place too.
-    fn describe_shared_loss(&self) -> Option<String> {
+    /// Points to the manager's own line, if the path to the manager has the symptom from another place too.
+    fn describe_shared_symptom(&self) -> Option<String> {
+        let symptom = self.condition()?.symptom;
         let SiteText { board, names, now, .. } = *self;
         let others = board.agents.all().filter(|other| {
             let line = board.agents.line(*other, now);
             let other = &board.agents[*other];
-            (line.state, line.place) == (LineState::Degraded, LossPlace::ManagerPath)
+            line.symptoms[symptom].is_some_and(|it| it.condition.place == LossPlace::ManagerPath)
                 && other.is_apart_from(self.live())
                 && names.audience.has_agent(&other.name)
         });
@@ -246,6 +284,30 @@ impl SiteText<'_> {
         }
         texts
     }
+}
+
+/// Returns the conditions of the line that `change` is about, one for each symptom, with the main one
+/// first. They are the current ones, or else the latest of the period that has ended.
+pub(super) fn line_conditions(board: &Board, change: &Change, now: Wall) -> Vec<LineCondition> {
+    let Subject::Line(name) = &change.subject else { return Vec::new() };
+    let Some(agent) = board.agents.find(name) else { return Vec::new() };
+    let mut symptoms = board.agents.line(agent, now).symptoms;
+    if change.is_recovery() || symptoms.is_empty() {
+        let span = if change.is_recovery() {
+            change.previous_span()
+        } else {
+            Span { from: change.is.since, ..Span::ALL }
+        };
+        symptoms = BySymptom::default();
+        for period in board.agents.site_timeline(agent).degraded_periods() {
+            if period.span.overlap(span).is_some() {
+                symptoms[period.condition.symptom] = Some(period);
+            }
+        }
+    }
+    let mut conditions: Vec<_> = symptoms.values().map(|period| period.condition).collect();
+    conditions.sort_by_key(|condition| condition.grade);
+    conditions
 }
 
 /// Describes each distinct cause among `outages` with its length, in the order in which they first

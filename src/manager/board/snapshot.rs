@@ -20,9 +20,11 @@ use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
 use crate::manager::evaluate::packet_loss::highest_loss;
 use crate::manager::evaluate::site::{CurrentLine, LineState};
 use crate::manager::silences::Cause;
+use crate::model::alert::LineAlert;
 use crate::model::config::BUILT_IN;
 use crate::model::heartbeat::{JobRun, Timing};
 use crate::model::stats::{CompactLatency, Ratio, RecentStats};
+use crate::model::symptom::{Grade, Symptom};
 use crate::model::wording::{SiteProblem, Status};
 use crate::model::{Certificate, FailureKind, Name, TargetAddress, Wall};
 use crate::probe::schedule::FIRST_PROBE_WITHIN;
@@ -127,6 +129,8 @@ pub struct AgentStatus {
     /// `outage_after`.
     pub(crate) is_alert_held: bool,
     pub(crate) is_flapping: bool,
+    /// The grade of the open alert about the line, which outlasts mild symptoms.
+    pub(crate) line_alert: Option<Grade>,
 }
 
 /// A point-in-time copy of the state of targets and agents, with the number of targets in each
@@ -329,6 +333,11 @@ pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
             is_muted: agent.muted.is_some(),
             is_alert_held: agent.held_until.is_some(),
             is_flapping: agent.site.flapping_since.is_some(),
+            line_alert: agent
+                .site
+                .line
+                .0
+                .and_then(|it| LineAlert::from_condition(it.condition)?.grade()),
         });
     }
     agents
@@ -429,7 +438,7 @@ impl AgentStatus {
         } else if self.is_lost {
             Some((SiteProblem::NoNetwork, self.uplink_down))
         } else if self.line.state == LineState::Degraded {
-            Some((SiteProblem::Degraded(self.line.place), self.line.since))
+            Some((SiteProblem::Degraded(self.line.place()), self.line.since))
         } else if self.line.is_backup == Some(true) {
             Some((SiteProblem::OnBackup, None))
         } else {
@@ -442,8 +451,16 @@ impl AgentStatus {
     pub(crate) fn line_notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
         if self.is_connected() && self.line.state == LineState::Degraded {
-            let stopped = if self.line.is_recovering { ", but the loss has stopped" } else { "" };
-            notes.push(format!("{}{stopped}", self.line.place.label()));
+            let label = self.line.place().label();
+            let symptom =
+                self.line.condition().map_or(Symptom::Loss, |condition| condition.symptom);
+            notes.push(match (symptom, self.line.is_recovering) {
+                // The loss is shown with every agent.
+                (Symptom::Loss, false) => label.to_string(),
+                (Symptom::Loss, true) => format!("{label}, but the loss has stopped"),
+                (_, false) => format!("{label} by {}", symptom.name()),
+                (_, true) => format!("{label}, but recovering from {}", symptom.name()),
+            });
         }
         if self.is_connected() && self.line.is_backup == Some(true) {
             notes.push("on the backup line".to_string());

@@ -92,6 +92,7 @@ fn current_state(agent: &AgentStatus, now: Wall, columns: usize) -> String {
     if let Some(since) = agent.line.since {
         line += &format!(" for {}", format_age(now.since(since)));
     }
+    line.extend(agent.line.describe_symptoms().map(|text| format!(", with {text}")));
     if agent.line.is_backup == Some(true) {
         line += ", on the backup line";
     }

@@ -1,11 +1,12 @@
 //! Serializes the current state as JSON. The format is shared by `status`, the API and reports.
 
-use crate::base::json::{Object, document};
+use crate::base::json::{Members, Object, document};
 use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{AgentStatus, RowStatus, Snapshot, TargetStatus};
 use crate::manager::evaluate::site::CurrentLine;
 use crate::manager::exporter::ExportRow;
 use crate::model::Wall;
+use crate::model::line::GatewayQuality;
 
 /// Returns the document that `status --json` prints.
 pub fn status(snapshot: &Snapshot, receivers: &[Receiver], exports: &[ExportRow]) -> String {
@@ -84,6 +85,7 @@ pub fn write_agent(o: &mut Object<'_>, agent: &AgentStatus) {
 
 fn write_line(o: &mut Object<'_>, line: &CurrentLine) {
     let latency = line.quality.latency();
+    let gateway = line.quality.gateway();
     o.field("state", &line.state)
         .f64("loss", line.quality.loss().fraction())
         .field("unconfirmed", &line.quality.is_unconfirmed().then_some(true))
@@ -91,7 +93,16 @@ fn write_line(o: &mut Object<'_>, line: &CurrentLine) {
         .or_null("jitter_us", latency.and_then(|latency| latency.jitter_us))
         .or_null("provider", line.provider)
         .or_null("public_address", line.public_address)
-        .or_null("backup", line.is_backup);
+        .or_null("backup", line.is_backup)
+        .or_null("usual_us", line.usual_us)
+        .or_null("gateway_p50_us", gateway.map(|gateway| gateway.p50_us))
+        .f64("gateway_loss", gateway.map(GatewayQuality::loss).unwrap_or_default().fraction())
+        .or_null("lookup_us", line.quality.lookup_us());
+    o.objects("symptoms", line.symptoms.values(), |o, period| {
+        period.condition.write_members(o);
+        period.extent.write(o);
+        o.field("since", &period.span.from);
+    });
 }
 
 fn write_receiver(o: &mut Object<'_>, receiver: &Receiver) {

@@ -1,12 +1,21 @@
 //! Describes a site's line in words, for the terminal, the pages and the report.
 
+use std::ops::RangeInclusive;
+
 use crate::base::units::format_latency;
 use crate::manager::board::AgentStatus;
 use crate::manager::evaluate::site::{LineState, QualitySummary};
 use crate::model::line::LossPlace;
-use crate::model::symptom::Symptom;
+use crate::model::symptom::LineCondition;
 
 use super::locations::StateClass;
+
+/// The latency and the loss to the router from which they are worth pointing out.
+const NOTABLE_US: u64 = 30_000;
+const NOTABLE_LOSS: f64 = 0.01;
+/// The range of the router's figure, relative to that of the far ends, in which it explains most of it.
+/// A router that is far worse than the hosts behind it is only bad at replying.
+const EXPLAINING: RangeInclusive<f64> = 0.5..=2.0;
 
 /// Formats the packet loss, as in `2.1%` or `2.1% (unconfirmed)`, or returns `None` if it is unknown.
 pub(crate) fn describe_loss(quality: &QualitySummary) -> Option<String> {
@@ -24,6 +33,37 @@ pub(crate) fn describe_quality(quality: &QualitySummary) -> Option<String> {
     }
     parts.extend(describe_loss(quality).map(|loss| format!("packet loss {loss}")));
     if parts.is_empty() { None } else { Some(parts.join(", ")) }
+}
+
+/// Returns the labelled measurements that go beside those of the whole line: of the way to the site's
+/// router, and of its name server.
+pub(crate) fn local_facts(quality: &QualitySummary) -> Vec<(&'static str, String)> {
+    let mut facts = Vec::from_iter(describe_gateway(quality).map(|text| ("To the router", text)));
+    facts.extend(quality.lookup_us().map(|us| ("Name lookups", format_latency(us))));
+    facts
+}
+
+/// Describes the way to the router, and names the LAN if that explains most of the latency or the loss.
+fn describe_gateway(quality: &QualitySummary) -> Option<String> {
+    let gateway = quality.gateway()?;
+    let loss = gateway.loss();
+    let explains_delay = gateway.p50_us >= NOTABLE_US
+        && quality
+            .latency()
+            .is_some_and(|all| EXPLAINING.contains(&(gateway.p50_us as f64 / all.p50_us as f64)));
+    let explains_loss = loss.fraction() >= NOTABLE_LOSS
+        && EXPLAINING.contains(&(loss.fraction() / quality.loss().fraction()));
+    let verdict = match (explains_delay, explains_loss) {
+        (true, true) => ", so most of the delay and the loss arise in the LAN",
+        (true, false) => ", so most of the delay arises in the LAN",
+        (false, true) => ", so most of the loss arises in the LAN",
+        (false, false) => "",
+    };
+    Some(format!(
+        "latency {}, packet loss {}{verdict}",
+        format_latency(gateway.p50_us),
+        loss.short_percent()?
+    ))
 }
 
 /// Returns the class that gives the agent's line its colour.
@@ -45,8 +85,12 @@ pub(crate) fn line_hints(agent: &AgentStatus) -> Vec<&'static str> {
     } else if agent.line.quality.is_unconfirmed() {
         hints.push("Only one far end is measured. To confirm packet loss and be alerted to it, add a public target in another network for this agent.");
     }
-    if agent.line.state == LineState::Degraded && agent.line.is_recovering {
-        hints.push("The loss has stopped. The line recovers after five minutes without it.");
+    if let Some(condition) = agent.line.condition().filter(|_| agent.line.is_recovering) {
+        hints.push(if condition.is_heavy_loss() {
+            "The loss has stopped. The line recovers after five minutes without it."
+        } else {
+            "The trouble has stopped. The line recovers unless it returns within a few minutes."
+        });
     }
     if agent.line.cannot_trace {
         hints.push(
@@ -61,15 +105,22 @@ pub(crate) fn line_hints(agent: &AgentStatus) -> Vec<&'static str> {
 pub(crate) fn line_facts(agent: &AgentStatus) -> Vec<(&'static str, String)> {
     let line = &agent.line;
     let mut facts = Vec::new();
+    let usual_us = line.usual_us.filter(|_| line.quality.latency().is_some());
+    facts.extend(usual_us.map(|us| ("Usual latency", format_latency(us))));
+    facts.extend(local_facts(&line.quality));
     facts.extend(describe_quality(&line.manager_path).map(|text| ("Path to the manager", text)));
+    facts.extend(local_facts(&line.manager_path));
     if let Some(family) = line.dead_family {
         facts.push(("IP families", format!("IPv{family} is down, and the other family works")));
     }
-    if line.state == LineState::Degraded && line.place != LossPlace::Line {
-        facts.push((
-            Symptom::Loss.title(),
-            format!("in the {}", line.place.describe(agent.name.as_str())),
-        ));
+    for period in line.symptoms.values() {
+        let LineCondition { symptom, place, is_beyond_provider, .. } = period.condition;
+        if place != LossPlace::Line {
+            facts
+                .push((symptom.title(), format!("in the {}", place.describe(agent.name.as_str()))));
+        } else if is_beyond_provider {
+            facts.push((symptom.title(), "beyond the provider's first router".to_string()));
+        }
     }
     let addresses = [("Public address", line.public_address), ("Provider's router", line.provider)];
     for (label, address) in addresses {

@@ -191,7 +191,9 @@ mod tests {
             (Some(1_600_000), [192, 168, 1, 9], 1_001_000, true),
             (None, [192, 0, 2, 1], 1_020_000, true),
         ] {
-            delay.apply(&LineEvidence::Quality(LineQuality { slow_us, ..Default::default() }));
+            delay.apply(&LineEvidence::Quality(
+                LineQuality { slow_us, ..Default::default() }.into(),
+            ));
             let mut loss = Loss::default();
             loss.record_connect(20_000);
             loss.record(delay.discount(Measurement::Connected(us), || Some(ip.into())));

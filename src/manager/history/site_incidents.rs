@@ -80,8 +80,11 @@ impl SiteIncident<'_> {
                 evidence.extend(outage.describe_evidence());
                 evidence.extend(describe_trace(self.trace));
             }
-            IncidentKind::Degraded(_, extent) => {
+            IncidentKind::Degraded(condition, extent) => {
                 evidence.extend(extent.describe());
+                if condition.is_beyond_provider {
+                    evidence.extend(condition.describe_origin());
+                }
             }
             IncidentKind::Backup => {}
             IncidentKind::Unresolved => evidence.push("no name server responded".to_string()),
@@ -137,9 +140,11 @@ impl SiteReport {
                 trace: if was_off { &[] } else { self.trace(outage.span()) },
             });
         }
-        for DegradedPeriod { span, condition, extent } in self.degraded_periods() {
+        for degraded in self.degraded_periods() {
+            let DegradedPeriod { span, condition, extent } = degraded;
             let kind = IncidentKind::Degraded(condition, extent);
-            incidents.push(SiteIncident { trace: self.trace(span), ..period(kind, span, end) });
+            incidents
+                .push(SiteIncident { trace: self.trace_of(&degraded), ..period(kind, span, end) });
         }
         incidents.extend(self.backup.iter().map(|span| period(IncidentKind::Backup, *span, end)));
         let unresolved = self.unresolved.iter();

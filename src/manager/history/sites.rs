@@ -9,12 +9,12 @@ use std::time::Duration;
 
 use super::uptime::Uptime;
 use crate::base::error::Result;
-use crate::base::json::{Object, object_fields};
+use crate::base::json::{Members, Object, object_fields};
 use crate::base::sort::CompactSort;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::site::{
     DatedTrace, DegradedPeriod, ONGOING, PeriodLoss, QualitySummary, SiteOutage, SiteTimeline,
-    trace_during,
+    SymptomPeriod, degraded_periods, trace_during,
 };
 use crate::manager::evaluate::timeline::{StateChange, keep_latest};
 use crate::model::line::{Hop, LineAddresses};
@@ -43,13 +43,15 @@ pub(crate) struct SiteReport {
     pub outages: Vec<SiteOutage>,
     /// Whether the last outage was still ongoing at the end of the period.
     pub is_down: bool,
-    /// The periods in which the line was degraded, oldest first, clipped to the period. The last
+    /// The periods of heavy loss, oldest first, clipped to the period. The last
     /// ends at [`ONGOING`] if it lasted beyond the period.
     pub degraded: Vec<Span>,
     /// The periods on the backup line, in the same form as `degraded`.
     pub backup: Vec<Span>,
     /// The periods in which no name server responded, in the same form.
     pub unresolved: Vec<Span>,
+    /// The periods of the other symptoms, clipped likewise.
+    pub symptoms: Vec<SymptomPeriod>,
     losses: Vec<PeriodLoss>,
     traces: Vec<DatedTrace>,
     /// The quality of the line, or `None` if the agent is too old to measure it.
@@ -74,6 +76,7 @@ impl SiteReport {
             degraded: clip(&timeline.degraded, window),
             backup: clip(&timeline.backup, window),
             unresolved: clip(&timeline.unresolved, window),
+            symptoms: clip_symptoms(&timeline.symptoms, window),
             losses: timeline.losses.clone(),
             traces: timeline.traces.clone(),
             ..SiteReport::default()
@@ -92,6 +95,7 @@ impl SiteReport {
             degraded: self.degraded,
             backup: self.backup,
             unresolved: self.unresolved,
+            symptoms: self.symptoms,
             losses: self.losses,
             traces: Vec::new(),
             quality: self.quality,
@@ -103,10 +107,7 @@ impl SiteReport {
     /// Returns the degraded periods, oldest first. Their extents include any part outside the report's
     /// period.
     pub fn degraded_periods(&self) -> Vec<DegradedPeriod> {
-        self.degraded
-            .iter()
-            .map(|span| DegradedPeriod::of_heavy_loss(*span, &self.losses))
-            .collect()
+        degraded_periods(&self.degraded, &self.losses, &self.symptoms)
     }
 
     /// Returns where the packets were lost in one of the `degraded` periods.
@@ -119,6 +120,11 @@ impl SiteReport {
     /// a degraded period. There are none if it wasn't traced.
     pub fn trace(&self, span: Span) -> &[Hop] {
         trace_during(self.traces.iter(), span)
+    }
+
+    /// Returns the trace of a degraded period. Only heavy loss has one.
+    pub fn trace_of(&self, period: &DegradedPeriod) -> &[Hop] {
+        if period.condition.is_heavy_loss() { self.trace(period.span) } else { &[] }
     }
 
     /// Returns when `outage` ended, or `None` if it was still ongoing at the end of the report's
@@ -139,8 +145,9 @@ impl SiteReport {
         });
         o.objects("degraded", self.degraded_periods(), |o, period| {
             write_period(o, period.span);
-            o.f64("loss", period.extent.loss().fraction());
-            write_trace(o, self.trace(period.span));
+            period.extent.write(o);
+            period.condition.write_members(o);
+            write_trace(o, self.trace_of(&period));
         });
         o.objects("backup", &self.backup, |o, span| write_period(o, *span));
         if !self.unresolved.is_empty() {
@@ -155,6 +162,19 @@ fn clip(spans: &[Span], window: Span) -> Vec<Span> {
     for span in spans {
         let Some(part) = span.overlap(window) else { continue };
         parts.push(if span.until > window.until { Span { until: ONGOING, ..part } } else { part });
+    }
+    parts
+}
+
+/// Like [`clip`], for the periods of symptoms.
+fn clip_symptoms(periods: &[SymptomPeriod], window: Span) -> Vec<SymptomPeriod> {
+    let mut parts = Vec::new();
+    for period in periods {
+        let Some(mut part) = period.within(window) else { continue };
+        if period.until > window.until {
+            part.until = ONGOING;
+        }
+        parts.push(part);
     }
     parts
 }
@@ -229,13 +249,15 @@ struct SavedLine {
     degraded: Vec<(Wall, Wall)>,
     backup: Vec<(Wall, Wall)>,
     unresolved: Vec<(Wall, Wall)>,
+    symptoms: Vec<SymptomPeriod>,
     losses: Vec<PeriodLoss>,
     traces: Vec<DatedTrace>,
 }
 
 object_fields!(SavedSites: sites, until; lines);
 object_fields!(SavedSite: id, running, outages);
-object_fields!(SavedLine: id, degraded, backup, unresolved or Vec::new(), losses, traces);
+object_fields!(SavedLine: id, degraded, backup, unresolved or Vec::new(), symptoms or Vec::new(), losses,
+    traces);
 
 fn sites_file(data: &Path) -> StateFile {
     StateFile::new(data.join("sites.json"), "the outages of sites")
@@ -259,6 +281,9 @@ impl SavedSites {
             let mut losses = timeline.losses;
             losses.retain(|loss| loss.until > kept.from);
             keep_latest(&mut losses, SAVED_MAX);
+            let mut symptoms: Vec<_> =
+                timeline.symptoms.iter().filter_map(|it| it.within(kept)).collect();
+            keep_latest(&mut symptoms, SAVED_MAX);
             let mut traces = timeline.traces;
             traces.retain(|trace| kept.contains(trace.at));
             keep_latest(&mut traces, SAVED_TRACES_MAX);
@@ -268,6 +293,7 @@ impl SavedSites {
                 degraded: to_saved(&timeline.degraded, kept),
                 backup: to_saved(&timeline.backup, kept),
                 unresolved: to_saved(&timeline.unresolved, kept),
+                symptoms,
                 losses,
                 traces,
             });
@@ -307,6 +333,7 @@ impl SavedSites {
             degraded: from_saved(&line.degraded),
             backup: from_saved(&line.backup),
             unresolved: from_saved(&line.unresolved),
+            symptoms: line.symptoms,
             losses: line.losses,
             traces: line.traces,
         };

@@ -58,7 +58,7 @@ impl Core {
             let slow_limits = targets.iter().filter_map(|target| {
                 fleet.rules_of(target).slow.map(|limit| (target.name.clone(), limit))
             });
-            link.set_thresholds(agent.loss_threshold(), slow_limits.collect());
+            link.set_thresholds(agent, slow_limits.collect());
         }
         for outcome in
             [self.receivers.set_rules(self, fleet), self.exports.set_rules(self, &fleet.export)]

@@ -307,7 +307,11 @@ mod tests {
                 is_estimate: Some(true),
                 is_settled: Some(true),
             }],
-            verdicts: vec![Verdict { since: Wall(8), line: true, is_shared: true, is_loss: true }],
+            verdicts: vec![Verdict {
+                is_shared: true,
+                is_loss: true,
+                ..Verdict::new(Wall(8), true)
+            }],
             check_ins: vec![KnownCheckIn {
                 secret_hash: SecretHash::of("a"),
                 at: Wall(3),

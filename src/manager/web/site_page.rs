@@ -73,6 +73,9 @@ fn add_verdict(page: &mut Page, view: &View, agent: &AgentStatus) {
         LineState::Up if agent.line.is_backup == Some(true) => {
             Html::text(SiteProblem::OnBackup.sentence(name.as_str()))
         }
+        LineState::Degraded => {
+            Html::text(SiteProblem::Degraded(agent.line.place()).sentence(name.as_str()))
+        }
         state => html!("The line of {} is {}", name, state),
     };
 
@@ -80,6 +83,7 @@ fn add_verdict(page: &mut Page, view: &View, agent: &AgentStatus) {
     if let Some(since) = agent.line.since {
         parts.push(format!("For {}", format_elapsed_coarse(view.now.since(since))));
     }
+    parts.extend(agent.line.describe_symptoms());
     parts.extend(agent.notes(view.now));
     parts.extend(line_hints(agent).into_iter().map(str::to_string));
     let notes = if parts.is_empty() { Html::default() } else { element("p", parts.join(" · ")) };

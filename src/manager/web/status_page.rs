@@ -24,7 +24,7 @@ use crate::manager::display::locations::{
 };
 use crate::manager::history::sites::SiteReport;
 use crate::model::stats::charts::Series;
-use crate::model::wording::{NO_DATA, SiteProblem, Status, predicate};
+use crate::model::wording::{NO_DATA, Status, predicate};
 use crate::model::{Name, Wall};
 
 /// The default number of targets per page. The page size is increased if more targets than this
@@ -293,7 +293,7 @@ fn site_problems(view: &View, headline: Option<&SiteHeadline<'_>>) -> Html {
     for &((problem, since), agent) in sites.iter().take(SITE_PROBLEMS_MAX) {
         let elapsed = since.map(|since| format_elapsed_coarse(view.now.since(since)));
         let mut facts = Vec::from_iter(elapsed.map(|elapsed| format!("for {elapsed}")));
-        facts.extend(agent.describe_loss().filter(|_| matches!(problem, SiteProblem::Degraded(_))));
+        facts.extend(agent.line.describe_symptoms());
         let facts = facts.join(", with ");
         if !is_headline(agent) {
             let class = if agent.is_lost { StateClass::Unreachable } else { StateClass::Slow };

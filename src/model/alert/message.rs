@@ -7,11 +7,13 @@
 use std::time::Duration;
 
 use super::{
-    AgentView, AlertEvent, Change, Condition, EventKind, Notification, PAUSED, Subject, Urgency,
+    AgentView, AlertEvent, Change, Condition, EventKind, LineAlert, Notification, PAUSED, Subject,
+    Urgency,
 };
 use crate::base::json::{Field, Value, object, object_fields};
 use crate::base::text;
 use crate::base::units::format_incident_length;
+use crate::model::symptom::Symptom;
 use crate::model::wording::{FailedPart, Problem};
 use crate::model::{Name, Wall, millis};
 
@@ -83,7 +85,10 @@ impl AlertEvent {
             Subject::FleetFile(_) if self.is_recovery() => "fleet file loaded",
             Subject::FleetFile(_) => "fleet file rejected",
             Subject::Line(_) if self.is_past() => "line degraded earlier",
-            Subject::Line(_) if self.cause.is_some() => "line up after packet loss in the LAN",
+            Subject::Line(_) if self.cause.is_some() => match self.symptoms[..] {
+                [] | [Symptom::Loss] => "line up after packet loss in the LAN",
+                _ => "line up after trouble in the LAN",
+            },
             Subject::Line(_) if self.is.is_fine() => "line up after being degraded",
             Subject::Line(_) if !self.is_recovery() => "line degraded",
             Subject::Backup(_) if self.is_past() => "on backup line earlier",
@@ -236,8 +241,16 @@ impl Field for Notification {
 }
 
 /// Parses a condition of `subject` that was written by [`Condition::display_name`]. An unrecognised
-/// name is parsed as `Fine`.
-fn read_condition(event: &Value<'_>, key: &str, subject: &Subject) -> Result<Condition, String> {
+/// name is parsed as `Fine`. A degraded line has its grade under `grade_key`.
+fn read_condition(
+    event: &Value<'_>,
+    key: &str,
+    grade_key: &str,
+    subject: &Subject,
+) -> Result<Condition, String> {
+    if let Ok(Some(grade)) = event.field(grade_key) {
+        return Ok(LineAlert::Degraded(grade).condition());
+    }
     let word: String = event.field(key)?;
     if word == PAUSED {
         return Ok(Condition::Gone);
@@ -261,8 +274,8 @@ impl Field for AlertEvent {
         Ok(AlertEvent {
             change: Change {
                 on: value.field("kind")?,
-                was: read_condition(value, "was", &subject)?.since(began),
-                is: read_condition(value, "state", &subject)?.since(since),
+                was: read_condition(value, "was", "was_grade", &subject)?.since(began),
+                is: read_condition(value, "state", "grade", &subject)?.since(since),
                 subject,
                 uncounted_ms,
             },
@@ -275,6 +288,7 @@ impl Field for AlertEvent {
             // A later release may know more problems.
             problem: value.field("problem").unwrap_or_default(),
             cause: value.field("cause").unwrap_or_default(),
+            symptoms: value.field("symptoms").unwrap_or_default(),
             is_reminder: value.field::<Option<bool>>("reminder")?.unwrap_or_default(),
             url: value.field("url")?,
             labels: value.field("labels")?,
@@ -294,6 +308,7 @@ impl Field for AlertEvent {
             }
             _ => None,
         };
+        let (was_grade, grade) = self.grades();
         let is_fleet_file = matches!(self.subject, Subject::FleetFile(_));
         object(out, |o| {
             o.field("kind", &self.on)
@@ -310,6 +325,9 @@ impl Field for AlertEvent {
                 .field("why", &self.why)
                 .field("problem", &self.problem)
                 .field("cause", &self.cause)
+                .field("symptoms", &(!self.symptoms.is_empty()).then(|| self.symptoms.clone()))
+                .field("grade", &grade)
+                .field("was_grade", &was_grade)
                 .field("reminder", &self.is_reminder.then_some(true))
                 .field("text", &self.text)
                 .field("url", &self.url)

@@ -13,6 +13,7 @@ use crate::base::secret::{Environment, HeaderTemplate};
 use crate::base::units::HttpUrl;
 use crate::model::TargetAddress;
 use crate::model::maintenance::{Pattern, Span};
+use crate::model::symptom::Symptom;
 use crate::model::wording::{FailedPart, Problem};
 use crate::model::{FailureKind, Name, Wall};
 
@@ -315,7 +316,8 @@ pub enum Subject {
     /// Whether an agent is able to check its targets. Events for this subject concern only the
     /// targets for which no other agent has results.
     Coverage(Name),
-    /// The line of an agent's site. It is [`Condition::Slow`] while it is degraded.
+    /// The line of an agent's site. It is [`Condition::Slow`] while it is degraded, or
+    /// [`Condition::Partly`] if no limit has been reached.
     Line(Name),
     /// The backup line of an agent's site. It is [`Condition::Partly`] while it is in use.
     Backup(Name),
@@ -408,6 +410,8 @@ pub struct AlertEvent {
     pub(crate) problem: Option<Problem>,
     /// What had failed, if the event ends an outage of a site.
     pub(crate) cause: Option<FailedPart>,
+    /// What is or was wrong with a degraded line.
+    pub(crate) symptoms: Vec<Symptom>,
     /// Whether the event only repeats a problem that the receiver knows.
     pub(crate) is_reminder: bool,
     /// The page of the event's target or site, if the fleet has a `page.url`.
@@ -471,6 +475,7 @@ impl AlertEvent {
             is_paused: false,
             problem: None,
             cause: None,
+            symptoms: Vec::new(),
             is_reminder: false,
             url: None,
             labels: None,

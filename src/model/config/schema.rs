@@ -261,6 +261,25 @@ impl<'v> Keys<'_, 'v> {
         self.key(name, slot, |cx| cx.string(expected, parse), |it| quote(&format_duration(*it)));
     }
 
+    /// Like [`Keys::duration`] for a limit that a plain 0 turns off.
+    pub(super) fn duration_or_zero(
+        &mut self,
+        name: &'static str,
+        slot: &mut Option<Duration>,
+        max: Duration,
+    ) {
+        let read = |cx: &mut ParseContext<'_, '_>| {
+            if cx.value.u64() == Some(0) {
+                return Some(Duration::ZERO);
+            }
+            cx.string("a duration such as \"150ms\"", |text| match text {
+                "0" => Ok(Duration::ZERO),
+                _ => duration_in_range(parse_duration(text)?, Duration::ZERO..=max),
+            })
+        };
+        self.key::<Duration, _>(name, slot, read, |it| quote(&format_duration(*it)));
+    }
+
     /// Parses or serializes a duration that is written as a number of milliseconds, as in the wire
     /// format.
     pub fn millis(

@@ -457,7 +457,7 @@ impl Members for LineEvidence {
     fn read_members(fields: &[Member<'_>]) -> Result<LineEvidence, String> {
         if let Some(quality) = read_member::<Option<LineQuality>>(fields, "quality")? {
             at_most("lost", quality.lost, quality.sent)?;
-            return Ok(LineEvidence::Quality(quality));
+            return Ok(LineEvidence::Quality(Box::new(quality)));
         }
         if let Some(addresses) = read_member(fields, "addresses")? {
             return Ok(LineEvidence::Addresses(addresses));
@@ -470,7 +470,7 @@ impl Members for LineEvidence {
 
     fn write_members(&self, o: &mut Object<'_>) {
         match self {
-            LineEvidence::Quality(quality) => o.field("quality", quality),
+            LineEvidence::Quality(quality) => o.field("quality", &**quality),
             LineEvidence::Addresses(addresses) => o.field("addresses", addresses),
             LineEvidence::Lans(lans) => o.field("lans", lans),
             LineEvidence::Trace(trace) => o.field("trace", trace),

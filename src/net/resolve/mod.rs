@@ -36,6 +36,8 @@ const DESCRIPTORS_PER_LOOKUP: usize = 6;
 const NAMES_MAX: usize = 100_000;
 /// How long [`Resolver::refresh`] waits for a name server that may be dead.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(2);
+/// The maximum number of lookups behind their median time.
+const LOOKUP_TIMES_MAX: usize = 256;
 
 const MDNS_HINT: &str = "; if the device is on, mDNS doesn't reach it, so use its IP address";
 
@@ -55,6 +57,8 @@ struct Shared {
 struct ResolverState {
     names: HashMap<Box<str>, CachedName>,
     queue: LookupQueue,
+    /// How long the name server took for the answers since [`Resolver::take_lookup_time`].
+    lookup_times: Vec<Duration>,
 }
 
 impl ResolverState {
@@ -88,7 +92,11 @@ impl Resolver {
     }
 
     fn with_threads(lookup: Box<Lookup>, threads: usize) -> Resolver {
-        let state = ResolverState { names: HashMap::new(), queue: LookupQueue::new(threads) };
+        let state = ResolverState {
+            names: HashMap::new(),
+            queue: LookupQueue::new(threads),
+            lookup_times: Vec::new(),
+        };
         Resolver(Arc::new(Shared {
             lookup,
             state: Mutex::new(state),
@@ -254,6 +262,13 @@ impl Resolver {
         self.update(address, |entry| entry.disregard_failures(clock::mono()));
     }
 
+    /// Returns the median time of the successful lookups since the last call, if there were any.
+    pub(crate) fn take_lookup_time(&self) -> Option<Duration> {
+        let mut times = std::mem::take(&mut lock(&self.0.state).lookup_times);
+        times.sort_unstable();
+        times.get(times.len() / 2).copied()
+    }
+
     /// Changes the cache entry for the name in `address`, if it has a name.
     fn update(&self, address: &HostPort, change: impl FnOnce(&mut CachedName)) {
         if let Some(host) = dns_name(address) {
@@ -305,8 +320,14 @@ impl Resolver {
     }
 
     fn run_lookup(&self, ticket: &Ticket) {
+        let began = clock::mono();
         let result = (self.0.lookup)(&ticket.host);
+        let took = clock::mono().since(began);
+        let is_from_name_server = result.is_ok() && !confirm::is_multicast_name(&ticket.host);
         let mut state = lock(&self.0.state);
+        if is_from_name_server && state.lookup_times.len() < LOOKUP_TIMES_MAX {
+            state.lookup_times.push(took);
+        }
         state.finish_lookup(ticket, result);
         self.start_queued_lookups(&mut state);
         drop(state);

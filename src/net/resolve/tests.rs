@@ -127,3 +127,17 @@ fn a_local_name_that_has_never_resolved_gets_a_hint() {
     resolver.answer(host, Err(io::Error::other("Name does not resolve")));
     assert!(!has_hint());
 }
+
+#[test]
+fn only_the_answers_of_a_name_server_are_timed() {
+    let resolver = Resolver::with(|host| match host {
+        "dead.example" => Err(io::ErrorKind::TimedOut.into()),
+        _ => Ok(vec!["127.0.0.1".parse().unwrap()]),
+    });
+    for (name, is_timed) in
+        [("web.example:80", true), ("dead.example:80", false), ("nas.local:80", false)]
+    {
+        let _ = resolver.resolve(&name.parse().unwrap(), within(10_000));
+        assert_eq!(resolver.take_lookup_time().is_some(), is_timed, "{name}");
+    }
+}

@@ -1,7 +1,7 @@
 //! The one thing that the monitor saves about the line, so that a restart changes no verdict.
 //!
-//! A [`Checkpoint`] always has the line's settings, routes and far ends. While something is wrong,
-//! it also has the state and the evidence for it, with their times. After a short stop, the
+//! A [`Checkpoint`] always has the line's settings, routes, far ends and usual latency. While
+//! something is wrong, it also has the state and the evidence for it, with their times. After a short stop, the
 //! monitor's clock continues from there, and so does the monitor. After any other stop, the
 //! checkpoint only says which hosts to test.
 
@@ -17,8 +17,9 @@ use super::state::{Fault, LINE, Part, Phase, State};
 use crate::base::json::{Field, Value, object_fields};
 use crate::base::units::Family;
 use crate::model::line::{LineAddresses, LineSettings, LossThreshold};
+use crate::model::symptom::{BySymptom, SymptomSettings};
 use crate::model::{DOUBT_NETWORKS_MAX, Doubt, Mono, Router};
-use crate::probe::quality::{Degradation, LineMeter};
+use crate::probe::quality::{Degradation, Episode, LineMeter, UsualLatency};
 
 /// How often the checkpoint is renewed while something is wrong. Its age then shows for how long
 /// the agent was stopped.
@@ -44,6 +45,8 @@ pub(crate) struct Checkpoint {
     threshold: LossThreshold,
     addresses: LineAddresses,
     settles_doubts: bool,
+    symptoms: SymptomSettings,
+    usual: UsualLatency,
     /// Only for release 0.5, which takes a file without this key for damaged.
     is_degraded: bool,
     routes: Vec<Route>,
@@ -52,6 +55,7 @@ pub(crate) struct Checkpoint {
 }
 
 object_fields!(Checkpoint: threshold, addresses, settles_doubts or false, is_degraded,
+    symptoms or SymptomSettings::default(), usual or UsualLatency::default(),
     routes or Vec::<Route>::new(), far_ends <= FAR_ENDS_MAX or Vec::<FarEnd>::new(), trouble);
 
 /// What is wrong with the LAN or the line, or suspected to be.
@@ -65,13 +69,15 @@ struct Trouble {
     doubts: Vec<Doubt<Mono>>,
     router: Option<Router<Mono>>,
     degradation: Option<Degradation>,
+    episodes: BySymptom<Episode>,
     /// The latest answers in IPv4 and IPv6.
     answers: (Answers, Answers),
     /// The missed pings of the gateway and the ISP's router.
     misses: (Misses, Misses),
 }
 
-object_fields!(Trouble: at, lan, line, is_blocked or false, doubts, router, degradation, answers, misses);
+object_fields!(Trouble: at, lan, line, is_blocked or false, doubts, router, degradation,
+    episodes or BySymptom::default(), answers, misses);
 object_fields!(Router<Mono>: state, since);
 object_fields!(Fault: since, evidence);
 object_fields!(Doubt<Mono>: since, family, networks <= DOUBT_NETWORKS_MAX, manager, evidence);
@@ -98,19 +104,23 @@ pub(super) struct Situation<'m> {
 impl Situation<'_> {
     /// Returns whether there is a fault, a doubt or a degradation.
     fn has_failure(&self) -> bool {
-        self.meter.is_degraded() || self.state.failing_since().is_some()
+        self.meter.has_heavy_loss() || self.state.failing_since().is_some()
     }
 
-    /// Returns whether there is a failure, or the suspicion of one.
+    /// Returns whether there is a failure, the suspicion of one, or a symptom.
     fn is_troubled(&self) -> bool {
-        self.has_failure() || self.state.suspects_own_network() || self.state.awaits_far_ends()
+        self.has_failure()
+            || self.state.suspects_own_network()
+            || self.state.awaits_far_ends()
+            || !self.meter.episodes().is_empty()
     }
 
     fn outline(&self) -> Outline {
         Outline {
             findings: self.summary.findings,
             dead_family: self.summary.dead_family,
-            is_degraded: self.meter.is_degraded(),
+            is_degraded: self.meter.has_heavy_loss(),
+            episode_count: self.meter.episodes().values().count(),
         }
     }
 
@@ -126,7 +136,9 @@ impl Situation<'_> {
             threshold: self.summary.settings.threshold,
             addresses: self.summary.addresses,
             settles_doubts: self.summary.settings.settles_doubts,
-            is_degraded: self.meter.is_degraded(),
+            symptoms: self.summary.settings.symptoms,
+            usual: self.meter.usual_latency().clone(),
+            is_degraded: self.meter.has_heavy_loss(),
             routes: self.evidence.routes().collect(),
             far_ends,
             trouble,
@@ -143,6 +155,7 @@ impl Situation<'_> {
             doubts: Part::ALL.iter().filter_map(|part| self.state[*part].phase.doubt()).collect(),
             router: self.state.router,
             degradation: self.meter.ongoing(),
+            episodes: *self.meter.episodes(),
             answers: self.evidence.far_ends().answers.into(),
             misses: (routers.gateway.save(), routers.outer.save()),
         }
@@ -177,6 +190,7 @@ impl Checkpoint {
             threshold: self.threshold,
             public: self.addresses.public,
             settles_doubts: self.settles_doubts,
+            symptoms: self.symptoms,
         }
     }
 
@@ -216,8 +230,10 @@ impl Checkpoint {
     /// Passes the saved settings on to the `meter`, and any degradation that still holds.
     pub(super) fn restore_meter(&self, meter: &mut LineMeter) {
         meter.configure(self.settings());
+        meter.restore_usual_latency(self.usual.clone());
         if let Some(trouble) = &self.trouble {
             meter.resume(trouble.degradation);
+            meter.resume_episodes(trouble.episodes);
         }
     }
 
@@ -239,6 +255,7 @@ impl Checkpoint {
         let PathSummary { settings, addresses, .. } = situation.summary;
         self.threshold != settings.threshold
             || self.settles_doubts != settings.settles_doubts
+            || self.symptoms != settings.symptoms
             || self.addresses != addresses
             || !situation.evidence.routes().eq(self.routes.iter().copied())
     }
@@ -250,6 +267,7 @@ struct Outline {
     findings: Findings,
     dead_family: Option<Family>,
     is_degraded: bool,
+    episode_count: usize,
 }
 
 /// Decides when to save a checkpoint.
@@ -331,12 +349,13 @@ impl Saver {
         is_missing_pings && saved_outer.count == 0 && !situation.has_failure()
     }
 
-    /// Returns whether `checkpoint` has or ends any trouble, or has other far ends than the saved
-    /// one.
+    /// Returns whether `checkpoint` has or ends any trouble, or has other far ends or another usual
+    /// latency than the saved one.
     fn is_worth_saving(&self, checkpoint: &Checkpoint, now: Mono) -> bool {
         // Targets get other indexes after a restart, so the order of the far ends doesn't matter.
         checkpoint.trouble.is_some()
             || self.saved.trouble.is_some()
+            || !checkpoint.usual.is_close_to(&self.saved.usual)
             || checkpoint.far_ends.len() != self.saved.far_ends.len()
             || !checkpoint.far_ends.iter().all(|end| self.has_saved(end, now))
     }

@@ -105,7 +105,7 @@ pub(crate) enum Action<T> {
     /// Tells the caller to record a change in the state of the LAN or the internet connection.
     Report(Findings),
     /// Record the quality of the line during the period that has just ended.
-    Quality(Quality),
+    Quality(Box<Quality>),
     Addresses(LineAddresses),
     Trace(TracedPath),
     /// Replace the saved checkpoint.
@@ -330,7 +330,7 @@ impl<T> PathMonitor<T> {
     pub fn record_ping(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
         match ping.purpose {
             Purpose::Echo | Purpose::ExtraEcho | Purpose::Abandoned => {
-                self.meter.record_echo(ping, reply);
+                self.meter.record_echo(ping, reply, now);
                 let update = self.evidence.record_echo(ping, reply);
                 self.follow_update(update, now);
             }
@@ -341,6 +341,7 @@ impl<T> PathMonitor<T> {
                     self.record_exchange(ping.destination, contact, ping.sent, now);
                 }
             }
+            Purpose::Sample => self.meter.record_sample(ping, reply, now),
             Purpose::Trace => {
                 let provider = self.evidence.routers(side_of(ping.destination)).outer.router;
                 if let Some(path) = self.tracer.record(reply, provider, now) {
@@ -365,7 +366,7 @@ impl<T> PathMonitor<T> {
         self.checks.follow_router_ping(ping, &self.evidence);
         if side_of(ping.destination) == self.evidence.main_side() {
             if self.is_measuring() {
-                self.meter.record_router_ping(ping, reply);
+                self.meter.record_router_ping(ping, reply, now);
             }
             self.follow_provider(ping, reply, now);
         }
@@ -471,6 +472,7 @@ impl<T> PathMonitor<T> {
             self.tracer.next_at(),
             self.checks.next_ping_at(&self.state, &self.evidence, &self.meter),
             self.next_meter_ping_at(),
+            self.meter.sample_at().filter(|_| self.is_measuring()),
         ];
         times.into_iter().flatten().min()
     }
@@ -487,6 +489,9 @@ impl<T> PathMonitor<T> {
         pings.extend(self.checks.take_connection(&self.state, &self.evidence, &self.meter, now));
         pings.extend(self.checks.take_abandoned_ping(&self.state, &self.evidence, now));
         pings.extend(self.take_meter_pings(now));
+        if self.is_measuring() {
+            pings.extend(self.meter.take_samples(now));
+        }
         pings
     }
 
@@ -525,11 +530,11 @@ impl<T> PathMonitor<T> {
     /// Queues the record of the line's quality if it is due, traces a line that has become
     /// degraded, and updates what is expected of the routers.
     fn advance_meter(&mut self, now: Mono) {
-        let was_degraded = self.meter.is_degraded();
+        let had_heavy_loss = self.meter.has_heavy_loss();
         if let Some(quality) = self.meter.advance(now) {
             self.actions.push_back(Action::Quality(quality));
         }
-        if self.meter.is_degraded() && !was_degraded {
+        if self.meter.has_heavy_loss() && !had_heavy_loss {
             self.tracer.request_line(&self.evidence);
         }
         self.evidence.set_expectations(Expectations {
@@ -681,7 +686,7 @@ impl<T> PathMonitor<T> {
 
     /// Queues the record of a finished trace, unless it explains no failure.
     fn report_trace(&mut self, path: TracedPath) {
-        let is_degraded = self.meter.is_degraded();
+        let is_degraded = self.meter.has_heavy_loss();
         if let Some(path) = self.tracer.conclude(path, &self.state, &self.evidence, is_degraded) {
             self.actions.push_back(Action::Trace(path));
         }

@@ -11,6 +11,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use crate::model::Mono;
+use crate::model::symptom::PER_MILLION;
 
 /// The number of points. A point is identified by its index.
 pub(super) const POINTS: usize = 5;
@@ -22,7 +23,7 @@ const HISTORY: Duration = Duration::from_secs(900);
 /// Maximum number of packets. This covers more than five minutes at the highest rate.
 const PACKETS_MAX: usize = 4096;
 /// Newer packets are ignored, because their replies are known before their losses.
-const SETTLED_AFTER: Duration = Duration::from_secs(6);
+pub(super) const SETTLED_AFTER: Duration = Duration::from_secs(6);
 /// This many consecutive losses are an outage.
 pub(super) const OUTAGE_RUN_MIN: usize = 5;
 /// By how many standard deviations a point must lose more than another to be left out.
@@ -88,6 +89,10 @@ impl Count {
 
     pub fn rate(self) -> f64 {
         self.lost as f64 / self.sent.max(1) as f64
+    }
+
+    pub fn per_million(self) -> u64 {
+        PER_MILLION * self.lost / self.sent.max(1)
     }
 
     /// Returns the log-likelihood ratio of the observed loss against the lower loss `rate`, or 0 if
@@ -275,7 +280,7 @@ fn spares_pings(packets: &[Packet]) -> bool {
 ///
 /// They are compared minute by minute (the Mantel-Haenszel test). Their totals are not comparable,
 /// because some points get extra pings just when the line is losing packets.
-fn loses_more(minutes: impl Iterator<Item = [Count; 2]>, z_min: f64) -> bool {
+pub(super) fn loses_more(minutes: impl Iterator<Item = [Count; 2]>, z_min: f64) -> bool {
     let mut lost = 0;
     let mut expected = 0.0;
     let mut variance = 0.0;
@@ -393,6 +398,10 @@ impl CommonLoss {
         let mut onset = None;
         for packet in self.packets.iter().rev() {
             count.add(packet);
+            // An answered packet only weakens the evidence.
+            if !packet.is_lost {
+                continue;
+            }
             let evidence = count.evidence_above(rate);
             if evidence > strongest {
                 strongest = evidence;

@@ -10,9 +10,13 @@ use std::time::Duration;
 
 use super::hosts::Hosts;
 use super::loss::{Kind, POINTS, ROUTER};
+use super::samples::{Fate, GATEWAY};
+use super::symptoms::{Episode, SymptomWatch};
 use super::threshold::{Degradation, RECOVERY, ThresholdTest};
+use super::usual::UsualLatency;
 use crate::base::units::AddressScope;
 use crate::model::line::{LineQuality, LineSettings, LossPlace};
+use crate::model::symptom::BySymptom;
 use crate::model::{INITIAL_RTO_US, Mono, micros, millis};
 use crate::probe::hop::{HopPing, HopReply, Purpose};
 
@@ -50,6 +54,14 @@ pub(crate) enum FirstPacket {
 }
 
 impl FirstPacket {
+    fn fate(self) -> Fate {
+        match self {
+            FirstPacket::Answered(Some(us)) => Fate::Timed(us),
+            FirstPacket::Answered(None) => Fate::Answered,
+            FirstPacket::Late(_) | FirstPacket::Lost => Fate::Lost,
+        }
+    }
+
     pub fn of_handshake(us: u64) -> FirstPacket {
         if us < INITIAL_RTO_US { FirstPacket::Answered(Some(us)) } else { FirstPacket::Late(us) }
     }
@@ -68,6 +80,7 @@ pub(crate) struct LineMeter {
     shortest_interval: Duration,
     hosts: Hosts,
     loss: ThresholdTest,
+    symptoms: SymptomWatch,
     /// Whether the latest round trip took so long that a timeout or a slow handshake shows no loss.
     is_slow: bool,
     /// The longest round trip of this period while several hosts were that slow.
@@ -91,6 +104,7 @@ pub(crate) struct LineMeter {
 impl LineMeter {
     pub fn configure(&mut self, settings: LineSettings) {
         self.loss.threshold = settings.threshold;
+        self.symptoms.configure(settings.symptoms);
     }
 
     pub fn set_shortest_interval(&mut self, interval: Duration) {
@@ -106,17 +120,35 @@ impl LineMeter {
         self.loss.degradation = ongoing;
     }
 
+    /// Returns the ongoing symptoms, which [`LineMeter::resume_episodes`] takes after a short stop.
+    pub fn episodes(&self) -> &BySymptom<Episode> {
+        &self.symptoms.episodes
+    }
+
+    pub fn resume_episodes(&mut self, episodes: BySymptom<Episode>) {
+        self.symptoms.episodes = episodes;
+    }
+
+    /// Returns what [`LineMeter::restore_usual_latency`] takes after any stop.
+    pub fn usual_latency(&self) -> &UsualLatency {
+        self.symptoms.usual_latency()
+    }
+
+    pub fn restore_usual_latency(&mut self, usual: UsualLatency) {
+        self.symptoms.restore_usual_latency(usual);
+    }
+
     /// Returns whether replies take so long that a short timeout would miss them.
     pub fn is_slow(&self) -> bool {
         self.is_slow
     }
 
-    /// Returns where packets are lost, if the line is degraded.
+    /// Returns where packets are lost, if the loss has reached its threshold.
     pub fn place(&self) -> Option<LossPlace> {
         self.loss.degradation.map(|degradation| degradation.place)
     }
 
-    pub fn is_degraded(&self) -> bool {
+    pub fn has_heavy_loss(&self) -> bool {
         self.loss.is_reached()
     }
 
@@ -136,7 +168,9 @@ impl LineMeter {
     pub fn wants_router_ping(&self, purpose: Purpose) -> bool {
         match purpose {
             Purpose::ExtraGateway => self.loss.is_suspicious(),
-            _ => (self.loss.is_suspicious() || self.is_degraded()) && !self.loss.is_worse(ROUTER),
+            _ => {
+                (self.loss.is_suspicious() || self.has_heavy_loss()) && !self.loss.is_worse(ROUTER)
+            }
         }
     }
 
@@ -160,7 +194,7 @@ impl LineMeter {
         if self.loss.is_suspicious() && self.fast_paid_until.since(now) < FAST_CREDIT {
             return Some(FAST_PACE);
         }
-        (self.loss.is_suspicious() || self.is_degraded()).then_some(SLOW_PACE)
+        (self.loss.is_suspicious() || self.has_heavy_loss()).then_some(SLOW_PACE)
     }
 
     /// Offers a host that has just responded as a point. A private one is only used for lack of a
@@ -178,6 +212,7 @@ impl LineMeter {
         }
         let Some(point) = self.hosts.add(ip, is_manager, now) else { return };
         self.loss.remove_point(point);
+        self.symptoms.remove_point(point);
         // Find out at once whether a manager answers pings, which may have to test it.
         self.wants_round |= is_manager;
         self.period.get_or_insert((now, now.after(FIRST_PERIOD)));
@@ -189,6 +224,7 @@ impl LineMeter {
             if self.hosts.get(point).is_some_and(|host| !is_peer(host.ip)) {
                 self.hosts.remove(point);
                 self.loss.remove_point(point);
+                self.symptoms.remove_point(point);
             }
         }
     }
@@ -214,7 +250,7 @@ impl LineMeter {
     }
 
     /// Measures a ping of the gateway or the ISP's router.
-    pub fn record_router_ping(&mut self, ping: &HopPing, reply: HopReply) {
+    pub fn record_router_ping(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
         let packet = match reply {
             HopReply::TimeExceeded(_) | HopReply::Echo(_) => FirstPacket::Answered(None),
             HopReply::Lost => FirstPacket::Lost,
@@ -226,9 +262,11 @@ impl LineMeter {
                 self.loss.record_router_reply(ping.sent, has_replied);
                 let kind = Kind { is_echo: false, is_extra: ping.purpose == Purpose::ExtraOuter };
                 self.record_packet(ROUTER, packet, ping.sent, kind);
+                self.symptoms.record_ping(ROUTER, ping, reply, now);
             }
             Purpose::Gateway | Purpose::ExtraGateway => {
                 self.loss.record_gateway_ping(ping.sent, has_replied);
+                self.symptoms.record_ping(GATEWAY, ping, reply, now);
             }
             _ => {}
         }
@@ -237,7 +275,8 @@ impl LineMeter {
     /// Measures a probe that a device in the LAN has answered, in place of the gateway.
     pub fn record_device_probe(&mut self, packet: FirstPacket, sent: Mono) {
         if self.loss.wants_device_probe(sent) {
-            self.loss.record_device_probe(sent, !matches!(packet, FirstPacket::Answered(_)));
+            self.loss.record_device_probe(sent, packet.fate() == Fate::Lost);
+            self.symptoms.record_probe(GATEWAY, sent, packet.fate());
         }
     }
 
@@ -250,8 +289,9 @@ impl LineMeter {
     }
 
     /// Measures one of the pings from [`LineMeter::take_pings`].
-    pub fn record_echo(&mut self, ping: &HopPing, reply: HopReply) {
+    pub fn record_echo(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
         let Some(point) = self.hosts.point_of(ping.destination) else { return };
+        self.symptoms.record_ping(point, ping, reply, now);
         let is_lossy = self.is_lossy();
         let Some(host) = self.hosts.get_mut(point) else { return };
         let kind = Kind { is_echo: true, is_extra: ping.purpose == Purpose::ExtraEcho };
@@ -264,6 +304,12 @@ impl LineMeter {
         self.record_packet(point, packet, ping.sent, kind);
     }
 
+    /// Measures one of the pings from [`LineMeter::take_samples`].
+    pub fn record_sample(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
+        self.symptoms.record_sample(&self.hosts, ping, reply, now);
+    }
+
+    /// Measures a packet across the line. The watch for symptoms gets pings separately.
     fn record_packet(&mut self, point: usize, packet: FirstPacket, sent: Mono, kind: Kind) {
         if sent < self.counts_from {
             return;
@@ -274,6 +320,9 @@ impl LineMeter {
             packet => packet,
         };
         self.loss.record_packet(point, sent, packet == FirstPacket::Lost, kind);
+        if point != ROUTER && !kind.is_echo {
+            self.symptoms.record_probe(point, sent, packet.fate());
+        }
         if let FirstPacket::Answered(Some(us)) = packet {
             self.record_round_trip(point, us, sent);
         }
@@ -304,6 +353,7 @@ impl LineMeter {
     /// Discards the packets of an outage of the LAN or the line that has ended.
     pub fn discard_outage(&mut self, since: Mono, until: Mono) {
         self.loss.discard_outage(since, until);
+        self.symptoms.discard_outage(since, until);
         self.counts_from = self.counts_from.max(until);
         self.hosts.forgive_missed_echoes();
     }
@@ -355,36 +405,63 @@ impl LineMeter {
             let Some(host) = self.hosts.get_mut(point) else { continue };
             host.pinged_at = Some(now);
             let purpose = std::mem::replace(&mut purpose, Purpose::ExtraEcho);
-            pings.push(HopPing::direct(host.ip, purpose, now));
+            let ping = HopPing::direct(host.ip, purpose, now);
+            self.symptoms.record_sent(point, &ping);
+            pings.push(ping);
         }
         pings
     }
 
-    /// Returns when the current period ends. Around a loss, no period is longer than a minute.
+    /// Returns when [`LineMeter::take_samples`] has something to send.
+    pub fn sample_at(&self) -> Option<Mono> {
+        self.symptoms.next_sample(&self.hosts).map(|(at, _)| at)
+    }
+
+    /// Returns the pings that look for symptoms, if any are due.
+    pub fn take_samples(&mut self, now: Mono) -> Vec<HopPing> {
+        self.symptoms.take_samples(&self.hosts, now)
+    }
+
+    /// Returns when the current period ends. Around any trouble, no period is longer than a minute.
     pub fn period_end(&self) -> Option<Mono> {
         let (began, end) = self.period?;
         let has_loss = self.loss.has_lost_within(RECOVERY, began);
-        Some(if has_loss || self.is_degraded() { end.min(began.after(MINUTE)) } else { end })
+        let is_troubled = has_loss || self.has_heavy_loss() || !self.symptoms.episodes.is_empty();
+        Some(if is_troubled { end.min(began.after(MINUTE)) } else { end })
     }
 
-    /// Assesses the loss. Returns the quality of the current period if that is over, or if the line
+    /// Assesses the line. Returns the quality of the current period if that is over, or if the line
     /// has become degraded or slow, or has recovered.
-    pub fn advance(&mut self, now: Mono) -> Option<Quality> {
+    pub fn advance(&mut self, now: Mono) -> Option<Box<Quality>> {
         let period_end = self.period_end()?;
-        let was_degraded = self.is_degraded();
+        let had_heavy_loss = self.has_heavy_loss();
         self.loss.advance(&self.hosts, now);
+        let heavy_loss_at = self.loss.degradation.map(|degradation| degradation.lossy_at);
+        let have_symptoms_changed = self.symptoms.advance(&self.hosts, heavy_loss_at, now);
         let has_slowed = self.slow_us.is_some() && !self.was_slow;
-        if now < period_end && self.is_degraded() == was_degraded && !has_slowed {
+        if now < period_end
+            && self.has_heavy_loss() == had_heavy_loss
+            && !has_slowed
+            && !have_symptoms_changed
+        {
             return None;
         }
+        self.finish_period(now)
+    }
 
-        let quality = self.quality(now);
+    /// Returns the quality of the current period, and starts the next one. This is never inlined, to keep
+    /// the probes' stacks small.
+    #[inline(never)]
+    fn finish_period(&mut self, now: Mono) -> Option<Box<Quality>> {
+        let (began, _) = self.period?;
+        let mut quality = Box::new(self.quality(now)?);
+        self.symptoms.finish_period(&mut quality.figures, &self.hosts, began, now);
         self.loss.mark_reported(now);
         self.was_slow = self.slow_us.take().is_some();
         self.hosts.start_period();
         let length = self.shortest_interval.clamp(MINUTE, CALM_PERIOD_MAX);
         self.period = if self.hosts.is_empty() { None } else { Some((now, now.after(length))) };
-        quality
+        Some(quality)
     }
 
     /// Returns the quality of the current period so far, or `None` if there is nothing to measure.

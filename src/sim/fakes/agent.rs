@@ -39,6 +39,8 @@ pub struct SimAgent {
     pub is_exhausted: bool,
     /// Whether a successful result has a connect time, from which the line is measured.
     pub times_connects: bool,
+    /// How long the replies of routers take.
+    pub router_takes: Duration,
 }
 
 /// A probe's duration and, if it fails, the reason.
@@ -74,6 +76,7 @@ impl SimAgent {
             pings: Vec::new(),
             is_exhausted: false,
             times_connects: false,
+            router_takes: PING_TAKES,
         })
     }
 
@@ -248,6 +251,7 @@ impl SimAgent {
             let takes = match reply {
                 HopReply::Lost => sent.timeout,
                 HopReply::Echo(round_trip) => round_trip.max(PING_TAKES),
+                HopReply::TimeExceeded(_) => self.router_takes,
                 _ => PING_TAKES,
             };
             self.pings.push((now.after(takes), sent, reply));

@@ -2,6 +2,7 @@
 //! of its next message.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::time::Duration;
 
 use super::Receiver;
 use super::state::{Notified, covers};
@@ -13,7 +14,11 @@ use crate::model::alert::{
     AlertEvent, Change, Condition, EventKind, Notification, PayloadFormat, Subject, TimedCondition,
 };
 use crate::model::config::Selection;
+use crate::model::symptom::Grade;
 use crate::model::{Name, Wall};
+
+/// A severe period that began this long before a message about mild symptoms is the same trouble.
+const SAME_TROUBLE_AFTER: Duration = Duration::from_secs(90);
 
 impl Receiver {
     /// Returns the changes to report to the receiver. Considers every target, agent or other
@@ -147,7 +152,8 @@ impl Receiver {
     /// Returns the condition to report to this receiver for `subject`, or `None` if there is
     /// nothing to report yet.
     ///
-    /// A slow target counts as up unless the receiver subscribes to `slow`.
+    /// A slow target counts as up unless the receiver subscribes to `slow`, and so does a line with
+    /// mild symptoms if the receiver would open an incident.
     ///
     /// A flapping target can have the condition `Down` even while it is responding, because its
     /// outage lasts until the flapping ends. Such a target is reported as flapping, unless the
@@ -182,6 +188,9 @@ impl Receiver {
             _ if !self.concerns(subject) => Condition::Gone,
             Condition::Trouble if self.is_unaffected(source, subject) => Condition::Fine,
             Condition::Slow if !subject.is_site() && !self.wants(EventKind::Slow) => {
+                Condition::Fine
+            }
+            mild if subject.grade(mild) == Some(Grade::Mild) && self.rule.has_incidents() => {
                 Condition::Fine
             }
             Condition::Down if !source.is_responding(subject) => Condition::Down,
@@ -317,7 +326,8 @@ impl Receiver {
         let closes_incident = |change: &Change| self.rule.has_incidents() && change.is_recovery();
         let (mut wanted, unwanted): (Vec<Change>, Vec<Change>) =
             differences.into_iter().partition(|change| {
-                let is_moot = change.is.condition == Condition::Gone && self.is_unheard(change);
+                let is_moot = (change.is.condition == Condition::Gone && self.is_unheard(change))
+                    || self.only_confirms(change);
                 (self.wants(change.on) && !is_moot) || closes_incident(change)
             });
         // Limit the number of state changes in this message. The rest go into the next one.
@@ -373,6 +383,14 @@ impl Receiver {
         let last = finished_outages.iter().rfind(|other| other.subject == outage.subject);
         let knows_outage = notified.condition == Condition::Down && !notified.unsure;
         !knows_outage || notified.at < last.unwrap_or(outage).began()
+    }
+
+    /// Returns whether `change` only proves that the trouble in the last message exceeds a limit. A loss of
+    /// 10 % is found to be above 3 % minutes before that.
+    fn only_confirms(&self, change: &Change) -> bool {
+        let notified = self.state.notified.get(&change.subject).filter(|known| !known.unsure);
+        change.grades() == (Some(Grade::Mild), Some(Grade::Severe))
+            && notified.is_some_and(|known| known.at.since(change.is.since) >= SAME_TROUBLE_AFTER)
     }
 
     /// Returns whether the problem that `change` ends may be news to the person who reads it.

@@ -12,6 +12,7 @@ use crate::model::alert::{
     TimedCondition,
 };
 use crate::model::config::{Catalogue, FORGOTTEN, Selection};
+use crate::model::symptom::Grade;
 use crate::model::{Name, Wall};
 use crate::net::delivery::{Attempt, KnownServer};
 
@@ -380,5 +381,6 @@ pub(super) fn is_site_problem(condition: Condition) -> bool {
 
 /// Returns whether the finished `period` of a site is part of its `ongoing` problem.
 pub(super) fn covers(ongoing: TimedCondition, period: &Change) -> bool {
-    is_site_problem(ongoing.condition) && ongoing.since < period.is.since
+    let is_mild = period.subject.grade(ongoing.condition) == Some(Grade::Mild);
+    is_site_problem(ongoing.condition) && !is_mild && ongoing.since < period.is.since
 }

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use crate::manager::evaluate::site::{
-    Comparison, DoubtedPeriod, ONGOING, PeriodLoss, SiteCause, SiteContext, Verdict,
+    Comparison, DegradedPeriod, DoubtedPeriod, ONGOING, SiteCause, SiteContext, Verdict,
 };
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::Wall;
 use crate::model::maintenance::Span;
+use crate::model::symptom::LineCondition;
 
 /// How long to wait for the testimony of other places.
 const WITNESSES_WITHIN: Duration = Duration::from_secs(60);
@@ -89,18 +90,24 @@ impl Doubts {
         true
     }
 
-    /// Gives the verdicts on those `losses` that may be due to the manager's own line, which was
-    /// `degraded` in these periods. Returns whether any is new.
-    pub fn settle_losses(&mut self, losses: &[PeriodLoss], degraded: &[Span]) -> bool {
-        let mut verdicts: Vec<Verdict> =
-            losses.iter().filter_map(|loss| Verdict::on_loss(loss, degraded)).collect();
+    /// Gives the verdicts on the symptoms of the `path` to the manager, whose `own` line was degraded in
+    /// these periods. Returns whether any is new.
+    pub fn settle_symptoms(
+        &mut self,
+        path: &[(LineCondition, Span)],
+        own: &[DegradedPeriod],
+    ) -> bool {
+        let mut verdicts: Vec<Verdict> = path
+            .iter()
+            .filter_map(|&(condition, span)| Verdict::on_path(condition, span, own))
+            .collect();
         verdicts.retain(|verdict| !self.verdicts.contains(verdict));
         verdicts.iter().for_each(|verdict| self.record(*verdict));
         !verdicts.is_empty()
     }
 
     fn record(&mut self, verdict: Verdict) {
-        self.verdicts.retain(|known| !known.concerns(verdict.since, verdict.is_loss));
+        self.verdicts.retain(|known| !known.concerns(verdict.since, verdict.subject()));
         self.verdicts.push(verdict);
         keep_latest(&mut self.verdicts, VERDICTS_MAX);
         self.is_unsaved = true;

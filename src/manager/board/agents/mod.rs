@@ -291,7 +291,7 @@ impl Agents {
         for &agent in &self.active {
             has_changed |=
                 self.sites.settle_doubts(&self.agents, rows, agent, witnesses::compare, now);
-            has_changed |= built_in.is_some_and(|own| self.sites.settle_losses(agent, own));
+            has_changed |= built_in.is_some_and(|own| self.sites.settle_symptoms(agent, own, now));
         }
         has_changed
     }
@@ -320,13 +320,14 @@ impl Agents {
         let resumed_at = self.sites.woke_at.max(reconnected_at).unwrap_or_default();
         let own_timeline = built_in.map(|own| self.sites.timeline(own));
         let mut changes = Vec::new();
+        let own_line = built_in.filter(|_| !self.active.is_empty()).map(|own| self.line(own, now));
         for &index in &self.active {
             let is_complete = !self.sites.view(&self.agents, rows).awaits_held_results(index, now);
             let agent = &mut self.agents[index];
             let mut alerts = std::mem::take(&mut agent.site);
             let mut site = self.sites.current(agent, index, now);
             site.is_current &= is_complete;
-            site.may_share_loss &= built_in.is_some_and(|own| own != index);
+            site.own_line = own_line.as_ref().filter(|_| built_in != Some(index));
             changes.extend(alerts.evaluate(&site, next_no, now));
             self.last_period_nos[index] = alerts.last_period_no();
             agent.site = alerts;

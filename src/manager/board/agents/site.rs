@@ -21,15 +21,15 @@ use crate::manager::evaluate::behind_line::Lans;
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
     Absence, Comparison, Connectivity, CurrentLine, Disconnection, DoubtedPeriod, LineLink,
-    LineState, ONGOING, OtherAgent, OwnSite, RESTART_MAX, RowHistory, SIGNIFICANT, SiteContext,
-    SiteOutage, SiteRecords, SiteTimeline, describe_evidence, network_faults,
+    ONGOING, OtherAgent, OwnSite, RESTART_MAX, RowHistory, SIGNIFICANT, SiteContext, SiteOutage,
+    SiteRecords, SiteTimeline, describe_evidence, network_faults,
 };
 use crate::model::alert::Condition;
 use crate::model::config::BUILT_IN;
-use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record};
 use crate::model::stats::Spans;
+use crate::model::symptom::LineCondition;
 use crate::model::{Epoch, Name, PathEvidence, Wall};
 use crate::net::listen;
 
@@ -162,13 +162,18 @@ impl Sites {
         has_changed
     }
 
-    /// Decides which losses on a site's path to the manager are those of the manager's own line, which
+    /// Decides which symptoms on a site's path to the manager are those of the manager's own line, which
     /// the built-in agent `own` measures. Returns whether there is a new verdict.
-    pub fn settle_losses(&mut self, index: AgentNo, own: AgentNo) -> bool {
-        let degraded = self.sites[own].timeline.degraded.clone();
-        let site = &mut self.sites[index];
-        let has_changed = site.doubts.settle_losses(&site.records.line.losses, &degraded);
-        site.built_at.take_if(|_| has_changed);
+    pub fn settle_symptoms(&mut self, index: AgentNo, own: AgentNo, now: Wall) -> bool {
+        let path = self.sites[index].records.line.on_manager_path(now);
+        if path.is_empty() {
+            return false;
+        }
+        let degraded = self.sites[own].timeline.degraded_periods();
+        let has_changed = self.sites[index].doubts.settle_symptoms(&path, &degraded);
+        if has_changed {
+            self.mark_dirty(index);
+        }
         has_changed
     }
 
@@ -209,7 +214,8 @@ impl Sites {
         site.has_ongoing_doubt = site.records.doubts().any(|period| period.span.until == ONGOING);
         site.is_final = !site.has_ongoing_doubt
             && timeline.outages.iter().all(|outage| outage.until < ONGOING)
-            && timeline.degraded.iter().all(|period| period.until < ONGOING);
+            && timeline.degraded.iter().all(|period| period.until < ONGOING)
+            && timeline.symptoms.iter().all(|period| period.until < ONGOING);
         site.timeline = timeline;
         site.built_at = Some(now);
         site.has_passed_faults = false;
@@ -227,7 +233,6 @@ impl Sites {
         let has_caught_up =
             agent.connected_link().is_some_and(|link| has_caught_up(agent, link, now));
         let is_out = agent.announced.0.is_none_or(|timed| timed.condition.is_site_outage());
-        let place = site.records.line.losses.last().map(|loss| loss.place);
         SiteNow {
             name: &agent.name,
             timeline: &site.timeline,
@@ -238,8 +243,8 @@ impl Sites {
                 && agent.uplink_down.is_none(),
             is_online: matches!(self.connectivity(agent, index), Some(Connectivity::Online)),
             recorded_until: site.records.recorded_until(),
-            is_degraded: line.state == LineState::Degraded,
-            may_share_loss: place == Some(LossPlace::ManagerPath),
+            has_heavy_loss: line.condition().is_some_and(LineCondition::is_heavy_loss),
+            own_line: None,
             is_on_main_line: agent.main_line.now.is_empty() || line.is_backup == Some(false),
             is_overdue: agent.is_overdue(now),
             is_muted: agent.muted.is_some(),

@@ -7,13 +7,17 @@
 use std::time::Duration;
 
 use crate::manager::board::announced::Announced;
+use crate::manager::board::damper::Damper;
 use crate::manager::board::outages::FinishedOutages;
 use crate::manager::board::saved::{FinishedOutage, SavedSite};
 use crate::manager::evaluate::site::{
-    ONGOING, SIGNIFICANT, STARTS_WITHIN, SiteCause, SiteOutage, SiteTimeline, downtime_timeline,
+    CurrentLine, ONGOING, SIGNIFICANT, STARTS_WITHIN, SiteCause, SiteOutage, SiteTimeline,
+    SymptomPeriod, downtime_timeline,
 };
 use crate::model::alert::{Change, Condition, LineAlert, Subject, TimedCondition};
 use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
+use crate::model::symptom::{Grade, LossPlace, Symptom};
 use crate::model::{Epoch, Name, Wall};
 
 /// If a site fails again this soon after an outage, its recovery has to last [`RECOVERY_MIN`].
@@ -24,8 +28,16 @@ const RECOVERY_MIN: Duration = Duration::from_secs(90);
 const FLAP_MAX: Duration = Duration::from_secs(80);
 /// How long the record of a fault may lag behind the keepalive that reports a working line.
 const RECORDED_WITHIN: Duration = Duration::from_secs(10);
-/// How long the built-in agent may take to find that its own line loses packets.
-const OWN_LOSS_WITHIN: Duration = Duration::from_secs(120);
+/// How long the built-in agent may take to find that its own line has the same symptom as a site.
+const OWN_SYMPTOM_WITHIN: Duration = Duration::from_secs(120);
+/// The same for mild loss, which takes longer to prove, if its line has lost this many hundredths of a
+/// percent recently.
+const OWN_MILD_LOSS_WITHIN: Duration = Duration::from_secs(900);
+const OWN_LOSS_MIN: u64 = 100;
+/// How long the outages of a flapping site remain among the gaps that make its drop-outs.
+const FLAPPING_EXPLAINS_FOR: Duration = Duration::from_secs(900);
+/// How long after a site's return to its main line a slow minute may still be the backup line's.
+const BACKUP_LAG: Duration = Duration::from_secs(120);
 
 /// The subjects of a site, in the order of [`SiteAlerts::finished`].
 const SUBJECTS: [fn(Name) -> Subject; 3] = [Subject::Agent, Subject::Line, Subject::Backup];
@@ -42,16 +54,63 @@ pub(super) struct SiteNow<'a> {
     pub is_online: bool,
     /// The time of the agent's latest record.
     pub recorded_until: Wall,
-    /// Whether the line is degraded, according to the agent's latest keepalive.
-    pub is_degraded: bool,
-    /// Whether the latest loss is on the path to a manager that measures its own line.
-    pub may_share_loss: bool,
+    /// Whether the loss is above its threshold, according to the agent's latest keepalive.
+    pub has_heavy_loss: bool,
+    /// The manager's own line, if it has a built-in agent and this is another site.
+    pub own_line: Option<&'a CurrentLine>,
     /// Whether the site is known to be on its main line, or has no other.
     pub is_on_main_line: bool,
     /// Whether the agent counts as connected, but has missed a keepalive.
     pub is_overdue: bool,
     pub is_muted: bool,
     pub outage_after: Duration,
+}
+
+impl SiteNow<'_> {
+    /// Returns the periods of this `grade` that deserve a message, apart from those of heavy loss.
+    fn symptoms(&self, grade: Grade, now: Wall) -> impl Iterator<Item = &SymptomPeriod> {
+        self.timeline.symptoms.iter().filter(move |period| {
+            period.condition.grade == grade
+                && !self.is_explained(period)
+                && !self.awaits_own_line(period, now)
+        })
+    }
+
+    /// Returns whether another alert explains a period: the one about flapping, or about the backup line.
+    fn is_explained(&self, period: &SymptomPeriod) -> bool {
+        match period.condition.symptom {
+            Symptom::DropOuts if period.until == ONGOING => {
+                let incidents = self.timeline.incidents();
+                let downtime = downtime_timeline(&incidents);
+                incidents.iter().any(|incident| {
+                    period.seen_at.since(incident.until) <= FLAPPING_EXPLAINS_FOR
+                        && downtime
+                            .flapping(incident.until.min(period.seen_at.after(SIGNIFICANT)))
+                            .is_some()
+                })
+            }
+            Symptom::Latency => {
+                self.was_on_backup(period.noticed_at) && self.was_on_backup(period.seen_at)
+            }
+            Symptom::DropOuts | Symptom::Loss => false,
+        }
+    }
+
+    fn was_on_backup(&self, at: Wall) -> bool {
+        self.timeline
+            .backup
+            .iter()
+            .any(|span| span.from <= at && at.since(span.until) <= BACKUP_LAG)
+    }
+
+    /// Returns whether the manager's own line may yet turn out to explain a period.
+    fn awaits_own_line(&self, period: &SymptomPeriod, now: Wall) -> bool {
+        let Some(own) = self.own_line else { return false };
+        let may_share_loss = period.condition.symptom == Symptom::Loss
+            && own.quality.loss().hundredths().is_some_and(|loss| loss >= OWN_LOSS_MIN);
+        let wait = if may_share_loss { OWN_MILD_LOSS_WITHIN } else { OWN_SYMPTOM_WITHIN };
+        period.condition.place == LossPlace::ManagerPath && now.since(period.noticed_at) < wait
+    }
 }
 
 /// What has been announced about a site.
@@ -68,6 +127,9 @@ pub(in crate::manager::board) struct SiteAlerts {
     pub(super) logged: Option<Span>,
     pub flapping_since: Option<Wall>,
     pub line: Announced,
+    pub mild: Damper,
+    /// Whether the alert about mild symptoms is open although none is present.
+    pub is_line_alert_idle: bool,
     pub backup: Announced,
     /// The end of the site's latest outage.
     recovered_at: Option<Wall>,
@@ -84,8 +146,8 @@ pub(in crate::manager::board) struct SiteAlerts {
     has_pending: bool,
 }
 
-times!(SiteAlerts: known_from, reviewed_until, finished, logged, flapping_since, line, backup,
-    recovered_at, online_since, restarts, vanished_at; is_recovery_held, has_pending);
+times!(SiteAlerts: known_from, reviewed_until, finished, logged, flapping_since, line, mild, backup,
+    recovered_at, online_since, restarts, vanished_at; is_line_alert_idle, is_recovery_held, has_pending);
 
 impl SiteAlerts {
     /// Compares the site with what has been announced, and returns the changes for the event log.
@@ -109,6 +171,8 @@ impl SiteAlerts {
 
         let mut changes = Vec::new();
         self.has_pending = false;
+        // Nothing is known to be present at a site that is out of contact.
+        self.is_line_alert_idle = self.mild.open_since.is_some();
         if site.is_current {
             // The agent may confirm a short cut only after its reconnection was logged without a cause.
             self.logged.take_if(|logged| incidents.iter().all(|it| logged.overlap(*it).is_none()));
@@ -176,7 +240,9 @@ impl SiteAlerts {
         changes: &mut Vec<Change>,
     ) {
         let SiteTimeline { degraded, backup, .. } = site.timeline;
-        for (index, periods, announced) in [(1, degraded, self.line), (2, backup, self.backup)] {
+        let above_limit = site.symptoms(Grade::Severe, now).map(SymptomPeriod::span);
+        let severe = &Vec::from(Spans::new(above_limit.chain(degraded.iter().copied()).collect()));
+        for (index, periods, announced) in [(1, severe, self.line), (2, backup, self.backup)] {
             for &span in periods {
                 if !self.is_new(index, &span) {
                     continue;
@@ -189,19 +255,64 @@ impl SiteAlerts {
             }
         }
 
-        // Only a record starts a degraded period, because it brings the figures. The keepalive keeps
-        // one going while there are no records, as after a long outage.
-        let line = latest_condition(degraded, LineAlert::Degraded.condition(), now);
-        let is_bridged =
-            line.is_fine() && site.is_degraded && self.line.is(LineAlert::Degraded.condition());
-        let is_held =
-            site.may_share_loss && !line.is_fine() && now.since(line.since) < OWN_LOSS_WITHIN;
-        self.has_pending |= is_held;
-        let line = (!is_bridged && !is_held).then_some(line);
+        let line = self.line_condition(site, severe, now);
         changes.extend(self.line.update(Subject::Line(site.name.clone()), line));
         let backup = latest_condition(backup, Condition::Partly, now);
         let backup = (site.is_on_main_line || !backup.is_fine()).then_some(backup);
         changes.extend(self.backup.update(Subject::Backup(site.name.clone()), backup));
+    }
+
+    /// Returns the condition to announce for the line, or `None` if the last one stands. The `severe`
+    /// periods take precedence over mild symptoms, and their end is announced at once.
+    fn line_condition(
+        &mut self,
+        site: &SiteNow<'_>,
+        severe: &[Span],
+        now: Wall,
+    ) -> Option<TimedCondition> {
+        let degraded = LineAlert::Degraded(Grade::Severe).condition();
+        let latest = latest_condition(severe, degraded, now);
+        self.is_line_alert_idle = false;
+        if !latest.is_fine() {
+            let last_loss = site.timeline.losses.last();
+            let may_be_own_line = site.own_line.is_some()
+                && last_loss.is_some_and(|loss| loss.place == LossPlace::ManagerPath);
+            if may_be_own_line && now.since(latest.since) < OWN_SYMPTOM_WITHIN {
+                self.has_pending = true;
+                return None;
+            }
+            self.mild.supersede();
+            return Some(latest);
+        }
+        // Only a record starts a period of heavy loss, because it brings the figures. The keepalive keeps
+        // one going while there are no records, as after a long outage.
+        if site.has_heavy_loss && self.line.is(degraded) {
+            return None;
+        }
+
+        let was_open = self.mild.open_since.is_some();
+        self.follow_mild_symptoms(site, severe.last().map(|span| span.until), now);
+        Some(match (self.mild.open_since, self.mild.seen_at) {
+            (Some(since), _) => LineAlert::Degraded(Grade::Mild).since(since),
+            (None, Some(seen_at)) if was_open => Condition::Fine.since(seen_at),
+            (None, _) => latest,
+        })
+    }
+
+    /// Passes the mild symptoms to the damper. Its alert begins no earlier than `severe_until`.
+    fn follow_mild_symptoms(&mut self, site: &SiteNow<'_>, severe_until: Option<Wall>, now: Wall) {
+        let mut is_any_present = false;
+        for period in site.symptoms(Grade::Mild, now) {
+            if period.is_present(now) {
+                is_any_present = true;
+                self.mild.open(period.from.max(severe_until.unwrap_or_default()));
+            }
+            self.mild.prolong(period.seen_at);
+        }
+        if site.timeline.symptoms.iter().all(|period| period.until < ONGOING) {
+            self.mild.close_if_quiet(self.recovered_at, now);
+        }
+        self.is_line_alert_idle = self.mild.open_since.is_some() && !is_any_present;
     }
 
     /// Updates whether the site is flapping. An `ongoing` outage prolongs that unless it lasts, but
@@ -299,7 +410,8 @@ impl SiteAlerts {
             reviewed_until: self.known_from.map(|from| from.max(self.reviewed_until)),
             flapping_since: self.flapping_since,
             vanished_at: self.vanished_at,
-            degraded_since: self.line.since(LineAlert::Degraded.condition()),
+            degraded_since: self.line.since(LineAlert::Degraded(Grade::Severe).condition()),
+            mild: self.mild,
             backup_since: self.backup.since(Condition::Partly),
             outages,
             degraded,
@@ -311,7 +423,11 @@ impl SiteAlerts {
         self.known_from = saved.reviewed_until;
         self.flapping_since = saved.flapping_since;
         self.vanished_at = saved.vanished_at;
-        self.line = Announced(saved.degraded_since.map(|since| LineAlert::Degraded.since(since)));
+        self.mild = saved.mild;
+        let severe = saved.degraded_since.map(|at| LineAlert::Degraded(Grade::Severe).since(at));
+        let mild = saved.mild.open_since.map(|at| LineAlert::Degraded(Grade::Mild).since(at));
+        self.line = Announced(severe.or(mild));
+        self.is_line_alert_idle = mild.is_some();
         self.backup = Announced(saved.backup_since.map(|since| Condition::Partly.since(since)));
         let lists = [&saved.outages, &saved.degraded, &saved.backup];
         for (finished, list) in self.finished.iter_mut().zip(lists) {

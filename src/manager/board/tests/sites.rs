@@ -5,6 +5,7 @@ use crate::base::units::Family;
 use crate::manager::evaluate::site::{SiteCause, Verdict};
 use crate::model::line::{LineAddresses, LineEvidence, LineQuality, LossPlace};
 use crate::model::maintenance::Span;
+use crate::model::symptom::{Grade, LineCondition, Symptom, SymptomRecord};
 use crate::model::{Doubt, Id, PathEvidence, PathFault, PathState};
 
 const MANAGER: &str = "192.168.1.5";
@@ -693,7 +694,7 @@ fn quality(degraded: bool, place: LossPlace) -> Body {
     let lost = if degraded.is_some() { 10 } else { 0 };
     let quality =
         LineQuality { ms: 60_000, sent: 30, lost, degraded, place, ..LineQuality::default() };
-    let evidence = LineEvidence::Quality(quality);
+    let evidence = LineEvidence::Quality(quality.into());
     Body::Line { boot: "one".into(), up_ms: 0, path: PathState::default(), evidence }
 }
 
@@ -736,6 +737,42 @@ fn loss_on_the_path_to_the_manager_is_no_incident_of_the_site_while_the_managers
         let events = play.announced().join("; ");
         let degraded = &play.board.site_timeline(&name("a")).unwrap().degraded;
         assert_eq!(degraded.len(), expected, "{what}: {events}");
+    }
+}
+
+/// Returns the record of the minute before `second`, on a line that has had `symptom` since second 60.
+fn poor_minute(symptom: Symptom, place: LossPlace, second: u64) -> Body {
+    let condition = LineCondition { symptom, place, is_beyond_provider: false, grade: Grade::Mild };
+    let mut quality = LineQuality { ms: 60_000, sent: 30, ..LineQuality::default() };
+    quality.symptoms[symptom] = Some(SymptomRecord {
+        condition,
+        began_ms_ago: 1000 * (second - 60),
+        seen_ms_ago: 0,
+        amount: 5,
+    });
+    let evidence = LineEvidence::Quality(quality.into());
+    Body::Line { boot: "one".into(), up_ms: 0, path: PathState::default(), evidence }
+}
+
+#[test]
+fn the_managers_line_explains_the_same_symptom_and_no_other() {
+    for own in Symptom::ALL {
+        for symptom in Symptom::ALL {
+            let mut play = two_websites(&["a", "local"]);
+            for second in (360..900).step_by(60) {
+                play.record_from("local", second, poor_minute(own, LossPlace::Line, second));
+                play.record_from("a", second, poor_minute(symptom, LossPlace::ManagerPath, second));
+                play.settle(second);
+            }
+            let is_announced = play.board.agents[AgentNo(0)].site.mild.open_since.is_some();
+            let periods = play.board.site_timeline(&name("a")).unwrap().degraded_periods();
+            let counts = own != symptom;
+            assert_eq!(
+                (is_announced, periods.len()),
+                (counts, usize::from(counts)),
+                "{own:?} {symptom:?}"
+            );
+        }
     }
 }
 

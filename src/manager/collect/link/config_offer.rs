@@ -12,9 +12,10 @@ use std::time::Duration;
 
 use super::{Inner, LEAVE_TIMEOUT, Link, NEVER, STACK_BYTES, lock, next_keepalive, only_reads};
 use crate::base::memory;
+use crate::model::config::FleetAgent;
 use crate::model::config::{self, Capabilities, Limitations};
 use crate::model::heartbeat::{KnownCheckIn, SecretHash};
-use crate::model::line::{LineSettings, LossThreshold};
+use crate::model::line::LineSettings;
 use crate::model::record::Body;
 use crate::model::{ContentHash, Mono, Name, Revision, Target, micros};
 use crate::net::link::protocol::{self, Message, Offer, Status};
@@ -74,12 +75,13 @@ impl Link {
         self.publish();
     }
 
-    /// Sets the loss at which the agent's line is degraded, and the latencies above which its
+    /// Sets the limits at which the agent's line is degraded, and the latencies above which its
     /// targets are slow. The agent gets the former in reply to its next keepalive, and needs the
     /// latter to tell which successes are not routine.
-    pub(crate) fn set_thresholds(&self, loss: LossThreshold, limits: Vec<(Name, Duration)>) {
+    pub(crate) fn set_thresholds(&self, agent: &FleetAgent, limits: Vec<(Name, Duration)>) {
         let mut inner = lock(&self.inner);
-        inner.loss_threshold = loss;
+        inner.line_settings = agent.line_settings();
+        inner.main_line.clone_from(&agent.main_line);
         inner.are_slow_limits_due |= inner.slow_limits != limits;
         inner.slow_limits = limits;
         drop(inner);
@@ -103,11 +105,11 @@ impl Link {
         let Some(line) = &status.line else { return };
         let mut inner = lock(&self.inner);
         let public = inner.shown.origin.and_then(|origin| origin.public_address());
-        let settings =
-            LineSettings { threshold: inner.loss_threshold, public, settles_doubts: true };
+        let mut settings = LineSettings { public, settles_doubts: true, ..inner.line_settings };
+        settings.symptoms.is_backup = line.addresses.is_backup(&inner.main_line) == Some(true);
         let revision = status.revision.as_ref();
         let is_owner = revision.is_none_or(|revision| revision.owner == self.manager.identity.id);
-        if is_owner && !inner.reads_only && settings != line.settings() {
+        if is_owner && !inner.reads_only && !line.has_applied(settings) {
             inner.outbox.retain(|message| !matches!(message, Message::LineSettings { .. }));
             inner.outbox.push_back(Message::LineSettings { at: self.manager.now(), settings });
         }

@@ -30,9 +30,10 @@ use intake::Intake;
 
 use crate::base::error::{Context, Error, Result};
 use crate::base::memory;
+use crate::base::units::Cidr;
 use crate::model::config::{Capabilities, Contact};
 use crate::model::key::{Key, Rights};
-use crate::model::line::LossThreshold;
+use crate::model::line::LineSettings;
 use crate::model::{Epoch, Id, KeyId, Mono, Name, Revision, Wall};
 use crate::net::backoff::backoff_delay;
 use crate::net::link::channel::{self, Channel, ChannelWriter};
@@ -88,7 +89,8 @@ struct Inner {
     /// session, so that two managers don't keep overwriting each other's configuration. A rejected
     /// configuration is sent again, because the cause may have been temporary, such as a full disk.
     offer_at: Mono,
-    loss_threshold: LossThreshold,
+    line_settings: LineSettings,
+    main_line: Vec<Cidr>,
     /// The targets that have a latency above which they are slow.
     slow_limits: Vec<(Name, Duration)>,
     /// Whether the agent has yet to get [`Message::SlowLimits`].

@@ -354,7 +354,7 @@ const EDITS: &[(&str, &str)] = &[
         "agent:pi",
         "address=127.0.0.1:7>address=127.0.0.1:1 | dials_in=true address=>dials_in= address=127.0.0.1:1 \
       | key_file=a.key | anchors=nas | outage_after=1m | line_loss=5 | main_line=127.0.0.0/8 | note=a \
-      | comment=a | name=box>name=pi",
+      | comment=a | line_latency=1s | name=box>name=pi",
     ),
     (
         "group:shop",

@@ -8,10 +8,10 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::{PeriodLoss, SiteCause};
+use super::{DegradedPeriod, SiteCause};
 use crate::base::json::object_fields;
-use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
+use crate::model::symptom::{LineCondition, Symptom};
 use crate::model::{Doubt, PathEvidence, Wall, network_of};
 
 /// The number of lost networks that a witness must have reached to confirm an outage of the line.
@@ -38,7 +38,7 @@ pub(crate) struct DoubtedPeriod {
 
 times!(DoubtedPeriod: span, recorded_at; doubt);
 
-/// What the manager has decided about a doubt, or about packet loss on the path to itself.
+/// What the manager has decided about a doubt, or about a symptom on the path to itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Verdict {
     /// The start of the doubt on the agent's clock, or of the loss on the manager's.
@@ -47,30 +47,54 @@ pub(crate) struct Verdict {
     pub line: bool,
     /// Whether the manager's own line had the same fault.
     pub is_shared: bool,
+    /// Whether this is about `symptom` rather than a doubt. Release 0.6 knew only loss.
     pub is_loss: bool,
+    pub symptom: Symptom,
 }
 
-object_fields!(Verdict: since, line, is_shared or false, is_loss or false);
+object_fields!(Verdict: since, line, is_shared or false, is_loss or false, symptom or Symptom::Loss);
 
 impl Verdict {
     /// Creates a verdict on a doubt.
     pub fn new(since: Wall, line: bool) -> Verdict {
-        Verdict { since, line, is_shared: false, is_loss: false }
+        Verdict { since, line, is_shared: false, is_loss: false, symptom: Symptom::Loss }
     }
 
-    /// Returns the verdict on a site's `loss`, if that is on its path to the manager, and overlaps one
-    /// of the periods in which the manager's own line was `degraded`.
-    pub fn on_loss(loss: &PeriodLoss, degraded: &[Span]) -> Option<Verdict> {
-        let own = degraded.iter().rfind(|own| own.from <= loss.until && loss.from < own.until)?;
-        let is_shared = own.from.since(loss.from) <= LOSS_TOLERANCE
-            && loss.until.since(own.until) <= LOSS_TOLERANCE;
-        let verdict = Verdict { since: loss.from, line: false, is_shared, is_loss: true };
-        (loss.place == LossPlace::ManagerPath).then_some(verdict)
+    /// Returns the verdict on a `condition` of a site's path to the manager during `span`, if the
+    /// manager's `own` line had the same symptom then. Mild loss doesn't explain heavy loss.
+    pub fn on_path(
+        condition: LineCondition,
+        span: Span,
+        own: &[DegradedPeriod],
+    ) -> Option<Verdict> {
+        let mut alike = own.iter().filter(|own| {
+            let is_alike = own.condition.symptom == condition.symptom
+                && (own.condition.is_heavy_loss() || !condition.is_heavy_loss());
+            is_alike && own.span.from <= span.until && span.from < own.span.until
+        });
+        let last = alike.next_back()?.span;
+        // Mild symptoms come and go, so the manager may have seen several periods for the site's one.
+        let first =
+            alike.next().filter(|_| !condition.is_heavy_loss()).map_or(last, |own| own.span);
+        let is_shared = first.from.since(span.from) <= LOSS_TOLERANCE
+            && span.until.since(last.until) <= LOSS_TOLERANCE;
+        Some(Verdict {
+            since: span.from,
+            line: false,
+            is_shared,
+            is_loss: true,
+            symptom: condition.symptom,
+        })
     }
 
-    /// Returns whether this is about the doubt or the loss that started at `since`.
-    pub fn concerns(&self, since: Wall, is_loss: bool) -> bool {
-        self.is_loss == is_loss && is_same_start(self.since, since)
+    /// Returns the symptom that this is about, or `None` if it is about a doubt.
+    pub fn subject(&self) -> Option<Symptom> {
+        self.is_loss.then_some(self.symptom)
+    }
+
+    /// Returns whether this is about the [`subject`](Verdict::subject) that started at `since`.
+    pub fn concerns(&self, since: Wall, subject: Option<Symptom>) -> bool {
+        self.subject() == subject && is_same_start(self.since, since)
     }
 }
 
@@ -86,7 +110,7 @@ impl DoubtedPeriod {
 
     /// Returns whether the line was down, or `None` if `verdicts` has no decision about that.
     pub fn verdict(&self, verdicts: &[Verdict]) -> Option<bool> {
-        Some(verdicts.iter().rfind(|verdict| verdict.concerns(self.doubt.since, false))?.line)
+        Some(verdicts.iter().rfind(|verdict| verdict.concerns(self.doubt.since, None))?.line)
     }
 }
 

@@ -1,7 +1,7 @@
 //! The state of a site's line, its quality, and the periods in which it was degraded or replaced by
 //! the backup line.
 //!
-//! The agent only gathers evidence. It runs the test for packet loss, because that needs the outcome
+//! The agent only gathers evidence. It runs the tests for the symptoms, because they need the outcome
 //! of every ping, and records the result with each minute's quality.
 
 use std::collections::VecDeque;
@@ -9,18 +9,18 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::ONGOING;
+use super::quality::{QualitySummary, UNMEASURED_MAX};
+use super::symptoms::{DegradedPeriod, SymptomPeriod, SymptomPeriods};
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
 use crate::base::sort::CompactSort;
 use crate::base::units::{Cidr, Family};
 use crate::manager::evaluate::behind_line::Lans;
 use crate::manager::evaluate::timeline::keep_latest;
-use crate::model::line::{
-    Hop, LineAddresses, LineEvidence, LineLatency, LineQuality, LineStatus, LossPlace,
-};
+use crate::model::line::{Hop, LineAddresses, LineEvidence, LineQuality, LineStatus, LossPlace};
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
-use crate::model::symptom::{Extent, LineCondition};
+use crate::model::symptom::{BySymptom, Extent, LineCondition, Symptom};
 use crate::model::{Versioned, Wall, millis};
 
 /// The period that the current quality covers.
@@ -33,8 +33,6 @@ const RECENT_MAX: usize = 64;
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(300);
 /// An agent reports that its line has recovered once the loss has been low for this long.
 const RECOVERY: Duration = Duration::from_secs(300);
-/// A degraded period ends if the line is not measured for this long.
-const UNMEASURED_MAX: Duration = Duration::from_secs(600);
 /// How long after the end of a problem its trace may still be running.
 const TRACED_WITHIN: Duration = Duration::from_secs(30);
 
@@ -59,9 +57,11 @@ pub(crate) struct CurrentLine {
     pub quality: QualitySummary,
     /// The same for the path to a manager at a private address, if nothing else can be measured.
     pub manager_path: QualitySummary,
-    /// Where packets are lost, while the line is degraded.
-    pub place: LossPlace,
-    /// Whether the loss has stopped, although the line is still degraded.
+    /// What is wrong, while the line is degraded.
+    pub symptoms: BySymptom<DegradedPeriod>,
+    /// The latency that the agent has learned to expect, in microseconds.
+    pub usual_us: Option<u64>,
+    /// Whether all symptoms have stopped, although the line is still degraded.
     pub is_recovering: bool,
     /// The IP family that has failed while the other works.
     pub dead_family: Option<Family>,
@@ -146,8 +146,11 @@ impl CurrentLine {
         // The path to a private address need not cross the line.
         let is_private = unfinished.is_some_and(|quality| quality.private);
         let recorded = records.degraded(now).pop().filter(|span| span.until == ONGOING);
-        let degraded_since =
+        let lossy_since =
             recorded.map(|span| span.from).or(unfinished.and_then(|quality| quality.degraded));
+        let is_measured = records.unmeasured_since(now).is_none();
+        let others: Vec<_> = records.symptoms.ongoing().filter(|_| is_measured).collect();
+        let degraded_since = others.iter().map(|period| period.from).chain(lossy_since).min();
         let (state, since) = match link.offline_since {
             _ if !link.is_connected || link.is_lan_down => (LineState::Unknown, None),
             Some(since) => (LineState::Down, Some(since)),
@@ -166,17 +169,38 @@ impl CurrentLine {
         let is_line = !is_private || state == LineState::Degraded;
         let degraded = unfinished.filter(|quality| quality.degraded.is_some());
         let recorded_place = records.losses.last().map(|loss| loss.place).unwrap_or_default();
+        let has_loss_stopped = degraded.is_some_and(|quality| quality.recovering);
+
+        let mut symptoms = BySymptom::default();
+        for period in &others {
+            symptoms[period.condition.symptom] = Some(period.degraded());
+        }
+        if let Some(from) = lossy_since {
+            let place = degraded.map_or(recorded_place, |quality| quality.place);
+            symptoms[Symptom::Loss] = Some(DegradedPeriod {
+                span: Span { from, until: ONGOING },
+                condition: LineCondition::heavy_loss(place),
+                extent: Extent::Loss(if has_loss_stopped {
+                    Ratio::default()
+                } else {
+                    measured.loss()
+                }),
+            });
+        }
+        let is_any_present = (lossy_since.is_some() && !has_loss_stopped)
+            || others.iter().any(|period| period.is_present(now));
         CurrentLine {
             state,
             since,
             quality: if is_line { measured } else { QualitySummary::default() },
             manager_path: if is_line { QualitySummary::default() } else { measured },
-            place: degraded.map_or(recorded_place, |quality| quality.place),
-            is_recovering: degraded.is_some_and(|quality| quality.recovering),
+            symptoms: if state == LineState::Degraded { symptoms } else { BySymptom::default() },
+            usual_us: records.recent.back().and_then(|(_, quality)| quality.usual_us),
+            is_recovering: degraded_since.is_some() && !is_any_present,
             dead_family: status.and_then(|status| status.dead_family),
             provider: addresses.provider,
             public_address: addresses.public,
-            is_backup: is_backup(main_line, &addresses),
+            is_backup: addresses.is_backup(main_line),
             needs_public_target: status.is_some()
                 && (unfinished.is_none() || is_private)
                 && link.offline_since.is_none(),
@@ -184,97 +208,24 @@ impl CurrentLine {
             is_manager_offline: link.is_manager_offline,
         }
     }
-}
 
-/// The quality of a line over any period. Each measurement is weighted by its duration, because the
-/// agent pings faster while it suspects loss.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct QualitySummary {
-    /// The lost and the total milliseconds, in periods whose loss was confirmed.
-    confirmed: Ratio,
-    unconfirmed: Ratio,
-    min_us: Option<u64>,
-    max_us: u64,
-    quartiles_us: [WeightedMean; 3],
-    jitter_us: WeightedMean,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-struct WeightedMean {
-    sum: u64,
-    weight: u64,
-}
-
-impl WeightedMean {
-    fn add(&mut self, value: u64, weight: u64) {
-        self.merge(WeightedMean { sum: value.saturating_mul(weight), weight });
+    /// Returns the condition that matters most, while the line is degraded.
+    pub fn condition(&self) -> Option<LineCondition> {
+        self.symptoms
+            .values()
+            .map(|period| period.condition)
+            .min_by_key(|condition| condition.grade)
     }
 
-    fn merge(&mut self, other: WeightedMean) {
-        self.sum = self.sum.saturating_add(other.sum);
-        self.weight += other.weight;
+    /// Returns the place of that condition, or else the line.
+    pub fn place(&self) -> LossPlace {
+        self.condition().map(|condition| condition.place).unwrap_or_default()
     }
 
-    fn value(self) -> Option<u64> {
-        self.sum.checked_div(self.weight)
-    }
-}
-
-impl QualitySummary {
-    pub fn add(&mut self, quality: &LineQuality) {
-        let ms = quality.ms.clamp(1, millis(UNMEASURED_MAX));
-        if quality.sent > 0 {
-            let lost = quality.lost.min(quality.sent);
-            let lost_ms = u128::from(ms) * u128::from(lost) / u128::from(quality.sent);
-            let loss =
-                if quality.unconfirmed { &mut self.unconfirmed } else { &mut self.confirmed };
-            *loss = Ratio(loss.0 + lost_ms as u64, loss.1 + ms);
-        }
-        let Some(latency) = quality.latency else { return };
-        self.min_us = self.min_us.into_iter().chain([latency.min_us]).min();
-        self.max_us = self.max_us.max(latency.max_us);
-        let quartiles = [latency.p25_us, latency.p50_us, latency.p75_us];
-        for (mean, us) in self.quartiles_us.iter_mut().zip(quartiles) {
-            mean.add(us, ms);
-        }
-        if let Some(us) = latency.jitter_us {
-            self.jitter_us.add(us, ms);
-        }
-    }
-
-    pub fn merge(&mut self, other: &QualitySummary) {
-        self.confirmed = [self.confirmed, other.confirmed].into_iter().sum();
-        self.unconfirmed = [self.unconfirmed, other.unconfirmed].into_iter().sum();
-        self.min_us = self.min_us.into_iter().chain(other.min_us).min();
-        self.max_us = self.max_us.max(other.max_us);
-        for (mean, other) in self.quartiles_us.iter_mut().zip(other.quartiles_us) {
-            mean.merge(other);
-        }
-        self.jitter_us.merge(other.jitter_us);
-    }
-
-    /// Returns the packet loss, which is empty if nothing was measured. Unconfirmed measurements
-    /// count only if there are no others.
-    pub fn loss(&self) -> Ratio {
-        if self.is_unconfirmed() { self.unconfirmed } else { self.confirmed }
-    }
-
-    /// Returns whether there is a figure for the loss, but only one point on the path supports it.
-    pub fn is_unconfirmed(&self) -> bool {
-        self.confirmed.1 == 0 && self.unconfirmed.1 > 0
-    }
-
-    /// Returns the extremes of the round-trip time, and the means of its other statistics.
-    pub fn latency(&self) -> Option<LineLatency> {
-        let [p25_us, p50_us, p75_us] = self.quartiles_us.map(WeightedMean::value);
-        Some(LineLatency {
-            min_us: self.min_us?,
-            p25_us: p25_us?,
-            p50_us: p50_us?,
-            p75_us: p75_us?,
-            max_us: self.max_us,
-            jitter_us: self.jitter_us.value(),
-        })
+    /// Describes the extent of each symptom, as in `4% packet loss and 310ms latency`.
+    pub fn describe_symptoms(&self) -> Option<String> {
+        let texts: Vec<_> = self.symptoms.values().filter_map(|it| it.extent.describe()).collect();
+        if texts.is_empty() { None } else { Some(texts.join(" and ")) }
     }
 }
 
@@ -340,15 +291,6 @@ impl PeriodLoss {
     }
 }
 
-/// A period in which a line had one symptom.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct DegradedPeriod {
-    /// It may end at [`ONGOING`].
-    pub span: Span,
-    pub condition: LineCondition,
-    pub extent: Extent,
-}
-
 impl DegradedPeriod {
     /// Describes a `span` in which the loss had reached its threshold, from the `losses` that
     /// overlap it.
@@ -368,10 +310,11 @@ fn part_after(quality: &LineQuality, at: Wall, from: Wall) -> LineQuality {
 /// What an agent's records show about its line, apart from outages.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct LineRecords {
-    /// The degraded periods, oldest first. The last may end at [`ONGOING`].
+    /// The periods of heavy loss, oldest first. The last may end at [`ONGOING`].
     degraded: Vec<Span>,
     /// The loss in each of the degraded periods.
     pub losses: Vec<PeriodLoss>,
+    symptoms: SymptomPeriods,
     /// The site's addresses after each change, oldest first.
     pub addresses: Vec<(Wall, LineAddresses)>,
     /// The agent's LANs after each change, oldest first.
@@ -384,7 +327,7 @@ pub(crate) struct LineRecords {
     restarted_at: Option<Wall>,
 }
 
-times!(LineRecords: degraded, losses, addresses, lans, traces, recent, restarted_at);
+times!(LineRecords: degraded, losses, symptoms, addresses, lans, traces, recent, restarted_at);
 
 impl LineRecords {
     /// Applies a record from the time `at`. `offset_ms` converts its other times to the manager's
@@ -418,6 +361,9 @@ impl LineRecords {
         if let Some(gap_from) = gap_from {
             self.end_degraded(gap_from);
         }
+        let measured_from =
+            gap_from.map(|_| at.before(Duration::from_millis(quality.ms).min(RECENT)));
+        self.symptoms.apply(&quality.symptoms, at, measured_from);
         let was_degraded = self.degraded_since().is_some();
         match quality.degraded {
             Some(since) if self.degraded_since().is_none() => {
@@ -497,10 +443,28 @@ impl LineRecords {
         }
     }
 
-    /// Returns the degraded periods as of `now`, oldest first.
+    /// Returns the periods of heavy loss as of `now`, oldest first.
     pub(super) fn degraded(&self, now: Wall) -> Vec<Span> {
         let measured = Span { from: Wall(0), until: self.unmeasured_since(now).unwrap_or(ONGOING) };
         self.degraded.iter().filter_map(|span| span.overlap(measured)).collect()
+    }
+
+    /// Returns the periods of the other symptoms as of `now`.
+    pub fn symptoms(&self, now: Wall) -> Vec<SymptomPeriod> {
+        self.symptoms.all(&self.degraded, self.unmeasured_since(now).is_none())
+    }
+
+    /// Returns the periods on the path to the manager, each up to the last time that it was measured.
+    pub fn on_manager_path(&self, now: Wall) -> Vec<(LineCondition, Span)> {
+        let heavy =
+            self.losses.iter().map(|loss| (LineCondition::heavy_loss(loss.place), loss.span()));
+        let others = self.symptoms(now).into_iter().map(|period| {
+            (period.condition, Span { from: period.from, until: period.until.min(period.seen_at) })
+        });
+        heavy
+            .chain(others)
+            .filter(|(condition, _)| condition.place == LossPlace::ManagerPath)
+            .collect()
     }
 
     /// Returns whether the agent records evidence about its line. Older agents don't.
@@ -551,6 +515,7 @@ impl LineRecords {
     pub(super) fn keep_latest(&mut self, limit: usize) {
         keep_latest(&mut self.degraded, limit);
         keep_latest(&mut self.losses, limit);
+        self.symptoms.keep_latest(limit);
         keep_latest(&mut self.addresses, limit);
         keep_latest(&mut self.lans, limit);
         keep_latest(&mut self.traces, limit);
@@ -575,7 +540,7 @@ pub(super) fn backup_periods<'l>(
         let known_count = changes.partition_point(|(from, _)| *from <= at);
         let Some((_, addresses)) = changes[..known_count].last() else { continue };
         let main_line = networks.at(at);
-        match is_backup(main_line, addresses) {
+        match addresses.is_backup(main_line) {
             Some(true) => since = since.or(Some(at)),
             None if !main_line.is_empty() => {}
             _ => periods.extend(since.take().map(|from| Span { from, until: at })),
@@ -583,17 +548,6 @@ pub(super) fn backup_periods<'l>(
     }
     periods.extend(since.map(|from| Span { from, until: ONGOING }));
     periods
-}
-
-/// Returns whether a site with these addresses is on its backup line, or `None` if none of them is
-/// in an IP family that `main_line` lists.
-fn is_backup(main_line: &[Cidr], addresses: &LineAddresses) -> Option<bool> {
-    let mut known: Vec<IpAddr> = addresses.provider.into_iter().chain(addresses.public).collect();
-    known.retain(|ip| main_line.iter().any(|net| net.is_ipv6() == ip.to_canonical().is_ipv6()));
-    if known.is_empty() {
-        return None;
-    }
-    Some(!known.iter().any(|ip| main_line.iter().any(|net| net.contains(*ip))))
 }
 
 #[cfg(test)]
@@ -652,7 +606,7 @@ mod tests {
                     records.restart(minute(number));
                 } else {
                     let quality = LineQuality { degraded: since, ..quality(10, 0) };
-                    records.apply(&LineEvidence::Quality(quality), minute(number), 0);
+                    records.apply(&LineEvidence::Quality(quality.into()), minute(number), 0);
                 }
             }
             let now = minute(script.len() as u64);
@@ -668,7 +622,7 @@ mod tests {
             [(1, 9, None), (2, 4, None), (3, 2, since), (4, 0, None), (5, 9, None)]
         {
             let quality = LineQuality { degraded, ..quality(10, lost) };
-            records.apply(&LineEvidence::Quality(quality), minute(number), 0);
+            records.apply(&LineEvidence::Quality(quality.into()), minute(number), 0);
         }
         assert_eq!(records.losses[0].loss().hundredths(), Some(2_000));
     }
@@ -681,7 +635,7 @@ mod tests {
                 let lost = if number <= 5 { 3 } else { last_lost };
                 let degraded = (number < 10).then_some(minute(1));
                 let quality = LineQuality { degraded, ..quality(10, lost) };
-                records.apply(&LineEvidence::Quality(quality), minute(number), 0);
+                records.apply(&LineEvidence::Quality(quality.into()), minute(number), 0);
             }
             assert_eq!(minutes(&records.degraded(minute(10))), period);
             assert_eq!(records.losses[0].loss().hundredths(), Some(hundredths));
@@ -692,9 +646,9 @@ mod tests {
     fn a_good_minute_that_ends_just_after_the_loss_began_hardly_counts() {
         let mut records = LineRecords::default();
         let degraded = Some(minute(1).offset_by(-600));
-        records.apply(&LineEvidence::Quality(quality(10, 0)), minute(1), 0);
+        records.apply(&LineEvidence::Quality(quality(10, 0).into()), minute(1), 0);
         let lossy = LineQuality { degraded, ..quality(10, 3) };
-        records.apply(&LineEvidence::Quality(lossy), minute(2), 0);
+        records.apply(&LineEvidence::Quality(lossy.into()), minute(2), 0);
         assert_eq!(records.losses[0].loss().hundredths(), Some(2_970));
         assert_eq!(
             records.current_quality(LineQuality::default(), minute(2)).loss().hundredths(),
@@ -717,7 +671,7 @@ mod tests {
     fn the_current_quality_includes_the_unfinished_minute() {
         let mut records = LineRecords::default();
         for (number, lost) in [(1, 10), (9, 0)] {
-            records.apply(&LineEvidence::Quality(quality(10, lost)), minute(number), 0);
+            records.apply(&LineEvidence::Quality(quality(10, lost).into()), minute(number), 0);
         }
         let summary = records.current_quality(quality(10, 2), minute(10));
         assert_eq!(summary.loss().hundredths(), Some(1_000));
@@ -731,7 +685,7 @@ mod tests {
             degraded_per_mille: Some(per_mille),
             ..quality(100, 12)
         };
-        records.apply(&LineEvidence::Quality(degraded(300)), minute(2), 0);
+        records.apply(&LineEvidence::Quality(degraded(300).into()), minute(2), 0);
         for (unfinished, hundredths) in [(quality(10, 0), 3_000), (degraded(280), 2_800)] {
             let summary = records.current_quality(unfinished, minute(3));
             assert_eq!(summary.loss().hundredths(), Some(hundredths));
@@ -815,7 +769,7 @@ mod tests {
             ("203.0.113.0/24", "", "2001:db8::1", None),
             ("203.0.113.0/24 2001:db8:1::/48", "", "2001:db8::1", Some(true)),
         ] {
-            let found = is_backup(&main_line(networks), &addresses(provider, public));
+            let found = addresses(provider, public).is_backup(&main_line(networks));
             assert_eq!(found, expected, "{networks}: {provider} {public}");
         }
     }

@@ -29,6 +29,7 @@
 //! | [`records`] | which outages do the agent's records show? |
 //! | [`startup`] | which of them belong to a power cut or a router's reboot? |
 //! | [`line`](mod@line) | what is the state of the line now? |
+//! | [`symptoms`] | when was it poor, and in what way? |
 //! | [`absence`] | was a disconnection the fault of the site or of the manager? |
 //! | [`comparison`] | was the line down when the agent lost its far ends? |
 //! | [`guess`] | when is an agent before 0.5 told that it has guessed wrong? |
@@ -38,8 +39,10 @@ mod absence;
 mod comparison;
 mod guess;
 mod line;
+mod quality;
 mod records;
 mod startup;
+mod symptoms;
 pub mod unclassified;
 
 use std::time::Duration;
@@ -50,20 +53,24 @@ use crate::base::sort::CompactSort;
 use crate::base::units::{Cidr, Family};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::timeline::Timeline;
+use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
+use crate::model::symptom::Symptom;
 use crate::model::{PathEvidence, RouterState, Versioned, Wall};
 
 pub(crate) use absence::{Away, Disconnection, OtherAgent, OwnSite, RowHistory};
 pub(crate) use comparison::{Comparison, DoubtedPeriod, LostTarget, Presence, Testimony, Verdict};
 pub(crate) use guess::{Guess, is_guess};
 pub(crate) use line::{
-    Anchors, Connectivity, CurrentLine, DatedTrace, DegradedPeriod, LineLink, LineState,
-    PeriodLoss, QualitySummary, describe_trace, offline_since, trace_during,
+    Anchors, Connectivity, CurrentLine, DatedTrace, LineLink, LineState, PeriodLoss,
+    describe_trace, offline_since, trace_during,
 };
+pub(crate) use quality::QualitySummary;
 use records::Recorded;
 pub(crate) use records::{SiteRecords, network_faults};
 pub(crate) use startup::STARTS_WITHIN;
+pub(crate) use symptoms::{DegradedPeriod, SymptomPeriod};
 
 /// The sentinel end time of an outage that is still in progress.
 pub(crate) const ONGOING: Wall = Wall(u64::MAX);
@@ -247,6 +254,11 @@ pub(crate) struct SiteContext {
 }
 
 impl SiteContext {
+    /// Returns whether the manager's own line explains the `symptom` that began at `since`.
+    fn blames_manager(&self, symptom: Symptom, since: Wall) -> bool {
+        self.verdicts.iter().any(|of| of.is_shared && of.concerns(since, Some(symptom)))
+    }
+
     /// Returns the long disconnections that ended within `window` and that none of `outages`
     /// overlaps, oldest first. The manager may have been unreachable, but a blocked line looks the
     /// same to an agent that has too few public targets.
@@ -277,9 +289,11 @@ pub(crate) struct SiteTimeline {
     pub running: Vec<Span>,
     /// The outages, sorted and disjoint.
     pub outages: Vec<SiteOutage>,
-    /// The periods in which the line was degraded, sorted and disjoint.
+    /// The periods in which the loss had reached its threshold, sorted and disjoint.
     pub degraded: Vec<Span>,
     pub losses: Vec<PeriodLoss>,
+    /// The periods of the other symptoms, which may overlap.
+    pub symptoms: Vec<SymptomPeriod>,
     /// The periods on the backup line, sorted and disjoint.
     pub backup: Vec<Span>,
     /// The periods in which no name server responded although the site was up, sorted and disjoint.
@@ -330,8 +344,14 @@ impl SiteTimeline {
         let outages = absorb_short(startup::join_startups(outages));
 
         let lines = histories.iter().map(|records| &records.line);
-        let degraded = lines.clone().flat_map(|line| line.degraded(now)).filter(|span| {
-            !context.verdicts.iter().any(|of| of.is_shared && of.concerns(span.from, true))
+        let degraded = lines
+            .clone()
+            .flat_map(|line| line.degraded(now))
+            .filter(|span| !context.blames_manager(Symptom::Loss, span.from));
+        let mut symptoms: Vec<_> = lines.clone().flat_map(|line| line.symptoms(now)).collect();
+        symptoms.retain(|period| {
+            period.condition.place != LossPlace::ManagerPath
+                || !context.blames_manager(period.condition.symptom, period.from)
         });
         SiteTimeline {
             running,
@@ -339,9 +359,15 @@ impl SiteTimeline {
             outages,
             degraded: Spans::new(degraded.collect()).into(),
             losses: lines.clone().flat_map(|line| line.losses.iter().copied()).collect(),
+            symptoms,
             backup: line::backup_periods(lines.clone(), &context.main_line),
             traces: lines.flat_map(|line| line.traces.iter().cloned()).collect(),
         }
+    }
+
+    /// Returns the periods of all symptoms, oldest first.
+    pub fn degraded_periods(&self) -> Vec<DegradedPeriod> {
+        degraded_periods(&self.degraded, &self.losses, &self.symptoms)
     }
 
     /// Returns the periods in which the site was down for any reason, oldest first.
@@ -401,12 +427,18 @@ impl SiteTimeline {
     /// Returns a copy of the timeline in which the state is unknown outside `periods`.
     pub fn restricted(self, periods: &Spans) -> SiteTimeline {
         let outages = periods.iter().flat_map(|span| self.outages_within(span)).collect();
+        let symptoms = self
+            .symptoms
+            .iter()
+            .flat_map(|it| periods.iter().filter_map(|span| it.within(span)))
+            .collect();
         let restrict = |spans| Vec::from(Spans::new(spans).intersection(periods));
         SiteTimeline {
             running: restrict(self.running),
             outages,
             degraded: restrict(self.degraded),
             losses: self.losses.into_iter().filter(|loss| periods.covers(loss.span())).collect(),
+            symptoms,
             backup: restrict(self.backup),
             unresolved: restrict(self.unresolved),
             traces: self.traces.into_iter().filter(|trace| periods.contains(trace.at)).collect(),
@@ -435,11 +467,24 @@ impl SiteTimeline {
             outages,
             degraded: splice(&self.degraded, &later.degraded),
             losses: losses.copied().collect(),
+            symptoms: symptoms::splice(&self.symptoms, at, &later.symptoms),
             backup: splice(&self.backup, &later.backup),
             unresolved: splice(&self.unresolved, &later.unresolved),
             traces: traces.cloned().collect(),
         }
     }
+}
+
+/// Merges the periods of `heavy_loss` and their `losses` with those of the other `symptoms`, oldest first.
+pub(crate) fn degraded_periods(
+    heavy_loss: &[Span],
+    losses: &[PeriodLoss],
+    symptoms: &[SymptomPeriod],
+) -> Vec<DegradedPeriod> {
+    let heavy = heavy_loss.iter().map(|span| DegradedPeriod::of_heavy_loss(*span, losses));
+    let mut periods: Vec<_> = heavy.chain(symptoms.iter().map(SymptomPeriod::degraded)).collect();
+    periods.sort_by_key(|period| period.span.from);
+    periods
 }
 
 /// Converts sorted periods of downtime to the kind of timeline that targets have, so that the same

@@ -520,7 +520,7 @@ fn confirmed_outage(period: &DoubtedPeriod, context: &SiteContext) -> Option<Sit
     let Doubt { family, evidence, .. } = period.doubt;
     let is_line = period.verdict(&context.verdicts).or(context.unsettled);
     let mut verdicts = context.verdicts.iter();
-    let is_shared = verdicts.any(|of| of.is_shared && of.concerns(period.doubt.since, false));
+    let is_shared = verdicts.any(|of| of.is_shared && of.concerns(period.doubt.since, None));
     let cause = if is_shared { SiteCause::Unknown } else { SiteCause::Line };
     is_line.unwrap_or(evidence.is_some()).then(|| SiteOutage {
         evidence: evidence.or(Some(PathEvidence::Networks)),

@@ -5,7 +5,7 @@ use super::goal::Verdict;
 use super::part::{OutagePart, Row};
 use super::wording::span_ms;
 use super::{Report, ReportStats, TargetReport};
-use crate::base::json::{Object, document};
+use crate::base::json::{Members, Object, document};
 use crate::manager::history::site_incidents::IncidentKind;
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::window::Outage;
@@ -92,6 +92,10 @@ impl Report {
                 .str("description", &incident.describe())
                 .or_null("path", incident.describe_path())
                 .str("zone", self.request.zone.name());
+            if let IncidentKind::Degraded(condition, extent) = incident.kind {
+                condition.write_members(o);
+                extent.write(o);
+            }
             self.write_local_times(o, incident.from, incident.until);
         });
     }

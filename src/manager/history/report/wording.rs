@@ -8,7 +8,7 @@ use super::{Report, ReportStats, TargetReport, UnobservedRule};
 use crate::base::text::format_list;
 use crate::base::time_zone::LocalTime;
 use crate::base::units::{format_count, pluralize};
-use crate::manager::display::line::{describe_loss, describe_quality};
+use crate::manager::display::line::{describe_loss, describe_quality, local_facts};
 use crate::manager::history::sites::SiteReport;
 use crate::model::config::Fleet;
 use crate::model::maintenance::Span;
@@ -65,6 +65,7 @@ impl Report {
         }
         let quality = site.quality.as_ref().and_then(describe_quality);
         facts.extend(quality.map(|text| ("Line quality", text)));
+        facts.extend(site.quality.iter().flat_map(local_facts));
         facts
     }
 

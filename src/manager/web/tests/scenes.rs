@@ -206,7 +206,7 @@ impl Scene {
                     let seen = if is_cut_off { Situation::Outage } else { situation };
                     bodies.extend(records(seen, target, left));
                 }
-                bodies.push(line(LineEvidence::Quality(quality)));
+                bodies.push(line(LineEvidence::Quality(quality.into())));
                 backlog.extend(bodies.into_iter().map(|body| (now, body)));
 
                 let away = match situation {

@@ -138,14 +138,10 @@ fn quality(lost: u64, degraded: Option<Wall>) -> LineEvidence {
         max_us: 30_000,
         jitter_us: Some(2_000),
     });
-    LineEvidence::Quality(LineQuality {
-        ms: 60 * S,
-        sent: 10,
-        lost,
-        latency,
-        degraded,
-        ..LineQuality::default()
-    })
+    LineEvidence::Quality(
+        LineQuality { ms: 60 * S, sent: 10, lost, latency, degraded, ..LineQuality::default() }
+            .into(),
+    )
 }
 
 #[test]

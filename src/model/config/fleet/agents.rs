@@ -6,15 +6,18 @@ use std::time::Duration;
 
 use super::{Fleet, FleetTarget};
 use crate::base::units::{AddressScope, Cidr, HostPort};
-use crate::model::Name;
 use crate::model::config::NAMES_MAX;
 use crate::model::config::parse_context::ParseContext;
 use crate::model::config::schema::{Entry, Keys};
-use crate::model::line::LossThreshold;
+use crate::model::line::{LineSettings, LossThreshold};
+use crate::model::symptom::SymptomSettings;
+use crate::model::{Name, micros};
 
 /// The name of the agent that is built into the manager.
 pub const BUILT_IN: &str = "local";
 const OUTAGE_AFTER_MAX: Duration = Duration::from_secs(7 * 86_400);
+/// A later reply is not waited for.
+const LINE_LATENCY_MAX: Duration = Duration::from_secs(5);
 /// Maximum number of networks in `main_line`. A large provider assigns addresses from dozens.
 const MAIN_LINE_MAX: usize = 256;
 /// Maximum length of `note` in characters, which leaves room for it in an alert.
@@ -52,6 +55,8 @@ pub struct FleetAgent {
     pub(crate) outage_after: Option<Duration>,
     /// The percentage of lost packets at which the line is degraded.
     pub(crate) line_loss: Option<u32>,
+    /// The latency above which the line is degraded, in place of the learned limit.
+    pub(crate) line_latency: Option<Duration>,
     /// The networks of the main line. If there are none, no line counts as the backup.
     pub(crate) main_line: Vec<Cidr>,
     /// What the operator needs in an outage, such as the provider's phone number.
@@ -100,6 +105,17 @@ impl FleetAgent {
         per_mille.map_or(LossThreshold::default(), |per_mille| LossThreshold { per_mille })
     }
 
+    /// Returns those settings of the agent's line that don't depend on its addresses.
+    pub(crate) fn line_settings(&self) -> LineSettings {
+        let symptoms = SymptomSettings {
+            has_defaults: self.line_loss != Some(0),
+            has_loss_limit: self.line_loss.is_some(),
+            latency_limit_us: self.line_latency.map(micros),
+            is_backup: false,
+        };
+        LineSettings { threshold: self.loss_threshold(), symptoms, ..LineSettings::default() }
+    }
+
     pub fn is_built_in(&self) -> bool {
         self.contact == Contact::BuiltIn
     }
@@ -133,7 +149,7 @@ impl Entry for FleetAgent {
         keys.string_list("anchors", &mut self.anchors, NAMES_MAX, "a name in quotes");
         keys.describe("the shortest outage of the site that is announced");
         keys.duration("outage_after", &mut self.outage_after, Duration::ZERO..=OUTAGE_AFTER_MAX);
-        keys.describe("the percentage of lost packets at which the line is degraded; by default 10, and 0 means never");
+        keys.describe("the percentage of lost packets at which the line is degraded, instead of 10 and the rule for mild loss; 0 turns off all default rules");
         keys.number("line_loss", &mut self.line_loss, 0..=100);
         keys.describe(
             "the networks of the main line; outside them, the site is on its backup line",
@@ -142,6 +158,9 @@ impl Entry for FleetAgent {
         keys.describe("shown with the site and in its alerts: provider, circuit, phone number");
         keys.validated_string("note", &mut self.note, "text in quotes", check_note);
         keys.comment(&mut self.comment);
+        // The menu numbers the keys, so new ones go last.
+        keys.describe("the latency above which the line is degraded, instead of a learned limit; 0 means never");
+        keys.duration_or_zero("line_latency", &mut self.line_latency, LINE_LATENCY_MAX);
     }
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {

@@ -195,8 +195,7 @@ fn a_doubt_explains_the_absence_of_a_manager_only_with_evidence() {
         (&THREE_NETWORKS, Some("192.168.1.2"), false),
     ] {
         let mut monitor = monitor(hosts.len(), None);
-        let settings =
-            LineSettings { threshold: Default::default(), public: None, settles_doubts: true };
+        let settings = LineSettings { settles_doubts: true, ..LineSettings::default() };
         monitor.configure_line(settings, at(0));
         manager.inspect(|host| monitor.record_contact(ip(host), Contact::ManagerMessage, at(1)));
         probe_all(&mut monitor, hosts, true, 1);
@@ -222,7 +221,7 @@ fn only_addresses_beyond_the_attached_networks_are_outside_the_lan() {
     let lans = ["192.168.1.0/24", "2001:db8:1::/64"].map(|lan| lan.parse().unwrap()).into();
     monitor.set_position(&[], HostPosition { lans, ..HostPosition::default() });
     let public = Some(ip("192.0.2.7"));
-    let settings = LineSettings { threshold: Default::default(), public, settles_doubts: true };
+    let settings = LineSettings { public, settles_doubts: true, ..LineSettings::default() };
     monitor.configure_line(settings, at(0));
     assert_eq!(monitor.summary().addresses.public, public);
     for (host, expected) in [
@@ -243,8 +242,7 @@ fn only_addresses_beyond_the_attached_networks_are_outside_the_lan() {
 fn a_doubt_grows_with_the_failures_that_belong_to_it() {
     let hosts = ["192.1.2.1", "192.2.2.1", "192.3.2.1", "192.4.2.1"];
     let mut monitor = monitor(hosts.len(), None);
-    let settings =
-        LineSettings { threshold: Default::default(), public: None, settles_doubts: true };
+    let settings = LineSettings { settles_doubts: true, ..LineSettings::default() };
     monitor.configure_line(settings, at(0));
     monitor.set_position(&[], HostPosition { is_router: true, ..HostPosition::default() });
     probe_all(&mut monitor, &hosts, true, 1);

@@ -28,7 +28,7 @@ fn ping(host: &str, purpose: Purpose, second: u64) -> HopPing {
 
 fn ping_router(meter: &mut LineMeter, purpose: Purpose, second: u64, has_replied: bool) {
     let reply = if has_replied { HopReply::TimeExceeded(ip(NAS)) } else { HopReply::Lost };
-    meter.record_router_ping(&ping(WEB, purpose, second), reply);
+    meter.record_router_ping(&ping(WEB, purpose, second), reply, at(second));
 }
 
 /// Records a ping of `host` for each letter, one a second: `.` is answered, `x` is lost, `n` is not
@@ -41,7 +41,7 @@ fn echoes(meter: &mut LineMeter, host: &str, letters: &str) {
             'n' => HopReply::NotSent,
             _ => HopReply::Unusable,
         };
-        meter.record_echo(&ping(host, Purpose::Echo, second), reply);
+        meter.record_echo(&ping(host, Purpose::Echo, second), reply, at(second));
     }
 }
 
@@ -82,7 +82,7 @@ fn four_hosts_are_measured_in_as_many_networks_as_possible() {
 
     let mut meter = meter(&[a, b, c, d]);
     offer(&mut meter, d, 200);
-    meter.record_echo(&ping(c, Purpose::Echo, 200), ECHO);
+    meter.record_echo(&ping(c, Purpose::Echo, 200), ECHO, at(200));
     offer(&mut meter, e, 301);
     assert_eq!(measured(&mut meter, &[a, b, c, d, e]), [a, c, d, e]);
 }
@@ -210,7 +210,7 @@ fn without_a_gateway_to_ping_the_devices_show_loss_in_the_lan() {
         for second in 1..150 {
             for (offset, host) in (0..).zip(hosts) {
                 let reply = if second % 3 == offset { HopReply::Lost } else { ECHO };
-                meter.record_echo(&ping(host, Purpose::Echo, second), reply);
+                meter.record_echo(&ping(host, Purpose::Echo, second), reply, at(second));
             }
             if has_gateway {
                 ping_router(&mut meter, Purpose::Gateway, second, true);
@@ -221,7 +221,7 @@ fn without_a_gateway_to_ping_the_devices_show_loss_in_the_lan() {
             // Further devices in the same second must not dilute the loss.
             (0..9).for_each(|_| meter.record_device_probe(ANSWERED, at(second)));
             meter.advance(at(second));
-            if meter.is_degraded() {
+            if meter.has_heavy_loss() {
                 break;
             }
         }
@@ -234,10 +234,10 @@ fn the_packets_of_an_outage_are_discarded_even_if_they_are_reported_later() {
     let mut meter = meter(&[WEB]);
     echoes(&mut meter, WEB, ".xxxx");
     meter.discard_outage(at(2), at(10));
-    meter.record_echo(&ping(WEB, Purpose::Echo, 9), HopReply::Lost);
+    meter.record_echo(&ping(WEB, Purpose::Echo, 9), HopReply::Lost, at(9));
     assert_eq!(meter.take_pings(at(10)).len(), 1);
     assert_eq!(meter.take_pings(at(11)).len(), 1, "the host doesn't ignore pings");
-    meter.record_echo(&ping(WEB, Purpose::Echo, 11), ECHO);
+    meter.record_echo(&ping(WEB, Purpose::Echo, 11), ECHO, at(11));
     assert_eq!((figures(&meter).sent, figures(&meter).lost), (2, 0));
 }
 
@@ -298,8 +298,8 @@ fn a_lossy_host_is_avoided_only_until_its_losses_have_aged_out() {
     let mut pinged = Vec::new();
     for second in (5..=1_200).step_by(5) {
         let reply = if second <= 200 && second % 10 == 0 { HopReply::Lost } else { ECHO };
-        meter.record_echo(&ping(lossy, Purpose::Echo, second), reply);
-        meter.record_echo(&ping(clean, Purpose::Echo, second), ECHO);
+        meter.record_echo(&ping(lossy, Purpose::Echo, second), reply, at(second));
+        meter.record_echo(&ping(clean, Purpose::Echo, second), ECHO, at(second));
         meter.advance(at(second));
         if second % 600 == 0 {
             pinged.extend(meter.take_pings(at(second)).iter().map(|ping| ping.destination));

@@ -1,6 +1,7 @@
 //! Tests the meter by itself.
 
 mod meter;
+mod symptoms;
 
 use std::net::IpAddr;
 

@@ -250,7 +250,7 @@ impl Site {
             }
         }
         self.line.quality = Some(quality);
-        self.put_evidence(second, LineEvidence::Quality(quality));
+        self.put_evidence(second, LineEvidence::Quality(quality.into()));
     }
 
     fn probe(&mut self, script: &Script, target: &FleetTarget, second: u64) {

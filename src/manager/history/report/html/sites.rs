@@ -11,6 +11,8 @@ use crate::manager::history::report::{Audience, Report};
 use crate::manager::history::site_incidents::{IncidentKind, SiteIncident, address_text};
 use crate::manager::history::sites::SiteReport;
 use crate::model::line::LossPlace;
+use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
 
 impl Report {
     /// Formats the sections about sites. The operator's report leaves out those that had neither an
@@ -52,11 +54,15 @@ impl Report {
 
     fn site_row(&self, site: &SiteReport, incidents: &[SiteIncident<'_>]) -> Html {
         let uptime = self.site_uptime(site);
-        let mut degraded_ms = 0;
+        // Several symptoms can be present at once.
+        let mut degraded = Spans::default();
         let mut backup_ms = 0;
         for incident in incidents {
             match incident.kind {
-                IncidentKind::Degraded(..) => degraded_ms += millis(incident.length),
+                IncidentKind::Degraded(..) => degraded.insert(Span {
+                    from: incident.from,
+                    until: incident.from.after(incident.length),
+                }),
                 IncidentKind::Backup => backup_ms += millis(incident.length),
                 IncidentKind::Outage(_) | IncidentKind::Unresolved => {}
             }
@@ -70,7 +76,7 @@ impl Report {
             percent_html(uptime.share(), None),
             outages,
             length_or(uptime.down_ms, dash()),
-            length_or(degraded_ms, dash()),
+            length_or(degraded.total_ms(), dash()),
             length_or(backup_ms, dash()),
             latency.map_or_else(dash, |latency| Html::text(format_latency(latency.p50_us))),
             self.describe_site_loss(site).map_or_else(dash, Html::text),

@@ -283,7 +283,7 @@ fn line_history(data: &Path) {
     };
     let quality = |lost, degraded| {
         let quality = LineQuality { ms: 50 * S, sent: 10, lost, degraded, ..Default::default() };
-        LineEvidence::Quality(quality)
+        LineEvidence::Quality(quality.into())
     };
     let mut run = boot(data, 1, 1_000, 4_096);
     evidence(&mut run, 1_000, provider("198.51.100.1"));
@@ -309,7 +309,7 @@ fn the_periods_and_traces_of_a_line_outlive_their_records() {
     let fleet = Arc::new(fleet);
     let [t900, t800, t700, t600, t500] = [900, 800, 700, 600, 500].map(|left| ago(left * S).0);
     let expected = format!(
-        r#""outages":[{{"from":{t900},"until":{t800},"cause":"line","trace":[{{"hop":2,"address":"198.51.100.1"}}]}}],"degraded":[{{"from":{t600},"until":{t500},"loss":0.2}}],"backup":[{{"from":{t800},"until":{t700}}}],"loss":"#
+        r#""outages":[{{"from":{t900},"until":{t800},"cause":"line","trace":[{{"hop":2,"address":"198.51.100.1"}}]}}],"degraded":[{{"from":{t600},"until":{t500},"loss":0.2,"symptom":"loss","place":"line","grade":"severe"}}],"backup":[{{"from":{t800},"until":{t700}}}],"loss":"#
     );
     let json = run(data, &fleet, SINCE, NOW).unwrap().json();
     assert!(json.contains(&format!("{expected}0.2")), "{json}");

@@ -253,7 +253,7 @@ impl Run<'_> {
             monitor.restore(checkpoint, now);
         } else {
             let Line { threshold, settles_doubts, .. } = *line;
-            let settings = LineSettings { threshold, public: None, settles_doubts };
+            let settings = LineSettings { threshold, settles_doubts, ..LineSettings::default() };
             monitor.configure_line(settings, Mono(0));
             if line.has_manager {
                 let dialled =
@@ -388,7 +388,7 @@ impl Run<'_> {
                 }
             }
             Action::Report(findings) => log.outcome.reports.push((now.0 / S, findings)),
-            Action::Quality(quality) => log.qualities.push((now.0 / S, quality)),
+            Action::Quality(quality) => log.qualities.push((now.0 / S, *quality)),
             Action::Save(checkpoint) => log.checkpoints.push((now, checkpoint.json())),
             Action::Trace(path) => log.traces.push((now.0 / S, path)),
             Action::Addresses(addresses) => log.addresses.push((now.0 / S, addresses)),

@@ -1,0 +1,102 @@
+//! Damps the messages about the mild symptoms of a line. Pages and reports have every period.
+//!
+//! The first symptom opens an alert, which stays open until the line has been quiet for a while. If the
+//! trouble then comes back, it is chronic, and the next recovery waits for days. A line that is poor
+//! every evening therefore causes three messages, and a fourth once that has stopped.
+
+use std::time::Duration;
+
+use crate::base::json::object_fields;
+use crate::model::Wall;
+
+/// How long the line must be quiet for a first recovery.
+const QUIET_MIN: Duration = Duration::from_secs(30 * 60);
+/// Trouble that returns within this time is chronic, and must then be absent for as long. That spans
+/// the weekend of a line that is only busy on working days.
+const CHRONIC_WITHIN: Duration = Duration::from_secs(3 * 86_400);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct Damper {
+    /// When the trouble began, while its alert is open.
+    pub open_since: Option<Wall>,
+    /// When a symptom was last seen while the alert was open.
+    pub seen_at: Option<Wall>,
+    pub is_chronic: bool,
+}
+
+times!(Damper: open_since, seen_at; is_chronic);
+
+object_fields!(Damper: open_since, seen_at, is_chronic or false);
+
+impl Damper {
+    /// Opens the alert for a symptom that is present and began at `since`, unless it is open already.
+    pub fn open(&mut self, since: Wall) {
+        if self.open_since.is_none() {
+            self.open_since = Some(since);
+            self.is_chronic = self.seen_at.is_some_and(|at| since.since(at) < CHRONIC_WITHIN);
+        }
+    }
+
+    /// Closes the alert because a severe one replaces it. A symptom that outlasts that is no relapse.
+    pub fn supersede(&mut self) {
+        if self.open_since.is_some() && !self.is_chronic {
+            self.seen_at = None;
+        }
+        self.open_since = None;
+    }
+
+    /// Keeps an open alert open for a symptom that was seen at that time.
+    pub fn prolong(&mut self, seen_at: Wall) {
+        if self.open_since.is_some() {
+            self.seen_at = self.seen_at.max(Some(seen_at));
+        }
+    }
+
+    /// Closes the alert if the line has been quiet for long enough. It must also have been measured
+    /// for a while since the site last `recovered_at`, because an outage is not quiet.
+    pub fn close_if_quiet(&mut self, recovered_at: Option<Wall>, now: Wall) {
+        let quiet_min = if self.is_chronic { CHRONIC_WITHIN } else { QUIET_MIN };
+        let is_quiet = self.seen_at.is_none_or(|at| now.since(at) >= quiet_min);
+        if is_quiet && recovered_at.is_none_or(|at| now.since(at) >= QUIET_MIN) {
+            self.open_since = None;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the hours of the messages about a line that is poor in each of `poor_hours`.
+    fn messages(poor_hours: &[u64]) -> Vec<u64> {
+        let mut damper = Damper::default();
+        let mut hours = Vec::new();
+        for hour in 0..500 {
+            let now = Wall(hour * 3_600_000);
+            let was_open = damper.open_since.is_some();
+            if poor_hours.contains(&hour) {
+                damper.open(now);
+                damper.prolong(now);
+            }
+            damper.close_if_quiet(None, now);
+            if damper.open_since.is_some() != was_open {
+                hours.push(hour);
+            }
+        }
+        hours
+    }
+
+    #[test]
+    fn chronic_trouble_ends_after_three_quiet_days_and_is_then_new_again() {
+        assert_eq!(messages(&[1, 2, 100]), [1, 3, 100, 101]);
+        assert_eq!(messages(&[1, 25, 49, 113, 300]), [1, 2, 25, 185, 300, 301]);
+    }
+
+    #[test]
+    fn an_outage_is_not_quiet() {
+        let mut damper =
+            Damper { open_since: Some(Wall(1)), seen_at: Some(Wall(2)), is_chronic: false };
+        damper.close_if_quiet(Some(Wall(9_000_000)), Wall(9_060_000));
+        assert!(damper.open_since.is_some());
+    }
+}
