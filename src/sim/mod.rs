@@ -41,6 +41,7 @@ mod fleet_edits;
 pub mod fuzz;
 mod host;
 mod operator;
+mod poor_line;
 mod rehearsal;
 mod resolver;
 mod rollback;

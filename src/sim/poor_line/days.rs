@@ -1,0 +1,59 @@
+//! The simulations that span days, and take too long for `make test`.
+
+use super::*;
+
+const DAY: u64 = 24 * HOUR;
+
+#[test]
+#[ignore = "make suite NAME=days"]
+fn a_week_of_congested_evenings_causes_three_messages_and_seven_incidents() {
+    simulate("", "", |site| {
+        for day in 0..7 {
+            site.run(4 * HOUR, &slow);
+            site.run(10 * HOUR, &clean);
+            if day == 5 {
+                site.restart_manager();
+                site.restart_agent();
+            }
+            site.run(10 * HOUR, &clean);
+        }
+        assert_told(site, "phone", &[DEGRADED, RECOVERED, DEGRADED]);
+        let starts = (0..7).map(|day| 5 * MINUTE + day * DAY);
+        let evenings: Vec<_> = starts.map(|from| (from, from + 4 * HOUR)).collect();
+        assert_periods(site, Symptom::Latency, &evenings, MINUTE);
+    });
+}
+
+#[test]
+#[ignore = "make suite NAME=days"]
+fn a_slower_provider_becomes_usual_after_two_days() {
+    simulate("", "", |site| {
+        site.run(DAY, &slow);
+        site.restart_agent();
+        site.run(DAY + 2 * HOUR, &slow);
+        assert_told(site, "phone", &[DEGRADED, RECOVERED]);
+        assert!(site.texts("phone")[1].contains("the latency is now 300ms"));
+        site.run(10 * MINUTE, &|_| Some(700));
+        assert!(site.texts("phone")[2].contains("700ms latency, usually 300ms"));
+    });
+}
+
+#[test]
+#[ignore = "make suite NAME=days"]
+fn a_day_on_the_backup_line_sends_nothing_more_and_does_not_become_usual() {
+    simulate("", "", |site| {
+        site.switch_line();
+        site.run(20 * HOUR, &|_| Some(90));
+        site.run(4 * HOUR, &slow);
+        site.switch_line();
+        site.run(HOUR, &clean);
+        assert_told(
+            site,
+            "phone",
+            &["shop is on its backup line", "shop is back on its main line"],
+        );
+        assert_eq!(site.degraded_periods().len(), 1);
+        site.run(10 * MINUTE, &slow);
+        assert!(site.texts("phone")[2].contains("usually 20"), "{:?}", site.texts("phone"));
+    });
+}

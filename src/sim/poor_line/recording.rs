@@ -1,0 +1,42 @@
+//! Prints what a site on a recorded line would report.
+
+use super::*;
+use crate::model::alert::Subject;
+
+/// Replays the file `TCPMON_RECORDING`, which has the milliseconds or a dash for each second, at a site
+/// with three public targets and at one with none.
+#[test]
+#[ignore = "make suite NAME=recordings"]
+fn replay_a_recording() {
+    let path = std::env::var_os("TCPMON_RECORDING").expect("TCPMON_RECORDING names a file");
+    let text = std::fs::read_to_string(path).unwrap();
+    let pings: Vec<Option<u64>> = text.lines().map(|ms| ms.parse().ok()).collect();
+    for targets in [3, 0] {
+        let _time = time::start(1);
+        let _disk = disk::start();
+        let mut site = Site::new(targets, "", "");
+        site.run(pings.len() as u64, &|second| pings[(pings.len() - 1).min(second as usize)]);
+        let report = site.report();
+        assert!(report.sites[0].quality.is_some(), "the line was not measured");
+        for incident in report.sites[0].incidents(report.until) {
+            let from = second_of(incident.from);
+            println!(
+                "{targets} incident {from} {} {}",
+                from + incident.length.as_secs(),
+                incident.describe()
+            );
+        }
+        for period in report.sites[0].symptoms.iter() {
+            println!("{targets} noticed {}", second_of(period.noticed_at));
+        }
+        for told in site.told.iter().filter(|told| told.receiver == "phone") {
+            let kind = match (&told.event.subject, told.event.grades()) {
+                (_, (_, Some(grade)) | (Some(grade), _)) => grade.as_str(),
+                (Subject::Line(_), _) => "severe",
+                _ => "outage",
+            };
+            println!("{targets} message {} {kind} {}", told.second, told.event.text);
+        }
+        println!("{targets} pings {}", site.pings);
+    }
+}
