@@ -170,7 +170,7 @@ impl Extent {
     pub fn describe(self) -> Option<String> {
         Some(match self {
             Extent::Loss(share) => format!("{} packet loss", share.short_percent()?),
-            Extent::DropOuts(count) => format!("{count} drop-outs of 3s or more"),
+            Extent::DropOuts(count) => format!("{count} drop-outs of a few seconds"),
             Extent::Latency { us } => format!("{} latency", format_latency(us)),
         })
     }

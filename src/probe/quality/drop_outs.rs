@@ -64,17 +64,14 @@ pub(super) fn detect(
     Some((Sighting { since, seen_at, amount: gaps.len() as u64 }, origin))
 }
 
-/// Adds to `sighting` those of the `gaps` that came after it. The relaxed sampling often sees only the
-/// end of a gap, which prolongs the symptom without being counted.
-pub(super) fn follow(window: &Window, gaps: &[Gap], sighting: &mut Sighting) {
-    for gap in gaps {
+/// Adds to `sighting` the gaps that came after it. The relaxed sampling often sees only the end of a
+/// gap, so two misses are enough.
+pub(super) fn follow(window: &Window, sighting: &mut Sighting) {
+    for gap in find_silences(&window.hosts, END_SPAN_MIN) {
         if gap.first > sighting.seen_at {
-            sighting.seen_at = gap.last;
             sighting.amount = sighting.amount.saturating_add(1);
         }
-    }
-    if let Some(end) = find_silences(&window.hosts, END_SPAN_MIN).last() {
-        sighting.seen_at = sighting.seen_at.max(end.last);
+        sighting.seen_at = sighting.seen_at.max(gap.last);
     }
 }
 

@@ -66,7 +66,10 @@ impl SampleLog {
         {
             self.0.pop_front();
         }
-        let index = self.0.partition_point(|other| other.sent <= sample.sent);
+        // Of simultaneous pings, the lost one is known last, which must not decide their order.
+        let index = self
+            .0
+            .partition_point(|other| (other.sent, other.point) <= (sample.sent, sample.point));
         self.0.insert(index, sample);
     }
 

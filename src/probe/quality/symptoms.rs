@@ -346,7 +346,7 @@ impl SymptomWatch {
         if let Some(Episode { sighting, .. }) = &mut self.episodes[symptom] {
             match symptom {
                 Symptom::Loss => mild_loss::follow(window, sighting),
-                Symptom::DropOuts => drop_outs::follow(window, gaps, sighting),
+                Symptom::DropOuts => drop_outs::follow(window, sighting),
                 Symptom::Latency => self.latency.follow(sighting),
             }
         }
@@ -408,8 +408,12 @@ impl SymptomWatch {
         self.reported_until = self.reported_until.max(Mono(last.0 + 1));
         let is_sampled = self.is_sampling(now) && unreported.len() >= PERIOD_SAMPLES_MIN;
         if is_sampled && mild_loss::is_shared(&window, hosts) {
-            // The threshold test pings faster just after a burst, which would dilute it.
-            let count = samples::count_loss(&samples::thin_out(unreported, self.pace()));
+            // The threshold test pings faster just after a gap, which would dilute it.
+            let count = if drop_outs::find_gaps(unreported).is_empty() {
+                samples::count_loss(unreported)
+            } else {
+                samples::count_loss(&samples::thin_out(unreported, self.pace()))
+            };
             figures.sent = count.sent;
             figures.lost = count.lost;
         }

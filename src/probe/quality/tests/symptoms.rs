@@ -308,12 +308,16 @@ fn a_late_reply_is_never_loss() {
 }
 
 #[test]
-fn the_figures_include_bursts() {
-    let log = Site { length_s: 3600, ..SHOP }.run(&on_line(gaps(7, None)));
-    let figures = log.records.iter().skip(10).map(|(_, quality)| quality.figures);
-    let per_mille = 1000 * figures.clone().map(|it| it.lost).sum::<u64>()
-        / figures.map(|it| it.sent).sum::<u64>();
-    assert!((45..75).contains(&per_mille), "{per_mille}");
+fn the_figures_are_true_for_bursts_and_for_scattered_loss() {
+    let table: [(Trouble<'_>, _); 2] = [(&gaps(7, None), 45..75), (&loss(80), 65..95)];
+    for (trouble, expected) in table {
+        let log = Site { length_s: 3600, ..SHOP }.run(&on_line(trouble));
+        let figures = log.records.iter().skip(10).map(|(_, quality)| quality.figures);
+        // Like the manager, weigh each period by its length.
+        let lost_ms: u64 = figures.clone().map(|it| it.ms * it.lost / it.sent.max(1)).sum();
+        let per_mille = 1000 * lost_ms / figures.map(|it| it.ms).sum::<u64>();
+        assert!(expected.contains(&per_mille), "{per_mille} is not in {expected:?}");
+    }
 }
 
 #[test]
