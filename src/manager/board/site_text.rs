@@ -187,6 +187,11 @@ impl SiteText<'_> {
             if is_outage && !matches!(outages[..], [only] if only.is_restart()) {
                 details.extend(describe_trace(trace_during(traces, change.previous_span())));
             }
+            let lasting = self.timeline().symptoms.iter().find(|it| it.is_present(self.now));
+            if let Some(period) = lasting.filter(|_| is_outage) {
+                let part = period.condition.place.describe(self.site());
+                details.push(format!("the {part} is still degraded"));
+            }
             // A lasting change ends the symptom too, by becoming usual.
             if self.condition().is_some_and(|condition| condition.symptom == Symptom::Latency) {
                 let latency = self.board.agents.line(self.agent, self.now).quality.latency();

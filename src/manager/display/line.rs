@@ -35,10 +35,12 @@ pub(crate) fn describe_quality(quality: &QualitySummary) -> Option<String> {
     if parts.is_empty() { None } else { Some(parts.join(", ")) }
 }
 
-/// Returns the labelled measurements that go beside those of the whole line: of the way to the site's
-/// router, and of its name server.
+/// Returns the labelled measurements that go beside those of the whole line: its usual latency, the way
+/// to the site's router, and the name server.
 pub(crate) fn local_facts(quality: &QualitySummary) -> Vec<(&'static str, String)> {
-    let mut facts = Vec::from_iter(describe_gateway(quality).map(|text| ("To the router", text)));
+    let mut facts = Vec::new();
+    facts.extend(quality.usual_us().map(|us| ("Usual latency", format_latency(us))));
+    facts.extend(describe_gateway(quality).map(|text| ("To the router", text)));
     facts.extend(quality.lookup_us().map(|us| ("Name lookups", format_latency(us))));
     facts
 }
@@ -89,7 +91,7 @@ pub(crate) fn line_hints(agent: &AgentStatus) -> Vec<&'static str> {
         hints.push(if condition.is_heavy_loss() {
             "The loss has stopped. The line recovers after five minutes without it."
         } else {
-            "The trouble has stopped. The line recovers unless it returns within a few minutes."
+            "The trouble has stopped. The line recovers after a few more minutes without it."
         });
     }
     if agent.line.cannot_trace {
@@ -104,10 +106,7 @@ pub(crate) fn line_hints(agent: &AgentStatus) -> Vec<&'static str> {
 /// label. They are untrusted text.
 pub(crate) fn line_facts(agent: &AgentStatus) -> Vec<(&'static str, String)> {
     let line = &agent.line;
-    let mut facts = Vec::new();
-    let usual_us = line.usual_us.filter(|_| line.quality.latency().is_some());
-    facts.extend(usual_us.map(|us| ("Usual latency", format_latency(us))));
-    facts.extend(local_facts(&line.quality));
+    let mut facts = local_facts(&line.quality);
     facts.extend(describe_quality(&line.manager_path).map(|text| ("Path to the manager", text)));
     facts.extend(local_facts(&line.manager_path));
     if let Some(family) = line.dead_family {

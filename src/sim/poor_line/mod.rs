@@ -134,6 +134,17 @@ fn heavy_loss_and_an_outage_are_announced_at_once_while_a_mild_alert_is_open() {
 }
 
 #[test]
+fn the_end_of_an_outage_is_no_all_clear_while_the_line_is_slow() {
+    simulate("", "", |site| {
+        site.run(10 * MINUTE, &slow);
+        site.run(MINUTE, &|_| None);
+        site.run(2 * MINUTE, &slow);
+        let texts = site.texts("phone");
+        assert!(texts.last().unwrap().contains("is still degraded"), "{texts:#?}");
+    });
+}
+
+#[test]
 fn the_end_of_heavy_loss_is_no_all_clear_while_the_line_is_slow() {
     simulate("", "", |site| {
         site.run(10 * MINUTE, &slow);

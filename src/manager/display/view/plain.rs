@@ -62,15 +62,19 @@ pub(crate) fn short_tables(
 
     let tables = [
         sites_table(snapshot, fleet),
-        agents_table(snapshot, |agent| !agent.is_connected() || agent.needs_attention(), width),
+        agents_table(snapshot, has_problem, width),
         unmonitored_note(snapshot),
         guessing_note(snapshot),
         receivers_table(&receivers, snapshot.now, width),
         exports_table(&exports, snapshot.now, width),
         targets_table(snapshot, &targets, width),
-        "To see everything, add --all. For one site, add group:NAME.\n".to_string(),
+        "To see everything, add --all. For one site, add group:NAME or agent:NAME.\n".to_string(),
     ];
     join_tables(&tables, width)
+}
+
+fn has_problem(agent: &AgentStatus) -> bool {
+    !agent.is_connected() || agent.needs_attention() || !agent.line_notes().is_empty()
 }
 
 /// Joins the non-empty tables, separated by blank lines, and wraps the notes among them.

@@ -23,6 +23,7 @@ pub(crate) struct QualitySummary {
     gateway_us: WeightedMean,
     gateway_lost_per_million: WeightedMean,
     lookup_us: WeightedMean,
+    usual_us: WeightedMean,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -64,6 +65,9 @@ impl QualitySummary {
             self.lookup_us.add(us, ms);
         }
         let Some(latency) = quality.latency else { return };
+        if let Some(us) = quality.usual_us {
+            self.usual_us.add(us, ms);
+        }
         self.min_us = self.min_us.into_iter().chain([latency.min_us]).min();
         self.max_us = self.max_us.max(latency.max_us);
         let quartiles = [latency.p25_us, latency.p50_us, latency.p75_us];
@@ -87,6 +91,7 @@ impl QualitySummary {
         self.gateway_us.merge(other.gateway_us);
         self.gateway_lost_per_million.merge(other.gateway_lost_per_million);
         self.lookup_us.merge(other.lookup_us);
+        self.usual_us.merge(other.usual_us);
     }
 
     /// Returns the quality of the path to the site's router, if that answers pings.
@@ -95,6 +100,11 @@ impl QualitySummary {
             p50_us: self.gateway_us.value()?,
             lost_per_million: self.gateway_lost_per_million.value()?,
         })
+    }
+
+    /// Returns the latency that the agent has learned to expect.
+    pub fn usual_us(&self) -> Option<u64> {
+        self.usual_us.value()
     }
 
     /// Returns the typical time of a name lookup, if the agent has made any.
