@@ -61,6 +61,7 @@ if [ "$1" = remove ]; then
     for kept in /var/lib/tcpmon-* /var/lib/private/tcpmon-* /etc/tcpmon "$options"/tcpmon-*; do
         [ ! -e "$kept" ] || echo "kept $kept"
     done
+    echo "To delete the results and keys too, use rm -r on what was kept. This script's directory can go as well."
     exit
 fi
 

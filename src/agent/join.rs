@@ -75,7 +75,8 @@ pub(super) fn describe_replacement(former: &Name, how_to_empty: &str) -> String 
     format!(
         "\nIt replaces the former manager ({former}), unless that is still in contact and\n\
          hasn't revoked this agent. The results that are stored here go to the new manager.\n\
-         To start empty for another customer, do this before you use a new invitation:\n  \
+         The former targets are no longer probed then, so add them to the new manager.\n\n\
+         To start empty for another customer, delete the results and use a new invitation:\n  \
          {how_to_empty}\n\n"
     )
 }
