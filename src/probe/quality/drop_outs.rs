@@ -52,7 +52,7 @@ pub(super) fn detect(
     let since = gaps[usize::from(is_first_isolated)].first;
 
     let samples = sent_from(&window.hosts, since);
-    let rate = scattered_rate(samples);
+    let rate = scattered_rate(samples, SPAN_MIN);
     let may_be_loss = rate >= LOSSY_RATE && samples.last()?.sent.since(since) < LOSS_PROVED_WITHIN;
     if may_be_loss || spares_a_host(samples, rate) {
         return None;
@@ -88,7 +88,7 @@ fn find_silences(samples: &[Sample], span_min: Duration) -> Vec<Gap> {
         let end = start + run.len();
         if run[0].is_missed() && span(run) >= span_min {
             let around = start.saturating_sub(NEIGHBOURS)..samples.len().min(end + NEIGHBOURS);
-            if scattered_rate(&samples[around]).powi(run.len() as i32) < CHANCE_MAX {
+            if scattered_rate(&samples[around], span_min).powi(run.len() as i32) < CHANCE_MAX {
                 gaps.push(Gap { first: run[0].sent, last: samples[end - 1].sent });
             }
         }
@@ -108,9 +108,9 @@ fn span(run: &[Sample]) -> Duration {
     run[run.len() - 1].sent.since(run[0].sent)
 }
 
-/// Returns how often a prompt reply is followed by a short run of misses.
-fn scattered_rate(samples: &[Sample]) -> f64 {
-    let short_runs = runs(samples).filter(|run| run[0].is_missed() && span(run) < SPAN_MIN).count();
+/// Returns how often a prompt reply is followed by a run of misses that spans less than `span_min`.
+fn scattered_rate(samples: &[Sample], span_min: Duration) -> f64 {
+    let short_runs = runs(samples).filter(|run| run[0].is_missed() && span(run) < span_min).count();
     let replies = samples.iter().filter(|sample| !sample.is_missed()).count();
     short_runs as f64 / replies.max(1) as f64
 }

@@ -384,3 +384,13 @@ fn one_cut_with_a_few_replies_in_it_is_no_drop_outs() {
     let ragged = |packet: Packet| (packet.second >= 28 || packet.second % 5 == 4).then_some(0);
     assert_eq!(SHOP.run(&on_line(ragged)).symptoms(), []);
 }
+
+#[test]
+fn frequent_short_gaps_are_not_taken_for_scattered_loss() {
+    let twenty_gaps =
+        |packet: Packet| (packet.second % 37 >= 3 || packet.second >= 740).then_some(0);
+    let log = SHOP.run(&on_line(twenty_gaps));
+    let (_, last) = log.records.last().unwrap();
+    let counted = last.figures.symptoms[Symptom::DropOuts].unwrap().amount;
+    assert!((15..=20).contains(&counted), "{counted}");
+}
