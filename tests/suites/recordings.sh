@@ -8,4 +8,4 @@ set -eu
 folder=$(cd "$1" && pwd)
 cd "$(dirname "$0")/../.."
 python3 tests/suites/recordings.py "$folder" \
-    cargo test --quiet --profile unit --lib -- --ignored --nocapture sim::poor_line::recording
+    sh tests/filters.sh run cargo test --profile unit --lib -- --quiet --ignored --nocapture sim::poor_line::recording
