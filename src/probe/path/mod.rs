@@ -341,7 +341,11 @@ impl<T> PathMonitor<T> {
                     self.record_exchange(ping.destination, contact, ping.sent, now);
                 }
             }
-            Purpose::Sample => self.meter.record_sample(ping, reply, now),
+            Purpose::Sample => {
+                // A sample must not even change when failures and heavy loss are judged.
+                self.meter.record_sample(ping, reply, now);
+                return;
+            }
             Purpose::Trace => {
                 let provider = self.evidence.routers(side_of(ping.destination)).outer.router;
                 if let Some(path) = self.tracer.record(reply, provider, now) {
@@ -618,7 +622,7 @@ impl<T> PathMonitor<T> {
                 self.meter.discard_outage(recovery.since, now);
                 self.end_trace(Subject::Line);
             }
-            Part::Line(Family::V4 | Family::V6) => {}
+            Part::Line(Family::V4 | Family::V6) => self.meter.discard_samples(recovery.since, now),
         }
         if !recovery.was_down {
             // Far ends that had stopped before the doubt are still failing, and may raise another.

@@ -358,6 +358,11 @@ impl LineMeter {
         self.hosts.forgive_missed_echoes();
     }
 
+    /// Keeps the outage of one IP family from counting towards a symptom.
+    pub fn discard_samples(&mut self, since: Mono, until: Mono) {
+        self.symptoms.discard_outage(since, until);
+    }
+
     /// Requests one round of pings now, whose replies would show that the line works.
     pub fn request_round(&mut self) {
         self.wants_round = true;

@@ -256,7 +256,11 @@ impl SymptomWatch {
             return Vec::new();
         };
         let mut pings = vec![HopPing::direct(host.ip, Purpose::Sample, now)];
-        pings.extend(self.take_router_sample(now));
+        // This may use up a reply that the router would have given to a regular ping, so it is only
+        // done where nothing else can place a gap.
+        if hosts.are_all_managers() {
+            pings.extend(self.take_router_sample(now));
+        }
         self.record_sent(point, &pings[0]);
         if let Some(gateway) = self.gateway.filter(|_| self.is_sampling(now)) {
             pings.push(HopPing::direct(gateway, Purpose::Sample, now));
