@@ -19,7 +19,6 @@ use super::sides::FAMILIES;
 use super::state::{Interruption, LINE, Part, State};
 use crate::base::units::AddressScope;
 use crate::model::Mono;
-use crate::model::line::LossPlace;
 use crate::probe::quality::LineMeter;
 
 /// The longest time for which a probe result is held back while its cause is unknown. This is about
@@ -174,7 +173,7 @@ impl Judge<'_> {
     fn may_be_packet_loss(&self, probe: &HeldProbe) -> bool {
         let Some(peer) = self.evidence.peers().target(probe.target) else { return false };
         let Some(address) = peer.address else { return false };
-        let is_lan_lossy = self.meter.place() == Some(LossPlace::Lan);
+        let is_lan_lossy = self.meter.is_lan_lossy(probe.started);
         if !is_lan_lossy && !self.evidence.surroundings().is_outside_lan(address) {
             return false;
         }

@@ -158,6 +158,15 @@ impl LineMeter {
         self.loss.is_lossy()
     }
 
+    /// Returns whether heavy loss has been traced to the LAN, or is suspected while the gateway loses
+    /// pings too around the time `at`.
+    pub fn is_lan_lossy(&self, at: Mono) -> bool {
+        match self.place() {
+            Some(place) => place == LossPlace::Lan,
+            None => self.is_lossy() && self.loss.has_stray_loss_in_lan(at),
+        }
+    }
+
     /// Returns whether a point other than the host `except` has lost a packet shortly before `at`
     /// or since, and has responded afterwards.
     pub fn has_stray_loss(&self, except: IpAddr, at: Mono) -> bool {

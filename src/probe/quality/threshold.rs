@@ -196,6 +196,15 @@ impl ThresholdTest {
         })
     }
 
+    /// Returns whether the gateway has lost one shortly before `at`
+    /// or since, and has answered afterwards.
+    pub fn has_stray_loss_in_lan(&self, at: Mono) -> bool {
+        let lost_at = self.lan_log.first_partial_loss(ROUTER, STRAY_LOSS_WITHIN, at);
+        lost_at
+            .zip(self.gateway.replied_at)
+            .is_some_and(|(lost_at, replied_at)| lost_at < replied_at)
+    }
+
     pub fn record_packet(&mut self, point: usize, sent: Mono, is_lost: bool, kind: Kind) {
         self.log.add(point, sent, is_lost, kind);
         if is_lost {
