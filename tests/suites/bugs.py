@@ -23,6 +23,8 @@ TESTS = {
     "topology": "every_fault_is_reported_at_the_right_object",
 }
 MAX_SEEDS = 1000
+# Not every simulation stops at its first failure, so the seeds are tried this many at a time.
+BATCH_SEEDS = 4
 
 SWITCH = """
 pub(crate) fn bug_is_enabled(name: &str) -> bool {
@@ -121,7 +123,10 @@ def simulate(executable, test, bug_name, first_seed, seeds):
 
 
 def is_found(executable, bug):
-    failure = simulate(executable, bug.test, bug.name, 1, MAX_SEEDS)
+    for first_seed in range(1, MAX_SEEDS + 1, BATCH_SEEDS):
+        failure = simulate(executable, bug.test, bug.name, first_seed, BATCH_SEEDS)
+        if failure:
+            break
     if not failure:
         print(f"FAILED {bug.name}: not found in {MAX_SEEDS} seeds", flush=True)
         return False
