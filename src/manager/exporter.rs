@@ -270,7 +270,12 @@ impl Export {
             });
             matcher.update(entry.agent, &fleet.catalogue);
             matcher.observe(entry.epoch, &record, manager_time(record.at));
-            if !has_only_groups || subscribed.has_agent(entry.agent) {
+            let is_shown = if has_only_groups {
+                subscribed.has_agent(entry.agent)
+            } else {
+                !subscribed.withholds_agent(entry.agent)
+            };
+            if is_shown {
                 *results +=
                     self.rule.write(text, entry.agent, &record, manager_time, |name, at| {
                         exported_name(matcher, &subscribed, name, at)

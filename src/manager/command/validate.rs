@@ -111,6 +111,7 @@ fn check(args: &Args, path: &Path, bytes: &[u8]) -> Result<ValidFile, Vec<Proble
     let http_warnings = fleet.targets.iter().flat_map(|target| target.http_warnings());
     warnings.extend(http_warnings.map(|warning| format!("target {warning}")));
     warnings.extend(fleet.misspelt_groups().into_values());
+    warnings.extend(fleet.withheld_site_warnings());
     warnings.extend(fleet.secret_warnings());
     Ok(ValidFile { fleet, warnings })
 }

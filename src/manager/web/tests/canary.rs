@@ -42,6 +42,8 @@ const SHARED_COMMENT: &str = "also for walnut-backstage";
 const NUMBERED: &str = "203.0.113.";
 /// The start of the addresses of the agents' lines.
 const LINE: &str = "198.51.100.";
+/// A server in no group, which all agents probe. It fails together with the first device.
+const SERVER: &str = "crm";
 const SCRIPT: &str = r#"{"preset":"http","user":"probe","password":"hushhush-1","path":"/?key=hushhush-2",
     "headers":{"X-Api-Key":"hushhush-3"},"request_body":"{\"pin\":\"hushhush-4\"}","json":{"said":"ok"}}"#;
 
@@ -225,6 +227,13 @@ fn agent_of(customer: usize) -> String {
     format!("{}-{INTERNAL}", CUSTOMERS.get(customer).unwrap_or(&"hub"))
 }
 
+/// Draws patterns that select a customer's group and the shared server.
+fn mixed_patterns(customer: &str) -> [String; 2] {
+    let mut patterns = [format!("group:{customer}"), [SERVER, "cr*"][below(2)].to_string()];
+    patterns.rotate_left(below(2));
+    patterns
+}
+
 /// Removes the name of the holder's own site, which a report may show.
 fn without_own_site(report: &str, holder: &str) -> String {
     let name = format!("{holder}-{INTERNAL}");
@@ -351,24 +360,32 @@ impl<'w> World<'w> {
                 customer,
                 format!(r#"{targets},"title":"{customer} works",{WINDOW}{window}"#),
             );
-            add(
-                "export",
-                customer,
-                format!(
-                    r#""name":"{customer}",{targets},"since":"1d","influx":"http://h/write?p={SECRET}"{export}"#
-                ),
-            );
-            for body in ["json", "alertmanager"] {
+            let mixed = format!(r#""targets":{:?}"#, mixed_patterns(customer));
+            for (kind, targets) in [("own", &targets), ("mixed", &mixed)] {
                 add(
-                    "alerts",
+                    "export",
                     customer,
                     format!(
-                        r#""name":"{customer}-{body}",{targets},"webhook":"http://h/api/v2/alerts?key={SECRET}","body":"{body}",
-                       "group_wait":"0s","on":["down","up","agent","partly"]{alert}"#
+                        r#""name":"{customer}-{kind}",{targets},"since":"1d","influx":"http://h/write?p={SECRET}"{export}"#
                     ),
                 );
+                for body in ["json", "alertmanager"] {
+                    add(
+                        "alerts",
+                        customer,
+                        format!(
+                            r#""name":"{customer}-{kind}-{body}",{targets},"webhook":"http://h/api/v2/alerts?key={SECRET}","body":"{body}",
+                       "group_wait":"0s","on":["down","up","agent","partly"]{alert}"#
+                        ),
+                    );
+                }
             }
         }
+        add(
+            "targets",
+            "hub",
+            format!(r#""name":"{SERVER}","address":"{INTERNAL}.example.org:80""#),
+        );
         let sharing = CUSTOMERS[..self.sharing].iter().map(|customer| format!("group:{customer}"));
         let sharing: Vec<String> = sharing.collect();
         add(
@@ -486,7 +503,8 @@ impl<'w> World<'w> {
                 let is_down = self
                     .devices
                     .iter()
-                    .any(|device| device.is_down && device.name == target.as_str());
+                    .any(|device| device.is_down && device.name == target.as_str())
+                    || (target.as_str() == SERVER && self.devices[0].is_down);
                 let mut body = result(target.as_str(), now, true);
                 if let (Body::Result(sample), true) =
                     (&mut body, is_down || matches!(agent.fault, 3 | 5))
@@ -586,13 +604,28 @@ impl<'w> World<'w> {
         let period = Span { from: NOW, until: core.now() };
         for (index, customer) in CUSTOMERS.into_iter().enumerate() {
             let pattern = format!("group:{customer}");
-            let selection = select_past(std::slice::from_ref(&pattern), &fleet).unwrap();
-            let request = ReportRequest::new(period, period.until, fleet.zone_of(None));
-            let report = report::build(core.data(), &fleet, request, &selection).unwrap();
-            for format in Format::ALL {
-                // These are for the operator, who may read the comments of all windows.
-                let text = report.render(format).replace(SHARED_COMMENT, "");
-                self.record_output(format!("{customer} report"), &text);
+            for (kind, patterns) in
+                [("own", vec![pattern.clone()]), ("mixed", mixed_patterns(customer).into())]
+            {
+                let selection = select_past(&patterns, &fleet).unwrap();
+                let request = ReportRequest::new(period, period.until, fleet.zone_of(None));
+                let report = report::build(core.data(), &fleet, request, &selection).unwrap();
+                for format in Format::ALL {
+                    // These are for the operator, who may read the comments of all windows.
+                    let text = report.render(format).replace(SHARED_COMMENT, "");
+                    self.record_output(format!("{customer} report"), &text);
+                }
+                let mut records = Vec::new();
+                export::write_records(core.data(), &fleet, &selection, period, &mut records)
+                    .unwrap();
+                self.record_output(
+                    format!("{customer} records"),
+                    &String::from_utf8(records).unwrap(),
+                );
+                self.record_output(
+                    format!("{customer} export"),
+                    &core.exports.unsent(&core, &name(&format!("{customer}-{kind}"))),
+                );
             }
             // The first two devices never move, so their names select one customer.
             for pattern in [pattern, self.devices[index].name.clone()] {
@@ -603,13 +636,6 @@ impl<'w> World<'w> {
                 let text = without_own_site(&document.unwrap().render(Format::Html), customer);
                 self.record_output(format!("{customer} document"), &text);
             }
-            let mut records = Vec::new();
-            export::write_records(core.data(), &fleet, &selection, period, &mut records).unwrap();
-            self.record_output(format!("{customer} records"), &String::from_utf8(records).unwrap());
-            self.record_output(
-                format!("{customer} export"),
-                &core.exports.unsent(&core, &name(customer)),
-            );
 
             let mut sent = fleet.targets_for(&name(&agent_of(index)));
             // The operator has named the agent in these targets.

@@ -81,6 +81,9 @@ pub struct Selection {
     targets: Option<HashSet<Name>>,
     /// The fleet's current agents that are not selected.
     excluded_agents: HashSet<Name>,
+    /// The current and former agents of other groups that stay hidden even where they have probed a
+    /// selected target.
+    withheld_agents: HashSet<Name>,
     /// The only agents that may be shown, or `None` if there is no such restriction.
     ///
     /// This is set if the selected groups have their own agents. In that case, `excluded_agents` is
@@ -200,8 +203,13 @@ impl Selection {
     pub fn has_agent(&self, name: &Name) -> bool {
         match &self.allowed_agents {
             Some(allowed) => allowed.contains(name),
-            None => !self.excluded_agents.contains(name),
+            None => !self.excludes_agent(name) && !self.withholds_agent(name),
         }
+    }
+
+    /// Returns whether `name` is another group's agent, whose results of shared targets are hidden.
+    pub(crate) fn withholds_agent(&self, name: &Name) -> bool {
+        self.withheld_agents.contains(name)
     }
 
     /// Returns whether `name` is that of a current agent outside this selection.
@@ -299,7 +307,8 @@ impl Fleet {
     /// An agent is selected if any of the following holds:
     ///
     /// - It is a member of a selected group.
-    /// - It probes a selected target, and at least one pattern selects targets by name.
+    /// - It probes a selected target, and at least one pattern selects targets by name. For an agent
+    ///   of another group, a target doesn't count if a member of a selected group probes it too.
     /// - It is in no group, and probes a selected target whose group has no agents.
     pub fn select(&self, patterns: &[Pattern]) -> Selection {
         if patterns.contains(&Pattern::any()) {
@@ -307,13 +316,17 @@ impl Fleet {
         }
         let selects_by_name = patterns.iter().any(|pattern| !pattern.is_group());
         let targets: Vec<&FleetTarget> = self.targets_matching(patterns).collect();
+        let members = self.members_of(patterns);
+        let mut unshared = targets.clone();
+        unshared.retain(|target| !members.iter().any(|member| target.probed_by(member)));
 
         let mut selected_agents = HashSet::new();
         let mut excluded_agents = HashSet::new();
         for agent in self.all_agents() {
             let groups = self.groups_of(&agent.name);
-            let is_selected = groups.iter().any(|group| selects_group(patterns, group))
-                || targets.iter().any(|target| {
+            let links = if groups.is_empty() { &targets } else { &unshared };
+            let is_selected = members.contains(&agent.name)
+                || links.iter().any(|target| {
                     let is_unassigned = groups.is_empty() && target.group_agents.is_none();
                     (selects_by_name || is_unassigned) && target.probed_by(&agent.name)
                 });
@@ -321,15 +334,87 @@ impl Fleet {
             agents.insert(agent.name.clone());
         }
 
+        let mut withheld_agents = HashSet::new();
+        if selects_by_name && !members.is_empty() {
+            withheld_agents = self.unrelated_agents(patterns);
+            withheld_agents.retain(|agent| !selected_agents.contains(agent));
+        }
+
         let groups_have_own_agents =
             !selects_by_name && targets.iter().all(|target| target.group_agents.is_some());
         Selection {
             targets: Some(targets.into_iter().map(|target| target.name.clone()).collect()),
             excluded_agents,
+            withheld_agents,
             allowed_agents: groups_have_own_agents.then_some(selected_agents),
             patterns: patterns.to_vec(),
             membership: Membership::Any,
         }
+    }
+
+    /// Returns the agents of the groups that `patterns` select.
+    fn members_of(&self, patterns: &[Pattern]) -> BTreeSet<&Name> {
+        let selected = self.groups.iter().filter(|group| selects_group(patterns, &group.name));
+        selected.flat_map(|group| &group.agents).collect()
+    }
+
+    /// Returns the current and former agents of groups outside `patterns`, except those that have
+    /// probed a target which is selected by name and not shared with the selected groups.
+    fn unrelated_agents(&self, patterns: &[Pattern]) -> HashSet<Name> {
+        let mut members = self.members_of(patterns);
+        let mut others: HashSet<&Name> = self.groups.iter().flat_map(|it| &it.agents).collect();
+        let current: HashSet<&Name> = self.all_agents().map(|agent| &agent.name).collect();
+        for (group, agent) in self.catalogue.all_memberships() {
+            if current.contains(agent) {
+                continue;
+            }
+            if selects_group(patterns, group) {
+                members.insert(agent);
+            } else {
+                others.insert(agent);
+            }
+        }
+        others.retain(|agent| !members.contains(agent));
+
+        // The catalogue may not know yet what a new member probes.
+        let shared: HashSet<&Name> = self
+            .targets_matching(patterns)
+            .filter(|target| members.iter().any(|member| target.probed_by(member)))
+            .map(|target| &target.name)
+            .collect();
+        for target in self.catalogue.targets() {
+            if any_matches(patterns, (&target.label, None)) && !shared.contains(&target.label) {
+                let probers = self.catalogue.candidate_agents(target);
+                if probers.is_disjoint(&members) {
+                    others.retain(|agent| !probers.contains(agent));
+                }
+            }
+        }
+        others.into_iter().cloned().collect()
+    }
+
+    /// Returns a warning for each receiver and export that selects a shared target, but not all the
+    /// sites that probe it.
+    pub(crate) fn withheld_site_warnings(&self) -> Vec<String> {
+        let alerts = self.alerts.iter().map(|rule| ("alert", &rule.name, &rule.targets));
+        let exports = self.export.iter().map(|rule| ("export", &rule.name, &rule.targets));
+        let mut warnings = Vec::new();
+        for (section, name, patterns) in alerts.chain(exports) {
+            let selection = self.select(patterns);
+            let mut sites: Vec<&str> = Vec::new();
+            for agent in self.all_agents().filter(|agent| selection.withholds_agent(&agent.name)) {
+                if self.targets_matching(patterns).any(|target| target.probed_by(&agent.name)) {
+                    sites.push(agent.name.as_str());
+                }
+            }
+            if !sites.is_empty() {
+                warnings.push(format!(
+                    "{section} {name} leaves out other groups' sites that only share a target with it: {}; to include a site, add its group to targets",
+                    sites.join(", ")
+                ));
+            }
+        }
+        warnings
     }
 
     /// Adds `agent` to the group called `name`, creating the group if necessary.
@@ -513,6 +598,12 @@ mod tests {
             // Selecting targets by name includes every agent that probes them.
             ("c7-*", "c7-nas c7-web others", "c3 c7 hq"),
             ("c3-nas group:c3", "c3-nas others", "c3 others"),
+            // A target that the group's own agent probes too is no link to another group's site.
+            ("group:c3 erp", "c3-nas erp others", "c3 hq others"),
+            ("group:c7 c7-nas", "c7-nas c7-web others", "c7 hq others"),
+            ("group:c3 erp *nas", "c3-nas c7-nas erp others", "c3 c7 hq"),
+            ("group:c* erp", "c3-nas c7-nas c7-web erp others", "c3 c7 hq"),
+            ("group:own erp", "shop erp others", "c3 c7 hq"),
         ] {
             let found: Vec<_> = patterns.split(' ').map(|text| text.parse().unwrap()).collect();
             let part = fleet.select(&found);
@@ -520,6 +611,26 @@ mod tests {
             assert_eq!(part.list_targets(names).join(" "), targets, "{patterns}");
             let names = fleet.agents.iter().map(|agent| &agent.name);
             assert_eq!(part.list_agents(names).join(" "), agents, "{patterns}");
+        }
+    }
+
+    #[test]
+    fn a_warning_names_the_sites_that_a_shared_target_does_not_bring() {
+        for (patterns, count) in [
+            (&["group:c3", "erp"][..], 1),
+            (&["group:c3", "erp", "group:c7"], 0),
+            (&["group:c3", "c3-nas"], 0),
+            (&["group:c7"], 0),
+            (&["erp"], 0),
+        ] {
+            let start = format!(
+                r#"{{"alerts":[{{"name":"a","webhook":"http://h/","targets":{patterns:?}}}],"#
+            );
+            let text = FLEET.replacen('{', &start, 1);
+            let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+            let warnings = fleet.withheld_site_warnings();
+            assert_eq!(warnings.len(), count, "{patterns:?}");
+            assert!(warnings.iter().all(|warning| warning.contains(": c7;")), "{warnings:?}");
         }
     }
 

@@ -401,6 +401,9 @@ impl Catalogue {
         agent: &Name,
         period: Span,
     ) -> bool {
+        if selection.withholds_agent(agent) {
+            return false;
+        }
         // A viewer who has access to the target regardless of its group sees all of its agents.
         if selection.has_part(target, None) {
             return self.candidate_agents(target).contains(agent);
@@ -479,6 +482,12 @@ impl Catalogue {
                 .extend(with_agent.filter_map(|(era, _)| era.overlap(Span { from, until: NEVER })));
         }
         Spans::new(spans)
+    }
+
+    /// Iterates over each group with each agent that it has ever had, with repeats.
+    pub(crate) fn all_memberships(&self) -> impl Iterator<Item = (&Name, &Name)> {
+        let groups = self.groups.keys();
+        groups.flat_map(|group| self.members(group, Span::ALL).map(move |agent| (group, agent)))
     }
 
     /// Iterates over the agents that belonged to a group `at` that time.
