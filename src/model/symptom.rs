@@ -61,15 +61,6 @@ impl Symptom {
             Symptom::Latency => Duration::from_secs(300),
         }
     }
-
-    /// Interprets the `amount` in a record.
-    pub fn extent(self, amount: u64) -> Extent {
-        match self {
-            Symptom::Loss => Extent::Loss(Ratio(amount.min(PER_MILLION), PER_MILLION)),
-            Symptom::DropOuts => Extent::DropOuts(amount),
-            Symptom::Latency => Extent::Latency { us: amount },
-        }
-    }
 }
 
 words! {
@@ -201,7 +192,7 @@ pub(crate) struct SymptomRecord {
     pub condition: LineCondition,
     pub began_ms_ago: u64,
     pub seen_ms_ago: u64,
-    /// The [extent](Symptom::extent) since the symptom began.
+    /// The extent since the symptom began: lost packets per million, drop-outs, or microseconds.
     pub amount: u64,
 }
 

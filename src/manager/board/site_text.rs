@@ -103,7 +103,7 @@ impl SiteText<'_> {
             (Subject::Backup(_), false) => format!("{site} is on its backup line"),
             (Subject::Backup(_), true) => format!("{site} is back on its main line{suffix}"),
             // A receiver that gets no mild symptoms must not be told that all is well.
-            (_, true) if self.timeline().symptoms.iter().any(|it| it.is_present(self.now)) => {
+            (_, true) if self.timeline().degraded.iter().any(|it| it.is_present(self.now)) => {
                 format!("the {part} is within its limits again{suffix}")
             }
             (_, true) => format!("the {part} is no longer degraded{suffix}"),
@@ -188,7 +188,7 @@ impl SiteText<'_> {
             if is_outage && !matches!(outages[..], [only] if only.is_restart()) {
                 details.extend(describe_trace(trace_during(traces, change.previous_span())));
             }
-            let lasting = self.timeline().symptoms.iter().find(|it| it.is_present(self.now));
+            let lasting = self.timeline().degraded.iter().find(|it| it.is_present(self.now));
             if let Some(period) = lasting.filter(|_| is_outage) {
                 let part = period.condition.place.describe(self.site());
                 details.push(format!("the {part} is still degraded"));
@@ -305,8 +305,8 @@ pub(super) fn line_conditions(board: &Board, change: &Change, now: Wall) -> Vec<
             Span { from: change.is.since, ..Span::ALL }
         };
         symptoms = BySymptom::default();
-        for period in board.agents.site_timeline(agent).degraded_periods() {
-            if period.span.overlap(span).is_some() {
+        for &period in &board.agents.site_timeline(agent).degraded {
+            if period.span().overlap(span).is_some() {
                 symptoms[period.condition.symptom] = Some(period);
             }
         }

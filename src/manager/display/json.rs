@@ -100,8 +100,8 @@ fn write_line(o: &mut Object<'_>, line: &CurrentLine) {
         .or_null("lookup_us", line.quality.lookup_us());
     o.objects("symptoms", line.symptoms.values(), |o, period| {
         period.condition.write_members(o);
-        period.extent.write(o);
-        o.field("since", &period.span.from);
+        period.extent().write(o);
+        o.field("since", &period.from);
     });
 }
 

@@ -107,7 +107,7 @@ pub(crate) fn has_problem(agent: &AgentStatus) -> bool {
 
 /// Returns the key that sorts sites with the worst current problem first.
 pub(crate) fn site_rank(agent: &AgentStatus) -> impl Ord + use<> {
-    let severity: u64 = agent.line.symptoms.values().map(|period| period.extent.severity()).sum();
+    let severity: u64 = agent.line.symptoms.values().map(|period| period.extent().severity()).sum();
     let is_muted = agent.is_muted && has_problem(agent);
     Reverse((
         has_problem(agent),

@@ -15,9 +15,7 @@ use crate::base::text::table::fitted_table;
 use crate::base::text::{format_list, with_cause};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_count, format_length, millis};
-use crate::manager::evaluate::site::{
-    DegradedPeriod, ONGOING, SiteCause, SiteOutage, describe_trace,
-};
+use crate::manager::evaluate::site::{ONGOING, SiteCause, SiteOutage, describe_trace};
 use crate::model::line::Hop;
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
@@ -174,11 +172,12 @@ impl SiteReport {
                 targets: &[],
             });
         }
-        for degraded in self.degraded_periods() {
-            let DegradedPeriod { span, condition, extent } = degraded;
-            let kind = IncidentKind::Degraded(condition, extent);
-            incidents
-                .push(SiteIncident { trace: self.trace_of(&degraded), ..period(kind, span, end) });
+        for degraded in &self.degraded {
+            let kind = IncidentKind::Degraded(degraded.condition, degraded.extent());
+            incidents.push(SiteIncident {
+                trace: self.trace_of(degraded),
+                ..period(kind, degraded.span(), end)
+            });
         }
         incidents.extend(self.backup.iter().map(|span| period(IncidentKind::Backup, *span, end)));
         let unresolved = self.unresolved.iter();

@@ -14,13 +14,13 @@ use crate::base::sort::CompactSort;
 use crate::manager::display::line_chart::Bands;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::site::{
-    DatedTrace, DegradedPeriod, ONGOING, PeriodLoss, QualitySummary, SIGNIFICANT, SiteOutage,
-    SiteTimeline, SymptomPeriod, degraded_periods, trace_during,
+    DatedTrace, DegradedPeriod, ONGOING, QualitySummary, SIGNIFICANT, SiteOutage, SiteTimeline,
+    trace_during,
 };
 use crate::manager::evaluate::timeline::{StateChange, keep_latest};
-use crate::model::line::{Hop, LineAddresses};
+use crate::model::line::{Hop, LineAddresses, LossPlace};
 use crate::model::maintenance::Span;
-use crate::model::stats::Spans;
+use crate::model::stats::{Ratio, Spans};
 use crate::model::{Id, Name, Wall};
 use crate::sys::files::StateFile;
 
@@ -50,18 +50,15 @@ pub(crate) struct SiteReport {
     pub outages: Vec<SiteOutage>,
     /// Whether the last outage was still ongoing at the end of the period.
     pub is_down: bool,
-    /// The periods of heavy loss, oldest first, clipped to the period. The last
-    /// ends at [`ONGOING`] if it lasted beyond the period.
-    pub degraded: Vec<Span>,
-    /// The periods on the backup line, in the same form as `degraded`.
+    /// The periods of all symptoms, oldest first, clipped to the period. One that lasted beyond it ends
+    /// at [`ONGOING`]. Their extents include any part outside the period.
+    pub degraded: Vec<DegradedPeriod>,
+    /// The periods on the backup line, clipped likewise.
     pub backup: Vec<Span>,
     /// The periods in which no name server responded, in the same form.
     pub unresolved: Vec<Span>,
-    /// The periods of the other symptoms, clipped likewise.
-    pub symptoms: Vec<SymptomPeriod>,
     /// The periods without a target that others reached, clipped likewise.
     pub(super) lost: Vec<LostTargets>,
-    losses: Vec<PeriodLoss>,
     traces: Vec<DatedTrace>,
     /// The quality of the line, or `None` if the agent is too old to measure it.
     pub quality: Option<QualitySummary>,
@@ -97,11 +94,9 @@ impl SiteReport {
                 .outages
                 .iter()
                 .any(|outage| outage.from < window.until && window.until < outage.until),
-            degraded: clip(&timeline.degraded, window),
+            degraded: clip_symptoms(&timeline.degraded, window),
             backup: clip(&timeline.backup, window),
             unresolved: clip(&timeline.unresolved, window),
-            symptoms: clip_symptoms(&timeline.symptoms, window),
-            losses: timeline.losses.clone(),
             traces: timeline.traces.clone(),
             ..SiteReport::default()
         }
@@ -122,9 +117,7 @@ impl SiteReport {
             degraded: self.degraded,
             backup: self.backup,
             unresolved: self.unresolved,
-            symptoms: self.symptoms,
             lost: self.lost,
-            losses: self.losses,
             traces: Vec::new(),
             quality: self.quality,
             addresses: Vec::new(),
@@ -162,24 +155,12 @@ impl SiteReport {
 
     /// Returns the periods that the line's chart marks.
     pub fn bands(&self) -> Bands {
-        let degraded = self.degraded_periods().iter().map(|period| period.span).collect();
+        let degraded = self.degraded.iter().map(DegradedPeriod::span).collect();
         Bands {
             outages: self.outages.iter().map(SiteOutage::span).collect(),
             degraded: Spans::new(degraded).into(),
             backup: self.backup.clone(),
         }
-    }
-
-    /// Returns the degraded periods, oldest first. Their extents include any part outside the report's
-    /// period.
-    pub fn degraded_periods(&self) -> Vec<DegradedPeriod> {
-        degraded_periods(&self.degraded, &self.losses, &self.symptoms)
-    }
-
-    /// Returns where the packets were lost in one of the `degraded` periods.
-    #[cfg(test)]
-    pub fn place_during(&self, span: Span) -> crate::model::line::LossPlace {
-        DegradedPeriod::of_heavy_loss(span, &self.losses).condition.place
     }
 
     /// Returns the hops that replied when the path was traced during `span`, which is an outage or
@@ -190,7 +171,7 @@ impl SiteReport {
 
     /// Returns the trace of a degraded period. Only heavy loss has one.
     pub fn trace_of(&self, period: &DegradedPeriod) -> &[Hop] {
-        if period.condition.is_heavy_loss() { self.trace(period.span) } else { &[] }
+        if period.condition.is_heavy_loss() { self.trace(period.span()) } else { &[] }
     }
 
     /// Returns when `outage` ended, or `None` if it was still ongoing at the end of the report's
@@ -209,11 +190,11 @@ impl SiteReport {
                 .field("cause", &outage.cause);
             write_trace(o, self.trace(outage.span()));
         });
-        o.objects("degraded", self.degraded_periods(), |o, period| {
-            write_period(o, period.span);
-            period.extent.write(o);
+        o.objects("degraded", &self.degraded, |o, period| {
+            write_period(o, period.span());
+            period.extent().write(o);
             period.condition.write_members(o);
-            write_trace(o, self.trace_of(&period));
+            write_trace(o, self.trace_of(period));
         });
         o.objects("backup", &self.backup, |o, span| write_period(o, *span));
         if !self.unresolved.is_empty() {
@@ -239,7 +220,7 @@ pub(super) fn clip(spans: &[Span], window: Span) -> Vec<Span> {
 }
 
 /// Like [`clip`], for the periods of symptoms.
-fn clip_symptoms(periods: &[SymptomPeriod], window: Span) -> Vec<SymptomPeriod> {
+fn clip_symptoms(periods: &[DegradedPeriod], window: Span) -> Vec<DegradedPeriod> {
     let mut parts = Vec::new();
     for period in periods {
         let Some(mut part) = period.within(window) else { continue };
@@ -318,15 +299,69 @@ struct SavedSite {
 struct SavedLine {
     /// See [`SavedSite::id`].
     id: Id,
+    /// The periods of heavy loss, whose figures are in `losses`. The others are in `symptoms`.
     degraded: Vec<(Wall, Wall)>,
     backup: Vec<(Wall, Wall)>,
     unresolved: Vec<(Wall, Wall)>,
     unmeasured: Vec<(Wall, Wall)>,
-    symptoms: Vec<SymptomPeriod>,
-    losses: Vec<PeriodLoss>,
+    symptoms: Vec<DegradedPeriod>,
+    losses: Vec<SavedLoss>,
     traces: Vec<DatedTrace>,
 }
 
+/// The packet loss that was measured in a period of heavy loss.
+#[derive(Debug, Clone, Copy)]
+struct SavedLoss {
+    from: Wall,
+    until: Wall,
+    place: LossPlace,
+    /// The measured time, and that time multiplied by the share of lost packets.
+    measured_ms: u64,
+    lost_ms: u64,
+}
+
+impl SavedLine {
+    /// Returns a line that has only the parts of the degraded `periods` within `kept`.
+    fn of_periods(periods: &[DegradedPeriod], kept: Span) -> SavedLine {
+        let mut line = SavedLine::default();
+        for period in periods.iter().filter_map(|period| period.within(kept)) {
+            if period.is_heavy_loss() {
+                let DegradedPeriod { from, until, condition, .. } = period;
+                let Ratio(lost_ms, measured_ms) = period.loss();
+                line.degraded.push((from, until));
+                line.losses.push(SavedLoss {
+                    from,
+                    until,
+                    place: condition.place,
+                    measured_ms,
+                    lost_ms,
+                });
+            } else {
+                line.symptoms.push(period);
+            }
+        }
+        keep_latest(&mut line.degraded, SAVED_MAX);
+        keep_latest(&mut line.losses, SAVED_MAX);
+        keep_latest(&mut line.symptoms, SAVED_MAX);
+        line
+    }
+
+    /// Returns the degraded periods, oldest first.
+    fn periods(&self) -> Vec<DegradedPeriod> {
+        let mut periods = self.symptoms.clone();
+        for span in from_saved(&self.degraded) {
+            let during =
+                self.losses.iter().filter(|it| it.from < span.until && span.from < it.until);
+            let place = during.clone().next().map(|loss| loss.place).unwrap_or_default();
+            let loss = during.map(|loss| Ratio(loss.lost_ms, loss.measured_ms)).sum();
+            periods.push(DegradedPeriod::of_heavy_loss(span, place, loss, span.until));
+        }
+        periods.compact_sort_by_key(|period| period.from);
+        periods
+    }
+}
+
+object_fields!(SavedLoss: from, until, place or LossPlace::Line, measured_ms, lost_ms);
 object_fields!(SavedSites: sites, until; lines);
 object_fields!(SavedSite: id, running, outages);
 object_fields!(SavedLine: id, degraded, backup, unresolved or Vec::new(), symptoms or Vec::new(), losses,
@@ -351,25 +386,17 @@ impl SavedSites {
         for (id, timeline) in timelines {
             let mut outages = timeline.outages_within(kept);
             keep_latest(&mut outages, SAVED_MAX);
-            let mut losses = timeline.losses;
-            losses.retain(|loss| loss.until > kept.from);
-            keep_latest(&mut losses, SAVED_MAX);
-            let mut symptoms: Vec<_> =
-                timeline.symptoms.iter().filter_map(|it| it.within(kept)).collect();
-            keep_latest(&mut symptoms, SAVED_MAX);
             let mut traces = timeline.traces;
             traces.retain(|trace| kept.contains(trace.at));
             keep_latest(&mut traces, SAVED_TRACES_MAX);
             sites.push(SavedSite { id, running: to_saved(&timeline.running, kept), outages });
             lines.push(SavedLine {
                 id,
-                degraded: to_saved(&timeline.degraded, kept),
                 backup: to_saved(&timeline.backup, kept),
                 unresolved: to_saved(&timeline.unresolved, kept),
                 unmeasured: to_saved(&timeline.unmeasured, kept),
-                symptoms,
-                losses,
                 traces,
+                ..SavedLine::of_periods(&timeline.degraded, kept)
             });
         }
         SavedSites { sites, until, lines }
@@ -404,12 +431,10 @@ impl SavedSites {
         let saved = SiteTimeline {
             running: from_saved(&site.running),
             outages: site.outages.clone(),
-            degraded: from_saved(&line.degraded),
+            degraded: line.periods(),
             backup: from_saved(&line.backup),
             unresolved: from_saved(&line.unresolved),
             unmeasured: from_saved(&line.unmeasured),
-            symptoms: line.symptoms,
-            losses: line.losses,
             traces: line.traces,
         };
         saved.spliced(from.min(self.until), &known)

@@ -155,7 +155,7 @@ fn describe_trouble(view: &View, row: &SiteRow<'_>) -> Html {
             LossPlace::Line if agent.line.quality.gateway().is_some() => " beyond the router",
             LossPlace::Line | LossPlace::ManagerPath => "",
         };
-        let since = time_element(period.span.from, view.now, &view.zone);
+        let since = time_element(period.from, view.now, &view.zone);
         parts.push(html!("{}{} since {}", period.condition.symptom.name(), place, since));
     }
     if !agent.is_connected() || agent.needs_attention() {
@@ -255,7 +255,7 @@ pub fn is_listed(change: &Change, sites: &[SiteReport]) -> bool {
 pub fn was_in_lan(change: &Change, sites: &[SiteReport]) -> bool {
     let Subject::Line(agent) = &change.subject else { return false };
     let Some(site) = sites.iter().find(|site| site.name == *agent) else { return false };
-    let mut periods = site.degraded_periods();
-    periods.retain(|period| period.span.overlap(change.previous_span()).is_some());
+    let mut periods = site.degraded.clone();
+    periods.retain(|period| period.span().overlap(change.previous_span()).is_some());
     !periods.is_empty() && periods.iter().all(|period| period.condition.place == LossPlace::Lan)
 }

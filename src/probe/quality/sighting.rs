@@ -14,7 +14,7 @@ const CLEARING_EXPECTED_MIN: f64 = 2.0;
 pub(super) struct Sighting {
     pub since: Mono,
     pub seen_at: Mono,
-    /// See [`Symptom::extent`](crate::model::symptom::Symptom::extent).
+    /// See [`SymptomRecord::amount`](crate::model::symptom::SymptomRecord::amount).
     pub amount: u64,
 }
 

@@ -63,7 +63,7 @@ fn assert_periods(site: &Site, symptom: Symptom, expected: &[(u64, u64)], tolera
     let periods = site.degraded_periods();
     let found: Vec<_> = periods
         .iter()
-        .map(|it| (it.condition.symptom, second_of(it.span.from), second_of(it.span.until)))
+        .map(|it| (it.condition.symptom, second_of(it.from), second_of(it.until)))
         .collect();
     let is_right = found.len() == expected.len()
         && found.iter().zip(expected).all(|(found, (from, until))| {

@@ -26,7 +26,7 @@ fn replay_a_recording() {
                 incident.describe()
             );
         }
-        for period in report.sites[0].symptoms.iter() {
+        for period in report.sites[0].degraded.iter().filter(|period| !period.is_heavy_loss()) {
             println!("{targets} noticed {}", second_of(period.noticed_at));
         }
         for told in site.told.iter().filter(|told| told.receiver == "phone") {

@@ -209,7 +209,7 @@ impl Site {
     }
 
     pub fn degraded_periods(&self) -> Vec<DegradedPeriod> {
-        self.report().sites[0].degraded_periods()
+        self.report().sites[0].degraded.clone()
     }
 }
 

@@ -28,10 +28,10 @@ pub fn compare(world: &World, report: &Report, alerts: &[(Mono, AlertEvent)]) ->
     let degraded = alerts
         .iter()
         .filter(|(_, event)| matches!(event.subject, Subject::Line(_)) && is_bad_news(event));
-    let site = &report.sites[0];
-    for ((_, event), period) in degraded.clone().zip(&site.degraded) {
+    let heavy = report.sites[0].degraded.iter().filter(|period| period.is_heavy_loss());
+    for ((_, event), period) in degraded.clone().zip(heavy) {
         let named = event.problem.map_or(LossPlace::Line.label(), Problem::describe);
-        if named != site.place_during(*period).label() {
+        if named != period.condition.place.label() {
             return Err(format!("the alert's subject says {named}"));
         }
     }

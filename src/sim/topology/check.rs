@@ -102,9 +102,8 @@ pub fn is_clear_blockade(world: &World, portal: &Fault) -> bool {
 
 /// Checks that the line is degraded once if it loses packets, and never otherwise.
 fn check_degraded_periods(world: &World, report: &Report) -> Checked {
-    let periods = &report.sites[0].degraded;
-    let places: Vec<_> =
-        periods.iter().map(|period| report.sites[0].place_during(*period)).collect();
+    let periods: Vec<_> = report.sites[0].degraded.iter().filter(|it| it.is_heavy_loss()).collect();
+    let places: Vec<_> = periods.iter().map(|period| period.condition.place).collect();
     let is_right = match (world.expected_loss(), &periods[..]) {
         (None | Some((_, None)), []) => true,
         (Some((start, place)), [period]) => {
@@ -411,7 +410,7 @@ pub fn describe(report: &Report) -> String {
             .unwrap();
     }
     for (kind, periods) in
-        [("degraded", &report.sites[0].degraded), ("backup", &report.sites[0].backup)]
+        [("degraded", &report.sites[0].bands().degraded), ("backup", &report.sites[0].backup)]
     {
         for span in periods {
             let until = seconds(span.until).min(END_S);

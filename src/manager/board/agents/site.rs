@@ -169,7 +169,7 @@ impl Sites {
         if path.is_empty() {
             return false;
         }
-        let degraded = self.sites[own].timeline.degraded_periods();
+        let degraded = self.sites[own].timeline.degraded.clone();
         let has_changed = self.sites[index].doubts.settle_symptoms(&path, &degraded);
         if has_changed {
             self.mark_dirty(index);
@@ -214,8 +214,7 @@ impl Sites {
         site.has_ongoing_doubt = site.records.doubts().any(|period| period.span.until == ONGOING);
         site.is_final = !site.has_ongoing_doubt
             && timeline.outages.iter().all(|outage| outage.until < ONGOING)
-            && timeline.degraded.iter().all(|period| period.until < ONGOING)
-            && timeline.symptoms.iter().all(|period| period.until < ONGOING);
+            && timeline.degraded.iter().all(|period| period.until < ONGOING);
         site.timeline = timeline;
         site.built_at = Some(now);
         site.has_passed_faults = false;

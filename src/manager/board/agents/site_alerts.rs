@@ -11,8 +11,8 @@ use crate::manager::board::damper::Damper;
 use crate::manager::board::outages::FinishedOutages;
 use crate::manager::board::saved::{FinishedOutage, SavedSite};
 use crate::manager::evaluate::site::{
-    CurrentLine, ONGOING, SIGNIFICANT, STARTS_WITHIN, SiteCause, SiteOutage, SiteTimeline,
-    SymptomPeriod, downtime_timeline,
+    CurrentLine, DegradedPeriod, ONGOING, SIGNIFICANT, STARTS_WITHIN, SiteCause, SiteOutage,
+    SiteTimeline, downtime_timeline,
 };
 use crate::model::alert::{Change, Condition, LineAlert, Subject, TimedCondition};
 use crate::model::maintenance::Span;
@@ -67,17 +67,17 @@ pub(super) struct SiteNow<'a> {
 }
 
 impl SiteNow<'_> {
-    /// Returns the periods of this `grade` that deserve a message, apart from those of heavy loss.
-    fn symptoms(&self, grade: Grade, now: Wall) -> impl Iterator<Item = &SymptomPeriod> {
-        self.timeline.symptoms.iter().filter(move |period| {
+    /// Returns the periods of this `grade` that deserve a message.
+    fn symptoms(&self, grade: Grade, now: Wall) -> impl Iterator<Item = &DegradedPeriod> {
+        self.timeline.degraded.iter().filter(move |period| {
             period.condition.grade == grade
                 && !self.is_explained(period)
-                && !self.awaits_own_line(period, now)
+                && (period.is_heavy_loss() || !self.awaits_own_line(period, now))
         })
     }
 
     /// Returns whether another alert explains a period: the one about flapping, or about the backup line.
-    fn is_explained(&self, period: &SymptomPeriod) -> bool {
+    fn is_explained(&self, period: &DegradedPeriod) -> bool {
         match period.condition.symptom {
             Symptom::DropOuts if period.until == ONGOING => {
                 let incidents = self.timeline.incidents();
@@ -104,7 +104,7 @@ impl SiteNow<'_> {
     }
 
     /// Returns whether the manager's own line may yet turn out to explain a period.
-    fn awaits_own_line(&self, period: &SymptomPeriod, now: Wall) -> bool {
+    fn awaits_own_line(&self, period: &DegradedPeriod, now: Wall) -> bool {
         let Some(own) = self.own_line else { return false };
         let may_share_loss = period.condition.symptom == Symptom::Loss
             && own.quality.loss().hundredths().is_some_and(|loss| loss >= OWN_LOSS_MIN);
@@ -239,9 +239,9 @@ impl SiteAlerts {
         now: Wall,
         changes: &mut Vec<Change>,
     ) {
-        let SiteTimeline { degraded, backup, .. } = site.timeline;
-        let above_limit = site.symptoms(Grade::Severe, now).map(SymptomPeriod::span);
-        let severe = &Vec::from(Spans::new(above_limit.chain(degraded.iter().copied()).collect()));
+        let backup = &site.timeline.backup;
+        let above_limit = site.symptoms(Grade::Severe, now).map(DegradedPeriod::span);
+        let severe = &Vec::from(Spans::new(above_limit.collect()));
         for (index, periods, announced) in [(1, severe, self.line), (2, backup, self.backup)] {
             for &span in periods {
                 if !self.is_new(index, &span) {
@@ -274,9 +274,9 @@ impl SiteAlerts {
         let latest = latest_condition(severe, degraded, now);
         self.is_line_alert_idle = false;
         if !latest.is_fine() {
-            let last_loss = site.timeline.losses.last();
+            let last_loss = site.timeline.degraded.iter().rfind(|period| period.is_heavy_loss());
             let may_be_own_line = site.own_line.is_some()
-                && last_loss.is_some_and(|loss| loss.place == LossPlace::ManagerPath);
+                && last_loss.is_some_and(|loss| loss.condition.place == LossPlace::ManagerPath);
             if may_be_own_line && now.since(latest.since) < OWN_SYMPTOM_WITHIN {
                 self.has_pending = true;
                 return None;
@@ -309,7 +309,7 @@ impl SiteAlerts {
             }
             self.mild.prolong(period.seen_at);
         }
-        if site.timeline.symptoms.iter().all(|period| period.until < ONGOING) {
+        if site.timeline.degraded.iter().all(|period| period.until < ONGOING) {
             self.mild.close_if_quiet(self.recovered_at, now);
         }
         self.is_line_alert_idle = self.mild.open_since.is_some() && !is_any_present;

@@ -766,7 +766,7 @@ fn the_managers_line_explains_the_same_symptom_and_no_other() {
                 play.settle(second);
             }
             let is_announced = play.board.agents[AgentNo(0)].site.mild.open_since.is_some();
-            let periods = play.board.site_timeline(&name("a")).unwrap().degraded_periods();
+            let periods = play.board.site_timeline(&name("a")).unwrap().degraded.clone();
             let counts = own != symptom;
             assert_eq!(
                 (is_announced, periods.len()),

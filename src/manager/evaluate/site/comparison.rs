@@ -70,12 +70,11 @@ impl Verdict {
         let mut alike = own.iter().filter(|own| {
             let is_alike = own.condition.symptom == condition.symptom
                 && (own.condition.is_heavy_loss() || !condition.is_heavy_loss());
-            is_alike && own.span.from <= span.until && span.from < own.span.until
+            is_alike && own.from <= span.until && span.from < own.until
         });
-        let last = alike.next_back()?.span;
+        let last = alike.next_back()?;
         // Mild symptoms come and go, so the manager may have seen several periods for the site's one.
-        let first =
-            alike.next().filter(|_| !condition.is_heavy_loss()).map_or(last, |own| own.span);
+        let first = alike.next().filter(|_| !condition.is_heavy_loss()).unwrap_or(last);
         let is_shared = first.from.since(span.from) <= LOSS_TOLERANCE
             && span.until.since(last.until) <= LOSS_TOLERANCE;
         Some(Verdict {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use super::ONGOING;
 use super::coverage::Coverage;
 use super::quality::{QualitySummary, UNMEASURED_MAX};
-use super::symptoms::{DegradedPeriod, SymptomPeriod, SymptomPeriods};
+use super::symptoms::{DegradedPeriod, DegradedPeriods};
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
 use crate::base::sort::CompactSort;
@@ -21,7 +21,7 @@ use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::line::{Hop, LineAddresses, LineEvidence, LineQuality, LineStatus, LossPlace};
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
-use crate::model::symptom::{BySymptom, Extent, LineCondition, Symptom};
+use crate::model::symptom::{BySymptom, LineCondition, Symptom};
 use crate::model::{Versioned, Wall, millis};
 
 /// The period that the current quality covers.
@@ -146,11 +146,14 @@ impl CurrentLine {
         let unfinished = status.and_then(|status| status.quality);
         // The path to a private address need not cross the line.
         let is_private = unfinished.is_some_and(|quality| quality.private);
-        let recorded = records.degraded(now).pop().filter(|span| span.until == ONGOING);
-        let lossy_since =
-            recorded.map(|span| span.from).or(unfinished.and_then(|quality| quality.degraded));
         let is_measured = records.unmeasured_since(now).is_none();
-        let others: Vec<_> = records.symptoms.ongoing().filter(|_| is_measured).collect();
+        let ongoing = records.degraded.ongoing().filter(|_| is_measured);
+        let (heavy, others): (Vec<&DegradedPeriod>, Vec<_>) =
+            ongoing.partition(|period| period.is_heavy_loss());
+        let lossy_since = heavy
+            .last()
+            .map(|period| period.from)
+            .or(unfinished.and_then(|quality| quality.degraded));
         let degraded_since = others.iter().map(|period| period.from).chain(lossy_since).min();
         let (state, since) = match link.offline_since {
             _ if !link.is_connected || link.is_lan_down => (LineState::Unknown, None),
@@ -169,24 +172,18 @@ impl CurrentLine {
         let measured = measured.unwrap_or_default();
         let is_line = !is_private || state == LineState::Degraded;
         let degraded = unfinished.filter(|quality| quality.degraded.is_some());
-        let recorded_place = records.losses.last().map(|loss| loss.place).unwrap_or_default();
+        let recorded_place = heavy.last().map(|period| period.condition.place).unwrap_or_default();
         let has_loss_stopped = degraded.is_some_and(|quality| quality.recovering);
 
         let mut symptoms = BySymptom::default();
         for period in &others {
-            symptoms[period.condition.symptom] = Some(period.degraded());
+            symptoms[period.condition.symptom] = Some(**period);
         }
         if let Some(from) = lossy_since {
             let place = degraded.map_or(recorded_place, |quality| quality.place);
-            symptoms[Symptom::Loss] = Some(DegradedPeriod {
-                span: Span { from, until: ONGOING },
-                condition: LineCondition::heavy_loss(place),
-                extent: Extent::Loss(if has_loss_stopped {
-                    Ratio::default()
-                } else {
-                    measured.loss()
-                }),
-            });
+            let loss = if has_loss_stopped { Ratio::default() } else { measured.loss() };
+            let span = Span { from, until: ONGOING };
+            symptoms[Symptom::Loss] = Some(DegradedPeriod::of_heavy_loss(span, place, loss, now));
         }
         let is_any_present = (lossy_since.is_some() && !has_loss_stopped)
             || others.iter().any(|period| period.is_present(now));
@@ -225,7 +222,8 @@ impl CurrentLine {
 
     /// Describes the extent of each symptom, as in `4% packet loss and 310ms latency`.
     pub fn describe_symptoms(&self) -> Option<String> {
-        let texts: Vec<_> = self.symptoms.values().filter_map(|it| it.extent.describe()).collect();
+        let texts: Vec<_> =
+            self.symptoms.values().filter_map(|it| it.extent().describe()).collect();
         if texts.is_empty() { None } else { Some(texts.join(" and ")) }
     }
 }
@@ -258,48 +256,32 @@ pub(crate) fn describe_trace(hops: &[Hop]) -> Option<String> {
     Some(format!("the path ends after hop {hop}, {address}"))
 }
 
-/// The packet loss that was measured in a degraded period.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct PeriodLoss {
-    pub from: Wall,
-    pub until: Wall,
-    pub place: LossPlace,
-    /// The measured time, and that time multiplied by the share of lost packets.
-    measured_ms: u64,
-    lost_ms: u64,
+/// Adds the record from the time `at` to a `period` of heavy loss.
+fn add_loss(period: &mut DegradedPeriod, quality: &LineQuality, at: Wall) {
+    let mut summary = QualitySummary::default();
+    summary.add(&part_after(quality, at, period.from));
+    period.set_loss([period.loss(), summary.confirmed].into_iter().sum());
+    period.seen_at = period.seen_at.max(at);
 }
 
-times!(PeriodLoss: from, until; place, measured_ms, lost_ms);
-
-object_fields!(PeriodLoss: from, until, place or LossPlace::Line, measured_ms, lost_ms);
-
-impl PeriodLoss {
-    pub fn span(&self) -> Span {
-        Span { from: self.from, until: self.until }
+/// Moves the end of a `period` of heavy loss back to `until`, if the `recent` loss was much lower from
+/// then on. It may not have been, because a period also ends when the threshold is changed.
+fn drop_recovery(period: &mut DegradedPeriod, recent: &VecDeque<(Wall, LineQuality)>, until: Wall) {
+    let mut recovery = QualitySummary::default();
+    for (at, quality) in recent.iter().filter(|(at, _)| *at > until) {
+        let part = part_after(quality, *at, until);
+        // The losses of the record that spans the end came before it.
+        let lost = if part.ms < quality.ms { 0 } else { quality.lost };
+        recovery.add(&LineQuality { lost, ..part });
     }
-
-    pub fn loss(&self) -> Ratio {
-        Ratio(self.lost_ms, self.measured_ms)
-    }
-
-    fn add(&mut self, quality: &LineQuality, at: Wall) {
-        let mut summary = QualitySummary::default();
-        summary.add(&part_after(quality, at, self.from));
-        let Ratio(lost_ms, measured_ms) = summary.confirmed;
-        self.lost_ms += lost_ms;
-        self.measured_ms += measured_ms;
-        self.until = self.until.max(at);
-    }
-}
-
-impl DegradedPeriod {
-    /// Describes a `span` in which the loss had reached its threshold, from the `losses` that
-    /// overlap it.
-    pub fn of_heavy_loss(span: Span, losses: &[PeriodLoss]) -> DegradedPeriod {
-        let during = losses.iter().filter(|loss| loss.span().overlap(span).is_some());
-        let place = during.clone().next().map(|loss| loss.place).unwrap_or_default();
-        let extent = Extent::Loss(during.map(PeriodLoss::loss).sum());
-        DegradedPeriod { span, condition: LineCondition::heavy_loss(place), extent }
+    let measured_ms = period.loss().1.saturating_sub(recovery.confirmed.1);
+    let lost_ms = period.loss().0.saturating_sub(recovery.confirmed.0).min(measured_ms);
+    let lossy = Ratio(lost_ms, measured_ms);
+    let [before, after] = [lossy, recovery.confirmed].map(|loss| loss.hundredths().unwrap_or(0));
+    if until > period.from && 2 * after < before {
+        period.until = until;
+        period.seen_at = until;
+        period.set_loss(lossy);
     }
 }
 
@@ -311,11 +293,7 @@ fn part_after(quality: &LineQuality, at: Wall, from: Wall) -> LineQuality {
 /// What an agent's records show about its line, apart from outages.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct LineRecords {
-    /// The periods of heavy loss, oldest first. The last may end at [`ONGOING`].
-    degraded: Vec<Span>,
-    /// The loss in each of the degraded periods.
-    pub losses: Vec<PeriodLoss>,
-    symptoms: SymptomPeriods,
+    degraded: DegradedPeriods,
     pub(super) coverage: Coverage,
     /// The site's addresses after each change, oldest first.
     pub addresses: Vec<(Wall, LineAddresses)>,
@@ -329,8 +307,7 @@ pub(crate) struct LineRecords {
     restarted_at: Option<Wall>,
 }
 
-times!(LineRecords: degraded, losses, symptoms, coverage, addresses, lans, traces, recent,
-    restarted_at);
+times!(LineRecords: degraded, coverage, addresses, lans, traces, recent, restarted_at);
 
 impl LineRecords {
     /// Applies a record from the time `at`. `offset_ms` converts its other times to the manager's
@@ -361,64 +338,31 @@ impl LineRecords {
     }
 
     fn apply_quality(&mut self, quality: &LineQuality, at: Wall, offset_ms: i64) {
-        let gap_from = self.unmeasured_since(at);
-        if let Some(gap_from) = gap_from {
-            self.end_degraded(gap_from);
-        }
-        let measured_from =
-            gap_from.map(|_| at.before(Duration::from_millis(quality.ms).min(RECENT)));
-        self.symptoms.apply(&quality.symptoms, at, measured_from);
-        let was_degraded = self.degraded_since().is_some();
-        match quality.degraded {
-            Some(since) if self.degraded_since().is_none() => {
-                let mut from = since.offset_by(offset_ms);
-                if gap_from.is_some() {
-                    from = from.max(at.before(Duration::from_millis(quality.ms)));
-                }
-                let earliest = self.degraded.last().map_or(from, |last| last.until.offset_by(1));
-                self.begin_degraded(from.min(at).max(earliest), quality.place);
-                self.restarted_at = None;
-            }
-            Some(_) => self.restarted_at = None,
-            None if self.restarted_at.is_some_and(|start| at.since(start) < CONFIRMED_WITHIN) => {}
-            None => self.end_degraded(at),
-        }
-        if was_degraded || quality.degraded.is_some() {
-            if let Some(loss) = self.losses.last_mut() {
-                loss.add(quality, at);
-            }
+        let length = Duration::from_millis(quality.ms);
+        let follows_gap = self.unmeasured_since(at).is_some();
+        self.degraded.apply(
+            &quality.symptoms,
+            at,
+            follows_gap.then(|| at.before(length.min(RECENT))),
+        );
+        if let Some(since) = quality.degraded {
+            let earliest = if follows_gap { at.before(length) } else { Wall(0) };
+            self.begin_heavy_loss(since.offset_by(offset_ms).clamp(earliest, at), quality.place);
+            self.restarted_at = None;
         }
 
         self.recent.push_back((at, *quality));
-        if was_degraded && self.degraded_since().is_none() {
-            self.drop_recovery(at.before(RECOVERY));
+        if let Some(period) = self.degraded.ongoing_heavy_loss() {
+            add_loss(period, quality, at);
+            let may_confirm =
+                self.restarted_at.is_some_and(|start| at.since(start) < CONFIRMED_WITHIN);
+            if quality.degraded.is_none() && !may_confirm {
+                period.until = at.max(period.from);
+                drop_recovery(period, &self.recent, at.before(RECOVERY));
+            }
         }
         while self.recent.len() > RECENT_MAX || at.since(self.recent[0].0) > RECENT {
             self.recent.pop_front();
-        }
-    }
-
-    /// Moves the end of the last degraded period back to `until`, if the loss was much lower from
-    /// then on. It may not have been, because a period also ends when the threshold is changed.
-    fn drop_recovery(&mut self, until: Wall) {
-        let (Some(span), Some(loss)) = (self.degraded.last_mut(), self.losses.last_mut()) else {
-            return;
-        };
-        let mut recovery = QualitySummary::default();
-        for (at, quality) in self.recent.iter().filter(|(at, _)| *at > until) {
-            let part = part_after(quality, *at, until);
-            // The losses of the record that spans the end came before it.
-            let lost = if part.ms < quality.ms { 0 } else { quality.lost };
-            recovery.add(&LineQuality { lost, ..part });
-        }
-        let measured_ms = loss.measured_ms.saturating_sub(recovery.confirmed.1);
-        let lost_ms = loss.lost_ms.saturating_sub(recovery.confirmed.0).min(measured_ms);
-        let lossy = PeriodLoss { until, measured_ms, lost_ms, ..*loss };
-        let [before, after] =
-            [lossy.loss(), recovery.confirmed].map(|loss| loss.hundredths().unwrap_or(0));
-        if until > span.from && 2 * after < before {
-            span.until = until;
-            *loss = lossy;
         }
     }
 
@@ -427,47 +371,33 @@ impl LineRecords {
         self.recent.back().map(|(at, _)| *at).filter(|at| now.since(*at) > UNMEASURED_MAX)
     }
 
-    fn degraded_since(&self) -> Option<Wall> {
-        self.degraded.last().filter(|span| span.until == ONGOING).map(|span| span.from)
-    }
-
-    /// Starts a degraded period. Its loss includes the records from before it was detected.
-    fn begin_degraded(&mut self, from: Wall, place: LossPlace) {
-        self.degraded.push(Span { from, until: ONGOING });
-        let mut loss = PeriodLoss { from, until: from, place, measured_ms: 0, lost_ms: 0 };
+    /// Starts a period of heavy loss, unless one is ongoing. Its loss includes the records from before
+    /// it was detected.
+    fn begin_heavy_loss(&mut self, since: Wall, place: LossPlace) {
+        let from = match self.degraded.last_heavy_loss() {
+            Some(last) if last.until == ONGOING => return,
+            Some(last) => since.max(last.until.offset_by(1)),
+            None => since,
+        };
+        let span = Span { from, until: ONGOING };
+        let mut period = DegradedPeriod::of_heavy_loss(span, place, Ratio::default(), from);
         for (at, quality) in self.recent.iter().filter(|(at, _)| *at > from) {
-            loss.add(quality, *at);
+            add_loss(&mut period, quality, *at);
         }
-        self.losses.push(loss);
+        self.degraded.push(period);
     }
 
-    fn end_degraded(&mut self, at: Wall) {
-        if let Some(span) = self.degraded.last_mut().filter(|span| span.until == ONGOING) {
-            span.until = at.max(span.from);
-        }
-    }
-
-    /// Returns the periods of heavy loss as of `now`, oldest first.
-    pub(super) fn degraded(&self, now: Wall) -> Vec<Span> {
-        let measured = Span { from: Wall(0), until: self.unmeasured_since(now).unwrap_or(ONGOING) };
-        self.degraded.iter().filter_map(|span| span.overlap(measured)).collect()
-    }
-
-    /// Returns the periods of the other symptoms as of `now`.
-    pub fn symptoms(&self, now: Wall) -> Vec<SymptomPeriod> {
-        self.symptoms.all(&self.degraded, self.unmeasured_since(now).is_none())
+    /// Returns the degraded periods as of `now`.
+    pub(super) fn degraded(&self, now: Wall) -> Vec<DegradedPeriod> {
+        self.degraded.all(self.unmeasured_since(now).is_none())
     }
 
     /// Returns the periods on the path to the manager, each up to the last time that it was measured.
     pub fn on_manager_path(&self, now: Wall) -> Vec<(LineCondition, Span)> {
-        let heavy =
-            self.losses.iter().map(|loss| (LineCondition::heavy_loss(loss.place), loss.span()));
-        let others = self.symptoms(now).into_iter().map(|period| {
-            (period.condition, Span { from: period.from, until: period.until.min(period.seen_at) })
-        });
-        heavy
-            .chain(others)
-            .filter(|(condition, _)| condition.place == LossPlace::ManagerPath)
+        let periods = self.degraded(now).into_iter();
+        periods
+            .filter(|period| period.condition.place == LossPlace::ManagerPath)
+            .map(|it| (it.condition, Span { from: it.from, until: it.until.min(it.seen_at) }))
             .collect()
     }
 
@@ -479,7 +409,8 @@ impl LineRecords {
     /// Returns the quality of the last few minutes, including the `unfinished` one. While the line
     /// is degraded, the loss is the one for which it is, until that loss has stopped.
     fn current_quality(&self, unfinished: LineQuality, now: Wall) -> QualitySummary {
-        let degraded_since = self.degraded_since().or(unfinished.degraded);
+        let recorded = self.degraded.ongoing().find(|period| period.is_heavy_loss());
+        let degraded_since = recorded.map(|period| period.from).or(unfinished.degraded);
         let length = if unfinished.recovering { CALM } else { RECENT };
         let from = now.before(length).max(degraded_since.unwrap_or_default());
         let mut summary = QualitySummary::default();
@@ -517,9 +448,7 @@ impl LineRecords {
     }
 
     pub(super) fn keep_latest(&mut self, limit: usize) {
-        keep_latest(&mut self.degraded, limit);
-        keep_latest(&mut self.losses, limit);
-        self.symptoms.keep_latest(limit);
+        self.degraded.keep_latest(limit.saturating_mul(Symptom::ALL.len()));
         self.coverage.keep_latest(limit);
         keep_latest(&mut self.addresses, limit);
         keep_latest(&mut self.lans, limit);
@@ -573,6 +502,10 @@ mod tests {
         spans.iter().map(text).collect::<Vec<_>>().join(" ")
     }
 
+    fn degraded_spans(records: &LineRecords, now: Wall) -> Vec<Span> {
+        records.degraded(now).iter().map(DegradedPeriod::span).collect()
+    }
+
     fn quality(sent: u64, lost: u64) -> LineQuality {
         LineQuality { ms: 60_000, sent, lost, ..LineQuality::default() }
     }
@@ -615,7 +548,7 @@ mod tests {
                 }
             }
             let now = minute(script.len() as u64);
-            assert_eq!(minutes(&records.degraded(now)), expected, "{script}");
+            assert_eq!(minutes(&degraded_spans(&records, now)), expected, "{script}");
         }
     }
 
@@ -629,7 +562,7 @@ mod tests {
             let quality = LineQuality { degraded, ..quality(10, lost) };
             records.apply(&LineEvidence::Quality(quality.into()), minute(number), 0);
         }
-        assert_eq!(records.losses[0].loss().hundredths(), Some(2_000));
+        assert_eq!(records.degraded(minute(10))[0].loss().hundredths(), Some(2_000));
     }
 
     #[test]
@@ -642,8 +575,8 @@ mod tests {
                 let quality = LineQuality { degraded, ..quality(10, lost) };
                 records.apply(&LineEvidence::Quality(quality.into()), minute(number), 0);
             }
-            assert_eq!(minutes(&records.degraded(minute(10))), period);
-            assert_eq!(records.losses[0].loss().hundredths(), Some(hundredths));
+            assert_eq!(minutes(&degraded_spans(&records, minute(10))), period);
+            assert_eq!(records.degraded(minute(10))[0].loss().hundredths(), Some(hundredths));
         }
     }
 
@@ -654,7 +587,7 @@ mod tests {
         records.apply(&LineEvidence::Quality(quality(10, 0).into()), minute(1), 0);
         let lossy = LineQuality { degraded, ..quality(10, 3) };
         records.apply(&LineEvidence::Quality(lossy.into()), minute(2), 0);
-        assert_eq!(records.losses[0].loss().hundredths(), Some(2_970));
+        assert_eq!(records.degraded(minute(10))[0].loss().hundredths(), Some(2_970));
         assert_eq!(
             records.current_quality(LineQuality::default(), minute(2)).loss().hundredths(),
             Some(2_970)

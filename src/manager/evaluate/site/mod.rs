@@ -65,14 +65,14 @@ pub(crate) use absence::{Away, Disconnection, OtherAgent, OwnSite, RowHistory};
 pub(crate) use comparison::{Comparison, DoubtedPeriod, LostTarget, Presence, Testimony, Verdict};
 pub(crate) use guess::{Guess, is_guess};
 pub(crate) use line::{
-    Anchors, Connectivity, CurrentLine, DatedTrace, LineLink, LineState, PeriodLoss,
-    describe_trace, offline_since, trace_during,
+    Anchors, Connectivity, CurrentLine, DatedTrace, LineLink, LineState, describe_trace,
+    offline_since, trace_during,
 };
 pub(crate) use quality::QualitySummary;
 use records::Recorded;
 pub(crate) use records::{SiteRecords, network_faults};
 pub(crate) use startup::STARTS_WITHIN;
-pub(crate) use symptoms::{DegradedPeriod, SymptomPeriod};
+pub(crate) use symptoms::DegradedPeriod;
 
 /// The sentinel end time of an outage that is still in progress.
 pub(crate) const ONGOING: Wall = Wall(u64::MAX);
@@ -298,11 +298,8 @@ pub(crate) struct SiteTimeline {
     pub unmeasured: Vec<Span>,
     /// The outages, sorted and disjoint.
     pub outages: Vec<SiteOutage>,
-    /// The periods in which the loss had reached its threshold, sorted and disjoint.
-    pub degraded: Vec<Span>,
-    pub losses: Vec<PeriodLoss>,
-    /// The periods of the other symptoms, which may overlap.
-    pub symptoms: Vec<SymptomPeriod>,
+    /// The periods of all symptoms, oldest first. Those of different symptoms may overlap.
+    pub degraded: Vec<DegradedPeriod>,
     /// The periods on the backup line, sorted and disjoint.
     pub backup: Vec<Span>,
     /// The periods in which no name server responded although the site was up, sorted and disjoint.
@@ -353,12 +350,9 @@ impl SiteTimeline {
         let outages = absorb_short(startup::join_startups(outages));
 
         let lines = histories.iter().map(|records| &records.line);
-        let degraded = lines
-            .clone()
-            .flat_map(|line| line.degraded(now))
-            .filter(|span| !context.blames_manager(Symptom::Loss, span.from));
-        let mut symptoms: Vec<_> = lines.clone().flat_map(|line| line.symptoms(now)).collect();
-        symptoms.retain(|period| {
+        let mut degraded: Vec<_> = lines.clone().flat_map(|line| line.degraded(now)).collect();
+        degraded.compact_sort_by_key(|period| period.from);
+        degraded.retain(|period| {
             period.condition.place != LossPlace::ManagerPath
                 || !context.blames_manager(period.condition.symptom, period.from)
         });
@@ -369,17 +363,10 @@ impl SiteTimeline {
             running,
             unresolved: startup::name_server_failures(unresolved, &outages, now),
             outages,
-            degraded: Spans::new(degraded.collect()).into(),
-            losses: lines.clone().flat_map(|line| line.losses.iter().copied()).collect(),
-            symptoms,
+            degraded,
             backup: line::backup_periods(lines.clone(), &context.main_line),
             traces: lines.flat_map(|line| line.traces.iter().cloned()).collect(),
         }
-    }
-
-    /// Returns the periods of all symptoms, oldest first.
-    pub fn degraded_periods(&self) -> Vec<DegradedPeriod> {
-        degraded_periods(&self.degraded, &self.losses, &self.symptoms)
     }
 
     /// Returns the periods in which the site was down for any reason, oldest first.
@@ -439,19 +426,18 @@ impl SiteTimeline {
     /// Returns a copy of the timeline in which the state is unknown outside `periods`.
     pub fn restricted(self, periods: &Spans) -> SiteTimeline {
         let outages = periods.iter().flat_map(|span| self.outages_within(span)).collect();
-        let symptoms = self
-            .symptoms
+        let mut degraded: Vec<_> = self
+            .degraded
             .iter()
             .flat_map(|it| periods.iter().filter_map(|span| it.within(span)))
             .collect();
+        degraded.compact_sort_by_key(|period| period.from);
         let restrict = |spans| Vec::from(Spans::new(spans).intersection(periods));
         SiteTimeline {
             running: restrict(self.running),
             unmeasured: restrict(self.unmeasured),
             outages,
-            degraded: restrict(self.degraded),
-            losses: self.losses.into_iter().filter(|loss| periods.covers(loss.span())).collect(),
-            symptoms,
+            degraded,
             backup: restrict(self.backup),
             unresolved: restrict(self.unresolved),
             traces: self.traces.into_iter().filter(|trace| periods.contains(trace.at)).collect(),
@@ -471,34 +457,18 @@ impl SiteTimeline {
         let mut outages = self.outages_within(before);
         outages.extend(later.outages_within(after));
         merge_same_cause(&mut outages);
-        let losses = self.losses.iter().filter(|loss| loss.from < at);
-        let losses = losses.chain(later.losses.iter().filter(|loss| loss.from >= at));
         let traces = self.traces.iter().filter(|trace| trace.at < at);
         let traces = traces.chain(later.traces.iter().filter(|trace| trace.at >= at));
         SiteTimeline {
             running: splice(&self.running, &later.running),
             unmeasured: splice(&self.unmeasured, &later.unmeasured),
             outages,
-            degraded: splice(&self.degraded, &later.degraded),
-            losses: losses.copied().collect(),
-            symptoms: symptoms::splice(&self.symptoms, at, &later.symptoms),
+            degraded: symptoms::splice(&self.degraded, at, &later.degraded),
             backup: splice(&self.backup, &later.backup),
             unresolved: splice(&self.unresolved, &later.unresolved),
             traces: traces.cloned().collect(),
         }
     }
-}
-
-/// Merges the periods of `heavy_loss` and their `losses` with those of the other `symptoms`, oldest first.
-pub(crate) fn degraded_periods(
-    heavy_loss: &[Span],
-    losses: &[PeriodLoss],
-    symptoms: &[SymptomPeriod],
-) -> Vec<DegradedPeriod> {
-    let heavy = heavy_loss.iter().map(|span| DegradedPeriod::of_heavy_loss(*span, losses));
-    let mut periods: Vec<_> = heavy.chain(symptoms.iter().map(SymptomPeriod::degraded)).collect();
-    periods.sort_by_key(|period| period.span.from);
-    periods
 }
 
 /// Converts sorted periods of downtime to the kind of timeline that targets have, so that the same

@@ -1,6 +1,4 @@
 //! Turns the symptoms in an agent's quality records into periods.
-//!
-//! Loss above its threshold is not among them, because released formats have keys of their own for it.
 
 use std::time::Duration;
 
@@ -9,7 +7,10 @@ use crate::base::json::object_fields;
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::Wall;
 use crate::model::maintenance::Span;
-use crate::model::symptom::{BySymptom, Extent, LineCondition, Symptom, SymptomRecord};
+use crate::model::stats::Ratio;
+use crate::model::symptom::{
+    BySymptom, Extent, Grade, LineCondition, LossPlace, PER_MILLION, Symptom, SymptomRecord,
+};
 
 /// Mild loss that began less than this before heavy loss was only the first sign of that.
 const SAME_ONSET_WITHIN: Duration = Duration::from_secs(120);
@@ -17,38 +18,50 @@ const SAME_ONSET_WITHIN: Duration = Duration::from_secs(120);
 /// A period in which a line had one symptom.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct DegradedPeriod {
-    /// It may end at [`ONGOING`].
-    pub span: Span,
-    pub condition: LineCondition,
-    pub extent: Extent,
-}
-
-/// The stored form of a [`DegradedPeriod`] that is not one of heavy loss.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct SymptomPeriod {
     pub from: Wall,
     /// The end, or [`ONGOING`].
     pub until: Wall,
     pub condition: LineCondition,
+    /// The [extent](Self::extent). That of loss is a share `out_of` a whole.
     amount: u64,
+    out_of: u64,
     /// When the agent first recorded the symptom, and when it last saw it.
     pub noticed_at: Wall,
     pub seen_at: Wall,
 }
 
-times!(SymptomPeriod: from, until, noticed_at, seen_at; condition, amount);
+times!(DegradedPeriod: from, until, noticed_at, seen_at; condition, amount, out_of);
 
-object_fields!(SymptomPeriod: from, until, condition as inline, amount, noticed_at, seen_at);
+object_fields!(DegradedPeriod: from, until, condition as inline, amount, out_of or PER_MILLION,
+    noticed_at, seen_at);
 
-impl SymptomPeriod {
+impl DegradedPeriod {
+    /// Returns a period in which the `loss` had reached its threshold, and was measured up to `seen_at`.
+    pub fn of_heavy_loss(
+        span: Span,
+        place: LossPlace,
+        loss: Ratio,
+        seen_at: Wall,
+    ) -> DegradedPeriod {
+        DegradedPeriod {
+            from: span.from,
+            until: span.until,
+            condition: LineCondition::heavy_loss(place),
+            amount: loss.0,
+            out_of: loss.1,
+            noticed_at: span.from,
+            seen_at,
+        }
+    }
+
     pub fn span(&self) -> Span {
         Span { from: self.from, until: self.until }
     }
 
     /// Returns the part of the period that lies within `span`, or `None` if they don't overlap.
-    pub fn within(&self, span: Span) -> Option<SymptomPeriod> {
+    pub fn within(&self, span: Span) -> Option<DegradedPeriod> {
         let Span { from, until } = self.span().overlap(span)?;
-        Some(SymptomPeriod { from, until, ..*self })
+        Some(DegradedPeriod { from, until, ..*self })
     }
 
     /// Returns whether the symptom has been seen recently, rather than only waiting to be declared over.
@@ -57,9 +70,25 @@ impl SymptomPeriod {
             && now.since(self.seen_at) < self.condition.symptom.ends_after() * 2 / 3
     }
 
-    pub fn degraded(&self) -> DegradedPeriod {
-        let extent = self.condition.symptom.extent(self.amount);
-        DegradedPeriod { span: self.span(), condition: self.condition, extent }
+    pub fn extent(&self) -> Extent {
+        match self.condition.symptom {
+            Symptom::Loss => Extent::Loss(self.loss()),
+            Symptom::DropOuts => Extent::DropOuts(self.amount),
+            Symptom::Latency => Extent::Latency { us: self.amount },
+        }
+    }
+
+    /// Returns the share of lost packets, if the symptom is loss.
+    pub fn loss(&self) -> Ratio {
+        Ratio(self.amount.min(self.out_of), self.out_of)
+    }
+
+    pub(super) fn set_loss(&mut self, loss: Ratio) {
+        Ratio(self.amount, self.out_of) = loss;
+    }
+
+    pub fn is_heavy_loss(&self) -> bool {
+        self.condition.is_heavy_loss()
     }
 
     /// Ends an ongoing period at the time at which its symptom was last seen.
@@ -70,11 +99,11 @@ impl SymptomPeriod {
 
 /// The periods in one agent's records, in the order in which they were noticed.
 #[derive(Debug, Clone, Default)]
-pub(super) struct SymptomPeriods(Vec<SymptomPeriod>);
+pub(super) struct DegradedPeriods(Vec<DegradedPeriod>);
 
-times!(SymptomPeriods: 0);
+times!(DegradedPeriods: 0);
 
-impl SymptomPeriods {
+impl DegradedPeriods {
     /// Applies the `symptoms` of a record from the time `at`. A new period begins no earlier than
     /// `measured_from`, if the line had not been measured for a long time before that.
     pub fn apply(
@@ -84,32 +113,38 @@ impl SymptomPeriods {
         measured_from: Option<Wall>,
     ) {
         if measured_from.is_some() {
-            self.0.iter_mut().for_each(SymptomPeriod::end);
+            self.0.iter_mut().for_each(DegradedPeriod::end);
         }
         for symptom in Symptom::ALL {
-            let last = self.0.iter_mut().rfind(|period| period.condition.symptom == symptom);
+            let last = self
+                .0
+                .iter_mut()
+                .rfind(|period| period.condition.symptom == symptom && !period.is_heavy_loss());
             let Some(SymptomRecord { condition, began_ms_ago, seen_ms_ago, amount }) =
                 symptoms[symptom]
             else {
-                last.into_iter().for_each(SymptomPeriod::end);
+                last.into_iter().for_each(DegradedPeriod::end);
                 continue;
             };
-            let condition = LineCondition { symptom, ..condition };
+            // Heavy loss has keys of its own in a record.
+            let grade = if symptom == Symptom::Loss { Grade::Mild } else { condition.grade };
+            let condition = LineCondition { symptom, grade, ..condition };
             let seen_at = at.before(Duration::from_millis(seen_ms_ago));
             match last {
                 Some(period) if period.until == ONGOING => {
-                    *period = SymptomPeriod { condition, amount, seen_at, ..*period };
+                    *period = DegradedPeriod { condition, amount, seen_at, ..*period };
                 }
                 ended => {
                     let earliest = measured_from.or(ended.map(|period| period.until));
                     let from = at
                         .before(Duration::from_millis(began_ms_ago))
                         .max(earliest.unwrap_or_default());
-                    self.0.push(SymptomPeriod {
+                    self.0.push(DegradedPeriod {
                         from,
                         until: ONGOING,
                         condition,
                         amount,
+                        out_of: PER_MILLION,
                         noticed_at: at,
                         seen_at,
                     });
@@ -118,20 +153,37 @@ impl SymptomPeriods {
         }
     }
 
-    pub fn ongoing(&self) -> impl Iterator<Item = &SymptomPeriod> {
+    pub fn push(&mut self, period: DegradedPeriod) {
+        self.0.push(period);
+    }
+
+    pub fn last_heavy_loss(&self) -> Option<&DegradedPeriod> {
+        self.0.iter().rfind(|period| period.is_heavy_loss())
+    }
+
+    pub fn ongoing_heavy_loss(&mut self) -> Option<&mut DegradedPeriod> {
+        self.0
+            .iter_mut()
+            .rfind(|period| period.is_heavy_loss())
+            .filter(|period| period.until == ONGOING)
+    }
+
+    pub fn ongoing(&self) -> impl Iterator<Item = &DegradedPeriod> {
         self.0.iter().filter(|period| period.until == ONGOING)
     }
 
-    /// Returns the periods. Mild loss ends where `heavy_loss` begins, and nothing is ongoing unless the
+    /// Returns the periods. Mild loss ends where heavy loss begins, and nothing is ongoing unless the
     /// line `is_measured`.
-    pub fn all(&self, heavy_loss: &[Span], is_measured: bool) -> Vec<SymptomPeriod> {
+    pub fn all(&self, is_measured: bool) -> Vec<DegradedPeriod> {
+        let heavy_loss: Vec<_> = self.0.iter().filter(|period| period.is_heavy_loss()).collect();
         let mut periods = Vec::new();
         for mut period in self.0.iter().copied() {
             if !is_measured {
                 period.end();
             }
             let next_heavy = heavy_loss.iter().find(|heavy| period.noticed_at < heavy.until);
-            if let (Symptom::Loss, Some(heavy)) = (period.condition.symptom, next_heavy) {
+            let is_mild_loss = period.condition.symptom == Symptom::Loss && !period.is_heavy_loss();
+            if let Some(heavy) = next_heavy.filter(|_| is_mild_loss) {
                 if heavy.from.since(period.from) < SAME_ONSET_WITHIN {
                     continue;
                 }
@@ -151,18 +203,24 @@ impl SymptomPeriods {
 
 /// Returns the periods that equal `earlier` before `at`, and `later` from then on.
 pub(super) fn splice(
-    earlier: &[SymptomPeriod],
+    earlier: &[DegradedPeriod],
     at: Wall,
-    later: &[SymptomPeriod],
-) -> Vec<SymptomPeriod> {
+    later: &[DegradedPeriod],
+) -> Vec<DegradedPeriod> {
     let before = Span { from: Wall(0), until: at };
     let mut periods: Vec<_> = earlier.iter().filter_map(|period| period.within(before)).collect();
     for period in later.iter().filter_map(|it| it.within(Span { from: at, until: ONGOING })) {
         let first_part = periods.iter_mut().find(|part| {
-            part.until == period.from && part.condition.symptom == period.condition.symptom
+            part.until == period.from
+                && part.condition.symptom == period.condition.symptom
+                && part.is_heavy_loss() == period.is_heavy_loss()
         });
         match first_part {
-            Some(part) => *part = SymptomPeriod { from: part.from, ..period },
+            // The figure of heavy loss is summed from the records, of which `later` lacks the first.
+            Some(part) if part.is_heavy_loss() => {
+                *part = DegradedPeriod { until: period.until, seen_at: period.seen_at, ..*part }
+            }
+            Some(part) => *part = DegradedPeriod { from: part.from, ..period },
             None => periods.push(period),
         }
     }
