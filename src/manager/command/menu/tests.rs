@@ -345,7 +345,7 @@ const EDITS: &[(&str, &str)] = &[
       | want=closed | tls=true | script=ssh | slow=1s | loss=5 | down_after=7 | up_after=7 \
       | retry_interval=2s | down_when=any | cert_days=3 | needs_line=true | agents=pi | depends_on=web,ns \
       | group=shop | tags=a,b | title=Küche | paused=true | goal=99.9 | was=old | comment=7 \
-      | alerts=false | name=disk>name=nas",
+      | alerts=false | urgent=false | name=disk>name=nas",
     ),
     (
         "web",
@@ -360,7 +360,7 @@ const EDITS: &[(&str, &str)] = &[
         "agent:pi",
         "address=127.0.0.1:7>address=127.0.0.1:1 | dials_in=true address=>dials_in= address=127.0.0.1:1 \
       | key_file=a.key | anchors=nas | outage_after=1m | line_loss=5 | main_line=127.0.0.0/8 | note=a \
-      | comment=a | line_latency=1s | name=box>name=pi",
+      | comment=a | line_latency=1s | urgent=true | name=box>name=pi",
     ),
     (
         "group:shop",
@@ -395,7 +395,7 @@ const EDITS: &[(&str, &str)] = &[
       | page.url=http://h.example/ | page.comment=a | defaults.interval=1m | defaults.timeout=1s \
       | defaults.retries=3 | defaults.slow=1s | defaults.loss=5 | defaults.down_after=7 \
       | defaults.up_after=7 | defaults.retry_interval=2s | defaults.down_when=1 | defaults.cert_days=3 \
-      | defaults.key_file=a.key | defaults.comment=a",
+      | defaults.key_file=a.key | defaults.comment=a | defaults.urgent=false",
     ),
 ];
 

@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use super::settings::urgent_key;
 use super::{Fleet, FleetTarget};
 use crate::base::units::{AddressScope, Cidr, HostPort};
 use crate::model::config::NAMES_MAX;
@@ -61,6 +62,8 @@ pub struct FleetAgent {
     pub(crate) main_line: Vec<Cidr>,
     /// What the operator needs in an outage, such as the provider's phone number.
     pub(crate) note: Option<String>,
+    /// Whether the site's outages are urgent. If `None`, `defaults` decides.
+    pub(crate) urgent: Option<bool>,
 }
 
 /// Whether an agent on a non-loopback address must have a key.
@@ -161,6 +164,7 @@ impl Entry for FleetAgent {
         // The menu numbers the keys, so new ones go last.
         keys.describe("the latency above which the line is degraded, instead of a learned limit; 0 means never");
         keys.duration_or_zero("line_latency", &mut self.line_latency, LINE_LATENCY_MAX);
+        urgent_key(keys, &mut self.urgent);
     }
 
     fn check(&self, object: &mut ParseContext<'_, '_>) {

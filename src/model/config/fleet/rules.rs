@@ -53,6 +53,7 @@ fn as_settings(probe: &Target, rules: Rules) -> Settings {
         down_when: Some(rules.down_when),
         cert_days: rules.cert_days.or(Some(CERT_DAYS_DEFAULT)),
         needs_line: rules.needs_line,
+        urgent_by_default: None,
     }
 }
 
@@ -62,13 +63,20 @@ impl Fleet {
         rules(self.settings_of(target), target.want)
     }
 
+    /// Returns the `urgent` of targets and agents that don't set their own, including heartbeats.
+    pub(crate) fn is_urgent_by_default(&self) -> bool {
+        self.defaults.settings.urgent_by_default.unwrap_or(true)
+    }
+
     /// Returns a copy of `target` in which every default is written out, for display.
     pub fn in_force(&self, target: &FleetTarget) -> FleetTarget {
         let mut shown = target.clone();
+        shown.urgent.get_or_insert(self.is_urgent_by_default());
         let Some(timing) = target.kind.timing() else {
             // `slow` is shown as it is configured, even for a closed port that ignores it.
             let rules = rules(self.settings_of(target), Want::Open);
             shown.settings = as_settings(&self.resolved(target), rules);
+            shown.settings.urgent_by_default = Some(self.is_urgent_by_default());
             return shown;
         };
         if let Some(check_in) = shown.kind.check_in_settings() {

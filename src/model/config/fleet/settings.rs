@@ -31,6 +31,9 @@ pub struct Settings {
     pub cert_days: Option<u32>,
     /// This key is not available in `defaults`.
     pub(crate) needs_line: Option<bool>,
+    /// The `urgent` of [`Defaults`], whose released shape can't gain a field. Targets and agents
+    /// have fields of their own.
+    pub(crate) urgent_by_default: Option<bool>,
 }
 
 impl Settings {
@@ -80,6 +83,7 @@ impl Settings {
             down_when: self.down_when.or(fallback.down_when),
             cert_days: self.cert_days.or(fallback.cert_days),
             needs_line: self.needs_line.or(fallback.needs_line),
+            urgent_by_default: self.urgent_by_default.or(fallback.urgent_by_default),
         }
     }
 }
@@ -98,8 +102,15 @@ impl Entry for Defaults {
         self.settings.visit_rule_keys(keys);
         keys.describe("the key file for agents without their own");
         keys.path("key_file", &mut self.key_file);
+        urgent_key(keys, &mut self.settings.urgent_by_default);
         keys.comment(&mut self.comment);
     }
+}
+
+/// Parses or serializes the `urgent` of a target, an agent or `defaults`.
+pub(super) fn urgent_key(keys: &mut Keys<'_, '_>, slot: &mut Option<bool>) {
+    keys.describe("whether outages are urgent; `false` sends them with a warning's priority");
+    keys.flag("urgent", slot);
 }
 
 /// Maximum length of the status page's title, in bytes.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::assignment::Assignment;
-use super::settings::{Settings, title_key};
+use super::settings::{Settings, title_key, urgent_key};
 use super::target_address::default_name_for;
 use crate::base::units::{Family, HostPort};
 use crate::model::config::kind_keys::{address_key, answer_key, check_kind};
@@ -52,6 +52,8 @@ pub struct FleetTarget {
     pub(crate) goal: Option<TargetGoal>,
     /// Whether the target has `alerts=false`, which mutes it for good.
     pub(crate) has_alerts_off: bool,
+    /// Whether the target's outages are urgent. If `None`, `defaults` decides.
+    pub(crate) urgent: Option<bool>,
 }
 
 impl FleetTarget {
@@ -133,6 +135,7 @@ impl Entry for FleetTarget {
         keys.describe("`false` for a device that may be off: it is probed, but sends no alerts");
         keys.flag("alerts", &mut has_alerts);
         self.has_alerts_off = !has_alerts;
+        urgent_key(keys, &mut self.urgent);
         keys.comment(&mut self.comment);
     }
 

@@ -22,6 +22,10 @@ const LISTS: [(&str, Section); 6] = [
     ("export", Section::Export),
 ];
 
+/// The keys that are listed after all others, in the order in which they were introduced. The menu
+/// numbers the keys, and scripts may rely on those numbers.
+const LATER_KEYS: [&str; 3] = ["alerts", "urgent", "defaults.urgent"];
+
 /// Entries of the fleet file, each with the settings that are written in it.
 type Listing = Vec<(Selector, Vec<Setting>)>;
 
@@ -96,7 +100,11 @@ impl Fleet {
         defaults.settings = self.in_force(&FleetTarget::default()).settings;
         let mut rows = match section {
             Section::Target => target_rows(&self.in_force(&self.targets[index])),
-            Section::Agent => table_rows("", &self.agents[index]),
+            Section::Agent => {
+                let mut agent = self.agents[index].clone();
+                agent.urgent.get_or_insert(self.is_urgent_by_default());
+                table_rows("", &agent)
+            }
             Section::Alert => table_rows("", &self.alerts[index]),
             Section::Window => table_rows("", &self.maintenance[index]),
             Section::Defaults => table_rows("", &defaults),
@@ -110,6 +118,7 @@ impl Fleet {
                 rows
             }
         };
+        rows.compact_sort_by_key(|row| LATER_KEYS.iter().position(|key| *key == row.key));
 
         for Setting { key, value } in self.written_settings(section, index) {
             match rows.iter_mut().find(|row| row.key == key) {
@@ -159,8 +168,6 @@ fn target_rows(target: &FleetTarget) -> Vec<SettingRow> {
         let options = table_rows("", &Preset::new(preset.name)).into_iter();
         rows.extend(options.filter(|row| !matches!(&*row.key, "preset" | "comment")));
     }
-    // The menu numbers the keys, and scripts may rely on those numbers.
-    rows.compact_sort_by_key(|row| row.key == "alerts");
     rows
 }
 

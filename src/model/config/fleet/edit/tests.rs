@@ -1,6 +1,7 @@
 //! Tests of the edit operations. A command is written with `~` between its words.
 
 use super::*;
+use crate::model::Wall;
 use crate::model::config::{KeyRule, parse_fleet};
 
 fn fleet(text: &str) -> Fleet {
@@ -388,4 +389,48 @@ fn local_is_reported_as_reset_only_when_it_is_disabled() {
 
     assert_eq!(printed("agent:local~outage_after=3m"), "agent:local: outage_after = 3m");
     assert_eq!(printed("--fleet~local="), "fleet: local reset (was true)");
+}
+
+const SITE_WITH_JOB: &str = r#"{"agents":[{"name":"pi","dials_in":true}],"local":true,
+    "targets":["web http://h/","job heartbeat:1d"]}"#;
+
+#[test]
+fn urgent_is_inherited_from_the_defaults_and_listed_last() {
+    let mut fleet = fleet(SITE_WITH_JOB);
+    let entries = [
+        (Section::Defaults, 0),
+        (Section::Fleet, 0),
+        (Section::Target, 0),
+        (Section::Target, 1),
+        (Section::Agent, 0),
+    ];
+    for (command, expected) in [
+        ("web~urgent=true", "true true true true true"),
+        ("--fleet~defaults.urgent=false", "false false true false false"),
+        ("agent:pi~urgent=true", "false false true false true"),
+        ("web~urgent=", "false false false false true"),
+        ("job~urgent=false", "false false false false true"),
+        ("--fleet~defaults.urgent=", "true true true false true"),
+    ] {
+        set(&mut fleet, command, None).unwrap();
+        let rows =
+            entries.map(|(section, index)| fleet.setting_rows(section, index).pop().unwrap());
+        assert!(rows.iter().all(|row| row.key.ends_with("urgent")), "{rows:?}");
+        assert_eq!(rows.map(|row| row.value).join(" "), expected, "{command}");
+    }
+}
+
+#[test]
+fn urgent_changes_neither_the_catalogue_nor_what_agents_are_sent() {
+    let mut before = fleet(SITE_WITH_JOB);
+    before.update_catalogue(Wall(1));
+    for command in ["*~urgent=false", "agent:*~urgent=false", "--fleet~defaults.urgent=false"] {
+        let mut after = before.clone();
+        set(&mut after, command, None).unwrap();
+        let catalogue = before.catalogue.updated(&after, Wall(1_000));
+        assert!(std::sync::Arc::ptr_eq(&catalogue, &before.catalogue), "{command}");
+        for agent in &before.agents {
+            assert_eq!(after.targets_for(&agent.name), before.targets_for(&agent.name));
+        }
+    }
 }
