@@ -99,7 +99,8 @@ pub enum PayloadFormat {
     Telegram,
     PagerDuty,
     Alertmanager,
-    /// A template whose `{{placeholders}}` are replaced with values from the message.
+    /// A template whose `{{placeholders}}` are replaced with values from the message. The texts
+    /// `gotify` and `pushover` stand for the built-in formats of those services.
     Template(String),
 }
 
@@ -159,13 +160,14 @@ impl FromStr for PayloadFormat {
 
     /// Parses the name of a built-in format. Text that contains a placeholder is a template.
     fn from_str(text: &str) -> Result<PayloadFormat, String> {
-        if let Some((_, form)) = FORMS.iter().find(|(word, _)| *word == text) {
-            return Ok(form.clone());
+        if let Some(format) = PayloadFormat::named(text) {
+            return Ok(format);
         }
         if text.contains("{{") {
             return check_template(text).map(|()| PayloadFormat::Template(text.to_string()));
         }
-        let words = FORMS.each_ref().map(|(word, _)| *word);
+        let words: Vec<&str> =
+            FORMS.iter().map(|(word, _)| *word).chain(service::ADDED_FORMS).collect();
         Err(format!("{}, or a text with {{{{placeholders}}}}", expected_one_of(&words)))
     }
 }

@@ -1,12 +1,16 @@
-//! Recognises an alert service by the host of its URL.
+//! Recognises an alert service by the host of its URL, or by the name of its format.
 
-use super::PayloadFormat;
+use super::{FORMS, PayloadFormat};
 use crate::base::units::HttpUrl;
 
-/// The services that have no built-in format, each with its template from the reference.
-const TEMPLATES: [(&str, &str); 2] = [
-    ("gotify", r#"{ "title": "{{manager}}: {{subject}}", "message": "{{text}}", "priority": 8 }"#),
-    ("pushover", r#"{ "title": "{{manager}}", "message": "{{subject}}" }"#),
+/// The built-in formats without a variant in [`PayloadFormat`], whose released shape can't gain any.
+/// Each is a `Template` that consists of its name. A real template always has a placeholder.
+pub(super) const ADDED_FORMS: [&str; 2] = [PayloadFormat::GOTIFY, PayloadFormat::PUSHOVER];
+
+/// The templates that 0.7.0 wrote into fleet files for Gotify and Pushover.
+const GENERATED_TEMPLATES: [&str; 2] = [
+    r#"{ "title": "{{manager}}: {{subject}}", "message": "{{text}}", "priority": 8 }"#,
+    r#"{ "title": "{{manager}}", "message": "{{subject}}" }"#,
 ];
 
 /// The domains that belong to one service. Those of Teams' workflows are missing, because they also
@@ -25,6 +29,9 @@ const DOMAINS: [(&str, &str); 7] = [
 const FIRST_LABELS: [&str; 2] = ["ntfy", "gotify"];
 
 impl PayloadFormat {
+    pub(crate) const GOTIFY: &str = "gotify";
+    pub(crate) const PUSHOVER: &str = "pushover";
+
     /// Returns the format of the service at `url`, if the host leaves no doubt about it.
     pub(crate) fn of_service(url: &HttpUrl) -> Option<PayloadFormat> {
         let host = url.address.host.to_string().to_ascii_lowercase();
@@ -34,21 +41,39 @@ impl PayloadFormat {
             Some((_, service)) => service,
             None => host.split('.').next().filter(|label| FIRST_LABELS.contains(label))?,
         };
-        let template = TEMPLATES.iter().find(|(name, _)| *name == service);
-        template.map_or(service, |(_, template)| template).parse().ok()
+        PayloadFormat::named(service)
     }
 
-    /// Returns the name of the format or its service, or `None` for a template that a user wrote.
+    /// Returns the built-in format called `name`.
+    pub(super) fn named(name: &str) -> Option<PayloadFormat> {
+        if ADDED_FORMS.contains(&name) {
+            return Some(PayloadFormat::Template(name.to_string()));
+        }
+        FORMS.iter().find(|(word, _)| *word == name).map(|(_, form)| form.clone())
+    }
+
+    /// Returns the name of a built-in format, or `None` for a template.
     pub(crate) fn name(&self) -> Option<String> {
-        let PayloadFormat::Template(text) = self else { return Some(self.to_string()) };
-        TEMPLATES.iter().find(|(_, template)| template == text).map(|(name, _)| name.to_string())
+        self.template().is_none().then(|| self.to_string())
+    }
+
+    /// Returns the text of a template, or `None` for a built-in format.
+    pub(crate) fn template(&self) -> Option<&str> {
+        match self {
+            PayloadFormat::Template(text) if !ADDED_FORMS.contains(&text.as_str()) => Some(text),
+            _ => None,
+        }
+    }
+
+    /// Returns the text of a template that a user wrote, and that may therefore contain a secret.
+    pub(crate) fn custom_template(&self) -> Option<&str> {
+        self.template().filter(|text| !GENERATED_TEMPLATES.contains(text))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::json::quote;
 
     #[test]
     fn only_a_services_own_host_is_trusted() {
@@ -73,10 +98,24 @@ mod tests {
     }
 
     #[test]
-    fn the_templates_are_those_of_the_reference() {
-        let reference = include_str!("../../../docs/reference/alerts.md");
-        for (service, template) in TEMPLATES {
-            assert!(reference.contains(&quote(template)), "{service}");
+    fn only_a_users_template_may_contain_a_secret() {
+        for (text, is_built_in, is_custom) in [
+            ("gotify", true, false),
+            ("pushover", true, false),
+            (r#"{ "title": "{{manager}}", "message": "{{subject}}" }"#, false, false),
+            ("gotify {{text}}", false, true),
+        ] {
+            let format: PayloadFormat = text.parse().unwrap();
+            assert_eq!(format.to_string(), text);
+            assert_eq!(format.name().is_some(), is_built_in, "{text}");
+            assert_eq!(format.custom_template().is_some(), is_custom, "{text}");
+        }
+    }
+
+    #[test]
+    fn an_agent_keeps_sending_json_to_a_bridge() {
+        for url in ["http://gotify-bridge.lan/", "http://pushover.lan/"] {
+            assert_eq!(PayloadFormat::detect(&url.parse().unwrap()), PayloadFormat::Json);
         }
     }
 }

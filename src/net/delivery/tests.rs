@@ -188,7 +188,7 @@ fn status_410_means_that_any_receiver_is_gone() {
 #[test]
 fn a_large_outage_is_shortened_or_split() {
     let limited = |request: &Request| if request.body.len() > 1_500 { 413 } else { 200 };
-    for form in ["json", "slack", "discord", "teams", "ntfy", "{{subject}} {{json}}"] {
+    for form in ["json", "slack", "discord", "teams", "ntfy", "gotify", "{{subject}} {{json}}"] {
         let keys = format!(r#""webhook":"http://SERVER/ops","body":"{form}""#);
         let (outcome, requests) = post(&receiver(&keys), large_outage(), limited);
         assert_eq!(outcome, Ok(Receipt::default()), "{form}");
@@ -218,25 +218,9 @@ fn post_with_template(service: &str, message: Notification) -> Request {
 }
 
 #[test]
-fn the_templates_in_the_reference_match_their_services() {
+fn the_template_in_the_reference_matches_matrix() {
     for message in [example(), message(&[HOSTILE]), large_outage()] {
         let text = message.text();
-
-        // Pushover's "Message API" limits the message to 1,024 characters and the title to 250.
-        let pushover = post_with_template("pushover", message.clone());
-        assert_eq!(pushover.head[0], "POST /1/messages.json HTTP/1.1");
-        assert_eq!(pushover.json().field("token"), Ok("t0ken".to_string()));
-        assert_eq!(pushover.json().field("user"), Ok("t0ken".to_string()));
-        let body: String = pushover.json().field("message").unwrap();
-        assert!(body.contains(&message.subject()) && body.len() <= 1_024, "{body}");
-        assert!(pushover.json().field::<String>("title").unwrap().len() <= 250);
-
-        let gotify = post_with_template("gotify", message.clone());
-        assert_eq!(gotify.head[0], "POST /message HTTP/1.1");
-        assert_eq!(gotify.headers("X-Gotify-Key"), ["t0ken"]);
-        assert_eq!(gotify.json().field("message"), Ok(text.clone()));
-        assert!(gotify.json().field::<u64>("priority").is_ok());
-
         let matrix = post_with_template("matrix", message);
         assert!(matrix.head[0].starts_with("PUT /_matrix/client/v3/rooms/!"));
         assert!(matrix.head[0].ends_with("/send/m.room.message/8f3a52c10e6d4b97 HTTP/1.1"));

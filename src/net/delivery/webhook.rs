@@ -97,7 +97,7 @@ impl Webhook {
         }
         // Some formats move parts of the URL into the body.
         let mut secrets = secrets_in(url).to_vec();
-        if let PayloadFormat::Template(template) = &self.format {
+        if let Some(template) = self.format.template() {
             secrets.push(RequestPart::Body(template));
         }
         let is_teams = self.format == PayloadFormat::Teams || url.target.starts_with("/webhookb2/");
@@ -142,10 +142,12 @@ fn matrix_transaction(url: &HttpUrl, message: &Notification) -> Option<HttpUrl> 
 /// 410 is permanent for every service (RFC 9110, section 15.5.11). Other codes may be temporary,
 /// for example while a server restarts behind a proxy.
 fn refusals(format: &PayloadFormat, url: &HttpUrl) -> PermanentStatuses {
+    let has_pushover_body =
+        matches!(format, PayloadFormat::Template(name) if name == PayloadFormat::PUSHOVER);
     match format {
         // Pushover blocks clients that repeat a request after any 4xx status, including the 429
         // for an exhausted monthly quota (see "Being Friendly to our API" in its documentation).
-        _ if is_pushover(url) => {
+        _ if has_pushover_body || is_pushover(url) => {
             PermanentStatuses { content: &[400, 413], everything: &CLIENT_ERRORS }
         }
         // Don't retry after these status codes, because Discord restricts clients that repeat

@@ -23,6 +23,13 @@ const NTFY_BYTES_MAX: usize = 3_500;
 const NTFY_TITLE_BYTES_MAX: usize = 250;
 /// The headers and query parameters that set ntfy's priority, in its order of precedence.
 const NTFY_PRIORITY_NAMES: [&str; 4] = ["x-priority", "priority", "prio", "p"];
+/// Maximum length of the message text for Gotify. It fits the 64 KiB of a text column in MySQL.
+const GOTIFY_LEN_MAX: usize = 16_000;
+/// Maximum length of the message text for Pushover (see "Limitations" in its "Message API").
+const PUSHOVER_LEN_MAX: usize = 1_024;
+const PUSHOVER_URL_LEN_MAX: usize = 512;
+/// Maximum length of a title for Pushover, which is also used for Gotify.
+const PUSH_TITLE_LEN_MAX: usize = 250;
 /// Maximum length of a PagerDuty summary (see "Send an Alert Event" in its documentation).
 const SUMMARY_LEN_MAX: usize = 1_024;
 /// Maximum length of the source in a PagerDuty event.
@@ -127,8 +134,8 @@ pub fn build_requests(
     payload_format: &PayloadFormat,
     headers: &[(&str, &str)],
 ) -> Vec<WebhookRequest> {
-    let default_type = match payload_format {
-        PayloadFormat::Template(template) if !starts_like_json(template) => TEXT,
+    let default_type = match payload_format.template() {
+        Some(template) if !starts_like_json(template) => TEXT,
         _ => JSON,
     };
     let content_type = find_header(headers, "Content-Type").unwrap_or(default_type);
@@ -149,11 +156,11 @@ pub fn build_requests(
         }
         PayloadFormat::Teams => vec![chat(message, TEAMS)],
         PayloadFormat::Telegram => {
-            let fields = take_query_as_fields(&mut url);
+            let fields = take_query_as_fields(&mut url, &[]);
             vec![prepend_fields(&fields, &chat(message, TELEGRAM))]
         }
         PayloadFormat::PagerDuty => {
-            let fields = take_query_as_fields(&mut url);
+            let fields = take_query_as_fields(&mut url, &[]);
             // A trigger concerns only one incident. It would reopen the other if somebody has
             // resolved that.
             let is_affected = |(event, labels): &(&AlertEvent, Labels)| {
@@ -166,8 +173,17 @@ pub fn build_requests(
             bodies.map(|body| prepend_fields(&fields, &body)).collect()
         }
         PayloadFormat::Alertmanager => vec![alertmanager(message)],
+        PayloadFormat::Template(name) if name == PayloadFormat::GOTIFY => {
+            vec![gotify(message, &url)]
+        }
+        PayloadFormat::Template(name) if name == PayloadFormat::PUSHOVER => {
+            let body = pushover(message, &url);
+            // With `html`, Pushover would read untrusted text as markup.
+            let fields = take_query_as_fields(&mut url, &["message", "priority", "html"]);
+            vec![prepend_fields(&fields, &body)]
+        }
         PayloadFormat::Template(template) if is_for_pushover(&url, template) => {
-            let fields = take_query_as_fields(&mut url);
+            let fields = take_query_as_fields(&mut url, &[]);
             vec![prepend_fields(&fields, &fill(template, message, content_type))]
         }
         PayloadFormat::Template(template) => vec![fill(template, message, content_type)],
@@ -277,8 +293,8 @@ fn escape_markdown(char: char) -> String {
 }
 
 /// Removes the query from `url` and returns its parameters as JSON members, each followed by a
-/// comma. Telegram and PagerDuty expect these parameters in the body.
-fn take_query_as_fields(url: &mut HttpUrl) -> String {
+/// comma. Several services expect these parameters in the body. Those in `dropped` are left out.
+fn take_query_as_fields(url: &mut HttpUrl, dropped: &[&str]) -> String {
     let target = std::mem::take(&mut url.target);
     let (path, query) = target.split_once('?').unwrap_or((&target, ""));
     url.target = path.into();
@@ -286,7 +302,7 @@ fn take_query_as_fields(url: &mut HttpUrl) -> String {
     let mut fields = String::new();
     for (name, value) in query_pairs(query).unwrap_or_default() {
         // Drop `parse_mode`, because it would make Telegram reject text that is not valid markup.
-        if name == "parse_mode" {
+        if name == "parse_mode" || dropped.contains(&name.as_str()) {
             continue;
         }
         let value = match value.parse::<i64>() {
@@ -415,14 +431,43 @@ fn topic(target: &str) -> (String, String) {
     (format!("{before}/{query}"), topic.to_string())
 }
 
+/// Returns the last value of a parameter in the query of `url`.
+fn query_value(url: &HttpUrl, name: &str) -> Option<String> {
+    let (_, query) = url.target.split_once('?')?;
+    let pairs = query_pairs(query)?;
+    pairs
+        .iter()
+        .rfind(|(known, _)| known.eq_ignore_ascii_case(name))
+        .map(|(_, value)| value.clone())
+}
+
+/// The priorities of a push service.
+struct Priorities {
+    urgent: i64,
+    warning: i64,
+    info: i64,
+}
+
+impl Priorities {
+    /// Returns the priority of `message`. Outages get the one that the user has `requested`, and no
+    /// other message gets a higher one.
+    fn choose(&self, message: &Notification, requested: Option<i64>) -> i64 {
+        let priority = match message.urgency() {
+            Urgency::Outage => requested.unwrap_or(self.urgent),
+            Urgency::Flapping => self.urgent,
+            Urgency::Trouble | Urgency::Warning => self.warning,
+            Urgency::Info => self.info,
+        };
+        priority.min(requested.unwrap_or(priority))
+    }
+}
+
 /// Returns the valid ntfy priority, if any, that the user has set in a header or in the URL.
-fn requested_priority(url: &HttpUrl, headers: &[(&str, &str)]) -> Option<u64> {
-    let query = url.target.split_once('?').and_then(|(_, query)| query_pairs(query));
-    let query = query.unwrap_or_default();
-    let query: Vec<(&str, &str)> = query.iter().map(|(name, value)| (&**name, &**value)).collect();
-    let value = [headers, &query]
-        .into_iter()
-        .find_map(|pairs| NTFY_PRIORITY_NAMES.iter().find_map(|name| find_header(pairs, name)))?;
+fn requested_priority(url: &HttpUrl, headers: &[(&str, &str)]) -> Option<i64> {
+    let value = match NTFY_PRIORITY_NAMES.iter().find_map(|name| find_header(headers, name)) {
+        Some(value) => value.to_string(),
+        None => NTFY_PRIORITY_NAMES.iter().find_map(|name| query_value(url, name))?,
+    };
     match value.trim().to_ascii_lowercase().as_str() {
         "1" | "min" => Some(1),
         "2" | "low" => Some(2),
@@ -435,30 +480,75 @@ fn requested_priority(url: &HttpUrl, headers: &[(&str, &str)]) -> Option<u64> {
 
 /// Builds an ntfy JSON message, which must be posted to the server's root.
 ///
-/// The priority in the body overrides any other. Outages therefore get the `requested` one here,
-/// and no other message gets a higher one.
-fn ntfy(message: &Notification, topic: &str, requested: Option<u64>) -> String {
+/// The priority in the body overrides any other, so the `requested` one must be applied here.
+fn ntfy(message: &Notification, topic: &str, requested: Option<i64>) -> String {
     let mut events = message.events.iter();
     let has_good_news =
         events.any(|event| event.closure.is_none() && event.is.condition != Condition::Gone);
     // In ntfy, priority 2 is low, 3 is the default and 4 is high. The tag appears as an emoji.
-    let (priority, tag) = match message.urgency() {
-        Urgency::Outage => (requested.unwrap_or(4), "red_circle"),
-        Urgency::Flapping => (4, "red_circle"),
-        Urgency::Trouble | Urgency::Warning => (3, "warning"),
-        Urgency::Info if !has_good_news => (2, "white_circle"),
-        Urgency::Info => (2, "green_circle"),
+    let priority = Priorities { urgent: 4, warning: 3, info: 2 }.choose(message, requested);
+    let tag = match message.urgency() {
+        Urgency::Outage | Urgency::Flapping => "red_circle",
+        Urgency::Trouble | Urgency::Warning => "warning",
+        Urgency::Info if !has_good_news => "white_circle",
+        Urgency::Info => "green_circle",
     };
-    let priority = priority.min(requested.unwrap_or(priority));
     let title = title(message);
     json::object_text(|o| {
         o.str("topic", topic)
             .str("title", text::truncate(&title, NTFY_TITLE_BYTES_MAX))
             .str("message", text::truncate(&defuse_links(&message.text()), NTFY_BYTES_MAX))
-            .u64("priority", priority)
+            .field("priority", &priority)
             .field("tags", &vec![tag.to_string()])
             .field("click", &message.url().map(str::to_string));
     })
+}
+
+/// Builds a Gotify message. Its clients show plain text unless the `extras` ask for Markdown.
+fn gotify(message: &Notification, url: &HttpUrl) -> String {
+    let requested = numeric_priority(url).filter(|priority| (0..=10).contains(priority));
+    // The Android app makes a sound from priority 4, and also vibrates from 8.
+    let priority = Priorities { urgent: 8, warning: 5, info: 2 }.choose(message, requested);
+    json::object_text(|o| {
+        o.str("title", &push_title(message))
+            .str("message", &push_text(message, GOTIFY_LEN_MAX))
+            .field("priority", &priority);
+        if let Some(link) = message.url().map(json::quote) {
+            o.raw("extras", &format!(r#"{{"client::notification":{{"click":{{"url":{link}}}}}}}"#));
+        }
+    })
+}
+
+/// Builds a Pushover message, without the fields that the query of `url` supplies.
+fn pushover(message: &Notification, url: &HttpUrl) -> String {
+    let is_given = |name| query_value(url, name).is_some();
+    // Pushover would reject an emergency that doesn't say how to repeat it.
+    let highest = if is_given("retry") && is_given("expire") { 2 } else { 1 };
+    let requested = numeric_priority(url).filter(|priority| (-2..=highest).contains(priority));
+    // Priority 1 overrides the user's quiet hours, and -1 makes no sound.
+    let priority = Priorities { urgent: 1, warning: 0, info: -1 }.choose(message, requested);
+    let link = message.url().filter(|link| link.len() <= PUSHOVER_URL_LEN_MAX && !is_given("url"));
+    json::object_text(|o| {
+        if !is_given("title") {
+            o.str("title", &push_title(message));
+        }
+        o.str("message", &push_text(message, PUSHOVER_LEN_MAX)).field("priority", &priority);
+        if let Some(link) = link {
+            o.str("url", link);
+        }
+    })
+}
+
+fn numeric_priority(url: &HttpUrl) -> Option<i64> {
+    query_value(url, "priority")?.parse().ok()
+}
+
+fn push_title(message: &Notification) -> String {
+    escape_and_truncate(&title(message), PUSH_TITLE_LEN_MAX, String::from)
+}
+
+fn push_text(message: &Notification, len_max: usize) -> String {
+    escape_and_truncate(&defuse_links(&message.text()), len_max, String::from)
 }
 
 /// Returns whether a template starts with `[`, or with a `{` that does not open a placeholder.
@@ -778,6 +868,87 @@ pub(super) mod tests {
             for labels in [r#""target":"db"}"#, r#""target":"db","escalated":"true"}"#] {
                 assert_eq!(alerts.matches(labels).count(), 1, "{alerts}");
             }
+        }
+    }
+
+    fn pushed(message: &Notification, format: &str, query: &str) -> WebhookRequest {
+        let url = format!("http://h/1/messages.json?token=t{query}").parse().unwrap();
+        build_requests(message, &url, &format.parse().unwrap(), &[]).remove(0)
+    }
+
+    #[test]
+    fn gotify_and_pushover_follow_urgency() {
+        let test = Notification { test: true, ..message(&[UP]) };
+        let messages = [message(&[DOWN, UP]), test, message(&[HOSTILE]), message(&[UP])];
+        for (format, query, expected) in [
+            ("gotify", "", [8, 8, 5, 2]),
+            ("gotify", "&priority=10", [10, 10, 5, 2]),
+            ("gotify", "&priority=3", [3, 3, 3, 2]),
+            ("gotify", "&priority=-1", [8, 8, 5, 2]),
+            ("pushover", "", [1, 1, 0, -1]),
+            ("pushover", "&priority=0", [0, 0, 0, -1]),
+            ("pushover", "&priority=-2", [-2, -2, -2, -2]),
+            ("pushover", "&priority=2&retry=60&expire=600", [2, 2, 0, -1]),
+            ("pushover", "&priority=2&retry=60", [1, 1, 0, -1]),
+            ("pushover", "&priority=high", [1, 1, 0, -1]),
+        ] {
+            for (message, priority) in messages.iter().zip(expected) {
+                let body = pushed(message, format, query).body;
+                let (_, rest) = body.split_once(r#""priority":"#).unwrap();
+                assert_eq!(rest, format!("{priority}}}"), "{format} {query}");
+            }
+        }
+    }
+
+    #[test]
+    fn gotify_and_pushover_get_the_reason_and_the_link_within_their_limits() {
+        for (format, len_max, link_path) in [
+            ("gotify", 65_535 / 3, "extras.client::notification.click.url"),
+            ("pushover", 1_024, "url"),
+        ] {
+            for filler in ["", "x", "🦀", "水", "\"", "http://h/"] {
+                let mut message = message_with_text(&format!("disk full{}", filler.repeat(30_000)));
+                message.events[0].title = Some(format!("disk{}", filler.repeat(300)));
+                message.events[0].url = Some("http://hq/web".to_string());
+                let request = pushed(&message, format, "");
+                assert_eq!(request.content_type, JSON);
+                let body = parse(request.body.as_bytes()).unwrap();
+                assert!(text_at(&body, "title", 250).starts_with("hq: disk"));
+                let text = text_at(&body, "message", len_max);
+                assert!(text.starts_with("disk full") && !text.contains("://"), "{text}");
+                assert_eq!(text.ends_with('…'), !filler.is_empty());
+                assert_eq!(text_at(&body, link_path, 512), "http://hq/web");
+            }
+        }
+    }
+
+    #[test]
+    fn pushover_gets_each_field_once_and_no_link_that_it_would_reject() {
+        let mut message = message_with_text("full");
+        for (format, query, link_len, expected) in [
+            (
+                "pushover",
+                "&html=1",
+                513,
+                r#""title":"hq: web down","message":"full","priority":1}"#,
+            ),
+            (
+                "pushover",
+                "&title=a&url=b",
+                9,
+                r#""title":"a","url":"b","message":"full","priority":1}"#,
+            ),
+            (
+                r#"{"message":"{{subject}}"}"#,
+                "&priority=1",
+                9,
+                r#""priority":1,"message":"web down"}"#,
+            ),
+        ] {
+            message.events[0].url = Some("x".repeat(link_len));
+            let request = pushed(&message, format, query);
+            assert_eq!(&*request.url.target, "/1/messages.json");
+            assert_eq!(request.body, format!(r#"{{"token":"t",{expected}"#));
         }
     }
 

@@ -75,7 +75,7 @@ impl MethodKeys {
         if let Some(command) = self.run.as_mut().filter(|command| command.len() > 1) {
             command.splice(1.., [HIDDEN.to_string()]);
         }
-        if self.body.name().is_none() {
+        if self.body.custom_template().is_some() {
             self.body = PayloadFormat::Template(HIDDEN.to_string());
         }
     }

@@ -78,7 +78,7 @@ impl<'f> WrittenSecrets<'f> {
 fn receiver_values(rule: &AlertRule) -> Vec<Written<'_>> {
     let mut values: Vec<Written<'_>> = rule.headers.iter().map(|header| header.written()).collect();
     values.extend(rule.proxy.as_ref().map(|url| Written::Url(url.source())));
-    if let Some(PayloadFormat::Template(text)) = rule.form().filter(|form| form.name().is_none()) {
+    if let Some(text) = rule.form().and_then(PayloadFormat::custom_template) {
         values.push(Written::Opaque(text));
     }
     match &rule.way {
