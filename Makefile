@@ -93,22 +93,23 @@ MEMORY = $(shell grep -q ' /dev/shm [^ ]* [^ ]*noexec' /proc/mounts 2>/dev/null 
     df -Pk /dev/shm 2>/dev/null | awk '$$6 == "/dev/shm" && $$4 > 1048576 { print $$6 }')
 
 TESTS = $(if $(MEMORY),TMPDIR=$(MEMORY)) RUST_TEST_THREADS=8 $(CARGO) test
-LIBRARY_TESTS = $(TESTS) --profile unit --lib
+LIBRARY_TESTS = $(TESTS) --profile quick --lib
 PROGRAM_TESTS = $(TESTS) --profile quick --test it
 # The examples in the library's docs use the build that the programs' tests have made.
 EXAMPLE_TESTS = $(TESTS) --profile quick --doc
+# Cargo runs one build of a profile at a time, so let that of the programs' tests go first.
+BUILD_LIBRARY_TESTS = { sleep 2; nice $(CARGO) test --profile quick --lib --no-run --quiet; }
 
 # The programs' tests mostly wait, so the library's tests are built meanwhile. Unlike a background job, a pipeline ends
 # with Ctrl-C. It ignores a failure of that build, which the next command then reports. Each part runs even if an
 # earlier one has failed.
-test: ## runs all tests that need only Rust; ARGS= selects some
+test: ## runs the tests that need only Rust; ARGS= selects some
 	$(if $(ARGS),{ $(LIBRARY_TESTS) -- --list && $(PROGRAM_TESTS) -- --list; } | sh tests/filters.sh check $(ARGS))
-	failed=; \
-	nice $(CARGO) test --profile unit --lib --no-run --quiet | $(PROGRAM_TESTS) -- $(ARGS) || failed=', programs'; \
-	$(LIBRARY_TESTS) -- $(ARGS) || failed="$$failed, library"; \
-	$(if $(ARGS),:,$(EXAMPLE_TESTS)) || failed="$$failed, examples"; \
-	$(if $(ARGS),:,$(MAKE_COMMAND) --no-print-directory crypto) || failed="$$failed, cryptography"; \
-	[ -z "$$failed" ] || { echo "These tests failed: $${failed#, }" >&2; exit 1; }
+	{ $(BUILD_LIBRARY_TESTS) | $(PROGRAM_TESTS) -- $(ARGS) || echo 'this part failed: programs'; \
+	$(LIBRARY_TESTS) -- $(ARGS) || echo 'this part failed: library'; \
+	$(if $(ARGS),:,$(EXAMPLE_TESTS)) || echo 'this part failed: examples'; \
+	$(if $(ARGS),:,$(MAKE_COMMAND) --no-print-directory crypto) || echo 'this part failed: cryptography'; \
+	} | sh tests/count.sh
 
 # Tests the cryptography again with the optimisation level of the small builds.
 crypto:

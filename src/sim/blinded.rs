@@ -168,6 +168,7 @@ fn a_run_without_faults_sends_no_message() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_rehearsal_reports_the_same_unchecked_targets() {
     let (_time, _disk) = (time::start(1), disk::start());
     let mut fleet = new_fleet(1);

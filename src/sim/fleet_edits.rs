@@ -372,6 +372,7 @@ fn check_pages(report: &Report, manager: &SimManager) -> CheckResult {
 /// In these runs, `down_when` becomes stricter just after an outage has begun. In the second, no agent
 /// has confirmed it yet.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn an_outage_that_an_edit_interrupts_is_announced_as_one() {
     assert_eq!(run_seed(30), Ok(()));
     assert_eq!(run_seed(910), Ok(()));
@@ -379,6 +380,7 @@ fn an_outage_that_an_edit_interrupts_is_announced_as_one() {
 
 /// In this run, a manager learns of a down target's removal before the agent does.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn page_and_report_agree_on_the_end_of_a_removed_target() {
     assert_eq!(run_seed(314), Ok(()));
 }

@@ -98,9 +98,16 @@ pub fn setting(name: &str, default: u64) -> u64 {
     }
 }
 
-/// Returns the size of a test: `TCPMON_SCALE` percent of `long`, but at least `short`.
+/// Returns the size of a test: `TCPMON_SCALE` percent of `long`, but at least [`runs`] of `short`.
 pub fn scaled(short: u64, long: u64) -> u64 {
-    short.max(long * setting("TCPMON_SCALE", 0) / 100)
+    runs(short).max(long * setting("TCPMON_SCALE", 0) / 100)
+}
+
+/// Returns how many of a test's `count` runs to make. An unoptimised build only has time for a tenth,
+/// unless `TCPMON_SCALE` is set.
+pub fn runs(count: u64) -> u64 {
+    let is_brief = cfg!(debug_assertions) && std::env::var_os("TCPMON_SCALE").is_none();
+    if is_brief { count.div_ceil(10) } else { count }
 }
 
 /// Runs `count` seeds on all processors, and prints each violation as it is found.
@@ -173,6 +180,7 @@ fn whatever_fails_records_are_kept_and_alerts_are_right() {
 
 /// In this run, an agent's clock is set while its network and its name servers are down.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_held_result_is_dated_by_the_clock_at_its_start() {
     let config = RunConfig { seed: 41_393, duration: Duration::from_secs(3600) };
     run(config).unwrap_or_else(|violation| panic!("{violation}"));
@@ -180,6 +188,7 @@ fn a_held_result_is_dated_by_the_clock_at_its_start() {
 
 /// In this run, the record of a clock step is deleted before a stopped manager has fetched it.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_gap_hides_no_clock_step() {
     let config = RunConfig { seed: 41_931, duration: Duration::from_secs(3600) };
     run(config).unwrap_or_else(|violation| panic!("{violation}"));
@@ -187,6 +196,7 @@ fn a_gap_hides_no_clock_step() {
 
 /// In this run, an agent in a crash loop lists its new runs before one of its host's previous boot.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_crash_loop_keeps_the_boots_in_order() {
     let config = RunConfig { seed: 70_160, duration: Duration::from_secs(3600) };
     run(config).unwrap_or_else(|violation| panic!("{violation}"));
@@ -194,12 +204,14 @@ fn a_crash_loop_keeps_the_boots_in_order() {
 
 /// In this run, an agent returns during an outage, and its first results don't confirm that yet.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_returning_agent_retracts_no_real_outage() {
     let config = RunConfig { seed: 71_166, duration: Duration::from_secs(3600) };
     run(config).unwrap_or_else(|violation| panic!("{violation}"));
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_same_seed_repeats_a_run() {
     let config = RunConfig { seed: setting("TCPMON_SEED", 7), duration: Duration::from_secs(1200) };
     let first = run(config).unwrap_or_else(|violation| panic!("{violation}"));

@@ -54,10 +54,10 @@ fn run_ci(args: &[&str], failing: &str) -> Finished {
 #[test]
 fn the_last_line_of_ci_accounts_for_every_step() {
     for (args, failing, code, expected) in [
-        (&[][..], "", 0, "steps passed: 19; failed: none; skipped: none"),
-        (&[], "test", 1, "steps passed: 18; failed: test; skipped: none"),
-        (&[], "suite NAME=tls", 1, "steps passed: 18; failed: tls; skipped: none"),
-        (&[], "loss", 1, "steps passed: 18; failed: loss; skipped: none"),
+        (&[][..], "", 0, "steps passed: 20; failed: none; skipped: none"),
+        (&[], "test", 1, "steps passed: 19; failed: test; skipped: none"),
+        (&[], "suite NAME=tls", 1, "steps passed: 19; failed: tls; skipped: none"),
+        (&[], "loss", 1, "steps passed: 19; failed: loss; skipped: none"),
         (
             &["dist", "arm", "soak-2"],
             "",
@@ -145,14 +145,17 @@ fn make(args: &[&str], failing: &str) -> Finished {
         build)
             mkdir -p "target/$3"
             for program in server agent manager; do ln -s "$PWD/program" "target/$3/tcpmon-$program"; done ;;
-        test) echo "ran $*"; [ "$4" != "$FAILING" ] ;;
+        test)
+            echo "ran $*"
+            [ "$4" != "$FAILING" ] || { echo "test result: FAILED. 3 passed; 2 failed; 1 ignored"; exit 1; }
+            echo "test result: ok. 5 passed; 0 failed; 1 ignored" ;;
         esac"#;
     let files = [
         ("cargo", cargo),
         ("program", "#!/bin/sh\nbasename \"${0%/*}\""),
         ("tests/demo.sh", "\"$1/tcpmon-manager\""),
     ];
-    let dir = checkout(&["Makefile"], &files);
+    let dir = checkout(&["Makefile", "tests/count.sh"], &files);
     // Copying in a child process avoids ETXTBSY, which a file written by this process can cause.
     let script = r#"mv program text && install text program && exec make "$@""#;
     let mut make = sh(&dir, &["-c", script, "make", "CARGO=sh cargo", "MAKE_COMMAND=echo ran"]);
@@ -193,12 +196,14 @@ fn make_test_runs_every_part_and_names_those_that_failed() {
     ] {
         let done = make(&["test"], failing);
         done.stdout_has("ran test --profile quick --test it --\n")
-            .stdout_has("ran test --profile unit --lib --\n")
+            .stdout_has("ran test --profile quick --lib --\n")
             .stdout_has("ran test --profile quick --doc\n")
             .stdout_has("crypto\n");
-        match part {
-            None => done.code(0),
-            Some(part) => done.code(2).stderr_has(&format!("These tests failed: {part}\n")),
+        let left = "3 left to CI and the suites";
+        let (code, counts) = match part {
+            None => (0, format!("15 passed, 0 failed, {left}")),
+            Some(part) => (2, format!("13 passed, 2 failed, {left}; these parts failed: {part}")),
         };
+        assert!(done.code(code).stdout.ends_with(&format!("\nall tests: {counts}\n")), "{done}");
     }
 }

@@ -854,6 +854,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn routine_results_wait_only_for_a_manager_on_another_host_and_only_by_default() {
         const REMOTE: &str = "10.0.0.9";
         let at_once = Duration::from_millis(60);
@@ -1006,6 +1007,7 @@ mod tests {
 
     /// The agent stops in the middle of a backlog. Without a link, its next run fills the spool.
     #[test]
+    #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn a_stop_during_a_backlog_costs_no_result_that_the_manager_lacks() {
         const LIMIT: u64 = 1 << 20;
         let start = || SimAgent::start(Path::new("/a"), &"a".parse().unwrap(), LIMIT).unwrap();
@@ -1292,8 +1294,8 @@ mod tests {
 
     #[test]
     fn a_manager_that_got_all_records_knows_every_current_state() {
-        for (seed, targets, late) in [(1, 50, 600), (2, 200, 600), (3, 100, 3_000), (4, 100, 8_000)]
-        {
+        let plays = [(1, 50, 600), (2, 200, 600), (3, 100, 3_000), (4, 100, 8_000)];
+        for (seed, targets, late) in plays.into_iter().take(crate::sim::runs(4) as usize) {
             let (checks, known) = play(seed, targets, late);
             assert_eq!(known, targets);
             assert!(

@@ -84,6 +84,7 @@ impl Played {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn clock_jumps_are_reported_and_cause_no_early_alerts() {
     let (_time, _disk) = (time::start(1), disk::start());
     time::set_wall_at_zero(T0);

@@ -200,6 +200,7 @@ fn an_agents_own_key_file_overrides_the_default() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_list_with_too_many_entries_is_rejected() {
     let web = r#"{"name": "web", "address": "h:1"}"#;
     for (list, entry, max) in [
@@ -297,6 +298,7 @@ fn targets(count: usize) -> Vec<Target> {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn an_agents_configuration_is_written_and_read_back() {
     let text = concat!(
         r#"{"targets":[{"name":"target-0","address":"[2001:db8::]:443","#,

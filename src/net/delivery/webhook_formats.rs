@@ -755,6 +755,7 @@ pub(super) mod tests {
     }
 
     #[test]
+    #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn every_request_is_as_the_service_documents_it() {
         for form in SERVICES {
             for text in [

@@ -74,6 +74,7 @@ fn assert_periods(site: &Site, symptom: Symptom, expected: &[(u64, u64)], tolera
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn each_symptom_is_one_incident_whatever_restarts() {
     let table: [(Symptom, Line<'_>); 3] =
         [(Symptom::Loss, &lossy(5)), (Symptom::DropOuts, &stuttering), (Symptom::Latency, &slow)];
@@ -98,6 +99,7 @@ fn each_symptom_is_one_incident_whatever_restarts() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_shortest_gaps_keep_an_incident_going() {
     simulate("", "", |site| {
         site.run(10 * MINUTE, &stuttering);
@@ -117,6 +119,7 @@ fn the_usual_latency_survives_a_restart_into_a_slow_line() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn heavy_loss_and_an_outage_are_announced_at_once_while_a_mild_alert_is_open() {
     simulate("", "", |site| {
         site.run(10 * MINUTE, &slow);
@@ -145,6 +148,7 @@ fn the_end_of_an_outage_is_no_all_clear_while_the_line_is_slow() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_end_of_heavy_loss_is_no_all_clear_while_the_line_is_slow() {
     simulate("", "", |site| {
         site.run(10 * MINUTE, &slow);
@@ -163,6 +167,7 @@ fn the_end_of_heavy_loss_is_no_all_clear_while_the_line_is_slow() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn loss_that_turns_out_to_be_heavy_is_announced_once() {
     simulate("", "", |site| {
         site.run(30 * MINUTE, &lossy(11));
@@ -173,6 +178,7 @@ fn loss_that_turns_out_to_be_heavy_is_announced_once() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn an_explicit_latency_limit_pages_and_recovers_every_time() {
     simulate(r#","line_latency":"50ms""#, "", |site| {
         for _ in 0..2 {
@@ -208,6 +214,7 @@ fn a_new_latency_limit_is_no_recovery() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn zero_turns_the_default_rules_off() {
     for keys in [r#","line_latency":0"#, r#","line_latency":"0""#, r#","line_loss":0"#] {
         simulate(keys, "", |site| {
@@ -218,6 +225,7 @@ fn zero_turns_the_default_rules_off() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn reminders_stop_with_the_symptom() {
     simulate("", r#","repeat":"10m""#, |site| {
         site.run(20 * MINUTE, &slow);
@@ -227,6 +235,7 @@ fn reminders_stop_with_the_symptom() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_gaps_of_a_flapping_line_send_nothing_more() {
     for length_s in [28, 45] {
         simulate("", "", |site| {

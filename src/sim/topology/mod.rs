@@ -73,6 +73,7 @@ fn run_until(next: &AtomicU64, end: u64) -> Vec<String> {
 /// These seeds have a dead provider with the manager behind a VPN, a cut that follows the failure of a
 /// hoster, a line that stays down after a brief power cut, and a cut seconds after a portal has gone.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn rare_sequences_are_reported_rightly() {
     for seed in [506, 978, 160, 948] {
         assert_eq!(run(seed), Ok(()));
@@ -82,6 +83,7 @@ fn rare_sequences_are_reported_rightly() {
 /// In these seeds, the agent restarts during a doubt, before it has confirmed a cut, during a router's
 /// reboot, and before a server with a rate limit fails.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn restarts_at_awkward_times_change_no_verdict() {
     for seed in [359, 398, 342, 101] {
         assert_eq!(run(seed), Ok(()));
@@ -91,6 +93,7 @@ fn restarts_at_awkward_times_change_no_verdict() {
 /// In these seeds, the manager restarts as a cut begins, and as the backlog of one arrives. In the
 /// last, a blocked line looks like a server's rate limit.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn restarts_hide_no_cut_and_blame_no_healthy_target() {
     for seed in [301, 384, 907] {
         assert_eq!(run(seed), Ok(()));
@@ -99,6 +102,7 @@ fn restarts_hide_no_cut_and_blame_no_healthy_target() {
 
 /// In this seed, a server behind the VPN fails just over half a minute before a power cut.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_power_cut_hides_no_earlier_outage() {
     assert_eq!(run(925), Ok(()));
 }
@@ -106,6 +110,7 @@ fn a_power_cut_hides_no_earlier_outage() {
 /// The first seed has heavy loss in the LAN, one far end and a provider's router with a rate limit. In the
 /// second, a portal answers a few probes during an outage.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn rare_losses_get_the_right_symptom() {
     for seed in [651, 653] {
         assert_eq!(run(seed), Ok(()));
@@ -113,6 +118,7 @@ fn rare_losses_get_the_right_symptom() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_known_differences_between_twins_remain() {
     for (seed, _) in restarts::KNOWN_DIFFERENCES {
         assert_eq!(run(*seed), Ok(()));

@@ -4,6 +4,7 @@ use super::*;
 
 /// Its manager is away for a week, in which each of five targets has 14 outages of five minutes.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn an_agent_on_a_disk_of_a_megabyte_keeps_each_outage_of_a_week() {
     let mut rig = Rig::new(64 << 20);
     disk::with(|disk| disk.wipe(Path::new(DIR)));

@@ -337,7 +337,7 @@ fn total(records: &[Record]) -> u64 {
 /// Ten results a second, of which one in a hundred is a failure, and no manager that fetches them.
 #[test]
 fn near_its_limit_plain_results_are_summarised_and_failures_kept() {
-    let (mib, hours) = (scaled(1, 64), scaled(2, 504));
+    let (mib, hours) = (scaled(1, 64), scaled(1, 504).max(2));
     let limit = mib * 1024 * 1024;
     let rig = Rig::new(limit);
     let failed = probe(&rig, 0..hours * 3600, 10);
@@ -358,6 +358,7 @@ fn near_its_limit_plain_results_are_summarised_and_failures_kept() {
 /// The limit is what an agent has by default. The disk is small from the beginning, or others fill it
 /// later. It tells how large it is, or does not.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn on_a_full_disk_what_is_stored_stays_and_failures_are_kept() {
     const PART_S: u64 = 50;
     for (free, is_told) in
@@ -472,6 +473,7 @@ fn a_disk_that_is_full_for_a_while_costs_no_records() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn when_sums_are_not_enough_the_oldest_records_are_dropped() {
     const LIMIT: u64 = 1024 * 1024;
     let rig = Rig::new(LIMIT);
@@ -536,6 +538,7 @@ fn a_summary_after_a_restart_costs_no_result_that_a_manager_lacks() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn short_runs_cost_disk_space_and_have_no_other_limit() {
     let mut rig = Rig::new(64 << 20);
     let mut epochs = Vec::new();

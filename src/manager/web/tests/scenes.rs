@@ -367,6 +367,7 @@ fn a_partial_outage_invents_no_certificate() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_company_opens_only_the_groups_with_a_problem() {
     let _time = time::start(1);
     for (situation, headline, open_count) in [

@@ -280,6 +280,7 @@ fn a_cut_line_excuses_even_a_single_public_target() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_short_cut_counts_against_no_target_and_is_reported() {
     // A shorter cut can fall between two pings.
     for length in 13..45 {
@@ -375,6 +376,7 @@ fn a_gateway_that_ignores_pings_to_its_own_address_is_reached_by_ttl() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_short_failure_of_the_lan_during_a_cut_counts_against_no_device() {
     for start in 100..110 {
         for length in 20..30 {

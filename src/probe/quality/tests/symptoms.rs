@@ -212,6 +212,7 @@ fn on_line(trouble: impl Fn(Packet) -> Option<u64>) -> impl Fn(Packet) -> Option
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn each_symptom_is_typically_found_in_time() {
     let table: [(&str, Trouble<'_>, Symptom, u64); 8] = [
         ("3 % loss", &loss(30), Symptom::Loss, 1200),
@@ -244,6 +245,7 @@ fn each_symptom_is_typically_found_in_time() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_symptom_is_placed_at_the_first_hop_that_shares_it() {
     let troubles: [(Symptom, Trouble<'_>); 3] = [
         (Symptom::Loss, &loss(50)),
@@ -269,6 +271,7 @@ fn a_symptom_is_placed_at_the_first_hop_that_shares_it() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn what_only_looks_like_a_poor_line_is_no_symptom() {
     let is_router = |packet: Packet| packet.hop == Hop::Router;
     let is_gateway = |packet: Packet| packet.hop == Hop::Gateway;
@@ -308,6 +311,7 @@ fn a_late_reply_is_never_loss() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_figures_are_true_for_bursts_and_for_scattered_loss() {
     let table: [(Trouble<'_>, _); 2] = [(&gaps(7, None), 45..75), (&loss(80), 65..95)];
     for (trouble, expected) in table {
@@ -343,6 +347,7 @@ fn limits_replace_the_default_rules() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_clean_line_is_not_sampled_for_long_whatever_one_point_does() {
     let site = Site { length_s: 7200, ..SHOP };
     assert_eq!(site.run(&delay(0)).samples, 0);

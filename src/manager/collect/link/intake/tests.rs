@@ -266,6 +266,7 @@ fn an_agent_that_lists_too_many_runs_is_disconnected() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn every_remembered_run_gets_a_gap_when_the_agent_loses_it() {
     let (_time, _disk) = (time::start(1), disk::start());
     let manager = manager(u64::MAX);
@@ -363,6 +364,7 @@ fn at_the_limit_good_results_are_summarised_first() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn on_a_small_disk_the_oldest_records_go_but_none_for_other_programs() {
     let (_time, _disk) = (time::start(1), disk::start());
     let leave = |free| disk::with(|disk| disk.leave(Path::new(DATA), free, true));
@@ -447,6 +449,7 @@ fn a_small_history_stays_while_its_agent_is_away_or_removed() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn many_tiny_or_lost_runs_stay_within_the_limit() {
     let (_time, _disk) = (time::start(1), disk::start());
     let bytes = 1024 * 1024;

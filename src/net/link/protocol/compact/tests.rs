@@ -111,7 +111,7 @@ fn advance(status: &mut Status, last: u64, dice: &mut SeededRng) {
 
 #[test]
 fn any_sequence_of_lines_survives_byte_for_byte() {
-    for seed in 0..12 {
+    for seed in 0..crate::sim::runs(12) {
         let mut dice = SeededRng::new(seed);
         let targets = *dice.one_of(&[1, 30, 5 * LABELS_MAX as u64]);
         let mut compactor = Compactor::default();

@@ -624,6 +624,7 @@ fn loss_is_announced_in_time_and_blames_no_target() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_day_at_two_percent_is_measured_cheaply_and_not_degraded() {
     let intervals = if seeds(1).count() > 1 { &[10, 1][..] } else { &[10] };
     for (site, line) in Line::sites().into_iter().enumerate() {
@@ -691,6 +692,7 @@ fn the_threshold_can_be_changed_or_turned_off() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_limited_router_and_lossy_servers_are_not_a_lossy_line() {
     let lossy = |address| Host { loss: 30, ..host(address, 443) };
     let clean = host("192.0.2.10", 443);
@@ -735,6 +737,7 @@ fn a_single_point_is_unconfirmed() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_short_cut_is_not_loss_and_is_not_placed_beyond_the_provider() {
     let [smallest, ..] = Line::sites();
     let mail = Line::new(&THREE_NETWORKS.map(|address| host(address, 993)));
@@ -770,6 +773,7 @@ fn hosts_in_the_lan_are_not_measured() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_blocked_line_is_down_and_blames_no_target() {
     let [first, second, third] = THREE_NETWORKS;
     let web = host("198.51.100.80", 80);

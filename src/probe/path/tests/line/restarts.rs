@@ -22,6 +22,7 @@ fn failing_lines() -> [Line; 5] {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_failure_keeps_its_start_whenever_the_agent_restarts() {
     for line in failing_lines() {
         let [plain] = &failures(&line.run(1))[..] else { panic!("{line:?}") };
