@@ -95,36 +95,122 @@ groups:
           severity: warning
         annotations:
           summary: "the certificate of {{ $labels.target }} expires soon or is invalid"
-      # The manager holds an alert back during the agent's outage_after, or while its own line is down.
+      # 1 while a site is away or has lost its uplink. Several of the next rules read their own previous value, or that
+      # of a later rule, so their order matters.
+      - record: tcpmon:site_down
+        expr: tcpmon_agent_uplink_down == 1 or tcpmon_agent_connected == bool 0
+      # A site's downtime since it was last up for 90 seconds.
+      - record: tcpmon:site_down_seconds
+        expr: |
+          (
+            tcpmon:site_down_seconds + tcpmon:site_down * (time() - timestamp(tcpmon:site_down_seconds))
+            or tcpmon:site_down_seconds
+            or tcpmon:site_down * 0
+          )
+          and max_over_time(tcpmon:site_down[90s]) == 1
+      # The length of its current outage.
+      - record: tcpmon:site_outage_seconds
+        expr: |
+          (tcpmon:site_outage_seconds + time() - timestamp(tcpmon:site_outage_seconds) or tcpmon:site_down * 0)
+          and last_over_time(tcpmon:site_down[90s]) == 1
+      - record: tcpmon:site_recovered
+        expr: tcpmon:site_outage and tcpmon:site_down == 0
+      # A site is unsteady while it has any.
+      - record: tcpmon:site_recent_outages
+        expr: count_over_time(tcpmon:site_recovered[12h])
+      # The outages that count. The manager holds an alert back during the agent's outage_after, or while its own line is down.
+      - record: tcpmon:site_outage
+        expr: |
+          tcpmon:site_outage_seconds >= 30
+          unless (
+            (tcpmon_agent_muted == 1 or tcpmon_agent_alert_held == 1 unless tcpmon:site_recent_outages)
+            unless tcpmon:site_outage
+          )
+      # An outage causes one of the next two alerts, which ends after 90 good seconds. At an unsteady site, the downtime
+      # must add up to three minutes.
       - alert: TcpmonAgentAway
         expr: |
-          tcpmon_agent_connected == 0
-          unless on (instance, agent) (
-            (tcpmon_agent_muted == 1 or tcpmon_agent_alert_held == 1)
-            unless on (instance, agent) ALERTS{alertname="TcpmonAgentAway", alertstate="firing"}
+          tcpmon:site_down_seconds and on (instance, agent) (
+            ALERTS{alertname="TcpmonAgentAway"}
+            or tcpmon_agent_connected == 0
+              and (
+                tcpmon:site_outage_seconds >= 120 unless tcpmon:site_recent_outages
+                or tcpmon:site_down_seconds >= 180 and tcpmon:site_recent_outages
+              )
+              unless on (instance, agent) (
+                tcpmon_agent_muted == 1 or tcpmon_agent_alert_held == 1 or ALERTS{alertname="TcpmonAgentUplinkDown"}
+              )
           )
           or max without (alertname) (tcpmon:held{alertname="TcpmonAgentAway"})
-        for: 2m
         labels:
           severity: critical
         annotations:
           summary: "no contact with agent {{ $labels.agent }}"
       - alert: TcpmonAgentUplinkDown
         expr: |
-          tcpmon_agent_uplink_down == 1
-          unless on (instance, agent) (
-            (tcpmon_agent_muted == 1 or tcpmon_agent_alert_held == 1)
-            unless on (instance, agent) ALERTS{alertname="TcpmonAgentUplinkDown", alertstate="firing"}
+          tcpmon:site_down_seconds and on (instance, agent) (
+            ALERTS{alertname="TcpmonAgentUplinkDown"}
+            or tcpmon_agent_uplink_down == 1
+              and (
+                tcpmon:site_outage_seconds >= 30 unless tcpmon:site_recent_outages
+                or tcpmon:site_down_seconds >= 180 and tcpmon:site_recent_outages
+              )
+              unless on (instance, agent) (
+                tcpmon_agent_muted == 1 or tcpmon_agent_alert_held == 1 or ALERTS{alertname="TcpmonAgentAway"}
+              )
           )
           or max without (alertname) (tcpmon:held{alertname="TcpmonAgentUplinkDown"})
-        for: 30s
         labels:
           severity: critical
         annotations:
           summary: "agent {{ $labels.agent }} has lost its uplink"
+      # Shorter repeats cause one warning, which lasts until the site is steady.
+      - alert: TcpmonSiteUnsteady
+        expr: |
+          tcpmon:site_recent_outages and tcpmon:site_down and on (instance, agent) (
+            ALERTS{alertname="TcpmonSiteUnsteady"}
+            or tcpmon:site_recovered and tcpmon:site_recent_outages > 1
+              unless on (instance, agent) (tcpmon_agent_muted == 1 or ALERTS{alertname=~"TcpmonAgentAway|TcpmonAgentUplinkDown"})
+          )
+          or max without (alertname) (tcpmon:held{alertname="TcpmonSiteUnsteady"})
+        labels:
+          severity: warning
+        annotations:
+          summary: "the site of {{ $labels.agent }} has repeated short outages"
+      # The targets that each agent has reached, under their current names.
+      - record: tcpmon:reached
+        expr: |
+          (
+            tcpmon_probe_up == 1
+            or last_over_time(tcpmon:reached[5m])
+            or max without (was) (
+              label_replace(tcpmon:reached, "was", "$1", "target", "(.+)") * on (instance, was) group_left (target) tcpmon_target_renamed
+            )
+          )
+          and on (instance, target) tcpmon_target_state{state="up"}
+      # Only a warning, because the metrics don't say whether the site needs the target. The alert outlasts an outage of either.
+      - alert: TcpmonSiteLostTarget
+        expr: |
+          tcpmon_probe_up == 0 and tcpmon:reached
+            and on (instance, target) tcpmon_target_up == 1
+            unless on (instance, target) tcpmon_target_muted == 1
+            unless on (instance, agent) (tcpmon_agent_muted == 1 or tcpmon:site_down == 1)
+          or max without (alertname, alertstate, severity) (ALERTS{alertname="TcpmonSiteLostTarget", alertstate="firing"})
+            and (tcpmon_probe_up == 0 or tcpmon:reached and on (instance, agent) tcpmon:site_down_seconds)
+            unless on (instance, target) tcpmon_target_paused == 1
+          or max without (alertname) (tcpmon:held{alertname="TcpmonSiteLostTarget"})
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.target }} is unreachable from {{ $labels.agent }}"
+      # A manager before 0.7.0 has no grades.
       - alert: TcpmonLineDegraded
         expr: |
-          max without (grade) (tcpmon_line_alert{grade="severe"}) == 1
+          (
+            max without (grade) (tcpmon_line_alert{grade="severe"})
+            or max without (state) (tcpmon_line_state{state="degraded"})
+          ) == 1
           unless on (instance, agent) (
             tcpmon_agent_muted == 1
             unless on (instance, agent) ALERTS{alertname="TcpmonLineDegraded", alertstate="firing"}

@@ -13,6 +13,8 @@ STATES = ["up", "slow", "down", "unreachable", "stale", "unknown"]
 SERIES = {
     **{state: f'tcpmon_target_state{{{TARGET},state="{state}"}}' for state in STATES},
     **{name: f"tcpmon_target_{name}{{{TARGET}}}" for name in ["flapping", "muted", "paused", "cut_off", "cert_due"]},
+    "answers": f"tcpmon_target_up{{{TARGET}}}",
+    "reached": f'tcpmon_probe_up{{{TARGET},agent="attic"}}',
     "waiting": f"tcpmon_heartbeat_waiting{{{TARGET}}}",
     **{name: f"tcpmon_agent_{name}{{{AGENT}}}" for name in [
         "connected", "alert_held", "uplink_down", "spool_trouble", "config_pending", "config_rejected", "skipped_probes_total"]},
@@ -31,7 +33,7 @@ SERIES = {
 # Values for 20 minutes, at four scrapes a minute.
 ON, OFF = "1x80", "0x80"
 LATER, EARLIER = "0x40 1x39", "1x40 0x39"
-HEALTHY = {"up": ON, "connected": ON, "manager": ON, "prober": ON}
+HEALTHY = {"up": ON, "answers": ON, "reached": ON, "connected": ON, "manager": ON, "prober": ON}
 
 
 def last(scrapes):
@@ -72,10 +74,24 @@ SCENARIOS = [
     ({"uplink_down": ON, "site_muted": ON}, ""),
     ({"uplink_down": ON, "site_muted": LATER}, "AgentUplinkDown"),
     ({"uplink_down": ON, "alert_held": ON}, ""),
+    ({"connected": "1x9 0x3 1x19 0x3 1x42"}, "SiteUnsteady"),
+    ({"reached": EARLIER}, "SiteLostTarget"),
+    ({"reached": "1x74 0x5"}, ""),
+    ({"reached": OFF}, ""),
+    ({"reached": "1x9 0x59 1x10"}, ""),
+    ({"reached": EARLIER, "answers": EARLIER, "down": LATER}, "TargetDown"),
+    ({"reached": EARLIER, "uplink_down": LATER}, "AgentUplinkDown"),
+    ({"reached": EARLIER, "muted": ON}, ""),
+    ({"reached": EARLIER, "site_muted": ON}, ""),
+    ({"reached": EARLIER, "muted": last(16)}, "SiteLostTarget"),
+    ({"reached": EARLIER, "muted": last(16), "paused": last(16)}, ""),
+    ({"reached": "1x9 0x30 stale", "connected": EARLIER}, "SiteLostTarget AgentAway"),
+    ({"reached": "1x9 stale _x49 0x20", "connected": "1x9 0x49 1x20"}, "SiteLostTarget"),
     ({"poor": ON}, "LinePoor"),
     ({"poor": ON, "site_muted": ON}, ""),
     ({"symptom": ON}, ""),
     ({"degraded": ON}, "LineDegraded"),
+    ({"symptom": ON, "degraded": "_", "poor": "_"}, "LineDegraded"),
     ({"degraded": ON, "site_muted": ON}, ""),
     ({"degraded": ON, "site_muted": LATER}, "LineDegraded"),
     ({"degraded": EARLIER, "site_muted": "0x20 1x59"}, ""),
@@ -123,6 +139,34 @@ EPISODES = [
     (15, "uuddd" + "u" * 40 + "ddd" + "u" * 30, 2),
     (60, "uud" + "u" * 9, 1),
     (30, "uuddd-ddduuuuuuuuuuuuuu", 1),
+]
+
+# A site's periods in seconds, and how many critical alerts and warnings they cause: u up, a away, d uplink down,
+# m down and muted, h down and held back, - no answer from the manager.
+SITE_EPISODES = [
+    ("d60", 1, 0),
+    ("a150", 1, 0),
+    ("d60 a300", 1, 0),
+    ("d15 u30 " * 20, 0, 0),
+    ("d60 u600 " * 5, 1, 1),
+    ("a150 u600 " * 5, 1, 1),
+    ("d60 u600 h60", 1, 1),
+    # The downtime adds up, unless there are 90 good seconds in between.
+    ("d60 u600 d195", 2, 0),
+    ("d60 u600 " + "a60 u60 " * 8, 2, 1),
+    ("d60 u600 " + "a60 u105 " * 8, 1, 1),
+    ("d60 u600 d60 u600 a195 u600 d195", 3, 1),
+    # These outages don't make a site unsteady.
+    ("d15 u600 d60", 1, 0),
+    ("m300 u600 d60", 1, 0),
+    ("h300 u600 d60", 1, 0),
+    ("d60 u42600 d60", 1, 1),
+    ("d60 u600 d60 u43500 d60 u600 d60", 2, 2),
+    # A restart of the manager changes nothing.
+    ("a75 -30 a45", 1, 0),
+    ("d60 -600 d300", 1, 0),
+    ("d60 u600 d120 -30 d90", 2, 0),
+    ("d60 u600 d60 u60 -600 u300 d60", 1, 1),
 ]
 
 
@@ -173,6 +217,21 @@ def episodes(interval, scrapes, expected):
     }
 
 
+def site_episodes(periods, critical, warnings):
+    scrapes = "".join(period[0] * (int(period[1:]) // 15) for period in f"u60 {periods} u120".split())
+    series = []
+    for name, marks in {"connected": "udmh", "uplink_down": "dmh", "site_muted": "m", "alert_held": "h", "manager": "uadmh"}.items():
+        values = ["stale" if letter == "-" and name != "manager" else str(int(letter in marks)) for letter in scrapes]
+        series.append({"series": SERIES[name], "values": " ".join(values)})
+    end = f"{15 * len(scrapes)}s"
+    checks = [{"expr": 'ALERTS{severity="critical"}', "eval_time": end, "exp_samples": []}]
+    for severity, expected in [("critical", critical), ("warning", warnings)]:
+        fires = f'ALERTS{{{AGENT},severity="{severity}",alertstate="firing"}}'
+        began = f"sum(count_over_time(({fires} unless {fires} offset 15s)[{end}:15s])) or vector(0)"
+        checks.append({"expr": began, "eval_time": end, "exp_samples": [{"labels": "{}", "value": expected}]})
+    return {"name": periods, "interval": "15s", "input_series": series, "promql_expr_test": checks}
+
+
 def regrouped():
     """A target moves to another group during an outage, and its alert keeps the first group."""
     series = []
@@ -219,6 +278,7 @@ if untested := shipped - {name for _, expected in SCENARIOS for name in expected
     sys.exit(f"rules: no scenario for {', '.join(sorted(untested))}")
 
 tests = [scenario(*row) for row in SCENARIOS] + [episodes(*row) for row in EPISODES] + [regrouped()] + [renamed(*row) for row in RENAMES]
+tests += [site_episodes(*row) for row in SITE_EPISODES]
 # One scenario for each rule about a lasting problem that the manager reports.
 lasting = {name: changes for changes, name in reversed(SCENARIOS) if name not in ("", "ManagerGone", "AgentGone", "ResultsLost")}
 tests += [manager_gone(changes, name) for name, changes in lasting.items()]
