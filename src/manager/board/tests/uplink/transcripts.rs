@@ -442,7 +442,9 @@ impl Estate {
             let Some(message) = receiver.begin_attempt(now) else { continue };
             receiver.record_attempt(Ok(()), now);
             let reader = receiver.rule.name.to_string();
-            message.events.iter().for_each(|event| self.write(second, &reader, &event.text));
+            for event in &message.events {
+                self.write(second, &reader, &format!("{:?}: {}", event.urgency(), event.text));
+            }
         }
     }
 
@@ -656,6 +658,41 @@ fn trouble_short_of_an_outage_is_told_too() {
             "www@cabin down 100-800",
             "till down 100-300, set till paused=true 200",
             "till down 100-400, till muted 50-200",
+        ],
+    );
+}
+
+#[test]
+fn a_lost_target_follows_silences_and_is_damped() {
+    let scripts = [
+        "till@shop down 100-400",
+        "till@shop down 100-500, group:acme muted 50-300",
+        "till@shop down 100-400, group:acme muted 300-500",
+        "till@shop down 100-400, till muted 50-500",
+        "till@shop down 100-260, till@shop down 500-660, till@shop down 900-1060, end 1600",
+        "till@shop down 100-260, till@shop down 500-660, till@shop down 1300-1460",
+        "till@shop down 100-500, shop off 100-200",
+        "till@shop down 120-280, manager stopped 100-320, manager stopped 420-424",
+        "till@shop down 120-280, manager stopped 100-320, till muted 50-400",
+        "till@shop down 100-400, set till agents=depot,local 300",
+    ];
+    let scripts = scripts.map(|script| format!("set till agents=shop,depot,local 0, {script}"));
+    assert_transcripts("lost.txt", &scripts.each_ref().map(String::as_str));
+}
+
+#[test]
+fn only_an_edit_that_removes_its_check_closes_an_alert() {
+    assert_transcripts(
+        "edits.txt",
+        &[
+            "cabin backup 100-300, set agent:cabin main_line= 200",
+            "cabin backup 100-220, set agent:cabin note=new 200",
+            "cabin backup 100-300, cabin cut 160-220",
+            "cabin lossy 100-240, set agent:cabin line_loss=0 220",
+            "cabin lossy 100-240, set agent:cabin note=new 220",
+            "cabin lossy 100-500, set agent:cabin line_loss=20 220",
+            "set agent:cabin anchors=www 0, www@cabin down 100-300, set agent:cabin anchors= 200",
+            "set agent:cabin anchors=www 0, www@cabin down 100-220, set agent:cabin note=new 200",
         ],
     );
 }
