@@ -287,13 +287,19 @@ renamed!(in_manager_alerts_rehearse => manager::alerts::rehearse {
     ReceiverComparison as Compared, ReportedOutage as ToldOutage,
 });
 
-renamed!(in_manager_board => manager::board {
-    AlertSource as Facts, BoardView as Look, FinishedOutage as Ended,
-    MAX_CLOCK_SKEW_MS as CLOCK_OFF_MS, MAX_LISTED_NAMES as NAMED_MAX,
-    MIN_DISCONNECTED_TIME as AWAY_MIN, OverallStatus as Overall,
-    PARTIAL_OUTAGE_DELAY as PARTLY_AFTER, SavedAnnouncements as Announced, TimedCondition as Fact,
-    describe_observers as seen_from, describe_slow_criteria as slowness,
-});
+pub(crate) mod in_manager_board {
+    pub use crate::manager::board::{
+        AlertSource as Facts, BoardView as Look, FinishedOutage as Ended,
+        MAX_CLOCK_SKEW_MS as CLOCK_OFF_MS, MAX_LISTED_NAMES as NAMED_MAX,
+        MIN_DISCONNECTED_TIME as AWAY_MIN, OverallStatus as Overall,
+        PARTIAL_OUTAGE_DELAY as PARTLY_AFTER, SavedAnnouncements as Announced,
+        TimedCondition as Fact,
+    };
+    pub use crate::manager::wording::{
+        describe_observers, describe_observers as seen_from, describe_slow_criteria,
+        describe_slow_criteria as slowness,
+    };
+}
 
 renamed!(in_manager_board_rounds => manager::board::rounds {
     MAX_ROUND_INTERVAL as EVERY, MIN_ROUND_INTERVAL as GAP,

@@ -10,7 +10,10 @@ pub mod evaluate;
 pub mod fleet_file;
 pub mod silences;
 
+mod gate;
+
 pub mod board;
+pub(crate) mod wording;
 
 pub mod store;
 

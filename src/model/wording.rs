@@ -248,7 +248,7 @@ impl Problem {
 
 words! {
     /// Why an alert is closed although nobody has measured a recovery.
-    pub(crate) enum Closure {
+    pub enum Closure {
         Paused = "paused",
         AlertsOff = "alerts_off",
         /// The agents that saw the problem are absent, or no longer count.

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Simulates days on a poor line: congested evenings, a slower provider, and a backup line.
-# For: src/probe/quality src/manager/board/damper.rs
+# For: src/probe/quality src/manager/gate
 set -eu
 
 cd "$(dirname "$0")/../.."

@@ -21,7 +21,7 @@ use crate::model::{Name, Wall};
 use crate::probe::schedule::FIRST_PROBE_WITHIN;
 
 /// The status text for an agent that has reconnected but delivers no results.
-pub(super) const NOT_DELIVERING: &str = "connects, but its results do not arrive";
+pub(crate) const NOT_DELIVERING: &str = "connects, but its results do not arrive";
 /// Maximum number of reasons that are listed for why an agent can't check its targets.
 const NOTES_MAX: usize = 3;
 
@@ -64,7 +64,7 @@ pub enum Visibility {
 }
 
 /// The parts of the board that tell which targets can't be checked, and why.
-pub(super) struct BlindSpots<'a> {
+pub(crate) struct BlindSpots<'a> {
     pub rows: &'a Rows,
     pub agents: &'a Agents,
     pub targets: &'a Targets,

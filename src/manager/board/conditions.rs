@@ -7,28 +7,29 @@
 
 use super::Board;
 use super::blind_spots::{BlindSpot, Visibility};
-use super::change_text::{describe_change, describe_time, lost_sites};
-use super::rows::latest_failure;
-use super::shared_agent::{VisibleTrouble, visible_problem, visible_trouble};
-use super::site_text::{SiteText, line_conditions};
+use super::shared_agent::{VisibleTrouble, visible_trouble};
 use super::subject::SubjectIndex;
-use super::targets::{Evidence, SiteReach};
-use super::titles::Names;
 use crate::base::sort::CompactSort;
 use crate::manager::evaluate::blindness::Blindness;
-use crate::manager::evaluate::health::State;
-use crate::manager::evaluate::layout::{AgentNo, TargetNo};
-use crate::model::alert::{
-    AgentView, AlertEvent, Change, Condition, LineAlert, Subject, TimedCondition,
-};
+use crate::manager::evaluate::layout::AgentNo;
+use crate::manager::gate::{self, Facts, Rule, Verdict};
+use crate::model::alert::{AlertEvent, Change, Condition, Subject, TimedCondition};
 use crate::model::config::{Catalogue, Selection};
 use crate::model::maintenance::Pattern;
-use crate::model::symptom::{LineCondition, LossPlace};
-use crate::model::wording::{FailedPart, Problem};
 use crate::model::{Name, Wall};
 
 /// The monitoring state that alert receivers can query. Tests provide a fake implementation.
 pub trait AlertSource {
+    /// Returns the gate's verdict on `subject`, for a receiver that may see only `audience`.
+    fn verdict(&self, subject: &Subject, audience: &Selection) -> Verdict {
+        let mut facts = Facts { condition: self.fact(subject), ..Facts::default() };
+        if facts.condition.is_none() {
+            facts.condition = self.withheld_fact(subject);
+            facts.hold = Some(Rule::Unconfirmed.for_now());
+        }
+        facts.stakes.is_like_outage = self.is_urgent(subject, audience);
+        gate::decide(subject, facts)
+    }
     /// Returns the current condition of `subject`, such as a target or an agent. Returns `None` if
     /// the subject is muted or its condition is unknown. A paused target is [`Condition::Gone`], like
     /// a removed one, so that its incidents are closed without a recovery.
@@ -110,176 +111,24 @@ pub struct BoardView<'b> {
     pub now: Wall,
 }
 
-impl BoardView<'_> {
-    /// Returns the manager's name if the manager is healthy, meaning that it is receiving usable
-    /// results and storing them.
-    fn alive(&self) -> Option<&Name> {
-        self.board.storing_manager.as_ref().filter(|_| self.board.results.is_flowing(self.now))
-    }
+/// Puts changes into words. [`crate::manager::wording`] implements this, so the board needn't know how.
+pub(crate) trait Wording {
+    /// Returns the text for the event log, which also says why a target is muted.
+    fn log_line(&self, change: &Change) -> String;
+    /// See [`AlertSource::event_for`].
+    fn alert_event(&self, change: Change, audience: &Selection) -> AlertEvent;
+    /// See [`AlertSource::site_details`].
+    fn alert_details(&self, change: &Change, selection: &Selection) -> Vec<String>;
+}
 
-    /// Returns the last announced condition of `subject`, even if it is a muted target. Returns
-    /// `None` if no current results confirm the condition, as is the case right after a restart.
-    fn confirmed_condition(&self, subject: SubjectIndex) -> Option<TimedCondition> {
-        let Board { rows, targets, .. } = self.board;
-        match subject {
-            SubjectIndex::Target(target) => {
-                rows.is_responding(target).and(targets[target].announced.0)
-            }
-            SubjectIndex::Certificate(target) if rows.rules(target).cert_days == Some(0) => {
-                Some(Condition::Gone.since(self.now))
-            }
-            SubjectIndex::Certificate(target) => {
-                rows.certificate(target).and(targets[target].certificate.0)
-            }
-            SubjectIndex::PartialOutage(target) => {
-                targets[target].partial_outage.confirmed(rows, target)
-            }
-            SubjectIndex::Agent(agent) => self.agent_condition(agent),
-        }
-    }
-
-    /// Returns whether `target` is paused or has `alerts=false`.
-    fn sends_no_alerts(&self, target: TargetNo) -> bool {
-        self.board.rows.is_paused(target) || self.board.rows.has_alerts_off(target)
-    }
-
-    fn works_without_tls(&self, target: TargetNo) -> bool {
-        let rows = &self.board.rows;
-        rows.certificate(target).is_none()
-            && !rows.target_config(target).script.has_tls()
-            && rows.is_responding(target) == Some(true)
-    }
-
-    /// Returns an agent's last announced condition, or `None` if the agent is muted or the
-    /// condition is unconfirmed.
-    ///
-    /// Confirmation applies only to agents that have anchors, which are targets that test the
-    /// agent's uplink. `Fine` is confirmed if the agent has sent a result for at least one anchor.
-    /// `UplinkDown` additionally requires an anchor that is neither silenced nor in maintenance.
-    /// Other conditions need
-    /// no confirmation.
-    fn agent_condition(&self, agent: AgentNo) -> Option<TimedCondition> {
-        let Board { rows, agents, targets, .. } = self.board;
-        let announced = agents[agent].alert_condition()?;
-        if agents[agent].muted.is_some() {
-            return None;
-        }
-        let anchors = &rows.layout().anchors[agent];
-        if anchors.is_empty() {
-            return Some(announced);
-        }
-
-        let has_reported = anchors.iter().any(|row| rows[*row].reported);
-        let mut anchors = anchors.iter().map(|row| rows.layout().target_of(*row));
-        let is_confirmed = match announced.condition {
-            Condition::UplinkDown => {
-                has_reported
-                    && anchors.any(|anchor| {
-                        targets[anchor].muted.is_none() || rows.has_alerts_off(anchor)
-                    })
-            }
-            Condition::Fine => has_reported,
-            _ => true,
-        };
-        is_confirmed.then_some(announced)
-    }
-
-    /// Returns whether the subject's target is still in the fleet, possibly under another name, but
-    /// outside `audience`.
-    fn has_left(&self, subject: &Subject, audience: &Selection) -> bool {
-        let target = self.board.catalogue.holder(subject.name(), Wall::LAST);
-        let target = target.filter(|_| subject.names_target());
-        target.is_some_and(|target| target.is_listed() && !audience.has_target(&target.label))
-    }
-
-    /// Returns the page of the subject's target or site, or the status page if it has neither or
-    /// is no longer part of `audience`.
-    fn url_of(&self, subject: &Subject, audience: &Selection) -> Option<String> {
-        let root = self.board.page_url.as_ref()?;
-        let name = subject.name();
-        let target = self.board.find_subject(subject).and_then(SubjectIndex::target);
-        Some(if subject.names_agent() && self.has_agent(name) && audience.has_agent(name) {
-            format!("{root}site/{name}")
-        } else if target.is_some() && audience.has_target(name) {
-            format!("{root}target/{name}")
-        } else {
-            root.clone()
-        })
-    }
-
-    /// If `change` ends an outage of a site, returns the part that was down for longest. The end of
-    /// a degraded period has a part only if that was the LAN.
-    fn failed_part(&self, change: &Change) -> Option<FailedPart> {
-        let name = change.subject.name();
-        let timeline = self.board.site_timeline(name).filter(|_| change.is.is_fine())?;
-        match change.subject {
-            Subject::Agent(_) if change.was.condition.is_site_outage() || change.is_past() => {}
-            Subject::Line(_) => {
-                let condition = *self.line_conditions(change).first()?;
-                return (condition.place == LossPlace::Lan).then_some(FailedPart::Lan);
-            }
-            _ => return None,
-        }
-        let outages = timeline.outages_before_recovery(change.previous_span());
-        match outages.iter().max_by_key(|outage| outage.length())? {
-            longest if longest.is_router_down() => Some(FailedPart::Router),
-            longest => FailedPart::from_word(longest.cause.as_str()),
-        }
-    }
-
-    fn line_conditions(&self, change: &Change) -> Vec<LineCondition> {
-        line_conditions(self.board, change, self.now)
-    }
-
-    /// Returns which of its possible causes the new condition has, as far as `audience` may know.
-    fn problem(&self, change: &Change, audience: &Selection) -> Option<Problem> {
-        let rows = &self.board.rows;
-        match (self.board.find_subject(&change.subject)?, change.is.condition) {
-            (SubjectIndex::Agent(agent), Condition::Trouble) => {
-                visible_problem(self.board, agent, audience)
-            }
-            (SubjectIndex::Agent(_), is) if LineAlert::of(&change.subject, is).is_some() => {
-                match self.line_conditions(change).first()?.place {
-                    LossPlace::Line => None,
-                    LossPlace::Lan => Some(Problem::LossyLan),
-                    LossPlace::ManagerPath => Some(Problem::LossyPath),
-                }
-            }
-            (SubjectIndex::Certificate(target), Condition::Certificate) => {
-                Some(match rows.certificate(target)? {
-                    certificate if certificate.until <= self.now => Problem::CertificateExpired,
-                    certificate if certificate.flaw.is_some() => Problem::CertificateInvalid,
-                    _ => Problem::CertificateExpiring,
-                })
-            }
-            (SubjectIndex::PartialOutage(target), Condition::Partly) => {
-                let is_reached = rows.agreeing(target, Condition::Down).is_empty();
-                let differs =
-                    self.board.targets[target].partial_outage.has_other_certificate(rows, target);
-                (is_reached && differs).then_some(Problem::CertificateDiffers)
-            }
-            _ => None,
-        }
-    }
-
-    /// Returns the target's status as seen by each agent, omitting agents that have reported
-    /// nothing about it.
-    fn agent_views(&self, target: TargetNo) -> Vec<AgentView> {
-        let rows = &self.board.rows;
-        let mut views = Vec::new();
-        for row_no in rows.layout().rows_of(target) {
-            let row = &rows[row_no];
-            let state = rows.timelines().row(row_no).state();
-            if row.last.is_some() || state != State::Unknown {
-                views.push(AgentView {
-                    name: row.agent.clone(),
-                    state: state.to_string(),
-                    why: row.last.as_ref().and_then(|last| last.why),
-                });
-            }
-        }
-        views
-    }
+/// Whether the sites that a receiver may see can reach a target.
+///
+/// The type is `pub` only because a public trait returns it. Other crates can neither name nor read it.
+#[derive(Debug, Clone, Copy)]
+pub struct SiteReach {
+    pub(crate) verdict: Verdict,
+    /// When one of them was last found to have lost or regained it.
+    pub(crate) changed_at: Option<Wall>,
 }
 
 impl Board {
@@ -305,77 +154,30 @@ impl Board {
 }
 
 impl AlertSource for BoardView<'_> {
+    fn verdict(&self, subject: &Subject, audience: &Selection) -> Verdict {
+        gate::decide(subject, self.board.facts(subject, audience, self.now))
+    }
+
     fn fact(&self, subject: &Subject) -> Option<TimedCondition> {
-        let is_unassigned = |name| self.board.unassigned.get(name).is_some();
-        let is_muted = |target: TargetNo| self.board.targets[target].muted.is_some();
-        let fact = match self.board.find_subject(subject) {
-            Some(index) if index.target().is_some_and(|no| self.sends_no_alerts(no)) => {
-                Some(Condition::Gone.since(self.now))
-            }
-            Some(SubjectIndex::Agent(agent)) if !matches!(subject, Subject::Agent(_)) => {
-                let agent = &self.board.agents[agent];
-                let is_line = matches!(subject, Subject::Line(_));
-                let announced = if is_line { agent.site.line } else { agent.site.backup };
-                let is_idle = is_line && agent.site.is_line_alert_idle;
-                announced.0.filter(|_| agent.muted.is_none() && !is_idle)
-            }
-            Some(index) if index.target().is_some_and(is_muted) => None,
-            Some(index) => self.confirmed_condition(index),
-            None => match subject {
-                Subject::Manager(_) => self.alive().map(|_| Condition::Alive.since(self.now)),
-                _ if self.board.receivers.contains_key(subject) => self.board.receivers[subject].0,
-                // A target that no agent probes is still in the fleet.
-                _ if subject.names_target() && is_unassigned(subject.name()) => None,
-                _ => Some(Condition::Gone.since(self.now)),
-            },
-        };
-        Some(self.board.unwatched.correct(subject, fact?))
-    }
-
-    fn site_reach(&self, name: &Name, audience: &Selection) -> Option<SiteReach> {
-        let Board { rows, agents, targets, unwatched, .. } = self.board;
-        let target =
-            self.board.find_target(name).filter(|target| !self.sends_no_alerts(*target))?;
-        let sites = &targets[target].partial_outage.sites;
-        let mut reach = sites.reach(Evidence { rows, agents }, target, audience, self.now);
-        reach.condition = unwatched.correct(&Subject::Locations(name.clone()), reach.condition);
-        reach.is_muted |= targets[target].muted.is_some();
-        Some(reach)
-    }
-
-    fn is_urgent(&self, subject: &Subject, audience: &Selection) -> bool {
-        match (subject, self.board.find_subject(subject)) {
-            (_, Some(SubjectIndex::Certificate(target))) => {
-                self.board.targets[target].has_lapsed_certificate
-            }
-            (Subject::Agent(_), Some(SubjectIndex::Agent(index))) => {
-                let agent = &self.board.agents[index];
-                let line = agent.connected_link().and_then(|link| link.line);
-                line.is_some_and(|line| line.resolves_nothing)
-                    && agent.alert_condition().is_some_and(|is| is.condition == Condition::Trouble)
-                    && visible_problem(self.board, index, audience) == Some(Problem::Unresolved)
-            }
-            _ => false,
-        }
+        Some(self.verdict(subject, &Selection::default()).announcement()?.is)
     }
 
     fn withheld_fact(&self, subject: &Subject) -> Option<TimedCondition> {
-        let agent = match self.board.find_subject(subject)? {
-            SubjectIndex::Agent(agent) => &self.board.agents[agent],
-            SubjectIndex::Certificate(target) if self.works_without_tls(target) => {
-                return Some(Condition::Fine.since(self.now));
-            }
-            target => return self.confirmed_condition(target),
-        };
-        if matches!(subject, Subject::Line(_)) && agent.site.is_line_alert_idle {
-            return agent.site.line.0;
-        }
-        agent.muted?;
-        match subject {
-            Subject::Line(_) => agent.site.line.0,
-            Subject::Backup(_) => agent.site.backup.0,
-            _ => agent.alert_condition(),
-        }
+        self.verdict(subject, &Selection::default()).known()
+    }
+
+    fn is_urgent(&self, subject: &Subject, audience: &Selection) -> bool {
+        self.board.facts(subject, audience, self.now).stakes.is_like_outage
+    }
+
+    fn site_reach(&self, name: &Name, audience: &Selection) -> Option<SiteReach> {
+        let board = self.board;
+        let target = board.find_target(name).filter(|target| !board.sends_no_alerts(*target))?;
+        let facts = board.lost_target_facts(target, audience, self.now);
+        Some(SiteReach {
+            verdict: gate::decide(&Subject::Locations(name.clone()), facts),
+            changed_at: board.targets[target].partial_outage.sites.changed_at(audience),
+        })
     }
 
     fn is_responding(&self, subject: &Subject) -> bool {
@@ -436,7 +238,7 @@ impl AlertSource for BoardView<'_> {
                 subjects.push(subject.clone());
             }
         }
-        if let Some(name) = self.alive() {
+        if let Some(name) = board.alive(self.now) {
             subjects.push(Subject::Manager(name.clone()));
         }
         subjects
@@ -450,7 +252,7 @@ impl AlertSource for BoardView<'_> {
         for index in self.board.targets.recovered_after(no) {
             let target = &self.board.targets[index];
             let outages = target.finished_outages().iter();
-            for outage in outages.filter(|it| it.no > no && !self.sends_no_alerts(index)) {
+            for outage in outages.filter(|it| it.no > no && !self.board.sends_no_alerts(index)) {
                 events.push(self.event(target.outage_change(outage)));
             }
         }
@@ -495,74 +297,15 @@ impl AlertSource for BoardView<'_> {
     }
 
     fn site_details(&self, change: &Change, selection: &Selection) -> Vec<String> {
-        let mut details = Vec::new();
-        if let Some(SubjectIndex::Agent(agent)) = self.board.find_subject(&change.subject) {
-            let names = Names { audience: selection, titles: Some(&self.board.titles) };
-            details = SiteText { board: self.board, agent, change, names, now: self.now }.details();
-        }
-        details.extend(describe_time(self.board, change, selection, self.now));
-        details
+        self.alert_details(change, selection)
     }
 
     fn event(&self, change: Change) -> AlertEvent {
         self.event_for(change, &Selection::default())
     }
 
-    fn event_for(&self, mut change: Change, audience: &Selection) -> AlertEvent {
-        let board = self.board;
-        if let Some(SubjectIndex::Target(target)) = board.find_subject(&change.subject) {
-            board.targets[target].extend_across_pauses(&mut change);
-        }
-        if let Subject::Target(name) | Subject::Locations(name) = &change.subject {
-            for since in [&mut change.was.since, &mut change.is.since] {
-                *since = audience.visible_since(&board.catalogue, name, *since, Wall::LAST);
-            }
-        }
-        let change = board.without_gaps(change);
-        let names = Names { audience, titles: Some(&board.titles) };
-        let text = describe_change(board, &change, names, self.now);
-        let mut event = AlertEvent::new(change, text);
-        event.url = self.url_of(&event.subject, audience);
-        event.cause = self.failed_part(&event.change);
-        event.problem = self.problem(&event.change, audience);
-        event.symptoms = self.line_conditions(&event.change).iter().map(|it| it.symptom).collect();
-        event.title = names.title(&event.subject).map(str::to_string);
-        if event.is.condition == Condition::Gone {
-            event.closure = board.closure(&event.subject, audience);
-            if self.has_left(&event.subject, audience) {
-                let name = event.subject.name();
-                event.text = format!("{name} is no longer one of this receiver's targets");
-            }
-            return event;
-        }
-        let Some(subject) = board.find_subject(&event.subject) else { return event };
-        let Some(target) = subject.target() else { return event };
-        let sites = match subject {
-            SubjectIndex::Target(_) => {
-                Vec::from_iter(names.home(board.rows.name_and_group(target)))
-            }
-            SubjectIndex::PartialOutage(_) => {
-                let losses = lost_sites(board, target, &event.change, audience).into_iter();
-                let losses = losses.filter(|loss| loss.until.is_some() == event.is.is_fine());
-                losses.map(|loss| names.site(loss.agent.as_str())).collect()
-            }
-            _ => Vec::new(),
-        };
-        event.sites = sites.into_iter().map(str::to_string).collect();
-        event.address = Some(board.rows.target_config(target).full_address());
-
-        // Omit the agents' current results, which are irrelevant to an event about a certificate or
-        // a past outage.
-        if matches!(subject, SubjectIndex::Certificate(_)) || event.is_past() {
-            return event;
-        }
-        event.agents = self.agent_views(target);
-        event.agents.retain(|agent| audience.has_agent(&agent.name));
-        if matches!(event.is.condition, Condition::Down | Condition::Partly) {
-            let failing = board.rows.agreeing(target, Condition::Down);
-            event.why = latest_failure(&failing).and_then(|last| last.why);
-        }
-        event
+    fn event_for(&self, change: Change, audience: &Selection) -> AlertEvent {
+        self.alert_event(change, audience)
     }
 }
 

@@ -15,8 +15,8 @@
 //! ahead of its backlog ([`Board::apply_latest_results`]) and changes in the agents' connections
 //! ([`Board::set_link`]). Decisions are made in evaluation rounds: [`Board::settle`] updates the
 //! timelines that have new input, and emits an [`Event`] for each condition that differs from the
-//! one last announced. Displays read the outcome as a [`Snapshot`], and alert receivers read it
-//! through [`AlertSource`].
+//! one last announced. Displays read the outcome as a [`Snapshot`], and alert receivers read the
+//! gate's verdicts on it through [`AlertSource`].
 //!
 //! The board performs no I/O and takes the time as an argument. Unless noted otherwise, times are
 //! on the manager's clock: an agent's timestamps are corrected for clock skew on the way in.
@@ -24,10 +24,9 @@
 mod agents;
 mod announced;
 mod blind_spots;
-mod change_text;
 mod conditions;
-mod damper;
 mod event;
+mod facts;
 mod networks;
 mod outages;
 mod result_flow;
@@ -35,7 +34,6 @@ pub mod rounds;
 mod rows;
 mod saved;
 mod shared_agent;
-mod site_text;
 mod snapshot;
 mod subject;
 mod targets;
@@ -62,28 +60,30 @@ use crate::net::link::protocol::TargetNow;
 
 pub use crate::manager::evaluate::health::State;
 pub use crate::model::alert::{Condition, TimedCondition};
-pub(crate) use agents::{AWAY_AFTER, Origin};
+pub(crate) use agents::{AWAY_AFTER, LiveAgent, Origin};
 use agents::{Agents, has_caught_up};
 pub use agents::{LinkState, MAX_CLOCK_SKEW_MS, MAX_LISTED_NAMES};
 use blind_spots::BlindSpots;
-pub(crate) use blind_spots::{BlindSpot, Visibility};
-pub use change_text::{describe_observers, describe_slow_criteria};
+pub(crate) use blind_spots::{BlindSpot, NOT_DELIVERING, Visibility};
 pub use conditions::{AlertSource, BoardView};
+pub(crate) use conditions::{SiteReach, Wording};
 pub use event::Event;
 use event::EventLog;
 use result_flow::ResultFlow;
 pub use rows::RowState;
-use rows::Rows;
+pub(crate) use rows::{LiveRow, Role, Rows, latest_failure, latest_result};
+pub(crate) use saved::SiteLoss;
 pub use saved::{FinishedOutage, SavedAnnouncements};
-pub(crate) use shared_agent::VisibleTrouble;
+pub(crate) use shared_agent::{VisibleTrouble, visible_problem, visible_trouble};
 pub use snapshot::{
     AgentStatus, MIN_DISCONNECTED_TIME, OverallStatus, RowStatus, Snapshot, TargetStatus,
 };
-use subject::SubjectIndex;
+pub(crate) use subject::SubjectIndex;
 pub use targets::PARTIAL_OUTAGE_DELAY;
-pub(crate) use targets::SiteReach;
+pub(crate) use targets::rows_with_other_certificate;
 use targets::{Evidence, Round, Targets};
-use titles::{Names, Titles};
+pub(crate) use titles::Names;
+use titles::Titles;
 use unassigned::Unassigned;
 use unwatched::{Unwatched, checks_with_problems};
 use zones::Zones;
@@ -97,18 +97,18 @@ const AHEAD_MAX: Duration = Duration::from_secs(600);
 /// The current state of all targets and agents, and the most recent events.
 #[derive(Debug, Default)]
 pub struct Board {
-    rows: Rows,
-    agents: Agents,
-    targets: Targets,
+    pub(super) rows: Rows,
+    pub(super) agents: Agents,
+    pub(super) targets: Targets,
     unassigned: Unassigned,
     unwatched: Unwatched,
     events: EventLog,
     results: ResultFlow,
-    zones: Zones,
-    titles: Titles,
+    pub(super) zones: Zones,
+    pub(super) titles: Titles,
     /// The address of the status page, with a trailing slash.
-    page_url: Option<String>,
-    catalogue: Arc<Catalogue>,
+    pub(super) page_url: Option<String>,
+    pub(super) catalogue: Arc<Catalogue>,
     /// The state that was saved before the manager restarted, until the first fleet is applied.
     saved_state: Option<SavedAnnouncements>,
     /// Whether that state has been restored, and the next evaluation round is the first.
@@ -522,8 +522,7 @@ impl Board {
         }
     }
 
-    /// Adds an event that describes `change` to the event log. If the affected target is muted, the
-    /// reason for muting it is appended to the event's text.
+    /// Adds an event that describes `change` to the event log.
     fn log_change(&mut self, mut change: Change, now: Wall) {
         if change.was.is_fine() && !change.is_recovery() {
             self.unwatched.forget(&change.subject);
@@ -531,14 +530,7 @@ impl Board {
             change.is = self.unwatched.correct(&change.subject, change.is);
         }
         let change = self.without_gaps(change);
-        let names = Names { audience: &Selection::default(), titles: None };
-        let mut text = change_text::describe_change(self, &change, names, now);
-        let target = self.find_subject(&change.subject).and_then(SubjectIndex::target);
-        if target.is_some_and(|target| self.rows.has_alerts_off(target)) {
-            text += " (alerts off)";
-        } else if let Some(cause) = target.and_then(|target| self.targets[target].muted) {
-            text += &format!(" ({cause})");
-        }
+        let text = BoardView { board: self, now }.log_line(&change);
         self.events.push(&text, Some(change), now);
     }
 
@@ -695,7 +687,7 @@ impl Board {
         self.events.after(since_no)
     }
 
-    fn blind_spots(&self) -> BlindSpots<'_> {
+    pub(super) fn blind_spots(&self) -> BlindSpots<'_> {
         let Board { rows, agents, targets, unassigned, is_rehearsal, .. } = self;
         BlindSpots { rows, agents, targets, unassigned, is_rehearsal: *is_rehearsal }
     }
@@ -705,7 +697,7 @@ impl Board {
     }
 
     /// Returns why `subject` is [`Condition::Gone`], unless it has left the fleet or `audience`.
-    fn closure(&self, subject: &Subject, audience: &Selection) -> Option<Closure> {
+    pub(super) fn closure(&self, subject: &Subject, audience: &Selection) -> Option<Closure> {
         let index = self.find_subject(subject)?;
         let Some(target) = index.target() else {
             return audience.has_agent(subject.name()).then_some(Closure::Unwatched);
@@ -719,18 +711,18 @@ impl Board {
         audience.has_target(subject.name()).then_some(closure)
     }
 
-    fn find_subject(&self, subject: &Subject) -> Option<SubjectIndex> {
+    pub(super) fn find_subject(&self, subject: &Subject) -> Option<SubjectIndex> {
         SubjectIndex::find(subject, &self.rows, &self.agents)
     }
 
-    fn rows_named(&self, target: &Name) -> impl Iterator<Item = RowNo> {
+    pub(super) fn rows_named(&self, target: &Name) -> impl Iterator<Item = RowNo> {
         self.find_target(target).into_iter().flat_map(|target| self.rows.layout().rows_of(target))
     }
 
     /// If `change` ends a down or slow period, sets its `uncounted_ms` to the part of that period
     /// that doesn't count as downtime. This is the time without measurements, plus the time in
     /// maintenance windows that are excluded from uptime.
-    fn without_gaps(&self, mut change: Change) -> Change {
+    pub(super) fn without_gaps(&self, mut change: Change) -> Change {
         let Subject::Target(target) = &change.subject else { return self.with_site_outage(change) };
         let has_ended = matches!(change.was.condition, Condition::Down | Condition::Slow)
             && change.is.condition != change.was.condition;
@@ -763,4 +755,4 @@ impl Board {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::damper::Damper;
 use super::event::Event;
 use crate::base::json::object_fields;
+use crate::manager::gate::damper::Damper;
 use crate::model::alert::Condition;
 use crate::model::maintenance::Span;
 use crate::model::{Epoch, Name, Wall};

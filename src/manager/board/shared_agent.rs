@@ -29,7 +29,7 @@ pub enum VisibleTrouble {
 /// Returns which of the problems of the agent `name` may be shown to a receiver that is
 /// subscribed to the targets in `selection`. A restricted description covers only the most
 /// severe problem that concerns those targets.
-pub(super) fn visible_trouble(board: &Board, name: &Name, selection: &Selection) -> VisibleTrouble {
+pub(crate) fn visible_trouble(board: &Board, name: &Name, selection: &Selection) -> VisibleTrouble {
     match board.agents.find(name).and_then(|agent| restricted_link(board, agent, selection)) {
         Some(link) => {
             link.problems().next().map_or(VisibleTrouble::Unaffected, VisibleTrouble::Restricted)
@@ -39,7 +39,7 @@ pub(super) fn visible_trouble(board: &Board, name: &Name, selection: &Selection)
 }
 
 /// Returns the most severe of an agent's problems that concerns the targets in `selection`.
-pub(super) fn visible_problem(
+pub(crate) fn visible_problem(
     board: &Board,
     agent: AgentNo,
     selection: &Selection,

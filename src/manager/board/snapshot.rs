@@ -348,7 +348,7 @@ pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
             line,
             note: agent.note.clone(),
             is_muted: agent.muted.is_some(),
-            is_alert_held: agent.held_until.is_some(),
+            is_alert_held: agent.hold.is_some(),
             is_flapping: agent.site.flapping_since.is_some(),
             line_alert: agent
                 .site

@@ -7,7 +7,7 @@ use crate::model::alert::Subject;
 
 /// A [`Subject`] that identifies its target or agent by index instead of by name.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum SubjectIndex {
+pub(crate) enum SubjectIndex {
     Target(TargetNo),
     Certificate(TargetNo),
     /// An agent, or the line or backup line of its site.

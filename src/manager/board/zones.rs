@@ -7,7 +7,7 @@ use crate::model::Name;
 use crate::model::config::Fleet;
 
 #[derive(Debug, Default)]
-pub(super) struct Zones {
+pub(crate) struct Zones {
     fleet: Zone,
     groups: HashMap<Name, Zone>,
 }

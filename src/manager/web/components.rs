@@ -10,7 +10,7 @@ use super::strip::{Scale, run_strip, time_strip};
 use crate::base::html::{Html, ToHtml, element, html};
 use crate::base::text::truncate;
 use crate::base::time_zone::Zone;
-use crate::manager::board::{State, TargetStatus, describe_observers, describe_slow_criteria};
+use crate::manager::board::{State, TargetStatus};
 use crate::manager::display::chart_axes::format_ms;
 use crate::manager::display::locations::{
     StateClass, class, current_latency, reason, remarks, strip_connect_prefix,
@@ -19,6 +19,7 @@ use crate::manager::history::trends::Bar;
 use crate::manager::history::uptime::Uptime;
 use crate::manager::history::window::Outage;
 use crate::manager::silences::Cause;
+use crate::manager::wording::{describe_observers, describe_slow_criteria};
 use crate::model::maintenance::Pattern;
 use crate::model::stats::charts::Series;
 use crate::model::stats::percent;

@@ -11,6 +11,7 @@ use crate::base::text::format_list;
 use crate::manager::alerts::coverage::{AgentReview, Observer, Review};
 use crate::manager::board::{AlertSource, BlindSpot, SiteReach, Visibility, VisibleTrouble};
 use crate::manager::evaluate::blindness::Blindness;
+use crate::manager::gate::{Rule, Verdict};
 use crate::model::alert::{
     AlertEvent, Change, Condition, EventKind, Notification, PayloadFormat, Subject, TimedCondition,
 };
@@ -161,17 +162,23 @@ impl Receiver {
             return false;
         };
         (!known.is_urgent && self.is_urgent(source, subject))
-            || self.site_reach(source, subject).is_some_and(|reach| reach.changed_at > known.at)
+            || self
+                .site_reach(source, subject)
+                .is_some_and(|reach| reach.changed_at > Some(known.at))
     }
 
-    /// Returns whether the problem of `subject` is as urgent as an outage. A receiver that has asked
-    /// for `partly` gets all such events as warnings.
+    /// Returns whether the gate gives a lesser problem of `subject` the urgency of an outage.
     fn is_urgent(&self, source: &impl AlertSource, subject: &Subject) -> bool {
-        match subject {
-            Subject::Locations(_) => {
-                self.site_reach(source, subject).is_some_and(|reach| reach.is_urgent)
-            }
-            _ => source.is_urgent(subject, &self.part),
+        self.verdict(source, subject)
+            .announcement()
+            .is_some_and(|it| it.urgency > it.is.condition.urgency())
+    }
+
+    /// Returns the gate's verdict on the part of `subject` that concerns this receiver.
+    pub(super) fn verdict(&self, source: &impl AlertSource, subject: &Subject) -> Verdict {
+        match self.site_reach(source, subject) {
+            Some(reach) => reach.verdict,
+            None => source.verdict(subject, &self.part),
         }
     }
 
@@ -203,17 +210,13 @@ impl Receiver {
         subject: &Subject,
         now: Wall,
     ) -> Option<TimedCondition> {
-        if let Some(reach) = self.site_reach(source, subject) {
-            let is_over = reach.condition.condition != Condition::Partly;
-            let is_reported = if reach.is_muted {
-                is_over && self.rule.has_incidents()
-            } else {
-                is_over || reach.is_confirmed || self.has_developed(source, subject)
-            };
-            return is_reported.then_some(reach.condition);
+        let verdict = self.verdict(source, subject);
+        if let Some(current) = verdict.announcement() {
+            return self.as_reported(source, subject, current.is);
         }
-        if let Some(current) = source.fact(subject) {
-            return self.as_reported(source, subject, current);
+        // One site has regained a target, while nothing is known of another that had lost it.
+        if verdict.is_held_by(Rule::Unconfirmed) && self.has_developed(source, subject) {
+            return verdict.known();
         }
         if !self.rule.has_incidents() {
             return None;
@@ -222,7 +225,7 @@ impl Receiver {
         if !self.concerns(subject) {
             return Some(Condition::Gone.since(now));
         }
-        let withheld = self.as_reported(source, subject, source.withheld_fact(subject)?);
+        let withheld = self.as_reported(source, subject, verdict.known()?);
         withheld.filter(|is| matches!(is.condition, Condition::Fine | Condition::Gone))
     }
 

@@ -34,6 +34,7 @@ use super::coverage::{self, AgentReview, Incident, Observer, Review};
 use crate::base::time_zone::Zone;
 use crate::manager::board::AlertSource;
 use crate::manager::clock_step::{ClockStep, Times};
+use crate::manager::gate::delays;
 use crate::model::alert::{
     AlertEvent, AlertRule, Change, Condition, DeliveryMethod, EventKind, Notification,
     PayloadFormat, Subject,
@@ -41,7 +42,6 @@ use crate::model::alert::{
 use crate::model::config::{BUILT_IN, Fleet, Selection};
 use crate::model::wording::Closure;
 use crate::model::{Name, Wall};
-use crate::net::link::protocol::KEEPALIVE_INTERVAL_S;
 
 /// How long to keep retrying a message. After that, it is abandoned and a new one is built from the
 /// current state.
@@ -54,12 +54,6 @@ const RETRY_MAX: Duration = Duration::from_secs(300);
 /// delayed by [`BURST_WAIT`], so that it can include the incident's remaining events.
 const BURST_MIN: usize = 10;
 const BURST_WAIT: Duration = Duration::from_secs(80);
-/// How long a problem that is noticed late waits at least, unless `group_wait` is shorter. That is
-/// enough for other sites that fail with it to be noticed.
-const LATE_WAIT_MIN: Duration = Duration::from_secs(5);
-/// The same for a lost connection. The agent may have sent nothing for a keepalive interval before
-/// the cut, so it can time out that much later than the manager, and only then reconnects.
-const AWAY_WAIT_MIN: Duration = Duration::from_secs(KEEPALIVE_INTERVAL_S + 1);
 /// The pause after a message with as many events as its format allows. For PagerDuty that is 20,
 /// and it accepts 120 a minute.
 const FULL_MESSAGE_WAIT: Duration = Duration::from_secs(10);
@@ -494,8 +488,11 @@ impl Receiver {
             };
             if is_late && was.is_fine() {
                 let outlasted_at = is.since.after(self.rule.group_wait);
-                let wait =
-                    if is.condition == Condition::Away { AWAY_WAIT_MIN } else { LATE_WAIT_MIN };
+                let wait = if is.condition == Condition::Away {
+                    delays::AWAY_WAIT
+                } else {
+                    delays::LATE_WAIT
+                };
                 self.due_at = self.due_at.min(outlasted_at.max(since.after(wait)));
             }
         }

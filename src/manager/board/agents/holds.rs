@@ -1,10 +1,5 @@
-//! Keeps an agent's problem from the alert receivers while it is probably not worth a message.
-//!
-//! The event log still has the problem, and it still explains the agent's unchecked targets.
+//! Collects the evidence from which the gate decides whether to hold an agent's problem.
 
-use std::time::Duration;
-
-use super::link_state::AWAY_AFTER;
 use super::live_agent::LiveAgent;
 use super::origin::Origin;
 use super::site::Sites;
@@ -12,14 +7,10 @@ use crate::base::units::AddressScope;
 use crate::manager::board::rows::Rows;
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{OwnSite, SiteTimeline};
+use crate::manager::gate::{self, Hold};
 use crate::model::Wall;
-use crate::model::alert::{Condition, TimedCondition};
+use crate::model::alert::Condition;
 use crate::model::maintenance::Span;
-use crate::net::link::protocol::KEEPALIVE_INTERVAL_S;
-
-/// How long the sites may take to find the manager at a new address. A receiver then waits a little
-/// more than a keepalive interval, which makes three minutes.
-const NEW_ADDRESS_WITHIN: Duration = Duration::from_secs(180 - KEEPALIVE_INTERVAL_S - 1);
 
 /// Collects what is known about the manager's own site. `own` is the built-in agent.
 pub(super) fn own_site(agents: &[LiveAgent], rows: &Rows, own: AgentNo, now: Wall) -> OwnSite {
@@ -88,43 +79,38 @@ pub(super) fn have_all_vanished(
     has_other_place
 }
 
-/// Returns the time until which the agent's announced problem is held back, if it is at `now`.
-/// `resumed_at` is when the manager's host last woke up or regained its network, and
-/// `own_timeline` is that of its site.
-pub(super) fn held_until(
+/// Returns the rule that holds the agent's problem, if any. `resumed_at` is when the manager's host last
+/// woke up or regained its network, and `own_timeline` is that of its site.
+pub(super) fn hold(
     agent: &LiveAgent,
     own: &OwnSite,
     own_timeline: Option<&SiteTimeline>,
     resumed_at: Wall,
     now: Wall,
-) -> Option<Wall> {
-    let TimedCondition { condition, since } = agent.announced.problem()?;
-    let mut holds = Vec::new();
-    if condition.is_site_outage() {
-        holds.push(since.after(agent.outage_after));
-        // Connections and networks need a moment to return after the manager has been away.
-        holds.extend((since < resumed_at).then(|| resumed_at.after(AWAY_AFTER)));
-    }
-    match condition {
-        Condition::Away if own.explains(agent.away(since)) => holds.push(now.after(AWAY_AFTER)),
-        Condition::Away => {
-            let away = agent.away(since);
-            holds.extend(own.may_explain_until(away));
-            let own_timeline = own_timeline.filter(|_| away.is_apart);
-            let returned_at = own_timeline.and_then(|own| own.line_returned_at(since));
-            // The manager's own sleep loses all places too, but leaves its address alone.
-            let vanished_at =
-                agent.site.vanished_at.filter(|at| *at >= resumed_at && away.coincides_with(*at));
-            holds.extend(returned_at.max(vanished_at).map(|at| at.after(NEW_ADDRESS_WITHIN)));
-        }
-        Condition::UplinkDown if agent.site.is_startup(Span { from: since, until: now }, true) => {
-            holds.extend(agent.site.starts_up_until());
+) -> Option<Hold> {
+    let is = agent.announced.problem()?;
+    let away = agent.away(is.since);
+    let own_timeline = own_timeline.filter(|_| away.is_apart);
+    let returned_at = own_timeline.and_then(|own| own.line_returned_at(is.since));
+    // The manager's own sleep loses all places too, but leaves its address alone.
+    let vanished_at =
+        agent.site.vanished_at.filter(|at| *at >= resumed_at && away.coincides_with(*at));
+    let site_back_at = match is.condition {
+        Condition::UplinkDown => {
+            agent.site.restart_explaining(Span { from: is.since, until: now }, true)
         }
         // Name servers often return later than the line.
-        Condition::Trouble if agent.has_only_unresolved_names() => {
-            holds.extend(agent.site.settles_at());
-        }
-        _ => {}
-    }
-    holds.into_iter().max().filter(|until| *until > now)
+        Condition::Trouble if agent.has_only_unresolved_names() => agent.site.recovered_at,
+        _ => None,
+    };
+    let problem = gate::site::Problem {
+        is,
+        outage_after: agent.outage_after,
+        site_back_at,
+        own_site: *own,
+        resumed_at,
+        away,
+        new_address_at: returned_at.max(vanished_at),
+    };
+    gate::site::hold(&problem, now)
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::origin::Origin;
 use crate::base::text::{format_list, with_cause};
 use crate::base::units::pluralize;
+use crate::manager::gate::delays;
 use crate::model::config::Limitations;
 use crate::model::line::LineStatus;
 use crate::model::wording::Problem;
@@ -18,7 +19,7 @@ pub const MAX_CLOCK_SKEW_MS: i64 = 2_000;
 /// Maximum number of agents or targets listed by name in one description.
 pub const MAX_LISTED_NAMES: usize = 4;
 /// How long an agent may take to connect for the first time before it is reported as disconnected.
-pub(crate) const AWAY_AFTER: Duration = Duration::from_secs(60);
+pub(crate) const AWAY_AFTER: Duration = delays::RECONNECT;
 
 /// The state of the connection to an agent, and the status that the agent last reported.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

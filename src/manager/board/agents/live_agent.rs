@@ -14,6 +14,7 @@ use crate::manager::evaluate::blindness::Blindness;
 use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::manager::evaluate::record_router::RecordRouter;
 use crate::manager::evaluate::site::{Anchors, Away, Connectivity, Guess, offline_since};
+use crate::manager::gate::Hold;
 use crate::manager::silences::Cause;
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::config::{AgentNames, BUILT_IN, Catalogue, FleetAgent, Matcher};
@@ -28,7 +29,7 @@ const OVERDUE_AFTER: Duration = Duration::from_secs(KEEPALIVE_INTERVAL_S + 3);
 
 /// The state of an agent, excluding its results for individual targets.
 #[derive(Debug, Default)]
-pub(in crate::manager::board) struct LiveAgent {
+pub(crate) struct LiveAgent {
     no: AgentNo,
     pub name: Name,
     pub groups: Vec<Name>,
@@ -70,12 +71,12 @@ pub(in crate::manager::board) struct LiveAgent {
     pub symptoms: SymptomSettings,
     pub note: Option<String>,
     pub site: SiteAlerts,
-    /// The time until which the announced problem is kept from the alert receivers.
-    pub held_until: Option<Wall>,
+    /// The rule that keeps the announced problem from the alert receivers.
+    pub hold: Option<Hold>,
 }
 
 times!(LiveAgent: link, earlier_contact, announced, uplink_down, guess, result_at, resumed_at, site,
-    held_until; no, name, groups, muted, matcher, router, newest, awaited_record, evaluated, unevaluated, has_anchors, has_delivered,
+    hold; no, name, groups, muted, matcher, router, newest, awaited_record, evaluated, unevaluated, has_anchors, has_delivered,
     outage_after, main_line, symptoms, note);
 
 impl LiveAgent {
@@ -254,7 +255,7 @@ impl LiveAgent {
     /// Flapping hides the single outages, but not a problem that needs somebody's attention.
     pub fn alert_condition(&self) -> Option<TimedCondition> {
         let announced = self.announced.0?;
-        let is_held = self.held_until.is_some();
+        let is_held = self.hold.is_some();
         match self.site.flapping_since {
             Some(since) if is_held || announced.condition != Condition::Trouble => {
                 Some(Condition::Flapping.since(since))

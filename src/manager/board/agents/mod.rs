@@ -32,15 +32,15 @@ use crate::net::link::protocol::TargetNow;
 
 pub(crate) use link_state::AWAY_AFTER;
 pub use link_state::{LinkState, MAX_CLOCK_SKEW_MS, MAX_LISTED_NAMES};
-pub(super) use live_agent::LiveAgent;
+pub(crate) use live_agent::LiveAgent;
 pub(crate) use origin::Origin;
 use site::Sites;
-pub(super) use site::{describe_path_fault, has_caught_up};
+pub(super) use site::has_caught_up;
 use stops::Stops;
 
 /// The agents of the fleet.
 #[derive(Debug, Default)]
-pub(super) struct Agents {
+pub(crate) struct Agents {
     /// In fleet file order.
     agents: Vec<LiveAgent>,
     indexes: ByName<AgentNo>,
@@ -121,6 +121,10 @@ impl Agents {
         self.indexes.get(name).copied()
     }
 
+    pub fn built_in(&self) -> Option<AgentNo> {
+        self.indexes.get(BUILT_IN).copied()
+    }
+
     pub fn all(&self) -> IndexRange<AgentNo> {
         AgentNo::all(&self.agents)
     }
@@ -158,7 +162,7 @@ impl Agents {
             && agent.announced.is(Condition::Fine)
             && agent.site.line.problem().is_none()
             && agent.site.backup.problem().is_none()
-            && agent.held_until.is_none()
+            && agent.hold.is_none()
             && rows.timelines().uplink_down(index).is_none()
     }
 
@@ -286,7 +290,7 @@ impl Agents {
 
     /// Settles the doubts of the active agents, and returns whether there is a new verdict.
     pub fn settle_doubts(&mut self, rows: &Rows, now: Wall) -> bool {
-        let built_in = self.indexes.get(BUILT_IN).copied();
+        let built_in = self.built_in();
         let mut has_changed = false;
         for &agent in &self.active {
             has_changed |=
@@ -313,7 +317,7 @@ impl Agents {
         next_no: &mut dyn FnMut() -> u64,
         now: Wall,
     ) -> Vec<Change> {
-        let built_in = self.indexes.get(BUILT_IN).copied();
+        let built_in = self.built_in();
         let own = built_in.map(|own| holds::own_site(&self.agents, rows, own, now));
         self.sites.own = own.unwrap_or_default();
         let reconnected_at = built_in.map(|own| self[own].resumed_at);
@@ -331,8 +335,7 @@ impl Agents {
             changes.extend(alerts.evaluate(&site, next_no, now));
             self.last_period_nos[index] = alerts.last_period_no();
             agent.site = alerts;
-            agent.held_until =
-                holds::held_until(agent, &self.sites.own, own_timeline, resumed_at, now);
+            agent.hold = holds::hold(agent, &self.sites.own, own_timeline, resumed_at, now);
         }
         changes
     }
@@ -344,7 +347,7 @@ impl Agents {
         {
             return None;
         }
-        Some(self.active().filter_map(|agent| self[agent].held_until).min().unwrap_or(Wall::LAST))
+        Some(self.active().filter_map(|agent| self[agent].hold?.until).min().unwrap_or(Wall::LAST))
     }
 
     /// Returns the recent history of an agent's site, as of the last evaluation.
@@ -589,8 +592,8 @@ mod tests {
             agents.set_link(&rows, shop, LinkState { last_seen: Some(at(10)), ..link(false, 40) });
             agents.announce(&rows, shop, at(40));
             let own = holds::own_site(&agents.agents, &rows, home, at(second));
-            let held_until = holds::held_until(&agents[shop], &own, None, at(0), at(second));
-            assert_eq!(held_until, expected, "{address} {results} {second}");
+            let hold = holds::hold(&agents[shop], &own, None, at(0), at(second));
+            assert_eq!(hold.and_then(|hold| hold.until), expected, "{address} {results} {second}");
         }
     }
 

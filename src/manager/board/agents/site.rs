@@ -22,7 +22,7 @@ use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
     Absence, Comparison, Connectivity, CurrentLine, Disconnection, DoubtedPeriod, LineLink,
     ONGOING, OtherAgent, OwnSite, RESTART_MAX, RowHistory, SIGNIFICANT, SiteContext, SiteOutage,
-    SiteRecords, SiteTimeline, describe_evidence, network_faults,
+    SiteRecords, SiteTimeline, network_faults,
 };
 use crate::model::alert::Condition;
 use crate::model::config::BUILT_IN;
@@ -553,24 +553,6 @@ pub(in crate::manager::board) fn has_caught_up(
         // from different epochs can't be compared, so fall back to a timeout.
         _ => link.to_fetch == 0 && now.since(link.since) >= CAUSE_WITHIN,
     }
-}
-
-/// Describes the fault that the agent has measured in its LAN or internet connection, if there
-/// is one.
-pub(in crate::manager::board) fn describe_path_fault(agent: &LiveAgent) -> Option<String> {
-    let path = agent.link.as_ref()?.path?;
-    let doubted =
-        path.doubt.map(|doubt| (doubt.family, doubt.evidence.unwrap_or(PathEvidence::Networks)));
-    let measured = path.lan.or(path.line).map(|fault| (Family::Any, fault.evidence));
-    let (family, evidence) =
-        measured.or(doubted).filter(|(_, seen)| *seen != PathEvidence::Guess)?;
-    let router = path.router.map(|router| router.state);
-    let part = match family {
-        _ if path.lan.is_some() => "LAN".to_string(),
-        Family::Any => "line".to_string(),
-        family => format!("IPv{family}"),
-    };
-    Some(format!("its {part} is down ({})", describe_evidence(evidence, router)))
 }
 
 /// Describes each distinct cause among `outages`, in the order in which they first occurred.

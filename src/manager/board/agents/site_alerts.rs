@@ -7,13 +7,14 @@
 use std::time::Duration;
 
 use crate::manager::board::announced::Announced;
-use crate::manager::board::damper::Damper;
 use crate::manager::board::outages::FinishedOutages;
 use crate::manager::board::saved::{FinishedOutage, SavedSite};
 use crate::manager::evaluate::site::{
-    CurrentLine, DegradedPeriod, ONGOING, SIGNIFICANT, STARTS_WITHIN, SiteCause, SiteOutage,
-    SiteTimeline, downtime_timeline,
+    CurrentLine, DegradedPeriod, ONGOING, SIGNIFICANT, SiteCause, SiteOutage, SiteTimeline,
+    downtime_timeline,
 };
+use crate::manager::gate::damper::Damper;
+use crate::manager::gate::{Hold, Rule, delays};
 use crate::model::alert::{Change, Condition, LineAlert, Subject, TimedCondition};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
@@ -28,11 +29,7 @@ const RECOVERY_MIN: Duration = Duration::from_secs(90);
 const FLAP_MAX: Duration = Duration::from_secs(80);
 /// How long the record of a fault may lag behind the keepalive that reports a working line.
 const RECORDED_WITHIN: Duration = Duration::from_secs(10);
-/// How long the built-in agent may take to find that its own line has the same symptom as a site.
-const OWN_SYMPTOM_WITHIN: Duration = Duration::from_secs(120);
-/// The same for mild loss, which takes longer to prove, if its line has lost this many hundredths of a
-/// percent recently.
-const OWN_MILD_LOSS_WITHIN: Duration = Duration::from_secs(900);
+/// The manager's line may share a site's mild loss if it has lost this many hundredths of a percent.
 const OWN_LOSS_MIN: u64 = 100;
 /// How long the outages of a flapping site remain among the gaps that make its drop-outs.
 const FLAPPING_EXPLAINS_FOR: Duration = Duration::from_secs(900);
@@ -108,14 +105,14 @@ impl SiteNow<'_> {
         let Some(own) = self.own_line else { return false };
         let may_share_loss = period.condition.symptom == Symptom::Loss
             && own.quality.loss().hundredths().is_some_and(|loss| loss >= OWN_LOSS_MIN);
-        let wait = if may_share_loss { OWN_MILD_LOSS_WITHIN } else { OWN_SYMPTOM_WITHIN };
+        let wait = if may_share_loss { delays::OWN_MILD_LOSS } else { delays::OWN_SYMPTOM };
         period.condition.place == LossPlace::ManagerPath && now.since(period.noticed_at) < wait
     }
 }
 
 /// What has been announced about a site.
 #[derive(Debug, Default)]
-pub(in crate::manager::board) struct SiteAlerts {
+pub(crate) struct SiteAlerts {
     /// Periods that ended before this time are not announced. It is `None` until the first
     /// evaluation, unless it was restored.
     known_from: Option<Wall>,
@@ -128,11 +125,10 @@ pub(in crate::manager::board) struct SiteAlerts {
     pub flapping_since: Option<Wall>,
     pub line: Announced,
     pub mild: Damper,
-    /// Whether the alert about mild symptoms is open although none is present.
-    pub is_line_alert_idle: bool,
+    pub line_hold: Option<Hold>,
     pub backup: Announced,
     /// The end of the site's latest outage.
-    recovered_at: Option<Wall>,
+    pub recovered_at: Option<Wall>,
     /// Since when the site has been current and online.
     online_since: Option<Wall>,
     /// The finished outages of the host and the router, oldest first.
@@ -147,7 +143,7 @@ pub(in crate::manager::board) struct SiteAlerts {
 }
 
 times!(SiteAlerts: known_from, reviewed_until, finished, logged, flapping_since, line, mild, backup,
-    recovered_at, online_since, restarts, vanished_at; is_line_alert_idle, is_recovery_held, has_pending);
+    recovered_at, online_since, restarts, vanished_at, line_hold; is_recovery_held, has_pending);
 
 impl SiteAlerts {
     /// Compares the site with what has been announced, and returns the changes for the event log.
@@ -172,7 +168,7 @@ impl SiteAlerts {
         let mut changes = Vec::new();
         self.has_pending = false;
         // Nothing is known to be present at a site that is out of contact.
-        self.is_line_alert_idle = self.mild.open_since.is_some();
+        self.line_hold = self.lull(now);
         if site.is_current {
             // The agent may confirm a short cut only after its reconnection was logged without a cause.
             self.logged.take_if(|logged| incidents.iter().all(|it| logged.overlap(*it).is_none()));
@@ -272,12 +268,13 @@ impl SiteAlerts {
     ) -> Option<TimedCondition> {
         let degraded = LineAlert::Degraded(Grade::Severe).condition();
         let latest = latest_condition(severe, degraded, now);
-        self.is_line_alert_idle = false;
+        self.line_hold = None;
         if !latest.is_fine() {
             let last_loss = site.timeline.degraded.iter().rfind(|period| period.is_heavy_loss());
             let may_be_own_line = site.own_line.is_some()
                 && last_loss.is_some_and(|loss| loss.condition.place == LossPlace::ManagerPath);
-            if may_be_own_line && now.since(latest.since) < OWN_SYMPTOM_WITHIN {
+            if may_be_own_line && now.since(latest.since) < delays::OWN_SYMPTOM {
+                self.line_hold = Some(Rule::OwnLine.until(latest.since.after(delays::OWN_SYMPTOM)));
                 self.has_pending = true;
                 return None;
             }
@@ -312,7 +309,10 @@ impl SiteAlerts {
         if site.timeline.degraded.iter().all(|period| period.until < ONGOING) {
             self.mild.close_if_quiet(self.recovered_at, now);
         }
-        self.is_line_alert_idle = self.mild.open_since.is_some() && !is_any_present;
+        self.line_hold = self.lull(now).filter(|_| !is_any_present);
+        if site.timeline.degraded.iter().any(|period| site.awaits_own_line(period, now)) {
+            self.line_hold.get_or_insert(Rule::OwnLine.for_now());
+        }
     }
 
     /// Updates whether the site is flapping. An `ongoing` outage prolongs that unless it lasts, but
@@ -357,25 +357,26 @@ impl SiteAlerts {
         fine.condition.since(fine.since.max(self.recovered_at.unwrap_or_default()))
     }
 
-    /// Returns the time until which the site may still be recovering from its last outage.
-    pub fn settles_at(&self) -> Option<Wall> {
-        self.recovered_at.map(|at| at.after(STARTS_WITHIN))
-    }
-
     /// Returns the time until which the site's devices may still be starting after a power cut or a
     /// reboot of the router.
     pub fn starts_up_until(&self) -> Option<Wall> {
-        self.restarts.last().map(|restart| restart.until.after(STARTS_WITHIN))
+        self.restarts.last().map(|restart| restart.until.after(delays::GRACE))
     }
 
-    /// Returns whether a power cut or a reboot of the router explains a failure during `span`.
+    /// Returns the end of the power cut or the reboot of the router that explains a failure during `span`.
     ///
     /// A router explains only the failures of what `was_cut_off` by it.
-    pub fn is_startup(&self, span: Span, was_cut_off: bool) -> bool {
-        let mut restarts = self.restarts.iter();
-        restarts.any(|it| {
+    pub fn restart_explaining(&self, span: Span, was_cut_off: bool) -> Option<Wall> {
+        let restart = self.restarts.iter().rfind(|it| {
             (was_cut_off || it.cause == SiteCause::Host) && it.is_followed_by_startup(span)
-        })
+        })?;
+        Some(restart.until)
+    }
+
+    /// Returns the hold on the all-clear, if the alert about mild symptoms is open.
+    fn lull(&self, now: Wall) -> Option<Hold> {
+        self.mild.open_since?;
+        Some(self.mild.lull(self.recovered_at, now).unwrap_or(Rule::Lull.for_now()))
     }
 
     /// Returns whether the site's announcements can change without any new input.
@@ -427,7 +428,7 @@ impl SiteAlerts {
         let severe = saved.degraded_since.map(|at| LineAlert::Degraded(Grade::Severe).since(at));
         let mild = saved.mild.open_since.map(|at| LineAlert::Degraded(Grade::Mild).since(at));
         self.line = Announced(severe.or(mild));
-        self.is_line_alert_idle = mild.is_some();
+        self.line_hold = mild.map(|_| Rule::Lull.for_now());
         self.backup = Announced(saved.backup_since.map(|since| Condition::Partly.since(since)));
         let lists = [&saved.outages, &saved.degraded, &saved.backup];
         for (finished, list) in self.finished.iter_mut().zip(lists) {

@@ -8,17 +8,16 @@ use std::time::Duration;
 use super::link_state::{AWAY_AFTER, LinkState};
 use crate::manager::board::saved::SavedStops;
 use crate::manager::evaluate::timeline::keep_latest;
+use crate::manager::gate::delays;
 use crate::model::Wall;
 use crate::model::maintenance::Span;
 
 const PERIODS_MAX: usize = 64;
-/// How long an agent gets to reconnect after a restart, in addition to the length of the stop.
-const RECONNECTS_WITHIN: Duration = Duration::from_secs(20);
 /// An agent that has sent nothing for this long has missed a keepalive.
 const UNRESPONSIVE_AFTER: Duration = Duration::from_secs(15);
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(in crate::manager::board) struct Stops {
+pub(crate) struct Stops {
     /// The start and end of each stop, oldest first. The first begins at zero.
     periods: Vec<(Wall, Wall)>,
     /// The latest time at which the manager is known to have been running.
@@ -97,7 +96,7 @@ impl Stops {
         let mut patience = AWAY_AFTER;
         if is_from_start && link.last_seen.is_some() {
             let stopped = self.within(Span { from: link.since.before(AWAY_AFTER), until: now });
-            patience = patience.min(RECONNECTS_WITHIN + stopped);
+            patience = patience.min(delays::RECONNECT_AFTER_RESTART + stopped);
         }
         if link.last_error.is_empty() && now.since(link.since) < patience {
             return None;

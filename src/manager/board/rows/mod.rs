@@ -27,11 +27,11 @@ use crate::model::record::Record;
 use crate::model::{Certificate, DownWhen, Name, Rules, Target, Wall};
 
 pub use live_row::RowState;
-pub(super) use live_row::{LiveRow, Role, RowResult, latest_failure, latest_result};
+pub(crate) use live_row::{LiveRow, Role, RowResult, latest_failure, latest_result};
 
 /// The rows of the fleet, and their timelines.
 #[derive(Debug, Default)]
-pub(super) struct Rows {
+pub(crate) struct Rows {
     /// Sorted by target name and then by agent name.
     rows: Vec<LiveRow>,
     layout: FleetLayout,

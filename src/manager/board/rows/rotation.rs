@@ -6,10 +6,9 @@
 use std::time::Duration;
 
 use crate::manager::evaluate::certificate::worst;
+use crate::manager::gate::delays;
 use crate::model::{Certificate, Wall};
 
-/// How long a certificate that has come back must be absent before it no longer counts.
-const STANDS_FOR: Duration = Duration::from_secs(3600);
 /// How long a replaced certificate is recognised if it comes back.
 const REMEMBERED_FOR: Duration = Duration::from_secs(86_400);
 /// Maximum number of certificates kept per row. The one that was seen longest ago is dropped first.
@@ -50,7 +49,9 @@ impl Rotation {
     /// Returns the worst certificate that counts at `at`, or `None` if there has been only one.
     pub fn standing(&self, at: Wall) -> Option<&Certificate> {
         let standing = self.0.iter().rev().filter(|seen| {
-            seen.replaced_at.is_none_or(|since| seen.has_returned && at.since(since) < STANDS_FOR)
+            seen.replaced_at.is_none_or(|since| {
+                seen.has_returned && at.since(since) < delays::RETURNED_CERTIFICATE
+            })
         });
         worst(standing.map(|seen| &seen.certificate))
     }

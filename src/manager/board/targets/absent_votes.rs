@@ -5,17 +5,14 @@
 //! a problem, and never starts one.
 
 use std::borrow::Cow;
-use std::time::Duration;
 
 use crate::manager::board::rows::Rows;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::quorum::target_state;
 use crate::manager::evaluate::timeline::Timeline;
+use crate::manager::gate::delays;
 use crate::model::Wall;
-
-/// How long an absent agent's vote for down or slow stands.
-const VOTE_LIFETIME: Duration = Duration::from_secs(600);
 
 /// A target's timeline, in which the state is unknown wherever an absent agent's vote prolongs a problem.
 pub(super) struct AlertTimeline<'r> {
@@ -91,7 +88,7 @@ fn vote_expiries(row: &Timeline) -> impl Iterator<Item = Wall> {
     let pairs = row.changes.iter().zip(row.changes.iter().skip(1));
     pairs
         .filter(|((_, before), (_, after))| before.is_problem() && after.is_responding().is_none())
-        .map(|(_, (left_at, _))| left_at.after(VOTE_LIFETIME))
+        .map(|(_, (left_at, _))| left_at.after(delays::ABSENT_VOTE))
 }
 
 /// Returns how the agent of `row` votes at the time `at`, or `None` if it doesn't probe the target then.
@@ -99,7 +96,9 @@ fn vote(row: &Timeline, at: Wall) -> Option<State> {
     let state = row.at(at)?;
     let begun = row.periods().take_while(|(period, _)| period.from <= at);
     match begun.filter(|(_, state)| state.is_responding().is_some()).last() {
-        Some((period, last)) if last.is_problem() && at.since(period.until) < VOTE_LIFETIME => {
+        Some((period, last))
+            if last.is_problem() && at.since(period.until) < delays::ABSENT_VOTE =>
+        {
             Some(last)
         }
         _ => Some(state),

@@ -1,10 +1,8 @@
-//! Decides whether the evidence for an outage is complete enough to announce it.
+//! Finds out whether the evidence for an outage is complete.
 //!
 //! Probes are not synchronized, so a target's failure may be detected before that of its dependency
 //! or of the agent's uplink. Just after startup, an agent that can reach the target may not have
 //! reported yet. And an agent's backlog may show that a target was up after all.
-
-use std::time::Duration;
 
 use crate::base::units::AddressScope;
 use crate::manager::board::agents::{Agents, Origin};
@@ -12,58 +10,54 @@ use crate::manager::board::rows::Rows;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{RowNo, TargetNo};
 use crate::manager::evaluate::quorum::target_state;
+use crate::manager::gate::delays;
+use crate::manager::gate::target::NewOutage;
 use crate::model::Wall;
 use crate::model::alert::Condition;
 use crate::model::maintenance::Span;
 
-/// Maximum delay before a target's outage is announced. The announcement is delayed while the real
-/// cause might be the agent's uplink or one of the target's dependencies.
-const UNCERTAIN_MAX: Duration = Duration::from_secs(60);
-/// Maximum time to wait for an agent's first report on a target.
-const REPORTS_WITHIN: Duration = Duration::from_secs(15);
-/// How long to wait for a target's other agents after one of them connects. The others may be about
-/// to connect too, and deliver older results.
-const OTHERS_WITHIN: Duration = Duration::from_secs(60);
-
 /// What the agents have delivered so far.
 #[derive(Clone, Copy)]
-pub(in crate::manager::board) struct Evidence<'a> {
+pub(crate) struct Evidence<'a> {
     pub rows: &'a Rows,
     pub agents: &'a Agents,
 }
 
 impl Evidence<'_> {
-    /// Returns whether to delay the announcement of a new outage, which has been delayed for
-    /// `held_for` so far.
-    ///
-    /// That is the case while a first report is missing, and for at most [`UNCERTAIN_MAX`] while it is
-    /// uncertain whether the target itself is at fault.
-    pub(super) fn is_uncertain(&self, target: TargetNo, held_for: Duration, now: Wall) -> bool {
+    /// Collects the facts about the target's ongoing outage for the gate.
+    pub(super) fn new_outage(&self, target: TargetNo, noticed_at: Wall, now: Wall) -> NewOutage {
         let latest = self.rows.timelines().target(target).latest();
-        self.waits_for_report(target, now)
-            || latest.is_some_and(|(_, from)| self.is_power_cut(target, Span { from, until: now }))
-            || (held_for < UNCERTAIN_MAX && self.certain_state(target) != State::Down)
+        NewOutage {
+            noticed_at,
+            awaits_first_report: self.waits_for_report(target, now),
+            is_certain: self.certain_state(target) == State::Down,
+            site_back_at: latest
+                .and_then(|(_, from)| self.power_cut_end(target, Span { from, until: now })),
+        }
     }
 
-    /// Returns whether a power cut or a router's reboot explains an outage during `span`, because it
+    /// Returns the end of the power cut or router's reboot that explains an outage during `span`, because it
     /// hit every site that probes the target. The site's alert then covers the devices that are slower
     /// to start, but no heartbeat, which is only down if its job has failed or missed its turn.
-    pub(super) fn is_power_cut(&self, target: TargetNo, span: Span) -> bool {
+    pub(super) fn power_cut_end(&self, target: TargetNo, span: Span) -> Option<Wall> {
         if self.rows.target_config(target).kind.is_heartbeat() {
-            return false;
+            return None;
         }
         let layout = self.rows.layout();
-        layout.rows_of(target).all(|row| {
+        let mut end = Wall::LAST;
+        for row in layout.rows_of(target) {
             let before = self.rows.timelines().row(row).at(span.from.offset_by(-1));
             let was_cut_off = before == Some(State::Unknown);
-            self.agents[layout.agents[row]].site.is_startup(span, was_cut_off)
-        })
+            end = end
+                .min(self.agents[layout.agents[row]].site.restart_explaining(span, was_cut_off)?);
+        }
+        Some(end)
     }
 
     /// Returns whether a manager that started at `started_at` is still waiting for some agent's
     /// first report on a target.
     pub fn awaits_first_reports(&self, started_at: Wall, now: Wall) -> bool {
-        now.since(started_at) < REPORTS_WITHIN
+        now.since(started_at) < delays::FIRST_REPORT
             && self.rows.all().any(|row| self.awaits_first_report(row, now))
     }
 
@@ -81,7 +75,7 @@ impl Evidence<'_> {
                 if agent.awaited_record.is_some() {
                     return true;
                 }
-                has_new_connection |= now.since(link.since) < OTHERS_WITHIN;
+                has_new_connection |= now.since(link.since) < delays::OTHER_BACKLOGS;
             }
         }
         is_any_missing && has_new_connection
@@ -160,7 +154,7 @@ impl Evidence<'_> {
         let is_disconnected = announced.is(Condition::Away);
         let row = &self.rows[row];
         let is_expected = !is_disconnected && !row.is_paused();
-        !row.reported && is_expected && now.since(row.created_at) < REPORTS_WITHIN
+        !row.reported && is_expected && now.since(row.created_at) < delays::FIRST_REPORT
     }
 
     /// Returns whether an agent's failures to reach `target` could be explained by an outage of the

@@ -1,4 +1,4 @@
-//! Decides when a change in the condition of a target or its certificate is announced.
+//! Follows the conditions of a target and its certificate, as far as the gate lets them change.
 //!
 //! A certificate is a separate subject, and never affects whether its target is up. Two rules
 //! prevent false or excessive alarms. A new outage is held back briefly while the evidence is
@@ -20,19 +20,16 @@ use crate::manager::evaluate::certificate::{latest_warning, next_warning};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::timeline::Timeline;
+use crate::manager::gate::target::{FastAgain, hold_end_of_slowness, hold_outage};
+use crate::manager::gate::{Hold, Rule};
 use crate::manager::silences::{Cause, Muted};
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::maintenance::Span;
 use crate::model::{Name, Trust, Wall};
 
-/// How long a slow target that may be wavering around its limit must be fast to have recovered, unless
-/// this many probes take longer.
-const STEADY_MIN: Duration = Duration::from_secs(300);
-const STEADY_PROBES_MIN: u32 = 6;
-
 /// What has been announced about a target, and the state needed to decide what to announce next.
 #[derive(Debug, Default)]
-pub(in crate::manager::board) struct LiveTarget {
+pub(crate) struct LiveTarget {
     pub name: Name,
     /// This is [`Condition::Gone`] after a problem whose end nobody has measured.
     pub announced: Announced,
@@ -54,6 +51,8 @@ pub(in crate::manager::board) struct LiveTarget {
     pub visible_at: Option<Wall>,
     /// When the announcement of the current outage was first delayed to wait for more evidence.
     pub(super) held_since: Option<Wall>,
+    /// The rule that keeps a change from being announced.
+    pub hold: Option<Hold>,
     pub(super) outages: FinishedOutages,
     pub(super) gaps: Gaps,
     /// The periods in which the target had, or could still turn out to have, an outage before the
@@ -68,12 +67,12 @@ pub(in crate::manager::board) struct LiveTarget {
 }
 
 times!(LiveTarget: announced, certificate, partial_outage, unmuted_at, lost_at, visible_at,
-    held_since, outages, gaps, before_edit; name, muted, timer_at, awaits_witness, is_edited,
+    held_since, hold, outages, gaps, before_edit; name, muted, timer_at, awaits_witness, is_edited,
     has_lapsed_certificate);
 
 /// The inputs of an evaluation round.
 #[derive(Clone, Copy)]
-pub(in crate::manager::board) struct Round<'a> {
+pub(crate) struct Round<'a> {
     pub evidence: Evidence<'a>,
     pub muted: &'a Muted<'a>,
     pub now: Wall,
@@ -81,7 +80,7 @@ pub(in crate::manager::board) struct Round<'a> {
 
 /// The outcome of evaluating a target.
 #[derive(Debug, Default)]
-pub(in crate::manager::board) struct Evaluation {
+pub(crate) struct Evaluation {
     /// The changes to announce, in order.
     pub changes: Vec<Change>,
     /// Whether something must be saved even if there is nothing to announce.
@@ -147,10 +146,8 @@ impl LiveTarget {
         let condition = self.condition(timeline, now).filter(|_| unfinished.is_none());
         let condition =
             condition.map(|is| self.unless_unconfirmed(rows, target, is, expired_at, now));
-        let is_premature = condition.is_some_and(|is| {
-            self.is_wavering(rows, target, is, now)
-                || (self.is_retraction(is) && evidence.may_be_confirming(target))
-        });
+        let recovery_hold = condition.and_then(|is| self.hold_recovery(evidence, target, is, now));
+        let is_premature = recovery_hold.is_some();
         let condition = condition.filter(|_| !is_premature);
         let is_new_outage = condition.is_some_and(|current| current.condition == Condition::Down)
             && !self.announced.is(Condition::Down);
@@ -162,9 +159,14 @@ impl LiveTarget {
                     && now.since(current.since) < rows.rules(target).interval
                     && matches!(timeline.changes[..], [.., (_, State::Unknown), _])
             });
-        if is_slow_start
-            || (is_new_outage && evidence.is_uncertain(target, now.since(held_since), now))
-        {
+        let problem_hold = if is_new_outage {
+            hold_outage(&evidence.new_outage(target, held_since, now), now)
+        } else {
+            is_slow_start.then_some(Rule::Uncertain.for_now())
+        };
+        self.hold =
+            problem_hold.or(recovery_hold).or(held_until.map(|at| Rule::AbsentVote.until(at)));
+        if problem_hold.is_some() {
             self.held_since = Some(held_since);
         } else {
             if let Some(next) = condition.filter(|next| next.condition != Condition::Down) {
@@ -179,8 +181,9 @@ impl LiveTarget {
         let certificate = self.certificate_condition(rows, target, now);
         let subject = Subject::Certificate(self.name.clone());
         changes.extend(self.certificate.update(subject, certificate));
-        let sites = self.partial_outage.sites.update(evidence, target, now);
+        let has_new_losses = self.partial_outage.sites.update(evidence, target, now);
         let (partial_outage, partial_outage_at) = self.partial_outage.evaluate(rows, target, now);
+        self.partial_outage.due_at = partial_outage_at;
         let subject = Subject::Locations(self.name.clone());
         changes.extend(self.partial_outage.announced.update(subject, partial_outage));
 
@@ -189,9 +192,9 @@ impl LiveTarget {
             rows.certificate(target).and_then(|cert| next_warning(cert, warning_days, now));
         Evaluation {
             changes,
-            is_unsaved: has_new_gaps || sites.has_changed,
+            is_unsaved: has_new_gaps || has_new_losses,
             is_unsettled: !pending.is_empty()
-                || sites.is_pending
+                || !self.partial_outage.sites.holds.is_empty()
                 || awaits_turn
                 || is_premature
                 || self.held_since.is_some()
@@ -242,6 +245,7 @@ impl LiveTarget {
         self.certificate = Announced::default();
         self.partial_outage = PartialOutage::default();
         self.held_since = None;
+        self.hold = None;
         self.lost_at = None;
     }
 
@@ -368,24 +372,31 @@ impl LiveTarget {
         is.is_fine() && Some(is.since) < self.announced.since(Condition::Down)
     }
 
-    /// Returns whether it is too early to announce that a slow target `is` fine again, because its replies
-    /// still take more than half of its limit, or because it has just relapsed once.
-    fn is_wavering(&self, rows: &Rows, target: TargetNo, is: TimedCondition, now: Wall) -> bool {
-        if !(self.announced.is(Condition::Slow) && is.is_fine()) {
-            return false;
+    /// Returns the rule that holds the news that the target `is` fine again, if any.
+    fn hold_recovery(
+        &self,
+        evidence: Evidence<'_>,
+        target: TargetNo,
+        is: TimedCondition,
+        now: Wall,
+    ) -> Option<Hold> {
+        if self.is_retraction(is) && evidence.may_be_confirming(target) {
+            return Some(Rule::Uncertain.for_now());
         }
+        let rows = evidence.rows;
         let rules = rows.rules(target);
-        let steady_min = STEADY_MIN.max(rules.interval * STEADY_PROBES_MIN);
-        let Some(limit) = rules.slow.filter(|_| now.since(is.since) < steady_min) else {
-            return false;
+        let limit = rules.slow.filter(|_| self.announced.is(Condition::Slow) && is.is_fine())?;
+        let previous_gap = match rows.timelines().target(target).changes[..] {
+            [.., (_, State::Slow), (up_at, State::Up), (slow_at, State::Slow), _] => {
+                Some((up_at, slow_at))
+            }
+            _ => None,
         };
-        let has_relapsed = matches!(
-            rows.timelines().target(target).changes[..],
-            [.., (_, State::Slow), (up_at, State::Up), (slow_at, State::Slow), _]
-                if slow_at.since(up_at) < steady_min
-        );
         let latest = latest_result(&rows.agreeing(target, Condition::Fine));
-        has_relapsed || latest.is_some_and(|last| Duration::from_micros(last.us) > limit / 2)
+        let is_near_limit = latest.is_some_and(|last| Duration::from_micros(last.us) > limit / 2);
+        let facts =
+            FastAgain { since: is.since, interval: rules.interval, previous_gap, is_near_limit };
+        hold_end_of_slowness(&facts, now)
     }
 
     /// Updates [`LiveTarget::has_lapsed_certificate`]. Call this before announcing the expiry.
@@ -489,7 +500,7 @@ impl LiveTarget {
             || is_excused(rows, target, round.muted, outage);
         let was_announced =
             self.announced.since(Condition::Down).is_some_and(|since| since < until);
-        let is_power_cut = !was_announced && round.evidence.is_power_cut(target, outage);
+        let is_power_cut = !was_announced && round.evidence.power_cut_end(target, outage).is_some();
         if is_muted || is_power_cut || self.is_suppressed(rows.timelines().target(target), &outage)
         {
             self.outages.push(FinishedOutage::new(None, outage));

@@ -7,13 +7,11 @@ use std::time::Duration;
 
 use crate::manager::board::rows::{Rows, latest_failure};
 use crate::manager::evaluate::layout::TargetNo;
+use crate::manager::gate::delays;
 use crate::manager::silences::Muted;
 use crate::model::heartbeat::Timing;
 use crate::model::maintenance::Span;
 use crate::model::{FailureKind, Wall, millis};
-
-/// How long after the end of planned work a job's alert may be delayed.
-const WAIT_MAX: Duration = Duration::from_secs(3600);
 
 /// Returns whether `outage` of `target` is a check-in that was missed during planned work, and ends
 /// before the job's next turn is over.
@@ -34,7 +32,7 @@ pub(super) fn is_excused(rows: &Rows, target: TargetNo, muted: &Muted<'_>, outag
 /// `None` if its next turn and grace end too late for that.
 fn next_deadline(timing: &Timing, due: Wall, end: Wall) -> Option<Wall> {
     let grace = timing.effective_grace();
-    let limit = end.after(WAIT_MAX);
+    let limit = end.after(delays::MISSED_TURN);
     match timing {
         Timing::Cron(cron) => {
             let start = cron.next_start(end.offset_by(-1))?;

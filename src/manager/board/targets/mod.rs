@@ -25,16 +25,15 @@ use crate::model::{Name, Wall};
 pub(super) use certainty::Evidence;
 use live_target::Evaluation;
 pub(super) use live_target::{LiveTarget, Round};
-pub use lost_sites::SiteReach;
 pub use partial_outage::PARTIAL_OUTAGE_DELAY;
-pub(super) use partial_outage::describe_partial_outage;
+pub(crate) use partial_outage::rows_with_other_certificate;
 
 /// Maximum number of finished outages kept in total for targets that have left the fleet.
 const REMOVED_OUTAGES_MAX: usize = 1_000;
 
 /// The targets that at least one agent probes.
 #[derive(Debug, Default)]
-pub(super) struct Targets {
+pub(crate) struct Targets {
     /// Sorted by name, like the targets of the layout.
     targets: Vec<LiveTarget>,
     /// Finished outages of removed targets, kept so that they are not announced again if the target
@@ -134,7 +133,7 @@ impl Targets {
         }
         for (name, loss) in &saved.site_losses {
             if let Some(target) = rows.layout().target_index(&rename(name)) {
-                self.targets[target].partial_outage.sites.0.push(loss.clone());
+                self.targets[target].partial_outage.sites.latest.push(loss.clone());
             }
         }
         for (name, outage) in &saved.outages {
@@ -196,7 +195,7 @@ impl Targets {
         }
         for target in &self.targets {
             let name = &target.name;
-            for loss in &target.partial_outage.sites.0 {
+            for loss in &target.partial_outage.sites.latest {
                 saved.site_losses.push((name.clone(), loss.clone()));
             }
             for TimedCondition { condition, since } in target.problems() {

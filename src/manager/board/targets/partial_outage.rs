@@ -7,31 +7,31 @@
 use std::time::Duration;
 
 use super::lost_sites::LostSites;
-use crate::base::text::{format_list, with_cause};
-use crate::manager::board::agents::MAX_LISTED_NAMES;
 use crate::manager::board::announced::Announced;
-use crate::manager::board::rows::{LiveRow, Rows, latest_failure};
-use crate::manager::board::titles::Names;
+use crate::manager::board::rows::{LiveRow, Rows};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::timeline::Timeline;
+use crate::manager::gate::delays;
 use crate::model::Wall;
 use crate::model::alert::{Condition, TimedCondition};
 
 /// How long agents must disagree about whether a target is up before a partial outage is announced,
 /// unless a site has lost the target.
-pub const PARTIAL_OUTAGE_DELAY: Duration = Duration::from_secs(600);
+pub const PARTIAL_OUTAGE_DELAY: Duration = delays::PARTIAL;
 
 /// The state of one target's partial outage.
 #[derive(Debug, Default)]
-pub(in crate::manager::board) struct PartialOutage {
+pub(crate) struct PartialOutage {
     pub announced: Announced,
     pub sites: LostSites,
+    /// When a disagreement between the agents will have lasted for long enough to be announced.
+    pub due_at: Option<Wall>,
     /// When the target's agents started seeing different certificates.
     pub(super) differs_since: Option<Wall>,
 }
 
-times!(PartialOutage: announced, sites, differs_since);
+times!(PartialOutage: announced, sites, due_at, differs_since);
 
 impl PartialOutage {
     /// Evaluates whether a target has a partial outage, and tracks how long its agents have been
@@ -102,27 +102,11 @@ impl PartialOutage {
     }
 }
 
-/// Describes how the agents' results for `target` differ. For example, if the agent `attic`
-/// can't reach it, the text is `not from attic: connect to 10.0.0.7:443: timed out after 3s`.
-pub(in crate::manager::board) fn describe_partial_outage(
-    rows: &Rows,
-    target: TargetNo,
-    names: Names<'_>,
-) -> String {
-    let failing = rows.agreeing(target, Condition::Down);
-    if !failing.is_empty() {
-        let cause = latest_failure(&failing).map_or("", |last| &last.text);
-        return with_cause(&format!("not from {}", agent_names(&failing, names)), cause);
-    }
-    let differing = rows_with_other_certificate(rows, target);
-    format!("with a different certificate from {}", agent_names(&differing, names))
-}
-
 /// Compares the certificates that the agents see for `target`, and returns the agent-target
 /// pairs whose certificate differs from the first agent's. Only agents that can connect to the
 /// target and have seen a certificate are considered. Agents may report the certificates of
 /// different servers in a chain of redirects, and those aren't compared.
-fn rows_with_other_certificate(rows: &Rows, target: TargetNo) -> Vec<&LiveRow> {
+pub(crate) fn rows_with_other_certificate(rows: &Rows, target: TargetNo) -> Vec<&LiveRow> {
     let rows = rows.agreeing(target, Condition::Fine).into_iter();
     let mut seen = rows.filter_map(|row| Some((row, row.certificate.as_deref()?)));
     let Some((_, first)) = seen.next() else { return Vec::new() };
@@ -143,8 +127,4 @@ fn may_still_be_down(row: &Timeline) -> bool {
         State::Stale => row.latest().is_some_and(|(state, _)| state == State::Down),
         _ => false,
     }
-}
-
-fn agent_names(rows: &[&LiveRow], names: Names<'_>) -> String {
-    format_list(&names.sites(rows.iter().map(|row| &row.agent)), MAX_LISTED_NAMES)
 }

@@ -64,12 +64,11 @@ fn an_outage_known_only_from_a_backlog_is_noted_once() {
     assert_eq!(play.ended(301), ["web 10-40"]);
     let text = "web was down from 1970-01-12 13:46:50 to 13:47:20 UTC (30s)";
     assert_eq!(play.announced(), [text]);
-    let days = change_text::describe_change(
-        &play.board,
-        &Change::outage(name("web"), at(10), at(40_000)),
-        Names { audience: &Selection::default(), titles: None },
+    let days = BoardView { board: &play.board, now: at(40_000) }.log_line(&Change::outage(
+        name("web"),
+        at(10),
         at(40_000),
-    );
+    ));
     assert_eq!(days, "web was down from 1970-01-12 13:46:50 to 1970-01-13 00:53:20 UTC (11h6m30s)");
     assert_eq!(play.ended(400).len(), 1);
     // A restart or a new fleet file does not note it again.

@@ -2,12 +2,10 @@
 
 use std::time::Duration;
 
-use super::Board;
-use super::agents::{AWAY_AFTER, LiveAgent, MAX_LISTED_NAMES};
-use super::titles::Names;
 use crate::base::text::{format_list, with_cause};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_incident_length, format_latency};
+use crate::manager::board::{AWAY_AFTER, Board, LiveAgent, MAX_LISTED_NAMES, Names};
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
     LineState, SiteCause, SiteOutage, SiteTimeline, describe_trace, trace_during,

@@ -8,30 +8,29 @@
 use std::borrow::Borrow;
 use std::time::Duration;
 
-use super::Board;
-use super::agents::{MAX_LISTED_NAMES, describe_path_fault};
-use super::blind_spots::NOT_DELIVERING;
-use super::rows::{Role, latest_failure, latest_result};
-use super::saved::SiteLoss;
-use super::shared_agent::{VisibleTrouble, visible_trouble};
-use super::site_text::SiteText;
-use super::subject::SubjectIndex;
-use super::targets::describe_partial_outage;
-use super::titles::Names;
+use super::site::SiteText;
 use crate::base::text::{format_list, with_cause};
 use crate::base::time_zone::Zone;
-use crate::base::units::{AddressScope, format_duration, format_incident_length, format_latency};
+use crate::base::units::{
+    AddressScope, Family, format_duration, format_incident_length, format_latency,
+};
+use crate::manager::board::{
+    Board, LiveAgent, LiveRow, MAX_LISTED_NAMES, NOT_DELIVERING, Names, Role, Rows, SiteLoss,
+    SubjectIndex, VisibleTrouble, latest_failure, latest_result, rows_with_other_certificate,
+    visible_trouble,
+};
 use crate::manager::evaluate::certificate::describe;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
 use crate::manager::evaluate::packet_loss::highest_loss;
+use crate::manager::evaluate::site::describe_evidence;
 use crate::manager::evaluate::timeline::periods_in;
 use crate::model::alert::{Change, Condition, Subject};
 use crate::model::config::Selection;
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
 use crate::model::wording::Closure;
-use crate::model::{Name, Rules, Wall};
+use crate::model::{Name, PathEvidence, Rules, Wall};
 
 /// Maximum number of targets listed by name when reporting which targets an agent can't check.
 const LOST_MAX: usize = 20;
@@ -155,7 +154,8 @@ pub(super) fn lost_sites<'b>(
     change: &Change,
     audience: &Selection,
 ) -> Vec<&'b SiteLoss> {
-    let mut losses: Vec<&SiteLoss> = board.targets[target].partial_outage.sites.0.iter().collect();
+    let mut losses: Vec<&SiteLoss> =
+        board.targets[target].partial_outage.sites.latest.iter().collect();
     losses.retain(|loss| {
         audience.has_agent(&loss.agent)
             && loss.until.is_none_or(|until| !change.was.is_fine() && until >= change.was.since)
@@ -381,6 +381,40 @@ fn describe_uplink_down(board: &Board, agent: AgentNo, names: Names<'_>) -> Stri
         details.push(format!("no answer from {}", format_list(&unresponsive, MAX_LISTED_NAMES)));
     }
     with_cause("lost its network", &details.join("; "))
+}
+
+/// Describes how the agents' results for `target` differ. For example, if the agent `attic`
+/// can't reach it, the text is `not from attic: connect to 10.0.0.7:443: timed out after 3s`.
+fn describe_partial_outage(rows: &Rows, target: TargetNo, names: Names<'_>) -> String {
+    let failing = rows.agreeing(target, Condition::Down);
+    if !failing.is_empty() {
+        let cause = latest_failure(&failing).map_or("", |last| &last.text);
+        return with_cause(&format!("not from {}", agent_names(&failing, names)), cause);
+    }
+    let differing = rows_with_other_certificate(rows, target);
+    format!("with a different certificate from {}", agent_names(&differing, names))
+}
+
+fn agent_names(rows: &[&LiveRow], names: Names<'_>) -> String {
+    format_list(&names.sites(rows.iter().map(|row| &row.agent)), MAX_LISTED_NAMES)
+}
+
+/// Describes the fault that the agent has measured in its LAN or internet connection, if there
+/// is one.
+fn describe_path_fault(agent: &LiveAgent) -> Option<String> {
+    let path = agent.link.as_ref()?.path?;
+    let doubted =
+        path.doubt.map(|doubt| (doubt.family, doubt.evidence.unwrap_or(PathEvidence::Networks)));
+    let measured = path.lan.or(path.line).map(|fault| (Family::Any, fault.evidence));
+    let (family, evidence) =
+        measured.or(doubted).filter(|(_, seen)| *seen != PathEvidence::Guess)?;
+    let router = path.router.map(|router| router.state);
+    let part = match family {
+        _ if path.lan.is_some() => "LAN".to_string(),
+        Family::Any => "line".to_string(),
+        family => format!("IPv{family}"),
+    };
+    Some(format!("its {part} is down ({})", describe_evidence(evidence, router)))
 }
 
 /// Returns a suffix for a recovery that names the sites that can't reach the target yet.

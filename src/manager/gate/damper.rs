@@ -1,20 +1,28 @@
-//! Damps the messages about the mild symptoms of a line. Pages and reports have every period.
+//! Damps the messages about trouble that keeps coming back. Pages and reports have every episode.
 //!
-//! The first symptom opens an alert, which stays open until the line has been quiet for a while. If the
-//! trouble then comes back, it is chronic, and the next recovery waits for days. A line that is poor
-//! every evening therefore causes three messages, and a fourth once that has stopped.
+//! Such trouble is chronic, and its recovery waits until it has really stopped. A line that is poor
+//! every evening therefore causes three messages, and a fourth once that is over.
 
 use std::time::Duration;
 
+use super::delays::{Damping, POOR_LINE};
+use super::{Hold, Rule};
 use crate::base::json::object_fields;
 use crate::model::Wall;
 
-/// How long the line must be quiet for a first recovery.
-const QUIET_MIN: Duration = Duration::from_secs(30 * 60);
-/// Trouble that returns within this time is chronic, and must then be absent for as long. That spans
-/// the weekend of a line that is only busy on working days.
-const CHRONIC_WITHIN: Duration = Duration::from_secs(3 * 86_400);
+impl Damping {
+    /// Returns whether an episode that began at `from` is in a row with one that `ended_at` that time.
+    pub fn is_relapse(self, ended_at: Option<Wall>, from: Wall) -> bool {
+        ended_at.is_some_and(|at| from.since(at) < self.within)
+    }
 
+    /// Returns how long the recovery from the last of so many `episodes` in a row has to last.
+    pub fn recovery_wait(self, episodes: u64) -> Duration {
+        if episodes >= self.chronic_from { self.within } else { self.first_wait }
+    }
+}
+
+/// An alert about a poor line, which stays open between episodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Damper {
     /// When the trouble began, while its alert is open.
@@ -33,7 +41,7 @@ impl Damper {
     pub fn open(&mut self, since: Wall) {
         if self.open_since.is_none() {
             self.open_since = Some(since);
-            self.is_chronic = self.seen_at.is_some_and(|at| since.since(at) < CHRONIC_WITHIN);
+            self.is_chronic = POOR_LINE.is_relapse(self.seen_at, since);
         }
     }
 
@@ -52,12 +60,18 @@ impl Damper {
         }
     }
 
-    /// Closes the alert if the line has been quiet for long enough. It must also have been measured
-    /// for a while since the site last `recovered_at`, because an outage is not quiet.
+    /// Returns the hold on the all-clear. The line must also have been measured for a while since the
+    /// site last `recovered_at`, because an outage is not quiet.
+    pub fn lull(&self, recovered_at: Option<Wall>, now: Wall) -> Option<Hold> {
+        let wait = POOR_LINE.recovery_wait(1 + u64::from(self.is_chronic));
+        let quiet_at = self.seen_at.map(|at| at.after(wait));
+        let until = quiet_at.max(recovered_at.map(|at| at.after(POOR_LINE.first_wait)))?;
+        (now < until).then_some(Rule::Lull.until(until))
+    }
+
+    /// Closes the alert if its [`Damper::lull`] is over.
     pub fn close_if_quiet(&mut self, recovered_at: Option<Wall>, now: Wall) {
-        let quiet_min = if self.is_chronic { CHRONIC_WITHIN } else { QUIET_MIN };
-        let is_quiet = self.seen_at.is_none_or(|at| now.since(at) >= quiet_min);
-        if is_quiet && recovered_at.is_none_or(|at| now.since(at) >= QUIET_MIN) {
+        if self.lull(recovered_at, now).is_none() {
             self.open_since = None;
         }
     }

@@ -1,0 +1,81 @@
+//! The delays and quiet periods of the gate. A receiver's `group_wait` comes on top of them.
+//!
+//! Those that also define an incident in reports belong to `evaluate`, and are only named here.
+
+use std::time::Duration;
+
+use crate::manager::evaluate::quorum::SITE_LOSS_MIN;
+use crate::manager::evaluate::site::STARTS_WITHIN;
+use crate::net::link::protocol::KEEPALIVE_INTERVAL_S;
+
+/// How long the recovery from one kind of trouble waits. [`super::damper`] applies these times.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Damping {
+    /// The wait while the trouble is not chronic.
+    pub first_wait: Duration,
+    /// The trouble is chronic from this many episodes in a row.
+    pub chronic_from: u64,
+    /// Episodes are in a row if they are less than this apart. Chronic trouble must be absent for as long.
+    pub within: Duration,
+}
+
+const fn seconds(count: u64) -> Duration {
+    Duration::from_secs(count)
+}
+
+const fn minutes(count: u64) -> Duration {
+    seconds(60 * count)
+}
+
+const fn hours(count: u64) -> Duration {
+    minutes(60 * count)
+}
+
+/// `maintenance`: how long afterwards a job that has missed its turn may stay muted.
+pub(crate) const MISSED_TURN: Duration = hours(1);
+/// `uncertain`: how long an outage waits for an agent's first report on the target.
+pub(crate) const FIRST_REPORT: Duration = seconds(15);
+/// `uncertain`: how long an outage waits while a dependency or the line may turn out to be down.
+pub(crate) const UNCERTAIN: Duration = minutes(1);
+/// `uncertain`: how long a past outage waits for the target's other agents after one has connected.
+pub(crate) const OTHER_BACKLOGS: Duration = minutes(1);
+/// `grace`: how long things may take to return after an outage of a site.
+pub(crate) const GRACE: Duration = STARTS_WITHIN;
+/// `grace`: how long a site's lost target may take to return after the agent's connection.
+pub(crate) const GRACE_AFTER_RECONNECT: Duration = seconds(30);
+/// `absent-vote`: how long an absent agent's vote for down or slow stands.
+pub(crate) const ABSENT_VOTE: Duration = minutes(10);
+/// `partial`: how long a site must fail to reach a target that others reach.
+pub(crate) const LOST_TARGET: Duration = SITE_LOSS_MIN;
+/// `partial`: how long other agents must disagree about a target.
+pub(crate) const PARTIAL: Duration = minutes(10);
+/// `own-line`: how long the built-in agent may take to find that its line shares a site's symptom.
+pub(crate) const OWN_SYMPTOM: Duration = minutes(2);
+/// `own-line`: the same for mild loss, which takes longer to prove.
+pub(crate) const OWN_MILD_LOSS: Duration = minutes(15);
+/// `reconnect`: how long an agent may take to connect after the manager has been away.
+pub(crate) const RECONNECT: Duration = minutes(1);
+/// `reconnect`: the same after a quick restart, in addition to the length of the stop.
+pub(crate) const RECONNECT_AFTER_RESTART: Duration = seconds(20);
+/// `new-address`: how long the sites may take to find the manager, less the receiver's wait.
+pub(crate) const NEW_ADDRESS: Duration = minutes(3).saturating_sub(AWAY_WAIT);
+
+/// `damping`: a slow target. The time is extended to [`SLOW_TARGET_PROBES`] intervals.
+pub(crate) const SLOW_TARGET: Damping =
+    Damping { first_wait: Duration::ZERO, chronic_from: 2, within: minutes(5) };
+pub(crate) const SLOW_TARGET_PROBES: u32 = 6;
+/// `damping`: a site's lost target.
+pub(crate) const REPEATED_LOSS: Damping =
+    Damping { first_wait: Duration::ZERO, chronic_from: 3, within: minutes(10) };
+/// `damping`: how long a bad certificate that has come back must be absent.
+pub(crate) const RETURNED_CERTIFICATE: Duration = hours(1);
+/// `lull`: a poor line. Three days span the weekend of a line that is only busy on working days.
+pub(crate) const POOR_LINE: Damping =
+    Damping { first_wait: minutes(30), chronic_from: 2, within: hours(72) };
+
+/// A site's problem is noticed late, so its `group_wait` counts from its start. At least this much
+/// remains, which is enough for other sites that fail with it to be noticed.
+pub(crate) const LATE_WAIT: Duration = seconds(5);
+/// The same for a lost connection. The agent may have sent nothing for a keepalive interval before
+/// the cut, so it can time out that much later than the manager, and only then reconnects.
+pub(crate) const AWAY_WAIT: Duration = seconds(KEEPALIVE_INTERVAL_S + 1);

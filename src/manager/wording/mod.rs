@@ -1,0 +1,200 @@
+//! Puts changes into words, for the event log and for alerts. Nothing here decides what is announced.
+
+mod change;
+mod site;
+
+pub use change::{describe_observers, describe_slow_criteria};
+
+use crate::manager::board::{
+    AlertSource, BoardView, Names, SubjectIndex, Wording, latest_failure, visible_problem,
+};
+use crate::manager::evaluate::health::State;
+use crate::manager::evaluate::layout::TargetNo;
+use crate::model::Wall;
+use crate::model::alert::{AgentView, AlertEvent, Change, Condition, LineAlert, Subject};
+use crate::model::config::Selection;
+use crate::model::symptom::{LineCondition, LossPlace};
+use crate::model::wording::{FailedPart, Problem};
+use change::{describe_change, describe_time, lost_sites};
+use site::{SiteText, line_conditions};
+
+impl Wording for BoardView<'_> {
+    fn log_line(&self, change: &Change) -> String {
+        let board = self.board;
+        let names = Names { audience: &Selection::default(), titles: None };
+        let mut text = describe_change(board, change, names, self.now);
+        let target = board.find_subject(&change.subject).and_then(SubjectIndex::target);
+        if target.is_some_and(|target| board.rows.has_alerts_off(target)) {
+            text += " (alerts off)";
+        } else if let Some(cause) = target.and_then(|target| board.targets[target].muted) {
+            text += &format!(" ({cause})");
+        }
+        text
+    }
+
+    fn alert_event(&self, mut change: Change, audience: &Selection) -> AlertEvent {
+        let board = self.board;
+        if let Some(SubjectIndex::Target(target)) = board.find_subject(&change.subject) {
+            board.targets[target].extend_across_pauses(&mut change);
+        }
+        if let Subject::Target(name) | Subject::Locations(name) = &change.subject {
+            for since in [&mut change.was.since, &mut change.is.since] {
+                *since = audience.visible_since(&board.catalogue, name, *since, Wall::LAST);
+            }
+        }
+        let change = board.without_gaps(change);
+        let names = Names { audience, titles: Some(&board.titles) };
+        let text = describe_change(board, &change, names, self.now);
+        let mut event = AlertEvent::new(change, text);
+        event.url = self.url_of(&event.subject, audience);
+        event.cause = self.failed_part(&event.change);
+        event.problem = self.problem(&event.change, audience);
+        event.symptoms = self.line_conditions(&event.change).iter().map(|it| it.symptom).collect();
+        event.title = names.title(&event.subject).map(str::to_string);
+        if event.is.condition == Condition::Gone {
+            event.closure = board.closure(&event.subject, audience);
+            if self.has_left(&event.subject, audience) {
+                let name = event.subject.name();
+                event.text = format!("{name} is no longer one of this receiver's targets");
+            }
+            return event;
+        }
+        let Some(subject) = board.find_subject(&event.subject) else { return event };
+        let Some(target) = subject.target() else { return event };
+        let sites = match subject {
+            SubjectIndex::Target(_) => {
+                Vec::from_iter(names.home(board.rows.name_and_group(target)))
+            }
+            SubjectIndex::PartialOutage(_) => {
+                let losses = lost_sites(board, target, &event.change, audience).into_iter();
+                let losses = losses.filter(|loss| loss.until.is_some() == event.is.is_fine());
+                losses.map(|loss| names.site(loss.agent.as_str())).collect()
+            }
+            _ => Vec::new(),
+        };
+        event.sites = sites.into_iter().map(str::to_string).collect();
+        event.address = Some(board.rows.target_config(target).full_address());
+
+        // Omit the agents' current results, which are irrelevant to an event about a certificate or
+        // a past outage.
+        if matches!(subject, SubjectIndex::Certificate(_)) || event.is_past() {
+            return event;
+        }
+        event.agents = self.agent_views(target);
+        event.agents.retain(|agent| audience.has_agent(&agent.name));
+        if matches!(event.is.condition, Condition::Down | Condition::Partly) {
+            let failing = board.rows.agreeing(target, Condition::Down);
+            event.why = latest_failure(&failing).and_then(|last| last.why);
+        }
+        event
+    }
+
+    fn alert_details(&self, change: &Change, selection: &Selection) -> Vec<String> {
+        let mut details = Vec::new();
+        if let Some(SubjectIndex::Agent(agent)) = self.board.find_subject(&change.subject) {
+            let names = Names { audience: selection, titles: Some(&self.board.titles) };
+            details = SiteText { board: self.board, agent, change, names, now: self.now }.details();
+        }
+        details.extend(describe_time(self.board, change, selection, self.now));
+        details
+    }
+}
+
+impl BoardView<'_> {
+    /// Returns whether the subject's target is still in the fleet, possibly under another name, but
+    /// outside `audience`.
+    fn has_left(&self, subject: &Subject, audience: &Selection) -> bool {
+        let target = self.board.catalogue.holder(subject.name(), Wall::LAST);
+        let target = target.filter(|_| subject.names_target());
+        target.is_some_and(|target| target.is_listed() && !audience.has_target(&target.label))
+    }
+
+    /// Returns the page of the subject's target or site, or the status page if it has neither or
+    /// is no longer part of `audience`.
+    fn url_of(&self, subject: &Subject, audience: &Selection) -> Option<String> {
+        let root = self.board.page_url.as_ref()?;
+        let name = subject.name();
+        let target = self.board.find_subject(subject).and_then(SubjectIndex::target);
+        Some(if subject.names_agent() && self.has_agent(name) && audience.has_agent(name) {
+            format!("{root}site/{name}")
+        } else if target.is_some() && audience.has_target(name) {
+            format!("{root}target/{name}")
+        } else {
+            root.clone()
+        })
+    }
+
+    /// If `change` ends an outage of a site, returns the part that was down for longest. The end of
+    /// a degraded period has a part only if that was the LAN.
+    fn failed_part(&self, change: &Change) -> Option<FailedPart> {
+        let name = change.subject.name();
+        let timeline = self.board.site_timeline(name).filter(|_| change.is.is_fine())?;
+        match change.subject {
+            Subject::Agent(_) if change.was.condition.is_site_outage() || change.is_past() => {}
+            Subject::Line(_) => {
+                let condition = *self.line_conditions(change).first()?;
+                return (condition.place == LossPlace::Lan).then_some(FailedPart::Lan);
+            }
+            _ => return None,
+        }
+        let outages = timeline.outages_before_recovery(change.previous_span());
+        match outages.iter().max_by_key(|outage| outage.length())? {
+            longest if longest.is_router_down() => Some(FailedPart::Router),
+            longest => FailedPart::from_word(longest.cause.as_str()),
+        }
+    }
+
+    fn line_conditions(&self, change: &Change) -> Vec<LineCondition> {
+        line_conditions(self.board, change, self.now)
+    }
+
+    /// Returns which of its possible causes the new condition has, as far as `audience` may know.
+    fn problem(&self, change: &Change, audience: &Selection) -> Option<Problem> {
+        let rows = &self.board.rows;
+        match (self.board.find_subject(&change.subject)?, change.is.condition) {
+            (SubjectIndex::Agent(agent), Condition::Trouble) => {
+                visible_problem(self.board, agent, audience)
+            }
+            (SubjectIndex::Agent(_), is) if LineAlert::of(&change.subject, is).is_some() => {
+                match self.line_conditions(change).first()?.place {
+                    LossPlace::Line => None,
+                    LossPlace::Lan => Some(Problem::LossyLan),
+                    LossPlace::ManagerPath => Some(Problem::LossyPath),
+                }
+            }
+            (SubjectIndex::Certificate(target), Condition::Certificate) => {
+                Some(match rows.certificate(target)? {
+                    certificate if certificate.until <= self.now => Problem::CertificateExpired,
+                    certificate if certificate.flaw.is_some() => Problem::CertificateInvalid,
+                    _ => Problem::CertificateExpiring,
+                })
+            }
+            (SubjectIndex::PartialOutage(target), Condition::Partly) => {
+                let is_reached = rows.agreeing(target, Condition::Down).is_empty();
+                let differs =
+                    self.board.targets[target].partial_outage.has_other_certificate(rows, target);
+                (is_reached && differs).then_some(Problem::CertificateDiffers)
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns the target's status as seen by each agent, omitting agents that have reported
+    /// nothing about it.
+    fn agent_views(&self, target: TargetNo) -> Vec<AgentView> {
+        let rows = &self.board.rows;
+        let mut views = Vec::new();
+        for row_no in rows.layout().rows_of(target) {
+            let row = &rows[row_no];
+            let state = rows.timelines().row(row_no).state();
+            if row.last.is_some() || state != State::Unknown {
+                views.push(AgentView {
+                    name: row.agent.clone(),
+                    state: state.to_string(),
+                    why: row.last.as_ref().and_then(|last| last.why),
+                });
+            }
+        }
+        views
+    }
+}
