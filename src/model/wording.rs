@@ -290,6 +290,8 @@ pub(crate) enum SiteProblem {
     NoNetwork,
     Degraded(LossPlace),
     OnBackup,
+    /// The site can't reach a target that others reach.
+    LostTarget,
 }
 
 impl SiteProblem {
@@ -299,6 +301,9 @@ impl SiteProblem {
             SiteProblem::Away => format!("No contact with {site}"),
             SiteProblem::NoNetwork => format!("{} has lost its network", leading_site(site)),
             SiteProblem::Degraded(place) => format!("The {} is degraded", place.describe(site)),
+            SiteProblem::LostTarget => {
+                format!("{} cannot reach a shared target", leading_site(site))
+            }
             SiteProblem::OnBackup => format!("{} is on its backup line", leading_site(site)),
         }
     }

@@ -5,6 +5,8 @@
 //! does not change while the announcement of an outage is delayed, or while one of the target's
 //! dependencies is down.
 
+use std::collections::BTreeSet;
+
 use super::Board;
 use super::blind_spots::{BlindSpot, Visibility};
 use super::shared_agent::{VisibleTrouble, visible_trouble};
@@ -15,7 +17,7 @@ use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::gate::{self, Facts, Rule, Verdict};
 use crate::model::alert::{AlertEvent, Change, Condition, Subject, TimedCondition};
 use crate::model::config::{Catalogue, Selection};
-use crate::model::maintenance::Pattern;
+use crate::model::maintenance::{Pattern, Span};
 use crate::model::{Name, Wall};
 
 /// The monitoring state that alert receivers can query. Tests provide a fake implementation.
@@ -254,6 +256,16 @@ impl AlertSource for BoardView<'_> {
             let outages = target.finished_outages().iter();
             for outage in outages.filter(|it| it.no > no && !self.board.sends_no_alerts(index)) {
                 events.push(self.event(target.outage_change(outage)));
+            }
+            let losses =
+                target.partial_outage.sites.all_finished().filter(|(_, loss)| loss.no > no);
+            // Sites that lost the target for the same period share an event.
+            let spans: BTreeSet<Span> =
+                losses.map(|(_, loss)| Span { from: loss.from, until: loss.until }).collect();
+            for span in spans {
+                events.push(
+                    self.event(Change::past_period(Subject::Locations(target.name.clone()), span)),
+                );
             }
         }
         events.extend(self.board.agents.finished_after(no).map(|change| self.event(change)));

@@ -34,6 +34,8 @@ pub struct SavedAnnouncements {
     pub(crate) stops: Option<SavedStops>,
     /// The latest time that each site lost a shared target, with the name of that target.
     pub(crate) site_losses: Vec<(Name, SiteLoss)>,
+    /// The recent losses that have ended, as `(target, (agent, loss))`.
+    pub(crate) finished_losses: Vec<(Name, (Name, FinishedOutage))>,
 }
 
 /// An announced period in which a site couldn't reach a target that others could.
@@ -105,7 +107,7 @@ impl FinishedOutage {
 times!(FinishedOutage: from, until; no);
 
 object_fields!(SavedAnnouncements: events, targets, outages, ended, uplink_down, named_at, gaps, sites,
-    stops, site_losses or Vec::new());
+    stops, site_losses or Vec::new(), finished_losses or Vec::new());
 object_fields!(SavedSite: agent, evaluated, reviewed_until, flapping_since, vanished_at, degraded_since,
     mild or Damper::default(), backup_since, outages or Vec::new(),
     degraded or Vec::new(), backup or Vec::new());

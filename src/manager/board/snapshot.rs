@@ -134,6 +134,8 @@ pub struct AgentStatus {
     /// `outage_after`.
     pub(crate) is_alert_held: bool,
     pub(crate) is_flapping: bool,
+    /// Since when the site can't reach a target that others reach.
+    pub(crate) lost_target_since: Option<Wall>,
     /// The grade of the open alert about the line, which outlasts mild symptoms.
     pub(crate) line_alert: Option<Grade>,
 }
@@ -348,6 +350,7 @@ pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
             line,
             note: agent.note.clone(),
             is_muted: agent.muted.is_some(),
+            lost_target_since: lost_target_since(board, index),
             is_alert_held: agent.hold.is_some(),
             is_flapping: agent.site.flapping_since.is_some(),
             line_alert: agent
@@ -358,6 +361,16 @@ pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
         });
     }
     agents
+}
+
+/// Returns the start of the oldest announced loss of a target that `agent` still fails to reach.
+fn lost_target_since(board: &Board, agent: AgentNo) -> Option<Wall> {
+    let rows = &board.rows;
+    let failing =
+        rows.of_agent(agent).filter(|row| rows.timelines().row(*row).state() == State::Down);
+    let losses = failing
+        .flat_map(|row| board.targets[rows.layout().target_of(row)].partial_outage.sites.ongoing());
+    losses.filter(|loss| loss.agent == board.agents[agent].name).map(|loss| loss.from).min()
 }
 
 /// Returns whether anchors would help an agent that has no router to ping. They wouldn't help a
@@ -460,7 +473,7 @@ impl AgentStatus {
         } else if self.line.is_backup == Some(true) {
             Some((SiteProblem::OnBackup, None))
         } else {
-            None
+            self.lost_target_since.map(|since| (SiteProblem::LostTarget, Some(since)))
         }
     }
 

@@ -9,7 +9,7 @@ use crate::manager::board::AgentStatus;
 use crate::manager::evaluate::site::{LineState, QualitySummary};
 use crate::model::line::LossPlace;
 use crate::model::symptom::LineCondition;
-use crate::model::wording::NOT_MEASURED;
+use crate::model::wording::{NOT_MEASURED, SiteProblem};
 
 use super::locations::StateClass;
 
@@ -86,6 +86,7 @@ pub(crate) fn site_state(agent: &AgentStatus) -> &'static str {
     match agent.line.state {
         LineState::Unknown if !agent.is_connected() => "no contact",
         LineState::Unknown if is_lan_down(agent) => "LAN down",
+        _ if matches!(agent.site_problem(), Some((SiteProblem::LostTarget, _))) => "lost a target",
         LineState::Unknown => NOT_MEASURED,
         LineState::Down => "line down",
         LineState::Degraded => agent.line.place().label(),
@@ -132,6 +133,7 @@ pub(crate) fn line_class(agent: &AgentStatus) -> StateClass {
         LineState::Down => StateClass::Down,
         LineState::Degraded => StateClass::Slow,
         LineState::Up if agent.line.is_backup == Some(true) => StateClass::Slow,
+        LineState::Up if agent.lost_target_since.is_some() => StateClass::Slow,
         LineState::Up => StateClass::Up,
         LineState::Unknown => StateClass::Unreachable,
     }

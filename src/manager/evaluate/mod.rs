@@ -20,6 +20,7 @@ pub mod certificate;
 pub mod fleet_timelines;
 pub mod health;
 pub mod layout;
+pub(crate) mod lost_target;
 pub mod packet_loss;
 pub mod quorum;
 pub mod record_router;

@@ -15,13 +15,8 @@
 //! if most of the agents that get a response vote slow. If no agent gets a response, the target is
 //! never reported as up.
 
-use std::time::Duration;
-
 use super::health::State;
 use crate::model::DownWhen;
-
-/// How long a site must fail to reach a target that is up overall for that to be an incident of the site.
-pub(crate) const SITE_LOSS_MIN: Duration = Duration::from_secs(120);
 
 /// Returns a target's overall state. `states` holds the target's state according to each of its
 /// agents.

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use crate::manager::evaluate::quorum::SITE_LOSS_MIN;
+use crate::manager::evaluate::lost_target::SITE_LOSS_MIN;
 use crate::manager::evaluate::site::STARTS_WITHIN;
 use crate::net::link::protocol::KEEPALIVE_INTERVAL_S;
 

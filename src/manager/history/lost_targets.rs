@@ -1,15 +1,14 @@
-//! Finds the periods in which a site couldn't reach a shared target that others could.
+//! Lists a site's [lost targets](lost_target) in a window of the history.
 
 use super::sites::LostTargets;
 use super::window::HistoryWindow;
 use crate::base::sort::CompactSort;
 use crate::manager::evaluate::health::State;
-use crate::manager::evaluate::quorum::SITE_LOSS_MIN;
-use crate::manager::evaluate::timeline::{periods, periods_in};
-use crate::model::config::{BUILT_IN, CatalogueTarget, Selection};
-use crate::model::maintenance::Span;
+use crate::manager::evaluate::lost_target;
+use crate::manager::evaluate::timeline::periods_in;
+use crate::model::Name;
+use crate::model::config::{CatalogueTarget, Selection};
 use crate::model::stats::{ResultAccumulator, Spans};
-use crate::model::{DownWhen, Name, Wall};
 
 /// The number of other sites whose records are read to find out whether a target worked.
 const WITNESSES_MAX: usize = 3;
@@ -25,8 +24,11 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     ) -> Vec<LostTargets> {
         let mut all = Vec::new();
         for (target, failures) in self.site_failures(agent) {
-            let lost = failures.intersection(&self.reached(target)).intersection(periods);
-            for span in lost.iter().filter(|span| self.has_lasted(*span)) {
+            let lost =
+                lost_target::losses(failures.iter(), &self.reached(target).intersection(periods));
+            for span in
+                lost.into_iter().filter(|span| lost_target::is_incident(*span, self.updated_at))
+            {
                 let (name, group) = target.name_and_group_at(span.from);
                 let may_name = group.is_none() || selection.spans_of(target).contains(span.from);
                 all.push(LostTargets {
@@ -43,8 +45,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     pub(super) fn missing_witnesses(&self) -> Vec<Name> {
         let mut witnesses = Vec::new();
         for agent in self.scope.agents.iter().flatten() {
-            for (target, _) in self.site_failures(agent) {
-                if self.agents_of(&target.label).all(|other| other == agent) {
+            for (target, failures) in self.site_failures(agent) {
+                if !self.unwitnessed(agent, target, &failures).is_empty() {
                     witnesses.extend(self.unread_agents(target).take(WITNESSES_MAX).cloned());
                 }
             }
@@ -56,18 +58,12 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     fn site_failures(&self, agent: &Name) -> Vec<(&CatalogueTarget, Spans)> {
         let mut all = Vec::new();
         for (target, changes) in self.changes_seen_by(agent) {
-            let mut failures = Vec::new();
-            let since_first_reply =
-                periods(changes).skip_while(|(_, state)| state.is_responding() != Some(true));
-            for (span, state) in since_first_reply {
-                if state == State::Down
-                    && self.has_lasted(span)
-                    && target.rules.at(span.from).down_when == DownWhen::Majority
-                    && self.was_site(agent, span.from)
-                {
-                    failures.push(span);
-                }
-            }
+            let mut failures: Vec<_> = lost_target::failures(changes).collect();
+            failures.retain(|span| {
+                lost_target::is_incident(*span, self.updated_at)
+                    && lost_target::applies_to(target.rules.at(span.from).down_when)
+                    && lost_target::is_site(agent, self.scope.catalogue.grouped_agents(span.from))
+            });
             if !failures.is_empty() {
                 all.push((target, Spans::new(failures)));
             }
@@ -75,14 +71,19 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         all
     }
 
-    fn has_lasted(&self, span: Span) -> bool {
-        span.until.min(self.updated_at).since(span.from) >= SITE_LOSS_MIN
-    }
-
-    /// Returns whether `agent` had a group, or was the manager's own beside such agents.
-    fn was_site(&self, agent: &Name, at: Wall) -> bool {
-        let mut members = self.scope.catalogue.grouped_agents(at);
-        members.any(|member| member == agent || agent.as_str() == BUILT_IN)
+    /// Returns the parts of an agent's `failures` for which no other agent in the scope has results.
+    fn unwitnessed(&self, agent: &Name, target: &CatalogueTarget, failures: &Spans) -> Spans {
+        let mut rest = Spans::new(failures.within(self.scope.read).collect());
+        for other in self.agents_of(&target.label).filter(|other| *other != agent) {
+            let changes = self.changes(
+                &target.label,
+                Some(other),
+                self.scope.read.from,
+                &Selection::default(),
+            );
+            rest = rest.without(&periods_in(&changes, &[State::Up, State::Slow, State::Down]));
+        }
+        rest
     }
 
     /// Returns when `target` was up. That can't be known from only some of its agents, so then it is
@@ -91,7 +92,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let responding = |agent| {
             let from = self.scope.read.from;
             let changes = self.changes(&target.label, agent, from, &Selection::default());
-            periods_in(&changes, &[State::Up, State::Slow])
+            lost_target::reached(&changes)
         };
         if self.scope.agents.is_none() || self.unread_agents(target).next().is_none() {
             return responding(None);

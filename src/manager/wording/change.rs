@@ -76,6 +76,15 @@ pub(super) fn describe_change(
         Some(SubjectIndex::Agent(agent)) if !matches!(change.subject, Subject::Agent(_)) => {
             site(agent).describe_line()
         }
+        Some(SubjectIndex::PartialOutage(target)) if change.is_past() => {
+            let sites =
+                format_list(&sites_of_past_loss(board, target, change, names), MAX_LISTED_NAMES);
+            let period = zone.local(change.was.since).through(zone.local(change.is.since));
+            let length = format_incident_length(change.counted());
+            format!(
+                "{sites} could not reach {name} from {period} ({length}), although others could"
+            )
+        }
         Some(index) if change.is_past() => {
             let site = index.target().and_then(|target| {
                 describe_unaffected(board, target, change, names)
@@ -165,6 +174,20 @@ pub(super) fn lost_sites<'b>(
         losses.clear();
     }
     losses
+}
+
+/// Returns the sites in the audience whose finished loss of `target` is the subject of `change`.
+pub(super) fn sites_of_past_loss<'b>(
+    board: &'b Board,
+    target: TargetNo,
+    change: &Change,
+    names: Names<'b>,
+) -> Vec<&'b str> {
+    let losses = board.targets[target].partial_outage.sites.all_finished();
+    losses
+        .filter(|(agent, loss)| loss.until == change.is.since && names.audience.has_agent(agent))
+        .map(|(agent, _)| names.site(agent.as_str()))
+        .collect()
 }
 
 /// Says which sites can't reach a target, and which reach it again.

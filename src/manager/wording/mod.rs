@@ -15,7 +15,7 @@ use crate::model::alert::{AgentView, AlertEvent, Change, Condition, LineAlert, S
 use crate::model::config::Selection;
 use crate::model::symptom::{LineCondition, LossPlace};
 use crate::model::wording::{FailedPart, Problem};
-use change::{describe_change, describe_time, lost_sites};
+use change::{describe_change, describe_time, lost_sites, sites_of_past_loss};
 use site::{SiteText, line_conditions};
 
 impl Wording for BoardView<'_> {
@@ -64,6 +64,9 @@ impl Wording for BoardView<'_> {
         let sites = match subject {
             SubjectIndex::Target(_) => {
                 Vec::from_iter(names.home(board.rows.name_and_group(target)))
+            }
+            SubjectIndex::PartialOutage(_) if event.is_past() => {
+                sites_of_past_loss(board, target, &event.change, names)
             }
             SubjectIndex::PartialOutage(_) => {
                 let losses = lost_sites(board, target, &event.change, audience).into_iter();

@@ -77,6 +77,7 @@ impl AlertEvent {
             return closure.describe();
         }
         match self.subject {
+            Subject::Locations(_) if self.is_past() => "unreachable earlier",
             Subject::Locations(_) if !self.sites.is_empty() && self.is.is_fine() => {
                 "reachable again"
             }

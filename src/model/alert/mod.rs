@@ -570,7 +570,8 @@ impl Change {
     /// Returns whether this event reports an outage that is already over, rather than the current
     /// state.
     pub fn is_past(&self) -> bool {
-        let is_past_period = self.subject.is_site() && self.was.condition == Condition::Down;
+        let is_of_site = self.subject.is_site() || matches!(self.subject, Subject::Locations(_));
+        let is_past_period = is_of_site && self.was.condition == Condition::Down;
         (self.on == EventKind::Down || is_past_period) && self.is_recovery()
     }
 

@@ -158,6 +158,21 @@ fn a_lost_name_server_is_not_announced_beside_the_sites_own_alert() {
 }
 
 #[test]
+fn a_lost_target_is_a_problem_of_its_site_and_is_told_after_quiet_hours() {
+    let mut chain = failing_chain(&sales(""));
+    chain.run(200);
+    assert_eq!(chain.site_states()[..2], ["lost a target", "not measured"]);
+    chain.failing.clear();
+    chain.run(100);
+    assert_eq!(chain.site_states()[0], "not measured");
+    chain.restart_manager();
+    assert_eq!(chain.subjects_within(400), NOTHING);
+    let subjects: Vec<String> = chain.told("sleeper").iter().map(Notification::subject).collect();
+    assert_eq!(subjects, ["sales unreachable earlier from North Street"]);
+    assert_eq!(urgencies(&chain, "sleeper"), [Urgency::Info]);
+}
+
+#[test]
 fn repeated_losses_are_damped() {
     let mut chain = Chain::new(&sales(""));
     for _ in 0..8 {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::base::json::{self, Field};
 use crate::manager::alerts::receiver::{Receiver, ReceiverState};
 use crate::manager::board::{Board, BoardView, LinkState, SavedAnnouncements};
+use crate::manager::display::line::site_state;
 use crate::manager::silences::{Cause, Muted};
 use crate::model::alert::Notification;
 use crate::model::config::{Fleet, KeyRule, parse_fleet};
@@ -57,6 +58,7 @@ impl Chain {
                 {{"name": "south", "agents": ["south"]}}, {{"name": "west", "agents": ["west"]}}],
             "alerts": [{{"name": "ops", "run": ["/log"]}},
                 {{"name": "listed", "run": ["/log"], "on": ["down", "up", "slow", "certificate", "agent"]}},
+                {{"name": "sleeper", "run": ["/log"], "quiet": "13:00-14:00"}},
                 {{"name": "partly", "run": ["/log"], "on": ["partly"]}},
                 {{"name": "south", "run": ["/log"], "targets": ["group:south"]}},
                 {{"name": "pager", "body": "pagerduty", "webhook": "http://pager/v2/enqueue?routing_key=k"}}]}}"#
@@ -106,6 +108,11 @@ impl Chain {
         let known = self.told("ops").len();
         self.run(seconds);
         self.told("ops")[known..].iter().map(Notification::subject).collect()
+    }
+
+    /// Returns what `status` says about each site.
+    pub fn site_states(&self) -> Vec<&str> {
+        self.board.snapshot(at(self.second)).agents.iter().map(site_state).collect()
     }
 
     /// Returns what `receiver` has been told about targets.

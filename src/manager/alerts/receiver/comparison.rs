@@ -204,7 +204,7 @@ impl Receiver {
     /// A flapping target can have the condition `Down` even while it is responding, because its
     /// outage lasts until the flapping ends. Such a target is reported as flapping, unless the
     /// receiver was already told that it is down. In that case, the result is `None`.
-    fn wanted_condition(
+    pub(super) fn wanted_condition(
         &self,
         source: &impl AlertSource,
         subject: &Subject,
@@ -256,7 +256,7 @@ impl Receiver {
     }
 
     /// Returns whether `subject` is an agent whose problems concern only other receivers' targets.
-    fn is_unaffected(&self, source: &impl AlertSource, subject: &Subject) -> bool {
+    pub(super) fn is_unaffected(&self, source: &impl AlertSource, subject: &Subject) -> bool {
         let Subject::Agent(agent) = subject else { return false };
         source.visible_trouble(agent, &self.part) == VisibleTrouble::Unaffected
     }
@@ -272,6 +272,14 @@ impl Receiver {
             let is_long = outage.lasted() >= Some(self.rule.group_wait);
             if outage.subject.is_site() {
                 return is_long && self.concerns(&outage.subject) && !self.state.knows_of(outage);
+            }
+            if matches!(outage.subject, Subject::Locations(_)) {
+                let is_visible =
+                    !source.event_for(outage.change.clone(), &self.part).sites.is_empty();
+                return is_long
+                    && is_visible
+                    && self.concerns(&outage.subject)
+                    && !self.state.knows_of(outage);
             }
             let span = outage.was.since..outage.is.since;
             let notified = self.state.notified.get(&outage.subject);
@@ -496,7 +504,7 @@ impl Receiver {
         if has_escalated { self.rule.events_max() / 2 } else { self.rule.events_max() }
     }
 
-    fn wants(&self, on: EventKind) -> bool {
+    pub(super) fn wants(&self, on: EventKind) -> bool {
         self.rule.on.contains(&on) || (on == EventKind::Partly && self.rule.has_default_events())
     }
 

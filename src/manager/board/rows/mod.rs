@@ -18,10 +18,11 @@ use crate::manager::evaluate::certificate::worst;
 use crate::manager::evaluate::fleet_timelines::{FleetTimelines, take_due};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, FleetLayout, IndexRange, RowNo, TargetNo};
+use crate::manager::evaluate::lost_target;
 use crate::manager::evaluate::record_router::RecordRouter;
 use crate::manager::evaluate::row_driver::{self, RowRef, RowUpdate};
 use crate::model::alert::Condition;
-use crate::model::config::{BUILT_IN, Catalogue, CatalogueTarget, Fleet, FleetTarget, Matcher};
+use crate::model::config::{Catalogue, CatalogueTarget, Fleet, FleetTarget, Matcher};
 use crate::model::maintenance::{Span, TargetAndGroup};
 use crate::model::record::Record;
 use crate::model::{Certificate, DownWhen, Name, Rules, Target, Wall};
@@ -80,8 +81,7 @@ impl Rows {
         }
         let grouped: HashSet<&Name> = fleet.groups.iter().flat_map(|group| &group.agents).collect();
         for (name, entries) in fleet.targets_by_agent() {
-            let is_site =
-                grouped.contains(&name) || (name.as_str() == BUILT_IN && !grouped.is_empty());
+            let is_site = lost_target::is_site(&name, grouped.iter().copied());
             self.rows.reserve(entries.len());
             for (monitored, entry) in fleet.monitored(&entries).zip(&entries) {
                 let old_row = old_rows.remove(&(name.clone(), entry.name.clone()));
@@ -342,10 +342,9 @@ impl Rows {
     }
 }
 
-/// Returns the role of an agent that probes `target`. A user who has chosen how many agents must fail
-/// has already said that a single one doesn't matter.
+/// Returns the role of an agent that probes `target`.
 fn role(target: &FleetTarget, down_when: DownWhen, is_site: bool) -> Role {
-    if !is_site || down_when != DownWhen::Majority {
+    if !is_site || !lost_target::applies_to(down_when) {
         Role::Viewpoint
     } else if target.agents.is_some() || target.group_agents.is_some() {
         Role::NamedSite

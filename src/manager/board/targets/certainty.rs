@@ -12,6 +12,7 @@ use crate::manager::evaluate::layout::{RowNo, TargetNo};
 use crate::manager::evaluate::quorum::target_state;
 use crate::manager::gate::delays;
 use crate::manager::gate::target::NewOutage;
+use crate::manager::silences::Muted;
 use crate::model::Wall;
 use crate::model::alert::Condition;
 use crate::model::maintenance::Span;
@@ -21,6 +22,14 @@ use crate::model::maintenance::Span;
 pub(crate) struct Evidence<'a> {
     pub rows: &'a Rows,
     pub agents: &'a Agents,
+}
+
+/// The inputs of an evaluation round.
+#[derive(Clone, Copy)]
+pub(crate) struct Round<'a> {
+    pub evidence: Evidence<'a>,
+    pub muted: &'a Muted<'a>,
+    pub now: Wall,
 }
 
 impl Evidence<'_> {

@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use super::absent_votes::{AlertTimeline, has_improved};
-use super::certainty::Evidence;
+use super::certainty::{Evidence, Round};
 use super::gaps::Gaps;
 use super::missed_turn::is_excused;
 use super::partial_outage::PartialOutage;
@@ -69,14 +69,6 @@ pub(crate) struct LiveTarget {
 times!(LiveTarget: announced, certificate, partial_outage, unmuted_at, lost_at, visible_at,
     held_since, hold, outages, gaps, before_edit; name, muted, timer_at, awaits_witness, is_edited,
     has_lapsed_certificate);
-
-/// The inputs of an evaluation round.
-#[derive(Clone, Copy)]
-pub(crate) struct Round<'a> {
-    pub evidence: Evidence<'a>,
-    pub muted: &'a Muted<'a>,
-    pub now: Wall,
-}
 
 /// The outcome of evaluating a target.
 #[derive(Debug, Default)]
@@ -140,7 +132,7 @@ impl LiveTarget {
         for outage in certain {
             changes.extend(self.record_outage(target, outage, round, last_outage_no));
         }
-        self.before_edit = None;
+        let before_edit = self.before_edit.take();
         changes.extend(self.announce_previous_recovery(timeline, now));
 
         let condition = self.condition(timeline, now).filter(|_| unfinished.is_none());
@@ -181,7 +173,13 @@ impl LiveTarget {
         let certificate = self.certificate_condition(rows, target, now);
         let subject = Subject::Certificate(self.name.clone());
         changes.extend(self.certificate.update(subject, certificate));
-        let has_new_losses = self.partial_outage.sites.update(evidence, target, now);
+        let has_new_losses = self.partial_outage.sites.update(target, round, &mut |loss| {
+            if is_revealed(before_edit.as_deref(), loss) {
+                return None;
+            }
+            *last_outage_no += 1;
+            Some(*last_outage_no)
+        });
         let (partial_outage, partial_outage_at) = self.partial_outage.evaluate(rows, target, now);
         self.partial_outage.due_at = partial_outage_at;
         let subject = Subject::Locations(self.name.clone());
@@ -444,7 +442,9 @@ impl LiveTarget {
     fn correct_announced_start(&mut self, outages: &[Span]) {
         let Some(since) = self.announced.since(Condition::Down) else { return };
         for (earlier, next) in outages.iter().zip(outages.iter().skip(1)) {
-            if since < earlier.until && self.is_revealed(earlier) && !self.outages.contains(earlier)
+            if since < earlier.until
+                && is_revealed(self.before_edit.as_deref(), *earlier)
+                && !self.outages.contains(earlier)
             {
                 self.announced = Announced(Some(Condition::Down.since(next.from)));
             }
@@ -472,13 +472,7 @@ impl LiveTarget {
     /// target was flapping just before the outage, or if an edit has revealed the outage
     /// ([`LiveTarget::before_edit`]).
     fn is_suppressed(&self, timeline: &Timeline, outage: &Span) -> bool {
-        self.is_revealed(outage) || timeline.flapped_before(outage.from)
-    }
-
-    fn is_revealed(&self, outage: &Span) -> bool {
-        self.before_edit
-            .as_ref()
-            .is_some_and(|periods| periods.iter().all(|period| period.overlap(*outage).is_none()))
+        is_revealed(self.before_edit.as_deref(), *outage) || timeline.flapped_before(outage.from)
     }
 
     /// Records a finished outage, and returns a change for it if it was never announced. A muted or
@@ -527,4 +521,9 @@ impl LiveTarget {
         self.announced = Announced(Some(Condition::Fine.since(outage.until)));
         Some(self.outage_change(outage))
     }
+}
+
+/// Returns whether `outage` lies outside the periods of [`LiveTarget::before_edit`].
+fn is_revealed(before_edit: Option<&[Span]>, outage: Span) -> bool {
+    before_edit.is_some_and(|periods| periods.iter().all(|period| period.overlap(outage).is_none()))
 }

@@ -1,19 +1,24 @@
-//! The part of a partial outage that matters by default: the sites that have lost a shared target.
+//! Follows what has been announced about the sites that have [lost a shared target](lost_target).
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::certainty::Evidence;
+use super::certainty::{Evidence, Round};
 use crate::base::units::AddressScope;
+use crate::manager::board::outages::FinishedOutages;
 use crate::manager::board::rows::{Role, Rows};
-use crate::manager::board::saved::SiteLoss;
+use crate::manager::board::saved::{FinishedOutage, SiteLoss};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{RowNo, TargetNo};
+use crate::manager::evaluate::lost_target;
 use crate::manager::evaluate::timeline::Timeline;
-use crate::manager::gate::delays::REPEATED_LOSS;
+use crate::manager::gate::delays::{GRACE, REPEATED_LOSS};
 use crate::manager::gate::target::{NewLoss, hold_loss, hold_recovery};
 use crate::manager::gate::{Facts, Hold, Rule};
 use crate::model::alert::Condition;
 use crate::model::config::Selection;
+use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
 use crate::model::{CheckKind, Name, Wall};
 
 /// How long the end of a loss is remembered for receivers that can't be told at once.
@@ -23,11 +28,13 @@ const REMEMBERED_FOR: Duration = Duration::from_secs(7 * 86_400);
 #[derive(Debug, Default)]
 pub(crate) struct LostSites {
     pub latest: Vec<SiteLoss>,
+    /// The recent losses of each agent that have ended, for the receivers that missed them.
+    finished: BTreeMap<Name, FinishedOutages>,
     /// The agents whose loss or recovery is not announced yet, with the reasons.
     pub(super) holds: Vec<(Name, Hold)>,
 }
 
-times!(LostSites: latest, holds);
+times!(LostSites: latest, finished, holds);
 
 impl SiteLoss {
     pub(crate) fn is_flapping(&self) -> bool {
@@ -42,46 +49,86 @@ impl LostSites {
     }
 
     /// Starts and ends losses according to the latest results, and returns whether there were any.
-    pub(super) fn update(&mut self, evidence: Evidence<'_>, target: TargetNo, now: Wall) -> bool {
+    ///
+    /// `next_no` numbers a finished loss, unless an edit or a restart has only revealed it.
+    pub(super) fn update(
+        &mut self,
+        target: TargetNo,
+        round: Round<'_>,
+        next_no: &mut dyn FnMut(Span) -> Option<u64>,
+    ) -> bool {
+        let Round { evidence, now, .. } = round;
         let rows = evidence.rows;
         self.latest.retain(|loss| {
             site_row(rows, target, &loss.agent).is_some()
                 && loss.until.is_none_or(|until| now.since(until) < REMEMBERED_FOR)
         });
+        self.finished.retain(|agent, _| site_row(rows, target, agent).is_some());
         self.holds.clear();
+
         let mut has_changed = false;
-        for row in rows.layout().rows_of(target) {
+        for row in rows.layout().rows_of(target).filter(|row| rows[*row].role != Role::Viewpoint) {
             let agent = &rows[row].agent;
             let timeline = rows.timelines().row(row);
-            match self.latest.iter_mut().find(|loss| loss.agent == *agent && loss.until.is_none()) {
-                Some(loss) if timeline.state().is_responding() == Some(true) => {
-                    let until = recovered_at(timeline).unwrap_or(loss.from);
-                    let flapping = timeline.flapping(now).map(|_| Rule::Damping.for_now());
-                    if let Some(hold) =
-                        flapping.or(hold_recovery(REPEATED_LOSS, loss.count, until, now))
-                    {
-                        self.holds.push((agent.clone(), hold));
-                    } else {
-                        loss.until = Some(until);
-                        loss.announced_at = now;
+            if let Some(span) = self.end_if_regained(agent, timeline, now) {
+                let no = if is_muted(round, row, span) { None } else { next_no(span) };
+                self.finish(agent, FinishedOutage::new(no, span));
+                has_changed = true;
+            }
+            if !timeline.has_failed() || self.ongoing().any(|loss| loss.agent == *agent) {
+                continue;
+            }
+            let reached = lost_target::reached(&rows.timelines().target(target).changes);
+            for span in lost_target::losses(lost_target::failures(&timeline.changes), &reached) {
+                if span.until == Span::ALL.until {
+                    let hold = hold(evidence, row, span.from, now);
+                    self.holds.extend(hold.map(|hold| (agent.clone(), hold)));
+                    if hold.is_none() {
+                        self.begin(agent, span.from, now);
                         has_changed = true;
                     }
+                } else if lost_target::is_incident(span, now) && !self.has_finished(agent, span) {
+                    let is_news = was_missed(evidence, row, span) && !is_muted(round, row, span);
+                    let no = if is_news { next_no(span) } else { None };
+                    self.finish(agent, FinishedOutage::new(no, span));
+                    has_changed = true;
                 }
-                None if has_lost(rows, row) && is_up(rows, target) => {
-                    let failed_at = timeline.latest().map(|(_, at)| at);
-                    let from =
-                        failed_at.max(recovered_at(rows.timelines().target(target))).unwrap_or(now);
-                    if let Some(hold) = hold(evidence, row, from, now) {
-                        self.holds.push((agent.clone(), hold));
-                    } else {
-                        self.begin(agent, from, now);
-                        has_changed = true;
-                    }
-                }
-                _ => {}
             }
         }
         has_changed
+    }
+
+    /// Ends the announced loss of `agent` and returns it, if its `timeline` shows a recovery that no rule holds.
+    fn end_if_regained(&mut self, agent: &Name, timeline: &Timeline, now: Wall) -> Option<Span> {
+        let loss =
+            self.latest.iter_mut().find(|loss| loss.agent == *agent && loss.until.is_none())?;
+        if timeline.state().is_responding() != Some(true) {
+            return None;
+        }
+        let until = recovered_at(timeline).unwrap_or(loss.from);
+        let flapping = timeline.flapping(now).map(|_| Rule::Damping.for_now());
+        if let Some(hold) = flapping.or(hold_recovery(REPEATED_LOSS, loss.count, until, now)) {
+            self.holds.push((agent.clone(), hold));
+            return None;
+        }
+        loss.until = Some(until);
+        loss.announced_at = now;
+        Some(Span { from: loss.from, until })
+    }
+
+    pub(super) fn finish(&mut self, agent: &Name, loss: FinishedOutage) {
+        self.finished.entry(agent.clone()).or_default().push(loss);
+    }
+
+    fn has_finished(&self, agent: &Name, span: Span) -> bool {
+        self.finished.get(agent).is_some_and(|finished| finished.contains(&span))
+    }
+
+    /// Iterates over the finished losses, each with its agent.
+    pub fn all_finished(&self) -> impl Iterator<Item = (&Name, &FinishedOutage)> {
+        self.finished
+            .iter()
+            .flat_map(|(agent, list)| list.all().iter().map(move |loss| (agent, loss)))
     }
 
     fn begin(&mut self, agent: &Name, from: Wall, now: Wall) {
@@ -165,12 +212,29 @@ fn site_row(rows: &Rows, target: TargetNo, agent: &Name) -> Option<RowNo> {
     all.find(|row| rows[*row].agent == *agent && rows[*row].role != Role::Viewpoint)
 }
 
-/// Returns whether `row` is that of a site that used to reach its target, and fails to now.
-fn has_lost(rows: &Rows, row: RowNo) -> bool {
-    let timeline = rows.timelines().row(row);
-    rows[row].role != Role::Viewpoint
-        && timeline.state() == State::Down
-        && timeline.changes.iter().any(|(_, state)| state.is_responding() == Some(true))
+fn is_muted(round: Round<'_>, row: RowNo, loss: Span) -> bool {
+    let Evidence { rows, agents } = round.evidence;
+    let target = rows.layout().target_of(row);
+    rows.has_alerts_off(target)
+        || agents[rows.layout().agents[row]].muted.is_some()
+        || round.muted.cause(rows.name_and_group(target), loss.until.offset_by(-1)).is_some()
+}
+
+/// Returns whether a finished `loss` went unannounced only because its results arrived in a backlog.
+fn was_missed(Evidence { rows, agents }: Evidence<'_>, row: RowNo, loss: Span) -> bool {
+    let agent = rows.layout().agents[row];
+    let is_late = agents[agent].connected_link().is_some_and(|link| loss.until <= link.since);
+    let is_regained =
+        rows.timelines().row(row).outages().iter().any(|outage| outage.until == loss.until);
+    let sites = agents.built_in().into_iter().chain([agent]);
+    let outages = sites.flat_map(|site| agents.site_timeline(site).incidents());
+    let explained = Spans::new(
+        outages.map(|outage| Span { until: outage.until.after(GRACE), ..outage }).collect(),
+    );
+    let unexplained = Spans::new(vec![loss]).without(&explained);
+    is_late
+        && is_regained
+        && unexplained.iter().any(|part| lost_target::is_incident(part, loss.until))
 }
 
 /// Returns the end of the latest outage, which is [`Wall::LAST`] while it lasts.
@@ -206,7 +270,8 @@ fn hold(
     };
     for parent in rows.layout().parents(target) {
         let Some(parent) = site_row(rows, parent, &agent.name) else { continue };
-        loss.has_lost_dependency |= has_lost(rows, parent);
+        let mut failures = lost_target::failures(&rows.timelines().row(parent).changes);
+        loss.has_lost_dependency |= failures.any(|failure| failure.until == Span::ALL.until);
         let returned_at = recovered_at(rows.timelines().row(parent)).filter(|at| *at <= now);
         loss.from = loss.from.max(returned_at.unwrap_or_default());
     }

@@ -22,9 +22,9 @@ use crate::model::config::FORGOTTEN;
 use crate::model::maintenance::Span;
 use crate::model::{Name, Wall};
 
-pub(super) use certainty::Evidence;
+pub(super) use certainty::{Evidence, Round};
 use live_target::Evaluation;
-pub(super) use live_target::{LiveTarget, Round};
+pub(super) use live_target::LiveTarget;
 pub use partial_outage::PARTIAL_OUTAGE_DELAY;
 pub(crate) use partial_outage::rows_with_other_certificate;
 
@@ -136,6 +136,11 @@ impl Targets {
                 self.targets[target].partial_outage.sites.latest.push(loss.clone());
             }
         }
+        for (name, (agent, loss)) in &saved.finished_losses {
+            if let Some(target) = rows.layout().target_index(&rename(name)) {
+                self.targets[target].partial_outage.sites.finish(agent, *loss);
+            }
+        }
         for (name, outage) in &saved.outages {
             self.restore_outage(rows, rename(name), *outage);
         }
@@ -197,6 +202,9 @@ impl Targets {
             let name = &target.name;
             for loss in &target.partial_outage.sites.latest {
                 saved.site_losses.push((name.clone(), loss.clone()));
+            }
+            for (agent, loss) in target.partial_outage.sites.all_finished() {
+                saved.finished_losses.push((name.clone(), (agent.clone(), *loss)));
             }
             for TimedCondition { condition, since } in target.problems() {
                 saved.targets.push(TargetState { target: name.clone(), condition, since });
