@@ -10,7 +10,7 @@ pub mod evaluate;
 pub mod fleet_file;
 pub mod silences;
 
-mod gate;
+pub(crate) mod gate;
 
 pub mod board;
 pub(crate) mod wording;

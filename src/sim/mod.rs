@@ -35,6 +35,7 @@ mod blinded;
 mod chain;
 mod check;
 mod devices;
+pub mod explained;
 mod extremes;
 mod fault;
 mod fleet;

@@ -13,7 +13,7 @@ use crate::base::error::Result;
 use crate::manager::board::BoardView;
 use crate::manager::clock_step::ClockStep;
 use crate::manager::shared::Shared;
-use crate::model::alert::{AlertRule, Subject, TimedCondition};
+use crate::model::alert::{AlertRule, Notification, Subject, TimedCondition};
 use crate::model::config::{Fleet, Selection};
 use crate::model::{Mono, Name, Wall};
 use crate::net::delivery::{Attempt, Receipt, deliver_with, prefetch_server};
@@ -21,6 +21,7 @@ use crate::net::http::{DeliveryError, Dialer};
 use crate::sys::clock;
 use crate::sys::environment;
 use crate::sys::files::StateFile;
+use crate::sys::log;
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::{self, STACK_BYTES, lock};
 
@@ -96,6 +97,9 @@ impl Receivers {
         result: &Result<Receipt, DeliveryError>,
     ) {
         let Some(running) = self.running().remove(&attempt.message.alert) else { return };
+        if result.is_ok() {
+            log_delivery(&attempt.message);
+        }
         let notices = lock(&running.receiver).record_extra_attempt(attempt, result, manager.now());
         running.notifier.notify();
         for notice in notices {
@@ -227,6 +231,9 @@ impl Running {
             let attempt = receiver.state.add_to_threads(message);
             drop(receiver);
             let result = send(&rule, &attempt);
+            if result.is_ok() {
+                log_delivery(&attempt.message);
+            }
             let mut receiver = lock(&self.receiver);
             if let Ok(receipt) = &result {
                 notices = receiver.record_receipt(&attempt, receipt, manager.now());
@@ -263,6 +270,11 @@ impl Running {
         }
         manager.report_if_failed(result.map(drop));
     }
+}
+
+fn log_delivery(message: &Notification) {
+    let urgency = message.urgency().describe();
+    log::line(format_args!("sent to {} ({urgency}): {}", message.alert, message.subject()));
 }
 
 #[cfg(test)]

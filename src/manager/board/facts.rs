@@ -131,7 +131,15 @@ impl Board {
         let (condition, hold) = match subject {
             Subject::Line(_) => (agent.site.line.0, agent.site.line_hold),
             Subject::Backup(_) => (agent.site.backup.0, None),
-            _ => (agent.alert_condition(), agent.hold),
+            _ => {
+                let is_out = agent.uplink_down.is_some() || agent.connected_link().is_none();
+                let is_undecided =
+                    agent.announced.0.is_some_and(|is| is.condition.is_site_outage() != is_out);
+                (
+                    agent.alert_condition(),
+                    agent.hold.or(is_undecided.then_some(Rule::Uncertain.for_now())),
+                )
+            }
         };
         let mut facts = Facts { condition, hold, muted: agent.muted, ..Facts::default() };
         let (Subject::Agent(_), Some(is), None) = (subject, condition, agent.muted) else {

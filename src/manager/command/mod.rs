@@ -4,6 +4,7 @@
 
 pub mod add;
 pub mod alert;
+mod alert_status;
 pub mod args;
 pub mod audit;
 pub mod control_client;

@@ -10,12 +10,14 @@ use crate::base::text::{escape, format_list, wrap};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_incident_length, format_length};
 use crate::manager::board::{AgentStatus, Snapshot};
+use crate::manager::command::alert_status::alert_table;
 use crate::manager::display::line::{describe_quality, is_lan_down, line_facts, line_hints};
 use crate::manager::evaluate::site::LineState;
 use crate::manager::history::report::site_history;
 use crate::manager::history::site_incidents::{address_table, incident_table};
 use crate::manager::runtime::Core;
 use crate::model::Wall;
+use crate::model::alert::Subject;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
 use crate::model::wording::NOT_MEASURED;
@@ -55,6 +57,9 @@ pub(super) fn site_status(
     let (listed, omitted) = incidents.split_at(incidents.len().min(LISTED_MAX));
 
     let mut out = current_state(agent, now, columns);
+    let subjects = [Subject::Agent, Subject::Line, Subject::Backup, Subject::Coverage]
+        .map(|subject| subject(agent.name.clone()));
+    out += &alert_table(core, &subjects, columns);
     out += &incident_table(listed, &snapshot.zone, "ongoing", columns);
     out += &address_table(&site, LISTED_MAX, &snapshot.zone, columns);
     out += &disconnection_table(&disconnections, &snapshot.zone, columns);

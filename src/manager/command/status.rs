@@ -12,8 +12,8 @@ use crate::base::text::table::fitted_table;
 use crate::base::text::{display_width, escape, format_list, wrap_sentences};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_incident_length, pluralize};
-use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{AgentStatus, Snapshot, State, TargetStatus};
+use crate::manager::command::alert_status::alert_table;
 use crate::manager::command::args::{self, DATA, JSON};
 use crate::manager::command::site_status::{site_status, unknown_agent};
 use crate::manager::command::zone::{ZONE, command_zone};
@@ -25,13 +25,13 @@ use crate::manager::evaluate::timeline::keep_latest;
 use crate::manager::history::past_outages;
 use crate::manager::runtime::Core;
 use crate::manager::{fleet_file, silences};
-use crate::model::alert::{Condition, Subject};
+use crate::model::Name;
+use crate::model::alert::Subject;
 use crate::model::config::edit::Section;
 use crate::model::config::{Fleet, FleetAgent, FleetTarget, settings};
 use crate::model::heartbeat::JobRun;
 use crate::model::maintenance::{AGENT, Span};
 use crate::model::wording::RunResult;
-use crate::model::{Name, Wall};
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::{files, terminal};
 
@@ -41,7 +41,6 @@ old_names!(in_manager_command_status);
 const OUTAGES_MAX: usize = 10;
 /// Maximum number of agents that are named for one address.
 const LISTED_AGENTS_MAX: usize = 4;
-const SECOND: Duration = Duration::from_secs(1);
 /// Maximum number of unhealthy targets in the menu's summary.
 const SUMMARY_TARGETS_MAX: usize = 8;
 /// Width of the table in the menu's summary.
@@ -291,9 +290,8 @@ fn target_details(
     let outage_title = format!("OUTAGE ({})", snapshot.zone);
 
     let fleet = core.fleet();
-    let subject = Subject::Target(target.name.clone());
-    let receivers = core.receivers.all().into_iter().filter(|it| it.concerns(&subject));
-    let receivers = receivers.map(|it| receiver_row(&it, target, &fleet, snapshot.now)).collect();
+    let subjects = [Subject::Target, Subject::Locations, Subject::Certificate]
+        .map(|subject| subject(target.name.clone()));
 
     let url = core.describe_heartbeat_url(target.name).map(|line| format!("\n{line}\n"));
 
@@ -311,7 +309,7 @@ fn target_details(
         + &fitted_table(["FAILS FROM", "FOR", "WHY"], failures, &[], columns)
         + &fitted_table(["UP FROM", "NOTE"], notes, &[], columns)
         + &fitted_table([&outage_title, "UNTIL", "LASTED", "WHY"], outages, &[], columns)
-        + &fitted_table(["ALERT", "NOTIFIED", "HELD BACK"], receivers, &[], columns)
+        + &alert_table(core, &subjects, columns)
         + &settings_table(&fleet, target.name, columns)
 }
 
@@ -380,44 +378,6 @@ fn describe_check(fleet: &Fleet, target: &TargetStatus<'_>, zone: &Zone) -> Stri
     let lines =
         facts.iter().map(|(label, value)| format!("{}: {}\n", label.to_lowercase(), escape(value)));
     lines.collect()
-}
-
-/// Returns a receiver's name, its last notification about `target`, and the reason why the next
-/// notification is being held back, if any.
-fn receiver_row(
-    receiver: &Receiver,
-    target: &TargetStatus<'_>,
-    fleet: &Fleet,
-    now: Wall,
-) -> [String; 3] {
-    let last_notified = match receiver.last_reported(target.name) {
-        Some(latest) => {
-            let state = match latest.condition {
-                // The target is in the fleet, so a pause or an edit ended its problem.
-                Condition::Gone => "closed",
-                condition => condition.display_name(&Subject::Target(target.name.clone())),
-            };
-            format!("{state} {} ago", format_age(now.since(latest.at)))
-        }
-        None => "-".to_string(),
-    };
-    let held_back = if target.is_paused() {
-        "paused".to_string()
-    } else if target.has_alerts_off {
-        "alerts off".to_string()
-    } else if let Some(cause) = target.muted {
-        format!("muted by {cause}")
-    } else if let Some(until) = receiver.quiet_until(now) {
-        format!("quiet for another {}", format_age(until.since(now).max(SECOND)))
-    } else if target.state == State::Unreachable {
-        let parents = fleet.target(target.name).map_or(&[][..], |target| &target.depends_on);
-        format!("behind {}", parents.join(", "))
-    } else if let Some(deadline) = receiver.waits_until() {
-        format!("for {} more, to combine alerts", format_age(deadline.since(now).max(SECOND)))
-    } else {
-        receiver.failure().cloned().map(|(_, error)| error).unwrap_or_default()
-    };
-    [receiver.rule.name.to_string(), last_notified, held_back]
 }
 
 #[cfg(test)]

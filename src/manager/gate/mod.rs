@@ -106,6 +106,12 @@ impl Verdict {
         }
     }
 
+    /// Returns whether the subject has a problem, which may be held or muted.
+    pub(crate) fn has_problem(self) -> bool {
+        self.known().is_some_and(|is| is.condition.urgency() > Urgency::Info)
+            || self.hold().is_some_and(|hold| !hold.rule.mutes())
+    }
+
     pub(crate) fn is_held_by(self, rule: Rule) -> bool {
         self.hold().is_some_and(|hold| hold.rule == rule)
     }

@@ -46,6 +46,21 @@ pub(crate) enum Urgency {
     Outage,
 }
 
+impl Urgency {
+    /// Returns whether a message is meant to wake its reader.
+    pub(crate) fn wakes(self) -> bool {
+        self >= Urgency::Flapping
+    }
+
+    pub(crate) fn describe(self) -> &'static str {
+        match self {
+            Urgency::Info => "info",
+            Urgency::Warning | Urgency::Trouble => "warning",
+            Urgency::Flapping | Urgency::Outage => "urgent",
+        }
+    }
+}
+
 impl Condition {
     pub(crate) fn urgency(self) -> Urgency {
         match self {

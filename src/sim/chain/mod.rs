@@ -3,7 +3,9 @@
 mod world;
 
 use super::{scaled, setting};
-use crate::model::alert::{Notification, Urgency};
+use crate::manager::alerts::receiver::Obstacle;
+use crate::manager::gate::Rule;
+use crate::model::alert::{EventKind, Notification, Urgency};
 use crate::model::line::LineStatus;
 use crate::model::{Certificate, Tls, Trust};
 use crate::sys::clock::simulated::SeededRng;
@@ -170,6 +172,23 @@ fn a_lost_target_is_a_problem_of_its_site_and_is_told_after_quiet_hours() {
     let subjects: Vec<String> = chain.told("sleeper").iter().map(Notification::subject).collect();
     assert_eq!(subjects, ["sales unreachable earlier from North Street"]);
     assert_eq!(urgencies(&chain, "sleeper"), [Urgency::Info]);
+}
+
+#[test]
+fn each_receiver_has_its_reason_and_the_promised_time_holds() {
+    let mut chain = failing_chain(&sales(""));
+    chain.run(60);
+    assert_eq!(chain.obstacle("ops"), Some(Obstacle::Gate(Rule::Partial.until(at(460)))));
+    assert_eq!(chain.obstacle("sleeper"), Some(Obstacle::Gate(Rule::Partial.until(at(800)))));
+    assert_eq!(chain.obstacle("listed"), Some(Obstacle::Unsubscribed(EventKind::Partly)));
+    chain.run(80);
+    assert_eq!(chain.obstacle("ops"), Some(Obstacle::GroupWait { until: at(460) }));
+    chain.run(40);
+    assert_eq!((chain.told("ops")[0].at, chain.obstacle("ops")), (at(460), None));
+    assert_eq!(chain.obstacle("sleeper"), Some(Obstacle::QuietHours { until: at(800) }));
+    chain.silenced.push("sales".parse().unwrap());
+    chain.run(2);
+    assert_eq!(chain.obstacle("sleeper"), Some(Obstacle::Gate(Rule::Silence.for_now())));
 }
 
 #[test]

@@ -3,15 +3,16 @@
 use std::collections::BTreeSet;
 
 use crate::base::json::{self, Field};
-use crate::manager::alerts::receiver::{Receiver, ReceiverState};
+use crate::manager::alerts::receiver::{Obstacle, Receiver, ReceiverState};
 use crate::manager::board::{Board, BoardView, LinkState, SavedAnnouncements};
 use crate::manager::display::line::site_state;
 use crate::manager::silences::{Cause, Muted};
-use crate::model::alert::Notification;
+use crate::model::alert::{Notification, Subject};
 use crate::model::config::{Fleet, KeyRule, parse_fleet};
 use crate::model::maintenance::Pattern;
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Failure, FailureKind, Name, Phases, Sample, Tls, Wall};
+use crate::sim::explained;
 
 /// `cloud` is only a point of view. Each of the shops has a group of the same name.
 pub const AGENTS: [&str; 5] = ["north", "south", "west", "cloud", "local"];
@@ -110,6 +111,13 @@ impl Chain {
         self.told("ops")[known..].iter().map(Notification::subject).collect()
     }
 
+    /// Returns what keeps the news that a site has lost `sales` from `receiver`.
+    pub fn obstacle(&self, receiver: &str) -> Option<Obstacle> {
+        let receiver = self.receivers.iter().find(|it| it.rule.name.as_str() == receiver).unwrap();
+        let view = BoardView { board: &self.board, now: at(self.second) };
+        receiver.obstacle(&view, &Subject::Locations("sales".parse().unwrap()), view.now)
+    }
+
     /// Returns what `status` says about each site.
     pub fn site_states(&self) -> Vec<&str> {
         self.board.snapshot(at(self.second)).agents.iter().map(site_state).collect()
@@ -171,6 +179,9 @@ impl Chain {
                 assert_eq!(round_trip(&message).json(), message.json());
                 self.messages.push(message);
             }
+        }
+        if self.second % 10 == 0 {
+            explained::check(&view, &self.receivers);
         }
     }
 }

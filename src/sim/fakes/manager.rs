@@ -11,6 +11,7 @@ use std::time::Duration;
 pub use crate::manager::collect::link::simulated::SimLink;
 
 use crate::base::error::{Error, Result};
+use crate::manager::board::BoardView;
 use crate::manager::board::rounds::{self, Rounds};
 use crate::manager::command::{audit, export};
 use crate::manager::display::json;
@@ -31,6 +32,7 @@ use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Id, Mono, Name, Wall};
 use crate::net::link::protocol::Hello;
+use crate::sim::explained;
 use crate::sys::clock;
 use crate::sys::files::simulated as disk;
 use crate::sys::threads::Task;
@@ -216,6 +218,12 @@ impl SimManager {
         if now >= self.judge_at || (heard != self.seen_generation && now >= self.judge_not_before) {
             self.seen_generation = heard;
             self.core.evaluate_once(&mut self.rounds);
+            let at = self.core.now();
+            // This is too slow for every round.
+            if self.rounds.observed_at == at && at.0 / 1000 % 13 == 0 {
+                let receivers = self.core.receivers.all();
+                explained::check(&BoardView { board: &self.core.board(), now: at }, &receivers);
+            }
             self.judge_not_before = now.after(rounds::MIN_ROUND_INTERVAL);
             self.judge_at = now.after(
                 self.rounds.time_until_next(self.core.now()).max(rounds::MIN_ROUND_INTERVAL),

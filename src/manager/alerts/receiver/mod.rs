@@ -18,6 +18,7 @@
 //! watchdog messages, so the same comparison catches it up afterwards.
 
 mod comparison;
+mod explanation;
 mod identities;
 mod outcomes;
 mod recipients;
@@ -27,6 +28,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+pub(crate) use self::explanation::Obstacle;
 use self::identities::Routing;
 use self::state::is_site_problem;
 pub use self::state::{Notified, ReceiverState};

@@ -7,9 +7,10 @@ use crate::base::json::object_fields;
 use crate::manager::alerts::coverage::{AgentReview, Incident, Review};
 use crate::manager::board::AlertSource;
 use crate::manager::clock_step::{ClockStep, Times};
+use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::alert::{
     AlertEvent, AlertRule, Change, Condition, DeliveryMethod, Labels, Notification, Subject,
-    TimedCondition,
+    TimedCondition, Urgency,
 };
 use crate::model::config::{Catalogue, FORGOTTEN, Selection};
 use crate::model::symptom::Grade;
@@ -78,6 +79,8 @@ pub struct ReceiverState {
     /// The targets that were most recently reported to this receiver, each with its last reported
     /// condition. The list is oldest first, and holds at most `LATEST_MAX` targets.
     pub latest: Option<Vec<(Name, Notified)>>,
+    /// The same for the other subjects of targets, and for those of sites.
+    pub(crate) latest_others: Vec<(Subject, Notified)>,
     /// The open incidents that have been reported to the receiver. Each incident is a set of
     /// targets that one agent can't check.
     pub(crate) incidents: Vec<Incident>,
@@ -95,7 +98,7 @@ pub struct ReceiverState {
     pub(crate) server: Option<KnownServer>,
 }
 
-times!(ReceiverState: notified, delivered_at, failing, not_before, latest, incidents,
+times!(ReceiverState: notified, delivered_at, failing, not_before, latest, latest_others, incidents,
     incidents_in_flight, recipients, site_problems; in_flight, ended_notified, ended_in_flight,
     delivered, failing_ms, named_at, opened, server);
 
@@ -124,6 +127,14 @@ impl Notified {
         }
     }
 
+    fn of(event: &AlertEvent, at: Wall) -> Notified {
+        Notified { is_urgent: event.is_urgent, ..Notified::new(event.is, at) }
+    }
+
+    pub(crate) fn urgency(&self) -> Urgency {
+        if self.is_urgent { Urgency::Outage } else { self.condition.urgency() }
+    }
+
     pub(super) fn timed(self) -> TimedCondition {
         self.condition.since(self.since)
     }
@@ -138,7 +149,7 @@ impl Notified {
 object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flight, delivered,
     delivered_at, failing, failing_ms or 0, not_before, named_at, latest, incidents or Vec::new(),
     incidents_in_flight or Vec::new(), recipients, site_problems or Vec::new(),
-    opened or BTreeMap::new(), server);
+    opened or BTreeMap::new(), server, latest_others or Vec::new());
 
 impl ReceiverState {
     /// Clears the message in flight and records its contents as reported.
@@ -175,10 +186,11 @@ impl ReceiverState {
     /// Forgets the past problems of sites that have left the fleet, and returns whether there were
     /// any. Nothing may name a customer whose data was removed.
     pub(super) fn forget_removed_sites(&mut self, source: &impl AlertSource) -> bool {
-        let problems = &mut self.site_problems;
-        let count = problems.len();
-        problems.retain(|(site, _)| source.has_agent(site.name()));
-        problems.len() < count
+        let count = self.site_problems.len() + self.latest_others.len();
+        self.site_problems.retain(|(site, _)| source.has_agent(site.name()));
+        self.latest_others
+            .retain(|(subject, _)| subject.names_target() || source.has_agent(subject.name()));
+        self.site_problems.len() + self.latest_others.len() < count
     }
 
     /// Abandons the message that is being sent.
@@ -225,11 +237,7 @@ impl ReceiverState {
         let current_events = message.events.iter().filter(|event| !event.is_past());
         for event in past_outages.chain(current_events) {
             let thread = self.thread_after(rule, message, &event.subject);
-            let notified = Notified {
-                thread,
-                is_urgent: event.is_urgent,
-                ..Notified::new(event.is, message.at)
-            };
+            let notified = Notified { thread, ..Notified::of(event, message.at) };
             reported.insert(event.subject.clone(), notified);
         }
         reported
@@ -292,16 +300,21 @@ impl ReceiverState {
         self.set_notified(rule, &change.subject, reported);
     }
 
-    /// Remembers the condition that the message in flight reports for each target.
+    /// Remembers the condition that the message in flight reports for each target and site.
     pub(super) fn record_latest(&mut self, now: Wall) {
         let latest = self.latest.get_or_insert_default();
         // Iterate in reverse, because a message lists a target's current state before its past
         // outages. The current state is then stored last, and overwrites the outages.
         for event in self.in_flight.iter().flat_map(|message| message.events.iter().rev()) {
+            let told = Notified::of(event, now);
             if let Subject::Target(target) = &event.subject {
                 latest.retain(|(known, _)| known != target);
-                latest.push((target.clone(), Notified::new(event.is, now)));
-                latest.drain(..latest.len().saturating_sub(LATEST_MAX));
+                latest.push((target.clone(), told));
+                keep_latest(latest, LATEST_MAX);
+            } else if event.subject.names_target() || event.subject.names_agent() {
+                self.latest_others.retain(|(known, _)| *known != event.subject);
+                self.latest_others.push((event.subject.clone(), told));
+                keep_latest(&mut self.latest_others, LATEST_MAX);
             }
         }
     }
@@ -339,6 +352,10 @@ impl ReceiverState {
         let mut needs_saving = false;
         for (target, _) in self.latest.iter_mut().flatten() {
             *target = current_name(target);
+            needs_saving = true;
+        }
+        for (subject, _) in &mut self.latest_others {
+            *subject = subject.clone().renamed(current_name);
             needs_saving = true;
         }
         for incident in &mut self.incidents {

@@ -20,6 +20,7 @@ use crate::manager::store::replay::uncompacted_since;
 use crate::model::alert::{Condition, Notification, Subject};
 use crate::model::config::Fleet;
 use crate::model::maintenance::Span;
+use crate::model::record::Body;
 use crate::model::{ByName, Name, Wall};
 
 use arrivals::{Arrival, Arrivals, LinkChange};
@@ -222,7 +223,7 @@ impl<'f> ReplayManager<'f> {
         self.advance_to(arrival.at);
         let manager_time = |at: Wall| at.offset_by(arrival.ahead_ms.saturating_neg());
         self.board.record(agent, arrival.epoch, &arrival.record, manager_time, arrival.at);
-        if self.board.has_changes() {
+        if self.board.has_changes() || matches!(arrival.record.body, Body::Path { .. }) {
             self.request_round(arrival.at);
         }
     }

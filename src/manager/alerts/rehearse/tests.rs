@@ -2,6 +2,9 @@
 
 use super::*;
 use crate::model::alert::{AlertEvent, Change, Condition};
+use crate::model::config::{KeyRule, parse_fleet};
+use crate::model::record::Record;
+use crate::model::{Epoch, PathEvidence, PathFault, PathState};
 
 const MINUTE: u64 = 60_000;
 /// 2026-12-03, 02:00 UTC.
@@ -92,4 +95,40 @@ phone would not have been notified of 1 outage (longest first):
     assert_eq!(rehearsal.text(Some(("a\nb", ["NOW", "WITH FILE"])), &Default::default()), expected);
     let nothing = Rehearsal { first_arrival: None, ..rehearsal };
     assert_eq!(nothing.text(None, &Default::default()), "There are no results from that time.\n");
+}
+
+#[test]
+fn a_cut_of_the_managers_line_is_not_blamed_on_the_branches() {
+    let text = r#"{"local": true, "agents": [{"name": "shop", "dials_in": true}], "alerts": [{"name": "phone", "run": ["/log"]}]}"#;
+    let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+    let lost = LinkState {
+        since: after(11),
+        last_seen: Some(after(10)),
+        last_error: "no response".into(),
+        ..LinkState::default()
+    };
+    let back = LinkState { connected: true, since: after(21), ..LinkState::default() };
+    let link_changes =
+        [lost, back].map(|state| LinkChange { at: state.since, agent: name("shop"), state });
+    let cut = PathFault { since: after(10), evidence: PathEvidence::Provider };
+    let silences = Silences::default();
+    for (fault, blamed) in [(Some(cut), "local"), (None, "shop")] {
+        let mut manager = ReplayManager::new(&fleet, &silences, &link_changes, TWO);
+        for minute in 0..30 {
+            let path = PathState {
+                line: fault.filter(|_| (10..20).contains(&minute)),
+                ..PathState::default()
+            };
+            let body = Body::Path { boot: "one".into(), up_ms: minute * MINUTE, path };
+            let record = Record { seq: minute + 1, at: after(minute), body };
+            manager.receive(
+                &name("local"),
+                &Arrival { at: record.at, ahead_ms: 0, epoch: Epoch(1), record },
+            );
+        }
+        let sent = manager.into_sent_since(TWO);
+        let events = sent["phone"].iter().flat_map(|message| &message.events);
+        let names: Vec<&str> = events.map(|event| event.subject.name().as_str()).collect();
+        assert_eq!(names, [blamed; 2], "{sent:#?}");
+    }
 }

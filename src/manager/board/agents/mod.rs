@@ -20,7 +20,7 @@ use super::rows::Rows;
 use super::saved::{SavedSite, SavedStops};
 use crate::manager::evaluate::layout::{AgentNo, IndexRange, RowNo};
 use crate::manager::evaluate::site::{
-    CurrentLine, Guess, SIGNIFICANT, SiteTimeline, Verdict, is_guess,
+    Connectivity, CurrentLine, Guess, SIGNIFICANT, SiteTimeline, Verdict, is_guess,
 };
 use crate::manager::silences::Muted;
 use crate::model::alert::{Change, Condition, TimedCondition};
@@ -269,7 +269,14 @@ impl Agents {
     /// Updates an agent's uplink and site from the current timelines. Returns a line for the event
     /// log if that reveals the cause of a past disconnection.
     pub fn evaluate(&mut self, rows: &Rows, agent: AgentNo, now: Wall) -> Option<String> {
-        let reported = self.sites.connectivity(&self.agents[agent], agent);
+        let reported = if self.is_rehearsal {
+            // Keepalives aren't stored, but the records show the same faults.
+            self.update_site(rows, agent, now);
+            let offline_since = self.sites.timeline(agent).offline_since();
+            Some(offline_since.map_or(Connectivity::Online, Connectivity::OfflineSince))
+        } else {
+            self.sites.connectivity(&self.agents[agent], agent)
+        };
         self.agents[agent].refresh_uplink(rows, reported);
         let notice = self.sites.review_absence(&self.agents, rows, agent, now);
         self.update_site(rows, agent, now);

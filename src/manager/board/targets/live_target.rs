@@ -158,6 +158,9 @@ impl LiveTarget {
         };
         self.hold =
             problem_hold.or(recovery_hold).or(held_until.map(|at| Rule::AbsentVote.until(at)));
+        if unfinished.is_some() {
+            self.hold.get_or_insert(Rule::Uncertain.for_now());
+        }
         if problem_hold.is_some() {
             self.held_since = Some(held_since);
         } else {

@@ -25,6 +25,7 @@ use crate::manager::evaluate::site::LineState;
 use crate::model::config::edit::Setting;
 use crate::model::line::{LineAddresses, LineEvidence, LineQuality, LineStatus, LossPlace};
 use crate::model::{Doubt, PathEvidence, PathFault, PathState, Router, RouterState};
+use crate::sim::explained;
 
 const FLEET: &str = r#"{"local":true,"defaults":{"interval":"10s","slow":"200ms"},
     "agents":[{"name":"cabin","dials_in":true,"note":"key under the mat","main_line":["198.51.100.0/24"]},
@@ -453,6 +454,7 @@ impl Estate {
         if second % 30 != 26 {
             return;
         }
+        explained::check(&BoardView { board: &self.board, now: at(second) }, &self.receivers);
         let snapshot = self.board.snapshot(at(second));
         let mut parts = Vec::new();
         for agent in &snapshot.agents {

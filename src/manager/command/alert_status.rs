@@ -1,0 +1,151 @@
+//! The table in `status NAME` and `status agent:NAME` that says what each receiver was last told, and
+//! why it has been told no more.
+
+use std::time::Duration;
+
+use crate::base::text::table::fitted_table;
+use crate::base::units::format_age;
+use crate::manager::alerts::receiver::{Notified, Obstacle};
+use crate::manager::board::{AlertSource, BoardView};
+use crate::manager::gate::{Hold, Rule};
+use crate::manager::runtime::Core;
+use crate::manager::silences::MutePeriod;
+use crate::model::Wall;
+use crate::model::alert::{Condition, Subject};
+use crate::model::config::{Fleet, Selection};
+use crate::model::maintenance::{any_matches, selects_group};
+
+/// Formats the table for the `subjects` of one target or site. A receiver has a row for each of them
+/// that it was told about or that has a problem, or else for the first.
+pub(super) fn alert_table(core: &Core, subjects: &[Subject], columns: usize) -> String {
+    let now = core.now();
+    let fleet = core.fleet();
+    let muted_until = muted_until(&core.silences().entries(&fleet, now), &subjects[0], &fleet, now);
+    let receivers = core.receivers.all();
+    let board = core.board();
+    let view = BoardView { board: &board, now };
+
+    let mut rows = Vec::new();
+    for receiver in receivers.iter().filter(|receiver| receiver.selects(&subjects[0])) {
+        let mut shown = Vec::from_iter(subjects);
+        shown.retain(|subject| {
+            receiver.last_told(subject).is_some()
+                || view.verdict(subject, &Selection::default()).has_problem()
+                || receiver.has_news(&view, subject, now)
+        });
+        if shown.is_empty() {
+            shown.push(&subjects[0]);
+        }
+        for subject in shown {
+            let told = receiver.last_told(subject).map(|told| describe_told(subject, told, now));
+            let obstacle = receiver.obstacle(&view, subject, now);
+            let reason =
+                obstacle.map(|it| describe_obstacle(it, subject, &fleet, muted_until, now));
+            rows.push([
+                receiver.rule.name.to_string(),
+                told.unwrap_or("-".to_string()),
+                reason.unwrap_or_default(),
+            ]);
+        }
+    }
+    fitted_table(["ALERT", "NOTIFIED", "HELD BACK"], rows, &[], columns)
+}
+
+/// Returns the end of the longest of `periods` that mutes `subject` now.
+fn muted_until(
+    periods: &[MutePeriod],
+    subject: &Subject,
+    fleet: &Fleet,
+    now: Wall,
+) -> Option<Wall> {
+    let active =
+        periods.iter().filter(|period| period.from <= now && covers(period, subject, fleet));
+    active.map(|period| period.until).max()
+}
+
+fn covers(period: &MutePeriod, subject: &Subject, fleet: &Fleet) -> bool {
+    let name = subject.name();
+    if subject.names_target() {
+        return fleet
+            .target(name)
+            .is_some_and(|target| any_matches(&period.targets, target.name_and_group()));
+    }
+    period.targets.iter().any(|pattern| pattern.site().as_ref() == Some(name))
+        || fleet.groups_of(name).iter().any(|group| selects_group(&period.targets, group))
+}
+
+fn describe_told(subject: &Subject, told: &Notified, now: Wall) -> String {
+    let state = match (subject, told.condition) {
+        // The subject is in the fleet, so a pause or an edit ended its problem.
+        (_, Condition::Gone) => "closed",
+        (_, Condition::Away) => "no contact",
+        (Subject::Locations(_), Condition::Fine) => "reachable again",
+        (Subject::Certificate(_), Condition::Fine) => "certificate valid",
+        (Subject::Line(_), Condition::Fine) => "line up",
+        (Subject::Backup(_), Condition::Fine) => "on main line",
+        (Subject::Backup(_), _) => "on backup line",
+        (Subject::Coverage(_), Condition::Fine) => "monitoring again",
+        (Subject::Coverage(_), _) => "cannot check targets",
+        (_, condition) => condition.display_name(subject),
+    };
+    let urgency = if told.urgency().wakes() { ", urgent" } else { "" };
+    format!("{state} {} ago{urgency}", format_age(now.since(told.at)))
+}
+
+fn describe_obstacle(
+    obstacle: Obstacle,
+    subject: &Subject,
+    fleet: &Fleet,
+    muted_until: Option<Wall>,
+    now: Wall,
+) -> String {
+    match obstacle {
+        Obstacle::Gate(Hold { rule, until }) => {
+            let reason = describe_rule(rule, subject, fleet);
+            match (rule, muted_until, until) {
+                (Rule::Silence | Rule::Maintenance, Some(until), _) => {
+                    format!("{reason} for another {}", time_left(until, now))
+                }
+                (_, _, Some(until)) => format!("for {} more: {reason}", time_left(until, now)),
+                _ => reason,
+            }
+        }
+        Obstacle::Paused => "paused".to_string(),
+        Obstacle::AlertsOff => "alerts off".to_string(),
+        Obstacle::Unsubscribed(kind) => format!("its \"on\" doesn't list {kind}"),
+        Obstacle::OtherTargets => "the problem affects none of its targets".to_string(),
+        Obstacle::TooMild => "mild symptoms open no incident".to_string(),
+        Obstacle::QuietHours { until } => format!("quiet for another {}", time_left(until, now)),
+        Obstacle::GroupWait { until } => {
+            format!("for {} more, to combine alerts", time_left(until, now))
+        }
+        Obstacle::Sending => "being sent".to_string(),
+        Obstacle::Failure(error) => error,
+    }
+}
+
+fn describe_rule(rule: Rule, subject: &Subject, fleet: &Fleet) -> String {
+    let parents = fleet.target(subject.name()).map_or(&[][..], |target| &target.depends_on);
+    let text = match rule {
+        Rule::Silence => "muted by silence",
+        Rule::Maintenance => "muted by maintenance",
+        Rule::Unconfirmed => "no current result shows its state",
+        Rule::Dependency if parents.is_empty() => "the site resolves no name at all",
+        Rule::Dependency => return format!("behind {}", parents.join(", ")),
+        Rule::Uncertain => "waiting for results that confirm it",
+        Rule::Grace => "it gets time to return after a site's outage",
+        Rule::AbsentVote => "the agents that saw it fail have no results",
+        Rule::Partial => "only some agents fail, which has to last",
+        Rule::Damping => "the trouble keeps returning, so the recovery has to last",
+        Rule::Lull => "the all-clear waits until the line has stayed good",
+        Rule::OutageAfter => "the outage is shorter than outage_after",
+        Rule::OwnLine => "the manager's own line may be the cause",
+        Rule::Reconnect => "the manager was away, and agents get time to reconnect",
+        Rule::NewAddress => "the manager may have a new address",
+    };
+    text.to_string()
+}
+
+fn time_left(until: Wall, now: Wall) -> String {
+    format_age(until.since(now).max(Duration::from_secs(1)))
+}
