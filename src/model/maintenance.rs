@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use crate::base::json::text_fields;
+use crate::base::json::{Field, Value};
 use crate::base::text::display_as;
 use crate::model::{NAME_LEN_MAX, Name, Wall};
 
@@ -152,6 +153,17 @@ impl Zone {
 pub struct Span {
     pub from: Wall,
     pub until: Wall,
+}
+
+impl Field for Span {
+    fn read(value: &Value<'_>) -> Result<Span, String> {
+        let (from, until) = Field::read(value)?;
+        Ok(Span { from, until })
+    }
+
+    fn write(&self, out: &mut String) {
+        (self.from, self.until).write(out);
+    }
 }
 
 impl Span {

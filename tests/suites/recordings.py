@@ -4,16 +4,17 @@ Replays each *.txt and *.txt.xz in FOLDER, and prints the incidents, messages an
 ping, about one a second, with a dash for a lost one. COMMAND runs the simulator.
 
 If FOLDER has a program `truth`, which prints `BAD FROM TO` and `GOOD FROM TO` for a file, the result is scored beside pfSense's default
-rule. The suite then fails unless 90 % of the bad periods have an incident, and none begins in a good one."""
+rule. The suite then fails unless 90 % of the bad periods have an incident, and none begins in a good one. It also fails if a message
+blames a target, or if a cut of five minutes is not urgent within four."""
 from __future__ import annotations
 
 import lzma
 import os
+import re
 import subprocess
 import sys
 import tempfile
 from bisect import bisect_left
-from collections import Counter
 from dataclasses import dataclass, field
 from pathlib import Path
 from statistics import median
@@ -42,7 +43,11 @@ class Score:
     bad: int = 0
     false_alarms: int = 0
     delays: list[int] = field(default_factory=list)
-    messages: Counter[str] = field(default_factory=Counter)
+    messages: int = 0
+    urgent: int = 0
+    blamed_targets: int = 0
+    long_cuts: int = 0
+    late_cuts: int = 0
 
     def add(self, truth: list[tuple[str, int, int]], incidents: list[tuple[int, int]], noticed: list[int]) -> None:
         for verdict, start, end in truth:
@@ -57,7 +62,7 @@ class Score:
 
     def __str__(self) -> str:
         typical = f", typically after {median(self.delays):.0f} s" if self.delays else ""
-        return f"{len(self.delays)} of {self.bad} bad periods{typical}; {self.false_alarms} in good ones; messages {dict(self.messages)}"
+        return f"{len(self.delays)} of {self.bad} bad periods{typical}; {self.false_alarms} in good ones; {self.messages} messages"
 
 
 def read(path: Path) -> Replay:
@@ -101,6 +106,12 @@ def pfsense_alarms(replay: Replay) -> list[tuple[int, int]]:
     return alarms
 
 
+def long_cuts(replay: Replay) -> list[int]:
+    """Returns the first second of each run of lost pings that lasts five minutes."""
+    pattern = "".join("-" if ms is None else "+" for ms in replay.pings)
+    return [match.start() for match in re.finditer("-{300,}", pattern)]
+
+
 def simulate(replay: Replay, command: list[str]) -> list[list[str]]:
     with tempfile.NamedTemporaryFile("w") as file:
         file.write("".join("-\n" if ms is None else f"{ms}\n" for ms in replay.pings))
@@ -112,24 +123,36 @@ def simulate(replay: Replay, command: list[str]) -> list[list[str]]:
 
 
 def print_and_score(rows: list[list[str]], replay: Replay, truth: list[tuple[str, int, int]], score: Score) -> None:
-    """Handles the simulator's output for one site. Outages are listed, but only degraded periods are scored."""
+    """Handles the simulator's output for one site. Events that were sent in the same second are one message."""
     incidents = []
     noticed = []
+    sent = set()
+    urgent = set()
+    states = []
     for _, kind, number, *rest in rows:
         if kind == "incident":
             print(f"    incident {replay.recorded(int(number))} to {replay.recorded(int(rest[0]))}: {rest[1]}")
-            if "degraded" in rest[1]:
-                incidents.append((int(number), int(rest[0])))
+            incidents.append((int(number), int(rest[0])))
         elif kind == "message":
             print(f"    message at {replay.recorded(int(number))}: {rest[1].split(';')[0]}")
-            score.messages[rest[0]] += 1
-            if rest[0] == "severe":
+            sent.add(number)
+            score.blamed_targets += rest[0] == "target"
+            if rest[0] in ("severe", "outage"):
                 noticed.append(int(number))
+        elif kind == "urgent":
+            urgent.add(number)
+        elif kind == "site":
+            states.append((int(number), rest[0]))
         elif kind == "noticed":
             noticed.append(int(number))
         else:
             print(f"    all pings: {int(number) * PING_BYTES * MONTH / len(replay.pings) / 1e6:.0f} MB a month at this rate")
     score.add(truth, incidents, noticed)
+    score.messages += len(sent)
+    score.urgent += len(urgent)
+    for start in long_cuts(replay):
+        score.long_cuts += 1
+        score.late_cuts += [state for second, state in states if second <= start + 240][-1:] != ["down"]
 
 
 def main() -> None:
@@ -147,12 +170,16 @@ def main() -> None:
             print_and_score([row for row in rows if row[0] == site], replay, truth, scores[site])
         alarms = pfsense_alarms(replay)
         pfsense.add(truth, alarms, [began for began, _ in alarms])
-        pfsense.messages["all"] += 2 * len(alarms)
+        pfsense.messages += 2 * len(alarms)
     for site, name in SITES.items():
-        print(f"{name}: {scores[site]}")
+        score = scores[site]
+        print(f"{name}: {score}, {score.urgent} of them urgent and {score.blamed_targets} about a target; "
+              f"{score.late_cuts} of {score.long_cuts} long cuts were not urgent in time")
     print(f"pfSense's rule: {pfsense}")
     if any(score.false_alarms or len(score.delays) < 0.9 * score.bad for score in scores.values()):
         sys.exit("too few bad periods were found, or an incident began in a good one")
+    if any(score.blamed_targets or score.late_cuts for score in scores.values()):
+        sys.exit("a target was blamed for the line, or a long cut was not urgent in time")
 
 
 main()

@@ -412,6 +412,7 @@ fn a_flapping_line_is_announced_once_and_a_lasting_outage_again() {
             world.run(18);
         }
         world.cut(0, last_cut);
+        world.run(if last_cut < 30 { 1800 } else { 0 });
         assert_starts(&world.finish(), expected);
     }
 }
@@ -431,7 +432,7 @@ fn a_flapping_line_that_dies_is_announced_within_two_minutes() {
 }
 
 #[test]
-fn three_short_drops_cause_four_messages() {
+fn three_short_drops_cause_three_messages() {
     let mut world = World::new(&["branch"], "");
     for _ in 0..3 {
         world.cut(0, 50);
@@ -439,7 +440,7 @@ fn three_short_drops_cause_four_messages() {
     }
     let told: Vec<String> = world.told.iter().map(|(_, event)| event.text.clone()).collect();
     let away = "no contact with agent branch";
-    assert_starts(&told, &[away, "the line of branch was down", away, "branch is flapping"]);
+    assert_starts(&told, &[away, "the line of branch was down", "branch is flapping"]);
 }
 
 #[test]
@@ -458,14 +459,21 @@ fn a_site_is_not_said_to_be_back_once_it_has_missed_a_keepalive() {
 #[test]
 fn flapping_that_ends_an_announced_outage_says_that_the_site_is_back() {
     let mut world = World::new(&["branch"], "");
-    for _ in 0..2 {
+    for _ in 0..3 {
         world.cut(0, 12);
         world.run(60);
     }
     world.cut(0, 180);
     let told = world.finish();
-    assert_starts(&told[..2], &["no contact with agent branch", "branch is flapping"]);
-    assert!(told[1].contains("; agent branch is back, but further"), "{told:#?}");
+    assert_starts(
+        &told,
+        &[
+            "branch is flapping",
+            "no contact with agent branch",
+            "the line of branch was down for 3m",
+        ],
+    );
+    assert!(told[2].contains("; agent branch is back, but is flapping"), "{told:#?}");
 }
 
 #[test]

@@ -52,6 +52,11 @@ pub trait AlertSource {
         false
     }
 
+    /// Returns whether the user has said that the problems of `subject` must wake nobody.
+    fn is_minor(&self, _subject: &Subject) -> bool {
+        false
+    }
+
     /// Returns whether the subject is a target that is currently responding.
     fn is_responding(&self, subject: &Subject) -> bool;
     /// Returns whether the fleet has a target with this name.
@@ -172,6 +177,10 @@ impl AlertSource for BoardView<'_> {
         self.board.facts(subject, audience, self.now).stakes.is_like_outage
     }
 
+    fn is_minor(&self, subject: &Subject) -> bool {
+        self.board.minor.contains(subject)
+    }
+
     fn site_reach(&self, name: &Name, audience: &Selection) -> Option<SiteReach> {
         let board = self.board;
         let target = board.find_target(name).filter(|target| !board.sends_no_alerts(*target))?;
@@ -225,7 +234,7 @@ impl AlertSource for BoardView<'_> {
         subjects.extend(certificates);
         subjects.extend(partial_outages);
         for agent in board.agents.active().map(|agent| &board.agents[agent]) {
-            if agent.announced.problem().is_some() || agent.site.flapping_since.is_some() {
+            if agent.announced.problem().is_some() || agent.site.flapping_since().is_some() {
                 subjects.push(Subject::Agent(agent.name.clone()));
             }
             if agent.site.line.problem().is_some() {

@@ -24,7 +24,7 @@ impl Board {
             Some(SubjectIndex::PartialOutage(target)) => {
                 self.partial_outage_facts(target, audience)
             }
-            Some(SubjectIndex::Agent(agent)) => self.site_facts(subject, agent, audience),
+            Some(SubjectIndex::Agent(agent)) => self.site_facts(subject, agent, audience, now),
             None => {
                 let condition = match subject {
                     Subject::Manager(_) => self.alive(now).map(|_| Condition::Alive.since(now)),
@@ -40,6 +40,7 @@ impl Board {
                 Facts { condition, ..Facts::default() }
             }
         };
+        facts.stakes.is_minor |= self.minor.contains(subject);
         if facts.muted.is_none() {
             facts.condition = facts.condition.map(|is| self.unwatched.correct(subject, is));
         }
@@ -62,6 +63,7 @@ impl Board {
         let mut facts = live.partial_outage.sites.facts(evidence, target, audience, now);
         facts.condition = facts.condition.map(|is| self.unwatched.correct(&subject, is));
         facts.muted = live.muted.or(facts.muted);
+        facts.stakes.is_minor = self.minor.contains(&subject);
         facts
     }
 
@@ -126,20 +128,18 @@ impl Board {
         }
     }
 
-    fn site_facts(&self, subject: &Subject, index: AgentNo, audience: &Selection) -> Facts {
+    fn site_facts(
+        &self,
+        subject: &Subject,
+        index: AgentNo,
+        audience: &Selection,
+        now: Wall,
+    ) -> Facts {
         let agent = &self.agents[index];
         let (condition, hold) = match subject {
             Subject::Line(_) => (agent.site.line.0, agent.site.line_hold),
             Subject::Backup(_) => (agent.site.backup.0, None),
-            _ => {
-                let is_out = agent.uplink_down.is_some() || agent.connected_link().is_none();
-                let is_undecided =
-                    agent.announced.0.is_some_and(|is| is.condition.is_site_outage() != is_out);
-                (
-                    agent.alert_condition(),
-                    agent.hold.or(is_undecided.then_some(Rule::Uncertain.for_now())),
-                )
-            }
+            _ => (agent.alert_condition(), agent.alert_hold(now)),
         };
         let mut facts = Facts { condition, hold, muted: agent.muted, ..Facts::default() };
         let (Subject::Agent(_), Some(is), None) = (subject, condition, agent.muted) else {
@@ -148,6 +148,7 @@ impl Board {
         if let Some(hold) = self.hold_for_anchors(index, is.condition) {
             return Facts { hold: Some(hold), ..Facts::default() };
         }
+        facts.stakes.is_minor = agent.may_await_dns(now);
         let line = agent.connected_link().and_then(|link| link.line);
         facts.stakes.is_like_outage = is.condition == Condition::Trouble
             && line.is_some_and(|line| line.resolves_nothing)

@@ -49,6 +49,7 @@ use std::time::Duration;
 use crate::manager::clock_step::{ClockStep, Times};
 use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
 use crate::manager::evaluate::site::{SiteTimeline, Verdict};
+use crate::manager::gate::urgency::MinorSubjects;
 use crate::manager::silences::{Cause, Muted};
 use crate::model::alert::{Change, Subject};
 use crate::model::config::{Catalogue, Fleet, Selection};
@@ -102,6 +103,7 @@ pub struct Board {
     pub(super) targets: Targets,
     unassigned: Unassigned,
     unwatched: Unwatched,
+    minor: MinorSubjects,
     events: EventLog,
     results: ResultFlow,
     pub(super) zones: Zones,
@@ -135,7 +137,7 @@ pub struct Board {
     pub(crate) has_unsaved_times: bool,
 }
 
-times!(Board: rows, agents, targets, unassigned, unwatched, results, started_at; events, zones, titles,
+times!(Board: rows, agents, targets, unassigned, unwatched, results, started_at; events, minor, zones, titles,
     page_url, catalogue, saved_state, is_resuming, active_mutes, muted_sites, is_rehearsal,
     is_loading_history, receivers, storing_manager, has_unsaved_times);
 
@@ -197,6 +199,7 @@ impl Board {
         self.targets.prepare_for_edit(Evidence { rows: &self.rows, agents: &self.agents });
         let checks = checks_with_problems(&self.rows, &self.agents, &self.targets);
         self.zones = Zones::new(fleet);
+        self.minor = MinorSubjects::new(fleet);
         self.titles = Titles::new(fleet);
         self.page_url = fleet.page.link_to("");
         self.active_mutes = None;
@@ -485,6 +488,7 @@ impl Board {
         for change in self.agents.evaluate_sites(&self.rows, next_no, now) {
             self.log_change(change, now);
         }
+        self.has_unsaved_times |= std::mem::take(&mut self.agents.is_unsaved);
         if std::mem::take(&mut self.is_resuming) {
             self.targets.resume(Evidence { rows: &self.rows, agents: &self.agents });
         }
@@ -735,9 +739,15 @@ impl Board {
 
     /// If `change` ends an outage of a site, replaces the times at which the manager lost and
     /// regained the agent with those of the outage. They stay if the outage explains less than half
-    /// of that period.
+    /// of that period. Flapping ends with its last outage.
     fn with_site_outage(&self, mut change: Change) -> Change {
-        let has_ended = change.was.condition.is_site_outage() && change.is.is_fine();
+        if change.was.condition == Condition::Flapping && change.is.is_fine() {
+            let agent = self.agents.find(change.subject.name());
+            let last_outage =
+                agent.and_then(|agent| self.agents[agent].site.steadiness.notice.seen_at);
+            change.is.since = last_outage.unwrap_or(change.is.since).max(change.was.since);
+        }
+        let has_ended = change.ends_site_outage();
         let Some(timeline) = self.site_timeline(change.subject.name()).filter(|_| has_ended) else {
             return change;
         };

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::event::Event;
 use crate::base::json::object_fields;
 use crate::manager::gate::damper::Damper;
+use crate::manager::gate::unsteady::Steadiness;
 use crate::model::alert::Condition;
 use crate::model::maintenance::Span;
 use crate::model::{Epoch, Name, Wall};
@@ -68,7 +69,10 @@ pub(crate) struct SavedSite {
     pub evaluated: Option<(Epoch, u64)>,
     /// The time up to which the agent's records had been searched for finished periods.
     pub reviewed_until: Option<Wall>,
+    /// The start of the notice in `steadiness`, which is all that releases up to 0.7 know of it.
     pub flapping_since: Option<Wall>,
+    pub steadiness: Steadiness,
+    pub vanished_alone_at: Option<Wall>,
     pub vanished_at: Option<Wall>,
     pub degraded_since: Option<Wall>,
     pub mild: Damper,
@@ -109,6 +113,7 @@ times!(FinishedOutage: from, until; no);
 object_fields!(SavedAnnouncements: events, targets, outages, ended, uplink_down, named_at, gaps, sites,
     stops, site_losses or Vec::new(), finished_losses or Vec::new());
 object_fields!(SavedSite: agent, evaluated, reviewed_until, flapping_since, vanished_at, degraded_since,
+    steadiness or Steadiness::default(), vanished_alone_at,
     mild or Damper::default(), backup_since, outages or Vec::new(),
     degraded or Vec::new(), backup or Vec::new());
 object_fields!(SavedStops: periods, running_at);

@@ -352,7 +352,7 @@ pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
             is_muted: agent.muted.is_some(),
             lost_target_since: lost_target_since(board, index),
             is_alert_held: agent.hold.is_some(),
-            is_flapping: agent.site.flapping_since.is_some(),
+            is_flapping: agent.site.steadiness.is_flapping(now),
             line_alert: agent
                 .site
                 .line

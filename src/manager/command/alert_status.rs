@@ -139,6 +139,7 @@ fn describe_rule(rule: Rule, subject: &Subject, fleet: &Fleet) -> String {
         Rule::Damping => "the trouble keeps returning, so the recovery has to last",
         Rule::Lull => "the all-clear waits until the line has stayed good",
         Rule::OutageAfter => "the outage is shorter than outage_after",
+        Rule::Unsteady => "the site keeps failing, so only a longer outage is sent",
         Rule::OwnLine => "the manager's own line may be the cause",
         Rule::Reconnect => "the manager was away, and agents get time to reconnect",
         Rule::NewAddress => "the manager may have a new address",

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use crate::manager::evaluate::lost_target::SITE_LOSS_MIN;
-use crate::manager::evaluate::site::STARTS_WITHIN;
+use crate::manager::evaluate::site::{SIGNIFICANT, STARTS_WITHIN};
 use crate::net::link::protocol::KEEPALIVE_INTERVAL_S;
 
 /// How long the recovery from one kind of trouble waits. [`super::damper`] applies these times.
@@ -60,6 +60,17 @@ pub(crate) const RECONNECT_AFTER_RESTART: Duration = seconds(20);
 /// `new-address`: how long the sites may take to find the manager, less the receiver's wait.
 pub(crate) const NEW_ADDRESS: Duration = minutes(3).saturating_sub(AWAY_WAIT);
 
+/// `unsteady`: a shorter outage is a blink, and a shorter return doesn't end a first outage.
+pub(crate) const BLINK: Duration = SIGNIFICANT;
+/// `unsteady`: this many blinks within [`BLINKS_WITHIN`] are a series.
+pub(crate) const BLINKS: usize = 3;
+pub(crate) const BLINKS_WITHIN: Duration = minutes(10);
+/// `unsteady`: how long after an outage the next one is a repeat.
+pub(crate) const UNSTEADY: Duration = hours(12);
+/// `unsteady`: the downtime at which repeats are announced, less the receiver's wait.
+pub(crate) const REPEATED_DOWNTIME: Duration = minutes(3).saturating_sub(AWAY_WAIT);
+/// `damping`: how long a site must work for its repeats to be over.
+pub(crate) const SITE_RECOVERY: Duration = seconds(90);
 /// `damping`: a slow target. The time is extended to [`SLOW_TARGET_PROBES`] intervals.
 pub(crate) const SLOW_TARGET: Damping =
     Damping { first_wait: Duration::ZERO, chronic_from: 2, within: minutes(5) };

@@ -9,6 +9,7 @@
 //! | [`rules`] | the names of all reasons to hold a message |
 //! | [`delays`] | how long they hold it |
 //! | [`target`], [`site`] | which rule applies to a target, to a site, or to a site's lost target |
+//! | [`unsteady`] | which of a site's repeated outages are announced |
 //! | [`damper`] | how long a recovery waits if the trouble keeps coming back |
 //! | [`urgency`] | which messages wake people |
 
@@ -17,6 +18,7 @@ pub(crate) mod delays;
 mod rules;
 pub(crate) mod site;
 pub(crate) mod target;
+pub(crate) mod unsteady;
 pub(crate) mod urgency;
 
 pub(crate) use rules::{Hold, Rule};

@@ -22,9 +22,11 @@ words! {
         Partial = "partial",
         /// The trouble has stopped, but may well come back.
         Damping = "damping",
-        /// A line's mild trouble has paused, but not for long enough to give the all-clear.
+        /// A site's mild symptoms or short outages have paused, but not for long enough to give the all-clear.
         Lull = "lull",
         OutageAfter = "outage-after",
+/// The site has had an outage lately, so a short one is no news.
+Unsteady = "unsteady",
         /// The manager's own line is, or may be, the cause of a site's problem.
         OwnLine = "own-line",
         /// The manager has been away, and its agents need time to reconnect.
@@ -45,7 +47,7 @@ times!(Hold: until; rule);
 
 impl Rule {
     pub fn until(self, until: Wall) -> Hold {
-        Hold { rule: self, until: Some(until) }
+        Hold { rule: self, until: (until < Wall::LAST).then_some(until) }
     }
 
     pub fn for_now(self) -> Hold {
@@ -71,5 +73,27 @@ impl Hold {
     pub(crate) fn longest(holds: &[Hold], now: Wall) -> Option<Hold> {
         let longest = holds.iter().max_by_key(|hold| hold.until.unwrap_or(Wall::LAST))?;
         longest.until.is_none_or(|until| until > now).then_some(*longest)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_reference_lists_every_rule() {
+        let reference = include_str!("../../../docs/reference/alerts.md");
+        for rule in Rule::ALL {
+            assert!(reference.contains(&format!("| `{rule}` |")), "{rule}");
+        }
+    }
+
+    #[test]
+    fn the_longest_hold_applies_until_it_is_over() {
+        let holds =
+            [Rule::Grace.until(Wall(20)), Rule::Uncertain.until(Wall(10)), Rule::OwnLine.for_now()];
+        assert_eq!(Hold::longest(&holds[..2], Wall(19)), Some(holds[0]));
+        assert_eq!(Hold::longest(&holds[..2], Wall(20)), None);
+        assert_eq!(Hold::longest(&holds, Wall(5)), Some(holds[2]));
     }
 }

@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use super::unsteady::Steadiness;
 use super::{Hold, Rule, delays};
 use crate::manager::evaluate::site::{Away, OwnSite};
 use crate::model::Wall;
@@ -12,7 +13,9 @@ use crate::model::alert::{Condition, TimedCondition};
 /// A site that has no contact, has lost its network, or has an agent in trouble.
 pub(crate) struct Problem {
     pub is: TimedCondition,
-    pub outage_after: Duration,
+    /// When the outage began, which may have had another condition at first.
+    pub down_since: Wall,
+    pub outage_after: Option<Duration>,
     /// If the problem may be part of the site's return from an outage, the end of that outage.
     pub site_back_at: Option<Wall>,
     pub own_site: OwnSite,
@@ -25,14 +28,24 @@ pub(crate) struct Problem {
     pub new_address_at: Option<Wall>,
 }
 
-pub(crate) fn hold(site: &Problem, now: Wall) -> Option<Hold> {
+pub(crate) fn hold(site: &Problem, steadiness: &Steadiness, now: Wall) -> Option<Hold> {
+    let mut holds = Vec::from_iter(hold_for_manager(site, now));
+    if site.is.condition.is_site_outage() {
+        holds.extend(
+            site.outage_after.map(|after| Rule::OutageAfter.until(site.is.since.after(after))),
+        );
+        holds.extend(steadiness.hold_outage(site.down_since, site.outage_after));
+    }
+    holds.extend(site.site_back_at.map(|at| Rule::Grace.until(at.after(delays::GRACE))));
+    Hold::longest(&holds, now)
+}
+
+/// Returns the rule under which the problem may be the manager's own, if any.
+pub(crate) fn hold_for_manager(site: &Problem, now: Wall) -> Option<Hold> {
     let TimedCondition { condition, since } = site.is;
     let mut holds = Vec::new();
-    if condition.is_site_outage() {
-        holds.push(Rule::OutageAfter.until(since.after(site.outage_after)));
-        if since < site.resumed_at {
-            holds.push(Rule::Reconnect.until(site.resumed_at.after(delays::RECONNECT)));
-        }
+    if condition.is_site_outage() && since < site.resumed_at {
+        holds.push(Rule::Reconnect.until(site.resumed_at.after(delays::RECONNECT)));
     }
     if condition == Condition::Away {
         if site.own_site.explains(site.away) {
@@ -43,6 +56,11 @@ pub(crate) fn hold(site: &Problem, now: Wall) -> Option<Hold> {
             site.new_address_at.map(|at| Rule::NewAddress.until(at.after(delays::NEW_ADDRESS))),
         );
     }
-    holds.extend(site.site_back_at.map(|at| Rule::Grace.until(at.after(delays::GRACE))));
     Hold::longest(&holds, now)
+}
+
+/// Returns whether a site that stopped responding at `since` may only be waiting for dynamic DNS. Ask this
+/// only if it dials a name, and no other site can show whether that name still leads to the manager.
+pub(crate) fn may_await_dns(since: Wall, now: Wall) -> bool {
+    now.since(since) < delays::NEW_ADDRESS
 }

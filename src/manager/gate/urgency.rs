@@ -1,6 +1,10 @@
 //! Decides which messages wake people. Delivery only translates this into each service's priorities.
 
+use std::collections::{HashMap, HashSet};
+
+use crate::model::Name;
 use crate::model::alert::{Condition, Subject, Urgency};
+use crate::model::config::{Fleet, FleetTarget};
 
 /// What a problem's urgency depends on, besides its condition.
 #[derive(Debug, Clone, Copy, Default)]
@@ -8,12 +12,110 @@ pub(crate) struct Stakes {
     /// Whether it does as much damage as an outage: a site has lost a target that it needs or resolves
     /// no name at all, or a trusted certificate has expired while it was watched.
     pub is_like_outage: bool,
+    /// Whether it must wake nobody: the user has said so, or a site [may await DNS](super::site::may_await_dns).
+    pub is_minor: bool,
 }
 
-pub(super) fn of(_subject: &Subject, condition: Condition, stakes: Stakes) -> Urgency {
+pub(crate) fn of(subject: &Subject, condition: Condition, stakes: Stakes) -> Urgency {
     match condition.urgency() {
         Urgency::Info => Urgency::Info,
+        _ if stakes.is_minor => Urgency::Warning,
+        Urgency::Flapping if subject.is_site() => Urgency::Warning,
         _ if stakes.is_like_outage => Urgency::Outage,
         urgency => urgency,
+    }
+}
+
+/// The subjects whose problems wake nobody, according to the `urgent` keys of the fleet file.
+#[derive(Debug, Default)]
+pub(crate) struct MinorSubjects(HashSet<Subject>);
+
+impl MinorSubjects {
+    /// A failure that hides an urgent target is urgent too: that of its dependency, or of the only
+    /// site that probes it, unless that site's agent has `urgent=false` itself.
+    pub fn new(fleet: &Fleet) -> MinorSubjects {
+        let default = fleet.is_urgent_by_default();
+        let (mut urgent, others): (Vec<&FleetTarget>, Vec<&FleetTarget>) =
+            fleet.targets.iter().partition(|target| target.urgent.unwrap_or(default));
+        urgent.retain(|target| !target.paused && !target.has_alerts_off);
+
+        let mut minor = HashSet::new();
+        let hiding = dependencies(&urgent, fleet);
+        for FleetTarget { name, .. } in others {
+            minor.insert(Subject::Certificate(name.clone()));
+            if !hiding.contains(name) {
+                minor.extend([Subject::Target(name.clone()), Subject::Locations(name.clone())]);
+            }
+        }
+        let sole_probers: HashSet<&Name> =
+            urgent.iter().filter_map(|target| sole_prober(target, fleet)).collect();
+        for agent in &fleet.agents {
+            if !agent.urgent.unwrap_or(default || sole_probers.contains(&agent.name)) {
+                minor.insert(Subject::Agent(agent.name.clone()));
+            }
+        }
+        MinorSubjects(minor)
+    }
+
+    pub fn contains(&self, subject: &Subject) -> bool {
+        self.0.contains(subject)
+    }
+}
+
+/// Returns everything that one of `targets` depends on, directly or not.
+fn dependencies<'f>(targets: &[&'f FleetTarget], fleet: &'f Fleet) -> HashSet<&'f Name> {
+    let dependants = fleet.targets.iter().filter(|target| !target.depends_on.is_empty());
+    let parents: HashMap<&Name, &[Name]> =
+        dependants.map(|target| (&target.name, &target.depends_on[..])).collect();
+    let mut pending: Vec<&Name> = targets.iter().flat_map(|target| &target.depends_on).collect();
+    let mut found = HashSet::new();
+    while let Some(name) = pending.pop() {
+        if found.insert(name) {
+            pending.extend(parents.get(name).copied().unwrap_or_default());
+        }
+    }
+    found
+}
+
+fn sole_prober<'f>(target: &'f FleetTarget, fleet: &'f Fleet) -> Option<&'f Name> {
+    match (target.assigned_agents(), &fleet.agents[..]) {
+        (Some([only]), _) => Some(only),
+        (None, [only]) => Some(&only.name),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::config::{KeyRule, parse_fleet};
+
+    #[test]
+    fn a_failure_that_hides_an_urgent_target_is_urgent_too() {
+        let text = r#"{"defaults": {"urgent": false},
+            "agents": [{"name": "practice", "dials_in": true}, {"name": "home", "dials_in": true},
+                {"name": "hut", "dials_in": true, "urgent": false}, {"name": "shop", "dials_in": true, "urgent": true}],
+            "targets": ["router a:1", {"name": "switch", "address": "a:2", "depends_on": ["router"], "urgent": false},
+                {"name": "server", "address": "a:3", "depends_on": ["switch"], "agents": ["practice"], "urgent": true},
+                {"name": "printer", "address": "a:4", "depends_on": ["server"]},
+                {"name": "web", "address": "a:5", "urgent": true},
+                {"name": "pump", "address": "a:6", "agents": ["hut"], "urgent": true},
+                {"name": "old", "address": "a:7", "agents": ["home"], "depends_on": ["printer"], "urgent": true, "paused": true}]}"#;
+        let minor = MinorSubjects::new(&parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap());
+        let mut found: Vec<String> =
+            minor.0.iter().map(|it| format!("{} {}", it.key(), it.name())).collect();
+        found.sort_unstable();
+        assert_eq!(
+            found,
+            [
+                "agent home",
+                "agent hut",
+                "certificate printer",
+                "certificate router",
+                "certificate switch",
+                "places printer",
+                "target printer"
+            ]
+        );
     }
 }

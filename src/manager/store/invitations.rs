@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use crate::base::error::{Error, Result};
 use crate::base::hint;
+use crate::base::units::{Host, HostPort};
 use crate::manager::{fleet_file, pins};
 use crate::model::config::{Contact, Fleet, FleetAgent, KeyRule};
 use crate::model::key::{self, Key};
@@ -79,6 +80,12 @@ pub fn invite(data: &Path, agent: &Name, has_joined: bool) -> Result<Key> {
 /// Returns the file that keeps the `--public-address` with which `agent` was last invited.
 pub(crate) fn address_file(data: &Path, agent: &Name) -> StateFile {
     StateFile::new(file(data, agent, "address"), "the address in an invitation")
+}
+
+/// Returns whether `agent` was last invited to reach the manager by a host name.
+pub(crate) fn has_host_name(data: &Path, agent: &Name) -> bool {
+    let address: String = address_file(data, agent).read_or_default();
+    address.parse::<HostPort>().is_ok_and(|address| matches!(address.host, Host::Name(_)))
 }
 
 /// Returns the path of the key that an agent received in exchange for its invitation. Returns

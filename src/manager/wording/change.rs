@@ -240,6 +240,7 @@ pub(super) fn describe_time(
     }
     let zone = zone_of(board, subject, audience);
     let (words, problem) = match is.condition {
+        Condition::Flapping if change.ends_site_outage() => ("the problem began at", was),
         _ if !change.is_recovery() => ("since", is),
         Condition::Fine if was.since < is.since => ("the problem began at", was),
         _ => return None,

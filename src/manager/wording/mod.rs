@@ -131,7 +131,10 @@ impl BoardView<'_> {
     /// a degraded period has a part only if that was the LAN.
     fn failed_part(&self, change: &Change) -> Option<FailedPart> {
         let name = change.subject.name();
-        let timeline = self.board.site_timeline(name).filter(|_| change.is.is_fine())?;
+        let timeline = self
+            .board
+            .site_timeline(name)
+            .filter(|_| change.is.is_fine() || change.ends_site_outage())?;
         match change.subject {
             Subject::Agent(_) if change.was.condition.is_site_outage() || change.is_past() => {}
             Subject::Line(_) => {

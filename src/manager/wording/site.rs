@@ -136,23 +136,24 @@ impl SiteText<'_> {
         self.condition().map(|condition| condition.place).unwrap_or_default().describe(self.site())
     }
 
-    /// Describes a site that keeps going down. If this takes the place of a recovery, it also says that
-    /// the site is back.
+    /// Describes a site that keeps going down. If this takes the place of a recovery, it begins with that.
     pub fn describe_flapping(&self) -> String {
-        let SiteText { change, now, .. } = *self;
-        let (site, live) = (self.site(), self.live());
-        let name = &live.name;
-        let is_back =
-            change.was.condition.is_site_outage() && !is_down(live, now) && !live.is_overdue(now);
-        match self.describe_outages_since(change.is.since) {
-            Some(causes) if is_back => format!(
-                "{site} is flapping: {causes}; agent {name} is back, but further short outages are \
-                 not reported"
-            ),
-            Some(causes) => {
-                format!("{site} is flapping: {causes}; further short outages are not reported")
-            }
-            None => format!("{site} is flapping: its outages are not reported one by one"),
+        let site = self.site();
+        let rule = "further short outages are not reported";
+        if self.change.ends_site_outage() {
+            let recovery =
+                self.describe_recovery("is back").unwrap_or_else(|| format!("{site} is back"));
+            return format!("{recovery}, but is flapping, so {rule}");
+        }
+        if self.change.was.condition == Condition::Trouble {
+            return format!(
+                "agent {} works again, but {site} is flapping, so {rule}",
+                self.live().name
+            );
+        }
+        match self.describe_outages_since(self.change.is.since) {
+            Some(causes) => format!("{site} is flapping: {causes}; {rule}"),
+            None => format!("{site} is flapping: it keeps losing contact; {rule}"),
         }
     }
 
@@ -166,6 +167,10 @@ impl SiteText<'_> {
 
     /// Describes the outages since the time `since` that have ended.
     fn describe_outages_since(&self, since: Wall) -> Option<String> {
+        // The timeline only has the recent past, and a part of the outages would pass for all.
+        if self.timeline().running.first().is_none_or(|first| first.from > since) {
+            return None;
+        }
         let mut outages = self.timeline().outages_within(Span { from: since, ..Span::ALL });
         outages.retain(|outage| outage.until < Span::ALL.until);
         describe_outages(self.site(), &outages)
@@ -177,7 +182,7 @@ impl SiteText<'_> {
         let change = self.change;
         let mut details = Vec::new();
         let Change { was, is, .. } = change;
-        if change.is_recovery() {
+        if change.is_recovery() || change.ends_site_outage() {
             let traces = self.timeline().traces.iter();
             let is_outage = was.condition.is_site_outage()
                 || (change.is_past() && matches!(change.subject, Subject::Agent(_)));
@@ -219,8 +224,14 @@ impl SiteText<'_> {
         }
         if is.condition == Condition::Away {
             details.extend(self.describe_other_sites(is.since));
+            if self.live().may_await_dns(self.now) {
+                details.push("the manager may only have a new address".to_string());
+            }
         }
-        if change.grades().1 == Some(Grade::Mild) && self.live().site.mild.is_chronic {
+        let site = &self.live().site;
+        if (change.grades().1 == Some(Grade::Mild) && site.mild.is_chronic)
+            || (is.condition == Condition::Flapping && site.steadiness.notice.is_chronic)
+        {
             details.push(
                 "this keeps happening, so the recovery waits for three good days".to_string(),
             );

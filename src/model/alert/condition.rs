@@ -138,6 +138,12 @@ impl Change {
             && !matches!(self.was.condition.urgency(), Urgency::Info | Urgency::Outage)
     }
 
+    /// Returns whether a site is back from an outage, although it may still be flapping.
+    pub(crate) fn ends_site_outage(&self) -> bool {
+        self.was.condition.is_site_outage()
+            && matches!(self.is.condition, Condition::Fine | Condition::Flapping)
+    }
+
     /// If this change ends a problem of a target or a site, returns the words that follow its name,
     /// such as `was down`.
     pub(crate) fn describe_ended_problem(&self) -> Option<&'static str> {

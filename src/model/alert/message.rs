@@ -109,6 +109,7 @@ impl AlertEvent {
                 _ => "down earlier",
             },
             _ if self.is.is_fine() => self.recovery_headline(),
+            _ if self.ends_site_outage() => "connected again, but flapping",
             _ if self.is.condition == Condition::Away => NO_CONTACT,
             _ => self.state_name(),
         }
@@ -315,7 +316,7 @@ impl Field for AlertEvent {
                 PAUSED => Some(Closure::Paused),
                 _ => value.field("closed").unwrap_or_default(),
             },
-            is_urgent: value.field("urgent").unwrap_or_default(),
+            urgent: value.field("urgent").unwrap_or_default(),
             // A later release may know more problems.
             problem: value.field("problem").unwrap_or_default(),
             cause: value.field("cause").unwrap_or_default(),
@@ -361,7 +362,7 @@ impl Field for AlertEvent {
                 .field("grade", &grade)
                 .field("was_grade", &was_grade)
                 .field("closed", &self.closure.filter(|closure| *closure != Closure::Paused))
-                .field("urgent", &self.is_urgent.then_some(true))
+                .field("urgent", &self.urgent)
                 .field("reminder", &self.is_reminder.then_some(true))
                 .field("text", &self.text)
                 .field("url", &self.url)

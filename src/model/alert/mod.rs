@@ -426,8 +426,8 @@ pub struct AlertEvent {
     pub(crate) sites: Vec<String>,
     /// Why the event closes an alert without a recovery, unless its subject was removed.
     pub(crate) closure: Option<Closure>,
-    /// Whether the problem does as much damage as an outage, although its condition is a lesser one.
-    pub(crate) is_urgent: bool,
+    /// Whether the event has an outage's urgency or a warning's, if that differs from its condition's.
+    pub(crate) urgent: Option<bool>,
     /// What is wrong, if the condition can have several causes.
     pub(crate) problem: Option<Problem>,
     /// What had failed, if the event ends an outage of a site.
@@ -454,16 +454,26 @@ pub(crate) struct Labels {
     pub serial: Option<u64>,
     /// Whether a lesser problem has turned into an outage, which has a second incident.
     pub escalated: bool,
+    /// Whether the first incident was opened as a warning, although its condition is a worse one.
+    pub warning: bool,
 }
 
-object_fields!(Labels: manager, name, group, tags, serial, escalated or false);
+object_fields!(Labels: manager, name, group, tags, serial, escalated or false, warning or false);
 
 impl Labels {
     /// Returns labels with nothing but the names.
     pub(crate) fn plain(subject: &Subject, manager: &Name) -> Labels {
         let name = subject.name().clone();
         let manager = manager.clone();
-        Labels { manager, name, group: None, tags: Vec::new(), serial: None, escalated: false }
+        Labels {
+            manager,
+            name,
+            group: None,
+            tags: Vec::new(),
+            serial: None,
+            escalated: false,
+            warning: false,
+        }
     }
 }
 
@@ -496,7 +506,7 @@ impl AlertEvent {
             title: None,
             sites: Vec::new(),
             closure: None,
-            is_urgent: false,
+            urgent: None,
             problem: None,
             cause: None,
             symptoms: Vec::new(),
@@ -515,7 +525,16 @@ impl AlertEvent {
     }
 
     pub(crate) fn urgency(&self) -> Urgency {
-        if self.is_urgent { Urgency::Outage } else { self.is.condition.urgency() }
+        match self.urgent {
+            Some(true) => Urgency::Outage,
+            Some(false) => Urgency::Warning,
+            None => self.is.condition.urgency(),
+        }
+    }
+
+    pub(crate) fn set_urgency(&mut self, urgency: Urgency) {
+        self.urgent =
+            (urgency != self.is.condition.urgency()).then_some(urgency == Urgency::Outage);
     }
 }
 

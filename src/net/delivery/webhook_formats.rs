@@ -398,7 +398,7 @@ fn alertmanager_alert(message: &Notification, event: &AlertEvent, labels: Labels
         (since, message.at.after(FIRING_FOR))
     };
 
-    let Labels { manager, name, group, tags, serial, escalated } = labels;
+    let Labels { manager, name, group, tags, serial, escalated, warning } = labels;
     let tags: Vec<&str> = tags.iter().map(|tag| tag.as_str()).collect();
     json::object_text(|o| {
         o.object("labels", |o| {
@@ -410,6 +410,7 @@ fn alertmanager_alert(message: &Notification, event: &AlertEvent, labels: Labels
             o.field("group", &group)
                 .field("tags", &(!tags.is_empty()).then(|| tags.join(",")))
                 .field("incident", &serial.map(|serial| serial.to_string()))
+                .field("severity", &(warning && !escalated).then(|| "warning".to_string()))
                 .field("escalated", &escalated.then(|| "true".to_string()));
         })
         .object("annotations", |o| {

@@ -1,5 +1,6 @@
 //! The simulations that span days, and take too long for `make test`.
 
+use super::unsteady::{cut, states};
 use super::*;
 
 const DAY: u64 = 24 * HOUR;
@@ -55,5 +56,29 @@ fn a_day_on_the_backup_line_sends_nothing_more_and_does_not_become_usual() {
         assert_eq!(site.degraded_periods().len(), 1);
         site.run(10 * MINUTE, &slow);
         assert!(site.texts("phone")[2].contains("usually 20"), "{:?}", site.texts("phone"));
+    });
+}
+
+#[test]
+#[ignore = "make suite NAME=days"]
+fn a_week_of_nightly_reconnections_wakes_only_for_the_real_outage_and_at_once() {
+    simulate("", "", |site| {
+        for day in 0..7 {
+            site.run(20, &cut);
+            site.run(8 * HOUR, &clean);
+            if day == 4 {
+                site.run(50, &cut);
+                assert_eq!(states(site, "phone"), "away!");
+                site.run(10 * MINUTE, &cut);
+            }
+            site.run(16 * HOUR, &clean);
+        }
+        for receiver in ["phone", "pager"] {
+            assert_told(
+                site,
+                receiver,
+                &["no contact with agent shop", "the line of shop was down"],
+            );
+        }
     });
 }

@@ -3,6 +3,7 @@
 mod days;
 mod recording;
 mod site;
+mod unsteady;
 
 use crate::base::json::{self, Field};
 use crate::model::alert::AlertEvent;

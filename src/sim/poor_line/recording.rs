@@ -33,9 +33,17 @@ fn replay_a_recording() {
             let kind = match (&told.event.subject, told.event.grades()) {
                 (_, (_, Some(grade)) | (Some(grade), _)) => grade.as_str(),
                 (Subject::Line(_), _) => "severe",
+                (Subject::Target(_), _) => "target",
                 _ => "outage",
             };
             println!("{targets} message {} {kind} {}", told.second, told.event.text);
+            if matches!(told.event.subject, Subject::Agent(_)) && !told.event.is_past() {
+                let state = if told.event.urgency().wakes() { "down" } else { "up" };
+                println!("{targets} site {} {state}", told.second);
+            }
+            if told.event.urgency().wakes() {
+                println!("{targets} urgent {}", told.second);
+            }
         }
         println!("{targets} pings {}", site.pings);
     }

@@ -105,6 +105,6 @@ fn a_target_that_is_down_throughout_a_cut_has_one_outage() {
 }
 
 #[test]
-fn three_drops_take_four_messages_and_another_once_the_line_is_stable() {
-    check(&[(Line, 0..50), (Line, 115..165), (Line, 230..280)], &[("line", 50); 3], 5);
+fn three_drops_cause_an_alert_its_recovery_and_one_notice() {
+    check(&[(Line, 0..50), (Line, 115..165), (Line, 230..280)], &[("line", 50); 3], 3);
 }

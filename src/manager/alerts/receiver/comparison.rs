@@ -11,9 +11,11 @@ use crate::base::text::format_list;
 use crate::manager::alerts::coverage::{AgentReview, Observer, Review};
 use crate::manager::board::{AlertSource, BlindSpot, SiteReach, Visibility, VisibleTrouble};
 use crate::manager::evaluate::blindness::Blindness;
+use crate::manager::gate::urgency::{self, Stakes};
 use crate::manager::gate::{Rule, Verdict};
 use crate::model::alert::{
     AlertEvent, Change, Condition, EventKind, Notification, PayloadFormat, Subject, TimedCondition,
+    Urgency,
 };
 use crate::model::config::Selection;
 use crate::model::symptom::Grade;
@@ -161,17 +163,52 @@ impl Receiver {
         let Some(known) = self.state.notified.get(subject).filter(|known| !known.is_over()) else {
             return false;
         };
-        (!known.is_urgent && self.is_urgent(source, subject))
+        let current = self.verdict(source, subject).announcement();
+        let is_urgent = current
+            .is_some_and(|it| it.is.condition == known.condition && it.urgency == Urgency::Outage);
+        (is_urgent && known.urgency() < Urgency::Outage)
             || self
                 .site_reach(source, subject)
                 .is_some_and(|reach| reach.changed_at > Some(known.at))
     }
 
-    /// Returns whether the gate gives a lesser problem of `subject` the urgency of an outage.
-    fn is_urgent(&self, source: &impl AlertSource, subject: &Subject) -> bool {
-        self.verdict(source, subject)
+    /// Returns the gate's urgency for a `change`. A known problem stays as urgent as it was while the gate
+    /// has no verdict or its evidence wavers, unless the user has lowered it.
+    fn urgency(&self, source: &impl AlertSource, change: &Change) -> Urgency {
+        let Change { subject, is, .. } = change;
+        let stakes = Stakes { is_minor: source.is_minor(subject), ..Stakes::default() };
+        let plain = urgency::of(subject, is.condition, stakes);
+        let current = self
+            .verdict(source, subject)
             .announcement()
-            .is_some_and(|it| it.urgency > it.is.condition.urgency())
+            .filter(|it| it.is.condition == is.condition);
+        let known = self
+            .state
+            .notified
+            .get(subject)
+            .filter(|known| !is.differs_from(known.timed()) && !stakes.is_minor);
+        current.map(|it| it.urgency).max(known.map(Notified::urgency)).unwrap_or(plain)
+    }
+
+    /// Returns how to report the `notice` that a site is flapping, which the gate may `hold`.
+    fn as_notice(
+        &self,
+        subject: &Subject,
+        notice: TimedCondition,
+        hold: Option<Rule>,
+        now: Wall,
+    ) -> Option<TimedCondition> {
+        let known = self.state.reported_condition(subject);
+        let has_incidents = self.rule.has_incidents();
+        let is_muted = matches!(hold, Some(Rule::Silence | Rule::Maintenance));
+        if known.is_site_outage() || known == Condition::Trouble {
+            // The worse incident is resolved first, so that the next outage pages again.
+            let condition = if has_incidents { Condition::Fine } else { Condition::Flapping };
+            let is_over = matches!(hold, None | Some(Rule::Lull)) || (is_muted && has_incidents);
+            return is_over.then_some(condition.since(now));
+        }
+        let is_stale = hold == Some(Rule::Lull) && (has_incidents || known == Condition::Flapping);
+        (!is_muted && !is_stale).then_some(notice)
     }
 
     /// Returns the gate's verdict on the part of `subject` that concerns this receiver.
@@ -211,6 +248,11 @@ impl Receiver {
         now: Wall,
     ) -> Option<TimedCondition> {
         let verdict = self.verdict(source, subject);
+        let notice =
+            verdict.known().filter(|is| subject.is_site() && is.condition == Condition::Flapping);
+        if let Some(notice) = notice.filter(|_| self.concerns(subject)) {
+            return self.as_notice(subject, notice, verdict.hold().map(|hold| hold.rule), now);
+        }
         if let Some(current) = verdict.announcement() {
             return self.as_reported(source, subject, current.is);
         }
@@ -402,11 +444,7 @@ impl Receiver {
         own_entries.retain(|outage| self.needs_own_entry(outage, &all_outages, &events));
         events.extend(own_entries);
         for event in &mut events {
-            let known = self.state.notified.get(&event.subject);
-            let stays_urgent =
-                known.is_some_and(|it| it.is_urgent && !event.is.differs_from(it.timed()));
-            event.is_urgent =
-                !event.is_recovery() && (stays_urgent || self.is_urgent(source, &event.subject));
+            event.set_urgency(self.urgency(source, event));
 
             let has_ended = event.was.condition == Condition::Down && event.is.is_fine();
             if has_ended && !event.is_past() && self.is_unheard(event) {

@@ -58,8 +58,7 @@ impl Routing {
 
 /// Returns whether `event` makes a `known` lesser problem as urgent as an outage.
 fn escalates(known: &Notified, event: &AlertEvent) -> bool {
-    let has_become_urgent = event.is_urgent && known.condition.urgency() < Urgency::Outage;
-    !known.is_urgent && (has_become_urgent || event.is_escalation())
+    known.urgency() < Urgency::Outage && event.urgency() == Urgency::Outage
 }
 
 impl ReceiverState {
@@ -103,7 +102,11 @@ impl ReceiverState {
                 _ => {
                     let namesakes = renamed.iter().filter(|(original, _)| original == subject);
                     let serial = namesakes.map(|(_, serial)| serial + 1).max();
-                    Labels { serial, ..routing.labels(subject, &message.manager) }
+                    Labels {
+                        serial,
+                        warning: event.urgent == Some(false),
+                        ..routing.labels(subject, &message.manager)
+                    }
                 }
             };
             let summary = Some(event.text.clone());

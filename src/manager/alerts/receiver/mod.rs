@@ -488,7 +488,9 @@ impl Receiver {
             } else {
                 is.condition == Condition::Down && restarted_at.is_some_and(|at| is.since < at)
             };
-            if is_late && was.is_fine() {
+            let was_warning =
+                self.state.notified.get(subject).is_some_and(|known| known.is_lowered);
+            if is_late && (was.is_fine() || (was_warning && is.condition.is_site_outage())) {
                 let outlasted_at = is.since.after(self.rule.group_wait);
                 let wait = if is.condition == Condition::Away {
                     delays::AWAY_WAIT

@@ -36,8 +36,9 @@ pub struct Notified {
     pub(super) unsure: bool,
     /// Whether no message about the problem is known to have arrived.
     pub(super) unheard: bool,
-    /// See [`AlertEvent::is_urgent`].
+    /// Whether [`AlertEvent::urgent`] was true, and whether it was false.
     pub(super) is_urgent: bool,
+    pub(super) is_lowered: bool,
     /// The ID of the e-mail that first reported the problem. Later e-mails are sent as replies to
     /// it.
     thread: Option<u64>,
@@ -103,7 +104,7 @@ times!(ReceiverState: notified, delivered_at, failing, not_before, latest, lates
     delivered, failing_ms, named_at, opened, server);
 
 object_fields!(Notified: condition, since, at, unsure or false, unheard or false,
-    is_urgent or false, thread);
+    is_urgent or false, is_lowered or false, thread);
 
 impl Times for Notified {
     fn shift(&mut self, step: ClockStep) {
@@ -123,16 +124,27 @@ impl Notified {
             unsure: false,
             unheard: false,
             is_urgent: false,
+            is_lowered: false,
             thread: None,
         }
     }
 
     fn of(event: &AlertEvent, at: Wall) -> Notified {
-        Notified { is_urgent: event.is_urgent, ..Notified::new(event.is, at) }
+        Notified {
+            is_urgent: event.urgent == Some(true),
+            is_lowered: event.urgent == Some(false),
+            ..Notified::new(event.is, at)
+        }
     }
 
     pub(crate) fn urgency(&self) -> Urgency {
-        if self.is_urgent { Urgency::Outage } else { self.condition.urgency() }
+        if self.is_urgent {
+            Urgency::Outage
+        } else if self.is_lowered {
+            Urgency::Warning
+        } else {
+            self.condition.urgency()
+        }
     }
 
     pub(super) fn timed(self) -> TimedCondition {
@@ -411,8 +423,10 @@ pub(super) fn is_site_problem(condition: Condition) -> bool {
         || matches!(condition, Condition::Flapping | Condition::Slow | Condition::Partly)
 }
 
-/// Returns whether the finished `period` of a site is part of its `ongoing` problem.
+/// Returns whether the finished `period` of a site is part of its `ongoing` problem. Notices about mild
+/// symptoms and flapping cover none, because they can stay open for days.
 pub(super) fn covers(ongoing: TimedCondition, period: &Change) -> bool {
-    let is_mild = period.subject.grade(ongoing.condition) == Some(Grade::Mild);
+    let is_mild = period.subject.grade(ongoing.condition) == Some(Grade::Mild)
+        || ongoing.condition == Condition::Flapping;
     is_site_problem(ongoing.condition) && !is_mild && ongoing.since < period.is.since
 }

@@ -1230,7 +1230,7 @@ fn a_finished_period_is_covered_only_by_a_site_problem_that_began_before_its_end
         (Condition::Away, 19, true),
         (Condition::Away, 20, false),
         (Condition::UplinkDown, 10, true),
-        (Condition::Flapping, 5, true),
+        (Condition::Flapping, 5, false),
         (Condition::Slow, 10, true),
         (Condition::Partly, 10, true),
         (Condition::Trouble, 10, false),

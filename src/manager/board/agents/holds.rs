@@ -7,7 +7,7 @@ use crate::base::units::AddressScope;
 use crate::manager::board::rows::Rows;
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{OwnSite, SiteTimeline};
-use crate::manager::gate::{self, Hold};
+use crate::manager::gate::site::Problem;
 use crate::model::Wall;
 use crate::model::alert::Condition;
 use crate::model::maintenance::Span;
@@ -42,14 +42,21 @@ fn confirmed_at(agents: &[LiveAgent], rows: &Rows, own: AgentNo) -> Option<Wall>
     Some(public.filter_map(|row| row.last_success_at).chain(contacts).max().unwrap_or_default())
 }
 
-/// Returns whether all remote places, and at least two, stopped responding along with `agent`, which
-/// has been away `since` that time. Those that were gone before don't count.
-pub(super) fn have_all_vanished(
+/// How an agent stopped responding, if no remote place is left in contact.
+pub(super) enum Vanished {
+    /// There is no other place, or the others were gone before.
+    Alone,
+    Together,
+}
+
+/// Returns how `agent`, which has been away `since` that time, has vanished. Returns `None` if it closed
+/// its connection, or another remote agent has responded since.
+pub(super) fn vanished(
     agents: &[LiveAgent],
     sites: &Sites,
     agent: &LiveAgent,
     since: Wall,
-) -> bool {
+) -> Option<Vanished> {
     // No agent can respond while the manager is stopped.
     let mut away = agent.away(since);
     let stopped = sites.stops.within(Span { from: since, until: away.noticed_at });
@@ -62,7 +69,7 @@ pub(super) fn have_all_vanished(
         is_unplaced(agent) || agent.origin().is_some_and(Origin::is_apart_from_manager)
     };
     if !is_remote(agent) || !away.has_timed_out() {
-        return false;
+        return None;
     }
     let mut has_other_place = false;
     for (index, other) in AgentNo::all(agents).zip(agents).filter(|(_, other)| is_remote(other)) {
@@ -73,21 +80,21 @@ pub(super) fn have_all_vanished(
             has_other_place |=
                 agent.is_apart_from(other) || (is_unplaced(other) && other.name != agent.name);
         } else if last_seen > Some(away.since) {
-            return false;
+            return None;
         }
     }
-    has_other_place
+    Some(if has_other_place { Vanished::Together } else { Vanished::Alone })
 }
 
-/// Returns the rule that holds the agent's problem, if any. `resumed_at` is when the manager's host last
+/// Returns the facts about the agent's problem, if it has one. `resumed_at` is when the manager's host last
 /// woke up or regained its network, and `own_timeline` is that of its site.
-pub(super) fn hold(
+pub(super) fn problem(
     agent: &LiveAgent,
     own: &OwnSite,
     own_timeline: Option<&SiteTimeline>,
     resumed_at: Wall,
     now: Wall,
-) -> Option<Hold> {
+) -> Option<Problem> {
     let is = agent.announced.problem()?;
     let away = agent.away(is.since);
     let own_timeline = own_timeline.filter(|_| away.is_apart);
@@ -103,7 +110,8 @@ pub(super) fn hold(
         Condition::Trouble if agent.has_only_unresolved_names() => agent.site.recovered_at,
         _ => None,
     };
-    let problem = gate::site::Problem {
+    Some(Problem {
+        down_since: agent.site.down_since().unwrap_or(is.since),
         is,
         outage_after: agent.outage_after,
         site_back_at,
@@ -111,6 +119,5 @@ pub(super) fn hold(
         resumed_at,
         away,
         new_address_at: returned_at.max(vanished_at),
-    };
-    gate::site::hold(&problem, now)
+    })
 }

@@ -34,6 +34,8 @@ pub struct LinkState {
     pub(crate) is_revoked: bool,
     /// Whether a second process keeps trying to connect as this agent.
     pub(crate) is_cloned: bool,
+    /// Whether the agent was invited to reach the manager by a host name.
+    pub(crate) dials_name: bool,
     pub id: Option<Id>,
     pub last_seen: Option<Wall>,
     /// The IP addresses at both ends of the agent's latest connection. Always `None` for the
@@ -84,7 +86,7 @@ pub struct LinkState {
     pub http: Option<SocketAddr>,
 }
 
-times!(LinkState: since, last_seen; connected, last_error, is_revoked, is_cloned, id, origin,
+times!(LinkState: since, last_seen; connected, last_error, is_revoked, is_cloned, dials_name, id, origin,
     clock_offset_ms, to_fetch, backlog_end, held, revision, pending, rejected, limitations, spool_error, offline,
     path, line, unstored, unresolved, stale, version, http);
 

@@ -14,7 +14,7 @@ use crate::manager::evaluate::blindness::Blindness;
 use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::manager::evaluate::record_router::RecordRouter;
 use crate::manager::evaluate::site::{Anchors, Away, Connectivity, Guess, offline_since};
-use crate::manager::gate::Hold;
+use crate::manager::gate::{self, Hold, Rule};
 use crate::manager::silences::Cause;
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::config::{AgentNames, BUILT_IN, Catalogue, FleetAgent, Matcher};
@@ -64,8 +64,10 @@ pub(crate) struct LiveAgent {
     /// The most recent time at which the agent reconnected, its uplink recovered, or the manager
     /// woke from sleep.
     pub resumed_at: Wall,
-    /// The shortest outage that is announced.
-    pub outage_after: Duration,
+    /// The shortest outage that is announced, if the user has chosen one.
+    pub outage_after: Option<Duration>,
+    /// The agent's own `urgent` key.
+    pub urgent: Option<bool>,
     /// The networks of the main line over time.
     pub main_line: Versioned<Vec<Cidr>>,
     pub symptoms: SymptomSettings,
@@ -77,7 +79,7 @@ pub(crate) struct LiveAgent {
 
 times!(LiveAgent: link, earlier_contact, announced, uplink_down, guess, result_at, resumed_at, site,
     hold; no, name, groups, muted, matcher, router, newest, awaited_record, evaluated, unevaluated, has_anchors, has_delivered,
-    outage_after, main_line, symptoms, note);
+    outage_after, urgent, main_line, symptoms, note);
 
 impl LiveAgent {
     /// Adapts the agent to a new fleet, in which it has the index `no`.
@@ -88,7 +90,8 @@ impl LiveAgent {
         groups: Vec<Name>,
         catalogue: &Arc<Catalogue>,
     ) {
-        self.outage_after = entry.outage_after.unwrap_or_default();
+        self.outage_after = entry.outage_after;
+        self.urgent = entry.urgent;
         self.main_line = catalogue.main_line(&self.name);
         self.symptoms = entry.line_settings().symptoms;
         self.note.clone_from(&entry.note);
@@ -252,18 +255,45 @@ impl LiveAgent {
 
     /// Returns the condition that alert receivers see, or `None` while it is unknown or held back.
     ///
-    /// Flapping hides the single outages, but not a problem that needs somebody's attention.
+    /// The notice about flapping stands in for the outages that are too short to be announced.
     pub fn alert_condition(&self) -> Option<TimedCondition> {
         let announced = self.announced.0?;
-        let is_held = self.hold.is_some();
-        match self.site.flapping_since {
-            Some(since) if is_held || announced.condition != Condition::Trouble => {
-                Some(Condition::Flapping.since(since))
-            }
-            _ if announced.is_fine() && self.site.is_recovery_held => None,
-            _ if announced.is_fine() => Some(self.site.stable(announced)),
-            _ => (!is_held).then_some(announced),
+        let notice = self.site.flapping_since().map(|since| Condition::Flapping.since(since));
+        match self.hold.or(self.site.recovery_hold) {
+            Some(hold) => notice.filter(|_| hold.rule != Rule::Damping),
+            None if announced.is_fine() => notice.or(Some(self.site.stable(announced))),
+            None => Some(
+                announced
+                    .condition
+                    .since(self.site.steadiness.announced_since().unwrap_or(announced.since)),
+            ),
         }
+    }
+
+    /// Returns the rule that keeps a change in the agent's condition from the alert receivers.
+    pub fn alert_hold(&self, now: Wall) -> Option<Hold> {
+        let announced = self.announced.0?;
+        let is_out = self.uplink_down.is_some() || self.connected_link().is_none();
+        if let Some(hold) = self.hold.or(self.site.recovery_hold) {
+            Some(hold)
+        } else if announced.condition.is_site_outage() != is_out {
+            Some(Rule::Uncertain.for_now())
+        } else if announced.is_fine() && !self.site.steadiness.is_flapping(now) {
+            self.site
+                .flapping_since()
+                .and(self.site.steadiness.notice.lull(self.site.recovered_at, now))
+        } else {
+            None
+        }
+    }
+
+    /// See [`gate::site::may_await_dns`].
+    pub fn may_await_dns(&self, now: Wall) -> bool {
+        let Some(since) = self.announced.since(Condition::Away) else { return false };
+        self.link.as_ref().is_some_and(|link| link.dials_name)
+            && self.site.vanished_alone_at.is_some_and(|at| self.away(since).coincides_with(at))
+            && self.site.steadiness.announced_since().is_none_or(|first| first == since)
+            && gate::site::may_await_dns(since, now)
     }
 
     /// Returns whether the agent counts as connected, but has missed a keepalive.

@@ -22,6 +22,7 @@ use crate::manager::evaluate::layout::{AgentNo, IndexRange, RowNo};
 use crate::manager::evaluate::site::{
     Connectivity, CurrentLine, Guess, SIGNIFICANT, SiteTimeline, Verdict, is_guess,
 };
+use crate::manager::gate;
 use crate::manager::silences::Muted;
 use crate::model::alert::{Change, Condition, TimedCondition};
 use crate::model::config::{BUILT_IN, Catalogue, Fleet};
@@ -30,6 +31,7 @@ use crate::model::record::Record;
 use crate::model::{ByName, Epoch, Name, Wall};
 use crate::net::link::protocol::TargetNow;
 
+use holds::Vanished;
 pub(crate) use link_state::AWAY_AFTER;
 pub use link_state::{LinkState, MAX_CLOCK_SKEW_MS, MAX_LISTED_NAMES};
 pub(crate) use live_agent::LiveAgent;
@@ -50,9 +52,11 @@ pub(crate) struct Agents {
     /// An upper bound on the numbers of each site's finished periods.
     last_period_nos: Vec<u64>,
     is_rehearsal: bool,
+    /// Whether a site's state has changed and must be saved, even without an event.
+    pub is_unsaved: bool,
 }
 
-times!(Agents: agents, sites; indexes, active, last_period_nos, is_rehearsal);
+times!(Agents: agents, sites; indexes, active, last_period_nos, is_rehearsal, is_unsaved);
 
 impl Index<AgentNo> for Agents {
     type Output = LiveAgent;
@@ -163,6 +167,7 @@ impl Agents {
             && agent.site.line.problem().is_none()
             && agent.site.backup.problem().is_none()
             && agent.hold.is_none()
+            && agent.site.flapping_since().is_none()
             && rows.timelines().uplink_down(index).is_none()
     }
 
@@ -336,13 +341,25 @@ impl Agents {
             let is_complete = !self.sites.view(&self.agents, rows).awaits_held_results(index, now);
             let agent = &mut self.agents[index];
             let mut alerts = std::mem::take(&mut agent.site);
+            let steadiness = alerts.steadiness.clone();
             let mut site = self.sites.current(agent, index, now);
             site.is_current &= is_complete;
             site.own_line = own_line.as_ref().filter(|_| built_in != Some(index));
             changes.extend(alerts.evaluate(&site, next_no, now));
             self.last_period_nos[index] = alerts.last_period_no();
             agent.site = alerts;
-            agent.hold = holds::hold(agent, &self.sites.own, own_timeline, resumed_at, now);
+            agent.hold = None;
+            if let Some(problem) =
+                holds::problem(agent, &self.sites.own, own_timeline, resumed_at, now)
+            {
+                agent.hold = gate::site::hold(&problem, &agent.site.steadiness, now);
+                let is_of_site = gate::site::hold_for_manager(&problem, now).is_none()
+                    && !agent.may_await_dns(now);
+                agent
+                    .site
+                    .follow_verdict(is_of_site, agent.hold.is_none() && agent.muted.is_none());
+            }
+            self.is_unsaved |= agent.site.steadiness != steadiness;
         }
         changes
     }
@@ -354,7 +371,12 @@ impl Agents {
         {
             return None;
         }
-        Some(self.active().filter_map(|agent| self[agent].hold?.until).min().unwrap_or(Wall::LAST))
+        Some(
+            self.active()
+                .filter_map(|agent| self[agent].alert_hold(self.stops().running_at)?.until)
+                .min()
+                .unwrap_or(Wall::LAST),
+        )
     }
 
     /// Returns the recent history of an agent's site, as of the last evaluation.
@@ -400,10 +422,15 @@ impl Agents {
         }
         let change = self.agents[index].announce(&self.sites.stops, now)?;
         let TimedCondition { condition, since } = change.is;
-        if condition == Condition::Away
-            && holds::have_all_vanished(&self.agents, &self.sites, &self.agents[index], since)
-        {
-            self.agents[index].site.vanished_at = Some(since);
+        if condition == Condition::Away {
+            match holds::vanished(&self.agents, &self.sites, &self.agents[index], since) {
+                Some(Vanished::Together) => self.agents[index].site.vanished_at = Some(since),
+                // A site that has reported its own outage isn't waiting for DNS.
+                Some(Vanished::Alone) if change.was.condition != Condition::UplinkDown => {
+                    self.agents[index].site.vanished_alone_at = Some(since)
+                }
+                _ => {}
+            }
         }
         Some(change)
     }
@@ -595,11 +622,11 @@ mod tests {
             let rows = rows_of(&fleet, &[("home", "web", results)]);
             let mut agents = agents_of(&fleet);
             let [home, shop] = [AgentNo(0), AgentNo(1)];
-            agents.agents[shop].outage_after = std::time::Duration::ZERO;
             agents.set_link(&rows, shop, LinkState { last_seen: Some(at(10)), ..link(false, 40) });
             agents.announce(&rows, shop, at(40));
             let own = holds::own_site(&agents.agents, &rows, home, at(second));
-            let hold = holds::hold(&agents[shop], &own, None, at(0), at(second));
+            let problem = holds::problem(&agents[shop], &own, None, at(0), at(second)).unwrap();
+            let hold = gate::site::hold_for_manager(&problem, at(second));
             assert_eq!(hold.and_then(|hold| hold.until), expected, "{address} {results} {second}");
         }
     }

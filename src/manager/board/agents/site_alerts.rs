@@ -1,4 +1,4 @@
-//! Decides what is announced about a site, under the rules that apply to targets.
+//! Follows what has been announced about a site.
 //!
 //! A site has three subjects: its agent, whose outages are the site's, its line while that is
 //! degraded, and its backup line. Each is announced while it lasts, or afterwards if it was over by
@@ -11,9 +11,9 @@ use crate::manager::board::outages::FinishedOutages;
 use crate::manager::board::saved::{FinishedOutage, SavedSite};
 use crate::manager::evaluate::site::{
     CurrentLine, DegradedPeriod, ONGOING, SIGNIFICANT, SiteCause, SiteOutage, SiteTimeline,
-    downtime_timeline,
 };
 use crate::manager::gate::damper::Damper;
+use crate::manager::gate::unsteady::Steadiness;
 use crate::manager::gate::{Hold, Rule, delays};
 use crate::model::alert::{Change, Condition, LineAlert, Subject, TimedCondition};
 use crate::model::maintenance::Span;
@@ -21,18 +21,10 @@ use crate::model::stats::Spans;
 use crate::model::symptom::{Grade, LossPlace, Symptom};
 use crate::model::{Epoch, Name, Wall};
 
-/// If a site fails again this soon after an outage, its recovery has to last [`RECOVERY_MIN`].
-const RELAPSE_WITHIN: Duration = Duration::from_secs(600);
-const RECOVERY_MIN: Duration = Duration::from_secs(90);
-/// An outage of this length ends the flapping. With the default `group_wait`, it is then announced
-/// within two minutes.
-const FLAP_MAX: Duration = Duration::from_secs(80);
 /// How long the record of a fault may lag behind the keepalive that reports a working line.
 const RECORDED_WITHIN: Duration = Duration::from_secs(10);
 /// The manager's line may share a site's mild loss if it has lost this many hundredths of a percent.
 const OWN_LOSS_MIN: u64 = 100;
-/// How long the outages of a flapping site remain among the gaps that make its drop-outs.
-const FLAPPING_EXPLAINS_FOR: Duration = Duration::from_secs(900);
 /// How long after a site's return to its main line a slow minute may still be the backup line's.
 const BACKUP_LAG: Duration = Duration::from_secs(120);
 
@@ -60,7 +52,7 @@ pub(super) struct SiteNow<'a> {
     /// Whether the agent counts as connected, but has missed a keepalive.
     pub is_overdue: bool,
     pub is_muted: bool,
-    pub outage_after: Duration,
+    pub outage_after: Option<Duration>,
 }
 
 impl SiteNow<'_> {
@@ -73,24 +65,11 @@ impl SiteNow<'_> {
         })
     }
 
-    /// Returns whether another alert explains a period: the one about flapping, or about the backup line.
+    /// Returns whether the alert about the backup line explains a period.
     fn is_explained(&self, period: &DegradedPeriod) -> bool {
-        match period.condition.symptom {
-            Symptom::DropOuts if period.until == ONGOING => {
-                let incidents = self.timeline.incidents();
-                let downtime = downtime_timeline(&incidents);
-                incidents.iter().any(|incident| {
-                    period.seen_at.since(incident.until) <= FLAPPING_EXPLAINS_FOR
-                        && downtime
-                            .flapping(incident.until.min(period.seen_at.after(SIGNIFICANT)))
-                            .is_some()
-                })
-            }
-            Symptom::Latency => {
-                self.was_on_backup(period.noticed_at) && self.was_on_backup(period.seen_at)
-            }
-            Symptom::DropOuts | Symptom::Loss => false,
-        }
+        period.condition.symptom == Symptom::Latency
+            && self.was_on_backup(period.noticed_at)
+            && self.was_on_backup(period.seen_at)
     }
 
     fn was_on_backup(&self, at: Wall) -> bool {
@@ -110,6 +89,16 @@ impl SiteNow<'_> {
     }
 }
 
+/// An outage that the manager sees going on.
+#[derive(Debug, Clone, Copy)]
+struct Ongoing {
+    since: Wall,
+    /// Whether nothing suggests that the fault is on the manager's side.
+    is_of_site: bool,
+}
+
+times!(Ongoing: since; is_of_site);
+
 /// What has been announced about a site.
 #[derive(Debug, Default)]
 pub(crate) struct SiteAlerts {
@@ -122,7 +111,10 @@ pub(crate) struct SiteAlerts {
     finished: [FinishedOutages; 3],
     /// The latest outage whose start and end are in the event log.
     pub(super) logged: Option<Span>,
-    pub flapping_since: Option<Wall>,
+    ongoing: Option<Ongoing>,
+    pub steadiness: Steadiness,
+    /// When the site was last seen to be muted.
+    muted_at: Option<Wall>,
     pub line: Announced,
     pub mild: Damper,
     pub line_hold: Option<Hold>,
@@ -135,15 +127,17 @@ pub(crate) struct SiteAlerts {
     restarts: Vec<SiteOutage>,
     /// The last contact before the latest disconnection that all remote places shared.
     pub vanished_at: Option<Wall>,
-    /// Whether it is too early to tell receivers that the site is back.
-    pub is_recovery_held: bool,
+    /// The same for a disconnection of the only remote place.
+    pub vanished_alone_at: Option<Wall>,
+    /// The rule under which it is too early to tell receivers that the site is back.
+    pub recovery_hold: Option<Hold>,
     /// Whether a finished outage is waiting to see if another one continues it, or a loss to see if
     /// the manager's line shares it.
     has_pending: bool,
 }
 
-times!(SiteAlerts: known_from, reviewed_until, finished, logged, flapping_since, line, mild, backup,
-    recovered_at, online_since, restarts, vanished_at, line_hold; is_recovery_held, has_pending);
+times!(SiteAlerts: known_from, reviewed_until, finished, logged, ongoing, steadiness, muted_at, line, mild, backup,
+    recovered_at, online_since, restarts, vanished_at, vanished_alone_at, line_hold, recovery_hold; has_pending);
 
 impl SiteAlerts {
     /// Compares the site with what has been announced, and returns the changes for the event log.
@@ -162,8 +156,11 @@ impl SiteAlerts {
         self.recovered_at = ended.next_back().map(|span| span.until);
         self.restarts.clone_from(&site.timeline.outages);
         self.restarts.retain(|outage| outage.is_restart() && outage.until < ONGOING);
-        self.is_recovery_held = site.is_overdue || is_relapse(&incidents, site.outage_after, now);
-        let ongoing = site.announced.0.filter(|timed| timed.condition.is_site_outage());
+        if site.is_muted {
+            self.muted_at = Some(now);
+        }
+        let flapping_since = self.flapping_since();
+        self.follow_outage(site, &incidents, now);
 
         let mut changes = Vec::new();
         self.has_pending = false;
@@ -173,12 +170,19 @@ impl SiteAlerts {
             // The agent may confirm a short cut only after its reconnection was logged without a cause.
             self.logged.take_if(|logged| incidents.iter().all(|it| logged.overlap(*it).is_none()));
             self.record_outages(site, &incidents, next_no, now, &mut changes);
+            self.steadiness.notice.close_if_quiet(self.recovered_at, now);
             self.announce_line(site, next_no, now, &mut changes);
             if !self.has_pending {
                 self.reviewed_until = self.reviewed_until.max(site.recorded_until);
             }
         }
-        changes.extend(self.update_flapping(site, incidents, ongoing, now));
+        let overdue = site.is_overdue.then_some(Rule::Uncertain.for_now());
+        self.recovery_hold = self
+            .steadiness
+            .hold_recovery(now)
+            .or(overdue)
+            .filter(|_| site.announced.is(Condition::Fine));
+        changes.extend(self.change_in_flapping(site, flapping_since));
         changes
     }
 
@@ -216,9 +220,7 @@ impl SiteAlerts {
                 self.has_pending = true;
                 continue;
             }
-            let is_quiet = site.is_muted
-                || span.until.since(span.from) < site.outage_after
-                || downtime_timeline(incidents).flapped_before(span.from);
+            let is_quiet = self.was_muted(span) || !self.steadiness.record(span, site.outage_after);
             let no = (!is_quiet).then(&mut *next_no);
             self.finished[0].push(FinishedOutage::new(no, span));
             if !is_quiet && !is_logged {
@@ -300,6 +302,13 @@ impl SiteAlerts {
     fn follow_mild_symptoms(&mut self, site: &SiteNow<'_>, severe_until: Option<Wall>, now: Wall) {
         let mut is_any_present = false;
         for period in site.symptoms(Grade::Mild, now) {
+            // The notice about flapping has said that already.
+            if period.condition.symptom == Symptom::DropOuts
+                && self.flapping_since().is_some()
+                && self.mild.open_since.is_none()
+            {
+                continue;
+            }
             if period.is_present(now) {
                 is_any_present = true;
                 self.mild.open(period.from.max(severe_until.unwrap_or_default()));
@@ -315,40 +324,68 @@ impl SiteAlerts {
         }
     }
 
-    /// Updates whether the site is flapping. An `ongoing` outage prolongs that unless it lasts, but
-    /// doesn't start it.
-    fn update_flapping(
-        &mut self,
-        site: &SiteNow<'_>,
-        mut incidents: Vec<Span>,
-        ongoing: Option<TimedCondition>,
-        now: Wall,
-    ) -> Option<Change> {
-        if self.flapping_since.is_none() && !site.is_current {
-            return None;
+    /// Follows the outage that the manager sees, and passes it to the [`Steadiness`] when it ends. That
+    /// can't wait for the site's backlog, because the next outage may come first.
+    fn follow_outage(&mut self, site: &SiteNow<'_>, incidents: &[Span], now: Wall) {
+        let Some(TimedCondition { condition, since }) = site.announced.0 else { return };
+        if condition.is_site_outage() {
+            self.ongoing.get_or_insert(Ongoing { since, is_of_site: false });
+            return;
         }
-        // After the manager has restarted, wait until the agent's condition is known.
-        let announced = site.announced.0?;
-        if let Some(TimedCondition { since, .. }) = ongoing {
-            if incidents.last().is_none_or(|last| last.until <= since) {
-                incidents.push(Span { from: since, until: ONGOING });
-            }
+        self.steadiness.recover(since);
+        let Some(ongoing) = self.ongoing.take().filter(|ongoing| ongoing.is_of_site) else {
+            return;
+        };
+        let span = Span { from: ongoing.since, until: since };
+        let was_long = now.since(span.from)
+            >= site.outage_after.unwrap_or_default().max(delays::BLINK + delays::AWAY_WAIT);
+        if !was_long || self.was_muted(span) {
+            return;
         }
-        let subject = Subject::Agent(site.name.clone());
-        let is_lasting = ongoing.is_some_and(|outage| now.since(outage.since) >= FLAP_MAX);
-        let flapping = downtime_timeline(&incidents).flapping(now).filter(|_| !is_lasting);
-        match (self.flapping_since, flapping) {
-            (None, Some(since)) => {
-                self.flapping_since = Some(since);
-                Some(Change::new(subject, announced, Condition::Flapping.since(since)))
-            }
-            (Some(since), None) => {
-                self.flapping_since = None;
-                let is = if announced.is_fine() { self.stable(announced) } else { return None };
-                Some(Change::new(subject, Condition::Flapping.since(since), is))
-            }
-            _ => None,
+        self.steadiness.unsettle(span);
+        // The records have the exact times, unless only the contact was lost.
+        let mut parts: Vec<Span> =
+            incidents.iter().filter_map(|incident| incident.overlap(span)).collect();
+        if parts.is_empty() {
+            parts.push(span);
         }
+        for part in parts {
+            self.steadiness.record(part, site.outage_after);
+        }
+    }
+
+    /// Records what the gate has made of the ongoing outage, if there is one.
+    pub(super) fn follow_verdict(&mut self, is_of_site: bool, is_announced: bool) {
+        let Some(ongoing) = &mut self.ongoing else { return };
+        ongoing.is_of_site = is_of_site;
+        if is_announced {
+            self.steadiness.announce(ongoing.since);
+        }
+    }
+
+    /// Returns whether the site was muted at the end of `outage`, or has been since.
+    fn was_muted(&self, outage: Span) -> bool {
+        self.muted_at >= Some(outage.until)
+    }
+
+    pub(super) fn down_since(&self) -> Option<Wall> {
+        self.ongoing.map(|ongoing| ongoing.since)
+    }
+
+    /// Returns when the site began to flap, while the notice about that is open.
+    pub fn flapping_since(&self) -> Option<Wall> {
+        self.steadiness.notice.open_since
+    }
+
+    /// Returns the change for the event log, if [`SiteAlerts::flapping_since`] is no longer what it `was`.
+    fn change_in_flapping(&self, site: &SiteNow<'_>, was: Option<Wall>) -> Option<Change> {
+        let fine = self.stable(site.announced.0.filter(|announced| announced.is_fine())?);
+        let (was, is) = match (was, self.flapping_since()) {
+            (None, Some(since)) => (fine, Condition::Flapping.since(since)),
+            (Some(since), None) => (Condition::Flapping.since(since), fine),
+            _ => return None,
+        };
+        Some(Change::new(Subject::Agent(site.name.clone()), was, is))
     }
 
     /// Moves the start of the agent's healthy condition to the end of the site's last outage, which
@@ -381,10 +418,7 @@ impl SiteAlerts {
 
     /// Returns whether the site's announcements can change without any new input.
     pub(super) fn is_unsettled(&self) -> bool {
-        self.known_from.is_none()
-            || self.has_pending
-            || self.is_recovery_held
-            || self.flapping_since.is_some()
+        self.known_from.is_none() || self.has_pending || self.recovery_hold.is_some()
     }
 
     /// Returns the highest sequence number of a finished period, or 0 if there is none.
@@ -409,7 +443,9 @@ impl SiteAlerts {
             agent: agent.clone(),
             evaluated,
             reviewed_until: self.known_from.map(|from| from.max(self.reviewed_until)),
-            flapping_since: self.flapping_since,
+            flapping_since: self.flapping_since(),
+            steadiness: self.steadiness.clone(),
+            vanished_alone_at: self.vanished_alone_at,
             vanished_at: self.vanished_at,
             degraded_since: self.line.since(LineAlert::Degraded(Grade::Severe).condition()),
             mild: self.mild,
@@ -422,7 +458,9 @@ impl SiteAlerts {
 
     pub(super) fn restore(&mut self, saved: &SavedSite) {
         self.known_from = saved.reviewed_until;
-        self.flapping_since = saved.flapping_since;
+        self.steadiness.clone_from(&saved.steadiness);
+        self.steadiness.notice.open_since = saved.flapping_since;
+        self.vanished_alone_at = saved.vanished_alone_at;
         self.vanished_at = saved.vanished_at;
         self.mild = saved.mild;
         let severe = saved.degraded_since.map(|at| LineAlert::Degraded(Grade::Severe).since(at));
@@ -437,19 +475,6 @@ impl SiteAlerts {
             }
         }
     }
-}
-
-/// Returns whether the last of `incidents` has only just ended, and had followed soon after an outage
-/// and a recovery that were both long enough to be announced.
-fn is_relapse(incidents: &[Span], outage_after: Duration, now: Wall) -> bool {
-    let Some(last) = incidents.last() else { return false };
-    last.until < ONGOING
-        && now.since(last.until) < RECOVERY_MIN
-        && incidents.iter().zip(&incidents[1..]).any(|(outage, next)| {
-            outage.until.since(outage.from) > SIGNIFICANT.max(outage_after)
-                && next.from.since(outage.until) > SIGNIFICANT
-                && last.from.since(outage.until) <= RELAPSE_WITHIN
-        })
 }
 
 /// Returns `problem` if the last of `periods` is ongoing, and a healthy condition otherwise.

@@ -21,7 +21,7 @@ pub(crate) struct Stops {
     /// The start and end of each stop, oldest first. The first begins at zero.
     periods: Vec<(Wall, Wall)>,
     /// The latest time at which the manager is known to have been running.
-    running_at: Wall,
+    pub running_at: Wall,
     pub started_at: Wall,
     saved_at: Option<Wall>,
 }

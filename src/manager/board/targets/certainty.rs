@@ -10,6 +10,7 @@ use crate::manager::board::rows::Rows;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{RowNo, TargetNo};
 use crate::manager::evaluate::quorum::target_state;
+use crate::manager::evaluate::site::SIGNIFICANT;
 use crate::manager::gate::delays;
 use crate::manager::gate::target::NewOutage;
 use crate::manager::silences::Muted;
@@ -41,8 +42,43 @@ impl Evidence<'_> {
             awaits_first_report: self.waits_for_report(target, now),
             is_certain: self.certain_state(target) == State::Down,
             site_back_at: latest
-                .and_then(|(_, from)| self.power_cut_end(target, Span { from, until: now })),
+                .and_then(|(_, from)| self.power_cut_end(target, Span { from, until: now }))
+                .max(self.own_cut_end(target)),
         }
+    }
+
+    /// Returns the end of the outage of the manager's site that explains the target's, because other sites
+    /// lost the target with it. Their tunnels take time to return, as they do after their own outages.
+    fn own_cut_end(&self, target: TargetNo) -> Option<Wall> {
+        let own = self.agents.built_in()?;
+        let incidents = self.agents.site_timeline(own).incidents();
+        let layout = self.rows.layout();
+        let tolerance = SIGNIFICANT + self.rows.rules(target).interval;
+        let mut end = None;
+        let mut states = Vec::new();
+        for row in layout.rows_of(target) {
+            let timeline = self.rows.timelines().row(row);
+            let cut = match timeline.latest() {
+                Some((State::Down, since))
+                    if layout.agents[row] != own && self.is_beyond_lan(row, since) =>
+                {
+                    incidents
+                        .iter()
+                        .rfind(|cut| since.since(cut.from).max(cut.from.since(since)) <= tolerance)
+                }
+                _ => None,
+            };
+            end = end.max(cut.map(|cut| cut.until));
+            states.push(if cut.is_some() { State::Unknown } else { timeline.state() });
+        }
+        end.filter(|_| {
+            target_state(self.rows.rules(target).down_when, states.into_iter()) != State::Down
+        })
+    }
+
+    fn is_beyond_lan(&self, row: RowNo, at: Wall) -> bool {
+        self.rows[row].scope() == Some(AddressScope::Public)
+            || self.rows.timelines().needs_line(self.rows.layout(), row, at)
     }
 
     /// Returns the end of the power cut or router's reboot that explains an outage during `span`, because it

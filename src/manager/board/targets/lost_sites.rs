@@ -196,7 +196,9 @@ impl LostSites {
             ..Facts::default()
         };
         facts.stakes.is_like_outage = failing.any(|row| {
-            rows[row].role == Role::NamedSite || rows[row].scope() == Some(AddressScope::Private)
+            let is_needed = rows[row].role == Role::NamedSite
+                || rows[row].scope() == Some(AddressScope::Private);
+            is_needed && agents[rows.layout().agents[row]].urgent != Some(false)
         });
         facts
     }

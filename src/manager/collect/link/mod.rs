@@ -25,6 +25,7 @@ use crate::manager::board;
 use crate::manager::clock_step::{ClockStep, Times};
 use crate::manager::shared::Shared;
 use crate::manager::store::agent_state::AgentState;
+use crate::manager::store::invitations;
 use config_offer::AgentConfig;
 use intake::Intake;
 
@@ -167,7 +168,9 @@ impl Link {
         key_file: Option<KeyFile>,
         state: AgentState,
     ) -> Result<Arc<Link>> {
-        let shown = board::LinkState { since: manager.now(), ..board::LinkState::default() };
+        let dials_name = invitations::has_host_name(manager.data(), &name);
+        let shown =
+            board::LinkState { since: manager.now(), dials_name, ..board::LinkState::default() };
         let link = Arc::new(Link {
             name,
             contact,
@@ -389,10 +392,12 @@ impl Link {
         socket: Option<TcpStream>,
     ) -> Result<()> {
         self.check_id(hello.id, key)?;
+        let dials_name = invitations::has_host_name(self.manager.data(), &self.name);
         let mut inner = lock(&self.inner);
         inner.state.record_hello(hello.id, hello.at, hello_times);
         inner.reads_only = only_reads(key);
         inner.shown.is_revoked = false;
+        inner.shown.dials_name = dials_name;
         if inner.reads_only {
             inner.shown.rejected = None;
         }

@@ -53,8 +53,6 @@ use crate::base::json::object_fields;
 use crate::base::keyword::words;
 use crate::base::sort::CompactSort;
 use crate::base::units::{Cidr, Family};
-use crate::manager::evaluate::health::State;
-use crate::manager::evaluate::timeline::Timeline;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
@@ -469,19 +467,6 @@ impl SiteTimeline {
             traces: traces.cloned().collect(),
         }
     }
-}
-
-/// Converts sorted periods of downtime to the kind of timeline that targets have, so that the same
-/// rule decides whether a site is flapping.
-pub(crate) fn downtime_timeline(periods: &[Span]) -> Timeline {
-    let mut changes = vec![(Wall(0), State::Up)];
-    for span in periods {
-        changes.push((span.from, State::Down));
-        if span.until < ONGOING {
-            changes.push((span.until, State::Up));
-        }
-    }
-    Timeline { changes: changes.into(), scheduled: Vec::new() }
 }
 
 /// Makes outages disjoint and sorts them by time. Where they overlap, the one whose [`SiteCause`]

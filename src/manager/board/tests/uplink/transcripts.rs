@@ -5,7 +5,7 @@
 //!
 //! | subject | trouble |
 //! |---|---|
-//! | a site | `off`, `stopped`, `lan`, `cut`, `guess` (a cut without routers to ping), `core` (a failure beyond the provider), `blocked` (only the manager is reached), `unlinked` (only the manager is not), `trickle` (a slow backlog), `lossy`, `lossy-lan`, `lossy-path`, `backup`, `full` (its disk), `nodns`, `rejected` (its configuration) |
+//! | a site | `off`, `stopped`, `lan`, `cut`, `guess` (a cut without routers to ping), `core` (a failure beyond the provider), `blocked` (only the manager is reached), `unlinked` (only the manager is not), `trickle` (a slow backlog), `lossy`, `lossy-lan`, `lossy-path`, `backup`, `full` (its disk), `nodns`, `rejected` (its configuration), `named` (it dials a host name), `tunnelled` (its LAN is known, and `till` is outside it) |
 //! | a target, or `TARGET@SITE` | `down`, `slow` |
 //! | `manager` | `stopped`, `asleep` |
 //! | a pattern | `muted` |
@@ -232,7 +232,8 @@ impl Site {
     fn measure_line(&mut self, script: &Script, second: u64) {
         let is_backup = script.has(&self.name, &["backup"], second);
         let provider = if is_backup { "100.64.0.1" } else { "198.51.100.1" }.parse().ok();
-        let addresses = LineAddresses { provider, ..LineAddresses::default() };
+        let lan = script.has(&self.name, &["tunnelled"], second).then(|| [10, 1, 0, 5].into());
+        let addresses = LineAddresses { provider, lan, ..LineAddresses::default() };
         if std::mem::replace(&mut self.line.addresses, addresses) != addresses {
             self.put_evidence(second, LineEvidence::Addresses(addresses));
         }
@@ -305,6 +306,7 @@ impl Site {
         let has = |trouble| script.has(&self.name, &[trouble], second);
         let fault = self.path.lan.or(self.path.line);
         self.link.last_seen = Some(at(second));
+        self.link.dials_name = has("named");
         self.link.to_fetch = (self.records.len() - self.delivered) as u64;
         self.link.path = Some(self.path);
         self.link.line = Some(self.line);
@@ -567,11 +569,18 @@ fn a_site_that_keeps_failing_is_flapping() {
     assert_transcripts(
         "flapping.txt",
         &[
-            &format!("{cuts}, shop full 500-560, manager stopped 600-620, end 1500"),
+            &format!("{cuts}, shop full 500-560, manager stopped 600-620, end 2200"),
             &format!("{cuts}, shop cut 500-1300"),
             "shop cut 100-150, shop cut 300-350",
             "shop cut 100-150, shop cut 760-810",
             "shop cut 100-124, shop cut 300-350",
+            "shop cut 100-150, shop cut 300-370, shop cut 420-490, shop cut 540-610, shop cut 660-710",
+            "shop unlinked 100-150, shop unlinked 300-350, shop unlinked 500-800",
+            "local cut 100-150, local cut 300-350, local cut 500-800",
+            "group:acme muted 50-200, shop cut 100-150, shop cut 300-350",
+            "set agent:shop outage_after=0s 0, shop cut 100-150, shop cut 300-350, shop cut 500-550",
+            "local cut 100-200, shop cut 400-450",
+            "shop cut 100-150, shop cut 300-350, manager stopped 500-900, shop cut 550-850",
         ],
     );
 }
@@ -695,6 +704,29 @@ fn only_an_edit_that_removes_its_check_closes_an_alert() {
             "cabin lossy 100-500, set agent:cabin line_loss=20 220",
             "set agent:cabin anchors=www 0, www@cabin down 100-300, set agent:cabin anchors= 200",
             "set agent:cabin anchors=www 0, www@cabin down 100-220, set agent:cabin note=new 200",
+        ],
+    );
+}
+
+#[test]
+fn nothing_is_urgent_while_there_is_nothing_to_repair() {
+    let sole = "cabin off 20-440, depot stopped 20-440, shop named 0-440";
+    let hub = "set till agents=cabin,depot,local 0, cabin tunnelled 0-500, depot tunnelled 0-500, local cut 100-250";
+    assert_transcripts(
+        "urgency.txt",
+        &[
+            &format!("{sole}, shop unlinked 100-200"),
+            &format!("{sole}, shop cut 100-400"),
+            &format!("{sole}, shop stopped 100-200"),
+            "shop named 0-300, shop cut 100-200",
+            &format!("{hub}, till@cabin down 100-296, till@depot down 100-296"),
+            &format!("{hub}, till@cabin down 100-500, till@depot down 100-500"),
+            &format!("{hub}, till down 100-500"),
+            &format!("{hub}, cam down 100-500"),
+            "set till urgent=false 0, till down 100-200, shop cut 300-400",
+            "set agent:shop urgent=false 0, till down 100-200, shop cut 300-400",
+            "set till urgent=false 0, till down 100-300, set till urgent=true 200",
+            "set www urgent=true 0, www slow 100-200",
         ],
     );
 }
