@@ -81,7 +81,10 @@ pub(super) fn next_state(state: &State, cue: Cue, evidence: &Evidence, now: Mono
             (Cue::Review, Part::Lan) => {
                 PartState { phase: review_lan(&next, evidence, now), ..current }
             }
-            (Cue::Review, Part::Line(family)) => review_line(family, &next, evidence, now),
+            (Cue::Review, Part::Line(family)) => {
+                let reviewed = review_line(family, &next, evidence, now);
+                follow_suspicion(part, reviewed, &next, now)
+            }
         };
     }
     next.router = follow_router(&next, evidence);
@@ -207,6 +210,23 @@ fn review_line(family: Family, state: &State, evidence: &Evidence, now: Mono) ->
     }
     next.other_responded_at = inquiry.other_responded_at;
     next
+}
+
+/// Keeps a `reviewed` part from forgetting the cut that was suspected in `state`. The first sign of its
+/// end may be one that proves nothing, such as a message on an old connection. The probes that failed
+/// until then would otherwise count against their targets.
+fn follow_suspicion(part: Part, mut reviewed: PartState, state: &State, now: Mono) -> PartState {
+    let Phase::Suspected(earlier) = state[part].phase else { return reviewed };
+    match &mut reviewed.phase {
+        Phase::Suspected(fault) | Phase::Down(fault) => {
+            fault.since = fault.since.min(earlier.since)
+        }
+        Phase::Works if !state.is_cut_off(AddressScope::Public) => {
+            reviewed.interruption = recover(part, state, now).interruption;
+        }
+        _ => {}
+    }
+    reviewed
 }
 
 /// Returns the fault that would be confirmed if no pending probe or ping got a response.

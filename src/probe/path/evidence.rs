@@ -306,7 +306,8 @@ impl Evidence {
         Update { novelty: Novelty::RoutinePing, answer: Some(answer) }
     }
 
-    /// Records the outcome of a ping of a host. It is only an answer if a lost far end is back.
+    /// Records the outcome of a ping of a host. Some blocked lines let pings pass, so a reply only
+    /// rules out a cut, unless a lost far end is back.
     pub fn record_echo(&mut self, ping: &HopPing, reply: HopReply) -> Update {
         if reply == HopReply::Unusable {
             self.far_ends.forget_abandoned();
@@ -318,9 +319,10 @@ impl Evidence {
             return Update { novelty: Novelty::RoutinePing, answer: None };
         }
         let is_back = self.far_ends.record_echo(ip, ping.sent, has_replied);
+        let reach = if is_back { Reach::FarEnd } else { Reach::Provider };
         Update {
             novelty: if has_replied { Novelty::RoutinePing } else { Novelty::Change },
-            answer: is_back.then_some(Answer { ip, sent: ping.sent, reach: Reach::FarEnd }),
+            answer: has_replied.then_some(Answer { ip, sent: ping.sent, reach }),
         }
     }
 

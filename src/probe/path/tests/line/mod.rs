@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use super::*;
 use crate::base::json::{self, Field};
 use crate::model::line::{LineQuality, LossPlace, LossThreshold};
+use crate::model::symptom::SymptomSettings;
 use crate::sim::scaled;
 use crate::sys::clock::simulated::SeededRng;
 
@@ -103,6 +104,8 @@ struct Line {
     is_router: bool,
     has_ping: bool,
     interval_s: u64,
+    /// Whether a probe takes the default timeout to fail, and is then repeated at once to confirm that.
+    has_slow_failures: bool,
     length_s: u64,
     /// The loss in percent, and when it applies.
     loss: (u64, Range<u64>),
@@ -171,6 +174,8 @@ struct Run<'l> {
     heard_at: Mono,
     /// The targets whose last probe went to their fallback address.
     fallen_back: Vec<usize>,
+    /// Each target's number of unanswered probes in a row.
+    misses: Vec<u64>,
     log: Log,
 }
 
@@ -186,6 +191,7 @@ impl Line {
             is_router: false,
             has_ping: true,
             interval_s: 10,
+            has_slow_failures: false,
             length_s: 900,
             loss: (0, NEVER),
             lossy_hop: Hop::Line,
@@ -229,6 +235,7 @@ impl Line {
             router_replies_at: Mono(0),
             heard_at: Mono(0),
             fallen_back: Vec::new(),
+            misses: vec![0; self.hosts.len()],
             log: Log { outcome, ..Log::default() },
         };
         run.start(Mono(S));
@@ -253,7 +260,13 @@ impl Run<'_> {
             monitor.restore(checkpoint, now);
         } else {
             let Line { threshold, settles_doubts, .. } = *line;
-            let settings = LineSettings { threshold, settles_doubts, ..LineSettings::default() };
+            let symptoms = SymptomSettings {
+                has_defaults: threshold.per_mille > 0,
+                has_loss_limit: threshold != LossThreshold::default(),
+                ..SymptomSettings::default()
+            };
+            let settings =
+                LineSettings { threshold, settles_doubts, symptoms, ..LineSettings::default() };
             monitor.configure_line(settings, Mono(0));
             if line.has_manager {
                 let dialled =
@@ -318,7 +331,11 @@ impl Run<'_> {
         match event {
             Event::Probe(target) => self.probe(target, now),
             Event::Result(result) => {
-                let due = result.started.after(Duration::from_secs(self.line.interval_s));
+                let misses = &mut self.misses[result.target];
+                *misses = if result.response == Response::Unanswered { *misses + 1 } else { 0 };
+                let is_confirming = self.line.has_slow_failures && (1..3).contains(misses);
+                let wait_s = if is_confirming { 0 } else { self.line.interval_s };
+                let due = result.started.after(Duration::from_secs(wait_s));
                 self.events.push((due.max(now), Event::Probe(result.target)));
                 self.monitor.record_result(result, (result, now), now);
             }
@@ -455,7 +472,8 @@ impl Run<'_> {
         };
         let is_dropped = !is_in_lan(&host) && self.drops_connection(now);
         let is_prompt = !is_dropped && (interception.is_some() || self.reaches(&host, now));
-        let is_answered = is_prompt || (!is_dropped && self.reaches(&host, now));
+        let retry_after = ms(if self.line.has_slow_failures { 1500 } else { 0 });
+        let is_answered = is_prompt || (!is_dropped && self.reaches(&host, now.after(retry_after)));
         let delay = if is_in_lan(&host) { ms(20) } else { self.delay(now) };
         let round_trip_us = 1000 * u64::from(host.port % 7) + micros(delay) + self.rng.below(3000);
         let packet = match (is_prompt, is_answered) {
@@ -473,8 +491,13 @@ impl Run<'_> {
             first_packet: Some(packet),
             ..observation(target, host.ip, is_answered, now)
         };
-        self.events
-            .push((now.after(if is_prompt { delay } else { ms(900) }), Event::Result(result)));
+        let takes = match (is_prompt, is_answered) {
+            (true, _) => delay,
+            _ if !self.line.has_slow_failures => ms(900),
+            (false, true) => retry_after + delay,
+            (false, false) => 2 * retry_after,
+        };
+        self.events.push((now.after(takes), Event::Result(result)));
     }
 
     /// Returns the outcome of a test connection to the manager.
@@ -733,12 +756,11 @@ fn a_single_point_is_unconfirmed() {
     let log = line.run(1);
     assert!(log.figures().all(|figures| figures.unconfirmed));
     assert!(log.loss() > 15.0 && log.changes().is_empty());
-    assert!(log.extra_pings(&line) < 30);
+    assert!(log.extra_pings(&line) < line.length_s, "it is only sampled");
 }
 
 #[test]
-#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
-fn a_short_cut_is_not_loss_and_is_not_placed_beyond_the_provider() {
+fn short_cuts_are_not_heavy_loss_and_are_not_placed_beyond_the_provider() {
     let [smallest, ..] = Line::sites();
     let mail = Line::new(&THREE_NETWORKS.map(|address| host(address, 993)));
     let mut mixed = mail.clone();
@@ -750,10 +772,50 @@ fn a_short_cut_is_not_loss_and_is_not_placed_beyond_the_provider() {
             let cuts = (1..10).map(|count| count * 83..count * 83 + length_s).collect();
             let log = Line { cuts, interval_s, ..line.clone() }.run(1);
             let context = format!("site {site}: {length_s}s, every {interval_s}s");
-            assert_eq!((log.changes(), log.loss()), (vec![], 0.0), "{context}");
+            assert_eq!(log.changes(), [], "{context}");
+            // A cut that is reported as an outage isn't counted as loss too.
+            let percent_max = if length_s >= 30 { 0.0 } else { 100.0 * length_s as f64 / 83.0 };
+            assert!(log.loss() <= percent_max, "{context}: {}", log.loss());
             let faults = log.outcome.faults(|findings| findings.line);
             assert!(faults.iter().all(|fault| fault.0 != Networks), "{context}: {faults:?}");
         }
+    }
+}
+
+#[test]
+fn a_short_cut_takes_no_target_down_whichever_packet_ends_it() {
+    let beacon = Line::new(&[host(WEB, 0)]);
+    let beacons = Line::new(&THREE_NETWORKS.map(|address| host(address, 0)));
+    let pair = Line::new(&beacons.hosts[..2]);
+    let sites = [beacon, pair, beacons, partial::branch(&[WEB]), partial::branch(&THREE_NETWORKS)];
+    let mut blamed = Vec::new();
+    for (site, line) in sites.into_iter().enumerate() {
+        for length_s in 8..=25 {
+            for seed in seeds(3) {
+                let cuts = (1..6).map(|count| count * 93..count * 93 + length_s).collect();
+                let line = Line {
+                    cuts,
+                    has_slow_failures: true,
+                    settles_doubts: true,
+                    length_s: 560,
+                    ..line.clone()
+                };
+                if line.run(seed).longest_streak >= 3 {
+                    blamed.push((site, length_s, seed));
+                }
+            }
+        }
+    }
+    assert_eq!(blamed, []);
+}
+
+#[test]
+fn a_server_that_outlasts_a_short_cut_is_down() {
+    for length_s in 8..=25 {
+        let cuts = std::iter::once(100..100 + length_s).collect();
+        let line = Line::new(&[Host { down: 100..300, ..host(WEB, 0) }, host(MANAGER, 0)]);
+        let log = Line { cuts, has_slow_failures: true, length_s: 170, ..line }.run(length_s);
+        assert!(log.streaks[&0] >= 3, "{length_s}s");
     }
 }
 

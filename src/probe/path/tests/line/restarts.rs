@@ -128,7 +128,8 @@ fn a_healthy_line_is_not_saved_again() {
     flapping.hosts[1].down = 300..330;
     for line in [branch(&THREE_NETWORKS), flapping, Line { router_limit_s: 3, ..branch(&[SHOP]) }] {
         let log = Line { length_s: 2_000, ..line.clone() }.stopped(1_000..1_002).run(1);
-        let later: Vec<_> = log.checkpoints.iter().filter(|(at, _)| at.0 > 30 * S).collect();
+        // The usual latency takes three minutes to learn.
+        let later: Vec<_> = log.checkpoints.iter().filter(|(at, _)| at.0 > 180 * S).collect();
         assert!(later.is_empty(), "{later:?} {line:?}");
     }
 }
