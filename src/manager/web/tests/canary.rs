@@ -677,7 +677,7 @@ fn no_marker_reaches_another_audience() {
         Extras::find()
     };
     let mut problems = Vec::new();
-    for seed in 1..=4 {
+    for seed in 1..=crate::sim::runs(4) {
         let _time = time::start(seed);
         let dir = tempfile::tempdir().unwrap();
         let mut world = World::new(dir.path(), &extras, &echoes);

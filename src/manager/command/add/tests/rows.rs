@@ -345,7 +345,8 @@ fn an_appended_line_changes_no_earlier_target() {
         "- [Manual](https://example.org/a)",
     ];
     let mut compared = 0;
-    for seed in 0..300 {
+    let seeds = crate::sim::runs(300);
+    for seed in 0..seeds {
         let mut dice = SeededRng::new(seed);
         let (header, rows) = forms[seed as usize % forms.len()];
         let mut list = header.to_string();
@@ -364,5 +365,5 @@ fn an_appended_line_changes_no_earlier_target() {
             earlier = targets;
         }
     }
-    assert!(compared > 3000, "{compared}");
+    assert!(compared > 10 * seeds as usize, "{compared}");
 }
