@@ -149,7 +149,7 @@ fn parse_endpoint(address: &str, has_equals_sign: bool) -> Result<Check, String>
         return Err(RANGE.to_string());
     }
     let has_port = address.contains(':') && !is_ip(address) && !address.ends_with(']');
-    if has_port {
+    if has_port || address.contains("://") {
         return parse_typed_address(address);
     }
     if address.is_empty() || !(has_equals_sign || is_ip(address)) {
@@ -216,6 +216,19 @@ mod tests {
             ("web interval", EXPECTED),
         ] {
             assert_eq!(parsed(args), expected, "{args}");
+        }
+    }
+
+    #[test]
+    fn every_displayed_address_can_be_typed() {
+        for host in ["nas", "10.0.0.7", "[2001:db8::1]", "[fd00::]", "[fe80::1%eth0]"] {
+            for form in ["HOST:22", "ping://HOST", "dns://HOST/a.org", "dns://HOST:54/a.org"] {
+                let address = form.replace("HOST", host);
+                assert_eq!(parsed(&address), format!("={address}"));
+                assert_eq!(parsed(&format!("g={address}")), format!("g={address}"));
+            }
+            assert_eq!(parsed(&format!("g~http://{host}")), format!("g={host}:80"));
+            assert_eq!(parsed(&format!("g={host}")), format!("g=ping://{host}"));
         }
     }
 
