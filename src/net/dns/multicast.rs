@@ -3,6 +3,9 @@
 //!
 //! The query comes from an ordinary port, so a device replies to that port alone, and repeats the
 //! query's ID (section 6.7). Like the usual `mdns4_minimal` module, this only uses IPv4.
+//!
+//! Multicast may stop reaching a device that works, as with Wi-Fi power saving. A query that gets no
+//! reply is therefore also sent directly to the device's last addresses (section 5.5).
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
@@ -23,15 +26,18 @@ const TIMEOUTS: [Duration; 3] =
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Maximum number of LANs that are asked. Each takes a file descriptor.
 const SOURCES_MAX: usize = 4;
+/// Maximum number of a device's addresses that are asked directly.
+const DIRECT_MAX: usize = 4;
 /// Maximum size of a reply (section 17).
 const DATAGRAM_BYTES_MAX: usize = 9000;
 
-/// Returns the addresses in the first reply for `name`, or none if no device replies.
+/// Returns the addresses in the first reply for `name`, or none if no device replies. `last_addrs`
+/// are those that the name last had.
 ///
 /// # Errors
 ///
 /// Fails if the query can't be sent to any network.
-pub(crate) fn lookup(name: &str) -> io::Result<Vec<IpAddr>> {
+pub(crate) fn lookup(name: &str, last_addrs: &[IpAddr]) -> io::Result<Vec<IpAddr>> {
     let Some(query) = Query::multicast(clock::random() as u16, name) else {
         return Ok(Vec::new());
     };
@@ -46,7 +52,7 @@ pub(crate) fn lookup(name: &str) -> io::Result<Vec<IpAddr>> {
         sources.push(ANY_SOURCE);
     }
     let sockets = sources.into_iter().map(open).collect::<io::Result<_>>()?;
-    Client { sockets, group: GROUP, lans }.ask(&query, &TIMEOUTS)
+    Client { sockets, group: GROUP, lans }.ask(&query, last_addrs, &TIMEOUTS)
 }
 
 /// Returns this host's address in `lan`, if that is an IPv4 network.
@@ -70,9 +76,17 @@ struct Client {
 
 impl Client {
     /// Sends `query` once for each entry in `timeouts`, until a device replies with addresses.
-    fn ask(&self, query: &Query, timeouts: &[Duration]) -> io::Result<Vec<IpAddr>> {
-        for timeout in timeouts {
-            self.send(query)?;
+    fn ask(
+        &self,
+        query: &Query,
+        last_addrs: &[IpAddr],
+        timeouts: &[Duration],
+    ) -> io::Result<Vec<IpAddr>> {
+        for (attempt, timeout) in timeouts.iter().enumerate() {
+            self.send(query, self.group)?;
+            if attempt > 0 {
+                self.send_directly(query, last_addrs);
+            }
             let deadline = clock::mono().after(*timeout);
             while clock::mono() < deadline {
                 clock::sleep(POLL_INTERVAL);
@@ -84,11 +98,19 @@ impl Client {
         Ok(Vec::new())
     }
 
-    /// Sends `query` to every network, and fails only if none takes it.
-    fn send(&self, query: &Query) -> io::Result<()> {
+    fn send_directly(&self, query: &Query, addrs: &[IpAddr]) {
+        let devices = addrs.iter().map(|ip| SocketAddr::new(*ip, self.group.port()));
+        for device in devices.filter(|it| it.is_ipv4() && self.may_answer(*it)).take(DIRECT_MAX) {
+            // An address that can't be reached gives no reply, which is all that matters here.
+            let _ = self.send(query, device);
+        }
+    }
+
+    /// Sends `query` from every socket, and fails only if none takes it.
+    fn send(&self, query: &Query, to: SocketAddr) -> io::Result<()> {
         let mut outcome = Err(io::ErrorKind::NetworkUnreachable.into());
         for socket in &self.sockets {
-            let sent = socket.send_to(query.as_bytes(), self.group);
+            let sent = socket.send_to(query.as_bytes(), to);
             outcome = outcome.or(sent);
         }
         outcome.map(drop)
@@ -140,14 +162,30 @@ mod tests {
             device.send_to(b"noise", sender).unwrap();
             device.send_to(REPLY, sender).unwrap();
         });
-        let addrs = client.ask(&query(), &[SHORT, Duration::from_secs(20)]).unwrap();
+        let addrs = client.ask(&query(), &[], &[SHORT, Duration::from_secs(20)]).unwrap();
+        assert_eq!(addrs, [IpAddr::from([10, 0, 0, 9])]);
+    }
+
+    // macOS and the BSDs have no loopback address other than 127.0.0.1.
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn a_device_that_misses_multicast_is_asked_at_its_last_address() {
+        let device = UdpSocket::bind("127.0.0.1:0").unwrap();
+        let last = device.local_addr().unwrap().ip();
+        let mut client = client_of(&device);
+        client.group.set_ip([127, 0, 0, 2].into());
+        std::thread::spawn(move || {
+            let (_, sender) = device.recv_from(&mut [0; 512]).unwrap();
+            device.send_to(REPLY, sender).unwrap();
+        });
+        let addrs = client.ask(&query(), &[last], &[SHORT, Duration::from_secs(20)]).unwrap();
         assert_eq!(addrs, [IpAddr::from([10, 0, 0, 9])]);
     }
 
     #[test]
     fn no_reply_means_no_addresses() {
         let device = UdpSocket::bind("127.0.0.1:0").unwrap();
-        assert!(client_of(&device).ask(&query(), &[SHORT]).unwrap().is_empty());
+        assert!(client_of(&device).ask(&query(), &[], &[SHORT]).unwrap().is_empty());
     }
 
     #[test]

@@ -27,7 +27,7 @@ type LookupResult = io::Result<Vec<IpAddr>>;
 /// Who last had addresses for a name.
 #[derive(Clone)]
 enum Source {
-    System,
+    System { addrs: Vec<IpAddr> },
     Device { addrs: Vec<IpAddr>, at: Mono },
 }
 
@@ -41,7 +41,7 @@ impl LocalNames {
         let result = choose_answer(
             &mut source,
             confirm::system_lookup(host),
-            || multicast::lookup(host),
+            |last_addrs| multicast::lookup(host, last_addrs),
             |error| confirm::check_failure(host, error),
             clock::mono(),
         );
@@ -56,24 +56,30 @@ impl LocalNames {
     }
 }
 
-/// Completes a lookup that the system has tried, and updates `source`. `check_failure` asks the name
-/// servers about the system's error.
+/// Completes a lookup that the system has tried, and updates `source`. `ask_devices` is given the
+/// name's last addresses, and `check_failure` asks the name servers about the system's error.
 fn choose_answer(
     source: &mut Option<Source>,
     from_system: LookupResult,
-    ask_devices: impl FnOnce() -> LookupResult,
+    ask_devices: impl FnOnce(&[IpAddr]) -> LookupResult,
     check_failure: impl FnOnce(io::Error) -> LookupResult,
     now: Mono,
 ) -> LookupResult {
-    let Err(error) = from_system else {
-        *source = Some(Source::System);
-        return from_system;
+    let error = match from_system {
+        Ok(addrs) => {
+            *source = Some(Source::System { addrs: addrs.clone() });
+            return Ok(addrs);
+        }
+        Err(error) => error,
     };
-    if matches!(source, Some(Source::System)) && !is_negative_answer(&error) {
+    if matches!(source, Some(Source::System { .. })) && !is_negative_answer(&error) {
         return check_failure(error);
     }
 
-    let from_devices = ask_devices();
+    let from_devices = ask_devices(match source {
+        Some(Source::System { addrs } | Source::Device { addrs, .. }) => addrs,
+        None => &[],
+    });
     if let Some(addrs) = from_devices.as_ref().ok().filter(|addrs| !addrs.is_empty()) {
         *source = Some(Source::Device { addrs: addrs.clone(), at: now });
         return from_devices;
@@ -115,7 +121,7 @@ mod tests {
         let mut source = None;
         for &(second, system, devices, expected) in steps {
             let now = Mono(second * 1_000_000);
-            let found = choose_answer(&mut source, result(system), || result(devices), Err, now);
+            let found = choose_answer(&mut source, result(system), |_| result(devices), Err, now);
             let found = found.map_or_else(|error| error.to_string(), |addrs| addrs[0].to_string());
             assert_eq!(found, expected, "at {second} s");
         }
@@ -138,6 +144,19 @@ mod tests {
             (40, UNKNOWN, OF_DEVICE, OF_DEVICE),
             (60, OF_SERVER, OF_DEVICE, OF_SERVER),
         ]);
+    }
+
+    #[test]
+    fn the_last_address_is_asked_even_if_the_system_found_it() {
+        for system in [OF_DEVICE, UNKNOWN] {
+            let mut source = None;
+            choose_answer(&mut source, result(system), |_| result(OF_DEVICE), Err, Mono(0))
+                .unwrap();
+            let later = Mono(0).after(Duration::from_secs(3600));
+            let found =
+                choose_answer(&mut source, result(UNKNOWN), |last| Ok(last.to_vec()), Err, later);
+            assert_eq!(found.unwrap(), result(OF_DEVICE).unwrap());
+        }
     }
 
     #[test]

@@ -41,7 +41,8 @@ const LOOKUP_TIMES_MAX: usize = 256;
 /// The shortest time between two lookups of an unrelated name.
 const CONTROL_INTERVAL: Duration = Duration::from_secs(30);
 
-const MDNS_HINT: &str = "; if the device is on, mDNS doesn't reach it, so use its IP address";
+const MDNS_HINT: &str = "; if the device is on, mDNS doesn't reach it, or a firewall here such as ufw \
+    drops the replies from UDP port 5353: allow those, or use its IP address";
 
 type Lookup = dyn Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync;
 
