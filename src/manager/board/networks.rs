@@ -22,7 +22,10 @@ impl Board {
         let Some(index) = self.agents.find(agent) else { return Sighting::default() };
         let live = &self.agents[index];
         let is_connected = live.connected_link().is_some();
-        let location = location(live, lans);
+        let location = match live.origin() {
+            Some(origin) if target.is_on_loopback() => Some(origin.host()),
+            _ => location(live, lans),
+        };
         let mut seen = Sighting { location, is_revoked: is_revoked(live), ..Sighting::default() };
         if let Some(row) = self.rows.layout().row(index, &target.name).map(|row| &self.rows[row]) {
             seen.is_probing = is_connected && !target.paused;
@@ -34,6 +37,7 @@ impl Board {
                 seen.resolves_to_lan = seen.scope == Some(AddressScope::Private)
                     && row.resolved.is_some_and(is_in_lan);
                 let why = row.last.as_ref().and_then(|last| last.why);
+                seen.is_failing = why.is_some();
                 seen.is_refused = why == Some(FailureKind::Refused);
                 seen.has_succeeded = row.last_success_at.is_some();
             }

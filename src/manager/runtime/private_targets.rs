@@ -51,7 +51,11 @@ impl Places {
 impl Core {
     /// Assigns the targets of a fleet that is about to be applied.
     pub(super) fn assign_targets(&self, fleet: &mut Fleet) {
+        let current = self.fleet();
         let mut places = lock(&self.places);
+        places.placements.hold_back_newcomers(&current, fleet, &|target, agent| {
+            self.board().sighting(target, agent, None)
+        });
         places.is_unsaved |= places.placements.adopt(fleet);
         places.is_unsaved |= places.placements.locate(fleet, pins::lans().as_deref(), &|_| None);
         places.learned_from = None;
@@ -153,7 +157,8 @@ impl Core {
         if let Some(lans) = lans {
             held.retain(|target| {
                 let ipv4 = target.address.literal().filter(|addr| addr.is_ipv4());
-                ipv4.is_none_or(|addr| lans.iter().any(|lan| lan.contains(addr.ip())))
+                target.is_on_loopback()
+                    || ipv4.is_none_or(|addr| lans.iter().any(|lan| lan.contains(addr.ip())))
             });
         }
         let resolve = |target| fleet.resolved_in(target, &environment::variable);

@@ -11,9 +11,8 @@ use crate::model::config::Location;
 pub(crate) struct Origin {
     agent: IpAddr,
     manager: IpAddr,
-    /// Whether the agent is behind NAT, meaning that the address it reports for itself differs from
-    /// the one that the manager sees.
-    is_translated: bool,
+    /// The address that the agent reports for itself. Behind NAT, it differs from `agent`.
+    reported: IpAddr,
 }
 
 /// A private address space. The same private address can refer to different hosts in different
@@ -33,8 +32,8 @@ impl Origin {
     /// address that the agent sees at its own end, which older agents don't report.
     pub fn new(agent: IpAddr, manager: IpAddr, reported: Option<IpAddr>) -> Origin {
         let agent = agent.to_canonical();
-        let is_translated = reported.is_some_and(|reported| reported.to_canonical() != agent);
-        Origin { agent, manager: manager.to_canonical(), is_translated }
+        let reported = reported.unwrap_or(agent).to_canonical();
+        Origin { agent, manager: manager.to_canonical(), reported }
     }
 
     /// Returns the addresses at both ends of an agent's connection, or `None` if it is not an IP
@@ -55,7 +54,7 @@ impl Origin {
         // Treat an IPv6 agent in the manager's subnet as local, because with IPv6 even hosts on the
         // same LAN have public addresses.
         let is_neighbour = self.agent.is_ipv6() && subnet(self.agent) == subnet(self.manager);
-        self.is_translated || (scope == AddressScope::Public && !is_neighbour)
+        self.reported != self.agent || (scope == AddressScope::Public && !is_neighbour)
     }
 
     /// Returns the address from which the agent connects, if it is a public one outside the
@@ -101,6 +100,14 @@ impl Origin {
         if is_in_lan { Location::Home } else { Location::Behind(self.agent) }
     }
 
+    /// Returns the agent's host, for deciding what it sees at loopback addresses.
+    pub fn host(self) -> Location {
+        if !self.is_outside() && (self.agent.is_loopback() || self.agent == self.manager) {
+            return Location::Home;
+        }
+        Location::Host { seen: self.agent, reported: self.reported }
+    }
+
     pub fn network(self) -> Network {
         match self.agent {
             _ if !self.is_outside() => Network::Home,
@@ -118,6 +125,20 @@ fn subnet(ip: IpAddr) -> IpAddr {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_hosts_of_one_network_are_told_apart() {
+        let host = |agent: &str, reported: &str| {
+            Origin::new(agent.parse().unwrap(), [192, 168, 1, 5].into(), reported.parse().ok())
+                .host()
+        };
+        assert_eq!(host("127.0.0.1", "127.0.0.1"), Location::Home);
+        assert_eq!(host("192.168.1.5", ""), Location::Home);
+        assert_ne!(host("192.168.1.8", "192.168.1.8"), Location::Home);
+        assert_ne!(host("127.0.0.1", "10.0.0.8"), Location::Home, "it connects through a proxy");
+        assert_eq!(host("192.168.1.8", "192.168.1.8"), host("192.168.1.8", ""));
+        assert_ne!(host("203.0.113.1", "10.0.0.8"), host("203.0.113.1", "10.0.0.9"));
+    }
 
     #[test]
     fn a_spoke_of_a_vpn_is_a_location_of_its_own() {

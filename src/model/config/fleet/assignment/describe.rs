@@ -211,6 +211,15 @@ impl Roster<'_> {
                 target.address.host
             ));
         }
+        if target.is_on_loopback() && placement.stage == Stage::Elsewhere {
+            let others = self.agents_by_rule(target, Some(placement), Rule::OtherPlace)?;
+            return Some(format!(
+                "{name}: {} means one host, so it is checked only by {}, where it \
+                 answered first, not by {others}; {HOW_TO_CHOOSE}",
+                target.address.host,
+                format_list(&placement.holders, NAMED_MAX)
+            ));
+        }
         if self.is_held_by_customer(target, placement) {
             return Some(format!(
                 "{name}: the private address {} has answered only at a group's site, where it may \
@@ -246,7 +255,10 @@ impl Placement {
             _ if self.stage == Stage::Pinned => {
                 return Some("an earlier release chose them for its address".to_string());
             }
-            Some(AddressScope::Own) if !self.private_for.is_empty() => "its loopback address",
+            Some(AddressScope::Own) if !self.private_for.is_empty() => {
+                let host = if self.stage == Stage::Home { "the manager's" } else { "that" };
+                return Some(format!("its loopback address has answered on {host} host"));
+            }
             Some(AddressScope::Private) => "its private address",
             None if !self.private_for.is_empty() => "its name has a private address, which",
             _ => return None,

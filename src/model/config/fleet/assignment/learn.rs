@@ -4,9 +4,12 @@
 //! whether or not it answers. To any other, the manager's place has the first claim, then the agents
 //! without a group, and then the others. Once a place holds an address, failures never move it,
 //! because a device that is off must not be replaced by its twin in another house.
+//!
+//! For a loopback address, each host is a place of its own.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use super::placement::{Placement, Placements, Stage, UNTRIED, add_name, key_of, written_scope};
 use super::{BUILT_IN_ONLY, Candidate, Roster, Rule};
@@ -19,10 +22,12 @@ use crate::model::{FailureKind, Name, Want};
 /// Where an agent is. Agents at the same location see the same devices.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Location {
-    /// The manager's host or LAN.
+    /// The manager's LAN or, for a loopback address, only its host.
     Home,
     /// Another network, identified by the address or IPv6 prefix that its agents connect from.
     Behind(IpAddr),
+    /// For a loopback address, another host. Those behind one NAT differ in the address that they report.
+    Host { seen: IpAddr, reported: IpAddr },
 }
 
 /// What an agent's latest probe of an address says about its place. Later variants say more.
@@ -68,6 +73,8 @@ pub(crate) struct Sighting {
     pub scope: Option<AddressScope>,
     /// Whether the target's host name last resolved to an address in the manager's LAN.
     pub resolves_to_lan: bool,
+    /// Whether the latest probe has failed, with or without an answer.
+    pub is_failing: bool,
     /// Whether the latest probe was refused.
     pub is_refused: bool,
     /// Whether any recent probe has succeeded.
@@ -98,6 +105,12 @@ impl Scout<'_> {
     /// Returns the order in which agents may claim an address, lowest first.
     fn rank(&self) -> u8 {
         if self.seen.location == Some(Location::Home) { 0 } else { 1 + u8::from(self.is_grouped) }
+    }
+
+    /// Returns whether an agent with an earlier claim is about to send its first result.
+    fn must_wait_for(&self, others: &[Scout<'_>]) -> bool {
+        let mut earlier = others.iter().filter(|other| other.rank() < self.rank());
+        earlier.any(|other| other.seen.is_probing && other.seen.outcome == Outcome::Untried)
     }
 }
 
@@ -148,6 +161,29 @@ impl Placements {
         }
         memory::release(keyed);
         learned
+    }
+
+    /// Keeps the loopback addresses that are failing in `current` from the agents that are new in
+    /// `next`, until their hosts are known. An answer from such an agent's own port would end the outage.
+    pub(crate) fn hold_back_newcomers(
+        &mut self,
+        current: &Fleet,
+        next: &Fleet,
+        sighting: &dyn Fn(&FleetTarget, &Name) -> Sighting,
+    ) {
+        let names = next.agents.iter().map(|agent| &agent.name);
+        let newcomers: Vec<&Name> = names.filter(|name| current.agent(name).is_none()).collect();
+        if newcomers.is_empty() {
+            return;
+        }
+        for target in current.targets.iter().filter(|target| target.is_on_loopback()) {
+            let Some(placement) = self.by_address.get_mut(&key_of(target)) else { continue };
+            if placement.holders.iter().any(|holder| sighting(target, holder).is_failing) {
+                for name in &newcomers {
+                    add_name(&mut Arc::make_mut(placement).private_for, name);
+                }
+            }
+        }
     }
 
     /// Returns the targets that another place holds only because the manager's LAN has had no
@@ -297,14 +333,10 @@ impl Placement {
                 self.holders.push(first.name.clone());
             }
             _ if self.is_held() => {}
+            Some(first) if first.must_wait_for(scouts) => {}
             Some(first) => {
-                let is_pending = |other: &Scout<'_>| {
-                    other.seen.is_probing && other.seen.outcome == Outcome::Untried
-                };
-                if !scouts.iter().any(|other| other.rank() < first.rank() && is_pending(other)) {
-                    self.stage = Stage::Elsewhere;
-                    self.holders.push(first.name.clone());
-                }
+                self.stage = Stage::Elsewhere;
+                self.holders.push(first.name.clone());
             }
             None => self.advance_search(&inside),
         }
@@ -313,18 +345,33 @@ impl Placement {
         }
     }
 
-    /// Keeps a loopback address from the agents at other places, once it has answered at home.
-    /// Every host has its own, so there is no search, and other places are no rivals.
+    /// Keeps a loopback address with one host once it has answered, preferably with the manager's.
+    /// Every host has that address, so there is no trial, and other hosts are no rivals.
     fn learn_loopback(&mut self, scouts: &[Scout<'_>]) {
-        if scouts.iter().any(|scout| scout.answer_location() == Some(Location::Home)) {
-            self.stage = Stage::Home;
+        // Up to 0.7.0, the manager's whole LAN held the address, whichever host had answered.
+        let mut holders = scouts.iter().filter(|scout| self.holders.contains(scout.name));
+        let is_held_by_lan = self.stage == Stage::Home
+            && holders.any(|scout| scout.seen.location.is_some_and(|it| it != Location::Home));
+        let answered = scouts.iter().filter(|scout| scout.answer_location().is_some());
+        match answered.min_by_key(|scout| scout.rank()) {
+            Some(first) if first.rank() == 0 => {
+                if self.stage != Stage::Home {
+                    self.private_for.append(&mut self.holders);
+                }
+                self.stage = Stage::Home;
+            }
+            _ if self.is_held() && !is_held_by_lan => {}
+            Some(first) if !first.must_wait_for(scouts) => {
+                self.stage = Stage::Elsewhere;
+                self.holders = vec![first.name.clone()];
+            }
+            _ => return,
         }
-        if self.stage != Stage::Home {
-            return;
-        }
+
+        let Some(host) = self.place(scouts) else { return };
         for Scout { name, seen, .. } in scouts {
             let (add_to, remove_from) = match seen.location {
-                Some(Location::Home) => (&mut self.holders, &mut self.private_for),
+                Some(location) if location == host => (&mut self.holders, &mut self.private_for),
                 Some(_) => (&mut self.private_for, &mut self.holders),
                 None => continue,
             };
@@ -378,14 +425,18 @@ impl Placement {
         }
     }
 
+    /// Returns where the holders are, if that is known.
+    fn place(&self, scouts: &[Scout<'_>]) -> Option<Location> {
+        if self.stage == Stage::Home {
+            return Some(Location::Home);
+        }
+        scouts.iter().find(|scout| self.holders.first() == Some(scout.name))?.seen.location
+    }
+
     /// Adds the agents that are at the holders' place, drops holders that have moved away from it,
     /// and records answers from other places.
     fn follow_agents(&mut self, all: &[Scout<'_>], inside: &[&Scout<'_>]) {
-        let first = all.iter().find(|scout| self.holders.first() == Some(scout.name));
-        let place = match self.stage {
-            Stage::Home => Some(Location::Home),
-            _ => first.and_then(|first| first.seen.location),
-        };
+        let place = self.place(all);
         let is_here = |scout: &Scout<'_>| place.is_some() && scout.seen.location == place;
         let here: Vec<&Scout<'_>> = inside.iter().copied().filter(|w| is_here(w)).collect();
         // On a standby manager at another place, the holders may all be elsewhere.

@@ -182,6 +182,11 @@ impl FleetTarget {
         self.kind.is_heartbeat() || self.has_credentials()
     }
 
+    /// Returns whether the target's address leads each agent to its own host.
+    pub(crate) fn is_on_loopback(&self) -> bool {
+        written_scope(self) == Some(AddressScope::Own)
+    }
+
     /// Returns the agents to which the target's own entry or its group restricts it, or `None` if
     /// the choice is left to the manager. Use [`FleetTarget::probed_by`] for the result.
     pub fn probers(&self) -> Option<&[Name]> {

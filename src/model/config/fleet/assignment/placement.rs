@@ -44,7 +44,7 @@ pub(crate) struct Placement {
     /// The agents at other places that have had an answer too.
     pub(super) rivals: Vec<Name>,
     /// For a host name, the agents that resolve it to a private address or not at all. For a
-    /// loopback address that the manager's LAN holds, the agents at other places. All other agents
+    /// loopback address that one host holds, the agents on other hosts. All other agents
     /// probe it like any public address.
     pub(super) private_for: Vec<Name>,
     /// For such a name, the agents that have resolved it to a public address. If they fail to

@@ -116,6 +116,7 @@ impl Play {
             resolves_to_lan,
             has_succeeded,
             is_revoked,
+            is_failing: !matches!(outcome, Outcome::Untried | Outcome::Answered),
             is_refused: letter == 'c',
         }
     }
@@ -327,12 +328,68 @@ fn a_name_is_private_only_for_the_agents_that_resolve_it_so() {
     }
 }
 
+/// Returns a play about a loopback address, in which only `cabin` and `porch` share a host.
+fn loopback_play() -> Play {
+    let mut play = Play::new(r#""ssh 127.0.0.1:22""#);
+    for (agent, last) in [("attic", 1), ("cabin", 2), ("porch", 2), ("shop", 3)] {
+        let ip = [192, 168, 1, last].into();
+        play.locations.insert(agent, Location::Host { seen: ip, reported: ip });
+    }
+    play
+}
+
 #[test]
-fn a_loopback_address_is_restricted_only_if_it_answers_at_the_manager() {
-    assert_eq!(Play::new(r#""db 127.0.0.1:5432""#).see("+++++"), "attic local");
-    assert_eq!(Play::new(r#""db 127.0.0.1:5432""#).see("x+++x"), ALL);
-    // An agent that has never connected may be on the manager's host.
-    assert_eq!(Play::new(r#""db 127.0.0.1:5432""#).see("-+-++"), "attic porch local");
+fn a_loopback_address_stays_with_one_host() {
+    for steps in [
+        &[("++++.", ALL), ("+++++", "local"), ("++++c", "local")][..],
+        &[("ccccc", ALL), ("c+.+c", "cabin porch"), ("+cc+c", "cabin porch")],
+        &[("+cccc", "attic"), ("-+++c", "attic"), ("r....", ALL)],
+        // An agent that has never connected may be on the manager's host.
+        &[("-++++", "attic local"), ("++++c", "local")],
+    ] {
+        let mut play = loopback_play();
+        for (outcomes, expected) in steps {
+            assert_eq!(play.see(outcomes), *expected, "{outcomes} in {steps:?}");
+            assert_eq!(play.warnings().is_empty(), expected.ends_with("local"), "{outcomes}");
+        }
+    }
+}
+
+#[test]
+fn a_new_agent_gets_a_failing_loopback_address_only_if_it_is_on_that_host() {
+    for (outcomes, expected) in [("-+++c", "local"), ("-++++", "attic local")] {
+        let mut play = loopback_play();
+        let next = play.fleet.clone();
+        play.fleet.agents.remove(0);
+        play.see("-++++");
+        play.see(outcomes);
+        let mut placements = play.placements.clone();
+        placements
+            .hold_back_newcomers(&play.fleet, &next, &|target, agent| play.sighting(target, agent));
+        play.placements = placements;
+        play.fleet = next;
+        assert_eq!(play.see(outcomes), expected);
+        play.locations.insert("attic", Location::Home);
+        assert_eq!(play.see(".+++c"), "attic local");
+    }
+}
+
+#[test]
+fn the_managers_host_takes_a_loopback_address_once_it_answers_there() {
+    let mut play = loopback_play();
+    assert_eq!(play.see("+ccc-"), "attic local");
+    assert_eq!(play.see("-ccc+"), "local");
+}
+
+#[test]
+fn a_loopback_address_that_a_whole_lan_held_goes_to_the_host_that_answers() {
+    for (outcomes, expected) in [("+++++", "local"), ("++++c", "attic"), ("c+++c", "attic local")] {
+        let mut play = loopback_play();
+        let attic = play.locations.insert("attic", Location::Home).unwrap();
+        assert_eq!(play.see("+++++"), "attic local");
+        play.locations.insert("attic", attic);
+        assert_eq!(play.see(outcomes), expected, "{outcomes}");
+    }
 }
 
 #[test]
