@@ -48,7 +48,7 @@ die() {
 }
 
 # If `date` lacks millisecond support, use whole seconds and extend the limits by one second.
-if [ "$(date +%N)" != N ] && [ -n "$(date +%N)" ]; then
+if date +%3N | grep -q '^[0-9][0-9][0-9]$'; then
     now_ms() { date +%s%3N; }
     slack=0
 else

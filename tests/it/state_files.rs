@@ -68,7 +68,8 @@ fn commands_that_only_read_leave_damaged_files_in_place() {
 
 fn start_agent(site: &Site) -> Running {
     let any_port = "127.0.0.1:0";
-    let args = ["--name", NAME, "--listen", any_port, "--http", any_port, "--alert", "/bin/true"];
+    // Any program will do, and this one has the same path on every Unix.
+    let args = ["--name", NAME, "--listen", any_port, "--http", any_port, "--alert", "/bin/echo"];
     site.agent_with(NAME, &args)
 }
 
