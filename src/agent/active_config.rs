@@ -43,8 +43,11 @@ fn replaces(
         let id = current.owner;
         let since = since.map(|since| format!(", since {}", timestamp(since)));
         let since = since.unwrap_or_default();
+        let is_namesake = *owner == offered.owner_name;
+        let remark =
+            if is_namesake { ", which has the same name but another data directory" } else { "" };
         return Err(format!(
-            "the configuration belongs to manager {owner} ({id}){since}; if that is gone, invite the agent again, or start with --take-over"
+            "the configuration belongs to manager {owner} ({id}){since}{remark}; if that is gone, invite the agent again, or start with --take-over"
         ));
     }
     if offered.counter <= current.counter {
@@ -221,6 +224,7 @@ mod tests {
                 "belongs to manager manager-1 (0000000000000001), since 1970-01-01T00:00:07.000Z; if that is gone",
             ),
             (revision(2, 9, 0xb), true, "replace"),
+            (Revision { owner: Id(2), ..revision(1, 9, 0xb) }, false, "another data directory"),
         ] {
             let since = Some(Wall(7_000));
             let decision = match replaces(Some(&current), since, &offered, take_over) {

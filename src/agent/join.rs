@@ -152,29 +152,34 @@ fn redeem(dir: &Path, invitation: &Invitation) -> Result<()> {
 }
 
 /// Adds troubleshooting advice to an error from connecting to the manager.
-fn explain_connect_failure(error: &Error, invitation: &Invitation) -> Error {
+fn explain_connect_failure(error: &Error, dir: &Path, invitation: &Invitation) -> Error {
     let Invitation { manager, agent, .. } = invitation;
-    let invite = format!("tcpmon-manager invite {agent} --public-address HOST:PORT");
     let is_internal = manager.literal().is_some_and(|addr| !AddressScope::is_public(addr.ip()));
-    let hint = if is_internal {
+    let obstacle = if is_internal {
         format!(
-            "{} works only inside the manager's network: from outside, forward a port to the manager, and run {invite} there",
+            "{} works only inside the manager's network: from outside, forward a port to the manager, and invite with that address",
             manager.host
         )
     } else {
         format!(
-            "check that the manager is running and that port {} reaches it; if the address is wrong, run {invite} there",
-            manager.port
+            "from the manager's own network, a public address works only if the router has NAT loopback: \
+             repeat this command in another network, or else invite with the manager's LAN address, join, \
+             and write {manager} into {} before you move this host",
+            files::display_path(&dir.join(joined::ADDRESS_FILE))
         )
     };
-    Error::new(format!("{error}\n{hint}"))
+    Error::new(format!(
+        "{error}\ncheck that the manager is running and that port {} reaches it\n{obstacle}\n\
+         to invite with another address, run this at the manager: tcpmon-manager invite {agent} --public-address HOST:PORT",
+        manager.port
+    ))
 }
 
 /// Explains a failure to connect or to authenticate. Other errors are returned unchanged.
 fn explain_rejection(error: Error, dir: &Path, invitation: &Invitation) -> Error {
     match error.kind() {
         ErrorKind::AuthenticationFailed => {}
-        ErrorKind::ConnectFailed => return explain_connect_failure(&error, invitation),
+        ErrorKind::ConnectFailed => return explain_connect_failure(&error, dir, invitation),
         _ => return error,
     }
     let Invitation { manager, agent, .. } = invitation;
@@ -189,4 +194,25 @@ fn explain_rejection(error: Error, dir: &Path, invitation: &Invitation) -> Error
 
 fn has_joined_as(dir: &Path, agent: &Name) -> bool {
     joined::saved_key(dir).is_some_and(|key| key.agent.as_ref() == Some(agent))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_public_address_may_need_nat_loopback() {
+        for (manager, is_public) in
+            [("home.example.org:1", true), ("203.0.113.2:1", true), ("192.168.1.5:1", false)]
+        {
+            let agent: Name = "pi".parse().unwrap();
+            let key = Key::new(agent.clone(), [7; 32]);
+            let invitation = Invitation { manager: manager.parse().unwrap(), agent, key };
+            let error =
+                explain_connect_failure(&Error::new("refused"), "data".as_ref(), &invitation);
+            for advice in ["NAT loopback", &format!("write {manager} into"), "manager.address"] {
+                assert_eq!(error.to_string().contains(advice), is_public, "{error}");
+            }
+        }
+    }
 }

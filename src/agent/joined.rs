@@ -9,7 +9,7 @@ use crate::model::key::Key;
 use crate::sys::files::{self, StateFile};
 
 const KEY_FILE: &str = "manager.key";
-const ADDRESS_FILE: &str = "manager.address";
+pub(super) const ADDRESS_FILE: &str = "manager.address";
 /// Maximum size of the file that holds the manager's address. The limit leaves room for an editor
 /// to save the file as UTF-16.
 const ADDRESS_BYTES_MAX: usize = 1024;
