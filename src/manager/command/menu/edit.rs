@@ -73,8 +73,12 @@ impl Screen {
     fn numbered_keys(&self, fleet: &Fleet) -> Option<Vec<String>> {
         let entry = self.selected.as_ref()?;
         let rows = fleet.setting_rows(entry.section, self.view(fleet).position(entry).ok()?);
-        let pages = screen::settings_pages(entry.section, &rows);
-        Some(pages.into_iter().flatten().map(|row| row.key).collect())
+        Some(
+            screen::numbered_settings(entry.section, &rows)
+                .into_iter()
+                .map(|row| row.key)
+                .collect(),
+        )
     }
 
     /// Keeps the selected entry selected if an edit has renamed it.

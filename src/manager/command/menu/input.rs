@@ -7,19 +7,19 @@ use std::net::Ipv4Addr;
 
 use super::commands::{find_program, refuse_synonym, split_words};
 use super::mail::NewMailReceiver;
-use super::screen::{all_entries, listed_name, settings_pages};
+use super::screen::{all_entries, listed_name, numbered_settings};
 use crate::base::error::{Error, Result};
 use crate::base::json;
 use crate::base::text::closest_match;
 use crate::base::text::redact::redact_input;
 use crate::manager::command::add::is_setting;
-use crate::model::Name;
 use crate::model::config::Fleet;
 use crate::model::config::edit::{Section, Selector, Setting, SettingRow, is_target_key};
+use crate::model::{CheckKind, Name, TargetAddress};
 
 pub(super) const HELP: &[&str] = &[
     "  NUMBER or NAME         show and change its settings",
-    "  NAME SETTING VALUE     change one setting, such as: web interval 30s",
+    "  NAME SETTING VALUE     such as: web interval 30s, web port 80, tv alerts false",
     "  NAME=HOST:PORT         add a target; without :PORT, the host is pinged",
     "  list                   show the list or the settings again",
     "  remove NAME            remove a target, an agent, an alert or a window",
@@ -170,9 +170,9 @@ impl View<'_> {
     fn parse_setting(&self, entry: &Selector, text: &str) -> Result<Request> {
         let first = text.split_whitespace().next().unwrap_or_default();
         if first.contains('=') {
-            return Ok(Request::Set(entry.clone(), Setting::parse_all(&split_words(text)?)?));
+            return self.set_request(entry, Setting::parse_all(&split_words(text)?)?);
         }
-        let mut rows = (1..).zip(settings_pages(entry.section, &self.rows(entry)?).concat());
+        let mut rows = (1..).zip(numbered_settings(entry.section, &self.rows(entry)?));
         let row =
             rows.find(|(number, row): &(usize, _)| row.key == first || number.to_string() == first);
         let value = after_first_word(text);
@@ -187,7 +187,40 @@ impl View<'_> {
             }
             None => first.to_string(),
         };
-        Ok(Request::Set(entry.clone(), vec![typed_setting(&key, value)]))
+        self.set_request(entry, vec![typed_setting(&key, value)])
+    }
+
+    /// Returns the request for `settings`, in which `port` stands for that part of the address.
+    fn set_request(&self, entry: &Selector, mut settings: Vec<Setting>) -> Result<Request> {
+        let synonym = settings.iter().find(|setting| ADDRESS_SYNONYMS.contains(&&*setting.key));
+        if let Some(Setting { key, .. }) = synonym.filter(|_| entry.section == Section::Target) {
+            return Err(format!("unknown key \"{key}\": did you mean address?").into());
+        }
+        let sets_address = settings.iter().any(|setting| setting.key == "address");
+        for setting in settings.iter_mut().filter(|setting| setting.key == "port") {
+            if sets_address {
+                return Err(Error::new("the port is part of the address: type address=HOST:PORT"));
+            }
+            *setting = Setting::new("address", &self.address_with_port(entry, &setting.value)?);
+        }
+        Ok(Request::Set(entry.clone(), settings))
+    }
+
+    /// Returns the address of `entry` with another port. A ping becomes a TCP check.
+    fn address_with_port(&self, entry: &Selector, port: &str) -> Result<String> {
+        let row = self.rows(entry)?.into_iter().find(|row| row.is_set && row.key == "address");
+        let address = row.and_then(|row| row.value.parse::<TargetAddress>().ok());
+        let Some(mut address) = address.filter(|address| !address.kind.is_heartbeat()) else {
+            return Err(format!("{entry} has no setting for a port").into());
+        };
+        let Ok(port @ 1..) = port.parse() else {
+            return Err(Error::new("port: expected a number from 1 to 65535"));
+        };
+        address.endpoint.port = port;
+        if address.kind == CheckKind::Ping {
+            address.kind = CheckKind::Tcp;
+        }
+        Ok(address.to_string())
     }
 
     /// Replaces the numbers and listed names in a command line with what the command expects.
@@ -368,4 +401,44 @@ fn has_settings(words: &[&str]) -> bool {
         is_key && (is_target_key(key) || !value.contains(':') || is_number(first))
     };
     !first.contains([':', '=']) && pairs.any(is_pair)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::config::{KeyRule, parse_fleet};
+
+    #[test]
+    fn a_port_is_set_as_part_of_the_address() {
+        let text = r#"{"agents": [{"name": "pi", "address": "127.0.0.1:1"}],
+            "targets": ["nas h:445", "wiki https://[fd00::7]/a", "tv ping://h",
+                "names dns://10.0.0.1/example.org", "job heartbeat:1d"]}"#;
+        let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+        let nas = Selector::new(Section::Target, "nas");
+        for (selected, line, expected) in [
+            (None, "nas port 8080", "address=h:8080"),
+            (None, "nas port=8080 slow=1s", "address=h:8080"),
+            (Some(&nas), "port 8080", "address=h:8080"),
+            (Some(&nas), "port=8080", "address=h:8080"),
+            (None, "wiki port 8443", "address=[fd00::7]:8443"),
+            (None, "tv port 80", "address=h:80"),
+            (None, "names port 54", "address=dns://10.0.0.1:54/example.org"),
+            (None, "pi port 2", "address=127.0.0.1:2"),
+            (None, "job port 80", "job has no setting for a port"),
+            (None, "nas port", "port: expected a number"),
+            (None, "nas port 0", "port: expected a number"),
+            (None, "nas port 65536", "port: expected a number"),
+            (None, "nas address=i:1 port=2", "the port is part of the address"),
+            (None, "nas ip 10.0.0.9", "unknown key \"ip\": did you mean address?"),
+            (None, "port=h:80", "another request"),
+        ] {
+            let view = View { fleet: &fleet, listed: &[], selected };
+            let found = match view.parse(line) {
+                Ok(Request::Set(_, set)) => format!("{}={}", set[0].key, set[0].value),
+                Ok(_) => "another request".to_string(),
+                Err(error) => error.to_string(),
+            };
+            assert!(found.starts_with(expected), "{line}: {found}");
+        }
+    }
 }

@@ -14,6 +14,9 @@ const GAP: usize = 2;
 const LIST_CELL_COLUMNS: usize = 23;
 const KEY_COLUMNS_MAX: usize = 22;
 const VALUE_COLUMNS_MAX: usize = 34;
+/// Keys that people often change, and that the first page shows whatever their numbers are. Adding
+/// them to [`common_keys`] would change the numbers that scripts rely on.
+const FIRST_PAGE_KEYS: [&str; 3] = ["timeout", "down_after", "alerts"];
 
 /// Returns the keys that people use most. They are shown even if they aren't set.
 fn common_keys(section: Section) -> &'static [&'static str] {
@@ -121,26 +124,42 @@ fn list_row(
         .map(str::to_string)
 }
 
-/// Splits `rows` into pages. The keys that are set or common come first.
-pub(super) fn settings_pages(section: Section, rows: &[SettingRow]) -> Vec<Vec<SettingRow>> {
+/// Splits `rows` into those that are set or common, and the others.
+fn split_common(section: Section, rows: &[SettingRow]) -> (Vec<SettingRow>, Vec<SettingRow>) {
     // A common key must not push a key that is set off the first page.
     let mut spare_rows = PAGE_ROWS.saturating_sub(rows.iter().filter(|row| row.is_set).count());
-    let (first, rest): (Vec<_>, Vec<_>) = rows.iter().cloned().partition(|row| {
+    rows.iter().cloned().partition(|row| {
         let is_common = rows.len() <= PAGE_ROWS || common_keys(section).contains(&row.key.as_str());
         let takes_spare_row = !row.is_set && is_common && spare_rows > 0;
         spare_rows -= usize::from(takes_spare_row);
         row.is_set || takes_spare_row
-    });
-    first.chunks(PAGE_ROWS).chain(rest.chunks(PAGE_ROWS)).map(<[SettingRow]>::to_vec).collect()
+    })
 }
 
-/// Renders one page of an entry's settings. The rows are numbered through all pages.
+/// Returns `rows` in the order of their numbers.
+pub(super) fn numbered_settings(section: Section, rows: &[SettingRow]) -> Vec<SettingRow> {
+    let (common, others) = split_common(section, rows);
+    [common, others].concat()
+}
+
+/// Splits `rows` into pages, and gives each row its number.
+fn settings_pages(section: Section, rows: &[SettingRow]) -> Vec<Vec<(usize, SettingRow)>> {
+    let (common, others) = split_common(section, rows);
+    let leading = if common.is_empty() { PAGE_ROWS } else { common.len().min(PAGE_ROWS) };
+    let numbered = (1..).zip([common, others].concat());
+    let (first, rest): (Vec<_>, Vec<_>) = numbered.partition(|(number, row)| {
+        *number <= leading
+            || (section == Section::Target && FIRST_PAGE_KEYS.contains(&row.key.as_str()))
+    });
+    [first].into_iter().chain(rest.chunks(PAGE_ROWS).map(<[_]>::to_vec)).collect()
+}
+
+/// Renders one page of an entry's settings.
 pub(super) fn settings_page(entry: &Selector, rows: &[SettingRow], page: usize) -> String {
     let pages = settings_pages(entry.section, rows);
     let page = page % pages.len();
     let mut cells = Vec::new();
-    let earlier: usize = pages[..page].iter().map(Vec::len).sum();
-    for (number, row) in (earlier + 1..).zip(&pages[page]) {
+    for (number, row) in &pages[page] {
         let key = shorten(&row.key, KEY_COLUMNS_MAX);
         let value = shorten(&row.value, VALUE_COLUMNS_MAX);
         cells.push([number.to_string(), key, value, summary(&row.description)]);
