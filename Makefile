@@ -37,8 +37,8 @@ SERVICES = $(if $(DESTDIR),:,sh docs/packaging/services.sh)
 
 help: ## shows this list
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-12s %s\n", $$1, $$2}' Makefile
-	@echo "  The run-* commands pass ARGS='...' on to the program. Without ARGS, CONFIG and DATA, their files are in $(TRYOUT)."
-	@echo "  Without any variable, they use a quick, unoptimised build, as demo and test do."
+	@echo "  The run-* commands pass ARGS='...' on to the program. Without ARGS, CONFIG and DATA, their files are in $(TRYOUT),"
+	@echo "  and they use a quick, unoptimised build, as demo and test do."
 
 # An old cargo fails on a key in Cargo.toml before it gets to the version that the file asks for.
 build run-server run-agent run-manager demo test crypto stale check bench static deb agent manager dist: rust
@@ -60,25 +60,30 @@ build: ## builds the three programs, optimised, in target/release
 programs: build ## builds them, and prints their directory
 	@echo "$(BUILT)"
 
-# A first try shouldn't wait minutes for the optimiser. Whoever sets a variable may be monitoring in earnest.
+# Without these variables, the run-* commands are a tryout. It must not touch the fleet file or data of a real setup, and
+# shouldn't wait minutes for the optimiser.
+REAL_SETUP = $(ARGS)$(CONFIG)$(DATA)
+TRYOUT = target/tryout
+tryout = $(if $(REAL_SETUP),,mkdir -p $(TRYOUT) && cd $(TRYOUT) && STATE_DIRECTORY="$$PWD/$1")
 demo: PROFILE = quick
-run-server run-agent run-manager: PROFILE = $(if $(LISTEN)$(CONFIG)$(DATA)$(ARGS),release,quick)
+run-server run-agent run-manager: PROFILE = $(if $(REAL_SETUP),release,quick)
+LISTEN_OPTION = $(if $(LISTEN),--listen '$(LISTEN)')
+DATA_OPTION = $(if $(DATA),--data $(DATA))
+# Without --data, join would take the invitation to be meant for an installed service.
+JOIN_COMMAND = $(if $(JOIN),join '$(JOIN)' $(if $(REAL_SETUP),,--data agent))
 
 run-server: ## runs a test target: LISTEN=ADDR
 	$(BUILD)
-	"$(BUILT)/tcpmon-server" $(if $(LISTEN),--listen $(LISTEN)) $(ARGS)
+	"$(BUILT)/tcpmon-server" $(LISTEN_OPTION) $(ARGS)
 
-# Without options, run-agent and run-manager are a tryout, which must not touch the fleet file or data of a real setup.
-TRYOUT = target/tryout
-tryout = $(if $(ARGS)$(CONFIG)$(DATA),,mkdir -p $(TRYOUT) && cd $(TRYOUT) && STATE_DIRECTORY="$$PWD/$1")
-
-run-agent: ## runs an agent: LISTEN=ADDR DATA=DIR
+run-agent: ## runs an agent: LISTEN=ADDR or, the first time, JOIN='tcpmon:…'; DATA=DIR
 	$(BUILD)
-	$(call tryout,agent) "$(BUILT)/tcpmon-agent" $(if $(LISTEN),--listen $(LISTEN)) $(if $(DATA),--data $(DATA)) $(ARGS)
+	$(call tryout,agent) "$(BUILT)/tcpmon-agent" $(JOIN_COMMAND) $(LISTEN_OPTION) $(DATA_OPTION) $(ARGS)
 
-run-manager: ## opens the manager's menu: CONFIG=FILE DATA=DIR; ARGS=serve runs the manager
+run-manager: ## opens the manager's menu: LISTEN=ADDR CONFIG=FILE DATA=DIR; ARGS=serve runs the manager
 	$(BUILD)
-	$(call tryout,manager) "$(BUILT)/tcpmon-manager" $(if $(ARGS)$(CONFIG)$(DATA),,--config fleet.json) $(ARGS) $(if $(CONFIG),--config $(CONFIG)) $(if $(DATA),--data $(DATA))
+	$(call tryout,manager) "$(BUILT)/tcpmon-manager" $(if $(REAL_SETUP),,--config fleet.json) $(ARGS) \
+	    $(LISTEN_OPTION) $(if $(CONFIG),--config $(CONFIG)) $(DATA_OPTION)
 
 demo: ## shows test targets on this machine in the live view; Enter ends it
 	$(BUILD)

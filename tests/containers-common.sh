@@ -141,7 +141,7 @@ build_network() {
     on provider sysctl -qw net.ipv4.ip_forward=1
     ip addr add "$internet/24" dev to-provider
     # The README pings this host.
-    ip addr add 1.1.1.1/32 dev lo
+    for public_host in 1.1.1.1 8.8.8.8 9.9.9.9; do ip addr add "$public_host/32" dev lo; done
     ip link set to-provider up
     ip route add default via 198.51.100.2
     dnsmasq --keep-in-foreground --conf-file=/dev/null --pid-file= --no-resolv --no-hosts --address=/#/ \

@@ -135,8 +135,10 @@ fn stale_filters_and_paths_are_found_without_running_the_suite() {
     }
 }
 
-/// Runs the Makefile with a `cargo` whose programs print their profile, and whose tests fail if they
-/// are selected by `failing`. Only Linux is sure to call GNU make `make`.
+/// Runs the Makefile with a `cargo` whose programs print their profile, and log their data directory
+/// and arguments. Its tests fail if they are selected by `failing`.
+///
+/// Only Linux is sure to call GNU make `make`.
 #[cfg(target_os = "linux")]
 fn make(args: &[&str], failing: &str) -> Finished {
     let cargo = r#"
@@ -152,7 +154,10 @@ fn make(args: &[&str], failing: &str) -> Finished {
         esac"#;
     let files = [
         ("cargo", cargo),
-        ("program", "#!/bin/sh\nbasename \"${0%/*}\""),
+        (
+            "program",
+            "#!/bin/sh\nbasename \"${0%/*}\"\necho \"[${STATE_DIRECTORY##*/target/}] $*.\" >&2",
+        ),
         ("tests/demo.sh", "\"$1/tcpmon-manager\""),
     ];
     let dir = checkout(&["Makefile", "tests/count.sh"], &files);
@@ -160,7 +165,17 @@ fn make(args: &[&str], failing: &str) -> Finished {
     let script = r#"mv program text && install text program && exec make "$@""#;
     let mut make = sh(&dir, &["-c", script, "make", "CARGO=sh cargo", "MAKE_COMMAND=echo ran"]);
     // Don't inherit the variables of the `make test` that runs this test.
-    for name in ["MAKEFLAGS", "MAKELEVEL", "LISTEN", "CONFIG", "DATA", "ARGS", "PROFILE"] {
+    for name in [
+        "MAKEFLAGS",
+        "MAKELEVEL",
+        "STATE_DIRECTORY",
+        "JOIN",
+        "LISTEN",
+        "CONFIG",
+        "DATA",
+        "ARGS",
+        "PROFILE",
+    ] {
         make.env_remove(name);
     }
     run(make.args(args).env("FAILING", failing))
@@ -174,7 +189,7 @@ fn a_first_try_uses_the_quick_build_and_prints_no_commands() {
         (&["run-server"], "quick"),
         (&["run-agent"], "quick"),
         (&["run-manager"], "quick"),
-        (&["run-server", "LISTEN=127.0.0.1:0"], "release"),
+        (&["run-server", "LISTEN=127.0.0.1:0"], "quick"),
         (&["run-agent", "DATA=data"], "release"),
         (&["run-manager", "CONFIG=fleet.json"], "release"),
         (&["run-manager", "ARGS=serve"], "release"),
@@ -183,6 +198,21 @@ fn a_first_try_uses_the_quick_build_and_prints_no_commands() {
         assert_eq!(make(args, "").code(0).stdout, format!("{profile}\n"), "{args:?}");
     }
     assert!(make(&["programs"], "").code(0).stdout.ends_with("/target/release\n"));
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn listening_and_joining_keep_the_data_directory() {
+    for (args, expected) in [
+        ("run-agent", "[tryout/agent] ."),
+        ("run-agent LISTEN=[::]:1", "[tryout/agent] --listen [::]:1."),
+        ("run-agent JOIN=tcpmon:a", "[tryout/agent] join tcpmon:a --data agent."),
+        ("run-agent JOIN=tcpmon:a DATA=d", "[] join tcpmon:a --data d."),
+        ("run-manager LISTEN=[::]:1", "[tryout/manager] --config fleet.json --listen [::]:1."),
+        ("run-manager LISTEN=[::]:1 ARGS=serve", "[] serve --listen [::]:1."),
+    ] {
+        make(&args.split(' ').collect::<Vec<_>>(), "").code(0).stderr_has(expected);
+    }
 }
 
 #[cfg(target_os = "linux")]

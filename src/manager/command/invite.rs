@@ -140,7 +140,8 @@ fn describe_joining(name: &Name, invitation: &str) -> String {
          Or unpack an archive there (see the README), and run:\n\n\
          sudo ./install.sh agent '{invitation}'\n\n\
          {in_container}\
-         Or, to run the agent in a terminal instead of as a service:\n\n\
+         Or, to run the agent in a terminal there, use one of these:\n\n\
+         make run-agent JOIN='{invitation}'\n\
          {join}\n\n\
          The invitation works once, within a day.\n{hint}"
     )
@@ -282,7 +283,7 @@ fn remove_revoked(fleet: &mut Fleet, name: &Name, path: &Path) -> Result<String>
     ))
 }
 
-fn agent_name(args: &Args) -> Result<Name, EarlyExit> {
+pub(super) fn agent_name(args: &Args) -> Result<Name, EarlyExit> {
     let name =
         args.positionals().first().ok_or_else(|| EarlyExit::Usage("NAME is missing".into()))?;
     name.strip_prefix(AGENT).unwrap_or(name).parse().map_err(|expected: String| {
@@ -358,7 +359,8 @@ fn public_address(
 ) -> Result<HostPort> {
     let Some(bound) = listens_on else {
         return Err(Error::new(
-            "this manager does not listen for agents: start it with --listen 0.0.0.0:65434",
+            "this manager does not listen for agents: start it with --listen 0.0.0.0:65434\n\
+             if you use make, run: make run-manager LISTEN=0.0.0.0:65434",
         ));
     };
     if let Some(address) = explicit {
@@ -464,7 +466,7 @@ mod tests {
     fn an_invitation_finds_the_manager_address_or_asks_for_it() {
         let unreachable = || Err(Error::new("find this host's address: network is unreachable"));
         for (listens_on, own, expected) in [
-            (None, Ok("10.0.0.7"), "start it with --listen 0.0.0.0:65434"),
+            (None, Ok("10.0.0.7"), "make run-manager LISTEN=0.0.0.0:65434"),
             (Some("10.0.0.9:5"), unreachable(), "10.0.0.9:5"),
             (Some("0.0.0.0:5"), Ok("10.0.0.7"), "10.0.0.7:5"),
             (Some("0.0.0.0:5"), unreachable(), "unreachable; give --public-address HOST:PORT"),

@@ -14,6 +14,7 @@ pub mod export;
 mod glance;
 mod invite;
 pub mod keygen;
+mod listening;
 pub mod live;
 mod maintenance;
 pub mod menu;

@@ -14,7 +14,7 @@ use crate::manager::board::{AgentStatus, MAX_LISTED_NAMES, State};
 use crate::manager::command::args::{self, MONITORING, fleet_path, key_rule, startup_fleet_path};
 use crate::manager::command::control_client::FLEET_FILE;
 use crate::manager::command::menu::{Console, Menu};
-use crate::manager::command::{control_client, control_server, shared_page, status};
+use crate::manager::command::{control_client, control_server, listening, shared_page, status};
 use crate::manager::history::pruning::prune_catalogue;
 use crate::manager::history::trends;
 use crate::manager::runtime::{Core, accept_agents};
@@ -112,7 +112,7 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
     } else if files::is_locked(&data)? {
         None
     } else {
-        Some(Core::start(options)?)
+        Some(start_core(options)?)
     };
     let path = if core.is_some() { startup_fleet_path(args) } else { fleet_path(args) };
     let path = match path {
@@ -125,7 +125,7 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
         if files::exists(&path) {
             core.load_at_startup(&path).unwrap_or_else(|error| core.notice_lines(&error));
         }
-        start_listeners(core, access)?;
+        start_listeners(core, args, access)?;
     } else if access.is_some() || args.flag("--listen") {
         let message = "--http, --listen: another manager is already running on this data directory";
         return Err(EarlyExit::Usage(message.to_string()));
@@ -195,7 +195,7 @@ fn wait_for_agents(core: &Core) {
 /// Runs the manager without the menu. Returns only if it fails to start.
 pub fn serve(args: &Args) -> Result<String, EarlyExit> {
     let access = Access::read(args)?;
-    let core = Core::start(parse_options(args)?)?;
+    let core = start_core(parse_options(args)?)?;
     core.set_http_address(access.as_ref().map(|access| access.listen));
     let last_event = core.board().last_event();
     core.watch_data_dir(control_server::listen)?;
@@ -203,7 +203,7 @@ pub fn serve(args: &Args) -> Result<String, EarlyExit> {
     core.load_at_startup(&path)?;
     prune_catalogue(&core);
     container_restart::watch(core.data()).unwrap_or_else(log::line);
-    start_listeners(&core, access)?;
+    start_listeners(&core, args, access)?;
     log_events(&core, last_event)
 }
 
@@ -259,21 +259,31 @@ fn parse_options(args: &Args) -> Result<ManagerOptions, EarlyExit> {
     })
 }
 
+fn start_core(options: ManagerOptions) -> Result<Arc<Core>> {
+    Core::start(ManagerOptions { listen: listening::address(&options)?, ..options })
+}
+
 /// Starts the control socket and, if they are configured, the listeners for agents and for HTTP.
 /// Prints the listeners' addresses.
 ///
 /// If there is no HTTP listener, this also starts the thread that saves the outage timeline of each
 /// agent's location. Otherwise, the thread that keeps the status page's statistics saves those
 /// timelines.
-fn start_listeners(core: &Arc<Core>, access: Option<Arc<Access>>) -> Result<()> {
+fn start_listeners(core: &Arc<Core>, args: &Args, access: Option<Arc<Access>>) -> Result<()> {
     if core.options.key_rule == KeyRule::Waived {
         log::line(
             "--insecure: links have no keys, so anyone on the network path can read them and \
              impersonate an agent",
         );
     }
-    let listens_on =
-        core.options.listen.map(|addr| accept_agents::start(core, addr)).transpose()?;
+    let listens_on = match core.options.listen.map(|addr| accept_agents::start(core, addr)) {
+        // An address from an earlier run must not keep the manager from monitoring.
+        Some(Err(error)) if !args.flag("--listen") => {
+            log::line(format_args!("{error}, so agents can't connect"));
+            None
+        }
+        outcome => outcome.transpose()?,
+    };
     if let Some(file) = access.as_ref().and_then(|access| access.token_file()) {
         core.token_file.get_or_init(|| crate::manager::fleet_file::absolute_path(file));
     }

@@ -114,7 +114,7 @@ set_up_home() {
     printf '127.0.0.1 localhost %s\n192.168.1.5 ntfy.sh hc-ping.com home.example.org\n' "$(uname -n)" >/etc/hosts
     ln -sf /usr/share/zoneinfo/Europe/Berlin /etc/localtime
     for host in 5 1 7; do busybox ip address add "192.168.1.$host/32" dev lo; done
-    busybox ip address add 1.1.1.1/32 dev lo
+    for host in 1.1.1.1 8.8.8.8 9.9.9.9; do busybox ip address add "$host/32" dev lo; done
     busybox ip route add default dev lo src 192.168.1.5
     (umask 077 && : >>/root/alerts)
     busybox nc -ll -p 80 -e sh /opt/test/receiver.sh &

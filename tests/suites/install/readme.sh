@@ -28,7 +28,8 @@ check "the test message has arrived" grep "nothing is wrong" /root/alerts
 check "the page needs a login" not opens http://192.168.1.5:65430/
 check "the token opens it" opens http://192.168.1.5:65430/ "$(token)"
 check "the data belongs to the service" is_services
-check "a second up changes nothing" changes_nothing prints "public hosts" as_user "$up"
+check "a second up changes nothing" changes_nothing as_user "$up"
+check "it asks for no more public hosts" not prints "public hosts" as_user "$up"
 check "nor does the agent's" changes_nothing tcpmon-agent up "$(cat /root/invitation)"
 check "a terminal gets the login" fits "token $(token)" "sudo tcpmon-manager up --share" </dev/null
 check "a pipe does not" not prints "$(token)" tcpmon-manager up --share

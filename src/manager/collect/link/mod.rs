@@ -274,8 +274,9 @@ impl Link {
         let mut initial_error = String::new();
         // Don't connect until the agent's configuration has been set.
         self.wait_for(NEVER, |inner| inner.wanted.is_some().then_some(()));
-        if self.contact == Contact::DialsIn && self.manager.options.listen.is_none() {
-            let why = "it dials in, and this manager does not listen: start it with --listen";
+        let listens_on = self.manager.listens_on.get().copied().or(self.manager.options.listen);
+        if self.contact == Contact::DialsIn && listens_on.is_none() {
+            let why = "it dials in, and this manager does not listen: start it with --listen, or with LISTEN= if you use make";
             self.record_disconnect(why);
             self.manager.notice(format!("agent {}: {why}", self.name));
         }

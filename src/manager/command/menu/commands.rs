@@ -8,7 +8,9 @@ use super::{Console, Menu};
 use crate::base::error::{Context, Error, Result};
 use crate::base::text::format_list;
 use crate::manager::command::editor::{Caller, EditCommand, FleetEditor, heartbeat_names};
-use crate::manager::command::{COMMANDS, add, live, maintenance, remove, set, synonym_hint, zone};
+use crate::manager::command::{
+    COMMANDS, add, invite, listening, live, maintenance, remove, set, synonym_hint, zone,
+};
 use crate::manager::fleet_file;
 use crate::model::config::KeyRule;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
@@ -60,6 +62,7 @@ impl Menu<'_> {
         words: &[String],
     ) -> io::Result<()> {
         let outcome = match self.parse_command(words) {
+            Ok(args) if !self.offer_to_listen(console, &args)? => return Ok(()),
             Ok(args) => match self.confirmation(&args) {
                 Ok(Some(question)) if !console.confirm(&question)? => return Ok(()),
                 Ok(_) => self.dispatch(console, &args),
@@ -74,6 +77,47 @@ impl Menu<'_> {
                 console.print_error(&Error::new(format!("{message}\nsee {} --help", words[0])))
             }
         }
+    }
+
+    /// Offers to accept agents, if `args` is an invitation that lacks only that. Returns whether the
+    /// command should still run.
+    fn offer_to_listen(&self, console: &mut Console<'_>, args: &Args) -> io::Result<bool> {
+        let Some(core) = self.core.filter(|_| self.confirms) else { return Ok(true) };
+        let is_own_invitation = args.program.command() == "invite"
+            && args.get("--data") == self.data.to_str()
+            && invite::agent_name(args).is_ok();
+        if !is_own_invitation || core.listens_on.get().is_some() || self.key_rule == KeyRule::Waived
+        {
+            return Ok(true);
+        }
+        if core.fleet_path().is_none() {
+            console.print_line("Type 1 first, to create or load a configuration.")?;
+            return Ok(false);
+        }
+
+        let port = listening::OFFERED.port();
+        console
+            .print_line("Agents connect to this manager, which lets in only those with a key.")?;
+        if !console
+            .confirm(&format!("Open TCP port {port} to other machines, now and at later starts?"))?
+        {
+            console.print_line("The port stays closed, and nobody was invited.")?;
+            return Ok(false);
+        }
+        if let Err(error) = listening::open(core, listening::OFFERED) {
+            console.print_error(&error)?;
+            console.print_lines([
+                "For another port, start the manager with --listen 0.0.0.0:PORT, or run:",
+                "  make run-manager LISTEN=0.0.0.0:PORT",
+            ])?;
+            return Ok(false);
+        }
+        console.print_lines([
+            &format!("Port {port} is open. To close it, delete this file and restart the manager:"),
+            &format!("  {}", listening::file(&self.data).path().display()),
+            "",
+        ])?;
+        Ok(true)
     }
 
     /// Parses a command line, and adds the options that point the command at this manager.

@@ -257,6 +257,19 @@ fn a_waiting_agent_is_added_to_a_loaded_fleet_only_on_request() {
 }
 
 #[test]
+fn a_port_is_offered_only_for_an_invitation_that_lacks_nothing_else() {
+    for (answers, is_asked, expected) in [
+        ("1\nDIR/invited.json\ninvite roof\n\n", true, "The port stays closed"),
+        ("1\nDIR/invited.json\ninvite\n", false, "NAME is missing"),
+        ("invite roof\n", false, "Type 1 first"),
+    ] {
+        let (out, written) = transcript(answers, "");
+        assert_eq!(out.contains("Open TCP port 65434"), is_asked, "{out}");
+        assert!(out.contains(expected) && written.is_empty(), "{out}");
+    }
+}
+
+#[test]
 fn only_fleet_files_are_listed() {
     let dir = TempDir::new().unwrap();
     fs::create_dir(dir.path().join("folder.json")).unwrap();
@@ -437,6 +450,7 @@ fn set_by_menu(path: &Path, entry: &str, settings: &[Setting]) {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn every_key_is_set_and_reset_alike_by_the_command_and_the_menu() {
     let dir = TempDir::new().unwrap();
     let fleet = parse_fleet(EVERY_TABLE.as_bytes(), KeyRule::Waived).unwrap();
