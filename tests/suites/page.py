@@ -6,6 +6,7 @@ All programs are real. Only the history is invented: 80 hours with an outage and
 
 - loads nothing from other servers, and follows its own security policy,
 - shows changes without moving anything, and keeps the focus,
+- shows names with markup as text, also in live updates,
 - says when it loses the manager, and connects again,
 - fits into widths from 360 to 1920 pixels, and works without its script,
 - silences targets and sites with one tap on a phone, while pages from other origins can't,
@@ -264,6 +265,38 @@ def test_changes(browser, base, flaky):
     check("a click on a count shows only these targets", browser.js(shown) == ["t-camera-yard"], browser.js(shown))
 
 
+def test_hostile_names(browser):
+    """Lets a folded target fail and recover while the page is open. Every title has markup."""
+    hostile = """'"><a href=x class=hostile>TV</a>&lt;"""
+    steady, flaky = (start(RELEASE / "tcpmon-server", "--quiet", "--listen", "127.0.0.1:0") for _ in range(2))
+    steady_at, flaky_at = (value_after(server, "listening on ") for server in (steady, flaky))
+    addresses = {"tv": flaky_at, "nobody": "127.0.0.1:9", **{f"till{number}": steady_at for number in range(39)}}
+    fleet = {
+        "defaults": {"interval": "2s"},
+        "groups": [{"name": "shop", "title": hostile, "agents": ["local"]}],
+        "targets": [{"name": name, "title": hostile, "address": at, "group": "shop"} for name, at in addresses.items()],
+        "page": {"title": hostile, "note": hostile},
+    }
+    (DIR / "hostile.json").write_text(json.dumps(fleet))
+    manager = start(RELEASE / "tcpmon-manager", "serve", "--config", DIR / "hostile.json", "--data", DIR / "hostile", "--http", "127.0.0.1:0")
+    base = value_after(manager, "http on ")
+    text = lambda css: browser.js("return document.querySelector(arguments[0])?.textContent ?? ''", css)
+    until("the healthy targets are folded", lambda: browser.go(f"http://{base}/") or text("details.r summary") == "40 up")
+    flaky.kill()
+    until("the fold names the failed target", lambda: text("details.r summary b"))
+    check("a folded title stays text", text("details.r summary b") == "Down: " + hostile, text("details.r summary"))
+    browser.js("const field=document.querySelector('input');field.value=arguments[0];field.dispatchEvent(new Event('input'))", hostile)
+    check("the filter stays text", hostile in text("#f"), text("#f"))
+    check("no update of the status page adds an element", not text(".hostile"))
+    browser.go(f"http://{base}/target/tv")
+    start(RELEASE / "tcpmon-server", "--quiet", "--listen", flaky_at)
+    until("the target's page shows the recovery", lambda: text("#v.up"))
+    check("no update of the target's page adds an element", not text(".hostile"))
+    browser.go(f"http://{base}/site/local")
+    check("the site's title stays text", hostile in text("body") and not text(".hostile"))
+    manager.kill()
+
+
 def start_proxy(**bases):
     """Starts a proxy that serves each manager's page below a path."""
     place = "location /{}/ {{ proxy_pass http://{}/; proxy_buffering off; proxy_read_timeout 1h; }}"
@@ -419,6 +452,7 @@ def main():
         test_changes(browser, base, flaky)
         test_without_script(browser, base)
         test_log_and_requests(browser, base)
+        test_hostile_names(browser)
         second, second_manager = start_second(command)
         start_proxy(status=base, second=second)
         for host in ("127.0.0.1", "pi.test"):

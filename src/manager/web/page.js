@@ -1,6 +1,7 @@
 (()=>{'use strict';
 // The page works without this script: the filter is a form, and counts are links.
 const all=(s,e=document)=>[...e.querySelectorAll(s)],one=s=>document.querySelector(s);
+const element=(tag,textContent,more)=>Object.assign(document.createElement(tag),{textContent},more);
 // Resolves a relative URL without the page's credentials, which fetch would reject.
 const near=to=>new URL(to,location.origin+location.pathname);
 const live=one('.live'),field=one('form[data-all] input');
@@ -35,8 +36,8 @@ const show=()=>{
   const line=one('#f'),says=on?'Only '+[word&&'“'+text+'”',only].filter(Boolean).join(', ')+': '+(found||'none')+' of '+rows.length+' targets':'';
   if(says===said)return;
   said=says;
-  line.innerHTML=on?'<span></span> · <a>Show all</a>':'';
-  if(on){line.firstChild.textContent=says;line.lastChild.href=one('h1 a').href}
+  line.replaceChildren();
+  if(on)line.append(element('span',says),' · ',element('a','Show all',{href:one('h1 a').href}));
   note(text,only);
 };
 if(field){
@@ -85,6 +86,7 @@ const put=([[id,at],html])=>{
   if(!part)return;
   if(!at)return part.className=html;
   const held=part.contains(document.activeElement);
+  // Only the server builds markup.
   part.innerHTML=html;
   if(held)part.querySelector('a')?.focus();
 };
@@ -112,7 +114,9 @@ const open=()=>{
     for(const rest of all('details.r')){
       const count=all('tbody tr',rest).length,up=all('tbody .up',rest).length,down=all('tr.down th a',rest).map(a=>a.textContent);
       const more=down.length>3?' and '+(down.length-3)+' more':'';
-      rest.querySelector('span').innerHTML=(down.length?'<b class="down">Down: '+down.slice(0,3).join(', ')+more+'</b>':'')+'<small>'+(up<count?up+' of ':'')+count+' up</small>';
+      const summary=rest.querySelector('span');
+      summary.replaceChildren(element('small',(up<count?up+' of ':'')+count+' up'));
+      if(down.length)summary.prepend(element('b','Down: '+down.slice(0,3).join(', ')+more,{className:'down'}));
     }
     if(field&&(only||field.value))show();
   });
