@@ -27,6 +27,8 @@ const ENTITIES: [(&str, char); 5] =
     [("&amp;", '&'), ("&lt;", '<'), ("&gt;", '>'), ("&quot;", '"'), ("&apos;", '\'')];
 /// Parts of a name, such as that of a header or an option, which suggest that its value is secret.
 const SECRET_NAME_PARTS: [&str; 6] = ["auth", "cookie", "key", "passw", "secret", "token"];
+/// The endings with which `auth` and `key` still name a secret.
+const SECRET_ENDINGS: &str = "code data entication id orisation orization pass phrase s";
 /// Words that are followed by a secret in a header, in a protocol's login command or in a key file.
 const SECRET_PREFIXES: [&str; 6] = ["Bearer ", "Basic ", "AUTH ", "LOGIN ", "PASS ", "tcpmon-key "];
 
@@ -199,7 +201,7 @@ pub(crate) fn is_secret_name(name: &str) -> bool {
 /// It removes a URL's login, path and query, even if the scheme is missing or mistyped, the secret
 /// of a key or an invitation, and a value with a name such as `password`.
 pub(crate) fn redact_input(text: &str) -> String {
-    cut_at_secret_value(redact_url(text))
+    cut_at_secret_value(redact_url(text), is_secret_name)
 }
 
 /// Like [`redact_input`], for prose, which may go on after a URL. The result is a single line.
@@ -209,11 +211,30 @@ pub(crate) fn redact_message(text: &str) -> String {
         let is_url = word.contains("://") || word.contains('@');
         words.push(if is_url { redact_url(word) } else { word.to_string() });
     }
-    cut_at_secret_value(words.join(" "))
+    cut_at_secret_value(words.join(" "), is_secret_label)
 }
 
-fn cut_at_secret_value(text: String) -> String {
-    match secret_value_offset(&text) {
+/// Like [`is_secret_name`], for the word in front of a colon in prose. That is often a program such as
+/// `keycloak` or `authelia`, whose name only begins like that of a secret.
+fn is_secret_label(label: &str) -> bool {
+    let lowercase = label.to_ascii_lowercase();
+    for part in SECRET_NAME_PARTS {
+        for (at, _) in lowercase.match_indices(part) {
+            let rest = &label[at + part.len()..];
+            let len = rest.bytes().take_while(u8::is_ascii_lowercase).count();
+            if len == 0
+                || !matches!(part, "auth" | "key")
+                || SECRET_ENDINGS.split(' ').any(|it| it == &rest[..len])
+            {
+                return true;
+            }
+        }
+    }
+    false
+}
+
+fn cut_at_secret_value(text: String, is_label: fn(&str) -> bool) -> String {
+    match secret_value_offset(&text, is_label) {
         Some(at) if !text[at..].trim().is_empty() => format!("{}…", &text[..at]),
         _ => text,
     }
@@ -242,16 +263,17 @@ pub(crate) fn has_marked_secret(text: &str) -> bool {
     let mut logins = words
         .iter()
         .filter_map(|word| word.split_once("://")?.1.split('/').next()?.split_once('@'));
-    let values =
-        std::iter::successors(Some(&*text), |rest| Some(&rest[secret_value_offset(rest)?..]));
+    let values = std::iter::successors(Some(&*text), |rest| {
+        Some(&rest[secret_value_offset(rest, is_secret_name)?..])
+    });
     values.skip(1).any(is_literal)
         || words.windows(2).any(is_option)
         || logins.any(|(login, _)| has_password(login))
 }
 
 /// Returns the offset of the value in text such as `password=VALUE`, `X-Api-Key: VALUE` or
-/// `{"token":VALUE}`.
-fn secret_value_offset(text: &str) -> Option<usize> {
+/// `{"token":VALUE}`. `is_label` decides about the second form.
+fn secret_value_offset(text: &str, is_label: fn(&str) -> bool) -> Option<usize> {
     let mut at = 0;
     for word in text.split_inclusive([' ', '=', '?', '&']) {
         let mut json_keys = word.match_indices("\":").map(|(end, mark)| &word[..end + mark.len()]);
@@ -262,8 +284,8 @@ fn secret_value_offset(text: &str) -> Option<usize> {
         let rest = &text[at..];
         // `keycloak=host:80` is a target, not a secret.
         let has_port = rest.split(' ').next().is_some_and(|value| value.contains(':'));
-        let is_name = word.ends_with(": ") || (word.ends_with('=') && !has_port);
-        if (is_name && is_secret_name(word)) || SECRET_PREFIXES.contains(&word) {
+        let is_name = word.ends_with('=') && !has_port && is_secret_name(word);
+        if is_name || (word.ends_with(": ") && is_label(word)) || SECRET_PREFIXES.contains(&word) {
             return Some(at);
         }
     }
@@ -359,6 +381,25 @@ mod tests {
         }
         let untouched = r"/a%20b %ff%é \u12é &#é; &#99999999; \";
         assert_eq!(redact("hunter2", untouched), untouched);
+    }
+
+    #[test]
+    fn a_program_in_a_message_is_not_taken_for_a_secret() {
+        for name in ["keycloak", "Keystone", "authelia", "authentik-worker", "Unauthorized"] {
+            let message = format!("{name}: container exited");
+            assert_eq!(redact_message(&message), message);
+        }
+        for name in [
+            "key",
+            "apikey",
+            "API_KEYS",
+            "keyValue",
+            "Authorization",
+            "keycloak: passwort",
+            "keycloak_key",
+        ] {
+            assert_eq!(redact_message(&format!("{name}: t0ken")), format!("{name}: …"));
+        }
     }
 
     #[test]
