@@ -555,6 +555,7 @@ impl Fleet {
 
 #[cfg(test)]
 mod tests {
+    use crate::model::Wall;
     use crate::model::config::{KeyRule, parse_fleet};
 
     const FLEET: &str = r#"{
@@ -631,6 +632,19 @@ mod tests {
             let warnings = fleet.withheld_site_warnings();
             assert_eq!(warnings.len(), count, "{patterns:?}");
             assert!(warnings.iter().all(|warning| warning.contains(": c7;")), "{warnings:?}");
+        }
+    }
+
+    #[test]
+    fn a_former_site_is_withheld_unless_it_had_a_selected_target_of_its_own() {
+        let mut fleet = parse_fleet(FLEET.as_bytes(), KeyRule::Waived).unwrap();
+        fleet.update_catalogue(Wall(1_000));
+        fleet.remove(&["group:c7".to_string()]).unwrap();
+        fleet.remove_groups(&["group:c7".parse().unwrap()]);
+        fleet.update_catalogue(Wall(2_000));
+        for (pattern, is_shown) in [("erp", false), ("*nas", true)] {
+            let part = fleet.select(&["group:c3", pattern].map(|it| it.parse().unwrap()));
+            assert_eq!(part.has_agent(&"c7".parse().unwrap()), is_shown, "{pattern}");
         }
     }
 
