@@ -5,7 +5,7 @@ use std::path::Path;
 use std::slice::from_ref;
 use std::sync::Arc;
 
-use super::{LISTED_NAMES_MAX, describe_removal, write_removed};
+use super::{LISTED_NAMES_MAX, describe_removal, leftovers, write_removed};
 use crate::base::error::{Error, Result};
 use crate::base::text::format_list;
 use crate::manager::command::args;
@@ -35,6 +35,8 @@ struct Removal {
     /// The names of the agents, groups and alert receivers that were removed along with the
     /// targets.
     others: Vec<Name>,
+    /// A line about the receivers and exports of the removed groups that remain, or nothing.
+    warning: String,
 }
 
 /// Removes the selected entries from the fleet file, and hides their recorded data.
@@ -65,6 +67,7 @@ pub(super) fn remove_with_data(args: &Args, editor: &FleetEditor<'_>) -> Result<
     let hint = "the targets were removed; to forget their data, run this command again";
     let outcome = send_request_or_fail(&data, &removal.request(selectors, &has_data))
         .map_err(|error| Error::new(format!("{error}\n{hint}")))?;
+    let outcome = removal.warning.clone() + &outcome;
 
     if args.flag("--json") {
         let messages: Vec<String> = outcome.lines().map(|line| line.trim().to_string()).collect();
@@ -104,9 +107,11 @@ fn remove(fleet: &mut Fleet, selectors: &[String], has_data: &[&str]) -> Result<
         });
     let removed = fleet.remove(&current)?;
     let patterns: Vec<Pattern> = current.iter().filter_map(|text| text.parse().ok()).collect();
+    let subscribers = leftovers::subscribers(fleet, &patterns);
     let others = fleet.remove_groups(&patterns);
+    let warning = leftovers::describe_remaining(fleet, subscribers);
     fleet.require_matching_patterns()?;
-    Ok(Removal { removed, earlier, others })
+    Ok(Removal { removed, earlier, others, warning })
 }
 
 impl Removal {

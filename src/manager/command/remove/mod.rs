@@ -1,6 +1,7 @@
 //! `tcpmon-manager remove`: removes entries from the fleet file.
 
 pub(super) mod forget;
+mod leftovers;
 
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
@@ -13,7 +14,7 @@ use crate::base::text::format_list;
 use crate::base::units::pluralize;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
 use crate::manager::command::control_client::{NEVER_UP, restore_command};
-use crate::manager::command::editor::{Caller, FleetEditor, JSON, heartbeat_names};
+use crate::manager::command::editor::{Caller, FleetEditor, JSON, escaped_lines, heartbeat_names};
 use crate::manager::evaluate::health::State;
 use crate::manager::fleet_file::{self, absolute_path};
 use crate::manager::runtime::Core;
@@ -68,13 +69,18 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
         return forget::remove_with_data(args, editor);
     }
     let never_up = editor.ask.as_ref().and_then(|ask| ask(&[NEVER_UP]).ok()).unwrap_or_default();
-    let edited = editor.edit(|fleet| remove_entries(fleet, args.positionals()))?;
+    let mut hints = Vec::new();
+    let edited = editor.edit(|fleet| {
+        let removed = remove_entries(fleet, args.positionals())?;
+        hints = leftovers::describe(fleet, args.positionals());
+        Ok(removed)
+    })?;
     let copy = edited.previous.as_ref().map(|previous| keep_previous(editor, previous));
     if args.flag("--json") {
         let copy = copy.and_then(Result::ok).map(|copy| copy.display().to_string());
         return Ok(editor.document(edited.is_changed, |o| {
             write_removed(o, &edited.output);
-            o.or_null("previous", copy);
+            o.or_null("previous", copy).field("hints", &hints);
         }));
     }
     let mut text = describe_removal(&editor.path, &edited.output);
@@ -89,6 +95,7 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
         let command = hint::manager(&format!("remove {name} --with-data"));
         text += &format!("if {name} was a mistake, take it out of the reports too: {command}\n");
     }
+    text += &escaped_lines(hints);
     if edited.output.names().is_empty()
         && args.positionals().iter().any(|word| word.starts_with(GROUP))
     {
@@ -125,7 +132,7 @@ pub(super) fn remove_entries(fleet: &mut Fleet, words: &[String]) -> Result<Remo
 }
 
 /// Saves the fleet file's `previous` content in the data directory, and returns the copy's path.
-fn keep_previous(editor: &FleetEditor<'_>, previous: &[u8]) -> Result<PathBuf> {
+pub(super) fn keep_previous(editor: &FleetEditor<'_>, previous: &[u8]) -> Result<PathBuf> {
     // Root must not hand a file's secrets to a user whose manager doesn't read that file.
     let is_usable = |data: &&PathBuf| editor.ask.is_some() || Owner::controlling(data).is_none();
     let Some(data) = editor.data.as_ref().filter(is_usable) else {
