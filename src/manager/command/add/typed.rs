@@ -73,7 +73,12 @@ fn is_table_row(text: &str) -> bool {
 /// Returns whether `text` is a setting such as `interval=30s`, which would otherwise be a target
 /// that pings the host `30s`.
 pub(in crate::manager::command) fn is_setting(text: &str) -> bool {
-    split_name(text).is_some_and(|(key, value)| is_target_key(key) && !value.contains([':', '.']))
+    match split_name(text) {
+        // `urgent=nas` was a target before this key existed.
+        Some(("urgent", value)) => matches!(value, "true" | "false" | ""),
+        Some((key, value)) => is_target_key(key) && !value.contains([':', '.']),
+        None => false,
+    }
 }
 
 fn has_heartbeat(text: &str) -> bool {

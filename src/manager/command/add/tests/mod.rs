@@ -19,6 +19,12 @@ fn added(fleet: &mut Fleet, list: &str) -> String {
 }
 
 #[test]
+fn a_target_may_be_called_urgent() {
+    let rows = parse_typed_targets(&["a=h:1", "urgent=nas", "urgent=false"].map(String::from));
+    assert_eq!(Vec::from_iter(rows.iter().map(|row| row.endpoint.is_ok())), [true, true, false]);
+}
+
+#[test]
 fn tables_are_read_in_any_form() {
     for list in [
         "Table 1,,\nname,host,port\nnas,10.0.0.7,445\n,,\nweb,h.lan,80",
