@@ -216,6 +216,20 @@ pub(crate) fn revise<T>(
     Ok((output.expect("the change has run"), revision))
 }
 
+/// Parses the `text` that an edit would write to `path`, and fails if it has any problem.
+pub(crate) fn check_edited(text: &str, path: &Path, rule: KeyRule) -> Result<Fleet> {
+    if text.len() > FLEET_BYTES_MAX {
+        let limit = format_size(FLEET_BYTES_MAX as u64);
+        return Err(Error::new(format!("{} would be larger than {limit}", path.display())));
+    }
+    let rule = effective_key_rule(path, rule);
+
+    find_problems(text.as_bytes(), path, rule, KeyFiles::Open).map_err(|found| {
+        let lines = found.iter().map(|problem| describe_problem(text, problem));
+        Error::new(lines.collect::<Vec<_>>().join("\n"))
+    })
+}
+
 /// The non-generic part of [`revise`], which is compiled only once.
 fn revise_file(
     path: &Path,
@@ -243,16 +257,7 @@ fn revise_file(
         if let Some(original) = bytes.as_ref().filter(|bytes| **bytes != text_before.as_bytes()) {
             text = fleet.to_json_as_written(original, &before);
         }
-        if text.len() > FLEET_BYTES_MAX {
-            let limit = format_size(FLEET_BYTES_MAX as u64);
-            return Err(Error::new(format!("{} would be larger than {limit}", path.display())));
-        }
-        let rule = effective_key_rule(path, rule);
-        let after =
-            find_problems(text.as_bytes(), path, rule, KeyFiles::Open).map_err(|found| {
-                let lines = found.iter().map(|problem| describe_problem(&text, problem));
-                Error::new(lines.collect::<Vec<_>>().join("\n"))
-            })?;
+        let after = check_edited(&text, path, rule)?;
 
         let secrets = WrittenSecrets::of(&after);
         let added = secrets.added_since(&WrittenSecrets::of(&before));

@@ -2,6 +2,7 @@
 
 use std::io::Read;
 
+use super::preview::SHOWN_TARGETS_MAX;
 use super::rows::{AddOutcome, add_rows_to};
 use crate::base::error::{Context, Error, Result};
 use crate::base::text::{encoding, limit_lines};
@@ -11,6 +12,8 @@ use crate::model::config::{FLEET_BYTES_MAX, Fleet, parse_list};
 
 /// Maximum number of errors that are shown for input that is mostly unreadable.
 const ERRORS_MAX: usize = 10;
+/// Maximum number of lines about guessed columns.
+const GUESS_LINES_MAX: usize = 30;
 const TOO_FEW: &str = "nothing was added, because too few lines could be read; a list needs one host per line, or a table with headings";
 const HEADINGS_HINT: &str = "to have a column used, head it Name, IP, Host, URL, TCP port, Type or Group; for a switch's sockets, use the heading Switch port; without a table, write one NAME=HOST per line";
 
@@ -37,8 +40,8 @@ pub(in crate::manager::command) fn add_list(
     list: &str,
     group: Option<&Name>,
 ) -> Result<AddOutcome> {
-    let list = parse_list(list, fleet, group).map_err(Error::new)?;
-    let mut outcome = add_rows_to(fleet, &list.services, list.ping_count, group);
+    let mut list = parse_list(list, fleet, group).map_err(Error::new)?;
+    let mut outcome = add_rows_to(fleet, &list.services, &list.traits, group);
     for target in fleet.targets.iter_mut().rev().take(outcome.added.len()) {
         target.settings.interval = list.intervals.get(&target.address).copied();
     }
@@ -47,6 +50,13 @@ pub(in crate::manager::command) fn add_list(
     // list of targets at all.
     let usable = outcome.added.len() + outcome.present.len() + outcome.covered;
     if usable > outcome.invalid {
+        if !outcome.added.is_empty() {
+            limit_lines(&mut list.guesses, GUESS_LINES_MAX, |_| {
+                "further tables have guessed columns too".into()
+            });
+            outcome.ignored.extend(list.guesses);
+        }
+        outcome.list_new_targets(fleet, SHOWN_TARGETS_MAX);
         return Ok(outcome);
     }
     if outcome.invalid > ERRORS_MAX {

@@ -2,6 +2,7 @@
 
 mod list;
 mod names;
+mod preview;
 mod rows;
 mod twins;
 mod typed;
@@ -11,18 +12,24 @@ use std::io::{self, IsTerminal};
 use std::process::ExitCode;
 
 use crate::base::error::Result;
+use crate::base::hint;
+use crate::base::json::{self, Object};
 use crate::base::text::escape_lines;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
+use crate::manager::command::control_client::restore_command;
 use crate::manager::command::editor::{FleetEditor, JSON, heartbeat_names};
 use crate::manager::command::glance;
+use crate::manager::command::remove::keep_previous;
 use crate::model::Name;
 use crate::model::config::edit::Setting;
 use crate::model::config::{Fleet, FleetTarget, TARGETS_MAX};
 use crate::model::heartbeat::PATH_PREFIX;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::terminal;
+use preview::SHOWN_TARGETS_MAX;
 
 pub(super) use list::{add_list, read_list};
+pub(super) use preview::dry_run;
 pub use rows::{AddOutcome, add_rows};
 pub(super) use typed::is_setting;
 pub use typed::parse_typed_targets;
@@ -31,6 +38,8 @@ old_names!(in_manager_command_add);
 
 /// Maximum number of names that a message lists.
 const LISTED_NAMES_MAX: usize = 8;
+const DRY_RUN: &str = "--dry-run";
+const EMPTY_FLEET: &[u8] = b"{ \"targets\": [] }\n";
 
 pub const ADD: Program = Program {
     name: "tcpmon-manager add",
@@ -39,11 +48,12 @@ pub const ADD: Program = Program {
         "tcpmon-manager add NAME=HOST:PORT... [--group NAME] [--set KEY=VALUE] [--json] [--config FILE] [--data DIR]",
         "tcpmon-manager add NAME=HOST NAME=dns://SERVER/NAME...",
         "tcpmon-manager add NAME=heartbeat:PERIOD...",
-        "tcpmon-manager add - <LIST",
+        "tcpmon-manager add - [--dry-run] <LIST",
     ],
     opts: &[
         "--group NAME  add the targets to this group",
         "--set KEY=VALUE  give the targets a setting (see set --help); may be repeated",
+        "--dry-run  change nothing, and show every target that would be added",
         JSON,
         CONFIG_IN_USE,
         DATA,
@@ -57,7 +67,7 @@ A heartbeat, such as backup=heartbeat:1d, is a job that must call a secret URL
 once per period, or with backup='heartbeat:30 2 * * 1-5' after each start of
 that cron schedule. `status NAME` prints the URL.
 A LIST is a table, a hosts file, or lines such as NAME=HOST:PORT. A row without
-a port is pinged too, unless its host already has a target in the same group.
+a port is pinged too, unless another row gives its host a port.
 The exit code is 1 if a line can't be parsed.",
     free_max: TARGETS_MAX,
 };
@@ -77,27 +87,45 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
         _ => None,
     };
 
-    let edited = editor.edit(|fleet| {
+    let add = |fleet: &mut Fleet| {
         let mut outcome = match &list {
             Some(list) => add_list(fleet, list, group.as_ref())?,
             None => add_typed(fleet, args.positionals(), group.as_ref())?,
         };
         if !settings.is_empty() {
             fleet.set_added_targets(outcome.added.len(), &outcome.present, &settings)?;
+            if list.is_some() {
+                outcome.list_new_targets(fleet, SHOWN_TARGETS_MAX);
+            }
         }
         outcome.ignored.extend(group.as_ref().and_then(|group| fleet.new_group_warning(group)));
         outcome.describe_new_targets(fleet, &editor.placements(fleet));
+        Ok(outcome)
+    };
+    if args.flag(DRY_RUN) {
+        let (outcome, fleet) = dry_run(&editor.path, &add)?;
+        return finish(&outcome, describe_dry_run(args, editor, &outcome, &fleet));
+    }
+
+    let edited = editor.edit(|fleet| {
+        let outcome = add(fleet)?;
         let targets = if args.flag("--json") { named_targets(fleet, &outcome) } else { Vec::new() };
         Ok((outcome, targets))
     })?;
-
     let (outcome, targets) = &edited.output;
+    let mut undo = String::new();
+    if list.is_some() && !outcome.added.is_empty() {
+        undo = describe_undo(editor, outcome, edited.previous.as_deref());
+    }
     let text = if args.flag("--json") {
-        to_json(editor, outcome, targets)?
+        let instructions = editor.heartbeat_urls(&heartbeat_names(targets))? + &undo;
+        editor.document(!outcome.added.is_empty(), |o| {
+            write_outcome(o, outcome, targets, &instructions)
+        })
     } else {
         let urls = editor.heartbeat_urls(&outcome.heartbeats)?;
         let monitoring = editor.describe_monitoring(edited.is_changed);
-        let text = format!("{}: {outcome}\n{urls}{monitoring}", editor.path.display());
+        let text = format!("{}: {outcome}\n{urls}{undo}{monitoring}", editor.path.display());
         if io::stdout().is_terminal() && (io::stdin().is_terminal() || list.is_some()) {
             cli::print(&terminal::fit(&escape_lines(&text)));
             terminal::fit(&first_results(editor, outcome))
@@ -105,8 +133,47 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
             text
         }
     };
-    // Exit with a failure code if any line was invalid, so that scripts notice.
+    finish(outcome, text)
+}
+
+/// Prints `text`, with a failure code if any line was invalid, so that scripts notice.
+fn finish(outcome: &AddOutcome, text: String) -> Result<String, EarlyExit> {
     if outcome.invalid == 0 { Ok(text) } else { Err(EarlyExit::Printed(text, ExitCode::FAILURE)) }
+}
+
+fn describe_dry_run(
+    args: &Args,
+    editor: &FleetEditor<'_>,
+    outcome: &AddOutcome,
+    fleet: &Fleet,
+) -> String {
+    let path = editor.path.to_string_lossy();
+    if !args.flag("--json") {
+        return format!(
+            "{path}: this would give {outcome}\nnothing was changed, because of {DRY_RUN}\n"
+        );
+    }
+    json::document(|o| {
+        o.field("changed", &false).str("file", &path).field("applied", &false);
+        write_outcome(o, outcome, &named_targets(fleet, outcome), "");
+    })
+}
+
+/// Returns the line that says how to undo an import into a file with the `previous` content. For a long
+/// list, it saves that content, to keep the command short.
+fn describe_undo(
+    editor: &FleetEditor<'_>,
+    outcome: &AddOutcome,
+    previous: Option<&[u8]>,
+) -> String {
+    if outcome.added.len() > SHOWN_TARGETS_MAX {
+        if let Ok(copy) = keep_previous(editor, previous.unwrap_or(EMPTY_FLEET)) {
+            let command = restore_command(&copy, &editor.path);
+            return format!("to undo this before the next edit, run: {command}\n");
+        }
+    }
+    let names: Vec<&str> = outcome.added.iter().map(String::as_str).collect();
+    format!("to undo this, run: {}\n", hint::command("tcpmon-manager remove", &names))
 }
 
 /// Waits for the first results of the new targets that a running manager probes, and describes them.
@@ -137,28 +204,27 @@ fn named_targets(fleet: &Fleet, outcome: &AddOutcome) -> Vec<FleetTarget> {
     fleet.targets.iter().filter(|target| names.contains(target.name.as_str())).cloned().collect()
 }
 
-fn to_json(
-    editor: &FleetEditor<'_>,
+fn write_outcome(
+    o: &mut Object<'_>,
     outcome: &AddOutcome,
     targets: &[FleetTarget],
-) -> Result<String> {
-    let instructions = editor.heartbeat_urls(&heartbeat_names(targets))?;
+    instructions: &str,
+) {
     let mut hints = outcome.hints();
     hints.extend(instructions.lines().map(str::to_string));
 
     let first_new = targets.len() - outcome.added.len();
-    Ok(editor.document(!outcome.added.is_empty(), |o| {
-        o.objects("targets", targets.iter().enumerate(), |o, (index, target)| {
-            o.field("name", &target.name)
-                .str("address", &target.full_address().to_string())
-                .field("added", &(index >= first_new));
-            if target.kind.is_heartbeat() {
-                o.or_null("url", find_url(&instructions, &target.name));
-            }
-        })
-        .field("skipped", &outcome.skipped)
-        .field("hints", &hints);
-    }))
+    o.objects("targets", targets.iter().enumerate(), |o, (index, target)| {
+        o.field("name", &target.name)
+            .str("address", &target.full_address().to_string())
+            .or_null("group", target.group.clone())
+            .field("added", &(index >= first_new));
+        if target.kind.is_heartbeat() {
+            o.or_null("url", find_url(instructions, &target.name));
+        }
+    })
+    .field("skipped", &outcome.skipped)
+    .field("hints", &hints);
 }
 
 /// Finds the URL of a heartbeat in the manager's `instructions`. Returns `None` if nobody listens

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt;
 
-use super::{LISTED_NAMES_MAX, names, twins};
+use super::{LISTED_NAMES_MAX, names, preview, twins};
 use crate::base::error::Result;
 use crate::base::hint;
 use crate::base::secret::Credentials;
@@ -12,9 +12,9 @@ use crate::base::text::format_list;
 use crate::base::units::Host;
 use crate::model::config::edit::{fail_on_problems, require_interface};
 use crate::model::config::{
-    Exchange, Fleet, FleetAgent, FleetTarget, NO_PORT, Placements, SCHEMES_HINT, Service,
-    SkipReason, USES_UDP, default_name_for, has_udp_scheme, quoted, scheme_problem,
-    unspoken_scheme,
+    BUILT_IN, Exchange, Fleet, FleetAgent, FleetTarget, NO_PORT, Placements, RowTraits,
+    SCHEMES_HINT, Service, SkipReason, USES_UDP, default_name_for, has_udp_scheme, quoted,
+    scheme_problem, unspoken_scheme,
 };
 use crate::model::{CheckKind, Name, TargetAddress};
 use crate::sys::container;
@@ -34,6 +34,10 @@ const LISTED_ALIASES_MAX: usize = 100;
 pub struct AddOutcome {
     /// The names of the new targets.
     pub(crate) added: Vec<String>,
+    /// A line with the address of each new target, which is shown instead of their names.
+    listing: Vec<String>,
+    /// The new targets that were given to the built-in agent, because their site is no group.
+    local: HashSet<Name>,
     /// For each input row whose target was already in the fleet, that target's name.
     pub(super) present: Vec<Name>,
     /// A note for each such row whose target has another name, or a group that the row lacks.
@@ -150,10 +154,24 @@ impl AddOutcome {
             self.warnings.extend(exposed.iter().map(|warning| format!("warning: {warning}")));
             self.site_hints = site_hints(&fleet, placements);
         }
+        // `--set` may have chosen other agents.
+        let local = added.iter().filter(|it| self.local.contains(&it.name) && names_built_in(it));
+        let local: Vec<&str> = local.map(|target| target.name.as_str()).collect();
+        if !local.is_empty() {
+            let names = format_list(&local, LISTED_NAMES_MAX);
+            let command = hint::manager("set NAME group=GROUP agents=");
+            self.warnings.push(format!("added with agents=local, because their site is no group: {names}; to move one to another site, run: {command}"));
+        }
         if added.iter().any(FleetTarget::has_literal_credentials) {
             self.warnings.push("the password is stored in the file; to keep it out, write ${NAME} in its place, in single quotes".to_string());
         }
         self.warnings.extend(added.iter().find_map(|it| it.http_warnings().pop()));
+    }
+
+    /// Has the outcome show up to `limit` of the new targets, the last ones of `fleet`, with their addresses.
+    pub(super) fn list_new_targets(&mut self, fleet: &Fleet, limit: usize) {
+        self.listing =
+            preview::listing(&fleet.targets[fleet.targets.len() - self.added.len()..], limit);
     }
 
     /// Returns `self` if no input row was skipped, and otherwise an error that lists the reasons.
@@ -171,7 +189,9 @@ impl fmt::Display for AddOutcome {
             1 => write!(f, ", 1 left out: {}", self.skipped[0])?,
             count => write!(f, ", {count} left out:\n  {}", self.skipped.join("\n  "))?,
         }
-        if !self.added.is_empty() {
+        if !self.listing.is_empty() {
+            write!(f, "\nnew:\n  {}", self.listing.join("\n  "))?;
+        } else if !self.added.is_empty() {
             write!(f, "\nnew: {}", format_list(&self.added, LISTED_NAMES_MAX))?;
         }
         self.hints().iter().chain(&self.site_hints).try_for_each(|hint| write!(f, "\n{hint}"))
@@ -187,18 +207,18 @@ type TargetIndex = HashMap<String, Vec<usize>>;
 ///
 /// Rows that are invalid or unsupported are skipped, and are listed in the outcome.
 pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
-    add_rows_to(fleet, rows, 0, None)
+    add_rows_to(fleet, rows, &RowTraits::default(), None)
 }
 
-/// Like [`add_rows`]. The last `ping_count` rows had no port, and are added only if their hosts have
-/// no other target in their groups.
+/// Like [`add_rows`]. A row without a port is left out if, within its group, another row gives its host
+/// a port, or a target on that host has its name.
 ///
 /// One of the [`twins`] stands for the rows of one group, unless a row without a group matches it
 /// too. With `group`, the value of `--group`, the user says that the devices are at another site.
 pub(super) fn add_rows_to(
     fleet: &mut Fleet,
     rows: &[Service],
-    ping_count: usize,
+    traits: &RowTraits,
     group: Option<&Name>,
 ) -> AddOutcome {
     let mut index = TargetIndex::new();
@@ -215,21 +235,21 @@ pub(super) fn add_rows_to(
     // The group whose rows each ungrouped target stands for, by the target's position.
     let mut owners = HashMap::new();
     let mut ungrouped: Vec<_> = rows.iter().map(|row| find_ungrouped(fleet, &index, row)).collect();
-    let first_ping = rows.len() - ping_count;
+    let first_ping = rows.len() - traits.ping_count;
     twins::rule_out_other_sites(fleet, rows, first_ping, &mut ungrouped);
-    let mut checked = HashSet::new();
-    if ping_count > 0 {
-        checked.extend(fleet.targets.iter().map(|it| host_key(&it.address.host, &it.group)));
-        checked.extend(rows[..first_ping].iter().filter_map(row_host_key));
-    }
+    let checked: HashSet<_> = rows[..first_ping].iter().filter_map(row_host_key).collect();
     for (row, position) in rows.iter().zip(&ungrouped) {
         owners.extend(position.filter(|_| row.group.is_none()).map(|at| (at, &row.group)));
-        let Some(name) = row.names.first() else { continue };
+        let Some(name) = row.names.first().filter(|it| !traits.shared_names.contains(*it)) else {
+            continue;
+        };
         let host = row.endpoint.as_ref().ok().map(|(address, _)| &address.endpoint.host);
         row_names.entry(name).or_default().extend(host);
     }
     for (number, (row, position)) in rows.iter().zip(ungrouped).enumerate() {
-        let mut found = new_target(row, &row_names, fleet, &index, &mut next_numbers, first_new);
+        let is_local = traits.is_local(row);
+        let mut found =
+            new_target(row, is_local, &row_names, fleet, &index, &mut next_numbers, first_new);
         let is_new_in_group = row.group.is_some() && matches!(found, Ok(RowTarget::New(_)));
         let may_own = |at: &usize| **owners.entry(*at).or_insert(&row.group) == row.group;
         if let Some(at) = position.filter(|_| is_new_in_group).filter(may_own) {
@@ -246,7 +266,8 @@ pub(super) fn add_rows_to(
             }
             Ok(_)
                 if number >= first_ping
-                    && row_host_key(row).is_some_and(|key| checked.contains(&key)) =>
+                    && (row_host_key(row).is_some_and(|key| checked.contains(&key))
+                        || has_namesake_on_host(fleet, &index, row)) =>
             {
                 outcome
                     .skipped
@@ -257,6 +278,10 @@ pub(super) fn add_rows_to(
             Ok(RowTarget::Moved(message)) => outcome.skipped.push(message),
             Ok(RowTarget::New(mut target)) => {
                 listed.insert(target.name.clone());
+                if is_local {
+                    target.agents = Some(vec![BUILT_IN.parse().expect("a valid name")]);
+                    outcome.local.insert(target.name.clone());
+                }
                 if let Some(cron) = target.kind.cron_mut() {
                     let zone = cron.zone.insert(fleet.zone_of(target.group.as_ref()));
                     outcome.note(format!("the schedule of {{}} is in {zone}; if the job's host uses another time zone, run: {}", hint::manager("set NAME zone=ZONE")), &target.name);
@@ -345,6 +370,22 @@ fn row_host_key(row: &Service) -> Option<(String, Option<Name>)> {
     Some(host_key(&row.host()?, &row.group))
 }
 
+/// Returns whether a target in the row's group has its host and its name, which may follow the group's.
+fn has_namesake_on_host(fleet: &Fleet, index: &TargetIndex, row: &Service) -> bool {
+    let Ok((address, _)) = &row.endpoint else { return false };
+    let name = &names::candidates(row, address)[0];
+    let mut namesakes = look_up(fleet, index, name);
+    if let Some(group) = &row.group {
+        namesakes.extend(look_up(fleet, index, &format!("{group}-{name}")));
+    }
+    namesakes.iter().any(|it| Some(host_key(&it.address.host, &it.group)) == row_host_key(row))
+}
+
+/// Returns whether `target` or its group lists the built-in agent.
+fn names_built_in(target: &FleetTarget) -> bool {
+    target.probers().into_iter().flatten().any(|agent| agent.as_str() == BUILT_IN)
+}
+
 /// Returns the targets that are indexed under `key`.
 fn look_up<'f>(fleet: &'f Fleet, index: &TargetIndex, key: &str) -> Vec<&'f FleetTarget> {
     index.get(key).into_iter().flatten().map(|position| &fleet.targets[*position]).collect()
@@ -374,13 +415,14 @@ type RowNames<'r> = HashMap<&'r String, HashSet<&'r Host>>;
 ///
 /// Duplicates are normally detected by address and group. Heartbeat checks and targets typed on the
 /// command line are compared by name and address instead. For a URL, the HTTP request must match
-/// too. If the entry has a group, only that group's targets count. The targets from `first_new`
-/// on are those of earlier entries.
+/// too. If the entry has a group, only that group's targets count, and if it `is_local`, those of other
+/// sites don't. The targets from `first_new` on are those of earlier entries.
 ///
 /// Fails if the entry is invalid or unsupported, or if it is compared by name and a different
 /// target already has that name.
 fn new_target<'f>(
     row: &Service,
+    is_local: bool,
     row_names: &RowNames<'_>,
     fleet: &'f Fleet,
     index: &TargetIndex,
@@ -397,7 +439,13 @@ fn new_target<'f>(
     require_interface(&address.endpoint.host).map_err(SkipReason::Unparsable)?;
     let mut names = names::candidates(row, &address);
     let is_named = row.is_named || address.kind.is_heartbeat();
-    let counts = |target: &&FleetTarget| row.group.is_none() || target.group == row.group;
+    let counts = |target: &&FleetTarget| match &target.group {
+        Some(group) if is_local => {
+            names_built_in(target)
+                || !fleet.groups.iter().any(|it| it.name == *group && !it.agents.is_empty())
+        }
+        group => row.group.is_none() || *group == row.group,
+    };
     let find_same = |key: &str| {
         look_up(fleet, index, key).into_iter().filter(counts).find(|target| {
             has_check(target, row, &exchange) && (!is_named || address == target.full_address())

@@ -5,19 +5,15 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::{Console, Menu, parse_yes_or_no};
-use crate::base::error::Result;
 use crate::base::json;
-use crate::base::text::{closest_match, encoding, limit_lines};
+use crate::base::text::{closest_match, encoding};
 use crate::manager::command::add;
 use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
 use crate::model::config::{Fleet, is_header_row};
-use crate::sys::files;
 
 /// The keys that give away a fleet file, even a faulty one.
 const FLEET_KEYS: [&str; 5] = ["targets", "agents", "alerts", "defaults", "maintenance"];
-/// Maximum number of targets that are shown before they are added.
-const SHOWN_TARGETS_MAX: usize = 50;
 
 /// Returns the text of the file at `path`, unless it is meant as a fleet file.
 pub(super) fn read_list(path: &Path) -> Option<String> {
@@ -55,8 +51,10 @@ impl Menu<'_> {
         list: &str,
     ) -> io::Result<()> {
         let path = self.fleet_path();
-        match preview(&path, list) {
-            Ok(text) => console.print_lines(text.lines())?,
+        match add::dry_run(&path, &|fleet| add::add_list(fleet, list, None)) {
+            Ok((outcome, _)) => {
+                console.print_lines(format!("This list would give {outcome}").lines())?
+            }
             Err(error) => return console.print_error(&error),
         }
         let prompt = format!("Add them to {}? [Y/n] ", path.display());
@@ -72,15 +70,4 @@ impl Menu<'_> {
         self.print_heartbeat_urls(console, &core.fleet().targets)?;
         self.offer_waiting_agent(console)
     }
-}
-
-/// Describes what `list` would add to the fleet file at `path`.
-fn preview(path: &Path, list: &str) -> Result<String> {
-    let mut fleet = if files::exists(path) { fleet_file::read(path)? } else { Fleet::default() };
-    let first_new = fleet.targets.len();
-    let outcome = add::add_list(&mut fleet, list, None)?;
-    let new = fleet.targets[first_new..].iter();
-    let mut lines = new.map(|it| format!("  {}  {}", it.name, it.full_address())).collect();
-    limit_lines(&mut lines, SHOWN_TARGETS_MAX, |count| format!("  and {count} more"));
-    Ok(format!("This list would give {outcome}\n{}", lines.join("\n")))
 }

@@ -51,7 +51,9 @@ pub(crate) use catalogue::{
     Occurrences, Probing, RevisionKind, TargetId, former_name,
 };
 pub use groups::{FleetGroup, Selection};
-pub(crate) use import::{Check, NO_PORT, USES_UDP, is_header_row, is_private, parse_list};
+pub(crate) use import::{
+    Check, NO_PORT, RowTraits, USES_UDP, is_header_row, is_private, parse_list,
+};
 pub use import::{Service, SkipReason, parse_service_list};
 pub(crate) use settings::to_title;
 pub use settings::{Defaults, PageSettings, Settings};

@@ -1,6 +1,7 @@
 //! Tests that each row of a list is decided on its own.
 
 use super::{add_list, imported};
+use crate::manager::command::add::dry_run;
 use crate::model::config::{Fleet, FleetTarget, KeyRule, parse_fleet};
 use crate::sys::clock::simulated::SeededRng;
 
@@ -41,7 +42,7 @@ fn a_row_without_a_port_is_pinged_beside_rows_with_ports() {
 fn a_faulty_port_a_checked_host_and_a_blank_row_are_not_pinged() {
     let lines = [
         "x=H.lan",
-        "x=10.9.9.9",
+        "old=10.9.9.9",
         "x=10.0.0.4:44x",
         "x=10.0.0.4:",
         "x,10.0.0.4,8O80",
@@ -58,7 +59,9 @@ fn a_faulty_port_a_checked_host_and_a_blank_row_are_not_pinged() {
         assert_imports(list, "a h.lan:80, b h.lan:81");
         assert!(imported(list, None).unwrap().1.contains("left out"), "{list}");
     }
-    assert_imports("x=10.9.9.9", "");
+    assert_imports("old=10.9.9.9", "");
+    assert_imports("x=10.9.9.9", "x ping://10.9.9.9");
+    assert_imports("10.9.9.9", "10.9.9.9-ping ping://10.9.9.9");
     assert_imports("x=ping://10.9.9.9", "x ping://10.9.9.9");
     assert_imports("Name,IP,Site\nx,10.9.9.9,bakery", "x ping://10.9.9.9 in bakery");
 }
@@ -298,7 +301,7 @@ fn a_router_at_head_office_does_not_stand_for_that_of_a_shop() {
 }
 
 #[test]
-fn a_private_address_of_an_unknown_customer_is_left_out() {
+fn a_private_address_of_a_misspelt_customer_is_left_out() {
     for (first, address, is_added) in [
         ("bakery", "10.0.0.2:80", false),
         ("bakery", "10.0.0.2", false),
@@ -313,6 +316,122 @@ fn a_private_address_of_an_unknown_customer_is_left_out() {
         assert_eq!(added, if is_added { "oven till" } else { "oven" }, "{list}");
         assert!(output.contains("till") && output.contains("bakkery"), "{output}");
     }
+}
+
+#[test]
+fn a_site_that_is_no_group_is_the_managers() {
+    for (rows, expected, local) in [
+        ("till,10.0.0.2,80,shop\nnas,10.0.0.7,445,HQ\ntv,h.lan,,HQ", "till nas tv", "nas, tv"),
+        ("gw,10.0.0.1,80,shop\ngw,10.0.0.1,80,HQ\nweb,example.org,80,HQ", "gw gw-80 web", "gw-80"),
+        ("gw,10.0.0.1,80,HQ\ngw,10.0.0.1,80,shop\nfax,10.0.0.3,80,Shpo", "gw shop-gw", "gw"),
+    ] {
+        let (added, output) = add_to_sites("", &format!("Name,IP,Port,Site\n{rows}"));
+        assert_eq!(added, expected);
+        assert!(
+            output.contains(&format!("agents=local, because their site is no group: {local};")),
+            "{output}"
+        );
+    }
+}
+
+#[test]
+fn websites_may_follow_a_spreadsheet() {
+    for (line, count) in [
+        ("shop https://example.org", 2),
+        ("shop: https://example.org/?a=b", 2),
+        ("https://example.org", 2),
+        ("- [Manual](https://example.org/)", 1),
+        ("setup.sh", 1),
+    ] {
+        assert_eq!(
+            targets_of(&format!("Name,IP,Port\nnas,h,445\n\n{line}")).len(),
+            count,
+            "{line}"
+        );
+    }
+}
+
+#[test]
+fn the_title_of_a_section_is_not_pinged() {
+    for (row, count) in [
+        ("Production,,", 1),
+        ("DMZ,,", 1),
+        ("printer,,", 2),
+        ("Web01,,", 2),
+        ("Printer,DHCP,", 2),
+        ("Wiki,,80", 2),
+    ] {
+        assert_eq!(
+            targets_of(&format!("Hostname,IP,Port\n{row}\nnas,10.0.0.7,445")).len(),
+            count,
+            "{row}"
+        );
+    }
+}
+
+#[test]
+fn a_role_names_a_device_without_identifying_it() {
+    let list = "IP,Port,Role\n10.0.0.7,80,web";
+    for (targets, expected) in
+        [("", "web"), (r#""10.0.0.7:80""#, ""), (r#""web=10.0.0.8:80""#, "web-80")]
+    {
+        assert_eq!(add_to_sites(targets, list).0, expected);
+    }
+    assert_imports("IP,Port,Role,Site\n10.0.0.7,80,web,North", "North 10.0.0.7:80");
+}
+
+#[test]
+fn the_suggested_headings_settle_a_guess() {
+    for (header, rows, guessed) in [
+        (
+            "Hostname,MgmtIP,VLAN",
+            "nas,10.0.0.7,20",
+            "names in column 1, addresses in column 2, ports in column 3",
+        ),
+        ("", "nas  10.0.0.7  20", "ports in column 3"),
+        ("", "nas\th.lan\t20", "ports in column 3"),
+        ("", "| nas | 10.0.0.7 | old | 80 |", "ports in column 4"),
+        ("", "10.0.0.7;nas;plum", "addresses in column 1, names in column 2"),
+        ("Name;Where;Port", "nas;10.0.0.7;80", "addresses in column \"Where\""),
+        ("IP,Port,Role", "10.0.0.7,80,web", "names in column \"Role\""),
+    ] {
+        let (targets, output) = imported(&format!("{header}\n{rows}"), None).unwrap();
+        assert!(output.contains(guessed) && !output.contains("plum"), "{output}");
+        let advice: Vec<&str> = output.lines().filter(|line| line.contains(" these")).collect();
+        assert_eq!(advice.len(), 1 + usize::from(guessed.contains("ports")), "{output}");
+        for line in advice {
+            let separator = if rows.contains('\t') { "\t" } else { "," };
+            let header = line.split_once(": ").unwrap().1.replace(',', separator);
+            let (settled, output) = imported(&format!("{header}\n{rows}"), None).unwrap();
+            assert!(!output.contains("guessed"), "{output}");
+            if line.contains("not ports") {
+                assert!(settled.starts_with("nas ping://"), "{settled}");
+            } else {
+                assert_eq!(settled, targets);
+            }
+        }
+    }
+}
+
+#[test]
+fn a_dry_run_shows_every_target_and_writes_nothing() {
+    let mut list = "shop=https://me:plum@h/plum?key=plum\n".to_string();
+    list.extend((1..=30).map(|number| format!("t{number}=h:{number}\n")));
+    let (_, output) = imported(&list, None).unwrap();
+    assert!(output.contains("t19   h:19\n  and 11 more"), "{output}");
+
+    let dir = tempfile::tempdir().unwrap();
+    let group = "shop".parse().unwrap();
+    let (outcome, _) =
+        dry_run(&dir.path().join("fleet.json"), &|fleet| add_list(fleet, &list, Some(&group)))
+            .unwrap();
+    let output = outcome.to_string();
+    assert!(
+        output.contains("shop  https://…@h:443/…") && output.contains("t30   h:30  group=shop"),
+        "{output}"
+    );
+    assert!(!output.contains("plum"), "{output}");
+    assert_eq!(dir.path().read_dir().unwrap().count(), 0);
 }
 
 fn one_of<'t>(dice: &mut SeededRng, texts: &[&'t str]) -> &'t str {

@@ -12,7 +12,7 @@ use super::ports::{
 use super::words::{has_letter, has_port, is_address, is_host_placeholder, is_one_of};
 use super::{
     Cell, Check, Exchange, HostPort, NO_HOST, NO_PORT, Notes, ROW, Role, Service, TargetAddress,
-    USES_UDP, host,
+    USES_UDP, has_role, host,
 };
 
 /// Status values that mark a port as blocked in a table of firewall rules.
@@ -122,7 +122,17 @@ fn why_no_port(cells: &[Cell], host: Cell) -> &'static str {
         }
     }
     // Without a port, nothing suggests that a single word under `IP` is more than a remark.
-    if host::expects_ip(host.role) && host::is_single_word(host.text) { NO_HOST } else { NO_PORT }
+    let is_remark = host::expects_ip(host.role) && host::is_single_word(host.text);
+    if is_remark || is_section_title(cells, host) { NO_HOST } else { NO_PORT }
+}
+
+/// Returns whether a row of a table with IP addresses and ports has only a word such as `Production`.
+fn is_section_title(cells: &[Cell], host: Cell) -> bool {
+    has_role(cells, Role::Ip)
+        && has_role(cells, Role::Port)
+        && cells.iter().all(|cell| *cell == host || cell.text.is_empty())
+        && host.text.starts_with(char::is_uppercase)
+        && host.text.chars().all(char::is_alphabetic)
 }
 
 /// Returns the preset that one of the row's type columns names.

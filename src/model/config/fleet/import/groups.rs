@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use super::notes::{Notes, UNUSED, USED};
 use super::words::{is_address, is_one_of};
 use super::{Cell, Fleet, Name};
+use crate::base::text::closest_match;
 use crate::base::units::{AddressScope, Host};
 
 /// The top-level domains of names that mean another device in each network.
@@ -19,6 +20,8 @@ pub(super) struct Groups<'f> {
     pub given: Option<&'f Name>,
     /// Whether any group has agents of its own.
     pub have_agents: bool,
+    /// Whether a target may name the built-in agent.
+    pub has_built_in: bool,
 }
 
 impl<'f> Groups<'f> {
@@ -31,11 +34,17 @@ impl<'f> Groups<'f> {
         // Insert the exact names last, so that they win if two groups differ only in case.
         by_key.extend(fleet.group_names().map(|name| (name.to_string(), name)));
         let have_agents = fleet.groups.iter().any(|group| !group.agents.is_empty());
-        Groups { by_key, given, have_agents }
+        let has_built_in = fleet.agents.iter().any(|it| it.is_built_in() && !it.is_implied);
+        Groups { by_key, given, have_agents, has_built_in }
     }
 
     pub fn find(&self, text: &str) -> Option<&Name> {
         self.by_key.get(text).or(self.by_key.get(&key(text))).copied()
+    }
+
+    /// Returns whether `text` may be a misspelling of a group's name or title.
+    pub fn has_similar(&self, text: &str) -> bool {
+        closest_match(&key(text), self.by_key.keys().map(String::as_str)).is_some()
     }
 
     /// Returns the row's group. A cell that names it is removed, so that it isn't taken for a name.

@@ -42,6 +42,8 @@ pub(super) enum Role {
     Foreign,
     /// The seconds between two probes.
     Interval,
+    /// What a device is for, in a table that has no other label.
+    Purpose,
     Unknown,
 }
 
@@ -91,6 +93,10 @@ const LOGINS: &str = "account benutzer community contraseña cred kennwort key l
     secret senha token user usuario пароль логин 密码 用户";
 const NOTES: &str = "anmerkung bemerkung categor comment contact cores cpu info interval \
     kommentar memory nota note notiz obs owner processor rack remar room tags timeout 备注";
+
+pub(super) fn is_purpose(heading: &str) -> bool {
+    is_one_of("role roles rolle rôle rol purpose zweck function funktion", heading)
+}
 
 pub(super) fn is_login(heading: &str) -> bool {
     has_word(heading, LOGINS)

@@ -13,6 +13,7 @@ mod blocks;
 mod cells;
 mod document;
 mod groups;
+mod guesses;
 mod heading;
 mod host;
 mod line;
@@ -26,7 +27,7 @@ mod text;
 mod words;
 mod yaml;
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -36,6 +37,7 @@ use crate::base::units::{Host, HostPort};
 use crate::model::config::script::Exchange;
 use crate::model::{CheckKind, Name, TargetAddress};
 use groups::Groups;
+use guesses::Guesses;
 use heading::{Role, heads_names};
 use notes::Notes;
 use words::trim_markup;
@@ -104,16 +106,36 @@ pub enum SkipReason {
 #[derive(Default)]
 pub(crate) struct List {
     pub services: Vec<Service>,
-    /// The number of services, at the end, that are pinged only because they have no port.
-    pub ping_count: usize,
+    pub traits: RowTraits,
+    /// Lines that name the columns whose roles were guessed, and the headings that settle them.
+    pub guesses: Vec<String>,
     /// The intervals that the list gives for its addresses.
     pub intervals: HashMap<HostPort, Duration>,
     pub notes: Notes,
 }
 
+/// What a list says about its rows besides their [`Service`]s.
+#[derive(Default)]
+pub(crate) struct RowTraits {
+    /// The number of services, at the end, that are pinged only because they have no port.
+    pub ping_count: usize,
+    /// The names that say what a device is for, and so don't identify it.
+    pub shared_names: BTreeSet<String>,
+    local_hosts: BTreeSet<String>,
+}
+
+impl RowTraits {
+    /// Returns whether `row` has a private address at a site that is no group, such as head office.
+    pub fn is_local(&self, row: &Service) -> bool {
+        row.group.is_none()
+            && row.host().is_some_and(|host| self.local_hosts.contains(&host.to_string()))
+    }
+}
+
 /// The rows of one table or document, and the lines up to the next one.
 type Table<'a> = Vec<Row<'a>>;
 
+#[derive(Clone)]
 enum Row<'a> {
     Cells(Vec<Cell<'a>>),
     /// A line without headings.
@@ -131,7 +153,9 @@ enum Surroundings {
     Lines,
     /// The line is among the rows of a table, or the list has no table of addresses.
     Headings,
-    /// The line stands apart from a table of addresses.
+    /// The line stands apart from a spreadsheet's table of addresses.
+    Sheet,
+    /// The line stands apart from a wiki's table of addresses, so a URL is only a link.
     Page,
 }
 
@@ -232,18 +256,22 @@ fn read(text: &str, groups: &Groups, origin: Origin) -> Result<List, String> {
         documents = yaml::parse(&text).map_err(|line| {
             format!("the list looks like JSON or YAML, but line {line} is not valid; correct it, or {USE_LINES}")
         })?;
-        (tables, list.notes) = document::split(&documents, text.contains("ansible_"))?;
+        let (found, notes) = document::split(&documents, text.contains("ansible_"))?;
+        tables = found.into_iter().map(|table| (table, None)).collect();
+        list.notes = notes;
     } else {
         (text, list.notes) = text::clean(&text);
         tables = table::split(&text);
     }
 
-    for table in tables {
+    for (table, separator) in tables {
+        let mut guesses = Guesses::new(separator);
         let (table, notes) = roles::assign(table, groups);
         list.notes.merge(notes);
         for row in table {
             let interval = document::interval(&row);
-            let (services, notes) = row::read(row, groups, origin);
+            let (services, notes) = row::read(row.clone(), groups, origin);
+            guesses.observe(&row, &services);
             if let (Some(interval), Some(Service { endpoint: Ok((address, _)), .. })) =
                 (interval, services.first())
             {
@@ -253,6 +281,9 @@ fn read(text: &str, groups: &Groups, origin: Origin) -> Result<List, String> {
             list.services.extend(services);
             list.notes.merge(notes);
         }
+        list.guesses.extend(guesses.into_lines());
     }
+    list.traits.local_hosts = list.notes.take(notes::LOCAL_HOSTS);
+    list.traits.shared_names = list.notes.take(notes::SHARED_NAMES);
     Ok(list)
 }

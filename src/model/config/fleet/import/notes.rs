@@ -16,6 +16,10 @@ pub(super) const UNUSED: &str = "ignored columns and keys";
 // The columns that a row has skipped or used. Only those that no row has used are `UNUSED`.
 pub(super) const SKIPPED: &str = "skipped";
 pub(super) const USED: &str = "used";
+// The hosts that only the manager is to probe, and the names that several devices may share. `add` acts
+// on these instead of printing them.
+pub(super) const LOCAL_HOSTS: &str = "local hosts";
+pub(super) const SHARED_NAMES: &str = "shared names";
 
 /// The texts that each note names, by its subject.
 #[derive(Default)]
@@ -32,10 +36,15 @@ impl Notes {
         }
     }
 
+    /// Removes a subject, and returns its texts.
+    pub(super) fn take(&mut self, subject: &str) -> BTreeSet<String> {
+        self.0.remove(subject).unwrap_or_default()
+    }
+
     /// Returns a line for each subject.
     pub fn into_lines(mut self) -> Vec<String> {
-        let used = self.0.remove(USED).unwrap_or_default();
-        for heading in self.0.remove(SKIPPED).unwrap_or_default().difference(&used) {
+        let used = self.take(USED);
+        for heading in self.take(SKIPPED).difference(&used) {
             self.add(UNUSED, heading);
         }
         let mut lines = Vec::new();

@@ -28,7 +28,7 @@ pub(super) fn add(mut list: List) -> List {
             Ok(address) => Ok((address, Exchange::default())),
             Err(_) => Err(Unsupported(NO_HOST)),
         };
-        list.ping_count += 1;
+        list.traits.ping_count += 1;
     }
     list
 }

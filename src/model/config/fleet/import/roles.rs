@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, HashSet};
 
 use super::super::target_address::{parse_address, parse_host_and_port};
-use super::heading::{heads_sites, is_label_id};
+use super::heading::{heads_sites, is_label_id, is_purpose};
 use super::notes::LOW_NUMBERS;
 use super::ports::{Protocol, has_ports, parse_ports, row_protocol};
 use super::words::{
@@ -145,6 +145,15 @@ fn settle_roles(rows: &mut [&mut Vec<Cell>], groups: &Groups, notes: &mut Notes)
         let names_sites =
             role.is_group() && !has_names && heads_sites(column.heading) && !column.is_repetitive();
         roles.insert(column.heading, (role, column.may_name || names_sites || role == Role::Label));
+    }
+    let has_labels = has_names
+        || roles
+            .values()
+            .any(|(role, may_name)| *may_name && (role.is_group() || *role == Role::Label));
+    if let Some(column) =
+        columns.iter().find(|it| !has_labels && it.role == Role::Unknown && is_purpose(it.heading))
+    {
+        roles.insert(column.heading, (Role::Purpose, true));
     }
     for cell in rows.iter_mut().flat_map(|cells| cells.iter_mut()) {
         (cell.role, cell.may_name) = roles[cell.heading];

@@ -3,17 +3,18 @@
 use super::super::target_address::{EXPECTED, parse_address};
 use super::SkipReason::{Unparsable, Unsupported};
 use super::host::is_single_word;
-use super::notes::{FURTHER_ADDRESSES, PROSE};
+use super::notes::{FURTHER_ADDRESSES, LOCAL_HOSTS, PROSE, SHARED_NAMES};
 use super::text::{detect_separator, excerpt};
 use super::words::{
     is_address, is_domain, is_ip, is_one_of, resembles_ip, strip_bullet, trim_markup,
 };
 use super::{
     Cell, Groups, Host, NO_HOST, NO_PORT, Notes, Origin, Role, Row, Service, Surroundings,
-    USES_UDP, cells, is_private, line,
+    USES_UDP, cells, has_role, is_private, line,
 };
 
-const UNKNOWN_CUSTOMER: &str = "has a private address and an unknown group, so another group's agent might probe it; correct the group, or import the row with --group";
+const MISSPELT_GROUP: &str = "has a private address and a group that looks misspelt; correct the group, or import the row with --group";
+const UNKNOWN_SITE: &str = "has a private address at a site that is no group, and the manager itself probes nothing; import the row with --group, or first run set --fleet local=true";
 
 /// Returns the services of `row`. If there are none, the notes name it.
 pub(super) fn read(row: Row, groups: &Groups, origin: Origin) -> (Vec<Service>, Notes) {
@@ -25,6 +26,11 @@ pub(super) fn read(row: Row, groups: &Groups, origin: Origin) -> (Vec<Service>, 
             cells = row;
             group = groups.take(&mut cells, &mut notes);
             let services = cells::read(&cells, &mut notes);
+            if let Some(name) =
+                services[0].names.first().filter(|_| has_role(&cells, Role::Purpose))
+            {
+                notes.add(SHARED_NAMES, name);
+            }
             // The text beyond the last heading may be a row that has lost its line break.
             if let Some(Cell { heading: "", text, .. }) = cells.last() {
                 note_further_addresses(text, &services, &mut notes);
@@ -41,15 +47,21 @@ pub(super) fn read(row: Row, groups: &Groups, origin: Origin) -> (Vec<Service>, 
     };
 
     cells.retain(|cell| group.is_none() && cell.role.is_group());
-    let is_unknown = cells.iter().any(|cell| cell.role == Role::Customer && !cell.text.is_empty());
+    let unknown = cells.iter().find(|cell| cell.role == Role::Customer && !cell.text.is_empty());
     for service in &mut services {
         service.group = group.clone();
         match service.host() {
             Some(Host::Name(name)) if origin == Origin::Import && resembles_ip(&name) => {
                 service.endpoint = Err(Unsupported(NO_HOST))
             }
-            Some(host) if is_unknown && is_private(&host) => {
-                service.endpoint = Err(Unsupported(UNKNOWN_CUSTOMER))
+            Some(host) if unknown.is_some() && is_private(&host) => {
+                if unknown.is_some_and(|cell| groups.has_similar(cell.text)) {
+                    service.endpoint = Err(Unsupported(MISSPELT_GROUP));
+                } else if groups.has_built_in {
+                    notes.add(LOCAL_HOSTS, &host.to_string());
+                } else {
+                    service.endpoint = Err(Unsupported(UNKNOWN_SITE));
+                }
             }
             Some(_) if !cells.is_empty() => {
                 let name = service.names.first().unwrap_or(&service.text);
@@ -103,7 +115,11 @@ fn read_line(
     }
 
     let is_prose = match surroundings {
-        Surroundings::Page if !services.iter().all(|it| counts_on_page(item, it)) => true,
+        Surroundings::Sheet | Surroundings::Page
+            if !services.iter().all(|it| counts_beside_table(item, it, surroundings)) =>
+        {
+            true
+        }
         _ if !services.iter().any(is_unparsable) => false,
         _ if origin == Origin::Import && (line.contains("**") || line.starts_with('|')) => {
             is_beside_table || !line.split('|').any(is_address)
@@ -156,7 +172,7 @@ fn is_unparsable(service: &Service) -> bool {
 
 /// Returns whether a `line` that stands apart from a table is meant as a target. It may also be a
 /// link, or code such as `setup.sh`, `DB_HOST=10.0.0.9` and `image: redis:7`.
-fn counts_on_page(line: &str, service: &Service) -> bool {
+fn counts_beside_table(line: &str, service: &Service, surroundings: Surroundings) -> bool {
     let (name, _) = line.split_once('=').unwrap_or_default();
     let is_assignment = name.contains(char::is_lowercase) && !name.contains([':', '<']);
     if is_assignment {
@@ -165,7 +181,9 @@ fn counts_on_page(line: &str, service: &Service) -> bool {
     }
     let Ok((address, _)) = &service.endpoint else { return is_ip(line) || line.contains('|') };
     if service.text.starts_with("http") && !line.contains('|') {
-        return line.contains(": ") && !line.contains('[') && is_private(&address.endpoint.host);
+        let is_own = line.contains(": ") && is_private(&address.endpoint.host);
+        return !line.replace("://[", "").contains('[')
+            && (surroundings == Surroundings::Sheet || is_own);
     }
     if line.ends_with('.') {
         return false;

@@ -13,8 +13,10 @@ const COLUMNS_MAX: usize = 16_384;
 const PADDING_MAX: usize = 16;
 const MISALIGNED: &str = "expected one cell under each heading; check the separators and quotes";
 
-/// Returns the tables in `text`. The first has the lines in front of any header row.
-pub(super) fn split(text: &str) -> Vec<Table<'_>> {
+/// Returns the tables in `text`. The first has the lines in front of any header row, and each of the
+/// others comes with the separator of its headings.
+pub(super) fn split(text: &str) -> Vec<(Table<'_>, Option<char>)> {
+    let mut separators = vec![None];
     let mut tables = Vec::new();
     let mut rows = Vec::new();
     let mut header: Option<Header> = None;
@@ -41,9 +43,12 @@ pub(super) fn split(text: &str) -> Vec<Table<'_>> {
             is_markdown && !is_underlined && (line.contains(", ") || (follows_row && !is_in_table));
         if let Some(next) = Header::parse(line, is_in_table).filter(|_| !is_content) {
             tables.push(std::mem::take(&mut rows));
+            separators.push(Some(next.separator));
             let has_addresses = next.blank_row.len() > 1 && next.find(Role::is_address).is_some();
-            outside = outside.max(if has_addresses {
+            outside = outside.max(if has_addresses && next.separator == '|' {
                 Surroundings::Page
+            } else if has_addresses {
+                Surroundings::Sheet
             } else {
                 Surroundings::Headings
             });
@@ -73,8 +78,9 @@ pub(super) fn split(text: &str) -> Vec<Table<'_>> {
     tables.push(rows);
 
     locate_lines(&mut tables, text, outside);
+    let mut tables: Vec<_> = tables.into_iter().zip(separators).collect();
     // A router should get its name from the table of devices, and not from that of the VLANs.
-    tables.sort_by_key(has_only_neighbors);
+    tables.sort_by_key(|(table, _)| has_only_neighbors(table));
     tables
 }
 
