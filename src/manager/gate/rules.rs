@@ -25,8 +25,8 @@ words! {
         /// A site's mild symptoms or short outages have paused, but not for long enough to give the all-clear.
         Lull = "lull",
         OutageAfter = "outage-after",
-/// The site has had an outage lately, so a short one is no news.
-Unsteady = "unsteady",
+        /// The site has had an outage lately, so a short one is no news.
+        Unsteady = "unsteady",
         /// The manager's own line is, or may be, the cause of a site's problem.
         OwnLine = "own-line",
         /// The manager has been away, and its agents need time to reconnect.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::delays::{self, Damping};
 use super::{Hold, Rule};
 use crate::model::Wall;
+use crate::model::maintenance::Span;
 
 /// An outage that has not been announced yet.
 pub(crate) struct NewOutage {
@@ -68,8 +69,8 @@ pub(crate) struct NewLoss {
     pub has_lost_dependency: bool,
     /// When the agent connected, or `None` unless it is online and its results are current.
     pub connected_at: Option<Wall>,
-    /// The end of the latest outage of the site, or of the manager's, where shared targets often are.
-    pub site_back_at: Option<Wall>,
+    /// The finished outages of the site, and of the manager's, where shared targets often are.
+    pub site_outages: Vec<Span>,
     /// The time of the site's latest probe, if that failed.
     pub failed_at: Option<Wall>,
     /// The latest time at which another agent reached the target.
@@ -83,7 +84,11 @@ pub(crate) fn hold_loss(loss: &NewLoss, now: Wall) -> Option<Hold> {
     if loss.has_lost_dependency {
         return Some(Rule::Dependency.for_now());
     }
-    let grace_end = loss.site_back_at.map(|at| at.after(delays::GRACE)).unwrap_or_default();
+    // A line that keeps dropping must not put the loss off for ever.
+    let explains_until = loss.from.after(delays::GRACE + delays::LOST_TARGET);
+    let outages = loss.site_outages.iter().filter(|outage| outage.from < explains_until);
+    let grace_end =
+        outages.map(|outage| outage.until.after(delays::GRACE)).max().unwrap_or_default();
     let unexplained_from = loss.from.max(grace_end);
     let due = unexplained_from.after(delays::LOST_TARGET);
     if now < due {

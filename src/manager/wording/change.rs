@@ -185,7 +185,10 @@ pub(super) fn sites_of_past_loss<'b>(
 ) -> Vec<&'b str> {
     let losses = board.targets[target].partial_outage.sites.all_finished();
     losses
-        .filter(|(agent, loss)| loss.until == change.is.since && names.audience.has_agent(agent))
+        .filter(|(agent, loss)| {
+            (loss.from, loss.until) == (change.was.since, change.is.since)
+                && names.audience.has_agent(agent)
+        })
         .map(|(agent, _)| names.site(agent.as_str()))
         .collect()
 }
@@ -239,8 +242,13 @@ pub(super) fn describe_time(
         return None;
     }
     let zone = zone_of(board, subject, audience);
+    let down_since =
+        board.agents.find(subject.name()).and_then(|agent| board.agents[agent].site.down_since());
     let (words, problem) = match is.condition {
         Condition::Flapping if change.ends_site_outage() => ("the problem began at", was),
+        _ if is.condition.is_site_outage() && down_since > Some(is.since) => {
+            ("down repeatedly since", is)
+        }
         _ if !change.is_recovery() => ("since", is),
         Condition::Fine if was.since < is.since => ("the problem began at", was),
         _ => return None,

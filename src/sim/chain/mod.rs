@@ -128,10 +128,12 @@ fn silences_and_dependencies_apply_to_a_lost_target() {
         chain.silenced.clear();
         assert_eq!(chain.subjects_within(60), [LOST]);
     }
-    let targets = sales(r#", "depends_on": ["vpn"]"#) + r#", "vpn 198.51.100.7:80""#;
+    let targets = sales(r#", "depends_on": ["vpn"], "agents": ["north", "west", "local"]"#)
+        + r#", "vpn 198.51.100.7:80""#;
     let mut chain = failing_chain(&targets);
     chain.failing.insert(("north", "vpn"));
     assert_eq!(chain.subjects_within(400), ["vpn unreachable from North Street"]);
+    assert_eq!(urgencies(&chain, "ops"), [Urgency::Outage]);
     chain.failing.remove(&("north", "vpn"));
     assert_eq!(chain.subjects_within(400), ["vpn reachable again from North Street", LOST]);
 }
@@ -201,6 +203,7 @@ fn repeated_losses_are_damped() {
         chain.run(100);
     }
     assert_eq!(chain.told("ops").len(), 5);
+    assert_eq!(chain.obstacle("ops"), Some(Obstacle::Gate(Rule::Damping.until(at(3240)))));
     assert_eq!(chain.subjects_within(600), [REGAINED]);
 }
 

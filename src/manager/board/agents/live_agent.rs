@@ -260,7 +260,7 @@ impl LiveAgent {
         let announced = self.announced.0?;
         let notice = self.site.flapping_since().map(|since| Condition::Flapping.since(since));
         match self.hold.or(self.site.recovery_hold) {
-            Some(hold) => notice.filter(|_| hold.rule != Rule::Damping),
+            Some(hold) => notice.filter(|_| hold.rule != Rule::Damping && self.muted.is_none()),
             None if announced.is_fine() => notice.or(Some(self.site.stable(announced))),
             None => Some(
                 announced

@@ -368,7 +368,7 @@ impl SiteAlerts {
         self.muted_at >= Some(outage.until)
     }
 
-    pub(super) fn down_since(&self) -> Option<Wall> {
+    pub fn down_since(&self) -> Option<Wall> {
         self.ongoing.map(|ongoing| ongoing.since)
     }
 

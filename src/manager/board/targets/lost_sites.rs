@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use super::certainty::{Evidence, Round};
 use crate::base::units::AddressScope;
+use crate::manager::board::agents::Agents;
 use crate::manager::board::outages::FinishedOutages;
 use crate::manager::board::rows::{Role, Rows};
 use crate::manager::board::saved::{FinishedOutage, SiteLoss};
 use crate::manager::evaluate::health::State;
-use crate::manager::evaluate::layout::{RowNo, TargetNo};
+use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
 use crate::manager::evaluate::lost_target;
 use crate::manager::evaluate::timeline::Timeline;
 use crate::manager::gate::delays::{GRACE, REPEATED_LOSS};
@@ -195,10 +196,11 @@ impl LostSites {
             muted: concerned.map(|agent| agents[agent].muted).min().flatten(),
             ..Facts::default()
         };
+        if !is_confirmed && pending.is_some_and(|hold| hold.rule == Rule::Damping) {
+            return Facts { condition: None, hold: pending, ..facts };
+        }
         facts.stakes.is_like_outage = failing.any(|row| {
-            let is_needed = rows[row].role == Role::NamedSite
-                || rows[row].scope() == Some(AddressScope::Private);
-            is_needed && agents[rows.layout().agents[row]].urgent != Some(false)
+            is_needed(rows, row) && agents[rows.layout().agents[row]].urgent != Some(false)
         });
         facts
     }
@@ -212,6 +214,24 @@ fn is_up(rows: &Rows, target: TargetNo) -> bool {
 fn site_row(rows: &Rows, target: TargetNo, agent: &Name) -> Option<RowNo> {
     let mut all = rows.layout().rows_of(target);
     all.find(|row| rows[*row].agent == *agent && rows[*row].role != Role::Viewpoint)
+}
+
+/// Iterates over the finished outages of an agent's site, and of the manager's.
+fn site_outages(agents: &Agents, agent: AgentNo) -> impl Iterator<Item = Span> {
+    let sites = agents.built_in().into_iter().chain([agent]);
+    sites
+        .flat_map(|site| agents.site_timeline(site).incidents())
+        .filter(|outage| outage.until < Span::ALL.until)
+}
+
+/// Returns whether a site needs the target of `row`, or one that depends on it directly. It needs those
+/// that are private, or that are assigned to it by name.
+fn is_needed(rows: &Rows, row: RowNo) -> bool {
+    let children = &rows.layout().targets[rows.layout().target_of(row)].children;
+    let dependants = children.iter().filter_map(|child| site_row(rows, *child, &rows[row].agent));
+    dependants.chain([row]).any(|row| {
+        rows[row].role == Role::NamedSite || rows[row].scope() == Some(AddressScope::Private)
+    })
 }
 
 fn is_muted(round: Round<'_>, row: RowNo, loss: Span) -> bool {
@@ -228,8 +248,7 @@ fn was_missed(Evidence { rows, agents }: Evidence<'_>, row: RowNo, loss: Span) -
     let is_late = agents[agent].connected_link().is_some_and(|link| loss.until <= link.since);
     let is_regained =
         rows.timelines().row(row).outages().iter().any(|outage| outage.until == loss.until);
-    let sites = agents.built_in().into_iter().chain([agent]);
-    let outages = sites.flat_map(|site| agents.site_timeline(site).incidents());
+    let outages = site_outages(agents, agent);
     let explained = Spans::new(
         outages.map(|outage| Span { until: outage.until.after(GRACE), ..outage }).collect(),
     );
@@ -257,13 +276,12 @@ fn hold(
     let link = agent.connected_link().filter(|_| is_current);
     let resolves_nothing =
         link.and_then(|link| link.line).is_some_and(|line| line.resolves_nothing);
-    let own_site_back_at = agents.built_in().and_then(|own| agents[own].site.recovered_at);
     let others = rows.layout().rows_of(target).map(|other| &rows[other]);
     let mut loss = NewLoss {
         from,
         has_lost_dependency: resolves_nothing && matches!(rows[row].target.kind, CheckKind::Dns(_)),
         connected_at: link.map(|link| link.since),
-        site_back_at: agent.site.recovered_at.max(own_site_back_at),
+        site_outages: site_outages(agents, rows.layout().agents[row]).collect(),
         failed_at: rows[row].last_seen.filter(|_| rows[row].last_probe_failed()),
         reached_at: others
             .filter(|other| other.last_probe_succeeded())

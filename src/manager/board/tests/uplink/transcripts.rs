@@ -683,6 +683,7 @@ fn a_lost_target_follows_silences_and_is_damped() {
         "till@shop down 100-260, till@shop down 500-660, till@shop down 900-1060, end 1600",
         "till@shop down 100-260, till@shop down 500-660, till@shop down 1300-1460",
         "till@shop down 100-500, shop off 100-200",
+        "till@shop down 100-900, shop cut 160-180, shop cut 360-380, shop cut 560-580, shop cut 760-780",
         "till@shop down 120-280, manager stopped 100-320, manager stopped 420-424",
         "till@shop down 120-280, manager stopped 100-320, till muted 50-400",
         "till@shop down 100-400, set till agents=depot,local 300",
