@@ -441,7 +441,10 @@ impl Receiver {
         let for_audience = |outage: AlertEvent| source.event_for(outage.change, &self.part);
         let all_outages: Vec<AlertEvent> = finished_outages.into_iter().map(for_audience).collect();
         let mut own_entries = all_outages.clone();
-        own_entries.retain(|outage| self.needs_own_entry(outage, &all_outages, &events));
+        // A past outage opens no incident.
+        own_entries.retain(|outage| {
+            !self.rule.has_incidents() && self.needs_own_entry(outage, &all_outages, &events)
+        });
         events.extend(own_entries);
         for event in &mut events {
             event.set_urgency(self.urgency(source, event));

@@ -271,7 +271,11 @@ impl Receiver {
     }
 
     fn abandon_outdated_message(&mut self, source: &impl AlertSource, now: Wall) {
-        let replaceable = self.state.in_flight.as_ref().filter(|_| !self.rule.tracks_messages());
+        // An incident about the manager's own line would page just when that line has returned.
+        let replaceable = self.state.in_flight.as_ref().filter(|message| {
+            !self.rule.tracks_messages()
+                || (self.rule.has_incidents() && reports_own_outage(message))
+        });
         self.is_overtaken =
             replaceable.is_some_and(|message| self.is_no_longer_true(source, message, now));
         if self.is_outdated(now) {
@@ -599,6 +603,12 @@ impl Receiver {
         let age = Duration::from_millis(message.at.0.abs_diff(now.0));
         is_held || self.is_overtaken || age >= MESSAGE_LIFETIME
     }
+}
+
+fn reports_own_outage(message: &Notification) -> bool {
+    message.events.iter().any(|event| {
+        event.is.condition == Condition::UplinkDown && event.subject.name().as_str() == BUILT_IN
+    })
 }
 
 #[cfg(test)]

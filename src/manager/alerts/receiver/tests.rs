@@ -1337,3 +1337,18 @@ fn a_reminder_comes_before_a_recovery() {
     assert_eq!(message.events[0].subject.name().as_str(), "web");
     assert_eq!(message.events.len(), 2);
 }
+
+#[test]
+fn the_managers_own_outage_opens_no_incident_once_it_is_over() {
+    let url = "http://127.0.0.1:9/".parse().unwrap();
+    let way = DeliveryMethod::Webhook { url, body: PayloadFormat::PagerDuty };
+    let mut play = Play::new(AlertRule { way, ..rule() });
+    play.line = Line::Cut;
+    play.world.set(subject("local"), Condition::UplinkDown, 0);
+    play.world.set(subject("db"), Condition::Down, 0);
+    assert_eq!(play.until(50), [""; 0]);
+    play.line = Line::Works;
+    play.world.set(subject("local"), Condition::Fine, 50);
+    let sent = play.until(100).concat();
+    assert!(sent.contains("db down<up") && !sent.contains("local uplink down<"), "{sent}");
+}
