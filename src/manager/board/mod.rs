@@ -629,6 +629,15 @@ impl Board {
         ended
     }
 
+    /// Returns the outage of a target or site that the manager last learned had ended.
+    pub(crate) fn last_finished_outage(&self, subject: &Subject) -> Option<FinishedOutage> {
+        match subject {
+            Subject::Target(name) => self.ended(name).pop(),
+            Subject::Agent(name) => self.agents[self.agents.find(name)?].site.last_outage(),
+            _ => None,
+        }
+    }
+
     /// Returns how many milliseconds of `span` don't count as downtime for `target`, because its
     /// state was unknown or it was in a maintenance window that is excluded from uptime.
     pub(crate) fn uncounted_ms(&self, target: &Name, span: Span) -> u64 {

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use crate::base::text::table::fitted_table;
 use crate::base::units::format_age;
-use crate::manager::alerts::receiver::{Notified, Obstacle};
-use crate::manager::board::{AlertSource, BoardView};
+use crate::manager::alerts::receiver::{Notified, Obstacle, Receiver};
+use crate::manager::board::{AlertSource, Board, BoardView};
 use crate::manager::gate::{Hold, Rule};
 use crate::manager::runtime::Core;
 use crate::manager::silences::MutePeriod;
@@ -20,7 +20,7 @@ use crate::model::maintenance::{any_matches, selects_group};
 pub(super) fn alert_table(core: &Core, subjects: &[Subject], columns: usize) -> String {
     let now = core.now();
     let fleet = core.fleet();
-    let muted_until = muted_until(&core.silences().entries(&fleet, now), &subjects[0], &fleet, now);
+    let mutes = core.silences().entries(&fleet, now);
     let receivers = core.receivers.all();
     let board = core.board();
     let view = BoardView { board: &board, now };
@@ -29,26 +29,58 @@ pub(super) fn alert_table(core: &Core, subjects: &[Subject], columns: usize) -> 
     for receiver in receivers.iter().filter(|receiver| receiver.selects(&subjects[0])) {
         let mut shown = Vec::from_iter(subjects);
         shown.retain(|subject| {
-            receiver.last_told(subject).is_some()
-                || view.verdict(subject, &Selection::default()).has_problem()
-                || receiver.has_news(&view, subject, now)
+            receiver.selects(subject)
+                && (receiver.last_told(subject).is_some()
+                    || view.verdict(subject, &Selection::default()).has_problem()
+                    || receiver.has_news(&view, subject, now))
         });
         if shown.is_empty() {
             shown.push(&subjects[0]);
         }
         for subject in shown {
             let told = receiver.last_told(subject).map(|told| describe_told(subject, told, now));
+            let muted_until = muted_until(&mutes, subject, &fleet, now);
             let obstacle = receiver.obstacle(&view, subject, now);
             let reason =
                 obstacle.map(|it| describe_obstacle(it, subject, &fleet, muted_until, now));
-            rows.push([
-                receiver.rule.name.to_string(),
-                told.unwrap_or("-".to_string()),
-                reason.unwrap_or_default(),
-            ]);
+            let reason = reason.or_else(|| describe_unsent_outage(&board, receiver, subject));
+            let label = format!("{}{}", receiver.rule.name, qualifier(subject, &subjects[0]));
+            rows.push([label, told.unwrap_or("-".to_string()), reason.unwrap_or_default()]);
         }
     }
     fitted_table(["ALERT", "NOTIFIED", "HELD BACK"], rows, &[], columns)
+}
+
+/// Returns the suffix that tells a row about `subject` from that about the `main` one.
+fn qualifier(subject: &Subject, main: &Subject) -> String {
+    let part = match subject {
+        Subject::Locations(target) if main.is_site() => target.as_str(),
+        Subject::Locations(_) => "some sites",
+        Subject::Certificate(_) => "certificate",
+        Subject::Line(_) => "line",
+        Subject::Backup(_) => "backup line",
+        Subject::Coverage(_) => "targets",
+        _ => return String::new(),
+    };
+    format!(" ({part})")
+}
+
+/// Says why `receiver` hasn't heard of the latest finished outage of `subject`, if it hasn't.
+fn describe_unsent_outage(board: &Board, receiver: &Receiver, subject: &Subject) -> Option<String> {
+    let outage = board.last_finished_outage(subject)?;
+    if receiver.last_told(subject).is_some_and(|told| told.at >= outage.from) {
+        return None;
+    }
+    let reason = if outage.until.since(outage.from) < receiver.rule.group_wait {
+        "was shorter than group_wait"
+    } else if outage.no != 0 {
+        return None;
+    } else if subject.is_site() {
+        "was muted, or too short for this site"
+    } else {
+        "was muted, or part of other trouble"
+    };
+    Some(format!("its last outage {reason}"))
 }
 
 /// Returns the end of the longest of `periods` that mutes `subject` now.
@@ -80,8 +112,7 @@ fn describe_told(subject: &Subject, told: &Notified, now: Wall) -> String {
         (_, Condition::Gone) => "closed",
         (_, Condition::Away) => "no contact",
         (Subject::Locations(_), Condition::Fine) => "reachable again",
-        (Subject::Certificate(_), Condition::Fine) => "certificate valid",
-        (Subject::Line(_), Condition::Fine) => "line up",
+        (Subject::Certificate(_), Condition::Fine) => "valid",
         (Subject::Backup(_), Condition::Fine) => "on main line",
         (Subject::Backup(_), _) => "on backup line",
         (Subject::Coverage(_), Condition::Fine) => "monitoring again",
@@ -142,7 +173,7 @@ fn describe_rule(rule: Rule, subject: &Subject, fleet: &Fleet) -> String {
         Rule::Unsteady => "the site keeps failing, so only a longer outage is sent",
         Rule::OwnLine => "the manager's own line may be the cause",
         Rule::Reconnect => "the manager was away, and agents get time to reconnect",
-        Rule::NewAddress => "the manager may have a new address",
+        Rule::NewAddress => "nothing is urgent while the manager may have a new address",
     };
     text.to_string()
 }

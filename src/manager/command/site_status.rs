@@ -9,7 +9,7 @@ use crate::base::text::table::fitted_table;
 use crate::base::text::{escape, format_list, wrap};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_incident_length, format_length};
-use crate::manager::board::{AgentStatus, Snapshot};
+use crate::manager::board::{AgentStatus, Snapshot, State};
 use crate::manager::command::alert_status::alert_table;
 use crate::manager::display::line::{describe_quality, is_lan_down, line_facts, line_hints};
 use crate::manager::evaluate::site::LineState;
@@ -57,8 +57,13 @@ pub(super) fn site_status(
     let (listed, omitted) = incidents.split_at(incidents.len().min(LISTED_MAX));
 
     let mut out = current_state(agent, now, columns);
-    let subjects = [Subject::Agent, Subject::Line, Subject::Backup, Subject::Coverage]
-        .map(|subject| subject(agent.name.clone()));
+    let mut subjects = [Subject::Agent, Subject::Line, Subject::Backup, Subject::Coverage]
+        .map(|subject| subject(agent.name.clone()))
+        .to_vec();
+    let lost = snapshot.rows.iter().filter(|row| {
+        row.agent == agent.name && row.state == State::Down && row.overall.is_partly_down
+    });
+    subjects.extend(lost.take(LISTED_MAX).map(|row| Subject::Locations(row.target.clone())));
     out += &alert_table(core, &subjects, columns);
     out += &incident_table(listed, &snapshot.zone, "ongoing", columns);
     out += &address_table(&site, LISTED_MAX, &snapshot.zone, columns);

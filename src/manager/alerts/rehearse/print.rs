@@ -70,6 +70,18 @@ impl Rehearsal {
         let until = zone.local(self.window.until).date_and_minute();
         let mut out =
             format!("Messages that {rules} would have sent from {from} to {until}\n\n{table}");
+        out.push('\n');
+        for compared in &self.receivers {
+            let [current, candidate] = [&compared.current, &compared.candidate].map(|sent| {
+                sent.iter().flatten().filter(|message| message.urgency().wakes()).count()
+            });
+            let change = if current == candidate {
+                String::new()
+            } else {
+                format!(", instead of {current}")
+            };
+            let _ = writeln!(out, "Urgent for {}: {candidate}{change}", compared.receiver);
+        }
         self.write_messages(&mut out, zone);
         for compared in &self.receivers {
             self.write_missed(&mut out, compared, zone);
@@ -96,7 +108,8 @@ impl Rehearsal {
             let time = zone.local(message.at).date_and_minute();
             let indent = " ".repeat(time.len() + 2);
             let text = message.text().replace('\n', &format!("\n{indent}"));
-            let _ = writeln!(out, "{time}  {receiver}  {text}");
+            let mark = if message.urgency().wakes() { " (urgent)" } else { "" };
+            let _ = writeln!(out, "{time}  {receiver}{mark}  {text}");
         }
     }
 

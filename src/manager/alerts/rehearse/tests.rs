@@ -87,7 +87,9 @@ Messages that a\\x0ab would have sent from 2026-12-03 02:00 UTC to 2026-12-03 03
 RECEIVER  NOW  WITH FILE
 phone       4          1
 
-2026-12-03 02:10 UTC  phone  down: refused
+Urgent for phone: 1, instead of 2
+
+2026-12-03 02:10 UTC  phone (urgent)  down: refused
 
 phone would not have been notified of 1 outage (longest first):
 2026-12-03 02:00 UTC  db  2m

@@ -14,7 +14,7 @@ use crate::manager::evaluate::blindness::Blindness;
 use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::manager::evaluate::record_router::RecordRouter;
 use crate::manager::evaluate::site::{Anchors, Away, Connectivity, Guess, offline_since};
-use crate::manager::gate::{self, Hold, Rule};
+use crate::manager::gate::{self, Hold, Rule, delays};
 use crate::manager::silences::Cause;
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::config::{AgentNames, BUILT_IN, Catalogue, FleetAgent, Matcher};
@@ -278,6 +278,8 @@ impl LiveAgent {
             Some(hold)
         } else if announced.condition.is_site_outage() != is_out {
             Some(Rule::Uncertain.for_now())
+        } else if self.may_await_dns(now) {
+            Some(Rule::NewAddress.until(announced.since.after(delays::NEW_ADDRESS)))
         } else if announced.is_fine() && !self.site.steadiness.is_flapping(now) {
             self.site
                 .flapping_since()

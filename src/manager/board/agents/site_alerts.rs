@@ -368,6 +368,10 @@ impl SiteAlerts {
         self.muted_at >= Some(outage.until)
     }
 
+    pub fn last_outage(&self) -> Option<FinishedOutage> {
+        self.finished[0].all().last().copied()
+    }
+
     pub fn down_since(&self) -> Option<Wall> {
         self.ongoing.map(|ongoing| ongoing.since)
     }
