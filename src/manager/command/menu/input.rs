@@ -69,6 +69,13 @@ impl View<'_> {
     pub(super) fn parse(&self, line: &str) -> Result<Request> {
         let words: Vec<&str> = line.split_whitespace().collect();
         let first = words.first().copied().unwrap_or_default();
+        // `urgent` could name a new target before it became a key, and no address is a value of it.
+        if let Some(("urgent", rest)) = line.split_once([' ', '=']) {
+            let rest = rest.trim();
+            if rest.contains(['.', ':']) && !rest.contains([' ', '=']) {
+                return Ok(add_request(line));
+            }
+        }
         if let Some(entry) = self.selected {
             // `status` is both a key and a command, and only the command is followed by a name.
             let is_command = find_program(first).is_some()
@@ -125,7 +132,7 @@ impl View<'_> {
             _ if has_settings(&words) => self.parse_setting(&entry?, after_first_word(line)),
             _ => {
                 require_target(line)?;
-                Ok(Request::Command(["add", "--", line].map(str::to_string).into()))
+                Ok(add_request(line))
             }
         }
     }
@@ -383,6 +390,10 @@ pub(super) fn require_target(line: &str) -> Result<()> {
     Ok(())
 }
 
+fn add_request(line: &str) -> Request {
+    Request::Command(["add", "--", line].map(str::to_string).into())
+}
+
 fn after_first_word(line: &str) -> &str {
     line.trim().split_once(char::is_whitespace).map_or("", |(_, rest)| rest.trim_start())
 }
@@ -407,6 +418,17 @@ fn has_settings(words: &[&str]) -> bool {
 mod tests {
     use super::*;
     use crate::model::config::{KeyRule, parse_fleet};
+
+    #[test]
+    fn urgent_names_a_new_target_if_an_address_follows() {
+        let fleet = Fleet::default();
+        let view = View { fleet: &fleet, listed: &[], selected: None };
+        for (line, is_added) in
+            [("urgent h:1", true), ("urgent 10.0.0.7", true), ("urgent false", false)]
+        {
+            assert_eq!(matches!(view.parse(line), Ok(Request::Command(_))), is_added, "{line}");
+        }
+    }
 
     #[test]
     fn a_port_is_set_as_part_of_the_address() {
