@@ -81,7 +81,7 @@ impl Rows {
         }
         let grouped: HashSet<&Name> = fleet.groups.iter().flat_map(|group| &group.agents).collect();
         for (name, entries) in fleet.targets_by_agent() {
-            let is_site = lost_target::is_site(&name, grouped.iter().copied());
+            let is_site = lost_target::is_site(name, grouped.iter().copied());
             self.rows.reserve(entries.len());
             for (monitored, entry) in fleet.monitored(&entries).zip(&entries) {
                 let old_row = old_rows.remove(&(name.clone(), entry.name.clone()));
