@@ -21,9 +21,19 @@ pub struct TargetSummary {
     pub p95_us: u64,
 }
 
-/// When results are reconstructed from a summary, one in every `P95_EVERY` gets the summary's
-/// 95th-percentile latency.
-const P95_EVERY: u64 = 20;
+/// The latencies that reconstructed results take in turn, as a percentage of the way from the median to
+/// the 95th percentile or, if negative, to the minimum.
+///
+/// They follow a log-normal distribution. A tenth has the 95th percentile, so that the percentile of many
+/// summaries lies amid theirs. High and low values alternate, so that they invent no slow period.
+const SPREAD: [i64; 20] =
+    [100, 0, 0, -12, 20, -43, 36, -59, 61, -84, 100, -69, 46, -50, 27, -35, 14, -27, 8, -20];
+
+/// Returns the entry of [`SPREAD`] for a result between the first and the last of `count`. A part of one
+/// round would be lopsided, so in a short series they all have the median.
+fn spread_at(index: u64, count: u64) -> i64 {
+    if count < SPREAD.len() as u64 + 2 { 0 } else { SPREAD[index as usize % SPREAD.len()] }
+}
 
 impl TargetSummary {
     /// Computes the statistics of `(start time, latency in microseconds)` pairs, which must be
@@ -48,29 +58,36 @@ impl TargetSummary {
     /// Reconstructs a series of results with approximately these statistics.
     ///
     /// The results are evenly spaced in time. The first has the minimum latency, the last has the
-    /// maximum, and one in twenty has the 95th-percentile latency. The rest share a latency that is
-    /// chosen to preserve the mean.
+    /// maximum, and the rest are spread around a median that is chosen to preserve the mean.
     pub fn results(&self) -> ReconstructedResults {
-        let TargetSummary { count, from, to, min_us, mean_us, max_us, p95_us, .. } = *self;
-        let p95_count = count.saturating_sub(2) / P95_EVERY;
-        let typical_count = count.saturating_sub(2 + p95_count);
-
-        let total_us = u128::from(mean_us) * u128::from(count);
-        let fixed_us =
-            u128::from(min_us) + u128::from(max_us) + u128::from(p95_us) * u128::from(p95_count);
-        let share_us = total_us.saturating_sub(fixed_us) / u128::from(typical_count.max(1));
-        let typical_us = u64::try_from(share_us).unwrap_or(u64::MAX).clamp(min_us, max_us);
-
+        let TargetSummary { count, from, to, min_us, max_us, p95_us, .. } = *self;
         ReconstructedResults {
             next: 0,
             count,
             from,
             span_ms: to.0 - from.0,
             min_us,
-            typical_us,
+            typical_us: self.estimate_median(),
             p95_us,
             max_us,
         }
+    }
+
+    /// Returns the median with which the reconstructed results have the summary's mean.
+    fn estimate_median(&self) -> u64 {
+        let inner_count = self.count.saturating_sub(2);
+        let mut above = 0;
+        let mut below = 0;
+        for percent in (1..=inner_count).map(|index| spread_at(index, self.count)) {
+            let side = if percent > 0 { &mut above } else { &mut below };
+            *side += u128::from(percent.unsigned_abs());
+        }
+        let [min, mean, p95, max] =
+            [self.min_us, self.mean_us, self.p95_us, self.max_us].map(u128::from);
+        let fixed = 100 * (min + max) + above * p95 + below * min;
+        let rest = (100 * mean * u128::from(self.count)).saturating_sub(fixed);
+        let weight = 100 * u128::from(inner_count) - above - below;
+        (rest / weight.max(1)).min(p95).max(min) as u64
     }
 
     /// Checks that the statistics are consistent with each other.
@@ -129,10 +146,12 @@ impl Iterator for ReconstructedResults {
             self.max_us
         } else if index == 0 {
             self.min_us
-        } else if index % P95_EVERY == 0 {
-            self.p95_us
         } else {
-            self.typical_us
+            let percent = spread_at(index, self.count);
+            let end_us = if percent > 0 { self.p95_us } else { self.min_us };
+            let step_us =
+                self.typical_us.abs_diff(end_us).saturating_mul(percent.unsigned_abs()) / 100;
+            if percent > 0 { self.typical_us + step_us } else { self.typical_us - step_us }
         };
         let offset_ms = self.span_ms * index / (self.count - 1).max(1);
         Some((Wall(self.from.0 + offset_ms), us))
@@ -151,6 +170,7 @@ impl ReconstructedResults {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sys::clock::simulated::SeededRng;
 
     fn web() -> Name {
         "web".parse().unwrap()
@@ -182,6 +202,39 @@ mod tests {
             assert!(times, "{count}");
             assert_eq!(again.max_us, sums.max_us, "{count}");
             assert!(again.mean_us.abs_diff(sums.mean_us) < 60, "{count}");
+        }
+    }
+
+    #[test]
+    fn the_percentiles_of_a_day_survive_its_summaries() {
+        // The results in half an hour, the width of their distribution, and the evening's slowdown.
+        for (count, sigma, evening) in
+            [(180, 0.5, 1.0), (180, 0.1, 1.0), (180, 0.5, 2.0), (1800, 0.6, 1.0), (60, 0.3, 1.0)]
+        {
+            let mut dice = SeededRng::new(1);
+            let mut measured = Vec::new();
+            let mut rebuilt = Vec::new();
+            for half_hour in 0..48 {
+                let median_us = if half_hour < 36 { 80_000.0 } else { 80_000.0 * evening };
+                let mut results = Vec::new();
+                for at in 0..count {
+                    let normal =
+                        (0..12).map(|_| dice.below(1_000) as f64 / 1_000.0).sum::<f64>() - 6.0;
+                    results.push((Wall(at), (median_us * (sigma * normal).exp()) as u64));
+                }
+                rebuilt.extend(TargetSummary::from_results(web(), &results).results());
+                measured.extend(results);
+            }
+            measured.sort_by_key(|(_, us)| *us);
+            rebuilt.sort_by_key(|(_, us)| *us);
+            for percent in [50, 95] {
+                let [exact, found] =
+                    [&measured, &rebuilt].map(|all| all[all.len() * percent / 100].1);
+                assert!(
+                    exact.abs_diff(found) * 20 <= exact,
+                    "{count} {sigma}: {found} for {exact}"
+                );
+            }
         }
     }
 }
