@@ -1,7 +1,7 @@
 //! Recent statistics of each target, for the status page, badges, the API and metrics.
 //!
 //! A background thread replays the last 90 days of each agent's stored records, and then follows
-//! new records as they are written. When the fleet changes, or a clock correction moves the
+//! new records as they are written. When an edit affects the evaluation, or a clock correction moves the
 //! timestamps of stored records, the thread replays everything again. Until that replay finishes,
 //! queries are answered from the previous data.
 
@@ -264,7 +264,7 @@ impl HistoryReader {
         let now = core.now();
         let clock_corrections = core.retroactive_corrections.load(Ordering::Relaxed);
         if clock_corrections == self.clock_corrections
-            && trends.lock_data().past.is_current(&fleet, now)
+            && trends.lock_data().past.keep_current(&fleet, now)
         {
             return self.read_new(core, trends, now);
         }
@@ -337,10 +337,9 @@ impl HistoryReader {
 }
 
 impl HistoryWindow<Charts> {
-    /// Returns whether this data is still usable: it was built for `fleet`, and the period that it
-    /// covers has not ended at `now`.
-    fn is_current(&self, fleet: &Arc<Fleet>, now: Wall) -> bool {
-        Arc::ptr_eq(&self.fleet, fleet) && now < self.scope.window.until
+    /// Applies any edit of the fleet, and returns whether this data is still usable at `now`.
+    fn keep_current(&mut self, fleet: &Arc<Fleet>, now: Wall) -> bool {
+        now < self.scope.window.until && self.follow_edit(fleet)
     }
 
     /// Returns a target's probe counts per hour or day, from `agent` or summed over all agents.
@@ -600,6 +599,28 @@ mod tests {
                 total.merge(&bar);
             }
             assert_eq!(total.probes, all[0], "{series:?}");
+        }
+    }
+
+    #[test]
+    fn only_an_edit_that_affects_the_evaluation_needs_the_history() {
+        let edited = |before: &Fleet, keys: &str, at| {
+            let text =
+                format!(r#"{{"targets":[{{"name":"till","address":"127.0.0.1:3"{keys}}}]}}"#);
+            let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+            Arc::new(Fleet { catalogue: before.catalogue.updated(&fleet, at), ..fleet })
+        };
+        let data = tempfile::tempdir().unwrap();
+        let fleet = edited(&Fleet::default(), "", NOW.before(DAY));
+        for (keys, is_kept) in [
+            ("", true),
+            (r#","title":"Till","tags":["shop"]"#, true),
+            (r#","title":"Till","down_after":7"#, false),
+            (r#","group":"acme""#, false),
+        ] {
+            let scope = Scope::new(last_days(3, NOW.after(DAY)), &fleet, CHANGES_MAX).unwrap();
+            let mut past = HistoryWindow::<Charts>::evaluate(data.path(), &fleet, scope).unwrap();
+            assert_eq!(past.keep_current(&edited(&fleet, keys, NOW), NOW), is_kept, "{keys}");
         }
     }
 }

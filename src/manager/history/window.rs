@@ -238,6 +238,27 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         days.and(sites)
     }
 
+    /// Switches to an edited `fleet`. Returns false if the history has to be read again for that.
+    pub(super) fn follow_edit(&mut self, fleet: &Arc<Fleet>) -> bool {
+        if Arc::ptr_eq(&self.fleet, fleet) {
+            return true;
+        }
+        let catalogue = fleet.catalogue();
+        let [before, after] =
+            [&self.fleet, fleet].map(|it| it.agents.iter().map(|agent| &agent.name));
+        if !before.eq(after) || !catalogue.evaluates_like(&self.scope.catalogue) {
+            return false;
+        }
+        for (agent, replays) in &mut self.replays {
+            for replay in replays.values_mut() {
+                replay.matcher.update(agent, &catalogue);
+            }
+        }
+        self.scope.catalogue = catalogue;
+        self.fleet = Arc::clone(fleet);
+        true
+    }
+
     /// Applies a record that was stored after the call to [`HistoryWindow::read`]. Returns the
     /// matcher that maps this agent's records to targets.
     pub(crate) fn apply(

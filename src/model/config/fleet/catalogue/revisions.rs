@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use super::Catalogue;
-use super::entry::TargetId;
+use super::entry::{Change, TargetId, Traits};
 use super::target::{CatalogueTarget, Version};
 use crate::model::config::Selection;
 use crate::model::maintenance::Span;
@@ -50,6 +50,29 @@ impl Rewrite {
 }
 
 impl Catalogue {
+    /// Returns whether the edits since `earlier` changed nothing that affects how records are evaluated.
+    pub(crate) fn evaluates_like(&self, earlier: &Catalogue) -> bool {
+        let Some(edits) = self.entries.strip_prefix(&earlier.entries[..]) else { return false };
+        // Entries from the future move when the clock passes them.
+        self.dated_for.until == earlier.dated_for.until
+            && edits.iter().all(|entry| earlier.is_only_descriptive(&entry.change))
+    }
+
+    /// Returns whether `change` concerns only titles, tags, goals or zones.
+    fn is_only_descriptive(&self, change: &Change) -> bool {
+        let Change::Target(id, new) = change else {
+            return matches!(change, Change::WindowTitle(..) | Change::Terms(..));
+        };
+        let Some(target) = self.by_id(*id).filter(|target| target.is_listed()) else {
+            return false;
+        };
+        let old = &target.latest().state;
+        let Traits { title, tags, goal, .. } = Traits::clone(&old.traits);
+        old.name == new.name
+            && old.address == new.address
+            && *old.traits == Traits { title, tags, goal, ..Traits::clone(&new.traits) }
+    }
+
     /// Returns the edits after the end of `period` that changed it for `selection`.
     pub(crate) fn revisions(&self, period: Span, selection: &Selection) -> Revisions<'_> {
         let mut revisions = Revisions::new();
