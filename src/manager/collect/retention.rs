@@ -75,6 +75,13 @@ impl Shared {
         }
     }
 
+    /// Like [`Shared::save_runs`], but only for the agents that have a run that was never saved.
+    pub(crate) fn save_new_runs(&self) {
+        if let Err(error) = self.each_history(History::save_new_runs) {
+            self.report_failure(format!("history: {error}"));
+        }
+    }
+
     /// Compacts or deletes records until the total size of all histories is within `history_limit`.
     /// Call this after starting a new segment.
     pub fn enforce_retention(&self) {

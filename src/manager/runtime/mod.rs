@@ -40,9 +40,11 @@ use crate::sys::threads::{self, STACK_BYTES, lock};
 
 /// Time between housekeeping rounds, each of which checks whether the fleet file has changed.
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(2);
-/// Number of housekeeping rounds between deletions of old history. Agent state is saved at the same
-/// interval, because more frequent saves would account for half of all disk writes.
+/// Number of housekeeping rounds between deletions of old history, and between saves of agents' states.
 const RETAIN_ROUNDS: u64 = 60;
+/// Number of rounds between saves that only record progress, which a restart recovers from the records.
+/// Replacing a file writes about 90 kB to the disk, however small it is.
+const PROGRESS_ROUNDS: u64 = 5 * RETAIN_ROUNDS;
 
 /// The state of the file from which the current fleet was loaded.
 #[derive(Default)]
@@ -260,20 +262,24 @@ impl Core {
         self.end_silences();
         self.save_announced();
         let is_retaining = round % RETAIN_ROUNDS == 0;
-        // Also save each agent's state in the first round after startup, so that a recent timestamp
-        // is on disk. After a reboot, a host without a real-time clock uses that timestamp as a
-        // lower bound for the current time.
-        let is_saving = is_retaining || round == 1;
-        for link in self.all_links() {
+        let saves_progress = round % PROGRESS_ROUNDS == 0;
+        for (index, link) in self.all_links().iter().enumerate() {
             link.check_key();
             link.check_clone();
-            if link.update_absences() || is_saving {
+            // Keep a recent timestamp on disk. After a reboot, a host without a real-time clock uses it as
+            // a lower bound for the current time.
+            let saves_time = round == 1 || (is_retaining && index == 0);
+            if link.update_absences()
+                || saves_time
+                || saves_progress
+                || (is_retaining && link.has_unsaved_news())
+            {
                 self.report_if_failed(link.save_if_changed());
             }
         }
         if is_retaining {
             self.enforce_retention();
-            self.save_runs();
+            if saves_progress { self.save_runs() } else { self.save_new_runs() }
         }
     }
 

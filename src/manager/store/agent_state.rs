@@ -6,8 +6,9 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::base::crc32::crc32;
 use crate::base::error::Result;
-use crate::base::json::object_fields;
+use crate::base::json::{Field, object_fields};
 use crate::base::sort::CompactSort;
 use crate::manager::board::RowState;
 use crate::manager::evaluate::site::{Absence, ONGOING, RESTART_MAX, SiteContext, Verdict};
@@ -135,6 +136,22 @@ impl AgentState {
         // `Wall(0)` means that the state has never been saved.
         let saved = if self.saved == Wall(0) { now } else { self.saved.min(now) };
         self.evaluated_until.filter(|_| self.has_backlog).map_or(saved, |at| at.min(saved))
+    }
+
+    /// Returns a checksum of the state, without the parts that change with every keepalive.
+    pub(crate) fn checksum_without_progress(mut self) -> u32 {
+        self.saved = Wall(0);
+        self.evaluated_until = None;
+        self.compared_up_ms = None;
+        self.clock_offset_ms = self.clock_offset_ms.map(|ms| ms / 1_000);
+        self.boots.clear();
+        for range in &mut self.announced_epochs {
+            *range = EpochRange { first: 0, last: 0, ..*range };
+        }
+        for setting in &mut self.clock_sets {
+            setting.up_ms = None;
+        }
+        crc32(self.json().as_bytes())
     }
 
     /// Returns how many records the agent had in its spool, according to its latest report.
@@ -366,5 +383,22 @@ mod tests {
             (state.saved, state.boots, state.clock_sets.len()),
             (Wall(2), vec![("b".into(), -3)], 1)
         );
+    }
+
+    #[test]
+    fn only_progress_leaves_the_checksum_unchanged() {
+        let run = |epoch, last| vec![EpochRange { epoch: Epoch(epoch), first: 1, last }];
+        let state = || AgentState { announced_epochs: run(1, 5), ..AgentState::default() };
+        for (changed, is_progress) in [
+            (AgentState { saved: Wall(9), evaluated_until: Some(Wall(9)), ..state() }, true),
+            (AgentState { announced_epochs: run(1, 9), ..state() }, true),
+            (AgentState { announced_epochs: run(2, 5), ..state() }, false),
+            (AgentState { clock_sets: vec![ClockSetting::default()], ..state() }, false),
+            (AgentState { has_backlog: true, ..state() }, false),
+        ] {
+            let is_same =
+                changed.clone().checksum_without_progress() == state().checksum_without_progress();
+            assert_eq!(is_same, is_progress, "{changed:?}");
+        }
     }
 }

@@ -383,6 +383,10 @@ impl History {
         self.runs.save()
     }
 
+    pub(crate) fn save_new_runs(&mut self) -> Result<()> {
+        if self.runs.has_new_run { self.runs.save() } else { Ok(()) }
+    }
+
     pub fn bytes(&self) -> u64 {
         self.index.bytes()
     }

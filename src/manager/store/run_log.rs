@@ -66,6 +66,8 @@ pub struct Runs {
     file: StateFile,
     runs: HashMap<Epoch, KnownRun>,
     is_dirty: bool,
+    /// Whether the file lacks a run altogether, rather than only its latest records.
+    pub(super) has_new_run: bool,
 }
 
 /// Returns the path of the file that lists an agent's runs. Each start of the agent begins a new
@@ -87,7 +89,8 @@ impl Runs {
     /// Damaged lines are skipped.
     pub fn read(path: &Path) -> Result<(Runs, bool)> {
         let file = StateFile::new(path.to_path_buf(), "a list of runs").with_limit(FILE_BYTES_MAX);
-        let mut runs = Runs { file: file.clone(), runs: HashMap::new(), is_dirty: false };
+        let mut runs =
+            Runs { file: file.clone(), runs: HashMap::new(), is_dirty: false, has_new_run: false };
         let is_intact = file.read_with(|bytes| Ok(runs.add_lines(bytes)))?;
         Ok((runs, is_intact == Some(true)))
     }
@@ -131,6 +134,7 @@ impl Runs {
         }
         self.write_padded(&text)?;
         self.is_dirty = false;
+        self.has_new_run = false;
         Ok(())
     }
 
@@ -206,6 +210,7 @@ impl Runs {
         run.run = end.epoch;
         run.order = end.order;
         if end.last >= run.end.last && run.end != mark(end) {
+            self.has_new_run |= run.end.last == 0;
             run.end = mark(end);
             self.is_dirty = true;
         }
@@ -234,6 +239,7 @@ impl Runs {
     /// policy.
     pub fn catch_up(&mut self, index: &Index, agent: Id, is_intact: bool) -> Result<()> {
         self.is_dirty |= !is_intact;
+        self.has_new_run |= !is_intact;
         for epoch in index.epochs() {
             let first = &epoch.segments[0].base;
             if !is_intact && first.last > self.get(epoch.epoch).deleted.last {

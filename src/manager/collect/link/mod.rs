@@ -116,6 +116,8 @@ struct Inner {
     sync_took: Duration,
     /// Whether `state` has changed since it was last saved.
     unsaved: bool,
+    /// The [checksum](AgentState::checksum_without_progress) of the state on disk.
+    saved_checksum: Option<u32>,
     /// Whether `state` must be saved promptly, because reports read the change from disk. That
     /// applies to a new or reclassified disconnection, and to a step of the manager's clock.
     is_save_due: bool,
@@ -525,6 +527,17 @@ impl Link {
         lock(&self.inner).link_state()
     }
 
+    /// Returns whether the agent's state has changed in a way that its stored records don't show.
+    pub(crate) fn has_unsaved_news(&self) -> bool {
+        let inner = lock(&self.inner);
+        // Without targets, no records show that the agent was connected.
+        let is_idle = self.manager.board().row_states(&self.name).is_empty();
+        is_idle
+            || inner.state.has_backlog
+            || inner.shown.unstored.is_some()
+            || inner.saved_checksum != Some(inner.state.clone().checksum_without_progress())
+    }
+
     /// Saves the agent's state file if the state has changed.
     pub fn save_if_changed(&self) -> Result<()> {
         let _one_at_a_time = lock(&self.saving);
@@ -544,6 +557,7 @@ impl Link {
         drop(board);
         inner.state.saved = now;
         let state = AgentState { states, ..inner.state.clone() };
+        inner.saved_checksum = Some(inner.state.clone().checksum_without_progress());
         let was_due = std::mem::take(&mut inner.is_save_due);
         // Release the lock, because saving can take seconds and would block incoming results.
         drop(inner);
@@ -552,6 +566,7 @@ impl Link {
         if saved.is_err() {
             let mut inner = lock(&self.inner);
             inner.unsaved = true;
+            inner.saved_checksum = None;
             inner.is_save_due |= was_due;
         }
         saved

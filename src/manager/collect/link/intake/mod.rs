@@ -13,7 +13,7 @@ use super::store::Store;
 use super::{BACKLOG_SYNC_INTERVAL, Contact, Inner, Link, NEVER, SYNC_INTERVAL, lock};
 use crate::base::error::{Error, Result};
 use crate::base::text::truncate;
-use crate::base::units::format_count;
+use crate::base::units::{format_count, micros};
 use crate::manager::store::clock_correction::Clocks;
 use crate::model::config::Capabilities;
 use crate::model::line::LineAddresses;
@@ -277,17 +277,18 @@ impl Intake {
         self.link.publish();
     }
 
-    /// Schedules the next fsync. It is due after the `--flush` interval, or sooner if many records
+    /// Schedules the next fsync. It is due within the `--flush` interval, or sooner if many records
     /// are waiting. While the agent delivers a backlog, fsyncs are more frequent, but are spaced
     /// out so that they normally take at most a fifth of the time.
     fn schedule_sync(&mut self) {
         let inner = lock(&self.link.inner);
+        let now = clock::mono();
         let delay = match (inner.shown.to_fetch, self.unsynced) {
-            (0, ..UNSYNCED_MAX) => self.link.manager.options.flush,
+            (0, ..UNSYNCED_MAX) => time_to_common_sync(now, self.link.manager.options.flush),
             (0, _) => SYNC_INTERVAL,
             _ => BACKLOG_SYNC_INTERVAL.max(inner.sync_took * 4).min(SYNC_INTERVAL),
         };
-        let at = clock::mono().after(delay);
+        let at = now.after(delay);
         self.sync_at = Some(self.sync_at.map_or(at, |scheduled| scheduled.min(at)));
     }
 
@@ -441,6 +442,12 @@ impl Inner {
             if version == env!("CARGO_PKG_VERSION") { None } else { Some(version.to_string()) };
         is_first
     }
+}
+
+/// Returns the time until the next multiple of `interval`. All histories are synced then, so that they
+/// share the commits of the file system's journal.
+fn time_to_common_sync(now: Mono, interval: Duration) -> Duration {
+    interval - Duration::from_micros(now.0 % micros(interval).max(1))
 }
 
 #[cfg(test)]
