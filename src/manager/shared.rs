@@ -17,6 +17,7 @@ use crate::base::units::HostPort;
 use crate::manager::board::Board;
 use crate::manager::silences::{SilenceRequest, Silences, all_up};
 use crate::manager::store::agent_state;
+use crate::manager::store::archive::ArchiveStore;
 use crate::manager::store::history::History;
 use crate::model::budget::Cost;
 use crate::model::config::{self, Catalogue, Fleet, KeyRule};
@@ -104,6 +105,7 @@ pub struct Shared {
     muting: Mutex<()>,
     /// All histories, including those of agents that left the fleet.
     pub histories: Mutex<HashMap<Id, HistorySlot>>,
+    pub(crate) archive: ArchiveStore,
     pub syncers: Arc<Pool>,
     /// Ensures that only one thread at a time deletes records from the histories.
     pub retaining: Mutex<()>,
@@ -147,6 +149,7 @@ impl Shared {
             silences: Mutex::new(Arc::new(Silences::load(data)?)),
             muting: Mutex::default(),
             histories: Mutex::default(),
+            archive: ArchiveStore::default(),
             syncers: Pool::new("sync", STACK_BYTES, SYNCS_MAX),
             retaining: Mutex::default(),
             history_limit: files::disk_quota(data, options.history_limit),

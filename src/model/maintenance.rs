@@ -169,6 +169,15 @@ impl Field for Span {
 impl Span {
     pub const ALL: Span = Span { from: Wall(0), until: Wall(u64::MAX) };
 
+    /// Returns the shortest span that contains both.
+    pub(crate) fn hull(self, other: Span) -> Span {
+        Span { from: self.from.min(other.from), until: self.until.max(other.until) }
+    }
+
+    pub(crate) fn middle(self) -> Wall {
+        Wall(self.until.0 - self.until.0.saturating_sub(self.from.0) / 2)
+    }
+
     /// Returns the intersection with `other`, or `None` if it is empty.
     pub fn overlap(self, other: Span) -> Option<Span> {
         let from = self.from.max(other.from);

@@ -17,6 +17,7 @@ mod table;
 mod tcp;
 mod traffic;
 mod web;
+mod years;
 
 use support::Dir;
 use table::Table;
@@ -43,6 +44,8 @@ const PARTS: &[(&str, Measure)] = &[
     ("judge", manager::judge),
     ("history", manager::history),
     ("month", manager::month),
+    ("years", years::years),
+    ("card", years::card),
     ("edits", edits::edits),
     ("scale", scale::scale),
     ("embedded", tcp::embedded),

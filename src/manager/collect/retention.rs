@@ -6,6 +6,9 @@
 //! deleted instead. If other programs fill the disk, stored records are kept and new ones wait on
 //! the agents.
 //!
+//! An agent's archive counts as a part of its history. Its oldest day is deleted if it outweighs the
+//! records of the largest history, or if it is the largest of archives that exceed a quarter of the limit.
+//!
 //! An agent that stays within its share (the limit divided by the number of agents) never loses
 //! records because of another agent. Space that one agent doesn't need is available to the others.
 //! Only one history is locked at a time.
@@ -18,6 +21,8 @@ use crate::base::error::{Error, Result};
 use crate::base::sort::CompactSort;
 use crate::base::units::{format_count, format_size};
 use crate::manager::shared::{HistorySlot, Shared};
+use crate::manager::store::archive::{ArchiveDir, Day};
+use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::history::{History, SEGMENT_BYTES_MAX};
 use crate::manager::store::tail::exported;
 use crate::manager::store::{replay, run_log};
@@ -30,6 +35,8 @@ use crate::sys::{clock, files, log};
 /// files. Only whole segments can be deleted, so each should be a small part of the share.
 const SEGMENTS_PER_SHARE: u64 = 16;
 const SEGMENT_BYTES_MIN: u64 = 16 * 1024;
+/// The archive takes at most one of this many parts of the limit.
+const ARCHIVE_DIVISOR: u64 = 4;
 /// Maximum number of isolated probe failures, per target and half hour, for which compaction
 /// preserves the exact time of recovery. Each such failure needs an extra entry in the summary
 /// record.
@@ -44,8 +51,11 @@ const DISK_FULL_EVICTION_INTERVAL: Duration = Duration::from_secs(3600);
 /// The disk usage of one agent, across all IDs that it has connected with.
 #[derive(Default)]
 struct Usage {
+    /// The size of the records.
     bytes: u64,
     histories: Vec<Id>,
+    archive_bytes: u64,
+    archives: Vec<ArchiveDir>,
 }
 
 impl Shared {
@@ -87,8 +97,11 @@ impl Shared {
     pub fn enforce_retention(&self) {
         // Leave space for the segments that are still being written.
         let limit = self.history_limit - self.history_limit / SEGMENTS_PER_SHARE;
+        // Records wait for the archive in the part of that space that those segments can't fill.
+        let open_bytes = self.fleet().agents.len() as u64 * SEGMENT_BYTES_MAX;
+        let waiting_limit = self.history_limit.saturating_sub(open_bytes);
         loop {
-            match self.shrink_largest(limit) {
+            match self.shrink_largest(limit, waiting_limit) {
                 Ok(true) => {}
                 Ok(false) => return,
                 Err(error) => return self.report_failure(format!("history: {error}")),
@@ -133,19 +146,31 @@ impl Shared {
         *since = since.after(DISK_FULL_EVICTION_INTERVAL);
         drop(unstored);
         // Pass a size limit of 0, so that space is freed even if the histories are small.
-        if let Err(error) = self.shrink_largest(0) {
+        if let Err(error) = self.shrink_largest(0, 0) {
             self.report_failure(format!("history: {error}"));
         }
     }
 
     /// If the total size of all histories exceeds `limit`, compacts or deletes the oldest segment
     /// of the largest one. Returns `true` if a segment was compacted or deleted.
-    fn shrink_largest(&self, limit: u64) -> Result<bool> {
+    ///
+    /// A segment that is not archived yet is spared up to `waiting_limit`.
+    fn shrink_largest(&self, limit: u64, waiting_limit: u64) -> Result<bool> {
         let _one_at_a_time = lock(&self.retaining);
         let usages = self.usages()?;
-        let total: u64 = usages.values().map(|usage| usage.bytes).sum();
-        let largest = usages.into_iter().max_by_key(|(_, usage)| usage.bytes);
+        let archived: u64 = usages.values().map(|usage| usage.archive_bytes).sum();
+        if archived > self.history_limit / ARCHIVE_DIVISOR {
+            let largest = usages.iter().max_by_key(|(_, usage)| usage.archive_bytes);
+            return largest
+                .map_or(Ok(false), |(owner, usage)| self.expire_oldest_day(owner, usage));
+        }
+        let total = archived + usages.values().map(|usage| usage.bytes).sum::<u64>();
+        let largest = usages.into_iter().max_by_key(|(_, usage)| usage.bytes + usage.archive_bytes);
         let Some((owner, mut usage)) = largest.filter(|_| total > limit) else { return Ok(false) };
+        let is_disk_full = limit == 0;
+        if usage.bytes == 0 || (usage.archive_bytes > usage.bytes && !is_disk_full) {
+            return self.expire_oldest_day(&owner, &usage);
+        }
 
         if usage.histories.len() > 1 {
             // Shrink the oldest history first. An agent has several histories if its machine was
@@ -154,6 +179,11 @@ impl Shared {
             usage.histories.compact_sort_by_key(|id| {
                 oldest_first.iter().position(|(_, other_id, _)| other_id == id)
             });
+        }
+        if total <= waiting_limit
+            && usage.histories.iter().any(|id| self.awaits_archive(&owner, *id))
+        {
+            return Ok(false);
         }
         for id in &usage.histories {
             if self.compact_oldest(*id)? {
@@ -168,6 +198,34 @@ impl Shared {
         let total = format_size(total);
         log::line(format_args!(
             "history of {owner}: {records} records deleted, because all histories together reached {total}, and this one is the largest"
+        ));
+        Ok(true)
+    }
+
+    /// Returns whether the next segment that a history would lose ends on a day that is not archived.
+    fn awaits_archive(&self, owner: &str, id: Id) -> bool {
+        let last = lock(&self.history(id)).as_ref().and_then(History::end_of_next_to_shrink);
+        let clocks =
+            owner.parse().ok().and_then(|agent| Clocks::load(self.data(), &agent, id).ok());
+        let Some(((epoch, record), clocks)) = last.zip(clocks) else { return false };
+        let day = Day::of(clocks.manager_time(epoch, record.seq, record.at));
+        !files::exists(ArchiveDir::new(self.data(), id).file(day).path())
+    }
+
+    /// Deletes an agent's oldest archived day, and returns whether it had one.
+    fn expire_oldest_day(&self, owner: &str, usage: &Usage) -> Result<bool> {
+        let mut oldest = Vec::new();
+        for dir in &usage.archives {
+            oldest.extend(dir.days()?.first().map(|day| (*day, dir)));
+        }
+        let Some((day, dir)) = oldest.into_iter().min_by_key(|(day, _)| *day) else {
+            usage.archives.iter().for_each(|dir| self.archive.measure_again(dir));
+            return Ok(false);
+        };
+        self.archive.expire(dir, day, self.now())?;
+        log::line(format_args!(
+            "archive of {owner}: {} deleted, to stay within the history's limit",
+            day.date()
         ));
         Ok(true)
     }
@@ -200,7 +258,9 @@ impl Shared {
 
     fn usages(&self) -> Result<BTreeMap<Arc<str>, Usage>> {
         let mut usages: BTreeMap<Arc<str>, Usage> = BTreeMap::new();
+        let mut owners = BTreeMap::new();
         self.each_history(|history| {
+            owners.insert(history.agent, Arc::clone(&history.owner));
             let usage = usages.entry(Arc::clone(&history.owner)).or_default();
             usage.bytes += history.bytes();
             if history.bytes() > 0 {
@@ -208,6 +268,14 @@ impl Shared {
             }
             Ok(())
         })?;
+        // An unreadable archive must not keep the records from being limited.
+        for id in ArchiveDir::ids(self.data()).unwrap_or_default() {
+            let owner = owners.remove(&id).unwrap_or_else(|| id.to_string().into());
+            let usage = usages.entry(owner).or_default();
+            let dir = ArchiveDir::new(self.data(), id);
+            usage.archive_bytes += self.archive.bytes(&dir).unwrap_or_default();
+            usage.archives.push(dir);
+        }
         Ok(usages)
     }
 

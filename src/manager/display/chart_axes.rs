@@ -9,7 +9,6 @@ use crate::base::html::{Html, html};
 use crate::base::time_zone::{LocalTime, Zone};
 use crate::model::Wall;
 use crate::model::maintenance::Span;
-use crate::model::stats::charts::Series;
 
 /// The height of the latency plot, in pixels.
 pub const HEIGHT: u64 = 180;
@@ -32,13 +31,11 @@ pub struct TimeAxis {
 }
 
 impl TimeAxis {
-    /// Creates an axis that covers the completed time buckets of `range`. Buckets before `since`,
+    /// Creates an axis that covers the completed time buckets from `start`. Buckets before `since`,
     /// the start of the recorded history, are omitted. If no completed buckets remain, the axis
     /// covers the current bucket.
-    pub fn new(range: Series, since: Wall, now: Wall) -> TimeAxis {
-        let (bucket_ms, bucket_count) = range.size();
+    pub fn new(start: Wall, (bucket_ms, bucket_count): (u64, usize), since: Wall) -> TimeAxis {
         let completed = bucket_count as u64 - 1;
-        let start = range.begins(now);
         let skipped = (since.since(start).as_millis() as u64 / bucket_ms).min(completed);
         let width = (completed - skipped).max(1);
         let from = start.after(Duration::from_millis(skipped * bucket_ms));

@@ -70,6 +70,30 @@ pub(crate) fn restrict<'c>(
     Cow::Owned(restricted)
 }
 
+/// Returns the changes that equal `top` within `spans`, and `base` at other times.
+pub(crate) fn overlay(
+    base: &[StateChange],
+    top: &[StateChange],
+    spans: &Spans,
+) -> Vec<StateChange> {
+    let mut times: Vec<Wall> = base.iter().chain(top).map(|(at, _)| *at).collect();
+    times.extend(
+        spans.iter().flat_map(|span| [span.from, span.until]).filter(|at| *at < Wall::LAST),
+    );
+    times.sort_unstable();
+    let mut changes = Vec::new();
+    for at in times {
+        let source = if spans.contains(at) { top } else { base };
+        match source[..source.partition_point(|(from, _)| *from <= at)].last() {
+            Some((_, state)) => changes.push((at, *state)),
+            None if changes.is_empty() => {}
+            None => changes.push((at, State::Stale)),
+        }
+    }
+    changes.dedup_by_key(|(_, state)| *state);
+    changes
+}
+
 impl Timeline {
     /// Returns the timeline as if nothing had been scheduled or measured outside `spans`.
     pub(crate) fn restricted_to(self, spans: &Spans) -> Timeline {

@@ -21,7 +21,7 @@ const QUARTER_HOUR_MS: u64 = 900_000;
 
 /// The measurements of one line, oldest first, each with the period that it covers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct LineSamples(Vec<(Span, QualitySummary)>);
+pub(crate) struct LineSamples(Vec<(Span, QualitySummary)>);
 
 impl LineSamples {
     pub fn join(parts: impl Iterator<Item = LineSamples>) -> LineSamples {
@@ -47,6 +47,37 @@ impl LineSamples {
                 self.0.push((Span { from, until }, summary));
             }
         }
+    }
+
+    pub fn push(&mut self, span: Span, quality: QualitySummary) {
+        self.0.push((span, quality));
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &(Span, QualitySummary)> {
+        self.0.iter()
+    }
+
+    /// Merges the measurements of each half hour, but not across the sorted `edges`. The [peak](Self::peak)
+    /// stays by itself.
+    pub fn condensed(mut self, edges: &[Wall]) -> LineSamples {
+        self.0.compact_sort_by_key(|(span, _)| span.until);
+        let peak_at = self.peak().map(|(_, at)| at);
+        let mut condensed = LineSamples::default();
+        let mut previous = None;
+        for (span, quality) in self.0 {
+            let half_hour = span.middle().0 / (2 * QUARTER_HOUR_MS);
+            let phase = edges.partition_point(|edge| *edge <= span.middle());
+            let key = (peak_at != Some(span.from)).then_some((half_hour, phase));
+            match condensed.0.last_mut().filter(|_| key == previous) {
+                Some((merged, sum)) => {
+                    *merged = merged.hull(span);
+                    sum.merge(&quality);
+                }
+                None => condensed.push(span, quality),
+            }
+            previous = key;
+        }
+        condensed
     }
 
     /// Sums the measurements that lie mostly within one of `periods`, or cover most of one.
@@ -105,7 +136,35 @@ impl LineStats {
             return;
         }
         let until = at.min(now);
-        let middle = Wall(until.0.saturating_sub(quality.ms / 2));
+        let period = Span { from: Wall(until.0.saturating_sub(quality.ms)), until };
+        if let Some(samples) = self.samples.as_mut().filter(|_| window.contains(period.middle())) {
+            samples.add(quality, until);
+        }
+        let mut summary = QualitySummary::default();
+        summary.add(quality);
+        self.add_to_sums(period, &summary, window, now);
+    }
+
+    /// Adds the quality of a `period` from the archive.
+    pub fn add_archived(
+        &mut self,
+        period: Span,
+        quality: &QualitySummary,
+        window: Span,
+        now: Wall,
+    ) {
+        // A short window gets the figures of the period around it.
+        let period =
+            period.overlap(window).filter(|_| period.contains(window.middle())).unwrap_or(period);
+        if let Some(samples) = self.samples.as_mut().filter(|_| window.contains(period.middle())) {
+            samples.push(period, *quality);
+        }
+        self.add_to_sums(period, quality, window, now);
+    }
+
+    fn add_to_sums(&mut self, period: Span, quality: &QualitySummary, window: Span, now: Wall) {
+        let Span { from: Wall(from), until } = period;
+        let middle = period.middle();
         if window.contains(middle) {
             let part_ms = (window.until.0 - window.from.0).div_ceil(PARTS);
             let number = (middle.0 - window.from.0) / part_ms;
@@ -113,10 +172,7 @@ impl LineStats {
             let (span, summary) = self.parts.entry(number).or_insert(first);
             *span =
                 Span { from: span.from.min(middle), until: span.until.max(middle.offset_by(1)) };
-            summary.add(quality);
-            if let Some(samples) = &mut self.samples {
-                samples.add(quality, until);
-            }
+            summary.merge(quality);
         }
 
         for (series, bars) in Series::CHARTS.into_iter().zip(&mut self.charts) {
@@ -124,11 +180,10 @@ impl LineStats {
             let oldest = series.begins(now).0 / bar_ms;
             // A record can be longer than a bar, so it goes into each bar whose middle it covers,
             // and at least into the one that contains its own middle.
-            let from = until.0.saturating_sub(quality.ms);
             let first = ((from + bar_ms / 2) / bar_ms).min(middle.0 / bar_ms);
             let last = (until.0.saturating_sub(bar_ms / 2 + 1) / bar_ms).max(middle.0 / bar_ms);
             for number in first.max(oldest)..=last {
-                bars.entry(number).or_default().add(quality);
+                bars.entry(number).or_default().merge(quality);
             }
             while bars.first_key_value().is_some_and(|(number, _)| *number < oldest) {
                 bars.pop_first();

@@ -1,16 +1,19 @@
 //! Queries over stored records, for reports, the status page, badges and metrics.
 //!
 //! ```text
-//! histories ─► per-agent results (agent_rows) ─► all targets (window) ─► uptime, outages, trends
+//! archive and records (reading) ─► per-agent results (agent_rows) ─► all targets (window) ─► uptime, outages, trends
 //! ```
 
 mod agent_rows;
 mod archive;
-mod daily_stats;
+mod archiver;
 mod line_stats;
 mod lost_targets;
+mod older_formats;
 pub(crate) mod past_outages;
+mod probe_counts;
 pub(crate) mod pruning;
+mod reading;
 pub mod report;
 pub(crate) mod runs;
 pub mod scope;
@@ -19,3 +22,4 @@ pub(crate) mod sites;
 pub mod trends;
 pub mod uptime;
 pub mod window;
+pub(crate) mod year;

@@ -1,12 +1,13 @@
-//! Prunes the catalogue. An entry is dropped once no record or daily statistic refers to it.
+//! Prunes the catalogue. An entry is dropped once no record, archived day or daily statistic refers to it.
 
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::daily_stats::DailyStats;
+use super::older_formats::days::DailyStats;
 use crate::base::error::Result;
 use crate::manager::runtime::Core;
+use crate::manager::store::archive::ArchiveDir;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
 use crate::model::Wall;
@@ -29,7 +30,7 @@ pub(crate) fn prune_catalogue(core: &Arc<Core>) {
     core.report_if_failed(outcome);
 }
 
-/// Returns the time of the oldest stored record, or [`Wall::LAST`] if there is none.
+/// Returns the time of the oldest record or archived day, or [`Wall::LAST`] if there is none.
 fn oldest_record(data: &Path) -> Result<Wall> {
     let mut oldest = Wall::LAST;
     for (agent, id, dir) in replay::histories(data)? {
@@ -37,6 +38,10 @@ fn oldest_record(data: &Path) -> Result<Wall> {
         for segment in replay::epochs(&dir)?.concat() {
             oldest = oldest.min(replay::segment_start(&dir, &segment, &clocks).unwrap_or(oldest));
         }
+    }
+    for id in ArchiveDir::ids(data)? {
+        let days = ArchiveDir::new(data, id).days()?;
+        oldest = days.first().map_or(oldest, |day| oldest.min(day.span().from));
     }
     Ok(oldest)
 }

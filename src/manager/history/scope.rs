@@ -10,12 +10,13 @@ use crate::manager::evaluate::row_driver::RowRef;
 use crate::manager::silences::EXCLUDED_MAX;
 use crate::manager::store::matching::agent_names;
 use crate::manager::store::replay;
+use crate::manager::store::tail::Positions;
 use crate::model::config::{
     Catalogue, CatalogueTarget, Fleet, MaintenancePeriod, Occurrences, Selection,
 };
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
-use crate::model::{ByName, Name, Wall};
+use crate::model::{ByName, Id, Name, Wall};
 
 /// The parameters for replaying histories: the time window to cover, and each target's settings.
 #[derive(Default)]
@@ -37,6 +38,12 @@ pub struct Scope {
     pub(crate) agents: Option<BTreeSet<Name>>,
     /// The agent whose line's measurements are kept one by one.
     pub(crate) detailed_site: Option<Name>,
+    /// The period whose statistics must be finer than the archive's, as long as it has records.
+    pub(super) detailed: Option<Span>,
+    /// The records after these positions are replayed even if they are archived.
+    pub(super) counted: Option<Positions>,
+    /// The history whose day `window` is being archived.
+    pub(super) archiving: Option<Id>,
 }
 
 pub struct ScopeTarget {

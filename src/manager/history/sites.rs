@@ -46,6 +46,8 @@ pub(crate) struct SiteReport {
     pub working: Spans,
     /// The time without an outage in which the agent ran, but could not test its line.
     pub unmeasured: Spans,
+    /// The time of which nothing is known any more.
+    pub deleted: Spans,
     /// The outages, oldest first, clipped to the period.
     pub outages: Vec<SiteOutage>,
     /// Whether the last outage was still ongoing at the end of the period.
@@ -110,6 +112,7 @@ impl SiteReport {
             title: self.title,
             working: self.working,
             unmeasured: self.unmeasured,
+            deleted: self.deleted,
             since: self.since,
             uptime: self.uptime,
             outages: self.outages,
@@ -417,15 +420,9 @@ impl SavedSites {
         lines_file(data).save(&self.lines).and(sites_file(data).save(self))
     }
 
-    /// Replaces the part of `known` before `from` with the site's saved timeline. `known` was built
-    /// from records, so it may be incomplete before `from`.
-    ///
-    /// The saved timeline is looked up by `ids`, the IDs under which the site's agent has stored
-    /// history. If no timeline was saved, `known` is returned unchanged.
-    pub fn complete(&self, ids: &[Id], known: SiteTimeline, from: Wall) -> SiteTimeline {
-        let Some(site) = self.sites.iter().find(|site| ids.contains(&site.id)) else {
-            return known;
-        };
+    /// Returns the timeline of the site whose agent has used these `ids`, and the period that it answers for.
+    pub fn timeline(&self, ids: &[Id]) -> Option<(SiteTimeline, Span)> {
+        let site = self.sites.iter().find(|site| ids.contains(&site.id))?;
         let line = self.lines.iter().find(|line| ids.contains(&line.id));
         let line = line.cloned().unwrap_or_default();
         let saved = SiteTimeline {
@@ -437,7 +434,7 @@ impl SavedSites {
             unmeasured: from_saved(&line.unmeasured),
             traces: line.traces,
         };
-        saved.spliced(from.min(self.until), &known)
+        Some((saved, Span { until: self.until, ..Span::ALL }))
     }
 }
 

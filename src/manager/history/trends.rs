@@ -1,6 +1,6 @@
 //! Recent statistics of each target, for the status page, badges, the API and metrics.
 //!
-//! A background thread replays the last 90 days of each agent's stored records, and then follows
+//! A background thread reads the last 90 days of each agent's history, and then follows
 //! new records as they are written. When an edit affects the evaluation, or a clock correction moves the
 //! timestamps of stored records, the thread replays everything again. Until that replay finishes,
 //! queries are answered from the previous data.
@@ -12,14 +12,17 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use super::archive::{self, Archive, CHANGES_MAX};
-use super::daily_stats::{Days, day_span};
+use super::archiver;
+use super::archiver::rollback::{self, CHANGES_MAX, OlderFiles};
+use super::older_formats::days::Days;
 use super::scope::Scope;
 use super::uptime::Uptime;
 use super::window::HistoryWindow;
+use super::year::Years;
 use crate::base::error::Result;
 use crate::base::json::object_fields;
 use crate::manager::runtime::Core;
+use crate::manager::store::archive::Day;
 use crate::manager::store::clock_correction::ClocksCache;
 use crate::manager::store::tail::{Positions, RunId, Tail, positions};
 use crate::model::config::{Fleet, Matcher, Selection};
@@ -48,6 +51,7 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(30 * 86_400);
 const RECORDS_PER_EPOCH: usize = 2_000;
 /// The maximum number of records read from all histories in one poll.
 const RECORDS_PER_POLL: usize = 5 * RECORDS_PER_EPOCH;
+const HOUR_MS: u64 = 3_600_000;
 const DAY: Duration = Duration::from_secs(86_400);
 /// The windows for which uptime is shown, as a label and a length in days.
 pub const WINDOWS: [(&str, u32); 3] = [("24h", 1), ("7d", 7), ("30d", 30)];
@@ -143,6 +147,7 @@ impl<T> Cached<T> {
 pub struct Trends {
     sums: Mutex<TrendData>,
     reader: Mutex<HistoryReader>,
+    pub(crate) years: Years,
 }
 
 impl Trends {
@@ -193,28 +198,29 @@ impl Trends {
         };
         trend_data.counters.rows.retain(|row, _| is_probed(row));
         let now = core.now();
-        let archive = Archive::new(core, &mut trend_data.past, |past, target| {
+        let files = OlderFiles::new(core, &mut trend_data.past, |past, target| {
             past.days(target, now, &Selection::default())
         });
         let counters = trend_data.counters.clone();
         // Release the lock before writing to disk.
         drop(trend_data);
 
-        let archived = archive.and_then(|archive| archive.save(core.data()));
+        let saved = files.and_then(|files| files.save(core.data()));
         let counted = Counters::file(core.data()).save(&counters);
-        core.report_if_failed(archived);
+        core.report_if_failed(saved);
         core.report_if_failed(counted);
     }
 }
 
-/// Spawns the thread that saves the archive. It also feeds `trends`, if the manager has any.
+/// Spawns the threads that write the archive and the older formats. The latter also feeds any `trends`.
 pub(crate) fn start(core: &Arc<Core>, trends: Option<Arc<Trends>>) -> Result<()> {
+    archiver::start(core)?;
     let core = Arc::clone(core);
     threads::start("trends", STACK_BYTES, move || run(&core, trends.as_deref())).map(drop)
 }
 
 fn run(core: &Core, trends: Option<&Trends>) {
-    core.report_if_failed(archive::set_aside_damaged(core.data()));
+    core.report_if_failed(rollback::set_aside_damaged(core.data()));
     let mut pause = if trends.is_some() { Duration::ZERO } else { FIRST_DELAY };
     loop {
         let due = clock::mono().after(pause);
@@ -225,7 +231,7 @@ fn run(core: &Core, trends: Option<&Trends>) {
         let started = clock::mono();
         match trends {
             Some(trends) => trends.save(core),
-            None => core.report_if_failed(archive::save_if_needed(core)),
+            None => core.report_if_failed(rollback::save_if_needed(core)),
         }
         pause = PAUSE_MIN.max(clock::mono().since(started) * PAUSE_FACTOR);
     }
@@ -285,13 +291,18 @@ impl HistoryReader {
             trends.lock_data().counters = Counters::load(core.data())?;
         }
         let window = Span { from: Series::Days.begins(now), until: now.after(RELOAD_INTERVAL) };
-        let scope = Scope::new(window, &fleet, CHANGES_MAX)?;
-        // The replay skips all records before `scope.read.from`. Initialize the read positions to
-        // that time, so that the skipped records count as already read.
-        let mut read = positions(core.data(), scope.read.from)?;
+        // The records that the replay skips count as already read.
+        let mut read = positions(core.data(), Wall::LAST)?;
         let mut previous_run = None;
         let mut missing = 0;
         let counted = trends.lock_data().counters.counted.clone();
+        let detailed =
+            Span { from: Wall(Series::LastDay.begins(now).0 / HOUR_MS * HOUR_MS), ..window };
+        let scope = Scope {
+            detailed: Some(detailed),
+            counted: Some(counted.clone()),
+            ..Scope::new(window, &fleet, CHANGES_MAX)?
+        };
         let mut history =
             HistoryWindow::read(core.data(), &fleet, scope, now, |matcher, agent, run, record| {
                 let last = read.insert(run, record.seq).unwrap_or_default();
@@ -438,7 +449,7 @@ impl HistoryWindow<Charts> {
         // Keep a day's saved counts only if the target belonged to the selected groups for that
         // whole day, because the counts can't be split into parts of a day.
         let selected = self.selected_spans(target, selection);
-        days.retain(|day, _| selected.covers(day_span(*day)));
+        days.retain(|day, _| selected.covers(Day(*day).span()));
         for (day, probes) in counted {
             days.entry(day).or_insert(probes);
         }

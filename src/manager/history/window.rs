@@ -1,5 +1,5 @@
 //! The timelines and statistics of all targets over a time window, per agent and overall, built
-//! from stored records.
+//! from the archive and the records.
 //!
 //! The `report` command builds a [`HistoryWindow`] once for its window. The status page keeps one
 //! and updates it with each new record. Both give the same answers, because both apply the same
@@ -12,14 +12,18 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::agent_rows::{AgentReplay, HistoricalRow};
-use super::daily_stats::{DailyStats, Days};
+use super::archive::figures::Statistics;
+use super::archive::site::ArchivedSite;
 use super::line_stats::LineSamples;
+use super::older_formats::days::{DailyStats, Days};
+use super::reading::{StoredHistory, histories};
 use super::scope::Scope;
 use super::sites::{LostTargets, SavedSites, SiteReport, clip, write_trace};
 use super::uptime::{DownSpan, Uptime};
 use crate::base::error::Result;
 use crate::base::json::Object;
 use crate::base::sort::CompactSort;
+use crate::manager::evaluate::behind_line::NetworkFaults;
 use crate::manager::evaluate::fleet_timelines::{FleetTimelines, combine_rows};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, FleetLayout, RowNo};
@@ -28,10 +32,8 @@ use crate::manager::evaluate::site::{
     trace_during,
 };
 use crate::manager::evaluate::timeline::{self, StateChange, Timeline, periods_in, restrict};
-use crate::manager::store::agent_state::{AgentState, history_dir};
+use crate::manager::store::agent_state::history_dir;
 use crate::manager::store::clock_correction::Clocks;
-use crate::manager::store::replay;
-use crate::manager::store::run_log::{self, Runs};
 use crate::manager::store::tail::RunId;
 use crate::model::config::{AgentNames, CatalogueTarget, Fleet, Matcher, Selection};
 use crate::model::heartbeat::JobRun;
@@ -116,9 +118,8 @@ pub struct HistoryWindow<C> {
     /// The replay state, keyed by agent name and then by agent ID, because several machines may
     /// have used the same name.
     replays: HashMap<Name, BTreeMap<Id, AgentReplay<C>>>,
-    /// For each agent with deleted records, the time of its oldest remaining record. The agent's
-    /// history is only known to be complete from that time on.
-    certain_from: BTreeMap<Name, Wall>,
+    /// For each agent, the time of which it has neither records nor an archived day any more.
+    deleted: BTreeMap<Name, Spans>,
     /// For each former agent name, the periods in which it was in use. The results from these
     /// periods are listed under the agent's new name.
     renamed_agents: HashMap<Name, Vec<Span>>,
@@ -143,10 +144,10 @@ pub struct HistoryWindow<C> {
     applied_verdicts: HashMap<Name, Option<Verdict>>,
 }
 
-impl<C: ResultAccumulator> HistoryWindow<C> {
-    /// Replays the stored histories of all agents, including agents that have left the fleet.
+impl<C: Statistics> HistoryWindow<C> {
+    /// Reads the stored histories of all agents, including agents that have left the fleet.
     ///
-    /// Every record is also passed to `on_record`. Call [`HistoryWindow::update_timelines`] before
+    /// Every replayed record is also passed to `on_record`. Call [`HistoryWindow::update_timelines`] before
     /// querying timelines.
     pub(crate) fn read(
         data: &Path,
@@ -161,35 +162,26 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             data: data.to_path_buf(),
             ..HistoryWindow::default()
         };
-        history.read_saved().unwrap_or_else(log::line);
-        for (agent, id, dir) in replay::histories(data)? {
+        if history.scope.archiving.is_none() {
+            history.read_saved().unwrap_or_else(log::line);
+        }
+        for (agent, id) in histories(data, &history.scope.catalogue)? {
             if !history.scope.has_agent(&agent) {
                 continue;
             }
-            let state = AgentState::load(data, &agent)?;
-            history.connections.insert(agent.clone(), state.site_context(state.saved));
-            let clocks = Clocks::new(&state, id);
-            let mut agent_replay = AgentReplay::new(&history.scope, &agent, &dir);
-            agent_replay.site.set_predecessors(replay::predecessors(&dir, &clocks)?);
-            // Find out when the agent last stopped before the queried period, because the period
-            // may begin in the middle of an outage of the agent's site.
-            if let Some((epoch, end)) =
-                replay::last_end_before(&dir, &clocks, history.scope.read.from)?
-            {
-                agent_replay.site.add_earlier_run(epoch, end);
-            }
-            replay::replay_period(&dir, &clocks, history.scope.replayed(), |epoch, record| {
-                agent_replay.apply(&history.scope, &clocks, epoch, record, now);
-                on_record(&agent_replay.matcher, &agent, (id, epoch), record);
-            })?;
-            agent_replay.flush(&history.scope, now);
+            let stored = StoredHistory::open(data, &agent, id)?;
+            history
+                .connections
+                .insert(agent.clone(), stored.state.site_context(stored.state.saved));
+            let agent_replay =
+                stored.read(&history.scope, now, &mut |matcher, epoch, record| {
+                    on_record(matcher, &agent, (id, epoch), record);
+                })?;
 
             // Look up the oldest retained record only after the replay, because the manager may
             // delete old records at any time. Any record that still exists now is certain to have
             // been replayed.
-            if let Some(from) = retained_since(data, id, &dir, &clocks)? {
-                history.certain_from.insert(agent.clone(), from);
-            }
+            history.add_deleted(&stored, &agent_replay.archived)?;
             for (span, name) in
                 agent_replay.matcher.agent_names().iter().filter(|(_, name)| **name != agent)
             {
@@ -198,6 +190,22 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             history.replays.entry(agent).or_default().insert(id, agent_replay);
         }
         Ok(history)
+    }
+
+    /// Adds the time that an agent's next machine has lost to retention, apart from what is `archived`.
+    fn add_deleted(&mut self, stored: &StoredHistory<'_>, archived: &Spans) -> Result<()> {
+        let mut deleted = Vec::from(self.deleted_time(stored.agent));
+        // A machine without any records left was in use at most until the next one began.
+        if let Some(last) = deleted.last_mut().filter(|span| span.until == Wall::LAST) {
+            let first_day = stored.days.first().map(|day| day.span().from);
+            last.until = first_day.or(stored.oldest_record()?).unwrap_or(Wall::LAST);
+        }
+        deleted
+            .extend(Spans::new(Vec::from_iter(stored.deleted_period()?)).without(archived).iter());
+        // Later days weren't looked for in the archive.
+        deleted.retain(|span| span.from < self.scope.read.until);
+        self.deleted.insert(stored.agent.clone(), Spans::new(deleted));
+        Ok(())
     }
 
     /// Replays the stored histories, and evaluates them as of the end of the period that is read.
@@ -227,7 +235,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         history.scope.agents.get_or_insert_default().extend(witnesses);
         HistoryWindow::evaluate(data, fleet, history.scope)
     }
+}
 
+impl<C: ResultAccumulator> HistoryWindow<C> {
     /// Reads the saved timelines of targets and sites. If one file is unusable, the other still
     /// counts.
     pub(super) fn read_saved(&mut self) -> Result<()> {
@@ -323,11 +333,46 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         }
         for agent in changed {
             if let Some(agent_no) = self.agent_no(&agent) {
-                let context = self.connections.get(&agent).cloned().unwrap_or_default();
-                let faults = network_faults(&self.site_records(&agent), &context, now);
+                let faults = self.faults(&agent, now);
                 self.timelines.set_faults(&self.layout, agent_no, faults);
             }
         }
+    }
+
+    /// Returns the faults that excuse an agent's targets.
+    pub(super) fn faults(&self, agent: &Name, now: Wall) -> NetworkFaults {
+        let context = self.connections.get(agent).cloned().unwrap_or_default();
+        let recorded = network_faults(&self.site_records(agent), &context, now);
+        let archived = self.archived_time(agent);
+        if archived.is_empty() {
+            return recorded;
+        }
+        let mut faults = NetworkFaults::default();
+        for replay in self.replays_of(agent) {
+            faults.add_within(&replay.archived_site.faults, &replay.archived);
+        }
+        faults.add_within(&recorded, &archived.complement());
+        faults
+    }
+
+    pub(super) fn archived_time(&self, agent: &Name) -> Spans {
+        Spans::new(self.replays_of(agent).flat_map(|replay| replay.archived.iter()).collect())
+    }
+
+    /// Returns a time up to which `agent`, whose timeline is `site`, has delivered its records.
+    pub(super) fn delivered_until(&self, agent: &Name, site: &SiteTimeline) -> Option<Wall> {
+        let archived =
+            self.replays_of(agent).filter_map(|replay| replay.archived_site.delivered_until);
+        archived.chain(site.running.last().map(|span| span.until)).max()
+    }
+
+    /// Returns the IDs of the machines that have used an agent's name.
+    pub(crate) fn machines(&self, agent: &Name) -> Vec<Id> {
+        self.replays.get(agent).into_iter().flat_map(BTreeMap::keys).copied().collect()
+    }
+
+    pub(super) fn take_replay(&mut self, agent: &Name, id: Id) -> Option<AgentReplay<C>> {
+        self.replays.get_mut(agent)?.remove(&id)
     }
 
     fn agent_no(&self, agent: &Name) -> Option<AgentNo> {
@@ -415,17 +460,49 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
 
     /// Returns the periods whose records `agent` wrote, but that were dropped or damaged.
     pub(super) fn lost_records(&self, agent: &Name) -> Vec<Span> {
-        self.replays_of(agent).flat_map(|agent_replay| agent_replay.site.lost_periods()).collect()
+        let recorded = self.replays_of(agent).flat_map(|replay| replay.site.lost_periods());
+        self.with_archived(agent, recorded.collect(), |site| &site.lost)
     }
 
-    /// Returns the period whose records from `agent` were deleted to stay within the history's limit.
-    pub(super) fn deleted_records(&self, agent: &Name) -> Option<Span> {
-        self.certain_from.get(agent).map(|until| Span { until: *until, ..Span::ALL })
+    /// Returns the time whose measurements by `agent` were deleted to stay within the history's limit.
+    pub(super) fn deleted_time(&self, agent: &Name) -> Spans {
+        self.deleted.get(agent).cloned().unwrap_or_default()
+    }
+
+    /// Returns whether anything that `agent` measured for `selection` within the window is no longer known.
+    pub(super) fn has_deleted(&self, agent: &Name, selection: &Selection) -> bool {
+        let mut orphaned = self.replays_of(agent).flat_map(|replay| &replay.orphaned);
+        let deleted = Spans::new(self.deleted_time(agent).within(self.scope.window).collect());
+        orphaned.any(|group| selection.matches((agent, group.as_ref())))
+            || (!deleted.is_empty()
+                && !deleted.intersection(&self.site_periods(agent, selection)).is_empty())
     }
 
     /// See [`SiteRecords::handovers`].
     pub(super) fn handovers(&self, agent: &Name) -> Vec<Span> {
-        SiteRecords::handovers(&self.site_records(agent))
+        self.with_archived(agent, SiteRecords::handovers(&self.site_records(agent)), |site| {
+            &site.handovers
+        })
+    }
+
+    /// Replaces the `recorded` periods of an agent by the `archived` ones, on the days that have those.
+    fn with_archived(
+        &self,
+        agent: &Name,
+        recorded: Vec<Span>,
+        archived: fn(&ArchivedSite) -> &Spans,
+    ) -> Vec<Span> {
+        let mut periods = Vec::from(Spans::new(recorded).without(&self.archived_time(agent)));
+        periods.extend(
+            self.replays_of(agent).flat_map(|replay| archived(&replay.archived_site).iter()),
+        );
+        Spans::new(periods).into()
+    }
+
+    /// Returns the time for which the older formats answer, because it wasn't read or one of `agents` lacks it.
+    fn lacking_time<'n>(&self, agents: impl Iterator<Item = &'n Name>) -> Spans {
+        let deleted = agents.filter_map(|agent| self.deleted.get(agent)).flat_map(Spans::iter);
+        Spans::new(deleted.chain([Span { until: self.scope.read.from, ..Span::ALL }]).collect())
     }
 
     /// Returns the timeline that `agent` measured for `target`. If several machines have run under
@@ -526,9 +603,8 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         };
         let changes = timeline.map_or(&[][..], |timeline| &timeline.changes);
 
-        let oldest_record_times =
-            self.agents_of(target).filter_map(|agent| self.certain_from.get(agent));
-        let complete_from = oldest_record_times.copied().fold(self.scope.read.from, Wall::max);
+        let lacking = self.lacking_time(self.agents_of(target).filter(|_| agent.is_none()));
+        let complete_from = lacking.iter().next_back().unwrap_or_default().until;
         let selected = self.selected_spans(target, selection);
         if agent.is_some() || since >= complete_from {
             return restrict(Cow::Borrowed(changes), &selected);
@@ -538,7 +614,11 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let removed = self.scope.catalogue.get(target).and_then(CatalogueTarget::removed);
         let end = removed.map(|at| changes.last().map_or(at, |(last, _)| at.max(*last)));
         let lifetime = end.map_or(Span::ALL, |until| Span { until, ..Span::ALL });
-        let spliced = self.saved.timeline(target, changes, complete_from);
+        let spliced = timeline::overlay(
+            changes,
+            &self.saved.timeline(target, changes, complete_from),
+            &lacking,
+        );
         restrict(Cow::Owned(spliced), &Spans::new(selected.within(lifetime).collect()))
     }
 
@@ -568,15 +648,19 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         Uptime::new(self.scope.window, &self.scope.targets[target].excluded, &changes).outages
     }
 
-    /// Returns the current agents whose records have been deleted for part of this time window,
-    /// each with the time of its oldest remaining record.
+    /// Returns the current agents whose measurements have been deleted for part of this time window,
+    /// each with the time at which that part ends.
     pub fn deleted(&self) -> Vec<(Name, Wall)> {
-        let mut deleted = Vec::from_iter(self.certain_from.clone());
-        deleted.retain(|(agent, from)| {
-            let is_in_window = self.scope.window.from < *from && *from < Wall::LAST;
-            is_in_window && self.fleet.agent(agent).is_some()
-        });
-        deleted
+        let mut all = Vec::new();
+        for (agent, deleted) in
+            self.deleted.iter().filter(|(agent, _)| self.fleet.agent(agent).is_some())
+        {
+            let last = deleted.iter().rfind(|span| span.overlap(self.scope.window).is_some());
+            all.extend(
+                last.filter(|span| span.until < Wall::LAST).map(|span| (agent.clone(), span.until)),
+            );
+        }
+        all
     }
 
     /// Returns for how long results of the target were expected within the window, from `agent` or,
@@ -782,10 +866,24 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         });
 
         let covered = Spans::new(periods.within(window).collect());
-        for replay in self.replays_of(agent).filter(|replay| replay.site.line.has_evidence()) {
+        let known = timeline
+            .outages
+            .iter()
+            .map(|outage| outage.span())
+            .chain(timeline.running.iter().copied());
+        report.deleted =
+            self.deleted_time(agent).intersection(&covered).without(&Spans::new(known.collect()));
+        for replay in self.replays_of(agent).filter(|replay| replay.has_line_evidence()) {
             report.quality.get_or_insert_default().merge(&replay.line.total(&covered));
-            for (period, addresses) in timeline::periods(&replay.site.line.addresses) {
-                let first = covered.within(period).next();
+            for (period, addresses) in timeline::periods(&replay.addresses()) {
+                // An agent that was off when the period began has shown no address yet.
+                let seen = timeline.running.iter().find_map(|span| {
+                    Span { until: span.until.offset_by(1), ..*span }
+                        .overlap(period)?
+                        .overlap(self.scope.read)
+                });
+                let first =
+                    seen.and_then(|seen| covered.within(Span { from: seen.from, ..period }).next());
                 report.addresses.extend(first.map(|span| (span.from, addresses)));
             }
         }
@@ -842,11 +940,15 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     pub(crate) fn site(&self, agent: &Name, now: Wall) -> SiteTimeline {
         let Some(replays) = self.replays.get(agent) else { return SiteTimeline::default() };
         let histories = self.site_records(agent);
-        let timeline = SiteTimeline::new(&histories, &self.site_context(agent, now), now);
-
-        let retained_from = self.certain_from.get(agent).copied().unwrap_or_default();
-        let ids: Vec<Id> = replays.keys().copied().collect();
-        self.saved_sites.complete(&ids, timeline, retained_from.max(self.scope.read.from))
+        let mut timeline = SiteTimeline::new(&histories, &self.site_context(agent, now), now);
+        if let Some((saved, period)) = self.saved_sites.timeline(&self.machines(agent)) {
+            let lacking = self.lacking_time([agent].into_iter());
+            timeline = timeline.overlaid(&saved, &Spans::new(lacking.within(period).collect()));
+        }
+        for replay in replays.values() {
+            timeline = timeline.overlaid(&replay.archived_site.timeline, &replay.archived);
+        }
+        timeline
     }
 
     /// Returns the evidence about outages at an agent's location that doesn't come from the agent's
@@ -904,19 +1006,6 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             .filter_map(|(agent, replays)| Some((*replays.keys().next()?, self.site(agent, now))));
         SavedSites::new(timelines, now)
     }
-}
-
-/// Returns the time of a history's oldest remaining record.
-///
-/// The result is `None` if no records were ever deleted, and [`Wall::LAST`] if all of them were.
-fn retained_since(data: &Path, id: Id, dir: &Path, clocks: &Clocks) -> Result<Option<Wall>> {
-    let (runs, _) = Runs::read(&run_log::path(data, id))?;
-    if runs.oldest_first().iter().all(|run| run.deleted.last == 0) {
-        return Ok(None);
-    }
-    let oldest = replay::epochs(dir)?.into_iter().flatten().next();
-    let start = oldest.and_then(|oldest| replay::segment_start(dir, &oldest, clocks));
-    Ok(Some(start.unwrap_or(Wall::LAST)))
 }
 
 /// Merges the timelines of two machines that have used the same agent name.

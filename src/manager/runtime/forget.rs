@@ -8,6 +8,7 @@ use super::{Core, lock};
 use crate::base::error::Result;
 use crate::manager::fleet_file;
 use crate::manager::store::agent_state::{self, AgentState};
+use crate::manager::store::archive::ArchiveDir;
 use crate::manager::store::matching::agent_names;
 use crate::manager::store::{invitations, replay, run_log};
 use crate::model::Name;
@@ -44,6 +45,7 @@ impl Core {
         file.saved_catalogue = Some(Arc::clone(&fleet.catalogue));
         self.apply(fleet)?;
         self.save_announced();
+        self.archive.work.notify();
         self.delete_agents(names)
     }
 
@@ -69,6 +71,7 @@ impl Core {
                 continue;
             }
             *lock(&self.history(id)) = None;
+            self.archive.remove_all(&ArchiveDir::new(data, id))?;
             files::remove_dir(&dir)?;
             files::remove(&run_log::path(data, id))?;
         }

@@ -159,6 +159,13 @@ impl Core {
         lock(&self.file).path.clone()
     }
 
+    /// Returns the fleet, unless none is loaded or its catalogue has yet to be saved.
+    pub(crate) fn fleet_with_saved_catalogue(&self) -> Option<Arc<Fleet>> {
+        let file = lock(&self.file);
+        let fleet = self.fleet();
+        Arc::ptr_eq(file.saved_catalogue.as_ref()?, &fleet.catalogue).then_some(fleet)
+    }
+
     /// Reads a fleet file and applies it.
     ///
     /// # Errors

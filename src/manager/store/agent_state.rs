@@ -54,7 +54,7 @@ times!(Disconnection: heard, from, until; text, since_start, unexplained);
 object_fields!(Disconnection: heard, from, until, text, since_start or false, unexplained or false);
 
 impl Disconnection {
-    fn span(&self) -> Span {
+    pub(crate) fn span(&self) -> Span {
         Span { from: self.heard, until: self.until.unwrap_or(ONGOING) }
     }
 

@@ -20,7 +20,7 @@ use crate::net::link::protocol::EpochRange;
 use crate::sys::files::{self, StateFile};
 use crate::sys::journal::{
     Appender, Depth, EpochIndex, InFlight, Index, Segment, SegmentHeader, SyncJob, SyncTrust,
-    list_segments, shrink,
+    last_line, list_segments, shrink,
 };
 use crate::sys::{clock, log};
 
@@ -409,6 +409,15 @@ impl History {
         boundaries
             .push(InFlight { acknowledged: segment.last.saturating_sub(1), sent: segment.last });
         Some((segment.clone(), boundaries))
+    }
+
+    /// Returns the last record of the segment that is to be compacted next, or else to be deleted.
+    pub(crate) fn end_of_next_to_shrink(&self) -> Option<(Epoch, Record)> {
+        let segment = match self.next_to_compact() {
+            Some((segment, _)) => segment,
+            None => self.index.epochs().next()?.segments.first()?.clone(),
+        };
+        Some((segment.base.epoch, Record::parse(&last_line(&segment.path).ok()??).ok()?))
     }
 
     /// Replaces a segment's content with the summarized `text`. If `text` is `None`, only marks the

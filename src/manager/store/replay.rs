@@ -273,7 +273,7 @@ fn first_record(dir: &Path, segment: &SegmentName) -> Option<Record> {
     Record::parse(&first_line(&dir.join(&segment.name)).ok()??).ok()
 }
 
-fn is_gap(record: &Record) -> bool {
+pub(super) fn is_gap(record: &Record) -> bool {
     matches!(record.body, Body::Gap { .. })
 }
 

@@ -1,5 +1,6 @@
 //! The SVG chart of a target's median latency, with a line per agent and a band per outage.
 
+use super::time_range::ChartRange;
 use super::{ListedTarget, View};
 use crate::base::html::{Html, html};
 use crate::base::sort::CompactSort;
@@ -7,13 +8,12 @@ use crate::base::text::truncate;
 use crate::base::units::pluralize;
 use crate::manager::board::{RowStatus, State, TargetStatus};
 use crate::manager::display::chart_axes::{
-    HEIGHT, LatencyAxis, TimeAxis, describe_latencies, format_ms, line_label,
+    HEIGHT, LatencyAxis, describe_latencies, format_ms, line_label,
 };
 use crate::manager::display::locations::latest_latency;
 use crate::manager::history::window::Outage;
 use crate::model::Wall;
 use crate::model::stats::RecentStats;
-use crate::model::stats::charts::Series;
 use crate::model::wording::MANAGERS_SITE;
 
 /// Maximum number of lines in the chart. Each line shows one agent.
@@ -30,11 +30,11 @@ pub fn render(
     view: &View,
     target: &ListedTarget,
     status: &TargetStatus<'_>,
-    range: Series,
+    range: ChartRange,
     since: Wall,
     outages: &[Outage],
 ) -> Html {
-    let time_axis = TimeAxis::new(range, since, view.now);
+    let time_axis = range.axis(since, view.now);
 
     let rows = &status.rows[..status.rows.len().min(LINES_MAX)];
     let mut lines = Vec::new();
@@ -75,7 +75,7 @@ pub fn render(
     }
     html!(
         include_str!("chart.svg"),
-        range = range,
+        range = range.as_str(),
         width = time_axis.width,
         height = HEIGHT,
         summary = summary.join("; "),

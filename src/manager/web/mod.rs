@@ -24,6 +24,7 @@ mod sites;
 mod status_page;
 mod strip;
 mod target_page;
+mod time_range;
 mod view;
 
 use std::collections::HashMap;

@@ -1,6 +1,7 @@
 //! The parameters of a page request. They are all in the URL, so that any view can be shared as a
 //! link.
 
+use super::time_range::ChartRange;
 use super::{ListedTarget, View};
 use crate::base::html::{Html, ToHtml, html};
 use crate::manager::display::locations::StateClass;
@@ -20,7 +21,7 @@ pub enum Topic {
 pub struct Query {
     pub topic: Topic,
     /// The time range of the chart, or `None` to choose one automatically.
-    pub range: Option<Series>,
+    pub range: Option<ChartRange>,
     /// Lower-case text to search for in names, addresses, groups and tags.
     pub search: String,
     /// Show only the targets whose state is in this category.
@@ -46,7 +47,7 @@ impl Query {
         let page = request.query("page").and_then(|text| text.parse().ok());
         Query {
             topic,
-            range: Series::CHARTS.into_iter().find(|series| Some(series.as_str()) == range),
+            range: ChartRange::all().find(|known| Some(known.as_str()) == range),
             search: request.query("q").unwrap_or_default().to_lowercase(),
             state: request.query("state").and_then(StateClass::from_word),
             by: if by_day { Series::Days } else { Series::Hours },

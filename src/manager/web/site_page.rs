@@ -10,17 +10,19 @@ use super::components::{
 use super::page::Page;
 use super::query::Query;
 use super::status_page::HOUR;
+use super::time_range::ChartRange;
 use super::{Result, View, not_found};
 use crate::base::html::{Html, definitions, element, html};
 use crate::base::units::{format_spaced_length, millis};
 use crate::manager::board::AgentStatus;
-use crate::manager::display::chart_axes::{TimeAxis, format_ms};
+use crate::manager::display::chart_axes::format_ms;
 use crate::manager::display::line::{is_lan_down, line_class, line_facts, line_hints};
 use crate::manager::display::line_chart;
 use crate::manager::display::locations::StateClass;
 use crate::manager::evaluate::site::LineState;
 use crate::manager::history::site_incidents::{IncidentKind, SiteIncident, address_text};
 use crate::manager::history::sites::SiteReport;
+use crate::manager::history::year;
 use crate::model::maintenance::Pattern;
 use crate::model::wording::{NOT_MEASURED, SiteProblem};
 
@@ -57,11 +59,19 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
         .iter()
         .any(|incident| incident.until.is_none() && view.now.since(incident.from) < HOUR);
     let range = query.range.unwrap_or(default_range(age, has_new_incident));
-    let time_axis = TimeAxis::new(range, since, view.now);
+    let time_axis = range.axis(since, view.now);
     let mut buckets = view.line_chart(agent, range);
     time_axis.clip(&mut buckets);
-    let chart = line_chart::render(&time_axis, &buckets, &site.bands(), &view.zone);
-    add_chart(&mut page, "Latency and packet loss", chart, range, age);
+    let year = view.site(agent, year::DAYS as u32)?;
+    let bands = if range == ChartRange::Year { year.bands() } else { site.bands() };
+    let chart = line_chart::render(&time_axis, &buckets, &bands, &view.zone);
+    add_chart(
+        &mut page,
+        "Latency and packet loss",
+        chart,
+        range,
+        view.now.since(year.since.unwrap_or(since)),
+    );
 
     let list = incident_list(view, &site, &incidents, age);
     page.add_live_element("o", "q", "section", &[("h2", html!("Incidents")), ("section", list)]);

@@ -11,6 +11,7 @@ use super::components::{
 use super::page::Page;
 use super::query::Query;
 use super::status_page::{HOUR, needs_attention};
+use super::time_range::ChartRange;
 use super::{ListedTarget, Result, View, latency_chart, not_found, outages};
 use crate::base::html::{Html, definitions, element, html};
 use crate::base::text::truncate;
@@ -18,7 +19,9 @@ use crate::base::units::format_spaced_length;
 use crate::manager::board::{OverallStatus, RowStatus, State, TargetStatus};
 use crate::manager::display::locations::{StateClass, class, describe_missing_agents};
 use crate::manager::evaluate::certificate::describe;
+use crate::manager::history::trends::last_days;
 use crate::manager::history::window::Outage;
+use crate::manager::history::year;
 use crate::model::maintenance::Pattern;
 
 use crate::model::stats::charts::{Probes, Series};
@@ -56,7 +59,13 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
         let is_recent = status.since.is_some_and(|since| view.now.since(since) < HOUR);
         let range =
             query.range.unwrap_or(default_range(age, needs_attention(&status) && is_recent));
-        let chart = latency_chart::render(view, target, &status, range, since, &outages);
+        let bands = match range {
+            ChartRange::Recent(_) => &outages,
+            ChartRange::Year => &view
+                .outages(Some(status.name), last_days(year::DAYS as u32, view.now))
+                .unwrap_or_default(),
+        };
+        let chart = latency_chart::render(view, target, &status, range, since, bands);
         add_chart(&mut page, "Latency", chart, range, age);
     }
 

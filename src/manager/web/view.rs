@@ -13,6 +13,7 @@ use super::page::Page;
 use super::public_names::{DisplayNames, Position};
 use super::query::Query;
 use super::strip::Scale;
+use super::time_range::ChartRange;
 use super::{Result, Web, bad_request, history_unread, not_found};
 use crate::base::time_zone::Zone;
 use crate::base::units::format_duration;
@@ -372,21 +373,31 @@ impl View {
     pub fn latencies(
         &self,
         target: &ListedTarget,
-        range: Series,
+        range: ChartRange,
         rows_max: usize,
     ) -> Vec<Vec<u64>> {
         let name = &self.config(target).name;
         let rows = self.core.board().rows_of(name, target.overall, self.now);
-        let trend_data = self.trends.lock_data();
         let mut lines = Vec::new();
         for row in rows.iter().take(rows_max) {
+            let trend_data = self.trends.lock_data();
             let counts = trend_data.past.counts(name, &row.agent, &self.part);
-            let mut all_series = counts.map(|counts| counts.latencies(range, self.now));
+            let mut all_series =
+                counts.map(|counts| counts.latencies(range.recent_part(), self.now));
             let mut merged = all_series.next().unwrap_or_default();
             for series in all_series {
                 for (highest, us) in merged.iter_mut().zip(series) {
                     *highest = us.max(*highest);
                 }
+            }
+            if range == ChartRange::Year {
+                let machines = trend_data.past.machines(&row.agent);
+                let visible = trend_data.past.selected_spans(name, &self.part);
+                drop(trend_data);
+                merged = self
+                    .trends
+                    .years
+                    .latencies(&self.core, &machines, name, &visible, &merged, self.now);
             }
             lines.push(merged);
         }
@@ -435,11 +446,17 @@ impl View {
     }
 
     /// Returns the quality of a visible site's line in each time bucket of `range`.
-    pub fn line_chart(&self, agent: &AgentStatus, range: Series) -> Vec<QualitySummary> {
-        match self.operator {
-            Some(_) => self.trends.lock_data().past.line_chart(&agent.name, range, self.now),
-            None => Vec::new(),
+    pub fn line_chart(&self, agent: &AgentStatus, range: ChartRange) -> Vec<QualitySummary> {
+        if self.operator.is_none() {
+            return Vec::new();
         }
+        let recent =
+            self.trends.lock_data().past.line_chart(&agent.name, range.recent_part(), self.now);
+        if range != ChartRange::Year {
+            return recent;
+        }
+        let machines = self.trends.lock_data().past.machines(&agent.name);
+        self.trends.years.line(&self.core, &machines, &recent, self.now)
     }
 
     /// Returns the targets that the pattern in `text` selects or, for the operator, the site

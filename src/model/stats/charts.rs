@@ -256,27 +256,34 @@ impl Latencies {
 
 impl ResultAccumulator for Charts {
     fn add(&mut self, at: Wall, now: Wall, answered_us: Option<u64>, _is_estimate: bool) {
-        let lost = u32::from(answered_us.is_none());
+        self.add_probes(at, now, Probes { probes: 1, lost: answered_us.is_none().into() });
+        if let Some(us) = answered_us {
+            self.add_latency(at, now, us);
+        }
+    }
+}
+
+impl Charts {
+    pub(crate) fn add_probes(&mut self, at: Wall, now: Wall, Probes { probes, lost }: Probes) {
         for (bars, series) in [(&mut self.hours, Series::Hours), (&mut self.days, Series::Days)] {
             // Skip results that are too old for this chart. In a long history, that is most of
             // them.
             if series.covers(at, now) {
-                bars.update(series, at, |bar| *bar = [bar[0] + 1, bar[1] + lost]);
+                bars.update(series, at, |bar| {
+                    *bar = [bar[0].saturating_add(probes), bar[1].saturating_add(lost)]
+                });
             }
         }
+    }
 
-        let Some(us) = answered_us else {
-            return;
-        };
+    pub(crate) fn add_latency(&mut self, at: Wall, now: Wall, us: u64) {
         for (latencies, series) in self.latencies.iter_mut().zip(Series::CHARTS) {
             if series.covers(at, now) {
                 latencies.add(series, at, us);
             }
         }
     }
-}
 
-impl Charts {
     /// Returns the median latency of each bar in microseconds, oldest first. A bar without
     /// successful probes is 0.
     pub fn latencies(&self, series: Series, now: Wall) -> Vec<u64> {

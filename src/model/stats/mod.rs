@@ -50,6 +50,41 @@ pub fn bucket_midpoint(bucket: u16) -> u64 {
 }
 
 impl Histogram {
+    /// Creates a histogram from the counts of the buckets from `first` on. Each of the two extremes is used
+    /// if it fits the outermost bucket on its side.
+    pub(crate) fn from_buckets(
+        first: u16,
+        counts: &[u64],
+        (min_us, max_us): (u64, u64),
+    ) -> Histogram {
+        let Some(start) = counts.iter().position(|count| *count > 0) else {
+            return Histogram::default();
+        };
+        let end = counts.iter().rposition(|count| *count > 0).unwrap_or(start);
+        let [lowest, highest] = [start, end].map(|index| first + index as u16);
+        // A maximum that is a few buckets higher still fits, because the counts may be estimates.
+        let max_us =
+            if bucket_of(max_us) < highest + 4 { max_us } else { bucket_midpoint(highest) };
+        let min_us = if bucket_of(min_us) >= lowest { min_us } else { bucket_midpoint(lowest) };
+        Histogram {
+            buckets: counts[start..=end].to_vec(),
+            first: lowest,
+            count: counts.iter().sum(),
+            min_us: min_us.min(max_us),
+            max_us,
+        }
+    }
+
+    /// Returns the number of the lowest bucket in use, and the counts from there on.
+    pub(crate) fn buckets(&self) -> (u16, &[u64]) {
+        (self.first, &self.buckets)
+    }
+
+    /// Returns the minimum and the maximum in microseconds.
+    pub(crate) fn extremes(&self) -> (u64, u64) {
+        (self.min_us, self.max_us)
+    }
+
     pub fn add(&mut self, us: u64) {
         self.add_to(bucket_of(us), 1);
         self.min_us = if self.count == 0 { us } else { self.min_us.min(us) };

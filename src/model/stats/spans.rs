@@ -84,6 +84,11 @@ impl Spans {
         self.intersection(&Spans::new(rest.collect()))
     }
 
+    /// Returns all time that is not in this set.
+    pub(crate) fn complement(&self) -> Spans {
+        Spans(vec![Span::ALL]).without(self)
+    }
+
     /// Returns the spans that end after `at`.
     fn after(&self, at: Wall) -> &[Span] {
         &self.0[self.0.partition_point(|span| span.until <= at)..]

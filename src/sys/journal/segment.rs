@@ -122,8 +122,17 @@ pub(crate) fn first_line(path: &Path) -> Result<Option<Vec<u8>>> {
 
 /// Returns the last intact record line of the segment at `path`.
 pub fn last_line(path: &Path) -> Result<Option<Vec<u8>>> {
+    /// Enough for most records.
+    const USUAL_BYTES: usize = 1024;
+    match last_line_within(path, USUAL_BYTES)? {
+        None => last_line_within(path, LINE_BYTES_MAX),
+        found => Ok(found),
+    }
+}
+
+fn last_line_within(path: &Path, bytes: usize) -> Result<Option<Vec<u8>>> {
     let mut scanner = Scanner::open(path, 0)?;
-    scanner.skip_to_last(LINE_BYTES_MAX as u64).context(|| format!("read {}", path.display()))?;
+    scanner.skip_to_last(bytes as u64).context(|| format!("read {}", path.display()))?;
     let mut last = None;
     scanner.for_each(|_, line| {
         if let Some(line) = line {

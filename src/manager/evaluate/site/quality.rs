@@ -48,6 +48,47 @@ impl WeightedMean {
 }
 
 impl QualitySummary {
+    /// The length of the form in which the archive stores a summary.
+    pub const NUMBERS: usize = 22;
+
+    pub fn to_numbers(mut self) -> Vec<u64> {
+        let min_us = self.min_us.map_or(0, |us| us.saturating_add(1));
+        self.sums().map(|sum| *sum).chain([min_us]).collect()
+    }
+
+    pub fn from_numbers([sums @ .., min_us]: [u64; QualitySummary::NUMBERS]) -> QualitySummary {
+        /// No day has a larger sum, and years of them can't overflow.
+        const SUM_MAX: u64 = 1 << 47;
+        let mut summary = QualitySummary { min_us: min_us.checked_sub(1), ..Default::default() };
+        summary.sums().zip(sums).for_each(|(sum, number)| *sum = number.min(SUM_MAX));
+        summary
+    }
+
+    /// Iterates over all fields but the minimum, in their stored order.
+    fn sums(&mut self) -> impl Iterator<Item = &mut u64> {
+        let QualitySummary {
+            confirmed,
+            unconfirmed,
+            min_us: _,
+            max_us,
+            quartiles_us,
+            jitter_us,
+            gateway_us,
+            gateway_lost_per_million,
+            lookup_us,
+            usual_us,
+        } = self;
+        let means = quartiles_us.iter_mut().chain([
+            jitter_us,
+            gateway_us,
+            lookup_us,
+            usual_us,
+            gateway_lost_per_million,
+        ]);
+        let losses = [confirmed, unconfirmed].into_iter().flat_map(|Ratio(lost, all)| [lost, all]);
+        means.flat_map(|WeightedMean { sum, weight }| [sum, weight]).chain(losses).chain([max_us])
+    }
+
     pub fn add(&mut self, quality: &LineQuality) {
         let ms = quality.ms.clamp(1, millis(UNMEASURED_MAX));
         if quality.sent > 0 {

@@ -216,8 +216,8 @@ pub(super) fn splice(
                 && part.is_heavy_loss() == period.is_heavy_loss()
         });
         match first_part {
-            // The figure of heavy loss is summed from the records, of which `later` lacks the first.
-            Some(part) if part.is_heavy_loss() => {
+            // The figure of heavy loss is summed from the records, of which either side may lack some.
+            Some(part) if part.is_heavy_loss() && part.out_of > period.out_of => {
                 *part = DegradedPeriod { until: period.until, seen_at: period.seen_at, ..*part }
             }
             Some(part) => *part = DegradedPeriod { from: part.from, ..period },

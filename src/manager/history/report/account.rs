@@ -266,7 +266,7 @@ impl<'w> Accountant<'w> {
     fn missing_history(&self, target: &Name) -> Spans {
         self.periods_of_agents(target, |agent| {
             let mut periods = self.history.lost_records(agent);
-            periods.extend(self.history.deleted_records(agent));
+            periods.extend(self.history.deleted_time(agent).iter());
             periods
         })
     }
@@ -303,7 +303,7 @@ impl<'w> Accountant<'w> {
         lost.extend(self.periods_of_agents(label, dropped).iter());
         // Deleted records are no loss where the saved timeline stands in for them.
         let saved = Spans::new(self.history.saved.saved_period(label).into_iter().collect());
-        let deleted = |agent: &Name| Vec::from_iter(self.history.deleted_records(agent));
+        let deleted = |agent: &Name| Vec::from(self.history.deleted_time(agent));
         lost.extend(self.periods_of_agents(label, deleted).without(&saved).iter());
 
         let ms = Spans::new(lost).intersection(&unexplained).intersection(periods).total_ms();
@@ -342,7 +342,7 @@ impl<'w> Accountant<'w> {
     /// Returns the time of the agent's latest record. Records arrive in order, so it has delivered
     /// everything up to then.
     fn delivered_until(&self, agent: &Name) -> Option<Wall> {
-        self.sites[agent].running.last().map(|span| span.until)
+        self.history.delivered_until(agent, &self.sites[agent])
     }
 
     /// Returns whether `agent` has delivered all of its results for the target within `periods`,

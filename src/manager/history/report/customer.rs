@@ -80,6 +80,7 @@ impl Report {
             maintenance: self.maintenance,
             revisions: self.revisions,
             predates_upgrade: self.predates_upgrade,
+            has_deleted_time: self.has_deleted_time,
             is_pending: self.is_pending,
             has_lost_results: self.has_lost_results,
             ..Report::empty(self.request)

@@ -102,6 +102,9 @@ impl<'r> LineFindings<'r> {
 
     /// Returns the sentences that open the report, to be read out on the phone.
     pub fn summary(&self) -> String {
+        if !self.is_measured() && !self.site.deleted.is_empty() {
+            return "The measurements from this period were deleted.".to_string();
+        }
         if !self.is_measured() {
             return "The line was not measured in this period.".to_string();
         }

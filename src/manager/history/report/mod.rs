@@ -1,5 +1,5 @@
 //! The `tcpmon-manager report` command: availability and latency of each target over a time window.
-//! It reads only stored records, so no agent or manager needs to be running.
+//! It reads only stored data, so no agent or manager needs to be running.
 //!
 //! A report covers the targets that existed during its window. Each is listed under the group that
 //! it belonged to at the time.
@@ -24,7 +24,7 @@ mod ledger;
 mod line_findings;
 mod lists;
 mod part;
-mod provider;
+pub(super) mod provider;
 mod request;
 mod subject;
 mod text;
@@ -48,9 +48,10 @@ use crate::manager::history::uptime::Uptime;
 use crate::manager::history::window::{HistoryWindow, Outage};
 use crate::model::config::{Catalogue, CatalogueTarget, Fleet, Selection, former_name};
 use crate::model::maintenance::Span;
-use crate::model::stats::{Histogram, Ratio, ResultAccumulator, Spans};
+use crate::model::stats::{Ratio, Spans};
 use crate::model::{Certificate, Goal, Name, Wall};
 
+pub use super::probe_counts::ProbeCounts;
 pub(crate) use html::STYLE;
 pub(crate) use provider::site_history;
 pub(crate) use request::{Format, ReportRequest, UnobservedRule};
@@ -91,55 +92,6 @@ pub struct ReportStats {
     /// The most recently seen certificate. In statistics that combine several agents or targets,
     /// this is the [`worst`] one.
     pub certificate: Option<Certificate>,
-}
-
-/// Probe counts and latencies.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ProbeCounts {
-    pub probes: u64,
-    /// The number of probes whose timestamp is estimated because the agent's clock was wrong.
-    pub estimated: u64,
-    /// The latencies of successful probes.
-    pub latencies: Histogram,
-    /// The number of successful results that have no latency, such as heartbeat check-ins.
-    untimed: u64,
-    /// The packet loss: the fraction of connections or requests that lost a packet.
-    pub loss: Ratio,
-}
-
-impl ResultAccumulator for ProbeCounts {
-    fn add(&mut self, _at: Wall, _now: Wall, answered_us: Option<u64>, is_estimate: bool) {
-        self.probes += 1;
-        self.estimated += u64::from(is_estimate);
-        match answered_us {
-            Some(0) => self.untimed += 1,
-            Some(us) => self.latencies.add(us),
-            None => {}
-        }
-    }
-
-    fn add_loss(&mut self, loss: Ratio) {
-        self.loss = [self.loss, loss].into_iter().sum();
-    }
-}
-
-impl ProbeCounts {
-    fn merge(&mut self, other: &ProbeCounts) {
-        self.probes += other.probes;
-        self.estimated += other.estimated;
-        self.latencies.merge(&other.latencies);
-        self.untimed += other.untimed;
-        self.loss = [self.loss, other.loss].into_iter().sum();
-    }
-
-    fn succeeded(&self) -> u64 {
-        self.latencies.count() + self.untimed
-    }
-
-    /// Returns the 50th, 95th and 99th percentiles and the maximum latency, in microseconds.
-    fn quantiles(&self) -> [Option<u64>; 4] {
-        [0.50, 0.95, 0.99, 1.0].map(|quantile| self.latencies.quantile(quantile))
-    }
 }
 
 impl ReportStats {
@@ -215,6 +167,8 @@ pub struct Report {
     /// The agents for which some records in the report's period have been deleted. Each is paired
     /// with the time of its oldest remaining record.
     pub deleted: Vec<(Name, Wall)>,
+    /// Whether any agent, even a hidden one, has neither records nor an archive for a part of the period.
+    has_deleted_time: bool,
     /// The failures that only some of a target's agents saw, oldest first.
     partial_outages: Vec<PartialOutage>,
     /// The occurrences of maintenance windows, oldest first.
@@ -287,6 +241,11 @@ pub(crate) fn build(
     Ok(Report {
         is_pending: parts().any(|part| part.is_pending),
         has_lost_results: parts().any(|part| part.lost_ms > 0),
+        has_deleted_time: sites
+            .iter()
+            .map(|site| &site.name)
+            .chain(agents.iter().copied())
+            .any(|agent| history.has_deleted(agent, selection)),
         titles: titles(&targets, catalogue),
         groups,
         group_goals,

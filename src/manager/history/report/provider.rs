@@ -4,6 +4,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::account::{PendingAgent, dropped_records};
 use super::ledger::LISTED_MIN_MS;
@@ -20,8 +21,11 @@ use crate::model::config::{Fleet, Selection};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 
+/// The chart of a shorter period is finer than the archive's half hours.
+const DETAILED_MAX: Duration = Duration::from_secs(7 * 86_400);
+
 /// Builds the report on the site of `agent`.
-pub(super) fn build(
+pub(crate) fn build(
     data: &Path,
     fleet: &Arc<Fleet>,
     request: ReportRequest,
@@ -30,22 +34,25 @@ pub(super) fn build(
     let window = request.period;
     let scope = Scope::new(window, fleet, usize::MAX)?.for_report(request.now);
     let evaluated_at = scope.read.until;
-    let scope = Scope { detailed_site: Some(agent.clone()), ..scope };
+    let detailed = (window.until.since(window.from) < DETAILED_MAX).then_some(window);
+    let scope = Scope { detailed_site: Some(agent.clone()), detailed, ..scope };
     let mut history = read_site(data, fleet, agent, scope)?;
 
     let timeline = history.site(agent, evaluated_at);
-    let delivered_until = timeline.running.last().map(|span| span.until);
+    let delivered_until = history.delivered_until(agent, &timeline);
     let is_pending = fleet.agent(agent).is_some() && delivered_until < Some(window.until);
     let pending = is_pending.then(|| PendingAgent { name: agent.clone(), delivered_until });
-    let lost = [dropped_records(&history, agent, &timeline), history.handovers(agent)].concat();
+    let mut lost = [dropped_records(&history, agent, &timeline), history.handovers(agent)].concat();
     let mut site = history.site_report(agent, window, &Selection::default(), evaluated_at);
     site.retain_target_names(&|_| false);
+    lost.extend(site.deleted.iter());
     Ok(Report {
         audience: Audience::Provider,
         samples: history.take_line_samples(),
         sender: sender_lines(fleet),
         sites: vec![site],
         deleted: history.deleted().into_iter().filter(|(name, _)| name == agent).collect(),
+        has_deleted_time: history.deleted_time(agent).within(window).next().is_some(),
         pending: Vec::from_iter(pending),
         is_pending,
         has_lost_results: Spans::new(lost).overlap_ms(window.from, window.until) >= LISTED_MIN_MS,

@@ -154,6 +154,9 @@ impl Report {
             let from = self.local(*from);
             caveats.push(format!("Records of {agent} from before {from} were deleted."));
         }
+        if self.has_deleted_time && self.deleted.is_empty() {
+            caveats.push("Some measurements from this period were deleted.".to_string());
+        }
         let probed = self.targets.iter().filter(|target| target.all.heartbeat_polls == 0);
         let estimated: u64 = probed.map(|target| target.all.counted.estimated).sum();
         if estimated > 0 {
@@ -278,7 +281,13 @@ impl TargetReport {
 
 /// Returns what stands for an empty list of a site's incidents.
 pub(super) fn describe_no_incident(site: &SiteReport) -> &'static str {
-    if site.working.is_empty() { NOT_MEASURED } else { "none" }
+    if !site.working.is_empty() {
+        "none"
+    } else if site.deleted.is_empty() {
+        NOT_MEASURED
+    } else {
+        "deleted"
+    }
 }
 
 pub(super) fn span_ms(span: Span) -> u64 {

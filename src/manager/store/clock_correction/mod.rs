@@ -115,9 +115,17 @@ impl Clocks {
 
     /// Converts `at`, a timestamp in record `seq` of `epoch`, to the manager's time.
     pub fn manager_time(&self, epoch: Epoch, seq: u64, at: Wall) -> Wall {
-        let offset = self.offset(epoch, seq);
-        let ahead_ms = offset.map_or(self.default_ahead_ms, |offset| offset.ahead_ms);
-        at.offset_by(ahead_ms.saturating_neg())
+        at.offset_by(self.offset_ms(epoch, seq).saturating_neg())
+    }
+
+    /// Returns how far the agent's clock was ahead at a record.
+    pub(crate) fn offset_ms(&self, epoch: Epoch, seq: u64) -> i64 {
+        self.offset(epoch, seq).map_or(self.default_ahead_ms, |offset| offset.ahead_ms)
+    }
+
+    /// Like [`Clocks::offset_ms`], but returns `None` if the setting of that time is not, or no longer, known.
+    pub(crate) fn recorded_offset_ms(&self, epoch: Epoch, seq: u64) -> Option<i64> {
+        self.offset(epoch, seq).filter(|offset| offset.seq <= seq).map(|offset| offset.ahead_ms)
     }
 
     /// Returns whether the clock offset that corrects this record's timestamp is only an estimate.

@@ -675,3 +675,12 @@ fn the_board_follows_a_restored_agent_while_the_disk_fails() {
     disk::with(|disk| disk.fail(Path::new(DATA), Some((0, disk::Failing::Broken))));
     assert_eq!(send_results(21..=22, Wall(2_000)), Wall(2_000));
 }
+
+#[test]
+fn records_that_arrive_at_different_times_are_synced_together() {
+    for (arrived_s, synced_s) in [(15, 30), (16, 30), (29, 30), (30, 45)] {
+        let delay =
+            super::time_to_common_sync(Mono(arrived_s * 1_000_000), Duration::from_secs(15));
+        assert_eq!(arrived_s + delay.as_secs(), synced_s);
+    }
+}

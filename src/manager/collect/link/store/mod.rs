@@ -168,7 +168,10 @@ impl Store {
         let saved = if was_clock_set { self.link.save_if_changed() } else { Ok(()) };
         let written = saved.and_then(|()| self.with_history(History::write));
         match written {
-            Ok(true) => self.link.manager.enforce_retention(),
+            Ok(true) => {
+                self.link.manager.archive.work.notify();
+                self.link.manager.enforce_retention();
+            }
             Ok(false) => {}
             Err(error) => self.handle_disk_error(&error),
         }

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::base::units::format_utc;
-use crate::manager::history::daily_stats::DailyStats;
+use crate::manager::history::older_formats::days::DailyStats;
 use crate::manager::history::trends::Trends;
 use crate::manager::runtime::Core;
 use crate::manager::shared::ManagerOptions;

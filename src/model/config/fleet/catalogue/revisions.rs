@@ -50,6 +50,17 @@ impl Rewrite {
 }
 
 impl Catalogue {
+    /// Returns the stamp of the latest `remove --with-data`.
+    pub(crate) fn last_forgetting(&self) -> Option<Wall> {
+        let latest = self.entries.iter().rfind(|entry| {
+            matches!(
+                entry.change,
+                Change::ForgottenTarget(_) | Change::ForgottenGroup(_) | Change::ForgottenName(_)
+            )
+        });
+        latest.map(|entry| entry.stamp)
+    }
+
     /// Returns whether the edits since `earlier` changed nothing that affects how records are evaluated.
     pub(crate) fn evaluates_like(&self, earlier: &Catalogue) -> bool {
         let Some(edits) = self.entries.strip_prefix(&earlier.entries[..]) else { return false };

@@ -1,12 +1,19 @@
 //! Replays one agent's history to compute, for each target, the timeline, the causes of outages,
 //! the latest certificate and probe statistics.
 
+mod archived;
+
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::Path;
 
+use super::archive::row::{ArchivedTimeline, Circumstances, RowRecorder};
+use super::archive::site::ArchivedSite;
 use super::line_stats::{LineSamples, LineStats};
+use super::probe_counts::ProbeCounts;
 use super::runs::RUNS_MAX;
 use super::scope::{Scope, ScopeTarget};
+use crate::base::sort::CompactSort;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::record_router::RecordRouter;
 use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
@@ -17,7 +24,7 @@ use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::matching::HistoryMatcher;
 use crate::model::config::{CatalogueTarget, Matcher, Selection};
 use crate::model::heartbeat::JobRun;
-use crate::model::line::LineEvidence;
+use crate::model::line::{LineAddresses, LineEvidence};
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record, SeqSpan};
 use crate::model::stats::{ResultAccumulator, Spans};
@@ -55,10 +62,13 @@ pub struct HistoricalRow<C> {
     pub(super) check_ins: Vec<(Wall, JobRun)>,
     /// The probe statistics for each group that the target was in.
     counts: Vec<(Option<Name>, C)>,
+    archived: Option<Box<ArchivedTimeline>>,
+    /// Present while a day is being archived.
+    recorder: Option<Box<RowRecorder>>,
 }
 
 /// The per-target state that is accumulated while one agent's history is replayed.
-pub struct AgentReplay<C> {
+pub(super) struct AgentReplay<C> {
     pub(super) matcher: HistoryMatcher,
     records: RecordRouter,
     /// The run and the sequence number of the latest record.
@@ -71,6 +81,11 @@ pub struct AgentReplay<C> {
     /// Whether a record may have changed the outages of the LAN or the line.
     pub(super) has_new_faults: bool,
     pub(super) line: LineStats,
+    /// The time for which the archive counts instead of the records.
+    pub(super) archived: Spans,
+    pub(super) archived_site: ArchivedSite,
+    /// The groups of the archived rows in the window whose targets the catalogue has lost.
+    pub(super) orphaned: BTreeSet<Option<Name>>,
 }
 
 impl<C: ResultAccumulator> AgentReplay<C> {
@@ -89,6 +104,9 @@ impl<C: ResultAccumulator> AgentReplay<C> {
             site: SiteRecords::default(),
             has_new_faults: false,
             line: LineStats::new(samples),
+            archived: Spans::default(),
+            archived_site: ArchivedSite::default(),
+            orphaned: BTreeSet::new(),
         }
     }
 
@@ -127,7 +145,9 @@ impl<C: ResultAccumulator> AgentReplay<C> {
         self.site.keep_latest(scope.changes_max);
         self.matcher.observe(epoch, record, recorded_at);
         match &record.body {
-            Body::Line { evidence: LineEvidence::Quality(quality), .. } => {
+            Body::Line { evidence: LineEvidence::Quality(quality), .. }
+                if !self.archived.contains(Wall(recorded_at.0.saturating_sub(quality.ms / 2))) =>
+            {
                 self.line.add(quality, recorded_at, scope.window, now);
             }
             Body::Line { evidence: LineEvidence::Addresses(_) | LineEvidence::Lans(_), .. }
@@ -136,9 +156,9 @@ impl<C: ResultAccumulator> AgentReplay<C> {
             _ => {}
         }
 
-        let AgentReplay { matcher, records, rows, site, .. } = self;
+        let AgentReplay { matcher, records, rows, site, archived, .. } = self;
         let find = |target| scope.row_of(target);
-        let update = row_updater(rows, site, matcher, scope, is_estimate, now);
+        let update = row_updater(rows, site, archived, matcher, scope, is_estimate, now);
         let restarted_at =
             row_driver::apply(records, matcher, record, manager_time, recorded_at, find, update);
         if let Some(at) = restarted_at {
@@ -148,10 +168,22 @@ impl<C: ResultAccumulator> AgentReplay<C> {
         }
     }
 
+    pub fn has_line_evidence(&self) -> bool {
+        self.archived_site.has_line || self.site.line.has_evidence()
+    }
+
+    /// Returns the site's addresses after each change, oldest first.
+    pub fn addresses(&self) -> Vec<(Wall, LineAddresses)> {
+        let mut all = [&self.archived_site.addresses[..], &self.site.line.addresses].concat();
+        all.compact_sort_by_key(|(at, _)| *at);
+        all.dedup_by_key(|(_, addresses)| *addresses);
+        all
+    }
+
     /// Applies the results that are still buffered at the end of the history.
     pub fn flush(&mut self, scope: &Scope, now: Wall) {
-        let AgentReplay { matcher, records, rows, site, .. } = self;
-        let update = row_updater(rows, site, matcher, scope, false, now);
+        let AgentReplay { matcher, records, rows, site, archived, .. } = self;
+        let update = row_updater(rows, site, archived, matcher, scope, false, now);
         row_driver::finish(records, matcher, |target| scope.row_of(target), update);
     }
 }
@@ -161,6 +193,7 @@ impl<C: ResultAccumulator> AgentReplay<C> {
 fn row_updater<'w, C: ResultAccumulator>(
     rows: &mut ByName<Box<HistoricalRow<C>>>,
     site: &mut SiteRecords,
+    archived: &Spans,
     matcher: &Matcher,
     scope: &Scope,
     is_estimate: bool,
@@ -201,11 +234,16 @@ fn row_updater<'w, C: ResultAccumulator>(
         if let RowRecord::Result { answered_us, packets } = record {
             let at = at.min(now);
             let is_failed_try = answered_us.is_none() && target.is_on_trial_at(at);
-            if scope.window.contains(at) && !scoped.excluded.contains(at) && !is_failed_try {
-                let loss = packets.map(|_| row.timeline.loss().last_share());
-                let counts = row.counts_mut(target.group_at(at));
-                counts.add(at, now, answered_us, is_estimate);
-                if let Some(loss) = loss {
+            if scope.window.contains(at) && !archived.contains(at) && !is_failed_try {
+                let loss = packets.map(|_| row.timeline.loss().last_share()).unwrap_or_default();
+                let group = target.group_at(at);
+                let is_excluded = scoped.excluded.contains(at);
+                if let Some(counts) = row.recorded_counts(at, group, is_excluded) {
+                    counts.add(at, now, answered_us, is_estimate);
+                    counts.add_loss(loss);
+                } else if !is_excluded {
+                    let counts = row.counts_mut(group);
+                    counts.add(at, now, answered_us, is_estimate);
                     counts.add_loss(loss);
                 }
             }
@@ -225,7 +263,9 @@ fn row_updater<'w, C: ResultAccumulator>(
         // Ignore certificates that were seen after the end of the period, so that renewing a
         // certificate doesn't change the report for a past period.
         if let Some(tls) = sample.tls.as_ref().filter(|_| at < scope.window.until) {
-            row.certificate = tls.certificate.clone().map(Box::new);
+            if !archived.contains(at) {
+                row.set_certificate(at, tls.certificate.as_ref());
+            }
         }
     }
 }
@@ -240,7 +280,8 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         from: Wall,
     ) -> HistoricalRow<C> {
         let timeline = RowTimeline::new(scope.read, Versioned::clone(&target.rules), Some(from));
-        HistoricalRow { timeline, assigned, ..HistoricalRow::default() }
+        let recorder = scope.archiving.map(|_| Box::default());
+        HistoricalRow { timeline, assigned, recorder, ..HistoricalRow::default() }
     }
 
     /// Iterates over the target's probe statistics, which are kept separately for each group that
@@ -267,8 +308,28 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         &mut self.counts[index].1
     }
 
+    /// Returns the archive's counts for a result, if a day is being archived.
+    fn recorded_counts(
+        &mut self,
+        at: Wall,
+        group: Option<&Name>,
+        is_excluded: bool,
+    ) -> Option<&mut ProbeCounts> {
+        let recorder = self.recorder.as_mut()?;
+        let is_down = matches!(self.timeline.decided(), Some((State::Down, _)));
+        let circumstances = Circumstances { group: group.cloned(), is_excluded, is_down };
+        Some(recorder.counts_at(at, circumstances, stale_after(self.timeline.interval)))
+    }
+
+    fn set_certificate(&mut self, at: Wall, certificate: Option<&Certificate>) {
+        self.certificate = certificate.cloned().map(Box::new);
+        if let Some(recorder) = &mut self.recorder {
+            recorder.add_certificate(at, certificate);
+        }
+    }
+
     fn add_check_in(&mut self, run: JobRun, agent_time: Wall) {
-        if self.check_ins.last().is_none_or(|(last, _)| *last != agent_time) {
+        if self.check_ins.iter().all(|(known, _)| *known != agent_time) {
             self.check_ins.push((agent_time, run));
             keep_latest(&mut self.check_ins, RUNS_MAX);
         }
@@ -359,6 +420,10 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         }
         let counted =
             Spans::new(self.assigned.iter().chain(self.claimed.iter().copied()).collect());
-        timeline.finish().restricted_to(&counted)
+        let recorded = timeline.finish().restricted_to(&counted);
+        match &self.archived {
+            Some(archived) => archived.joined(&recorded),
+            None => recorded,
+        }
     }
 }

@@ -12,6 +12,7 @@ use crate::base::json::object_fields;
 use crate::base::sort::CompactSort;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::timeline::{StateChange, merge_old_slow_periods, restrict};
+use crate::manager::store::archive::Day;
 use crate::model::config::{Catalogue, CatalogueTarget, TargetId};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
@@ -57,7 +58,7 @@ object_fields!(DailyStats: targets, until);
 object_fields!(SavedTarget: name, id, days, changes);
 
 impl DailyStats {
-    pub(super) fn file(data: &Path) -> StateFile {
+    pub(crate) fn file(data: &Path) -> StateFile {
         StateFile::new(data.join("days.json"), "daily statistics")
     }
 
@@ -97,7 +98,8 @@ impl DailyStats {
     pub fn oldest(&self) -> Wall {
         let mut oldest = Wall::LAST;
         for target in &self.targets {
-            let first_day = decode_days(&target.days).keys().next().map(|day| day_span(*day).from);
+            let first_day =
+                decode_days(&target.days).keys().next().map(|day| Day(*day).span().from);
             let first_change = target.changes().first().map(|(at, _)| *at);
             oldest = first_day.into_iter().chain(first_change).fold(oldest, Wall::min);
         }
@@ -144,7 +146,7 @@ impl DailyStats {
     }
 
     /// Returns the period that the saved timeline of `target` covers, if there is one.
-    pub(super) fn saved_period(&self, target: &Name) -> Option<Span> {
+    pub(crate) fn saved_period(&self, target: &Name) -> Option<Span> {
         Some(Span { from: self.target(target)?.changes().first()?.0, until: self.until? })
     }
 
@@ -211,7 +213,7 @@ impl SavedTarget {
         }
         let remembered = Spans::new(vec![Span::ALL]).without(forgotten);
         let mut days = decode_days(&self.days);
-        days.retain(|day, _| remembered.covers(day_span(*day)));
+        days.retain(|day, _| remembered.covers(Day(*day).span()));
         self.days = encode_days(&days);
         if let Some(changes) = &mut self.changes {
             *changes = encode_changes(&restrict(decode_changes(changes).into(), &remembered));
@@ -233,12 +235,6 @@ impl SavedTarget {
         changes.extend(later);
         self.changes = Some(encode_changes(&changes));
     }
-}
-
-/// Returns the time span of `day`, which is counted from the Unix epoch.
-pub(super) fn day_span(day: u64) -> Span {
-    let day_ms = Series::Days.size().0;
-    Span { from: Wall(day * day_ms), until: Wall((day + 1) * day_ms) }
 }
 
 /// Encodes `changes` as space-separated tokens. Each token is a letter for the state, followed by

@@ -1,0 +1,91 @@
+//! Stores the faults that excuse an agent's targets, cuts them at the end of a day, and joins them again.
+
+use std::time::Duration;
+
+use crate::base::json::{self, Field, Value, object_fields};
+use crate::base::sort::CompactSort;
+use crate::base::units::millis;
+use crate::manager::evaluate::behind_line::{Cut, Lans, NetworkFaults};
+use crate::manager::evaluate::suppression::Suppression;
+use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
+
+object_fields!(NetworkFaults: cuts or Vec::new(), lan or Vec::new(), interruptions or Spans::default(),
+    doubts or Vec::new(), lans);
+object_fields!(Suppression: last_answer, span);
+
+impl Field for Cut {
+    fn read(value: &Value<'_>) -> Result<Cut, String> {
+        let hidden_max_ms: Option<u64> = value.field("hidden_max_ms")?;
+        let hidden_max = hidden_max_ms.map_or(Duration::MAX, Duration::from_millis);
+        Ok(Cut { span: value.field("span")?, lans: value.field("lans")?, hidden_max })
+    }
+
+    fn write(&self, out: &mut String) {
+        let hidden_max_ms = (self.hidden_max < Duration::MAX).then(|| millis(self.hidden_max));
+        json::object(out, |o| {
+            o.field("span", &self.span)
+                .field("lans", &self.lans)
+                .field("hidden_max_ms", &hidden_max_ms);
+        });
+    }
+}
+
+impl Field for Lans {
+    fn read(value: &Value<'_>) -> Result<Lans, String> {
+        Field::read(value).map(Lans::Attached).or_else(|_| Field::read(value).map(Lans::Around))
+    }
+
+    fn write(&self, out: &mut String) {
+        match self {
+            Lans::Attached(networks) => networks.write(out),
+            Lans::Around(address) => address.write(out),
+        }
+    }
+}
+
+impl NetworkFaults {
+    /// Adds the parts of `other` that lie within `periods`, and joins the faults that touch.
+    pub fn add_within(&mut self, other: &NetworkFaults, periods: &Spans) {
+        let NetworkFaults { cuts, lan, interruptions, doubts, lans } = other;
+        for cut in cuts {
+            self.cuts.extend(periods.within(cut.span).map(|span| Cut { span, ..cut.clone() }));
+        }
+        self.cuts.compact_sort_by_key(|cut| cut.span);
+        self.cuts.dedup_by(|next, previous| {
+            let is_joined = absorb(&mut previous.span, next.span);
+            if is_joined {
+                previous.lans = next.lans.take().or(previous.lans.take());
+            }
+            is_joined
+        });
+
+        self.lan.extend(lan.iter().flat_map(|fault| parts(*fault, periods)));
+        self.lan.compact_sort_by_key(|fault| fault.span);
+        self.lan.dedup_by(|next, previous| absorb(&mut previous.span, next.span));
+
+        for (family, doubt) in doubts {
+            self.doubts.extend(parts(*doubt, periods).map(|part| (*family, part)));
+        }
+        self.doubts.compact_sort_by_key(|(_, doubt)| doubt.span);
+        self.doubts.dedup_by(|next, previous| {
+            next.0 == previous.0 && absorb(&mut previous.1.span, next.1.span)
+        });
+
+        interruptions.intersection(periods).iter().for_each(|span| self.interruptions.insert(span));
+        self.lans = lans.clone().or(self.lans.take());
+    }
+}
+
+fn parts(fault: Suppression, periods: &Spans) -> impl Iterator<Item = Suppression> {
+    periods.within(fault.span).map(move |span| Suppression { span, ..fault })
+}
+
+/// Extends `span` by the `next` one if they touch, and returns whether they do.
+fn absorb(span: &mut Span, next: Span) -> bool {
+    let touches = next.from <= span.until;
+    if touches {
+        *span = span.hull(next);
+    }
+    touches
+}

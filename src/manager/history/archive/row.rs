@@ -1,0 +1,225 @@
+//! What one agent saw of one target on an archived day, and how such days join into a timeline.
+
+use std::borrow::Cow;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use super::figures::{Figures, FiguresBuilder, Slice};
+use super::packing::{Packer, Unpacker};
+use crate::base::json::{Field, Value, object_fields};
+use crate::manager::evaluate::health::State;
+use crate::manager::evaluate::site::DatedTrace;
+use crate::manager::evaluate::timeline::{
+    StateChange, Timeline, keep_latest, merge_old_slow_periods, overlay, restrict,
+};
+use crate::manager::history::probe_counts::ProbeCounts;
+use crate::model::config::{Catalogue, CatalogueTarget, TargetId};
+use crate::model::heartbeat::JobRun;
+use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
+use crate::model::{Certificate, Failure, Name, Wall};
+
+/// The states in the order of their numbers in a file.
+const STATES: [State; 6] =
+    [State::Up, State::Slow, State::Down, State::Stale, State::Unknown, State::Unreachable];
+/// Maximum number of changes of the certificate in a day. Servers behind one address may take turns.
+const CERTIFICATES_MAX: usize = 4;
+
+/// One line of a day's file.
+#[derive(Debug)]
+pub(crate) struct DayRow {
+    pub id: TargetId,
+    /// The name and the group at the time, for a catalogue that no longer knows them.
+    pub target: Name,
+    pub group: Option<Name>,
+    pub scheduled: Vec<Span>,
+    pub changes: PackedChanges,
+    /// This includes the cause of an outage that began before the day.
+    pub causes: Vec<(Wall, Failure)>,
+    pub traces: Vec<DatedTrace>,
+    pub resolved: Option<IpAddr>,
+    pub certificates: Vec<SeenCertificate>,
+    pub check_ins: Vec<CheckIn>,
+    pub figures: Option<Figures>,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct SeenCertificate {
+    pub at: Wall,
+    pub certificate: Option<Certificate>,
+}
+
+#[derive(Debug, PartialEq)]
+pub(crate) struct CheckIn {
+    pub agent_time: Wall,
+    pub run: JobRun,
+}
+
+object_fields!(DayRow: id, target, group, scheduled, changes, causes or Vec::new(), traces or Vec::new(),
+    resolved, certificates or Vec::new(), check_ins or Vec::new(), figures);
+object_fields!(SeenCertificate: at, certificate);
+object_fields!(CheckIn: agent_time, run as inline);
+object_fields!(Failure: why, text);
+
+impl DayRow {
+    /// Returns the row's target, unless the catalogue no longer knows whose it was on this `day`.
+    pub fn find_target<'c>(
+        &self,
+        catalogue: &'c Catalogue,
+        day: Span,
+    ) -> Option<&'c CatalogueTarget> {
+        let Some(target) = catalogue.by_id(self.id) else {
+            // A catalogue that was lost and created again has new IDs. Like records, rows then go by name.
+            return catalogue
+                .holder(&self.target, catalogue.started())
+                .filter(|_| catalogue.predates(day.from));
+        };
+        // If a rollback has pruned the settings of that time, the day must not pass to a later group.
+        let (_, group) = target.name_and_group_at(day.from);
+        (target.added() < day.until || self.group.as_ref() == group).then_some(target)
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct PackedChanges(pub Vec<StateChange>);
+
+impl Field for PackedChanges {
+    fn read(value: &Value<'_>) -> Result<PackedChanges, String> {
+        let mut changes = Vec::new();
+        let mut at = Wall(0);
+        for number in Unpacker::new(&String::read(value)?) {
+            at = Wall(at.0 + number / STATES.len() as u64).min(Wall::LAST);
+            changes.push((at, STATES[(number % STATES.len() as u64) as usize]));
+        }
+        Ok(PackedChanges(changes))
+    }
+
+    fn write(&self, out: &mut String) {
+        let mut packer = Packer::default();
+        let mut previous = Wall(0);
+        for (at, state) in &self.0 {
+            let number = STATES.iter().position(|known| known == state).unwrap_or_default();
+            packer.push((at.0 - previous.0) * STATES.len() as u64 + number as u64);
+            previous = *at;
+        }
+        packer.finish().write(out);
+    }
+}
+
+/// What all results of a slice have in common, so that reports rarely need only a part of one.
+#[derive(Default, PartialEq)]
+pub(crate) struct Circumstances {
+    pub group: Option<Name>,
+    pub is_excluded: bool,
+    pub is_down: bool,
+}
+
+/// Collects the details of a row that only the archive needs.
+#[derive(Default)]
+pub(crate) struct RowRecorder {
+    pub figures: FiguresBuilder,
+    pub certificates: Vec<SeenCertificate>,
+    slice: Option<Slice>,
+    circumstances: Circumstances,
+}
+
+impl RowRecorder {
+    /// Returns the counts to which a result from the time `at` belongs.
+    pub fn counts_at(
+        &mut self,
+        at: Wall,
+        circumstances: Circumstances,
+        pause_max: Duration,
+    ) -> &mut ProbeCounts {
+        let continues = self.slice.as_ref().is_some_and(|slice| {
+            slice.is_in_hour_of(at) && at.since(slice.span.until) <= pause_max
+        });
+        if !continues || circumstances != self.circumstances {
+            self.end_slice();
+            self.circumstances = circumstances;
+        }
+        let slice = self.slice.get_or_insert_with(|| Slice::starting_at(at));
+        slice.span = slice.span.hull(Span { from: at, until: at.offset_by(1) });
+        &mut slice.counts
+    }
+
+    pub fn end_slice(&mut self) {
+        if let Some(slice) = self.slice.take() {
+            self.figures.add(&slice);
+        }
+    }
+
+    pub fn add_certificate(&mut self, at: Wall, certificate: Option<&Certificate>) {
+        if self
+            .certificates
+            .last()
+            .is_none_or(|last| last.at <= at && last.certificate.as_ref() != certificate)
+        {
+            self.certificates.truncate(CERTIFICATES_MAX - 1);
+            self.certificates.push(SeenCertificate { at, certificate: certificate.cloned() });
+        }
+    }
+}
+
+/// A row's timeline over the archived days that a query reads.
+#[derive(Default)]
+pub(crate) struct ArchivedTimeline {
+    changes: Vec<StateChange>,
+    pub scheduled: Spans,
+    /// The time for which the records count instead.
+    replayed: Spans,
+}
+
+impl ArchivedTimeline {
+    /// Adds the `valid` part of the next day, and keeps at most `changes_max` changes.
+    pub fn append(&mut self, row: &DayRow, valid: &Spans, changes_max: usize) {
+        let scheduled = Spans::new(row.scheduled.clone()).intersection(valid);
+        scheduled.iter().for_each(|span| self.scheduled.insert(span));
+
+        let changes = restrict(Cow::Borrowed(&row.changes.0), valid);
+        let Some(&(from, state)) = changes.first() else { return };
+        let end = self.changes.last().map(|(at, _)| *at);
+        if end > Some(from) {
+            // The day has two rows, because their targets were merged later.
+            self.changes = overlay(&self.changes, &changes, &scheduled);
+            return;
+        }
+        if end == Some(from) {
+            self.changes.pop();
+        }
+        let continues = self.changes.last().is_some_and(|(_, last)| *last == state);
+        self.changes.extend(&changes[usize::from(continues)..]);
+        // Joining may remove the two changes at the boundary, and a full list shows that some are missing.
+        merge_old_slow_periods(&mut self.changes, changes_max.saturating_add(2));
+        keep_latest(&mut self.changes, changes_max.saturating_add(2));
+    }
+
+    /// Limits the timeline to the period that is `read`, as that of records is.
+    pub fn finish(&mut self, read: Span, replayed: &Spans) {
+        self.changes.retain(|(at, _)| *at < read.until);
+        let earlier = self.changes.partition_point(|(at, _)| *at <= read.from);
+        self.changes.drain(..earlier.saturating_sub(1));
+        self.scheduled = Spans::new(self.scheduled.within(read).collect());
+        self.replayed = Spans::new(
+            replayed
+                .within(read)
+                .map(|span| {
+                    if span.until < read.until {
+                        span
+                    } else {
+                        Span { from: span.from, ..Span::ALL }
+                    }
+                })
+                .collect(),
+        );
+    }
+
+    /// Returns the whole timeline, given the one that the records show.
+    pub fn joined(&self, recorded: &Timeline) -> Timeline {
+        let later = recorded.scheduled.iter().flat_map(|span| self.replayed.within(*span));
+        Timeline {
+            changes: overlay(&self.changes, &recorded.changes, &self.replayed).into(),
+            scheduled: Spans::new(self.scheduled.iter().chain(later).collect()).into(),
+        }
+    }
+}

@@ -1,0 +1,224 @@
+//! Writes the [archive](super::archive) in the background.
+//!
+//! Each pass compares the files with the records, and computes the settled days that are missing, damaged
+//! or outdated. No progress is saved besides the days themselves, so a pass may be killed at any point.
+
+mod compute;
+mod erase;
+pub(super) mod rollback;
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use super::archive::day::{ArchivedDay, Header};
+use super::archive::sources::Evidence;
+use super::reading::StoredHistory;
+use crate::base::error::Result;
+use crate::manager::runtime::Core;
+use crate::manager::store::archive::{ArchiveStore, Day};
+use crate::manager::store::replay;
+use crate::model::config::Fleet;
+use crate::model::maintenance::Span;
+use crate::model::{Id, Name, Wall};
+use crate::sys::clock;
+use crate::sys::threads::{self, STACK_BYTES};
+
+/// The longest time between two passes.
+const INTERVAL: Duration = Duration::from_secs(3600);
+/// How long a pass waits after the start of a backlog, so that a short one is complete.
+const DELAY: Duration = Duration::from_secs(2);
+/// The pause after a pass, as a multiple of the time that it took, and its upper limit.
+const PAUSE_FACTOR: u32 = 50;
+const PAUSE_MAX: Duration = Duration::from_secs(600);
+/// How long the last day of a disconnected agent waits for its backlog.
+const AWAY_MAX: Duration = Duration::from_secs(2 * 86_400);
+
+pub(super) fn start(core: &Arc<Core>) -> Result<()> {
+    let core = Arc::clone(core);
+    threads::start("archive", STACK_BYTES, move || run(&core)).map(drop)
+}
+
+fn run(core: &Core) {
+    let mut eraser = erase::Eraser::default();
+    let mut due = clock::mono();
+    loop {
+        let generation = core.archive.work.generation();
+        let started = clock::mono();
+        // The IDs in the archive mean nothing without the catalogue.
+        let fleet = core.fleet_with_saved_catalogue();
+        let is_deferred = fleet.is_none() || started < due;
+        if let Some(fleet) = &fleet {
+            core.report_if_failed(eraser.erase_forgotten(
+                core.data(),
+                &core.archive,
+                &fleet.catalogue(),
+            ));
+            if !is_deferred {
+                update(core, fleet);
+                due =
+                    clock::mono().after(PAUSE_MAX.min(clock::mono().since(started) * PAUSE_FACTOR));
+            }
+        }
+        core.archive.work.wait(generation, if is_deferred { due } else { started.after(INTERVAL) });
+        clock::sleep(DELAY);
+    }
+}
+
+fn update(core: &Core, fleet: &Arc<Fleet>) {
+    let mut has_written = false;
+    let mut has_revised = false;
+    let pass = Pass { data: core.data(), store: &core.archive, fleet, now: core.now() };
+    core.report_if_failed(pass.run(&mut |change| {
+        has_written = true;
+        has_revised |= change == Change::Revised;
+        Ok(())
+    }));
+
+    if has_revised {
+        core.retroactive_corrections.fetch_add(1, Ordering::Relaxed);
+    }
+    if has_written {
+        core.enforce_retention();
+    }
+}
+
+/// What a pass has done to a day.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Change {
+    Added,
+    Revised,
+}
+
+/// How far a history has come.
+struct Progress {
+    /// The days that its records describe.
+    recorded: BTreeSet<Day>,
+    /// The time up to which no more records are expected.
+    settled_until: Wall,
+}
+
+struct Pass<'p> {
+    data: &'p Path,
+    store: &'p ArchiveStore,
+    fleet: &'p Arc<Fleet>,
+    now: Wall,
+}
+
+impl Pass<'_> {
+    /// Brings the archive up to date. An error concerns only its day or history, and the first is returned.
+    fn run(&self, on_change: &mut dyn FnMut(Change) -> Result<()>) -> Result<()> {
+        let histories = replay::histories(self.data)?;
+        let mut outcome = Ok(());
+        for (index, (agent, id, _)) in histories.iter().enumerate() {
+            let successor =
+                histories.get(index + 1).filter(|(name, ..)| name == agent).map(|(_, id, _)| *id);
+            outcome = outcome.and(self.update_history(agent, *id, successor, on_change));
+        }
+        outcome
+    }
+
+    fn update_history(
+        &self,
+        agent: &Name,
+        id: Id,
+        successor: Option<Id>,
+        on_change: &mut dyn FnMut(Change) -> Result<()>,
+    ) -> Result<()> {
+        let history = StoredHistory::open(self.data, agent, id)?;
+        self.store.measure_again(&history.archive);
+        let catalogue = self.fleet.catalogue();
+        let evidence = history.evidence(&catalogue)?;
+        let Some(Progress { recorded, settled_until }) =
+            self.progress(&history, &evidence, successor)?
+        else {
+            return Ok(());
+        };
+
+        let expired_until = history.archive.expired_until()?;
+        let mut outcome = Ok(());
+        for &day in &recorded {
+            let Span { from, until } = day.span();
+            if expired_until < until && until.after(catalogue.lookback(from)) <= settled_until {
+                match self.update_day(&history, &evidence, day) {
+                    Ok(Some(change)) => on_change(change)?,
+                    Ok(None) => {}
+                    Err(error) if error.is_disk_full() => return Err(error),
+                    Err(error) => outcome = outcome.and(Err(error)),
+                }
+            }
+        }
+        outcome?;
+
+        // A corrected clock may have moved all records of a day to others.
+        for &day in history.days.iter().filter(|day| !recorded.contains(day)) {
+            let header = Header::read_file(&history.archive, day);
+            if header.is_some_and(|it| it.sources.valid_part(it.span, &evidence).is_empty()) {
+                self.store.remove(&history.archive, day)?;
+                on_change(Change::Revised)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns `None` if the history has no records.
+    fn progress(
+        &self,
+        history: &StoredHistory<'_>,
+        evidence: &Evidence<'_>,
+        successor: Option<Id>,
+    ) -> Result<Option<Progress>> {
+        let Some(mut delivered_until) = evidence.inventory.delivered_until(self.now) else {
+            return Ok(None);
+        };
+
+        // The days of a replaced machine continue until the next one starts, and show its site too.
+        let mut replaced_at = None;
+        if let Some(successor) = successor {
+            let next = StoredHistory::open(self.data, history.agent, successor)?;
+            let first_day = next.days.first().map(|day| day.span().from);
+            replaced_at = first_day.or(next.oldest_record()?).filter(|at| *at > delivered_until);
+            let inventory = next.evidence(evidence.catalogue)?.inventory;
+            delivered_until =
+                delivered_until.max(inventory.delivered_until(self.now).unwrap_or_default());
+        }
+        if self.fleet.agent(history.agent).is_none() {
+            delivered_until = self.now;
+        } else if history.state.is_away() {
+            delivered_until = delivered_until.max(self.now.before(AWAY_MAX));
+        }
+
+        let mut recorded = BTreeSet::new();
+        for span in evidence.inventory.described(replaced_at).iter() {
+            recorded.extend((Day::of(span.from).0..=Day::of(span.until).0).map(Day));
+        }
+        Ok(Some(Progress { recorded, settled_until: delivered_until.min(self.now) }))
+    }
+
+    /// Computes a settled day, unless its file is intact and up to date.
+    fn update_day(
+        &self,
+        history: &StoredHistory<'_>,
+        evidence: &Evidence<'_>,
+        day: Day,
+    ) -> Result<Option<Change>> {
+        let mut change = Change::Added;
+        let mut kept = None;
+        if let Some(ArchivedDay { header, .. }) = ArchivedDay::read(&history.archive, day)? {
+            let valid = header.sources.valid_part(header.span, evidence);
+            if valid.covers(header.span) {
+                return Ok(None);
+            }
+            change = Change::Revised;
+            kept = (!valid.is_empty()).then_some(header);
+        }
+        let Some(archived) = self.compute(history, evidence, day, kept)? else { return Ok(None) };
+        self.store.save(&history.archive, day, &archived.text())?;
+        Ok(Some(change))
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,410 @@
+//! Compares reports from the records with those from the archive.
+
+mod world;
+
+use std::fs;
+
+use tempfile::TempDir;
+
+use super::*;
+use crate::base::error::Error;
+use crate::manager::history::report::{self, Format, Report, ReportRequest};
+use crate::manager::history::trends::Trends;
+use crate::manager::shared::ManagerOptions;
+use crate::manager::store::agent_state::{AgentState, ClockSetting};
+use crate::manager::store::archive::ArchiveDir;
+use crate::manager::store::history::History;
+use crate::manager::store::replay::tests::made::{self, name};
+use crate::model::config::Selection;
+use crate::model::stats::charts::Series;
+use crate::sys::clock::simulated as time;
+use crate::sys::journal::{Depth, Index, compact};
+use world::{AGENTS, DAYS, END, HOUR, START, World, hours};
+
+/// A data directory.
+struct Data {
+    dir: TempDir,
+    fleet: Arc<Fleet>,
+}
+
+impl Data {
+    /// Stores the runs of `world`, except one that is `late`.
+    fn new(world: &World, late: Option<usize>) -> Data {
+        let dir = tempfile::tempdir().unwrap();
+        for (index, run) in world.runs.iter().enumerate().filter(|(index, _)| Some(*index) != late)
+        {
+            run.store(dir.path(), index as u64 + 1);
+        }
+        Data { dir, fleet: world.fleet_at(END) }
+    }
+
+    fn path(&self) -> &Path {
+        self.dir.path()
+    }
+
+    fn archive(&self) -> Vec<Change> {
+        let mut changes = Vec::new();
+        let pass = Pass {
+            data: self.path(),
+            store: &ArchiveStore::default(),
+            fleet: &self.fleet,
+            now: END,
+        };
+        pass.run(&mut |change| {
+            changes.push(change);
+            Ok(())
+        })
+        .unwrap();
+        changes
+    }
+
+    fn file(&self, id: Id, day: u64) -> std::path::PathBuf {
+        ArchiveDir::new(self.path(), id).file(Day(Day::of(Wall(START)).0 + day)).path().into()
+    }
+
+    fn summarise(&self) {
+        for (_, _, dir) in replay::histories(self.path()).unwrap() {
+            let (index, _) = Index::open(&dir, Depth::Tails).unwrap();
+            for segment in index.epochs().flat_map(|run| &run.segments) {
+                if let Some(text) = compact(segment, &[], 12) {
+                    fs::write(&segment.path, text).unwrap();
+                }
+            }
+        }
+    }
+
+    /// Deletes segments as retention does, as long as the next one begins by `until`.
+    fn delete_records(&self, until: Wall) {
+        for (agent, id, dir) in replay::histories(self.path()).unwrap() {
+            let mut history = History::open(self.path(), id, &agent).unwrap();
+            for next in &replay::epochs(&dir).unwrap().concat()[1..] {
+                if replay::segment_start(&dir, next, &Default::default()) > Some(until) {
+                    break;
+                }
+                history.delete_oldest().unwrap();
+            }
+        }
+    }
+
+    fn request(&self, period: Span) -> ReportRequest {
+        ReportRequest::new(period, END, self.fleet.zone_of(None))
+    }
+
+    fn report(&self, period: Span, selection: &Selection) -> Report {
+        report::build(self.path(), &self.fleet, self.request(period), selection).unwrap()
+    }
+
+    fn for_provider(&self, period: Span) -> Report {
+        report::provider::build(self.path(), &self.fleet, self.request(period), &name("attic"))
+            .unwrap()
+    }
+
+    /// Returns the reports on the fleet, a group and a line.
+    fn json(&self, period: Span) -> String {
+        let group = Selection::of_group(&name("acme"));
+        let reports = [
+            self.report(period, &Selection::default()),
+            self.report(period, &group),
+            self.for_provider(period),
+        ];
+        reports.map(|report| report.render(Format::Json)).concat()
+    }
+
+    fn manager(&self, history_limit: u64) -> Arc<Core> {
+        let options = ManagerOptions { history_limit, ..ManagerOptions::of_test(self.path()) };
+        let core = Core::assemble(options, None).unwrap();
+        core.set_fleet(Fleet::clone(&self.fleet));
+        core
+    }
+}
+
+/// Compares two reports in JSON. Only latencies may differ, by `percent`, and the values of the `ignored` keys.
+#[track_caller]
+fn assert_same(expected: &str, found: &str, percent: u64, ignored: &[&str], what: &str) {
+    let [expected, found] =
+        [expected, found].map(|text| Vec::from_iter(text.split([',', '{', '}'])));
+    for (index, (old, new)) in expected.iter().zip(&found).enumerate() {
+        let [old_us, new_us] =
+            [old, new].map(|it| it.split_once("_us\":").and_then(|(_, us)| us.parse::<u64>().ok()));
+        let is_close =
+            old_us.zip(new_us).is_some_and(|(old, new)| old.abs_diff(new) * 100 <= old * percent);
+        let is_ignored = ignored.iter().any(|key| old.contains(key) && new.contains(key));
+        let around =
+            |all: &[&str]| all[index.saturating_sub(20)..all.len().min(index + 8)].join(" ");
+        assert!(
+            old == new || is_close || is_ignored,
+            "{what}: {old} became {new}\n{}\n{}",
+            around(&expected),
+            around(&found)
+        );
+    }
+    assert_eq!(expected.len(), found.len(), "{what}");
+}
+
+fn check_seed(seed: u64) {
+    let mut world = World::random(seed);
+    let zone = world.dice.below(48);
+    let from = START + world.dice.below(48 * HOUR);
+    let odd = Span { from: Wall(from), until: Wall(from + HOUR + world.dice.below(48 * HOUR)) };
+    // Only a UTC day keeps its worst minute, and only an hour its exact counts.
+    let periods: [(Span, &[&str]); 3] = [
+        (hours(0, 24 * DAYS + 4), &[]),
+        (hours(zone, zone + 48), &["peak_"]),
+        (odd, &["peak_", "_us\"", "\"probes\"", "\"ok\"", "\"failed\"", "\"success", "loss\""]),
+    ];
+    let plain = Data::new(&world, None);
+    let expected = periods.map(|(period, _)| plain.json(period));
+
+    // One run arrives late, and passes are cut short, each with the fleet of its time.
+    let late = world.dice.below(world.runs.len() as u64) as usize;
+    let data = Data::new(&world, Some(late));
+    for now in (1..=DAYS).map(|day| Wall(START + (24 * day + 2) * HOUR)) {
+        let pass = Pass {
+            data: data.path(),
+            store: &ArchiveStore::default(),
+            fleet: &world.fleet_at(now),
+            now,
+        };
+        let outcome = pass
+            .run(&mut |_| if world.dice.once_in(2) { Err(Error::new("killed")) } else { Ok(()) });
+        assert!(outcome.err().is_none_or(|error| error.to_string() == "killed"));
+    }
+    world.runs[late].store(data.path(), late as u64 + 1);
+    let compare = |stage: &str| {
+        for ((period, ignored), expected) in periods.iter().zip(&expected) {
+            assert_same(
+                expected,
+                &data.json(*period),
+                5,
+                ignored,
+                &format!("seed {seed}, {stage}, {period:?}"),
+            );
+        }
+    };
+    compare("with a backlog");
+    data.archive();
+    compare("archived");
+    data.delete_records(hours(0, 24 * DAYS - 45).until);
+    assert_eq!(data.archive(), [], "seed {seed}");
+    compare("deleted");
+}
+
+#[test]
+fn reports_are_the_same_from_the_records_and_from_the_archive() {
+    let number = |name, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
+    let first: u64 = number("TCPMON_SEED", 1);
+    (first..first + number("TCPMON_SEEDS", crate::sim::runs(30))).for_each(check_seed);
+}
+
+#[test]
+fn whole_days_stay_exact_when_their_records_are_summarised_and_deleted() {
+    let data = Data::new(&World::calm(), None);
+    let expected = data.json(hours(0, 72));
+    assert_eq!(data.archive(), [Change::Added; 8]);
+    data.summarise();
+    assert_same(&expected, &data.json(hours(0, 72)), 0, &[], "summarised");
+    data.delete_records(END);
+    assert_eq!(data.archive(), []);
+    assert_same(&expected, &data.json(hours(0, 72)), 0, &[], "deleted");
+}
+
+#[test]
+fn a_backlog_only_fills_the_gaps_of_a_day_whose_results_are_gone() {
+    let world = World::calm();
+    let latencies = |data: &Data| {
+        let report = data.report(hours(0, 72), &Selection::default());
+        Vec::from_iter(report.targets.into_iter().map(|target| target.all.counted.latencies))
+    };
+    let expected = latencies(&Data::new(&world, None));
+    for is_deleted in [false, true] {
+        let data = Data::new(&world, Some(1));
+        data.archive();
+        if is_deleted {
+            data.delete_records(END)
+        } else {
+            data.summarise()
+        }
+        world.runs[1].store(data.path(), 9);
+        assert_eq!(latencies(&data), expected);
+        assert_eq!(data.archive(), [Change::Revised]);
+        assert_eq!(data.archive(), []);
+        assert_eq!(latencies(&data), expected);
+    }
+}
+
+#[test]
+fn a_corrected_clock_revises_only_the_days_of_its_run() {
+    let world = World::calm();
+    let set = ClockSetting {
+        epoch: world.runs[1].epoch,
+        seq: 1,
+        ahead_ms: Some(600_000),
+        ..ClockSetting::default()
+    };
+    let state = AgentState { clock_sets: vec![set], ..AgentState::default() };
+    let [plain, data] = [None; 2].map(|late| Data::new(&world, late));
+    data.archive();
+    made::save(plain.path(), "attic", &state);
+    made::save(data.path(), "attic", &state);
+    assert_eq!(data.archive(), [Change::Revised]);
+    // Losing the measurement corrects nothing.
+    made::save(data.path(), "attic", &AgentState::default());
+    assert_eq!(data.archive(), []);
+    data.delete_records(END);
+    assert_same(&plain.json(hours(0, 72)), &data.json(hours(0, 72)), 0, &[], "corrected");
+}
+
+#[test]
+fn a_damaged_day_is_rebuilt_or_costs_only_itself() {
+    let data = Data::new(&World::calm(), None);
+    let [all, first] = [72, 24].map(|until| data.json(hours(0, until)));
+    data.archive();
+    let file = data.file(Id(1), 1);
+    let intact = fs::read_to_string(&file).unwrap();
+    let row = format!("{}\n", intact.lines().nth(2).unwrap());
+    for damaged in
+        ["", &intact[..intact.len() / 2], &intact.replace(&row, ""), &intact.replace("web", "wet")]
+    {
+        fs::write(&file, damaged).unwrap();
+        assert_same(&all, &data.json(hours(0, 72)), 0, &[], "damaged");
+        assert_eq!(data.archive(), [Change::Added]);
+        assert_eq!(fs::read_to_string(&file).unwrap(), intact);
+    }
+
+    data.delete_records(END);
+    made::damage(&file, 2);
+    assert_same(&first, &data.json(hours(0, 24)), 0, &[], "the day before");
+    let text = data.for_provider(hours(24, 48)).render(Format::Text);
+    assert!(text.contains("this period were deleted") && text.contains("Incomplete"), "{text}");
+    assert!(!text.contains("not measured"), "{text}");
+}
+
+#[test]
+fn forgotten_targets_are_erased_and_pruned_ones_are_skipped() {
+    let mut world = World::calm();
+    let mut data = Data::new(&world, None);
+    data.archive();
+    data.delete_records(END);
+    world.edit(END, &["remove"]);
+    let fleet = world.fleet_at(END);
+    let later = END.offset_by(1);
+    let pruned = fleet.catalogue.pruned(later, later).unwrap();
+    let forgetting = fleet.catalogue.forgetting(&["web".parse().unwrap()], &[], later);
+    for (catalogue, is_on_disk) in [(pruned, true), (forgetting, false)] {
+        data.fleet = Arc::new(Fleet { catalogue: Arc::new(catalogue), ..Fleet::clone(&fleet) });
+        assert!(!data.json(hours(0, 24)).contains("web"));
+        erase::Eraser::default()
+            .erase_forgotten(data.path(), &ArchiveStore::default(), &data.fleet.catalogue)
+            .unwrap();
+        assert_eq!(fs::read_to_string(data.file(Id(1), 0)).unwrap().contains("web"), is_on_disk);
+        assert_eq!(
+            data.report(hours(0, 24), &Selection::default()).targets[0].all.counted.probes,
+            288
+        );
+    }
+}
+
+#[test]
+fn the_largest_archive_loses_its_oldest_day_above_a_quarter_of_the_limit() {
+    let data = Data::new(&World::calm(), None);
+    data.archive();
+    let dirs = AGENTS.map(|(_, id)| ArchiveDir::new(data.path(), id));
+    let store = ArchiveStore::default();
+    store.expire(&dirs[1], Day::of(Wall(START)), END).unwrap();
+    assert_eq!(data.archive(), [], "an expired day is not archived again");
+
+    data.delete_records(END);
+    let bytes: u64 = dirs.iter().map(|dir| store.bytes(dir).unwrap()).sum();
+    for (limit, days) in [(4 * bytes, [4, 3]), (4 * bytes - 4, [3, 3])] {
+        data.manager(limit).enforce_retention();
+        assert_eq!(dirs.each_ref().map(|dir| dir.days().unwrap().len()), days);
+    }
+    assert!(!data.file(Id(1), 0).exists());
+}
+
+#[test]
+fn pages_have_the_same_bars_and_outages_from_the_archive_and_a_year_of_latencies() {
+    let _time = time::start(1);
+    time::set_wall_at_zero(END.0 as i64);
+    let data = Data::new(&World::calm(), None);
+    let web = name("web");
+    let all = Selection::default();
+    let shown = || {
+        let trends = Trends::of(&data.manager(1 << 30));
+        let past = &trends.lock_data().past;
+        let bars = [Series::Hours, Series::Days].map(|by| past.bars(&web, None, by, END, &all));
+        let lines = Series::CHARTS.map(|range| past.line_chart(&name("cellar"), range, END));
+        format!("{bars:?} {lines:?} {:?}", past.outages(hours(0, 100), &all, |_| true))
+    };
+    let expected = shown();
+    data.archive();
+    data.delete_records(hours(0, 70).until);
+    assert_same(&expected, &shown(), 0, &[], "the page");
+
+    let core = data.manager(1 << 30);
+    let visible = crate::model::stats::Spans::new(vec![hours(12, 96)]);
+    let year = Trends::default().years.latencies(&core, &[Id(1)], &web, &visible, &[], END);
+    assert_eq!(Vec::from_iter(year[360..].iter().map(|us| us / 20_000)), [0, 0, 1, 1, 1, 0]);
+}
+
+#[test]
+fn the_last_day_of_an_absent_agent_is_archived_and_revised_when_it_returns() {
+    let mut world = World::calm();
+    world.runs[2].records.retain(|(at, _)| *at >= hours(0, 60).until);
+    world.runs[2].records.insert(0, (hours(0, 60).until, made::start()));
+    let mut state = AgentState::default();
+    let left = hours(0, 36).until;
+    state.record_disconnect(left, left, "");
+    let [plain, data] = [None, Some(2)].map(|late| Data::new(&world, late));
+    made::save(data.path(), "attic", &state);
+    let expected = data.json(hours(0, 72));
+    data.archive();
+    assert!(data.file(Id(1), 1).exists());
+    assert_same(&expected, &data.json(hours(0, 72)), 0, &[], "away");
+
+    state.record_reconnect(hours(0, 60).until);
+    made::save(data.path(), "attic", &state);
+    made::save(plain.path(), "attic", &state);
+    world.runs[2].store(data.path(), 3);
+    assert_eq!(data.archive(), [Change::Revised, Change::Added, Change::Added]);
+    data.delete_records(END);
+    assert_same(&plain.json(hours(0, 72)), &data.json(hours(0, 72)), 0, &[], "back");
+}
+
+#[test]
+fn a_replaced_machine_keeps_its_days_when_all_its_records_are_deleted() {
+    let mut world = World::calm();
+    world.runs[2].id = Id(3);
+    let data = Data::new(&world, None);
+    let expected = data.json(hours(0, 100));
+    data.archive();
+    assert_same(&expected, &data.json(hours(0, 100)), 0, &[], "archived");
+    data.delete_records(hours(0, 90).until);
+    History::open(data.path(), Id(1), &name("attic")).unwrap().delete_oldest().unwrap();
+    assert_same(&expected, &data.json(hours(0, 100)), 0, &[], "deleted");
+    assert_eq!(data.report(hours(0, 100), &Selection::default()).deleted, []);
+}
+
+#[test]
+fn records_wait_for_the_archive_unless_the_limit_forbids_that() {
+    let world = World::calm();
+    for (is_archived, limit_percent, is_shrunk) in
+        [(false, 105, false), (true, 105, true), (false, 99, true)]
+    {
+        let mut data = Data::new(&world, None);
+        if is_archived {
+            data.archive();
+        }
+        // Without agents, no space is set aside for open segments.
+        data.fleet = Arc::new(Fleet { agents: Vec::new(), ..Fleet::default() });
+        let bytes = || {
+            AGENTS
+                .map(|(_, id)| History::reopen(data.path(), id).unwrap().bytes())
+                .iter()
+                .sum::<u64>()
+        };
+        let before = bytes();
+        data.manager(before * limit_percent / 100).enforce_retention();
+        assert_eq!(bytes() < before, is_shrunk, "{is_archived} {limit_percent}");
+    }
+}

@@ -1,0 +1,248 @@
+//! Reads one history for a query: its archived days, and the records of the remaining time.
+
+use std::path::{Path, PathBuf};
+
+use super::agent_rows::AgentReplay;
+use super::archive::day::{ArchivedDay, Header};
+use super::archive::figures::Statistics;
+use super::archive::sources::Evidence;
+use super::scope::Scope;
+use crate::base::error::Result;
+use crate::manager::store::agent_state::{AgentState, history_dir};
+use crate::manager::store::archive::{ArchiveDir, Day};
+use crate::manager::store::clock_correction::Clocks;
+use crate::manager::store::inventory::{Inventory, Remains};
+use crate::manager::store::replay;
+use crate::manager::store::run_log::{self, Runs};
+use crate::model::config::{Catalogue, Matcher};
+use crate::model::maintenance::Span;
+use crate::model::record::Record;
+use crate::model::stats::Spans;
+use crate::model::{Epoch, Id, Name, Wall};
+
+/// Lists the histories as [`replay::histories`] does, after those of which only the archive is left.
+pub(super) fn histories(data: &Path, catalogue: &Catalogue) -> Result<Vec<(Name, Id)>> {
+    let recorded = replay::histories(data)?;
+    let mut all = Vec::new();
+    for id in ArchiveDir::ids(data)? {
+        if recorded.iter().all(|(_, other, _)| *other != id) {
+            let header = newest_header(&ArchiveDir::new(data, id))?;
+            let header = header.filter(|it| !catalogue.has_forgotten(&it.agent, it.span.from));
+            all.extend(header.map(|header| (header.agent, id)));
+        }
+    }
+    all.extend(recorded.into_iter().map(|(agent, id, _)| (agent, id)));
+    Ok(all)
+}
+
+pub(super) fn newest_header(archive: &ArchiveDir) -> Result<Option<Header>> {
+    Ok(archive.days()?.into_iter().rev().find_map(|day| Header::read_file(archive, day)))
+}
+
+/// All that is stored about one machine.
+pub(super) struct StoredHistory<'d> {
+    data: &'d Path,
+    pub agent: &'d Name,
+    pub id: Id,
+    dir: PathBuf,
+    pub archive: ArchiveDir,
+    /// The archived days, oldest first.
+    pub days: Vec<Day>,
+    pub state: AgentState,
+    clocks: Clocks,
+}
+
+impl<'d> StoredHistory<'d> {
+    pub fn open(data: &'d Path, agent: &'d Name, id: Id) -> Result<StoredHistory<'d>> {
+        let state = AgentState::load(data, agent)?;
+        let clocks = Clocks::new(&state, id);
+        let archive = ArchiveDir::new(data, id);
+        let days = archive.days()?;
+        Ok(StoredHistory {
+            data,
+            agent,
+            id,
+            dir: history_dir(data, id),
+            archive,
+            days,
+            state,
+            clocks,
+        })
+    }
+
+    pub fn evidence<'e>(&'e self, catalogue: &'e Catalogue) -> Result<Evidence<'e>> {
+        let inventory = Inventory::read(&self.dir, &self.clocks)?;
+        Ok(Evidence { inventory, clocks: &self.clocks, state: &self.state, catalogue })
+    }
+
+    /// Reads what `scope` needs. The records that are replayed are also passed to `on_record`.
+    pub fn read<C: Statistics>(
+        &self,
+        scope: &Scope,
+        now: Wall,
+        on_record: &mut dyn FnMut(&Matcher, Epoch, &Record),
+    ) -> Result<AgentReplay<C>> {
+        let mut past = AgentReplay::new(scope, self.agent, &self.dir);
+        let Some(period) = self.read_archive(&mut past, scope, now)? else { return Ok(past) };
+
+        past.site.set_predecessors(replay::predecessors(&self.dir, &self.clocks)?);
+        // The period may begin in the middle of an outage of the site.
+        if let Some((epoch, end)) = replay::last_end_before(&self.dir, &self.clocks, period.from)? {
+            past.site.add_earlier_run(epoch, end);
+        }
+        let archived_causes = past.take_causes();
+        self.replay(&mut past, scope, period, now, on_record)?;
+        past.restore_causes(archived_causes);
+        Ok(past)
+    }
+
+    fn replay<C: Statistics>(
+        &self,
+        past: &mut AgentReplay<C>,
+        scope: &Scope,
+        period: Span,
+        now: Wall,
+        on_record: &mut dyn FnMut(&Matcher, Epoch, &Record),
+    ) -> Result<()> {
+        replay::replay_period(&self.dir, &self.clocks, period, |epoch, record| {
+            past.apply(scope, &self.clocks, epoch, record, now);
+            on_record(&past.matcher, epoch, record);
+        })?;
+        past.flush(scope, now);
+        Ok(())
+    }
+
+    /// Adds the archived days to `past`, and returns the period that is left to replay.
+    fn read_archive<C: Statistics>(
+        &self,
+        past: &mut AgentReplay<C>,
+        scope: &Scope,
+        now: Wall,
+    ) -> Result<Option<Span>> {
+        let mut unarchived = Spans::new(vec![scope.replayed()]);
+        let days: Vec<Day> =
+            self.days.iter().copied().filter(|day| self.is_needed(*day, scope, now)).collect();
+        let mut uncounted_from = None;
+        if !days.is_empty() {
+            let evidence = self.evidence(&scope.catalogue)?;
+            for day in
+                days.into_iter().filter_map(|day| ArchivedDay::read_or_skip(&self.archive, day))
+            {
+                self.add_day(past, day, scope, &evidence, now)?;
+            }
+            if scope.archiving.is_none() {
+                let site = &mut past.archived_site;
+                site.delivered_until =
+                    site.delivered_until.max(evidence.inventory.delivered_until(Wall::LAST));
+            }
+            let described = evidence.inventory.described(None);
+            let mut gaps = Vec::from(unarchived.without(&past.archived));
+            gaps.retain(|gap| {
+                gap.until == scope.replayed().until || described.within(*gap).next().is_some()
+            });
+            unarchived = Spans::new(gaps);
+            past.finish_archive(scope, &unarchived);
+            uncounted_from = self.first_uncounted(scope, &evidence.inventory);
+        }
+
+        let Some(mut period) = unarchived.iter().reduce(Span::hull) else { return Ok(None) };
+        if scope.archiving == Some(self.id) {
+            period = Span { from: scope.window.from, ..scope.read };
+        }
+        if period.from > scope.read.from {
+            let previous =
+                Header::read_file(&self.archive, Day(Day::of(period.from).0.saturating_sub(1)));
+            let from = previous.map_or(period.from, |header| header.resume_at.min(period.from));
+            period.from = from.before(scope.catalogue.lookback(from));
+        }
+        period.from = uncounted_from.map_or(period.from, |at| at.min(period.from));
+        Ok(Some(period))
+    }
+
+    fn is_needed(&self, day: Day, scope: &Scope, now: Wall) -> bool {
+        if scope.archiving == Some(self.id) {
+            return day.span() == scope.window;
+        }
+        // A day that was archived while the clock was ahead must not hide the records that arrive now.
+        let is_still_open = now < scope.read.until && now < day.span().until;
+        !is_still_open
+            && (Day::of(scope.read.from)..=Day::of(scope.replayed().until)).contains(&day)
+    }
+
+    fn add_day<C: Statistics>(
+        &self,
+        past: &mut AgentReplay<C>,
+        day: ArchivedDay,
+        scope: &Scope,
+        evidence: &Evidence<'_>,
+        now: Wall,
+    ) -> Result<()> {
+        let Header { span, ref sources, .. } = day.header;
+        let valid = sources.valid_part(span, evidence);
+        if valid.is_empty() {
+            return Ok(());
+        }
+        // While the records last, they give finer figures for a part of a day.
+        let cut = span.overlap(scope.window).filter(|part| *part != span);
+        let detailed = scope.detailed.and_then(|period| period.overlap(span));
+        let recounted = match sources.remains(span, &evidence.inventory) {
+            Remains::Complete => cut.or(detailed),
+            Remains::Summarised => detailed,
+            Remains::Incomplete => None,
+        };
+        let recounted = Spans::new(Vec::from_iter(recounted)).intersection(&valid);
+        past.add_day(scope, day, &valid, &valid.clone().without(&recounted), now);
+
+        let Some(period) = recounted.iter().reduce(Span::hull) else { return Ok(()) };
+        let mut counter = AgentReplay::new(scope, self.agent, &self.dir);
+        counter.archived = recounted.complement();
+        counter.take_statistics(past, scope);
+        let from = period.from.before(scope.catalogue.lookback(period.from));
+        self.replay(&mut counter, scope, Span { from, ..period }, now, &mut |_, _, _| {})?;
+        past.take_statistics(&mut counter, scope);
+        Ok(())
+    }
+
+    /// Returns the time from which there are records after the positions in [`Scope::counted`].
+    fn first_uncounted(&self, scope: &Scope, inventory: &Inventory) -> Option<Wall> {
+        let counted = scope.counted.as_ref()?;
+        let uncounted = inventory
+            .segments
+            .iter()
+            .filter(|it| counted.get(&(self.id, it.epoch)) < Some(&it.numbers.seq));
+        let times = uncounted
+            .filter_map(|segment| segment.times)
+            .filter(|(_, last)| *last >= scope.read.from);
+        times.map(|(first, _)| first.max(scope.read.from)).min()
+    }
+
+    /// Returns the time of the oldest record, if there is one.
+    pub fn oldest_record(&self) -> Result<Option<Wall>> {
+        let oldest = replay::epochs(&self.dir)?.into_iter().flatten().next();
+        Ok(oldest.and_then(|oldest| replay::segment_start(&self.dir, &oldest, &self.clocks)))
+    }
+
+    /// Returns the time before which records were deleted: `None` if none were, and [`Wall::LAST`] if
+    /// all were.
+    pub fn retained_since(&self) -> Result<Option<Wall>> {
+        let (runs, _) = Runs::read(&run_log::path(self.data, self.id))?;
+        if runs.oldest_first().iter().all(|run| run.deleted.last == 0) {
+            return Ok(None);
+        }
+        Ok(Some(self.oldest_record()?.unwrap_or(Wall::LAST)))
+    }
+
+    /// Returns the period whose records are deleted. The archive may know when the history began and ended.
+    pub fn deleted_period(&self) -> Result<Option<Span>> {
+        let Some(mut until) = self.retained_since()? else { return Ok(None) };
+        if until == Wall::LAST {
+            let last =
+                newest_header(&self.archive)?.filter(|it| !it.sources.continues_after(it.span));
+            until = last.map_or(until, |header| header.span.until);
+        }
+        let oldest = self.days.first().and_then(|day| Header::read_file(&self.archive, *day));
+        let from =
+            oldest.filter(|header| header.is_first).map_or(Wall(0), |header| header.span.from);
+        Ok(Some(Span { from, until }))
+    }
+}
