@@ -55,7 +55,7 @@ fn is_startup(world: &World, report: &Report, span: Span) -> bool {
 }
 
 fn is_bad_news(event: &AlertEvent) -> bool {
-    !event.is.is_fine() || event.is_past()
+    !(event.is.is_fine() || event.ends_site_outage()) || event.is_past()
 }
 
 /// Checks that no healthy target is announced as down.
