@@ -117,12 +117,15 @@ pub struct LineQuality {
     pub(crate) usual_us: Option<u64>,
     /// The median time of the name lookups.
     pub(crate) lookup_us: Option<u64>,
+    /// For how long before the end of the period no far end had responded. A response ends the period.
+    pub(crate) unanswered_ms: Option<u64>,
 }
 
 object_fields!(LineQuality: ms <= COUNT_MAX, sent <= COUNT_MAX, lost <= COUNT_MAX or 0,
     unconfirmed or false, latency, degraded, degraded_per_mille <= PER_MILLE,
     place or LossPlace::Line, recovering or false, private or false, slow_us <= US_MAX,
-    symptoms or BySymptom::default(), gateway, usual_us <= US_MAX, lookup_us <= US_MAX);
+    symptoms or BySymptom::default(), gateway, usual_us <= US_MAX, lookup_us <= US_MAX,
+    unanswered_ms <= COUNT_MAX);
 
 /// The last known addresses of a site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

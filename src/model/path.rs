@@ -115,7 +115,9 @@ pub struct PathState {
     pub(crate) router: Option<Router>,
     /// Since when no name server has responded. Only records have this.
     pub(crate) unresolved: Option<Wall>,
+    /// Whether the fault or doubt of the line began with the loss of this host's route to its router.
+    pub(crate) unrouted: bool,
 }
 
 object_fields!(PathState: lan, line, guessing or false, overruled or false, doubt, router,
-    unresolved);
+    unresolved, unrouted or false);

@@ -16,6 +16,11 @@ pub(crate) const PER_MILLION: u64 = 1_000_000;
 /// The greatest number in a record, which leaves room for arithmetic.
 const NUMBER_MAX: u64 = 1 << 40;
 
+/// Returns the latency above which a line with this usual one is slow: twice as much, and 100 ms more.
+pub(crate) fn slow_above_us(usual_us: u64) -> u64 {
+    usual_us + usual_us.max(100_000)
+}
+
 words! {
     /// The way in which a line is degraded.
     pub(crate) enum Symptom {
@@ -164,6 +169,12 @@ impl Extent {
             Extent::DropOuts(count) => format!("{count} drop-outs of a few seconds"),
             Extent::Latency { us } => format!("{} latency", format_latency(us)),
         })
+    }
+
+    /// Returns whether this is a latency that is worth comparing with the usual one. That may have been
+    /// learned while the line was already slow.
+    pub fn is_well_above(self, usual_us: u64) -> bool {
+        matches!(self, Extent::Latency { us } if us > usual_us + usual_us / 2)
     }
 
     /// Returns a rough measure for ranking different symptoms, which is about 100 where they begin.

@@ -63,11 +63,6 @@ impl HopPing {
         }
     }
 
-    #[cfg(test)]
-    pub fn is_sample(&self) -> bool {
-        self.purpose == Purpose::Sample
-    }
-
     pub fn starts_trace(&self) -> bool {
         self.purpose == Purpose::Trace && self.ttl == 1
     }

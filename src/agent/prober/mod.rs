@@ -13,6 +13,7 @@ mod checkpoint;
 mod heartbeats;
 mod line;
 mod reference_pings;
+mod route;
 mod unresponsive;
 
 use std::collections::HashSet;
@@ -103,6 +104,7 @@ struct PoolState {
     /// When to look up this host's own addresses again.
     own_addresses_due: Mono,
     position: HostPosition,
+    route: route::RouteWatch,
     /// When to record the LANs of `position` again, or `None` if they are only assumed.
     lans_due: Option<Mono>,
     /// The targets whose latest DNS lookup failed, and which are therefore probed using cached

@@ -7,6 +7,7 @@ use std::sync::MutexGuard;
 
 use super::checkpoint::{PathClock, SavedLine};
 use super::line::first_packet;
+use super::route::RouteWatch;
 use super::{PoolState, Prober, Recorder, lock};
 use crate::agent::recorder::uptime_at;
 use crate::base::text::truncate;
@@ -184,6 +185,7 @@ impl Prober {
     /// Performs the actions that the network monitor has queued, such as recording results and
     /// scheduling extra probes. Then wakes the threads that are affected by the changes.
     pub(super) fn carry_out_actions(&self, pool: &mut PoolState, now: Mono) {
+        pool.route.check(&pool.path, self.path_clock.path_time(now));
         let first_due = pool.schedule.next_at();
         while let Some(action) = pool.path.next_action() {
             match action {
@@ -198,7 +200,7 @@ impl Prober {
                 Action::CrossCheck(index) => pool.schedule.cross_check(index, now),
                 Action::Recheck(index) => pool.schedule.bring_forward(index, now),
                 Action::Report(findings) => {
-                    self.recorder.record_path(path_state(findings, self.path_clock))
+                    self.recorder.record_path(path_state(findings, &pool.route, self.path_clock))
                 }
                 Action::Quality(quality) => self.record_quality(&quality),
                 Action::Addresses(addresses) => {
@@ -265,7 +267,8 @@ impl Prober {
     /// Returns the state of the LAN and the internet connection, in the form that is sent to
     /// managers.
     pub(crate) fn path_state(&self) -> PathState {
-        path_state(self.path_summary().findings, self.path_clock)
+        let pool = lock(&self.pool);
+        path_state(pool.path.summary().findings, &pool.route, self.path_clock)
     }
 
     pub(crate) fn is_cut_off_from_managers(&self) -> bool {
@@ -332,7 +335,7 @@ fn mark_cause(sample: &mut Sample, is_excused: bool) {
     }
 }
 
-fn path_state(findings: Findings, clock: PathClock) -> PathState {
+fn path_state(findings: Findings, route: &RouteWatch, clock: PathClock) -> PathState {
     let path_fault = |Fault { since, evidence }| PathFault { since: clock.wall(since), evidence };
     PathState {
         lan: findings.lan.map(path_fault),
@@ -342,6 +345,7 @@ fn path_state(findings: Findings, clock: PathClock) -> PathState {
         doubt: findings.doubt.map(|doubt| doubt.starting_at(clock.wall(doubt.since))),
         router: findings.router.map(|it| Router { state: it.state, since: clock.wall(it.since) }),
         unresolved: None,
+        unrouted: route.explains(findings),
     }
 }
 

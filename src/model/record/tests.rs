@@ -98,6 +98,7 @@ fn every_body() -> Vec<Body> {
             boot: "b-1".into(),
             up_ms: 7,
             path: PathState {
+                unrouted: false,
                 lan: Some(PathFault { since: Wall(5), evidence: PathEvidence::Gateway }),
                 line: Some(PathFault { since: Wall(3), evidence: PathEvidence::Guess }),
                 guessing: true,

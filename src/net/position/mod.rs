@@ -79,6 +79,21 @@ impl HostNetwork {
         uplink.gateway.filter(|_| !self.is_container || uplink.has_hardware || is_in_home)
     }
 
+    /// Returns whether the host has no route to `destination`, although its `gateway` is still in its LAN.
+    pub fn has_lost_route(&self, gateway: IpAddr, destination: IpAddr) -> bool {
+        self.is_behind(gateway)
+            && listen::source_address(Ipv4Addr::UNSPECIFIED.into(), destination)
+                .is_err_and(|error| error.kind() == std::io::ErrorKind::NetworkUnreachable)
+    }
+
+    /// Returns whether `gateway` is a router in the LAN, so that the route through it doesn't depend on the
+    /// line. A route to a provider's address or over a modem does, and routers withdraw theirs for IPv6.
+    fn is_behind(&self, gateway: IpAddr) -> bool {
+        let mut lans = self.interfaces.iter().filter(|it| it.medium == Medium::Ethernet);
+        matches!(gateway, IpAddr::V4(ip) if ip.is_private())
+            && lans.any(|lan| lan.networks.iter().any(|network| network.contains(gateway)))
+    }
+
     pub fn position(&self) -> HostPosition {
         self.position_with(&|ip| listen::source_address(Ipv4Addr::UNSPECIFIED.into(), ip).ok())
     }

@@ -195,3 +195,17 @@ fn the_gateway_of_a_tunnel_or_a_containers_bridge_is_not_the_router() {
         assert_eq!(read_from(&Host::new(host)).unwrap().gateway(), expected, "{host}");
     }
 }
+
+#[test]
+fn only_a_route_through_the_lans_router_is_independent_of_the_line() {
+    for (description, gateway, expected) in [
+        ("eth0=192.168.1.5/24", "192.168.1.1", true),
+        ("eth0=192.168.1.5/24", "10.64.64.64", false),
+        ("ppp0=10.64.64.5/24 ppp0:type=512", "10.64.64.64", false),
+        ("eth0=100.64.0.5/24", "100.64.0.1", false),
+        ("eth0=fd00::5/64", "fd00::1", false),
+    ] {
+        let network = read_from(&Host::new(description)).unwrap();
+        assert_eq!(network.is_behind(gateway.parse().unwrap()), expected, "{description}");
+    }
+}

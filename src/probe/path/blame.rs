@@ -103,23 +103,26 @@ impl Judge<'_> {
             let may_be_blocked = self.state.awaits_far_ends();
             return if may_be_blocked { Ruling::Wait } else { Ruling::Release(Cause::Target) };
         }
-        if let Some(interruption) = probe.interruption {
-            // An interruption can explain the failure only if the target was not already failing.
-            if self.counted(probe.target) == 0 {
+        // A cut often begins as a stall, in which probes time out while late packets still arrive.
+        let mut failures = queue.iter().take_while(|held| held.is_unanswered());
+        if let Some(interruption) = failures.find_map(|held| held.interruption) {
+            // An interruption can explain the failure only if the target was not already down.
+            if self.counted(probe.target) < CONFIRMED_AFTER {
                 return self.rule_after_interruption(interruption, queue, now);
             }
         }
         if self.may_be_outage(probe, now) { Ruling::Wait } else { self.rule_on_packet_loss(queue) }
     }
 
-    /// Rules on the oldest probe in `queue`, which started during an `interruption`. It is excused
-    /// if the target responds afterwards.
+    /// Rules on the oldest probe in `queue`, whose failures reach into an `interruption`. It is excused
+    /// if the target responds afterwards. It gets two chances, because a line often returns unevenly.
     fn rule_after_interruption(
         &self,
         interruption: Interruption,
         queue: &VecDeque<HeldProbe>,
         now: Mono,
     ) -> Ruling {
+        let mut has_failed_since = false;
         for later in queue.iter().skip(1) {
             if later.response == Response::Answered {
                 return Ruling::Release(Cause::Interruption);
@@ -128,7 +131,10 @@ impl Judge<'_> {
                 if self.may_be_outage(later, now) {
                     return Ruling::Wait;
                 }
-                return self.rule_on_packet_loss(queue);
+                if has_failed_since {
+                    return self.rule_on_packet_loss(queue);
+                }
+                has_failed_since = true;
             }
         }
         // No probe since the interruption has shown whether the target is up.

@@ -154,8 +154,8 @@ impl Situation<'_> {
             is_blocked: older_managers::is_blocked(self.state),
             doubts: Part::ALL.iter().filter_map(|part| self.state[*part].phase.doubt()).collect(),
             router: self.state.router,
-            degradation: self.meter.ongoing(),
-            episodes: *self.meter.episodes(),
+            degradation: self.meter.degradation(),
+            episodes: self.meter.episodes(),
             answers: self.evidence.far_ends().answers.into(),
             misses: (routers.gateway.save(), routers.outer.save()),
         }
@@ -232,8 +232,7 @@ impl Checkpoint {
         meter.configure(self.settings());
         meter.restore_usual_latency(self.usual.clone());
         if let Some(trouble) = &self.trouble {
-            meter.resume(trouble.degradation);
-            meter.resume_episodes(trouble.episodes);
+            meter.resume(trouble.degradation, trouble.episodes);
         }
     }
 

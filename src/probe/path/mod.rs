@@ -250,6 +250,14 @@ impl<T> PathMonitor<T> {
         self.state.suspects_own_network() || self.state.is_presumed_down(LINE)
     }
 
+    /// Returns the IPv4 gateway and a public address behind it, while the ISP's router misses its pings.
+    pub fn failing_route(&self) -> Option<(IpAddr, IpAddr)> {
+        let routers = self.evidence.routers(0);
+        let is_failing =
+            routers.is_missing_outer() && !self.evidence.surroundings().position.is_router;
+        routers.gateway.router.zip(routers.destination).filter(|_| is_failing)
+    }
+
     /// Returns the probe results that are held back until their cause is known.
     pub fn held(&self) -> impl Iterator<Item = &T> {
         self.held.results()
@@ -330,7 +338,7 @@ impl<T> PathMonitor<T> {
     pub fn record_ping(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
         match ping.purpose {
             Purpose::Echo | Purpose::ExtraEcho | Purpose::Abandoned => {
-                self.meter.record_echo(ping, reply, now);
+                self.meter.record_ping(ping, reply, now);
                 let update = self.evidence.record_echo(ping, reply);
                 self.follow_update(update, now);
             }
@@ -342,8 +350,8 @@ impl<T> PathMonitor<T> {
                 }
             }
             Purpose::Sample => {
-                // A sample must not even change when failures and heavy loss are judged.
-                self.meter.record_sample(ping, reply, now);
+                // A sample must not even change when failures are judged.
+                self.meter.record_ping(ping, reply, now);
                 return;
             }
             Purpose::Trace => {
@@ -370,7 +378,7 @@ impl<T> PathMonitor<T> {
         self.checks.follow_router_ping(ping, &self.evidence);
         if side_of(ping.destination) == self.evidence.main_side() {
             if self.is_measuring() {
-                self.meter.record_router_ping(ping, reply, now);
+                self.meter.record_ping(ping, reply, now);
             }
             self.follow_provider(ping, reply, now);
         }
@@ -399,6 +407,9 @@ impl<T> PathMonitor<T> {
             self.review.request();
         }
         if let Some(answer) = update.answer {
+            if answer.reach >= Reach::Public {
+                self.meter.record_response(answer.ip, true, answer.sent);
+            }
             self.step(Cue::Answer(answer), now);
             if answer.reach > Reach::Lan {
                 self.is_known = true;
@@ -623,7 +634,7 @@ impl<T> PathMonitor<T> {
                 self.meter.discard_outage(recovery.since, now);
                 self.end_trace(Subject::Line);
             }
-            Part::Line(Family::V4 | Family::V6) => self.meter.discard_samples(recovery.since, now),
+            Part::Line(Family::V4 | Family::V6) => self.meter.discard_outage(recovery.since, now),
         }
         if !recovery.was_down {
             // Far ends that had stopped before the doubt are still failing, and may raise another.
@@ -641,6 +652,10 @@ impl<T> PathMonitor<T> {
         self.reporter.update(&self.state, &self.evidence, is_guessing);
         let findings = self.reporter.findings();
         if findings.is_about_whole_line() && !previous.is_about_whole_line() {
+            if self.meter.has_heavy_loss() {
+                // The hops that the trace of the loss has found would be taken for those of the failure.
+                self.tracer.cancel(Subject::Line);
+            }
             self.tracer.request_line(&self.evidence);
         }
         if findings != previous {

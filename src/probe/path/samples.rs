@@ -19,12 +19,18 @@ pub(super) fn add_probe(
     if probe.is_success() && surroundings.may_ping(address) {
         meter.offer_host(address.ip, false, now);
     }
+    if probe.response == Response::Unanswered {
+        meter.record_response(address.ip, false, probe.started);
+    }
     if let Some(slow) = probe.slow_ip {
         meter.record_probe(slow.to_canonical(), probe.target, FirstPacket::Lost, probe.started);
     }
     let Some(packet) = probe.first_packet else { return };
     if surroundings.is_outside_lan(address) {
         meter.record_probe(address.ip, probe.target, packet, probe.started);
+        if probe.is_success() && !probe.is_datagram && !matches!(packet, FirstPacket::Answered(_)) {
+            meter.record_retransmission(address.ip, probe.started);
+        }
     } else if probe.response == Response::Answered {
         meter.record_device_probe(packet, probe.started);
     }
@@ -46,6 +52,7 @@ pub(super) fn add_contact(
         Contact::ManagerSession | Contact::ManagerDialled(..) => false,
     };
     if is_suitable {
+        meter.record_response(address.ip, true, now);
         meter.offer_host(address.ip, contact == Contact::ManagerMessage, now);
     }
 }

@@ -35,6 +35,13 @@ pub(super) struct Gap {
     pub last: Mono,
 }
 
+impl Gap {
+    /// Returns whether the time `at` is in the gap, or within `margin` of it.
+    pub fn is_near(self, at: Mono, margin: Duration) -> bool {
+        (self.first.before(margin)..=self.last.after(margin)).contains(&at)
+    }
+}
+
 /// Returns the drop-outs that the `gaps` prove `from` that time on, if any.
 pub(super) fn detect(
     window: &Window,
@@ -67,7 +74,7 @@ pub(super) fn detect(
 /// Adds to `sighting` the gaps that came after it. The relaxed sampling often sees only the end of a
 /// gap, so two misses are enough.
 pub(super) fn follow(window: &Window, sighting: &mut Sighting) {
-    for gap in find_silences(&window.hosts, END_SPAN_MIN) {
+    for gap in find_short_gaps(&window.hosts) {
         if gap.first > sighting.seen_at {
             sighting.amount = sighting.amount.saturating_add(1);
         }
@@ -78,6 +85,11 @@ pub(super) fn follow(window: &Window, sighting: &mut Sighting) {
 /// Returns the gaps in the hosts' `samples`, oldest first.
 pub(super) fn find_gaps(samples: &[Sample]) -> Vec<Gap> {
     find_silences(samples, SPAN_MIN)
+}
+
+/// Like [`find_gaps`], but two misses are enough.
+pub(super) fn find_short_gaps(samples: &[Sample]) -> Vec<Gap> {
+    find_silences(samples, END_SPAN_MIN)
 }
 
 /// Returns the runs of misses that span at least `span_min`, unless scattered loss explains them.
@@ -117,9 +129,7 @@ fn scattered_rate(samples: &[Sample], span_min: Duration) -> f64 {
 
 /// Returns those of the `samples` that were sent during one of the `gaps`.
 fn within<'s>(samples: &'s [Sample], gaps: &[Gap]) -> impl Iterator<Item = &'s Sample> {
-    samples
-        .iter()
-        .filter(|sample| gaps.iter().any(|gap| (gap.first..=gap.last).contains(&sample.sent)))
+    samples.iter().filter(|sample| gaps.iter().any(|gap| gap.is_near(sample.sent, Duration::ZERO)))
 }
 
 /// Judges a router by its `samples` during the `gaps`.

@@ -3,11 +3,12 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::loss::{OUTAGE_RUN_MIN, POINTS, ROUTER};
+use super::samples::{GATEWAY, HOSTS};
+use super::window::{GAP_MAX, OUTAGE_RUN_MIN};
 use crate::base::units::AddressScope;
 use crate::model::line::LineLatency;
 use crate::model::{INITIAL_RTO_US, Mono, network_of};
-use crate::probe::hop::HopReply;
+use crate::probe::hop::{HopPing, HopReply, Purpose};
 
 const MINUTE: Duration = Duration::from_secs(60);
 /// A host that has not responded for this long may be replaced.
@@ -36,12 +37,15 @@ pub(super) struct Host {
     /// When the host last responded in any way.
     pub seen_at: Mono,
     /// Whether the host answers pings. Until it does, an unanswered ping is not a loss.
-    answers_echo: bool,
-    echoed_at: Option<Mono>,
+    pub answers_echo: bool,
+    /// The number of unanswered pings in a row, and when the first was sent.
     missed_echoes: usize,
+    missing_since: Option<Mono>,
+    /// When the latest probe or ping was sent that got no response at all.
+    pub unanswered_at: Option<Mono>,
     /// The latest round-trip time, in microseconds.
     pub latest_us: Option<u64>,
-    timed_at: Mono,
+    pub timed_at: Mono,
     /// The round-trip times of the current period, in microseconds.
     round_trips: Vec<u64>,
 }
@@ -58,7 +62,8 @@ impl Host {
             pinged_at: None,
             seen_at: now,
             answers_echo: false,
-            echoed_at: None,
+            missing_since: None,
+            unanswered_at: None,
             missed_echoes: 0,
             latest_us: None,
             timed_at: now,
@@ -68,15 +73,19 @@ impl Host {
 
     /// Returns whether it has missed so many pings in a row that it is rarely pinged.
     pub fn is_left_alone(&self) -> bool {
-        self.missed_echoes >= OUTAGE_RUN_MIN
+        !self.answers_echo && self.missed_echoes >= OUTAGE_RUN_MIN
     }
 
-    pub fn may_ping(&self, now: Mono) -> bool {
-        !self.is_left_alone() || self.pinged_at.is_none_or(|at| now.since(at) >= ECHO_RETRY_AFTER)
+    /// Returns the earliest time at which it may be pinged.
+    pub fn pingable_at(&self) -> Mono {
+        self.pinged_at
+            .filter(|_| self.is_left_alone())
+            .map_or(Mono(0), |at| at.after(ECHO_RETRY_AFTER))
     }
 
-    pub fn ignores_pings(&self) -> bool {
-        !self.answers_echo && self.missed_echoes > 0
+    /// Returns whether it is a manager whose loss can't be measured with pings.
+    pub fn needs_connections(&self, loss_spares_pings: bool) -> bool {
+        self.is_manager && (loss_spares_pings || (!self.answers_echo && self.missed_echoes > 0))
     }
 
     /// Records a probe of the `target` with this index, and returns whether it is measured. Only one
@@ -96,13 +105,12 @@ impl Host {
         std::mem::replace(&mut self.was_timed, is_timed) || is_timed
     }
 
-    /// Records the `reply` to a ping, and returns whether it was lost rather than ignored.
-    pub fn record_echo(&mut self, sent: Mono, reply: HopReply, is_line_lossy: bool) -> bool {
-        let is_loss = self.answers_echo && reply == HopReply::Lost;
+    /// Updates whether the host answers pings, from the `reply` to one.
+    pub fn record_echo(&mut self, sent: Mono, reply: HopReply) {
         match reply {
             HopReply::Echo(_) => {
                 self.answers_echo = true;
-                self.echoed_at = self.echoed_at.max(Some(sent));
+                self.missing_since = None;
                 self.missed_echoes = 0;
                 self.seen_at = self.seen_at.max(sent);
             }
@@ -112,15 +120,13 @@ impl Host {
                 self.missed_echoes = OUTAGE_RUN_MIN;
             }
             _ => {
-                // A lossy line sometimes loses many pings in a row.
-                let has_recent_echo = self.echoed_at.is_some_and(|at| sent.since(at) < MINUTE);
-                if !(is_loss && is_line_lossy && has_recent_echo) {
-                    self.missed_echoes = self.missed_echoes.saturating_add(1);
+                self.missed_echoes = self.missed_echoes.saturating_add(1);
+                let missing_for = sent.since(*self.missing_since.get_or_insert(sent));
+                if missing_for > GAP_MAX && self.missed_echoes >= OUTAGE_RUN_MIN {
+                    self.answers_echo = false;
                 }
-                self.answers_echo &= !self.is_left_alone();
             }
         }
-        is_loss
     }
 
     pub fn record_round_trip(&mut self, us: u64, sent: Mono) {
@@ -139,7 +145,7 @@ impl Host {
 
 /// The hosts by the index of their point. The entry for the router stays empty.
 #[derive(Debug, Default)]
-pub(super) struct Hosts([Option<Host>; POINTS]);
+pub(super) struct Hosts([Option<Host>; GATEWAY]);
 
 impl Hosts {
     pub fn iter(&self) -> impl Iterator<Item = (usize, &Host)> {
@@ -151,7 +157,7 @@ impl Hosts {
     }
 
     pub fn get_mut(&mut self, point: usize) -> Option<&mut Host> {
-        self.0[point].as_mut()
+        self.0.get_mut(point)?.as_mut()
     }
 
     pub fn is_empty(&self) -> bool {
@@ -164,6 +170,18 @@ impl Hosts {
 
     pub fn point_of(&self, ip: IpAddr) -> Option<usize> {
         self.iter().find(|(_, host)| host.ip == ip).map(|(point, _)| point)
+    }
+
+    /// Returns a ping of the host at `point`, and records that it is sent.
+    pub fn ping(&mut self, point: usize, purpose: Purpose, now: Mono) -> Option<HopPing> {
+        let host = self.get_mut(point)?;
+        host.pinged_at = Some(now);
+        Some(HopPing::direct(host.ip, purpose, now))
+    }
+
+    /// Returns when any host was last pinged.
+    pub fn last_pinged_at(&self) -> Mono {
+        self.iter().filter_map(|(_, host)| host.pinged_at).max().unwrap_or_default()
     }
 
     /// Adds a host if there is a point for it, and returns that point.
@@ -180,7 +198,7 @@ impl Hosts {
     /// Returns the point that a new host may take: a free one, that of a host that has stopped
     /// responding, or that of a second host in one network if `ip` is in a new network.
     fn vacancy_for(&self, ip: IpAddr, now: Mono) -> Option<usize> {
-        if let Some(free) = (ROUTER + 1..POINTS).find(|point| self.0[*point].is_none()) {
+        if let Some(free) = HOSTS.into_iter().find(|point| self.0[*point].is_none()) {
             return Some(free);
         }
         let is_new_network = self.count_in_network_of(ip) == 0;
@@ -207,6 +225,7 @@ impl Hosts {
     pub fn forgive_missed_echoes(&mut self) {
         for host in self.0.iter_mut().flatten() {
             host.missed_echoes = host.missed_echoes.min(1);
+            host.missing_since = None;
         }
     }
 

@@ -7,12 +7,11 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::hosts::Hosts;
-use super::loss::ROUTER;
-use super::samples::{GATEWAY, Sample, SampleLog, median, median_us, of_point};
+use super::samples::{GATEWAY, ROUTER, Sample, SampleLog, median, median_us, of_point};
 use super::sighting::{Origin, RouterShare, Sighting, locate};
-use super::usual::{UsualLatency, limit_us};
+use super::usual::UsualLatency;
 use crate::model::Mono;
-use crate::model::symptom::SymptomSettings;
+use crate::model::symptom::{SymptomSettings, slow_above_us};
 
 const MINUTE: Duration = Duration::from_secs(60);
 const SLOW_MINUTES_MIN: usize = 5;
@@ -46,7 +45,7 @@ impl Summary {
     fn of(readings: &[Reading]) -> Option<Summary> {
         let us = readings.iter().map(|reading| reading.us).min()?;
         let usual_us = readings.iter().map(|reading| reading.usual_us).min()?;
-        let tolerated_us = limit_us(usual_us) - usual_us;
+        let tolerated_us = slow_above_us(usual_us) - usual_us;
         let delays: Vec<u64> =
             readings.iter().map(|it| it.us.saturating_sub(it.usual_us)).collect();
         let is_shared = delays.iter().all(|delay_us| *delay_us > tolerated_us / 2);
@@ -131,7 +130,7 @@ impl LatencyWatch {
         let readings = self.readings(&samples, hosts);
         let summary = Summary::of(&readings);
         let probes: Vec<Sample> =
-            samples.iter().filter(|sample| !sample.is_echo).copied().collect();
+            samples.iter().filter(|sample| !sample.is_echo()).copied().collect();
         let of_probes = Summary::of(&self.readings(&probes, hosts));
         self.is_suspicious = of_probes.or(summary).is_some_and(|it| it.is_slow(settings));
 
@@ -156,7 +155,7 @@ impl LatencyWatch {
             }
             Some(summary) => {
                 readings.iter().for_each(|reading| self.usual.approach(reading.ip, reading.us));
-                self.usual.count_normal_minute(summary.usual_us > limit_us(summary.us));
+                self.usual.count_normal_minute(summary.usual_us > slow_above_us(summary.us));
                 self.learn_new_hosts(log, hosts, end);
             }
             None => self.learn_new_hosts(log, hosts, end),
@@ -169,7 +168,8 @@ impl LatencyWatch {
         let mut readings = Vec::new();
         for (point, host) in hosts.iter() {
             let all = of_point(samples, point);
-            let pings: Vec<Sample> = all.iter().filter(|sample| sample.is_echo).copied().collect();
+            let pings: Vec<Sample> =
+                all.iter().filter(|sample| sample.is_echo()).copied().collect();
             let us = median_us(&pings).or(median_us(&all));
             if let Some((us, usual_us)) = us.zip(self.usual.to(host.ip)) {
                 readings.push(Reading { point, ip: host.ip, us, usual_us });

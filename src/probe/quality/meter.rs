@@ -1,22 +1,23 @@
 //! Measures the line's latency and loss period by period, and asks for the pings that this takes.
 //!
 //! The measurements come for free from the pings of the routers, and from the probes of a few public
-//! [hosts](super::hosts). While the [threshold test](super::threshold) needs more, the meter pings the
-//! hosts that have lost the least, because a single host without loss clears the line. A manager that
-//! can't be pinged is measured with connections instead.
+//! [hosts](super::hosts). A manager that can't be pinged is measured with connections instead.
 
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::hosts::Hosts;
-use super::loss::{Kind, POINTS, ROUTER};
-use super::samples::{Fate, GATEWAY};
-use super::symptoms::{Episode, SymptomWatch};
-use super::threshold::{Degradation, RECOVERY, ThresholdTest};
+use super::figures;
+use super::heavy_loss::RECOVERY;
+use super::hosts::{Hosts, PROBE_SPACING};
+use super::sampler::{FAST_PACE, Sampler};
+use super::samples::{Fate, GATEWAY, HOSTS, ROUTER, SETTLED_AFTER, Sample, Source};
+use super::symptoms::{Degradation, Episode, SymptomWatch};
+use super::unanswered::Unanswered;
 use super::usual::UsualLatency;
+use super::window::Window;
 use crate::base::units::AddressScope;
 use crate::model::line::{LineQuality, LineSettings, LossPlace};
-use crate::model::symptom::BySymptom;
+use crate::model::symptom::{BySymptom, Symptom};
 use crate::model::{INITIAL_RTO_US, Mono, micros, millis};
 use crate::probe::hop::{HopPing, HopReply, Purpose};
 
@@ -26,16 +27,8 @@ const FIRST_PERIOD: Duration = Duration::from_secs(15);
 /// The longest period of a line without loss. Each record costs an fsync and two packets, which is
 /// all that an agent with rare probes writes.
 const CALM_PERIOD_MAX: Duration = Duration::from_secs(300);
-/// The time between extra pings while loss is suspected.
-const FAST_PACE: Duration = Duration::from_secs(1);
-/// The time between extra pings while the line is degraded, or if the suspicion is chronic.
-const SLOW_PACE: Duration = Duration::from_secs(5);
-/// If no probe has measured any host for this long, one is pinged.
-const IDLE_PACE: Duration = Duration::from_secs(20);
-/// In the long run, one round of pings at [`FAST_PACE`] is allowed in this time.
-const FAST_ROUND_COST: Duration = Duration::from_secs(20);
-/// The cost of the fast rounds that can be sent in a row: five minutes of them.
-const FAST_CREDIT: Duration = Duration::from_secs(6000);
+/// If a ping's timeout is noticed this late, the agent was too busy to see a reply.
+const OVERLOADED_AFTER: Duration = Duration::from_millis(1500);
 /// The time between connections that measure a degraded line.
 const DEGRADED_CONNECTION_PACE: Duration = Duration::from_secs(20);
 /// How far a handshake may be from a whole number of retransmission timeouts, beyond the round-trip
@@ -79,7 +72,8 @@ pub(crate) struct LineMeter {
     /// The shortest interval of any target, which a period without loss follows.
     shortest_interval: Duration,
     hosts: Hosts,
-    loss: ThresholdTest,
+    sampler: Sampler,
+    unanswered: Unanswered,
     symptoms: SymptomWatch,
     /// Whether the latest round trip took so long that a timeout or a slow handshake shows no loss.
     is_slow: bool,
@@ -87,24 +81,21 @@ pub(crate) struct LineMeter {
     slow_us: Option<u64>,
     /// Whether the record of the last period had such a round trip.
     was_slow: bool,
-    /// Packets that were sent before this time belong to an outage.
-    counts_from: Mono,
+    /// How much longer than its round trip the latest `ping` took to run.
+    ping_overhead: Duration,
+    /// When the gateway last replied, and when a device in the LAN last stood in for it.
+    gateway_replied_at: Option<Mono>,
+    device_probed_at: Mono,
 
     /// When the current period began and when it ends, or `None` if there is nothing to measure.
     period: Option<(Mono, Mono)>,
-    last_round: Mono,
-    /// Each fast round moves this time ahead by its cost.
-    fast_paid_until: Mono,
-    /// When a host was last measured by a probe or a regular ping.
-    measured_at: Mono,
-    /// Whether one round of pings was requested to test the line.
-    wants_round: bool,
+    /// The samples before this time are part of a record.
+    reported_until: Mono,
 }
 
 impl LineMeter {
     pub fn configure(&mut self, settings: LineSettings) {
-        self.loss.threshold = settings.threshold;
-        self.symptoms.configure(settings.symptoms);
+        self.symptoms.configure(settings);
     }
 
     /// Sets whether the line is down, in which case no symptom can begin.
@@ -116,31 +107,33 @@ impl LineMeter {
         self.shortest_interval = interval;
     }
 
-    /// Returns what [`LineMeter::resume`] needs after a short stop.
-    pub fn ongoing(&self) -> Option<Degradation> {
-        self.loss.degradation
+    /// Returns the ongoing heavy loss, which released formats keep apart from the other symptoms.
+    pub fn degradation(&self) -> Option<Degradation> {
+        self.symptoms.heavy_loss().map(Degradation::from)
     }
 
-    pub fn resume(&mut self, ongoing: Option<Degradation>) {
-        self.loss.degradation = ongoing;
+    /// Returns the other ongoing symptoms.
+    pub fn episodes(&self) -> BySymptom<Episode> {
+        let mut episodes = self.symptoms.episodes;
+        if self.has_heavy_loss() {
+            episodes[Symptom::Loss] = None;
+        }
+        episodes
     }
 
-    /// Returns the ongoing symptoms, which [`LineMeter::resume_episodes`] takes after a short stop.
-    pub fn episodes(&self) -> &BySymptom<Episode> {
-        &self.symptoms.episodes
-    }
-
-    pub fn resume_episodes(&mut self, episodes: BySymptom<Episode>) {
+    /// Continues the symptoms from before a short stop.
+    pub fn resume(&mut self, degradation: Option<Degradation>, mut episodes: BySymptom<Episode>) {
+        episodes[Symptom::Loss] = degradation.map(Episode::from).or(episodes[Symptom::Loss]);
         self.symptoms.episodes = episodes;
     }
 
     /// Returns what [`LineMeter::restore_usual_latency`] takes after any stop.
     pub fn usual_latency(&self) -> &UsualLatency {
-        self.symptoms.usual_latency()
+        &self.symptoms.latency.usual
     }
 
     pub fn restore_usual_latency(&mut self, usual: UsualLatency) {
-        self.symptoms.restore_usual_latency(usual);
+        self.symptoms.latency.usual = usual;
     }
 
     /// Returns whether replies take so long that a short timeout would miss them.
@@ -150,17 +143,18 @@ impl LineMeter {
 
     /// Returns where packets are lost, if the loss has reached its threshold.
     pub fn place(&self) -> Option<LossPlace> {
-        self.loss.degradation.map(|degradation| degradation.place)
+        self.degradation().map(|degradation| degradation.place)
     }
 
     pub fn has_heavy_loss(&self) -> bool {
-        self.loss.is_reached()
+        self.symptoms.heavy_loss().is_some()
     }
 
     /// Returns whether the line seems to be losing packets, so that a few unanswered ones in a row
     /// are no sign of a failure.
     pub fn is_lossy(&self) -> bool {
-        self.loss.is_lossy()
+        self.has_heavy_loss()
+            || self.symptoms.suspicion.is_some_and(|suspicion| suspicion.is_shared)
     }
 
     /// Returns whether heavy loss has been traced to the LAN, or is suspected while the gateway loses
@@ -168,22 +162,33 @@ impl LineMeter {
     pub fn is_lan_lossy(&self, at: Mono) -> bool {
         match self.place() {
             Some(place) => place == LossPlace::Lan,
-            None => self.is_lossy() && self.loss.has_stray_loss_in_lan(at),
+            None => {
+                self.is_lossy()
+                    && self.has_gateway(at)
+                    && self.symptoms.log.has_stray_loss(GATEWAY, at)
+            }
         }
     }
 
     /// Returns whether a point other than the host `except` has lost a packet shortly before `at`
     /// or since, and has responded afterwards.
     pub fn has_stray_loss(&self, except: IpAddr, at: Mono) -> bool {
-        self.loss.has_stray_loss(&self.hosts, except, at)
+        let others = (ROUTER..GATEWAY).filter(|point| self.hosts.point_of(except) != Some(*point));
+        others
+            .filter(|point| !self.symptoms.outliers[*point])
+            .any(|point| self.symptoms.log.has_stray_loss(point, at))
+    }
+
+    fn has_gateway(&self, at: Mono) -> bool {
+        self.gateway_replied_at.is_some_and(|replied_at| at.since(replied_at) < MINUTE)
     }
 
     /// Returns whether an extra ping of a router with this `purpose` is sent with each round.
     pub fn wants_router_ping(&self, purpose: Purpose) -> bool {
         match purpose {
-            Purpose::ExtraGateway => self.loss.is_suspicious(),
+            Purpose::ExtraGateway => self.symptoms.suspicion.is_some(),
             _ => {
-                (self.loss.is_suspicious() || self.has_heavy_loss()) && !self.loss.is_worse(ROUTER)
+                self.sampler.round_pace(&self.symptoms).is_some() && !self.symptoms.outliers[ROUTER]
             }
         }
     }
@@ -191,24 +196,24 @@ impl LineMeter {
     /// Returns the manager that has to be measured with connections, and the time between them. Zero
     /// means as often as is allowed.
     pub fn connections(&self) -> Option<(IpAddr, Duration)> {
-        let (_, manager) = self.hosts.iter().find(|(_, host)| self.loss.needs_connections(host))?;
-        let pace = match self.extra_pace(self.last_round) {
+        let (_, manager) = self
+            .hosts
+            .iter()
+            .find(|(_, host)| host.needs_connections(self.symptoms.spares_pings))?;
+        let has_router = self
+            .sampler
+            .router_ping
+            .is_some_and(|ping| self.sampler.last_round.since(ping.sent) < MINUTE);
+        let pace = match self.sampler.round_pace(&self.symptoms) {
             Some(FAST_PACE) => Duration::ZERO,
             Some(_) => DEGRADED_CONNECTION_PACE,
             // The router and another host are enough to notice loss.
-            None if self.loss.has_router(self.last_round) && self.hosts.iter().count() > 1 => {
+            None if has_router && self.hosts.iter().count() > 1 => {
                 return None;
             }
             None => MINUTE,
         };
         Some((manager.ip, pace))
-    }
-
-    fn extra_pace(&self, now: Mono) -> Option<Duration> {
-        if self.loss.is_suspicious() && self.fast_paid_until.since(now) < FAST_CREDIT {
-            return Some(FAST_PACE);
-        }
-        (self.loss.is_suspicious() || self.has_heavy_loss()).then_some(SLOW_PACE)
     }
 
     /// Offers a host that has just responded as a point. A private one is only used for lack of a
@@ -225,19 +230,17 @@ impl LineMeter {
             return;
         }
         let Some(point) = self.hosts.add(ip, is_manager, now) else { return };
-        self.loss.remove_point(point);
         self.symptoms.remove_point(point);
         // Find out at once whether a manager answers pings, which may have to test it.
-        self.wants_round |= is_manager;
+        self.sampler.wants_round |= is_manager;
         self.period.get_or_insert((now, now.after(FIRST_PERIOD)));
     }
 
     /// Stops using the hosts for which `is_peer` is false.
     pub fn retain_hosts(&mut self, is_peer: impl Fn(IpAddr) -> bool) {
-        for point in ROUTER + 1..POINTS {
+        for point in HOSTS {
             if self.hosts.get(point).is_some_and(|host| !is_peer(host.ip)) {
                 self.hosts.remove(point);
-                self.loss.remove_point(point);
                 self.symptoms.remove_point(point);
             }
         }
@@ -257,87 +260,128 @@ impl LineMeter {
         // A single loss must not cause a ping, whose reply would dilute it.
         let is_timed = matches!(packet, FirstPacket::Answered(Some(_)));
         let is_measured = host.record_timing(is_timed);
-        if is_measured && !self.loss.is_worse(point) {
-            self.measured_at = self.measured_at.max(sent);
+        if is_measured && !self.symptoms.outliers[point] {
+            self.sampler.measured_at = self.sampler.measured_at.max(sent);
         }
-        self.record_packet(point, packet, sent, Kind::REGULAR);
+        self.record_packet(point, packet, sent);
     }
 
-    /// Measures a ping of the gateway or the ISP's router.
-    pub fn record_router_ping(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
-        let packet = match reply {
-            HopReply::TimeExceeded(_) | HopReply::Echo(_) => FirstPacket::Answered(None),
-            HopReply::Lost => FirstPacket::Lost,
-            _ => return,
-        };
-        let has_replied = packet != FirstPacket::Lost;
-        match ping.purpose {
-            Purpose::Outer | Purpose::ExtraOuter => {
-                self.loss.record_router_reply(ping.sent, has_replied);
-                let kind = Kind { is_echo: false, is_extra: ping.purpose == Purpose::ExtraOuter };
-                self.record_packet(ROUTER, packet, ping.sent, kind);
-                self.symptoms.record_ping(ROUTER, ping, reply, now);
-            }
-            Purpose::Gateway | Purpose::ExtraGateway => {
-                self.loss.record_gateway_ping(ping.sent, has_replied);
-                self.symptoms.record_ping(GATEWAY, ping, reply, now);
-            }
-            _ => {}
+    /// Records whether the far end at `ip` has responded at all to a request that was sent at `sent`.
+    pub fn record_response(&mut self, ip: IpAddr, has_responded: bool, sent: Mono) {
+        if has_responded {
+            self.unanswered.record_response(sent);
+        } else if let Some(host) =
+            self.hosts.point_of(ip).and_then(|point| self.hosts.get_mut(point))
+        {
+            host.unanswered_at = host.unanswered_at.max(Some(sent));
+            self.unanswered.record_miss(&self.hosts, sent);
+        }
+    }
+
+    /// Records that a connection to the host at `ip` has succeeded, but not with its first packet.
+    pub fn record_retransmission(&mut self, ip: IpAddr, sent: Mono) {
+        if self.hosts.point_of(ip).is_some_and(|point| !self.symptoms.outliers[point]) {
+            self.symptoms.limit.handshake_lost_at = sent;
         }
     }
 
     /// Measures a probe that a device in the LAN has answered, in place of the gateway.
     pub fn record_device_probe(&mut self, packet: FirstPacket, sent: Mono) {
-        if self.loss.wants_device_probe(sent) {
-            self.loss.record_device_probe(sent, packet.fate() == Fate::Lost);
-            self.symptoms.record_probe(GATEWAY, sent, packet.fate());
+        if !self.has_gateway(sent) && sent.since(self.device_probed_at) >= PROBE_SPACING {
+            self.device_probed_at = sent;
+            let fate = packet.fate();
+            self.symptoms.record(Sample {
+                sent,
+                point: GATEWAY,
+                fate,
+                source: Source::Probe,
+                is_evidence: true,
+            });
         }
     }
 
     /// Measures a connection to a manager.
     pub fn record_connection(&mut self, ping: &HopPing, packet: FirstPacket) {
+        self.record_response(ping.destination, packet != FirstPacket::Lost, ping.sent);
         if let Some(point) = self.hosts.point_of(ping.destination) {
-            let kind = Kind { is_echo: false, is_extra: self.loss.is_suspicious() };
-            self.record_packet(point, packet, ping.sent, kind);
+            self.record_packet(point, packet, ping.sent);
         }
     }
 
-    /// Measures one of the pings from [`LineMeter::take_pings`].
-    pub fn record_echo(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
-        let Some(point) = self.hosts.point_of(ping.destination) else { return };
-        self.symptoms.record_ping(point, ping, reply, now);
-        let is_lossy = self.is_lossy();
-        let Some(host) = self.hosts.get_mut(point) else { return };
-        let kind = Kind { is_echo: true, is_extra: ping.purpose == Purpose::ExtraEcho };
-        let is_loss = host.record_echo(ping.sent, reply, is_lossy);
-        let packet = match reply {
-            HopReply::Echo(round_trip) => FirstPacket::Answered(Some(micros(round_trip))),
-            _ if is_loss => FirstPacket::Lost,
-            _ => return,
-        };
-        self.record_packet(point, packet, ping.sent, kind);
-    }
-
-    /// Measures one of the pings from [`LineMeter::take_samples`].
-    pub fn record_sample(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
-        self.symptoms.record_sample(&self.hosts, ping, reply, now);
-    }
-
-    /// Measures a packet across the line. The watch for symptoms gets pings separately.
-    fn record_packet(&mut self, point: usize, packet: FirstPacket, sent: Mono, kind: Kind) {
-        if sent < self.counts_from {
+    /// Measures a ping of a host or a router, whose outcome became known at `now`.
+    pub fn record_ping(&mut self, ping: &HopPing, reply: HopReply, now: Mono) {
+        let Some(point) = self.point_of(ping) else { return };
+        let HopPing { destination, sent, purpose, .. } = *ping;
+        let is_optional = matches!(purpose, Purpose::Sample | Purpose::ExtraOuter);
+        if point != GATEWAY && (is_optional || purpose == Purpose::ExtraEcho) {
+            self.sampler.charge(destination, &self.symptoms, now);
+        }
+        let elapsed = now.since(sent);
+        if reply == HopReply::Lost && elapsed > ping.timeout + OVERLOADED_AFTER {
             return;
         }
-        let packet = match packet {
-            FirstPacket::Late(us) if self.is_retransmission(point, us) => FirstPacket::Lost,
-            FirstPacket::Late(us) => FirstPacket::Answered(Some(us)),
-            packet => packet,
-        };
-        self.loss.record_packet(point, sent, packet == FirstPacket::Lost, kind);
-        if point != ROUTER && !kind.is_echo {
-            self.symptoms.record_probe(point, sent, packet.fate());
+        if let Some(host) = self.hosts.get_mut(point) {
+            host.record_echo(sent, reply);
+            if !host.answers_echo {
+                return;
+            }
         }
-        if let FirstPacket::Answered(Some(us)) = packet {
+        let fate = match reply {
+            HopReply::Echo(round_trip) => {
+                self.ping_overhead = elapsed.saturating_sub(round_trip);
+                Fate::Timed(micros(round_trip))
+            }
+            HopReply::TimeExceeded(_) if !HOSTS.contains(&point) => {
+                Fate::Timed(micros(elapsed.saturating_sub(self.ping_overhead)))
+            }
+            // A gateway that has no route is still there.
+            HopReply::Unreachable(_) if point == GATEWAY => Fate::Answered,
+            HopReply::Lost | HopReply::Unreachable(_) | HopReply::TimeExceeded(_) => Fate::Lost,
+            HopReply::Refused | HopReply::NotSent | HopReply::Unusable => return,
+        };
+        let source = if ping.is_direct() { Source::Echo } else { Source::Expiry };
+        self.symptoms.record(Sample { sent, point, fate, source, is_evidence: !is_optional });
+
+        match (point, fate) {
+            (GATEWAY | ROUTER, Fate::Lost) => {}
+            (GATEWAY, _) => {
+                self.gateway_replied_at = Some(sent);
+                self.sampler.gateway = matches!(reply, HopReply::Echo(_)).then_some(destination);
+            }
+            (ROUTER, _) => self.sampler.router_ping = Some(*ping),
+            _ => self.record_response(destination, fate != Fate::Lost, sent),
+        }
+        if let (Fate::Timed(us), false) = (fate, is_optional) {
+            self.record_round_trip(point, us, sent);
+        }
+    }
+
+    /// Returns the point that `ping` measures, if any.
+    fn point_of(&self, ping: &HopPing) -> Option<usize> {
+        match ping.purpose {
+            Purpose::Gateway | Purpose::ExtraGateway => Some(GATEWAY),
+            Purpose::Sample if self.sampler.gateway == Some(ping.destination) => Some(GATEWAY),
+            Purpose::Outer | Purpose::ExtraOuter => Some(ROUTER),
+            Purpose::Sample if !ping.is_direct() => Some(ROUTER),
+            Purpose::Sample | Purpose::Echo | Purpose::ExtraEcho | Purpose::Abandoned => {
+                self.hosts.point_of(ping.destination)
+            }
+            _ => None,
+        }
+    }
+
+    /// Measures the first packet of a probe or a connection.
+    fn record_packet(&mut self, point: usize, packet: FirstPacket, sent: Mono) {
+        let fate = match packet {
+            FirstPacket::Late(us) if !self.is_retransmission(point, us) => Fate::Timed(us),
+            packet => packet.fate(),
+        };
+        let is_sampled = self.symptoms.is_sampling(sent)
+            && !self.symptoms.outliers[point]
+            && self.hosts.get(point).is_some_and(|host| host.answers_echo);
+        let source = if is_sampled { Source::SpareProbe } else { Source::Probe };
+        self.symptoms.record(Sample { sent, point, fate, source, is_evidence: true });
+        if let Fate::Timed(us) = fate {
             self.record_round_trip(point, us, sent);
         }
     }
@@ -348,7 +392,7 @@ impl LineMeter {
         host.record_round_trip(us, sent);
         self.is_slow = host.is_slow();
         // Other hosts show whether the delay is the line's.
-        self.wants_round |= self.is_slow && !was_slow && self.slow_us.is_none();
+        self.sampler.wants_round |= self.is_slow && !was_slow && self.slow_us.is_none();
         if self.is_slow && self.hosts.is_slowness_shared(sent) {
             self.slow_us = self.slow_us.max(Some(us));
         }
@@ -364,88 +408,42 @@ impl LineMeter {
             && delay_us % INITIAL_RTO_US <= 2 * RETRANSMISSION_TOLERANCE_US
     }
 
-    /// Discards the packets of an outage of the LAN or the line that has ended.
+    /// Discards the packets of an outage of the LAN, the line or one IP family that has ended.
     pub fn discard_outage(&mut self, since: Mono, until: Mono) {
-        self.loss.discard_outage(since, until);
         self.symptoms.discard_outage(since, until);
-        self.counts_from = self.counts_from.max(until);
         self.hosts.forgive_missed_echoes();
-    }
-
-    /// Keeps the outage of one IP family from counting towards a symptom.
-    pub fn discard_samples(&mut self, since: Mono, until: Mono) {
-        self.symptoms.discard_outage(since, until);
     }
 
     /// Requests one round of pings now, whose replies would show that the line works.
     pub fn request_round(&mut self) {
-        self.wants_round = true;
+        self.sampler.wants_round = true;
     }
 
     /// Returns when [`LineMeter::take_pings`] has something to send.
     pub fn round_at(&self) -> Option<Mono> {
-        self.period?;
-        let pace =
-            if self.wants_round { Some(FAST_PACE) } else { self.extra_pace(self.last_round) };
-        Some(pace.map_or(self.measured_at.after(IDLE_PACE), |pace| self.last_round.after(pace)))
+        self.period.map(|_| self.sampler.round_at(&self.symptoms))
     }
 
     /// Returns the pings of hosts for the round that is due.
     pub fn take_pings(&mut self, now: Mono) -> Vec<HopPing> {
-        let pace = self.extra_pace(now);
-        if pace == Some(FAST_PACE) {
-            self.fast_paid_until = self.fast_paid_until.max(now).after(FAST_ROUND_COST);
-        }
-        let is_fast = std::mem::take(&mut self.wants_round) || pace == Some(FAST_PACE);
-        self.last_round = now;
-        let mut purpose = Purpose::ExtraEcho;
-        if now.since(self.measured_at) >= IDLE_PACE {
-            self.measured_at = now;
-            purpose = Purpose::Echo;
-        }
-
-        let mut candidates: Vec<_> =
-            self.hosts.iter().filter(|(_, host)| host.may_ping(now)).collect();
-        if pace.is_some() || is_fast {
-            candidates.sort_unstable_by_key(|(point, host)| {
-                (
-                    self.loss.is_worse(*point),
-                    self.loss.recent_losses(*point),
-                    host.pinged_at,
-                    *point,
-                )
-            });
-        } else {
-            candidates.sort_unstable_by_key(|(point, _)| (self.loss.is_worse(*point), *point));
-        }
-        let points: Vec<usize> = candidates.into_iter().map(|(point, _)| point).collect();
-        let mut pings = Vec::new();
-        for point in points.into_iter().take(if is_fast { 2 } else { 1 }) {
-            let Some(host) = self.hosts.get_mut(point) else { continue };
-            host.pinged_at = Some(now);
-            let purpose = std::mem::replace(&mut purpose, Purpose::ExtraEcho);
-            let ping = HopPing::direct(host.ip, purpose, now);
-            self.symptoms.record_sent(point, &ping);
-            pings.push(ping);
-        }
-        pings
+        self.sampler.take_round(&mut self.hosts, &self.symptoms, now)
     }
 
     /// Returns when [`LineMeter::take_samples`] has something to send.
     pub fn sample_at(&self) -> Option<Mono> {
-        self.symptoms.next_sample(&self.hosts).map(|(at, _)| at)
+        self.sampler.next_sample(&self.hosts, &self.symptoms).map(|(at, _)| at)
     }
 
     /// Returns the pings that look for symptoms, if any are due.
     pub fn take_samples(&mut self, now: Mono) -> Vec<HopPing> {
-        self.symptoms.take_samples(&self.hosts, now)
+        self.sampler.take_samples(&mut self.hosts, &self.symptoms, now)
     }
 
     /// Returns when the current period ends. Around any trouble, no period is longer than a minute.
     pub fn period_end(&self) -> Option<Mono> {
         let (began, end) = self.period?;
-        let has_loss = self.loss.has_lost_within(RECOVERY, began);
-        let is_troubled = has_loss || self.has_heavy_loss() || !self.symptoms.episodes.is_empty();
+        let has_loss = self.symptoms.has_missed_within(RECOVERY, began);
+        let is_troubled = has_loss || !self.symptoms.episodes.is_empty();
         Some(if is_troubled { end.min(began.after(MINUTE)) } else { end })
     }
 
@@ -453,15 +451,9 @@ impl LineMeter {
     /// has become degraded or slow, or has recovered.
     pub fn advance(&mut self, now: Mono) -> Option<Box<Quality>> {
         let period_end = self.period_end()?;
-        let had_heavy_loss = self.has_heavy_loss();
-        self.loss.advance(&self.hosts, now);
-        let heavy_loss_at = self.loss.degradation.map(|degradation| degradation.lossy_at);
-        let have_symptoms_changed = self.symptoms.advance(&self.hosts, heavy_loss_at, now);
+        let have_symptoms_changed = self.symptoms.advance(&self.hosts, now);
         let has_slowed = self.slow_us.is_some() && !self.was_slow;
-        if now < period_end
-            && self.has_heavy_loss() == had_heavy_loss
-            && !has_slowed
-            && !have_symptoms_changed
+        if now < period_end && !self.unanswered.has_ended() && !has_slowed && !have_symptoms_changed
         {
             return None;
         }
@@ -473,9 +465,19 @@ impl LineMeter {
     #[inline(never)]
     fn finish_period(&mut self, now: Mono) -> Option<Box<Quality>> {
         let (began, _) = self.period?;
-        let mut quality = Box::new(self.quality(now)?);
-        self.symptoms.finish_period(&mut quality.figures, &self.hosts, began, now);
-        self.loss.mark_reported(now);
+        let window = figures::window(&self.symptoms, now);
+        let mut quality = Box::new(self.quality_in(&window, began, now));
+        if let Some(last) = window.hosts.last() {
+            self.reported_until = self.reported_until.max(Mono(last.sent.0 + 1));
+        }
+        let settled =
+            self.symptoms.log.during(began.before(SETTLED_AFTER)..now.before(SETTLED_AFTER));
+        quality.figures.gateway = figures::gateway(&settled);
+        quality.figures.symptoms = self.episodes().map(|episode| episode.record(now));
+        quality.figures.usual_us =
+            self.hosts.iter().filter_map(|(_, host)| self.usual_latency().to(host.ip)).min();
+        quality.figures.unanswered_ms = self.unanswered.take_length(now).map(millis);
+
         self.was_slow = self.slow_us.take().is_some();
         self.hosts.start_period();
         let length = self.shortest_interval.clamp(MINUTE, CALM_PERIOD_MAX);
@@ -486,16 +488,17 @@ impl LineMeter {
     /// Returns the quality of the current period so far, or `None` if there is nothing to measure.
     pub fn quality(&self, now: Mono) -> Option<Quality> {
         let (began, _) = self.period?;
+        Some(self.quality_in(&figures::window(&self.symptoms, now), began, now))
+    }
+
+    fn quality_in(&self, window: &Window, began: Mono, now: Mono) -> Quality {
         let figures = LineQuality {
             ms: millis(now.since(began)),
             latency: self.hosts.latency(),
             private: self.hosts.iter().any(|(_, host)| host.is_private),
             slow_us: self.slow_us,
-            ..self.loss.figures(&self.hosts, now)
+            ..figures::loss(window, &self.symptoms, &self.hosts, self.reported_until, now)
         };
-        Some(Quality {
-            figures,
-            degraded: self.loss.degradation.map(|degradation| degradation.since),
-        })
+        Quality { figures, degraded: self.degradation().map(|degradation| degradation.since) }
     }
 }

@@ -6,10 +6,9 @@
 use std::time::Duration;
 
 use super::hosts::Hosts;
-use super::loss::Count;
-use super::samples::{Sample, count_loss, is_loss, runs, sent_from};
+use super::samples::{Sample, count_loss, is_loss, last_loss, runs, sent_from};
 use super::sighting::{Origin, RouterShare, Sighting, locate, spares_a_host};
-use super::window::Window;
+use super::window::{Window, measure_loss};
 use crate::model::Mono;
 use crate::model::line::LossPlace;
 
@@ -21,24 +20,19 @@ const RATE_MIN: f64 = 0.025;
 const MEASURED_FOR: Duration = Duration::from_secs(300);
 /// How long the loss must last, which is longer than a speed test.
 const LENGTH_MIN: Duration = Duration::from_secs(120);
-/// A loss from this rate is first left to the threshold test, for [`MEASURED_FOR`].
+/// A loss from this rate is first left to the detector of heavy loss, for [`MEASURED_FOR`].
 const HEAVY_RATE: f64 = 0.15;
 /// How long the few pings of the ISP's router get to show a loss, before the path to the manager is blamed.
 const ROUTER_LOSES_WITHIN: Duration = Duration::from_secs(600);
 /// The fewest recent losses that prolong the symptom.
 const FURTHER_LOST_MIN: u64 = 3;
-/// A router without loss is clean if it should have lost this many packets.
-const CLEAN_EXPECTED_MIN: f64 = 5.0;
-/// The part of the hosts' loss from which a router shares it. This is below a half, because the symptom
-/// is found just when the hosts have been unlucky.
-const SHARED_PART_MIN: f64 = 0.4;
 
 /// Returns the loss that the samples `from` that time on prove, if any.
 pub(super) fn detect(window: &Window, hosts: &Hosts, from: Mono) -> Option<(Sighting, Origin)> {
     let samples = sent_from(&window.hosts, from);
     let since = onset(samples)?;
     let seen_at = last_loss(samples)?;
-    let count = count_loss(sent_from(samples, since));
+    let count = measure_loss(sent_from(samples, since));
     let measured = count_loss(sent_from(samples, since.min(seen_at.before(MEASURED_FOR))));
     let length_min = if count.rate() >= HEAVY_RATE { MEASURED_FOR } else { LENGTH_MIN };
     if measured.rate() < RATE_MIN || seen_at.since(since) < length_min {
@@ -63,7 +57,7 @@ pub(super) fn follow(window: &Window, sighting: &mut Sighting) {
     let recent = count_loss(sent_from(until_loss, lost_at.before(MEASURED_FOR)));
     if recent.lost >= FURTHER_LOST_MIN && recent.rate() >= RATE_MIN {
         let first_new = until_loss.partition_point(|sample| sample.sent <= sighting.seen_at);
-        sighting.extend_mean(lost_at, count_loss(&until_loss[first_new..]).per_million());
+        sighting.extend_mean(lost_at, measure_loss(&until_loss[first_new..]).per_million());
     }
 }
 
@@ -90,11 +84,6 @@ fn onset(samples: &[Sample]) -> Option<Mono> {
     if sum >= SUM_MIN { since } else { None }
 }
 
-fn last_loss(samples: &[Sample]) -> Option<Mono> {
-    let burst = runs(samples).filter(|run| is_loss(run)).last()?;
-    burst.last().map(|sample| sample.sent)
-}
-
 /// Places the loss `since` that time. Returns `None` if a host is spared, or nothing confirms it.
 fn origin(window: &Window, hosts: &Hosts, since: Mono) -> Option<Origin> {
     let samples = sent_from(&window.hosts, since);
@@ -106,20 +95,8 @@ fn origin(window: &Window, hosts: &Hosts, since: Mono) -> Option<Origin> {
         samples.iter().filter(|it| it.is_lost()).map(|it| it.point).collect();
     // The ISP's router gets few pings. If the loss counts anyway, a single one may decide its place.
     let router_lost_min = if hosts.are_all_managers() { 1 } else { 2 };
-    let gateway = share_of(sent_from(&window.gateway, since), rate, 2);
-    let router = share_of(sent_from(&window.router, since), rate, router_lost_min);
+    let gateway = RouterShare::of_loss(count_loss(sent_from(&window.gateway, since)), rate, 2);
+    let router =
+        RouterShare::of_loss(count_loss(sent_from(&window.router, since)), rate, router_lost_min);
     locate(hosts, &affected, gateway, router)
-}
-
-/// Compares a router's `samples` with the `rate` of loss at the hosts.
-fn share_of(samples: &[Sample], rate: f64, lost_min: u64) -> RouterShare {
-    let Count { sent, lost } = count_loss(samples);
-    let expected = sent as f64 * rate;
-    if lost >= lost_min && lost as f64 >= expected * SHARED_PART_MIN {
-        RouterShare::Shares
-    } else if lost == 0 && expected >= CLEAN_EXPECTED_MIN {
-        RouterShare::Clean
-    } else {
-        RouterShare::Unknown
-    }
 }

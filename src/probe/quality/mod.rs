@@ -3,26 +3,29 @@
 //! The fates of packets go into the [`LineMeter`]. Out come the figures of each period, the line's
 //! conditions, and the pings that the meter wants sent. It does no I/O and takes the time as an argument.
 //!
-//! The meter has two judges. The [`threshold`] test finds heavy loss, which can also explain a target's
-//! failed probes. The watch for [`symptoms`] finds everything else, and never affects a failure.
+//! Every packet becomes one of the [`samples`]. A [`window`] selects those that describe the line, the
+//! detectors find [`symptoms`] in it, and one rule [places](sighting) them. Only [`heavy_loss`] can explain
+//! a target's failed probes. The [`sampler`] decides which pings that takes.
 
+mod count;
 mod drop_outs;
+mod figures;
+mod heavy_loss;
 mod hosts;
 mod latency;
-mod loss;
 mod meter;
 mod mild_loss;
+mod ping_limit;
 mod sampler;
 mod samples;
 mod sighting;
 mod symptoms;
-mod threshold;
+mod unanswered;
 mod usual;
 mod window;
 
 pub(crate) use meter::{FirstPacket, LineMeter, Quality};
-pub(crate) use symptoms::Episode;
-pub(crate) use threshold::Degradation;
+pub(crate) use symptoms::{Degradation, Episode};
 pub(crate) use usual::UsualLatency;
 
 #[cfg(test)]

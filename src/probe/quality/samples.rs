@@ -4,12 +4,17 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::Duration;
 
-use super::loss::{Count, POINTS, ROUTER};
-use crate::model::{Mono, micros};
+use super::count::Count;
+use crate::model::Mono;
 
-/// The point of the gateway, which follows those of the ISP's router and the hosts.
-pub(super) const GATEWAY: usize = POINTS;
-pub(super) const HOSTS: Range<usize> = ROUTER + 1..POINTS;
+/// Packets go to *points*, which are identified by an index: the ISP's router, the hosts and the gateway.
+pub(super) const ROUTER: usize = 0;
+pub(super) const HOSTS: Range<usize> = ROUTER + 1..GATEWAY;
+pub(super) const GATEWAY: usize = 5;
+/// Newer samples are ignored, because their replies are known before their losses.
+pub(super) const SETTLED_AFTER: Duration = Duration::from_secs(6);
+/// For how long a stray loss makes the line a suspect for the failure of a target.
+const STRAY_LOSS_WITHIN: Duration = Duration::from_secs(30);
 /// How long samples are kept. A loss of 3 % can take most of this time to show.
 pub(super) const KEPT_FOR: Duration = Duration::from_secs(1800);
 /// Maximum number of samples, which only targets with very short intervals reach.
@@ -23,9 +28,23 @@ pub(super) struct Sample {
     pub sent: Mono,
     pub point: usize,
     pub fate: Fate,
-    /// Whether it was one of the agent's own pings. `ping` times those itself, so they stay accurate
-    /// while the agent is overloaded.
-    pub is_echo: bool,
+    pub source: Source,
+    /// Whether its loss may help to excuse a failed probe. That of an optional ping may not.
+    pub is_evidence: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Source {
+    /// One of the agent's own pings. `ping` times those itself, so they stay accurate while the agent is
+    /// overloaded.
+    Echo,
+    /// A ping that expires at a router. `ping` prints no time for that, so there is only an estimate.
+    Expiry,
+    /// A probe or a test connection.
+    Probe,
+    /// A probe of a host that is being sampled. The pings are preferred, because a probe with a short
+    /// timeout takes a late reply for lost.
+    SpareProbe,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,13 +54,23 @@ pub(super) enum Fate {
     /// There was a reply, whose time says nothing about the line.
     Answered,
     Lost,
+    /// It fell into a short outage, which is a gap, but is not counted as loss too.
+    Cut,
 }
 
 impl Sample {
+    pub fn is_of_host(&self) -> bool {
+        HOSTS.contains(&self.point)
+    }
+
+    pub fn is_echo(&self) -> bool {
+        self.source == Source::Echo
+    }
+
     pub fn round_trip_us(&self) -> Option<u64> {
         match self.fate {
             Fate::Timed(us) => Some(us),
-            Fate::Answered | Fate::Lost => None,
+            Fate::Answered | Fate::Lost | Fate::Cut => None,
         }
     }
 
@@ -51,7 +80,8 @@ impl Sample {
 
     /// Returns whether the reply was lost or late.
     pub fn is_missed(&self) -> bool {
-        self.is_lost() || self.round_trip_us().is_some_and(|us| us > LATE_US)
+        matches!(self.fate, Fate::Lost | Fate::Cut)
+            || self.round_trip_us().is_some_and(|us| us > LATE_US)
     }
 }
 
@@ -81,6 +111,21 @@ impl SampleLog {
         self.0.retain(|sample| !period.contains(&sample.sent));
     }
 
+    /// Attributes the losses during `period` to an outage.
+    pub fn mark_cut(&mut self, period: Range<Mono>) {
+        for sample in self.0.iter_mut().filter(|it| it.is_lost() && period.contains(&it.sent)) {
+            sample.fate = Fate::Cut;
+        }
+    }
+
+    /// Returns whether `point` has lost a packet shortly before `at` or since, and has answered afterwards.
+    pub fn has_stray_loss(&self, point: usize, at: Mono) -> bool {
+        let first = self.0.partition_point(|sample| at.since(sample.sent) > STRAY_LOSS_WITHIN);
+        let mut samples = self.0.range(first..).filter(|sample| sample.point == point);
+        samples.any(|sample| sample.is_lost() && sample.is_evidence)
+            && samples.any(|sample| !sample.is_missed())
+    }
+
     /// Returns the samples that were sent during `period`.
     pub fn during(&self, period: Range<Mono>) -> Vec<Sample> {
         let first = self.0.partition_point(|sample| sample.sent < period.start);
@@ -94,7 +139,7 @@ pub(super) fn sent_from(samples: &[Sample], from: Mono) -> &[Sample] {
 }
 
 /// Splits `samples` into runs that were either all missed or all answered in time.
-pub(super) fn runs(samples: &[Sample]) -> impl Iterator<Item = &[Sample]> {
+pub(super) fn runs(samples: &[Sample]) -> impl DoubleEndedIterator<Item = &[Sample]> {
     samples.chunk_by(|a, b| a.is_missed() == b.is_missed())
 }
 
@@ -108,11 +153,9 @@ pub(super) fn count_loss(samples: &[Sample]) -> Count {
     Count { sent: samples.len() as u64, lost: lost as u64 }
 }
 
-/// Returns the first of the `samples` in each `interval`.
-pub(super) fn thin_out(samples: &[Sample], interval: Duration) -> Vec<Sample> {
-    let mut kept = samples.to_vec();
-    kept.dedup_by_key(|sample| sample.sent.0 / micros(interval));
-    kept
+/// Returns when the latest lost packet was sent.
+pub(super) fn last_loss(samples: &[Sample]) -> Option<Mono> {
+    runs(samples).rfind(|run| is_loss(run))?.last().map(|sample| sample.sent)
 }
 
 /// Returns the samples of one `point`.

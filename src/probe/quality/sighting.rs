@@ -1,5 +1,6 @@
 //! What the detector of a symptom finds, and the rule that places it.
 
+use super::count::Count;
 use super::hosts::Hosts;
 use super::samples::{HOSTS, Sample, of_point};
 use crate::base::json::object_fields;
@@ -8,6 +9,13 @@ use crate::model::{Mono, network_of};
 
 /// A host without loss clears the line if it should have lost this many packets.
 const CLEARING_EXPECTED_MIN: f64 = 2.0;
+/// A router is clean if it should have lost this many packets, and as many more for each that it has.
+const CLEAN_EXPECTED_MIN: f64 = 5.0;
+/// The part of the hosts' loss from which a router shares it. This is below a half, because the symptom
+/// is found just when the hosts have been unlucky.
+const SHARED_PART_MIN: f64 = 0.4;
+/// The highest loss to expect of it. A short burst at the hosts overstates theirs.
+const EXPECTED_RATE_MAX: f64 = 0.25;
 
 /// The time in which a symptom has been seen, and its amount in that time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,6 +45,20 @@ pub(super) enum RouterShare {
     Shares,
     Clean,
     Unknown,
+}
+
+impl RouterShare {
+    /// Compares a router's `count` with the `rate` of loss at the hosts. Sharing it takes `lost_min` losses.
+    pub fn of_loss(count: Count, rate: f64, lost_min: u64) -> RouterShare {
+        let expected = count.sent as f64 * rate.min(EXPECTED_RATE_MAX);
+        if count.lost >= lost_min && count.rate() >= rate * SHARED_PART_MIN {
+            RouterShare::Shares
+        } else if expected >= CLEAN_EXPECTED_MIN * (count.lost + 1) as f64 {
+            RouterShare::Clean
+        } else {
+            RouterShare::Unknown
+        }
+    }
 }
 
 /// Where a symptom arises.

@@ -7,8 +7,6 @@ use std::net::IpAddr;
 use crate::base::json::object_fields;
 use crate::model::network_of;
 
-/// High latency is above twice the usual value, and above that value plus this.
-const MARGIN_US: u64 = 100_000;
 /// In each normal minute, a value moves by this part of itself. It can double in a day.
 const STEP_DIVISOR: u64 = 2000;
 /// After two days of high latency, the line is taken to have changed for good.
@@ -23,11 +21,6 @@ const US_MAX: u64 = 1 << 40;
 /// A restart may forget this much drift, and this many slow minutes. That spares the flash.
 const UNSAVED_US_MAX: u64 = 10_000;
 const UNSAVED_MINUTES_MAX: u64 = 60;
-
-/// Returns the latency above which a line with this usual one is slow.
-pub(super) fn limit_us(usual_us: u64) -> u64 {
-    usual_us + usual_us.max(MARGIN_US)
-}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Baseline {

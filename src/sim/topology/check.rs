@@ -110,6 +110,10 @@ fn check_degraded_periods(world: &World, report: &Report) -> Checked {
             // A limited router sometimes answers often enough to confirm the loss of its line.
             let is_limited = place.is_none_or(|place| place == LossPlace::ManagerPath)
                 && world.loss.is_some_and(|loss| loss.hop == Hop::Line);
+            // Loss that hit too few packets need not be found, but may be.
+            let is_in_core =
+                world.hosters == 0 && world.loss.is_some_and(|loss| loss.hop == Hop::Core);
+            let place = place.or(is_in_core.then_some(LossPlace::ManagerPath));
             let is_placed =
                 place == Some(places[0]) || (is_limited && places[0] == LossPlace::Line);
             is_placed && period.from.after(EDGE) >= wall(start)

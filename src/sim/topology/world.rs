@@ -134,7 +134,6 @@ pub struct World {
     pub restarts: Vec<Restart>,
     /// Decides which packets are lost.
     dice: Cell<u64>,
-    sample_dice: Cell<u64>,
     /// The numbers of packets for far ends that were exposed to the loss, and that it has hit.
     exposed: Cell<(u64, u64)>,
     first_loss: Cell<Option<Mono>>,
@@ -247,7 +246,6 @@ impl World {
             faults,
             restarts: Vec::new(),
             dice: Cell::new(dice.next_u64()),
-            sample_dice: Cell::new(1),
             exposed: Cell::default(),
             first_loss: Cell::default(),
         }
@@ -454,23 +452,7 @@ impl World {
         }
     }
 
-    /// Returns the reply to `ping`. Samples have dice of their own, so that the way in which a line is
-    /// sampled doesn't change which other packets a seed loses.
     pub fn ping(&self, ping: &HopPing) -> HopReply {
-        if !ping.is_sample() {
-            return self.reply_to(ping);
-        }
-        let (exposed, first_loss) = (self.exposed.get(), self.first_loss.get());
-        self.dice.swap(&self.sample_dice);
-        let reply = self.reply_to(ping);
-        self.dice.swap(&self.sample_dice);
-        // These describe the evidence for heavy loss, to which samples don't belong.
-        self.exposed.set(exposed);
-        self.first_loss.set(first_loss);
-        reply
-    }
-
-    fn reply_to(&self, ping: &HopPing) -> HopReply {
         if let Some(port) = ping.port() {
             return match self.connect(Object::Manager, port, ping.sent) {
                 (took, None) => HopReply::Echo(took),

@@ -12,6 +12,7 @@ const MANAGER: &str = "192.168.1.5";
 const GUESSING: Option<PathState> = Some(PathState {
     router: None,
     unresolved: None,
+    unrouted: false,
     lan: None,
     line: None,
     guessing: true,

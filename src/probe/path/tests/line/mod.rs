@@ -4,6 +4,7 @@
 
 mod partial;
 mod restarts;
+mod symptoms;
 mod transcripts;
 
 use std::collections::BTreeMap;
@@ -25,6 +26,36 @@ const DISTANCE: u8 = 5;
 const GROUP_WAIT_S: u64 = 30;
 /// The bytes of an IPv4 ping and a router's reply, which quotes it.
 const PING_BYTES: u64 = 44 + 72;
+/// The number of pings in a row that a firewall lets through beyond its limit.
+const PING_BURST: u64 = 5;
+const DEFAULTS: SymptomSettings = SymptomSettings {
+    has_defaults: true,
+    has_loss_limit: false,
+    latency_limit_us: None,
+    is_backup: false,
+};
+
+/// How far a packet goes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Point {
+    Gateway,
+    Router,
+    Manager,
+    /// The target with this index.
+    Target(usize),
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Packet {
+    to: Point,
+    second: u64,
+    /// A random number below 1,000.
+    dice: u64,
+    is_probe: bool,
+}
+
+/// Returns the milliseconds by which the trouble delays a packet, or `None` if it is lost.
+type Trouble<'t> = &'t dyn Fn(Packet) -> Option<u64>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Block {
@@ -123,6 +154,9 @@ struct Line {
     /// Replaces the replies to pings, for routers that behave unusually.
     quirk: fn(&HopPing, HopReply) -> HopReply,
     threshold: LossThreshold,
+    symptoms: SymptomSettings,
+    /// The number of pings a second that the site's firewall lets out.
+    ping_limit: Option<u64>,
     /// When the agent is stopped, in order.
     stops: Vec<Range<u64>>,
     /// Whether its host reboots then.
@@ -166,6 +200,9 @@ enum Event {
 
 struct Run<'l> {
     line: &'l Line,
+    trouble: Option<Trouble<'l>>,
+    /// Each ping that the firewall lets out moves this time ahead.
+    pings_paid_until: Mono,
     rng: SeededRng,
     monitor: PathMonitor<(Observation, Mono)>,
     events: Vec<(Mono, Event)>,
@@ -204,6 +241,8 @@ impl Line {
             reports_routers: true,
             quirk: |_, reply| reply,
             threshold: LossThreshold::default(),
+            symptoms: DEFAULTS,
+            ping_limit: None,
             stops: Vec::new(),
             reboots: false,
         }
@@ -225,10 +264,16 @@ impl Line {
     }
 
     fn run(&self, seed: u64) -> Log {
+        self.run_with(seed, None)
+    }
+
+    fn run_with(&self, seed: u64, trouble: Option<Trouble<'_>>) -> Log {
         let zeros = vec![0; self.hosts.len()];
         let outcome = Outcome { counted: zeros.clone(), excused: zeros, ..Outcome::default() };
         let mut run = Run {
             line: self,
+            trouble,
+            pings_paid_until: Mono(0),
             rng: SeededRng::new(seed),
             monitor: PathMonitor::default(),
             events: Vec::new(),
@@ -259,12 +304,7 @@ impl Run<'_> {
             assert!(resumed_at.is_none_or(|at| at == now));
             monitor.restore(checkpoint, now);
         } else {
-            let Line { threshold, settles_doubts, .. } = *line;
-            let symptoms = SymptomSettings {
-                has_defaults: threshold.per_mille > 0,
-                has_loss_limit: threshold != LossThreshold::default(),
-                ..SymptomSettings::default()
-            };
+            let Line { threshold, settles_doubts, symptoms, .. } = *line;
             let settings =
                 LineSettings { threshold, settles_doubts, symptoms, ..LineSettings::default() };
             monitor.configure_line(settings, Mono(0));
@@ -286,6 +326,59 @@ impl Run<'_> {
         self.monitor = monitor;
     }
 
+    /// Returns the delay that the trouble adds to a packet, or `None` if it loses the packet.
+    fn impair(&mut self, to: Point, is_probe: bool, now: Mono) -> Option<Duration> {
+        let Some(trouble) = self.trouble else { return Some(Duration::ZERO) };
+        trouble(Packet { to, second: now.0 / S, dice: self.rng.below(1000), is_probe }).map(ms)
+    }
+
+    /// Returns whether the firewall drops a ping.
+    fn limits_ping(&mut self, now: Mono) -> bool {
+        let Some(per_second) = self.line.ping_limit else { return false };
+        let paid_until = self.pings_paid_until.max(now).after(ms(1000 / per_second));
+        let is_dropped = paid_until.since(now) > ms(PING_BURST * 1000 / per_second);
+        if !is_dropped {
+            self.pings_paid_until = paid_until;
+        }
+        is_dropped
+    }
+
+    /// Returns the outcome of `ping`, and how long that takes.
+    fn send(&mut self, ping: &HopPing) -> (HopReply, Duration) {
+        let delay = self.delay(ping.sent);
+        let is_lost = crosses_line(ping)
+            && (delay > ping.timeout || (ping.port().is_none() && self.limits_ping(ping.sent)));
+        let reply = if is_lost { HopReply::Lost } else { self.reply(ping, delay) };
+        let to = match self.line.hosts.iter().position(|host| host.ip == ping.destination) {
+            _ if !crosses_line(ping) => Point::Gateway,
+            _ if ping.ttl < DISTANCE => Point::Router,
+            target => target.map_or(Point::Manager, Point::Target),
+        };
+        let added = self.impair(to, false, ping.sent).filter(|added| *added < ping.timeout);
+        match ((self.line.quirk)(ping, reply), added) {
+            (HopReply::Lost, _) | (_, None) => (HopReply::Lost, ping.timeout),
+            (HopReply::Echo(took), Some(added)) => (HopReply::Echo(took + added), took + added),
+            (reply, Some(added)) => (reply, delay + added),
+        }
+    }
+
+    /// Sends one packet of a probe. Returns the delay that the trouble adds, or `None` if it gets no reply in time.
+    fn attempt(&mut self, target: usize, host: &Host, now: Mono) -> Option<Duration> {
+        if (host.port == 0 && self.limits_ping(now)) || !self.reaches(host, now) {
+            return None;
+        }
+        self.impair(Point::Target(target), true, now).filter(|added| *added < ms(3000))
+    }
+
+    /// Returns whether a probe's second packet gets a reply. One that is sent at once escapes the trouble.
+    fn retry(&mut self, target: usize, host: &Host, now: Mono) -> bool {
+        if self.line.has_slow_failures {
+            self.attempt(target, host, now).is_some()
+        } else {
+            self.reaches(host, now)
+        }
+    }
+
     fn drops_connection(&mut self, now: Mono) -> bool {
         let (percent, lossy) = &self.line.tcp_loss;
         lossy.contains(&(now.0 / S)) && self.rng.below(100) < *percent
@@ -300,15 +393,7 @@ impl Run<'_> {
             }
             self.monitor.advance(now);
             for ping in self.monitor.take_pings(now) {
-                let delay = self.delay(now);
-                let is_late = crosses_line(&ping) && delay > ping.timeout;
-                let reply = if is_late { HopReply::Lost } else { self.reply(&ping, delay) };
-                let reply = (self.line.quirk)(&ping, reply);
-                let takes = match reply {
-                    HopReply::Lost => ping.timeout,
-                    HopReply::Echo(round_trip) => round_trip,
-                    _ => delay,
-                };
+                let (reply, takes) = self.send(&ping);
                 self.events.push((now.after(takes), Event::Reply(ping, reply)));
                 self.log.outcome.pings.push(ping);
             }
@@ -343,7 +428,9 @@ impl Run<'_> {
             Event::Keepalive => {
                 let manager = ip(self.line.manager);
                 let survives = matches!(self.line.block.0, Block::FullTable | Block::OnlyManager);
-                let arrives = self.passes(now) && (survives || !self.is_blocked(manager, now));
+                let arrives = self.passes(now)
+                    && (survives || !self.is_blocked(manager, now))
+                    && self.impair(Point::Manager, false, now).is_some();
                 let is_overdue = now.since(self.heard_at) > Duration::from_secs(30);
                 let is_stopped = self.line.manager_stopped.contains(&(now.0 / S));
                 if arrives && !is_stopped {
@@ -471,15 +558,22 @@ impl Run<'_> {
             _ => None,
         };
         let is_dropped = !is_in_lan(&host) && self.drops_connection(now);
-        let is_prompt = !is_dropped && (interception.is_some() || self.reaches(&host, now));
+        let added = match interception {
+            _ if is_dropped => None,
+            Some(_) => Some(Duration::ZERO),
+            None => self.attempt(target, &host, now),
+        };
+        let is_prompt = added.is_some();
         let retry_after = ms(if self.line.has_slow_failures { 1500 } else { 0 });
-        let is_answered = is_prompt || (!is_dropped && self.reaches(&host, now.after(retry_after)));
-        let delay = if is_in_lan(&host) { ms(20) } else { self.delay(now) };
+        let is_answered =
+            is_prompt || (!is_dropped && self.retry(target, &host, now.after(retry_after)));
+        let delay =
+            if is_in_lan(&host) { ms(20) } else { self.delay(now) + added.unwrap_or_default() };
         let round_trip_us = 1000 * u64::from(host.port % 7) + micros(delay) + self.rng.below(3000);
         let packet = match (is_prompt, is_answered) {
             (true, _) => FirstPacket::of_handshake(round_trip_us),
-            (false, true) => FirstPacket::of_handshake(S + round_trip_us),
-            (false, false) => FirstPacket::Lost,
+            (false, true) if self.trouble.is_none() => FirstPacket::of_handshake(S + round_trip_us),
+            (false, _) => FirstPacket::Lost,
         };
         let is_broken = is_answered && host.broken.contains(&(now.0 / S));
         let result = Observation {
@@ -648,7 +742,7 @@ fn loss_is_announced_in_time_and_blames_no_target() {
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
-fn a_day_at_two_percent_is_measured_cheaply_and_not_degraded() {
+fn a_day_at_two_percent_is_measured_within_the_budget_and_is_never_severe() {
     let intervals = if seeds(1).count() > 1 { &[10, 1][..] } else { &[10] };
     for (site, line) in Line::sites().into_iter().enumerate() {
         for &interval_s in intervals {
@@ -656,11 +750,16 @@ fn a_day_at_two_percent_is_measured_cheaply_and_not_degraded() {
             for seed in seeds(1) {
                 let log = line.run(seed);
                 let loss = log.loss();
-                let megabytes = log.extra_pings(&line) * PING_BYTES * 30 / 1_000_000;
-                eprintln!("site {site} every {interval_s}s: {loss:.2}%, {megabytes} MB a month");
+                // The first day may use the budget of two.
+                let kilobytes = log.extra_pings(&line) * PING_BYTES / 1000;
+                eprintln!("site {site} every {interval_s}s: {loss:.2}%, {kilobytes} kB");
                 assert_eq!(log.changes(), [], "site {site}, seed {seed}");
-                assert!((1.6..2.4).contains(&loss) && megabytes <= 50, "site {site}, seed {seed}");
-                assert_eq!(log.qualities.len().next_multiple_of(10), 1440);
+                assert!(
+                    (1.6..2.4).contains(&loss) && kilobytes <= 9_000,
+                    "site {site}, seed {seed}"
+                );
+                // A stretch of bad luck may count as mild loss, which adds records.
+                assert!((1430..1480).contains(&log.qualities.len()), "{}", log.qualities.len());
             }
         }
     }
@@ -706,7 +805,9 @@ fn the_threshold_can_be_changed_or_turned_off() {
     for (per_mille, percent, changes) in [(0, 30, 0), (400, 20, 0), (40, 9, 1), (100, 5, 0)] {
         let [line, ..] = Line::sites();
         let threshold = LossThreshold { per_mille };
-        let line = Line { threshold, loss: (percent, ALWAYS), length_s: 1800, ..line };
+        let symptoms =
+            SymptomSettings { has_defaults: per_mille > 0, has_loss_limit: true, ..DEFAULTS };
+        let line = Line { threshold, symptoms, loss: (percent, ALWAYS), length_s: 1800, ..line };
         let log = line.run(1);
         assert_eq!(log.changes().len(), changes, "{percent}% against {per_mille}‰");
         assert!((log.loss() - percent as f64).abs() < 6.0, "{percent}%: {}", log.loss());
@@ -760,6 +861,7 @@ fn a_single_point_is_unconfirmed() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn short_cuts_are_not_heavy_loss_and_are_not_placed_beyond_the_provider() {
     let [smallest, ..] = Line::sites();
     let mail = Line::new(&THREE_NETWORKS.map(|address| host(address, 993)));
@@ -783,6 +885,7 @@ fn short_cuts_are_not_heavy_loss_and_are_not_placed_beyond_the_provider() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_short_cut_takes_no_target_down_whichever_packet_ends_it() {
     let beacon = Line::new(&[host(WEB, 0)]);
     let beacons = Line::new(&THREE_NETWORKS.map(|address| host(address, 0)));

@@ -390,3 +390,24 @@ fn an_agent_is_not_said_to_lack_routers_while_it_searches_for_them() {
         assert_eq!(log.outcome.reports, [], "{manager}");
     }
 }
+
+#[test]
+fn the_time_in_which_no_far_end_responds_is_recorded() {
+    for (answers_echo, has_second, expected) in
+        [(true, false, true), (false, false, true), (true, true, false), (false, true, false)]
+    {
+        let mut line = Line {
+            length_s: 300,
+            ..Line::new(&[Host { down: FAULT, answers_echo, ..host(WEB, 443) }])
+        };
+        line.hosts.extend(has_second.then(|| Host { answers_echo, ..host(SHOP, 443) }));
+        let last = line.run(1).qualities.into_iter().rev().find_map(|(second, quality)| {
+            Some(second - quality.figures.unanswered_ms? / 1000..second)
+        });
+        assert_eq!(last.is_some(), expected, "{line:?}");
+        assert!(
+            matches!(last, None | Some(Range { start: 100..=110, end: 200..=210 })),
+            "{last:?}"
+        );
+    }
+}

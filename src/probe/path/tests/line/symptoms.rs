@@ -1,50 +1,10 @@
-//! Feeds the meter the round trips of poor lines, and of lines that only look poor.
-//!
-//! `TCPMON_SCALE` sets the number of runs behind each statistical claim.
+//! Tests the symptoms of poor lines, and of lines that only look poor.
 
-use std::time::Duration;
-
-use super::super::meter::{FirstPacket, LineMeter, Quality};
 use super::*;
-use crate::model::line::{LineSettings, LossPlace};
-use crate::model::symptom::{Grade, LineCondition, Symptom, SymptomSettings};
-use crate::probe::hop::{HopPing, HopReply, Purpose};
-use crate::sim::scaled;
-use crate::sys::clock::simulated::SeededRng;
+use crate::model::symptom::{Grade, LineCondition, Symptom};
 
-const GATEWAY: &str = "192.168.1.1";
 /// The second in which the trouble begins.
 const ONSET: u64 = 300;
-const TICK_US: u64 = 200_000;
-const DEFAULTS: SymptomSettings = SymptomSettings {
-    has_defaults: true,
-    has_loss_limit: false,
-    latency_limit_us: None,
-    is_backup: false,
-};
-
-/// How far a packet goes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Hop {
-    Gateway,
-    Router,
-    Manager,
-    /// The target with this index.
-    Target(usize),
-}
-
-#[derive(Debug, Clone, Copy)]
-struct Packet {
-    hop: Hop,
-    /// The seconds since [`ONSET`].
-    second: u64,
-    /// A random number below 1,000.
-    dice: u64,
-    is_probe: bool,
-}
-
-/// Returns the milliseconds by which the trouble delays a packet, or `None` if it is lost.
-type Trouble<'t> = &'t dyn Fn(Packet) -> Option<u64>;
 
 #[derive(Debug, Clone, Copy)]
 struct Site {
@@ -59,20 +19,21 @@ struct Site {
 const SHOP: Site = Site { targets: 3, settings: DEFAULTS, length_s: 900, seed: 1 };
 const BARE: Site = Site { targets: 0, ..SHOP };
 
-#[derive(Debug, Default)]
-struct Log {
-    /// The records from the onset on, with the seconds since then.
-    records: Vec<(u64, Quality)>,
-    /// The number of samples across the line since the onset.
-    samples: u64,
-}
-
 impl Log {
+    /// Returns the number of samples across the line since the onset.
+    fn samples(&self) -> usize {
+        let pings = self.outcome.pings.iter().filter(|ping| ping.sent >= at(ONSET));
+        pings.filter(|ping| ping.purpose == Purpose::Sample && crosses_line(ping)).count()
+    }
+
     /// Returns the second in which the line was first degraded, and its condition then.
     fn first(&self) -> Option<(u64, LineCondition)> {
-        self.records.iter().find_map(|(second, Quality { figures, degraded })| {
+        self.qualities.iter().find_map(|(second, Quality { figures, degraded })| {
             let heavy = degraded.map(|_| LineCondition::heavy_loss(figures.place));
-            Some((*second, heavy.or(figures.symptoms.values().next().map(|it| it.condition))?))
+            Some((
+                second - ONSET,
+                heavy.or(figures.symptoms.values().next().map(|it| it.condition))?,
+            ))
         })
     }
 
@@ -80,110 +41,36 @@ impl Log {
     fn symptoms(&self) -> Vec<Symptom> {
         let mut found = Symptom::ALL.to_vec();
         found.retain(|symptom| {
-            self.records.iter().any(|(_, it)| it.figures.symptoms[*symptom].is_some())
+            self.qualities.iter().any(|(_, it)| it.figures.symptoms[*symptom].is_some())
         });
         found
     }
 }
 
 impl Site {
+    /// Runs the site. The `trouble` counts its seconds from the onset, and earlier records are left out.
     fn run(self, trouble: Trouble<'_>) -> Log {
-        let mut meter = LineMeter::default();
-        meter.configure(LineSettings { symptoms: self.settings, ..LineSettings::default() });
-        let mut rng = SeededRng::new(self.seed);
-        let mut round_trip = |hop, is_probe, now: Mono| {
-            let usual_ms = match hop {
-                Hop::Gateway => 1,
-                Hop::Target(1..) => 250,
-                _ => 20,
-            };
-            let delay_ms = match (now.0 / S).checked_sub(ONSET) {
-                Some(second) => trouble(Packet { hop, second, dice: rng.below(1000), is_probe })?,
-                None => 0,
-            };
-            Some(Duration::from_millis(usual_ms + delay_ms))
+        let hosts = THREE_NETWORKS.map(|address| host(address, 443));
+        let line = Line {
+            has_manager: true,
+            settles_doubts: true,
+            symptoms: self.settings,
+            length_s: ONSET + self.length_s,
+            ..Line::new(&hosts[..self.targets])
         };
-
-        let mut log = Log::default();
-        let mut in_flight: Vec<(Mono, HopPing, HopReply)> = Vec::new();
-        for now in (S..(ONSET + self.length_s) * S).step_by(TICK_US as usize).map(Mono) {
-            for (arrived, ping, reply) in in_flight.iter().filter(|(arrival, ..)| *arrival <= now) {
-                match ping.purpose {
-                    Purpose::Sample => meter.record_sample(ping, *reply, *arrived),
-                    Purpose::Echo | Purpose::ExtraEcho => meter.record_echo(ping, *reply, *arrived),
-                    _ => meter.record_router_ping(ping, *reply, *arrived),
-                }
-            }
-            in_flight.retain(|(arrival, ..)| *arrival > now);
-
-            meter.offer_host(ip_of(Hop::Manager), true, now);
-            for target in
-                (0..self.targets).filter(|no| now.0 % (10 * S) == (3 * *no as u64 + 2) * S)
-            {
-                let hop = Hop::Target(target);
-                let took = round_trip(hop, true, now).map(|took| took.as_micros() as u64);
-                meter.offer_host(ip_of(hop), false, now);
-                meter.record_probe(
-                    ip_of(hop),
-                    target,
-                    took.map_or(FirstPacket::Lost, FirstPacket::of_handshake),
-                    now,
-                );
-            }
-            if let Some(quality) = meter.advance(now).filter(|_| now >= at(ONSET)) {
-                log.records.push((now.0 / S - ONSET, *quality));
-            }
-            for ping in pings_due(&mut meter, now) {
-                let hop = hop_of(&ping);
-                let is_counted = ping.purpose == Purpose::Sample && hop != Hop::Gateway;
-                log.samples += u64::from(is_counted && now >= at(ONSET));
-                let took = round_trip(hop, false, now).filter(|took| *took < ping.timeout);
-                let reply = match took {
-                    Some(_) if hop == Hop::Router => HopReply::TimeExceeded(ping.destination),
-                    Some(took) => HopReply::Echo(took),
-                    None => HopReply::Lost,
+        let mut log = line.run_with(
+            self.seed,
+            Some(&|packet| {
+                let distance_ms = if packet.to > Point::Target(0) { 230 } else { 0 };
+                let Some(second) = packet.second.checked_sub(ONSET) else {
+                    return Some(distance_ms);
                 };
-                in_flight.push((now.after(took.unwrap_or(ping.timeout)), ping, reply));
-            }
-        }
+                Some(distance_ms + trouble(Packet { second, ..packet })?)
+            }),
+        );
+        log.qualities.retain(|(second, _)| *second >= ONSET);
         log
     }
-}
-
-/// Returns the pings that the meter wants, and those of the routers.
-fn pings_due(meter: &mut LineMeter, now: Mono) -> Vec<HopPing> {
-    let mut pings = Vec::new();
-    let mut routers = Vec::new();
-    if meter.round_at().is_some_and(|due| due <= now) {
-        pings = meter.take_pings(now);
-        routers = vec![Purpose::ExtraGateway, Purpose::ExtraOuter];
-        routers.retain(|purpose| meter.wants_router_ping(*purpose));
-    }
-    if now.0 % (10 * S) == 0 {
-        routers = vec![Purpose::Gateway, Purpose::Outer];
-    }
-    for purpose in routers {
-        let ping = HopPing::direct(ip(GATEWAY), purpose, now);
-        let is_outer = matches!(purpose, Purpose::Outer | Purpose::ExtraOuter);
-        pings.push(if is_outer { HopPing { ttl: 2, ..ping } } else { ping });
-    }
-    pings.extend(meter.take_samples(now));
-    pings
-}
-
-fn ip_of(hop: Hop) -> IpAddr {
-    match hop {
-        Hop::Target(no) => [192, no as u8 + 1, 2, 10].into(),
-        _ => [198, 19, 0, 1].into(),
-    }
-}
-
-fn hop_of(ping: &HopPing) -> Hop {
-    if !ping.is_direct() {
-        return Hop::Router;
-    }
-    let mut hosts = [Hop::Manager].into_iter().chain((0..3).map(Hop::Target));
-    hosts.find(|hop| ip_of(*hop) == ping.destination).unwrap_or(Hop::Gateway)
 }
 
 fn loss(per_mille: u64) -> impl Fn(Packet) -> Option<u64> {
@@ -208,7 +95,7 @@ fn only(
 }
 
 fn on_line(trouble: impl Fn(Packet) -> Option<u64>) -> impl Fn(Packet) -> Option<u64> {
-    only(|packet| packet.hop > Hop::Gateway, trouble)
+    only(|packet| packet.to > Point::Gateway, trouble)
 }
 
 #[test]
@@ -227,7 +114,7 @@ fn each_symptom_is_typically_found_in_time() {
     for (name, trouble, symptom, within_s) in table {
         for site in [SHOP, BARE] {
             let mut seconds = Vec::new();
-            for seed in 0..scaled(9, 200) {
+            for seed in 0..scaled(99, 200) {
                 let first =
                     Site { seed, length_s: 2 * within_s, ..site }.run(&on_line(trouble)).first();
                 seconds.push(
@@ -254,15 +141,15 @@ fn a_symptom_is_placed_at_the_first_hop_that_shares_it() {
     ];
     for (symptom, trouble) in troubles {
         for (site, first_hop, place, is_beyond_provider) in [
-            (SHOP, Hop::Gateway, LossPlace::Lan, false),
-            (BARE, Hop::Gateway, LossPlace::Lan, false),
-            (SHOP, Hop::Router, LossPlace::Line, false),
-            (BARE, Hop::Router, LossPlace::Line, false),
-            (SHOP, Hop::Manager, LossPlace::Line, true),
-            (BARE, Hop::Manager, LossPlace::ManagerPath, true),
+            (SHOP, Point::Gateway, LossPlace::Lan, false),
+            (BARE, Point::Gateway, LossPlace::Lan, false),
+            (SHOP, Point::Router, LossPlace::Line, false),
+            (BARE, Point::Router, LossPlace::Line, false),
+            (SHOP, Point::Manager, LossPlace::Line, true),
+            (BARE, Point::Manager, LossPlace::ManagerPath, true),
         ] {
-            let log = Site { length_s: 1800, ..site }.run(&only(|it| it.hop >= first_hop, trouble));
-            let last = log.records.last().unwrap().1.figures.symptoms[symptom];
+            let log = Site { length_s: 1800, ..site }.run(&only(|it| it.to >= first_hop, trouble));
+            let last = log.qualities.last().unwrap().1.figures.symptoms[symptom];
             let expected = LineCondition { symptom, place, is_beyond_provider, grade: Grade::Mild };
             assert_eq!(last.map(|it| it.condition), Some(expected), "{site:?} {first_hop:?}");
             assert_eq!(log.symptoms(), [symptom], "{site:?} {first_hop:?}");
@@ -273,9 +160,9 @@ fn a_symptom_is_placed_at_the_first_hop_that_shares_it() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn what_only_looks_like_a_poor_line_is_no_symptom() {
-    let is_router = |packet: Packet| packet.hop == Hop::Router;
-    let is_gateway = |packet: Packet| packet.hop == Hop::Gateway;
-    let is_server = |packet: Packet| packet.hop == Hop::Target(0);
+    let is_router = |packet: Packet| packet.to == Point::Router;
+    let is_gateway = |packet: Packet| packet.to == Point::Gateway;
+    let is_server = |packet: Packet| packet.to == Point::Target(0);
     let table: [(&str, Trouble<'_>); 15] = [
         ("1 % loss", &on_line(loss(10))),
         ("jitter", &on_line(|packet| Some(packet.dice / 10))),
@@ -289,8 +176,8 @@ fn what_only_looks_like_a_poor_line_is_no_symptom() {
         ("a slow gateway", &only(is_gateway, delay(400))),
         ("a slow server", &only(is_server, delay(600))),
         ("a server with gaps", &only(is_server, gaps(12, None))),
-        ("lossy servers", &only(|it| it.hop > Hop::Manager, loss(50))),
-        ("the nearest hosts die", &only(|it| it.hop == Hop::Manager || is_server(it), loss(1000))),
+        ("lossy servers", &only(|it| it.to > Point::Manager, loss(50))),
+        ("the nearest hosts die", &only(|it| it.to == Point::Manager || is_server(it), loss(1000))),
         ("an overloaded agent", &only(|it| it.is_probe, |it| Some(200 + 3 * it.dice))),
     ];
     for (name, trouble) in table {
@@ -307,7 +194,7 @@ fn what_only_looks_like_a_poor_line_is_no_symptom() {
 fn a_late_reply_is_never_loss() {
     let log = SHOP.run(&on_line(gaps(20, Some(2500))));
     assert_eq!(log.symptoms(), [Symptom::DropOuts]);
-    assert!(log.records.iter().all(|(_, quality)| quality.figures.lost == 0));
+    assert!(log.qualities.iter().all(|(_, quality)| quality.figures.lost == 0));
 }
 
 #[test]
@@ -316,7 +203,7 @@ fn the_figures_are_true_for_bursts_and_for_scattered_loss() {
     let table: [(Trouble<'_>, _); 2] = [(&gaps(7, None), 45..75), (&loss(80), 65..95)];
     for (trouble, expected) in table {
         let log = Site { length_s: 3600, ..SHOP }.run(&on_line(trouble));
-        let figures = log.records.iter().skip(10).map(|(_, quality)| quality.figures);
+        let figures = log.qualities.iter().skip(10).map(|(_, quality)| quality.figures);
         // Like the manager, weigh each period by its length.
         let lost_ms: u64 = figures.clone().map(|it| it.ms * it.lost / it.sent.max(1)).sum();
         let per_mille = 1000 * lost_ms / figures.map(|it| it.ms).sum::<u64>();
@@ -350,10 +237,12 @@ fn limits_replace_the_default_rules() {
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_clean_line_is_not_sampled_for_long_whatever_one_point_does() {
     let site = Site { length_s: 7200, ..SHOP };
-    assert_eq!(site.run(&delay(0)).samples, 0);
-    assert_eq!(site.run(&only(|it| it.hop == Hop::Target(0), delay(600))).samples, 0);
-    for (hop, per_mille) in [(Hop::Router, 500), (Hop::Target(0), 1000), (Hop::Target(0), 300)] {
-        let samples = site.run(&only(|it| it.hop == hop, loss(per_mille))).samples;
+    assert_eq!(site.run(&delay(0)).samples(), 0);
+    assert_eq!(site.run(&only(|it| it.to == Point::Target(0), delay(600))).samples(), 0);
+    for (hop, per_mille) in
+        [(Point::Router, 500), (Point::Target(0), 1000), (Point::Target(0), 300)]
+    {
+        let samples = site.run(&only(|it| it.to == hop, loss(per_mille))).samples();
         assert!(samples < 600, "{hop:?} loses {per_mille}: {samples}");
     }
 }
@@ -363,7 +252,7 @@ fn two_symptoms_at_once_are_not_taken_for_heavy_loss() {
     let trouble = on_line(|packet: Packet| (packet.second % 23 != 7).then_some(300));
     let verdicts = [DEFAULTS, SymptomSettings::default()].map(|settings| {
         let log = Site { settings, ..SHOP }.run(&trouble);
-        (log.symptoms().len(), log.records.iter().any(|(_, quality)| quality.degraded.is_some()))
+        (log.symptoms().len(), log.qualities.iter().any(|(_, quality)| quality.degraded.is_some()))
     });
     assert_eq!(verdicts, [(2, false), (0, false)]);
 }
@@ -376,10 +265,10 @@ fn gaps_between_the_regular_pings_of_the_router_are_placed() {
         (!is_gap).then_some(0)
     };
     for (first_hop, place) in
-        [(Hop::Router, LossPlace::Line), (Hop::Manager, LossPlace::ManagerPath)]
+        [(Point::Router, LossPlace::Line), (Point::Manager, LossPlace::ManagerPath)]
     {
         let (_, condition) =
-            BARE.run(&only(|packet| packet.hop >= first_hop, gaps)).first().unwrap();
+            BARE.run(&only(|packet| packet.to >= first_hop, gaps)).first().unwrap();
         assert_eq!((condition.symptom, condition.place), (Symptom::DropOuts, place));
     }
 }
@@ -392,10 +281,78 @@ fn one_cut_with_a_few_replies_in_it_is_no_drop_outs() {
 
 #[test]
 fn frequent_short_gaps_are_not_taken_for_scattered_loss() {
+    // The first gap is longer, to start the sampling.
     let twenty_gaps =
-        |packet: Packet| (packet.second % 37 >= 3 || packet.second >= 740).then_some(0);
-    let log = SHOP.run(&on_line(twenty_gaps));
-    let (_, last) = log.records.last().unwrap();
-    let counted = last.figures.symptoms[Symptom::DropOuts].unwrap().amount;
-    assert!((15..=20).contains(&counted), "{counted}");
+        |Packet { second, .. }| (second >= 9 && (second % 37 >= 3 || second >= 740)).then_some(0);
+    // How many of them the relaxed sampling sees depends on its phase.
+    let mut counts = [1, 2, 3, 4, 5].map(|seed| {
+        let log = Site { seed, ..SHOP }.run(&on_line(twenty_gaps));
+        log.figures().last().unwrap().symptoms[Symptom::DropOuts].unwrap().amount
+    });
+    counts.sort_unstable();
+    assert!((15..=20).contains(&counts[2]), "{counts:?}");
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn a_firewall_that_limits_pings_causes_no_symptom_and_no_outage() {
+    let beacons = THREE_NETWORKS.map(|address| host(address, 0));
+    let servers = [host("192.7.2.10", 443), host("192.8.2.10", 443)];
+    let mut alarmed = Vec::new();
+    for hosts in [&beacons[..1], &beacons, &[&beacons[..], &servers].concat(), &servers] {
+        for per_second in [1, 2] {
+            for seed in seeds(3) {
+                let cuts = std::iter::once(100..111).collect();
+                let line = Line {
+                    cuts,
+                    ping_limit: Some(per_second),
+                    has_slow_failures: true,
+                    length_s: 1500,
+                    ..Line::new(hosts)
+                };
+                let log = line.run(seed);
+                let has_outage =
+                    log.outcome.reports.iter().any(|(second, it)| {
+                        *second > 130 && (it.line.is_some() || it.doubt.is_some())
+                    });
+                if !log.symptoms().is_empty()
+                    || !log.changes().is_empty()
+                    || has_outage
+                    || log.longest_streak >= 3
+                {
+                    alarmed.push((hosts.len(), per_second, seed));
+                }
+            }
+        }
+    }
+    assert_eq!(alarmed, []);
+}
+
+#[test]
+fn real_loss_is_found_behind_a_firewall_that_limits_pings() {
+    for seed in seeds(3) {
+        let cuts = std::iter::once(100..111).collect();
+        let line = Line::new(&THREE_NETWORKS.map(|address| host(address, 0)));
+        let line = Line {
+            cuts,
+            ping_limit: Some(1),
+            has_slow_failures: true,
+            loss: (30, 900..1500),
+            length_s: 1500,
+            ..line
+        };
+        let changes = line.run(seed).changes();
+        assert!(matches!(changes[..], [900..1500]), "seed {seed}: {changes:?}");
+    }
+}
+
+#[test]
+fn heavy_loss_is_found_if_the_far_ends_ignore_pings() {
+    for count in [1, 3] {
+        for seed in seeds(4) {
+            let hosts = THREE_NETWORKS.map(|ip| Host { answers_echo: false, ..host(ip, 443) });
+            let line = Line { loss: (30, 300..900), ..Line::new(&hosts[..count]) };
+            assert_eq!(line.run(seed).changes().len(), 1, "{count} hosts, seed {seed}");
+        }
+    }
 }

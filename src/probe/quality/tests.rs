@@ -1,16 +1,31 @@
 //! Tests which packets the meter counts, which hosts it measures, and what it sends to do so.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
-use super::super::loss::{Kind, PacketLog, ROUTER};
-use super::super::meter::{FirstPacket, LineMeter};
-use super::super::threshold::Degradation;
-use super::*;
+use super::meter::{FirstPacket, LineMeter};
+use super::samples::{Fate, ROUTER, Sample, SampleLog, Source};
+use super::symptoms::Degradation;
+use crate::model::Mono;
 use crate::model::line::{LineQuality, LossPlace};
 use crate::probe::hop::{HopPing, HopReply, Purpose};
 
+const S: u64 = 1_000_000;
+const MANAGER: &str = "198.19.0.1";
+const NAS: &str = "192.168.1.10";
+const WEB: &str = "203.0.113.10";
+const ONE_HOSTER: [&str; 2] = [WEB, "203.0.113.20"];
+const THREE_NETWORKS: [&str; 3] = [WEB, "192.0.2.10", "198.18.0.10"];
 const ECHO: HopReply = HopReply::Echo(Duration::from_millis(20));
 const ANSWERED: FirstPacket = FirstPacket::Answered(Some(20_000));
+
+fn ip(text: &str) -> IpAddr {
+    text.parse().unwrap()
+}
+
+fn at(second: u64) -> Mono {
+    Mono(second * S)
+}
 
 fn offer(meter: &mut LineMeter, host: &str, second: u64) {
     meter.offer_host(ip(host), host == MANAGER, at(second));
@@ -28,7 +43,7 @@ fn ping(host: &str, purpose: Purpose, second: u64) -> HopPing {
 
 fn ping_router(meter: &mut LineMeter, purpose: Purpose, second: u64, has_replied: bool) {
     let reply = if has_replied { HopReply::TimeExceeded(ip(NAS)) } else { HopReply::Lost };
-    meter.record_router_ping(&ping(WEB, purpose, second), reply, at(second));
+    meter.record_ping(&ping(WEB, purpose, second), reply, at(second));
 }
 
 /// Records a ping of `host` for each letter, one a second: `.` is answered, `x` is lost, `n` is not
@@ -41,7 +56,7 @@ fn echoes(meter: &mut LineMeter, host: &str, letters: &str) {
             'n' => HopReply::NotSent,
             _ => HopReply::Unusable,
         };
-        meter.record_echo(&ping(host, Purpose::Echo, second), reply, at(second));
+        meter.record_ping(&ping(host, Purpose::Echo, second), reply, at(second));
     }
 }
 
@@ -82,7 +97,7 @@ fn four_hosts_are_measured_in_as_many_networks_as_possible() {
 
     let mut meter = meter(&[a, b, c, d]);
     offer(&mut meter, d, 200);
-    meter.record_echo(&ping(c, Purpose::Echo, 200), ECHO, at(200));
+    meter.record_ping(&ping(c, Purpose::Echo, 200), ECHO, at(200));
     offer(&mut meter, e, 301);
     assert_eq!(measured(&mut meter, &[a, b, c, d, e]), [a, c, d, e]);
 }
@@ -139,7 +154,7 @@ fn a_lost_ping_counts_only_for_a_host_that_answers_pings() {
         (".x.", 1, false),
         (".n.", 0, false),
         (".?x.", 0, false),
-        (".xxxx.xxxx.", 8, false),
+        (".x.x.", 2, false),
         ("xxxx", 0, false),
         ("xxxxx", 0, true),
         ("?", 0, true),
@@ -155,8 +170,9 @@ fn a_lost_ping_counts_only_for_a_host_that_answers_pings() {
 
 #[test]
 fn a_manager_is_measured_with_connections_only_if_it_ignores_pings() {
+    let stopped = format!(".{}", "x".repeat(62));
     for (letters, expected) in
-        [("", false), (".", false), (".x", false), ("x", true), ("?", true), (".xxxxx", true)]
+        [("", false), (".", false), (".x", false), ("x", true), ("?", true), (&stopped, true)]
     {
         for host in [MANAGER, WEB] {
             let mut meter = meter(&[host]);
@@ -177,6 +193,44 @@ fn a_manager_is_measured_with_connections_only_if_it_ignores_pings() {
         echoes(&mut meter, MANAGER, "x");
         ping_router(&mut meter, Purpose::Outer, 1, has_router);
         assert_eq!(meter.connections().is_some(), expected, "{hosts:?} {has_router}");
+    }
+}
+
+#[test]
+fn only_loss_that_the_hosts_share_counts() {
+    for (name, packets, lost) in [
+        ("shared loss", ["..x...x...", ".x......x."], 4),
+        ("one lossy host", ["..x...x...", ".........."], 0),
+        ("a host's outage", [".x.......x.", "...xxxxx..."], 0),
+        ("an outage that may follow", ["......xx", "......xx"], 0),
+        ("a single short cut", ["...xxx....", "...xxx...."], 0),
+    ] {
+        let mut meter = meter(&THREE_NETWORKS[..2]);
+        for (host, letters) in THREE_NETWORKS.into_iter().zip(packets) {
+            echoes(&mut meter, host, letters);
+        }
+        assert_eq!(figures(&meter).lost, lost, "{name}");
+    }
+}
+
+#[test]
+fn a_loss_at_the_end_of_a_period_is_reported_in_the_next() {
+    let mut meter = meter(&[WEB]);
+    echoes(&mut meter, WEB, ".x");
+    assert_eq!(meter.advance(at(20)).unwrap().figures.lost, 0);
+    meter.record_ping(&ping(WEB, Purpose::Echo, 21), ECHO, at(21));
+    assert_eq!((figures(&meter).sent, figures(&meter).lost), (2, 1));
+}
+
+#[test]
+fn the_run_time_of_ping_is_no_round_trip_to_the_gateway() {
+    for (ttl, reply, expected) in
+        [(1, HopReply::TimeExceeded(ip(NAS)), None), (64, ECHO, Some(20_000))]
+    {
+        let mut meter = meter(&[WEB]);
+        meter.record_ping(&HopPing { ttl, ..ping(NAS, Purpose::Gateway, 1) }, reply, at(2));
+        let gateway = meter.advance(at(20)).unwrap().figures.gateway;
+        assert_eq!(gateway.map(|gateway| gateway.p50_us), expected);
     }
 }
 
@@ -210,7 +264,7 @@ fn without_a_gateway_to_ping_the_devices_show_loss_in_the_lan() {
         for second in 1..150 {
             for (offset, host) in (0..).zip(hosts) {
                 let reply = if second % 3 == offset { HopReply::Lost } else { ECHO };
-                meter.record_echo(&ping(host, Purpose::Echo, second), reply, at(second));
+                meter.record_ping(&ping(host, Purpose::Echo, second), reply, at(second));
             }
             if has_gateway {
                 ping_router(&mut meter, Purpose::Gateway, second, true);
@@ -234,17 +288,20 @@ fn the_packets_of_an_outage_are_discarded_even_if_they_are_reported_later() {
     let mut meter = meter(&[WEB]);
     echoes(&mut meter, WEB, ".xxxx");
     meter.discard_outage(at(2), at(10));
-    meter.record_echo(&ping(WEB, Purpose::Echo, 9), HopReply::Lost, at(9));
+    meter.record_ping(&ping(WEB, Purpose::Echo, 9), HopReply::Lost, at(9));
     assert_eq!(meter.take_pings(at(10)).len(), 1);
     assert_eq!(meter.take_pings(at(11)).len(), 1, "the host doesn't ignore pings");
-    meter.record_echo(&ping(WEB, Purpose::Echo, 11), ECHO, at(11));
-    assert_eq!((figures(&meter).sent, figures(&meter).lost), (2, 0));
+    meter.record_ping(&ping(WEB, Purpose::Echo, 11), ECHO, at(11));
+    assert_eq!(figures(&meter).lost, 0);
 }
 
 #[test]
 fn a_degradation_and_the_records_end_with_the_last_host() {
     let mut meter = meter(&[WEB]);
-    meter.resume(Some(Degradation { since: at(0), place: LossPlace::Line, lossy_at: at(0) }));
+    meter.resume(
+        Some(Degradation { since: at(0), place: LossPlace::Line, lossy_at: at(0) }),
+        Default::default(),
+    );
     assert_eq!(meter.advance(at(1)), None);
     meter.retain_hosts(|_| false);
     assert_eq!(meter.advance(at(2)).unwrap().degraded, None);
@@ -253,23 +310,21 @@ fn a_degradation_and_the_records_end_with_the_last_host() {
 
 #[test]
 fn a_stray_loss_is_one_among_replies_that_no_rate_limit_explains() {
-    const HOST: usize = ROUTER + 1;
-    let extra = Kind { is_extra: true, ..Kind::REGULAR };
-    for (point, kind, packets, expected) in [
-        (HOST, Kind::REGULAR, "..x.", Some(at(20))),
-        (HOST, extra, "..x.", Some(at(20))),
-        (ROUTER, Kind::REGULAR, "..x.", Some(at(20))),
-        (ROUTER, extra, "..x.", None),
-        (HOST, Kind::REGULAR, ".xxx", None),
-        (HOST, Kind::REGULAR, "x...", None),
+    for (purpose, packets, expected) in [
+        (Purpose::Echo, "..x.", true),
+        (Purpose::ExtraEcho, "..x.", true),
+        (Purpose::Sample, "..x.", false),
+        (Purpose::Outer, "..x.", true),
+        (Purpose::ExtraOuter, "..x.", false),
+        (Purpose::Echo, ".xxx", false),
+        (Purpose::Outer, "x...", false),
     ] {
-        let mut log = PacketLog::default();
+        let mut meter = meter(&[WEB]);
         for (round, letter) in (0..).zip(packets.chars()) {
-            log.add(point, at(10 * round), letter == 'x', kind);
-            log.add(HOST + 1, at(10 * round), round == 1, Kind::REGULAR);
+            let reply = if letter == 'x' { HopReply::Lost } else { ECHO };
+            meter.record_ping(&ping(WEB, purpose, 10 * round), reply, at(10 * round));
         }
-        let found = log.first_partial_loss(point, Duration::from_secs(30), at(35));
-        assert_eq!(found, expected, "{point} {kind:?} {packets}");
+        assert_eq!(meter.has_stray_loss(ip(NAS), at(35)), expected, "{purpose:?} {packets}");
     }
 
     for (letters, except, expected) in
@@ -284,11 +339,19 @@ fn a_stray_loss_is_one_among_replies_that_no_rate_limit_explains() {
 #[test]
 fn the_packet_log_is_limited_by_age_and_by_size() {
     let count = |packets: u64, spacing_us: u64| {
-        let mut log = PacketLog::default();
-        (0..packets).for_each(|n| log.add(ROUTER, Mono(n * spacing_us), false, Kind::REGULAR));
-        log.count(ROUTER, Duration::from_secs(9_000), at(5_000)).sent
+        let mut log = SampleLog::default();
+        for sent in (0..packets).map(|n| Mono(n * spacing_us)) {
+            log.add(Sample {
+                sent,
+                point: ROUTER,
+                fate: Fate::Answered,
+                source: Source::Expiry,
+                is_evidence: true,
+            });
+        }
+        log.during(at(0)..at(5_000)).len()
     };
-    assert_eq!([count(100, 10 * S), count(5_000, 1)], [91, 4_096]);
+    assert_eq!([count(200, 10 * S), count(9_000, 1)], [181, 8_192]);
 }
 
 #[test]
@@ -296,12 +359,12 @@ fn a_lossy_host_is_avoided_only_until_its_losses_have_aged_out() {
     let [lossy, clean, _] = THREE_NETWORKS;
     let mut meter = meter(&[lossy, clean]);
     let mut pinged = Vec::new();
-    for second in (5..=1_200).step_by(5) {
+    for second in (5..=2_100).step_by(5) {
         let reply = if second <= 200 && second % 10 == 0 { HopReply::Lost } else { ECHO };
-        meter.record_echo(&ping(lossy, Purpose::Echo, second), reply, at(second));
-        meter.record_echo(&ping(clean, Purpose::Echo, second), ECHO, at(second));
+        meter.record_ping(&ping(lossy, Purpose::Echo, second), reply, at(second));
+        meter.record_ping(&ping(clean, Purpose::Echo, second), ECHO, at(second));
         meter.advance(at(second));
-        if second % 600 == 0 {
+        if second % 1_050 == 0 {
             pinged.extend(meter.take_pings(at(second)).iter().map(|ping| ping.destination));
         }
     }
