@@ -39,7 +39,8 @@ pub(crate) fn describe_quality(quality: &QualitySummary) -> Option<String> {
         parts.extend(latency.jitter_us.map(|us| format!("jitter {}", format_latency(us))));
     }
     parts.extend(describe_loss(quality).map(|loss| format!("packet loss {loss}")));
-    if parts.is_empty() { None } else { Some(parts.join(", ")) }
+    let origin = blame_lan(quality).map(|verdict| format!("; {verdict}")).unwrap_or_default();
+    if parts.is_empty() { None } else { Some(parts.join(", ") + &origin) }
 }
 
 /// Returns the labelled measurements that go beside those of the whole line: its usual latency, the way
@@ -58,22 +59,27 @@ pub(crate) fn lan_explains_delay(quality: &QualitySummary) -> bool {
         && EXPLAINING.contains(&(gateway.p50_us as f64 / all.p50_us as f64))
 }
 
-/// Describes the way to the router, and names the LAN if that explains most of the latency or the loss.
-fn describe_gateway(quality: &QualitySummary) -> Option<String> {
-    let gateway = quality.gateway()?;
-    let loss = gateway.loss();
+/// Returns a clause that names the LAN, if that explains most of the latency or the loss.
+pub(crate) fn blame_lan(quality: &QualitySummary) -> Option<&'static str> {
+    let loss = quality.gateway()?.loss();
     let explains_loss = loss.fraction() >= NOTABLE_LOSS
         && EXPLAINING.contains(&(loss.fraction() / quality.loss().fraction()));
-    let verdict = match (lan_explains_delay(quality), explains_loss) {
-        (true, true) => ", so most of the delay and the loss arise in the LAN",
-        (true, false) => ", so most of the delay arises in the LAN",
-        (false, true) => ", so most of the loss arises in the LAN",
-        (false, false) => "",
-    };
+    match (lan_explains_delay(quality), explains_loss) {
+        (true, true) => Some("most of the delay and the loss arise in the LAN"),
+        (true, false) => Some("most of the delay arises in the LAN"),
+        (false, true) => Some("most of the loss arises in the LAN"),
+        (false, false) => None,
+    }
+}
+
+/// Describes the way to the router.
+fn describe_gateway(quality: &QualitySummary) -> Option<String> {
+    let gateway = quality.gateway()?;
+    let verdict = blame_lan(quality).map(|verdict| format!(", so {verdict}")).unwrap_or_default();
     Some(format!(
         "latency {}, packet loss {}{verdict}",
         format_latency(gateway.p50_us),
-        loss.short_percent()?
+        gateway.loss().short_percent()?
     ))
 }
 

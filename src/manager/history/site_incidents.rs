@@ -18,8 +18,8 @@ use crate::base::units::{format_count, format_length, millis};
 use crate::manager::evaluate::site::{ONGOING, SiteCause, SiteOutage, describe_trace};
 use crate::model::line::Hop;
 use crate::model::maintenance::Span;
-use crate::model::stats::Ratio;
-use crate::model::symptom::{Extent, LineCondition};
+use crate::model::stats::{Ratio, Spans};
+use crate::model::symptom::{Extent, LineCondition, Symptom};
 use crate::model::{Name, Wall};
 
 /// The longest time between the changes of a site's two addresses that count as one change.
@@ -62,6 +62,7 @@ impl IncidentKind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct SiteIncident<'s> {
     pub kind: IncidentKind,
+    site: &'s SiteReport,
     pub from: Wall,
     /// `None` if the incident was ongoing at the end of the period.
     pub until: Option<Wall>,
@@ -76,6 +77,13 @@ impl SiteIncident<'_> {
     /// Returns the part of the incident that lies within the period.
     pub fn span(&self) -> Span {
         Span { from: self.from, until: self.from.after(self.length) }
+    }
+
+    pub fn symptom(&self) -> Option<Symptom> {
+        match self.kind {
+            IncidentKind::Degraded(condition, _) => Some(condition.symptom),
+            _ => None,
+        }
     }
 
     /// Returns whether the site still lacks a shared target.
@@ -165,6 +173,7 @@ impl SiteReport {
             let was_off = matches!(outage.cause, SiteCause::Host | SiteCause::Agent);
             incidents.push(SiteIncident {
                 kind: IncidentKind::Outage(*outage),
+                site: self,
                 from: outage.from,
                 until: self.end_of(outage),
                 length: outage.length(),
@@ -176,14 +185,15 @@ impl SiteReport {
             let kind = IncidentKind::Degraded(degraded.condition, degraded.extent());
             incidents.push(SiteIncident {
                 trace: self.trace_of(degraded),
-                ..period(kind, degraded.span(), end)
+                ..period(self, kind, degraded.span(), end)
             });
         }
-        incidents.extend(self.backup.iter().map(|span| period(IncidentKind::Backup, *span, end)));
+        incidents
+            .extend(self.backup.iter().map(|span| period(self, IncidentKind::Backup, *span, end)));
         let unresolved = self.unresolved.iter();
-        incidents.extend(unresolved.map(|span| period(IncidentKind::Unresolved, *span, end)));
+        incidents.extend(unresolved.map(|span| period(self, IncidentKind::Unresolved, *span, end)));
         for loss in &self.lost {
-            let incident = period(IncidentKind::LostTarget, loss.span, end);
+            let incident = period(self, IncidentKind::LostTarget, loss.span, end);
             incidents.push(SiteIncident { targets: &loss.names, ..incident });
         }
         incidents.compact_sort_by_key(|incident| incident.from);
@@ -212,8 +222,9 @@ impl SiteReport {
     }
 }
 
-fn period<'s>(kind: IncidentKind, span: Span, end: Wall) -> SiteIncident<'s> {
+fn period(site: &SiteReport, kind: IncidentKind, span: Span, end: Wall) -> SiteIncident<'_> {
     SiteIncident {
+        site,
         kind,
         from: span.from,
         until: (span.until < ONGOING).then_some(span.until),
@@ -225,6 +236,21 @@ fn period<'s>(kind: IncidentKind, span: Span, end: Wall) -> SiteIncident<'s> {
 
 fn agrees(earlier: Option<IpAddr>, later: Option<IpAddr>) -> bool {
     earlier.is_none() || earlier == later
+}
+
+/// The time in which one site had any of several symptoms.
+pub(super) struct PoorTime {
+    /// The periods, in which overlapping symptoms count once.
+    pub periods: Vec<Span>,
+    /// Their time, without that in which the site was down or not measured.
+    pub time: Spans,
+}
+
+impl PoorTime {
+    pub fn new(site: &SiteReport, incidents: &[SiteIncident<'_>]) -> PoorTime {
+        let union = Spans::new(incidents.iter().map(SiteIncident::span).collect());
+        PoorTime { time: union.intersection(&site.working), periods: union.into() }
+    }
 }
 
 /// Gives the number and total length of each kind of incident, as in
@@ -239,21 +265,40 @@ pub(super) fn summarise_as(
     label_of: &dyn Fn(IncidentKind) -> &'static str,
     format_length: fn(u64) -> String,
 ) -> String {
-    let mut totals: BTreeMap<&str, (u64, Duration)> = BTreeMap::new();
+    let mut by_label: BTreeMap<&str, Vec<SiteIncident<'_>>> = BTreeMap::new();
     for incident in incidents {
-        let (count, length) = totals.entry(label_of(incident.kind)).or_default();
-        *count += 1;
-        *length += incident.length;
+        by_label.entry(label_of(incident.kind)).or_default().push(*incident);
     }
-    let mut totals = Vec::from_iter(totals);
-    totals.compact_sort_by_key(|(_, (count, _))| Reverse(*count));
-
     let mut parts = Vec::new();
-    for (label, (count, length)) in totals {
-        let times = format_times(count);
-        parts.push(format!("{label} {times} ({})", format_length(millis(length))));
+    for (label, alike) in by_label {
+        let (count, ms) = total(&alike);
+        let mut details = format_length(ms);
+        let symptoms = Symptom::ALL
+            .into_iter()
+            .filter(|symptom| alike.iter().any(|it| it.symptom() == Some(*symptom)));
+        let names: Vec<&str> = symptoms.map(Symptom::name).collect();
+        if names.len() > 1 {
+            details += &format!(", with {}", names.join(" and "));
+        }
+        parts.push((count, format!("{label} {} ({details})", format_times(count as u64))));
     }
-    parts.join("; ")
+    parts.compact_sort_by_key(|(count, _)| Reverse(*count));
+    Vec::from_iter(parts.into_iter().map(|(_, text)| text)).join("; ")
+}
+
+/// Returns the number and the milliseconds of `incidents` of one kind, which are grouped by site.
+fn total(incidents: &[SiteIncident<'_>]) -> (usize, u64) {
+    if incidents.iter().all(|incident| incident.symptom().is_none()) {
+        return (incidents.len(), millis(incidents.iter().map(|incident| incident.length).sum()));
+    }
+    let mut count = 0;
+    let mut ms = 0;
+    for of_site in incidents.chunk_by(|a, b| a.site.name == b.site.name) {
+        let poor = PoorTime::new(of_site[0].site, of_site);
+        count += poor.periods.len();
+        ms += poor.time.total_ms();
+    }
+    (count, ms)
 }
 
 /// Formats a count as `once` or `3 times`.
@@ -328,6 +373,7 @@ mod tests {
             cause: SiteCause::Line,
             evidence: None,
             router: None,
+            is_unrouted: false,
         };
         let site = site(&SiteTimeline {
             outages: vec![outage(100_000, 145_000), outage(300_000, 345_000)],

@@ -42,6 +42,8 @@ pub(crate) struct SiteReport {
     /// When the site was first observed within the period, if it was.
     pub since: Option<Wall>,
     pub uptime: Uptime,
+    /// The part of `unmeasured` in which the agent had far ends, but none responded.
+    pub unanswered: Spans,
     /// The time in which the line is known to have worked.
     pub working: Spans,
     /// The time without an outage in which the agent ran, but could not test its line.
@@ -87,6 +89,7 @@ impl SiteReport {
         SiteReport {
             title: name.to_string(),
             name,
+            unanswered: up.intersection(&Spans::new(timeline.unanswered.clone())),
             working: up.without(&unmeasured),
             unmeasured,
             since: timeline.running.iter().find_map(|span| Some(span.overlap(window)?.from)),
@@ -110,6 +113,7 @@ impl SiteReport {
         SiteReport {
             name: self.name,
             title: self.title,
+            unanswered: self.unanswered,
             working: self.working,
             unmeasured: self.unmeasured,
             deleted: self.deleted,
@@ -138,7 +142,7 @@ impl SiteReport {
     /// Counts the line as measured `since` that time, and in the moment that its agent needs to begin.
     pub fn mark_measured(&mut self, since: Wall) {
         let recent = Span { from: since.before(SIGNIFICANT), until: ONGOING };
-        for span in self.unmeasured.within(recent) {
+        for span in self.unmeasured.clone().without(&self.unanswered).within(recent) {
             self.working.insert(span);
         }
         self.unmeasured = std::mem::take(&mut self.unmeasured).without(&self.working);
@@ -307,6 +311,7 @@ struct SavedLine {
     backup: Vec<(Wall, Wall)>,
     unresolved: Vec<(Wall, Wall)>,
     unmeasured: Vec<(Wall, Wall)>,
+    unanswered: Vec<(Wall, Wall)>,
     symptoms: Vec<DegradedPeriod>,
     losses: Vec<SavedLoss>,
     traces: Vec<DatedTrace>,
@@ -368,7 +373,7 @@ object_fields!(SavedLoss: from, until, place or LossPlace::Line, measured_ms, lo
 object_fields!(SavedSites: sites, until; lines);
 object_fields!(SavedSite: id, running, outages);
 object_fields!(SavedLine: id, degraded, backup, unresolved or Vec::new(), symptoms or Vec::new(), losses,
-    traces, unmeasured or Vec::new());
+    traces, unmeasured or Vec::new(), unanswered or Vec::new());
 
 fn sites_file(data: &Path) -> StateFile {
     StateFile::new(data.join("sites.json"), "the outages of sites")
@@ -398,6 +403,7 @@ impl SavedSites {
                 backup: to_saved(&timeline.backup, kept),
                 unresolved: to_saved(&timeline.unresolved, kept),
                 unmeasured: to_saved(&timeline.unmeasured, kept),
+                unanswered: to_saved(&timeline.unanswered, kept),
                 traces,
                 ..SavedLine::of_periods(&timeline.degraded, kept)
             });
@@ -432,6 +438,7 @@ impl SavedSites {
             backup: from_saved(&line.backup),
             unresolved: from_saved(&line.unresolved),
             unmeasured: from_saved(&line.unmeasured),
+            unanswered: from_saved(&line.unanswered),
             traces: line.traces,
         };
         Some((saved, Span { until: self.until, ..Span::ALL }))

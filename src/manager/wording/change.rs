@@ -23,7 +23,7 @@ use crate::manager::evaluate::certificate::describe;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
 use crate::manager::evaluate::packet_loss::highest_loss;
-use crate::manager::evaluate::site::describe_evidence;
+use crate::manager::evaluate::site::{NO_ROUTE, describe_evidence};
 use crate::manager::evaluate::timeline::periods_in;
 use crate::model::alert::{Change, Condition, Subject};
 use crate::model::config::Selection;
@@ -435,6 +435,9 @@ fn agent_names(rows: &[&LiveRow], names: Names<'_>) -> String {
 /// is one.
 fn describe_path_fault(agent: &LiveAgent) -> Option<String> {
     let path = agent.link.as_ref()?.path?;
+    if path.unrouted && path.lan.is_none() {
+        return Some(format!("its LAN is down ({NO_ROUTE})"));
+    }
     let doubted =
         path.doubt.map(|doubt| (doubt.family, doubt.evidence.unwrap_or(PathEvidence::Networks)));
     let measured = path.lan.or(path.line).map(|fault| (Family::Any, fault.evidence));

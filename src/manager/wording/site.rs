@@ -119,8 +119,7 @@ impl SiteText<'_> {
             &format!("the {part} {state}"),
             &line.describe_symptoms().unwrap_or_default(),
         );
-        if let Some(usual_us) = line.usual_us.filter(|_| line.symptoms[Symptom::Latency].is_some())
-        {
+        if let Some(usual_us) = line.exceeded_usual_us() {
             text += &format!(", usually {}", format_latency(usual_us));
         }
         text

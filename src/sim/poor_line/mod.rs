@@ -100,7 +100,16 @@ fn each_symptom_is_one_incident_whatever_restarts() {
 }
 
 #[test]
-#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn the_alert_about_a_congestion_names_its_latency_too() {
+    simulate("", "", |site| {
+        let loss = lossy(15);
+        site.run(10 * MINUTE, &|second| loss(second).and(slow(second)));
+        let texts = site.texts("phone");
+        assert!(texts[0].contains("packet loss and 300ms latency, usually 20"), "{texts:#?}");
+    });
+}
+
+#[test]
 fn the_shortest_gaps_keep_an_incident_going() {
     simulate("", "", |site| {
         site.run(10 * MINUTE, &stuttering);

@@ -263,7 +263,9 @@ impl Sites {
                 .is_some_and(|link| self.own.explains(agent.away(link.last_contact()))),
             is_connected: agent.connected_link().is_some(),
             offline_since: agent.uplink_down,
-            is_lan_down: link.and_then(|link| link.path).is_some_and(|path| path.lan.is_some()),
+            is_lan_down: link
+                .and_then(|link| link.path)
+                .is_some_and(|path| path.lan.is_some() || path.unrouted),
             status,
             origin: agent.origin().and_then(Origin::public_address),
         };

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{SIGNIFICANT, SiteOutage};
+use super::{DegradedPeriod, SIGNIFICANT, SiteOutage, subtract};
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::line::LineQuality;
 use crate::model::maintenance::Span;
@@ -12,16 +12,27 @@ use crate::model::{PathState, Wall};
 /// An agent that measures its line writes the next quality record within this time.
 const NEXT_RECORD_WITHIN: Duration = Duration::from_secs(330);
 
-/// The periods in which an agent measured its line, oldest first. The last extends to when its next
-/// record is due.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Coverage(Vec<Span>);
+pub(super) struct Coverage {
+    /// The periods in which an agent measured its line, oldest first. The last extends to when its next
+    /// record is due.
+    measured: Vec<Span>,
+    /// The periods in which no far end responded, oldest first.
+    pub unanswered: Vec<Span>,
+}
 
-times!(Coverage: 0);
+times!(Coverage: measured, unanswered);
 
 impl Coverage {
     /// Applies the quality of the period that ended at `at`, when the network was in the state `path`.
     pub fn apply(&mut self, quality: &LineQuality, path: &PathState, at: Wall) {
+        if let Some(ms) = quality.unanswered_ms.filter(|_| !quality.private) {
+            let from = at.before(Duration::from_millis(ms));
+            match self.unanswered.last_mut() {
+                Some(last) if from <= last.until => last.until = last.until.max(at),
+                _ => self.unanswered.push(Span { from, until: at }),
+            }
+        }
         let from = at.before(Duration::from_millis(quality.ms));
         // The records of an outage have no figures, although the agent keeps testing.
         let is_down = path.lan.or(path.line).is_some() || path.doubt.is_some();
@@ -29,25 +40,26 @@ impl Coverage {
             return self.end(from);
         }
         let until = at.after(NEXT_RECORD_WITHIN);
-        match self.0.last_mut() {
+        match self.measured.last_mut() {
             Some(last) if (last.from..=last.until).contains(&from) => last.until = until,
-            _ => self.0.push(Span { from, until }),
+            _ => self.measured.push(Span { from, until }),
         }
     }
 
     /// Stops assuming that the measurements continue after `at`.
     pub fn end(&mut self, at: Wall) {
-        if let Some(last) = self.0.last_mut() {
+        if let Some(last) = self.measured.last_mut() {
             last.until = last.until.min(at);
         }
     }
 
     pub fn periods(&self) -> &[Span] {
-        &self.0
+        &self.measured
     }
 
     pub fn keep_latest(&mut self, limit: usize) {
-        keep_latest(&mut self.0, limit);
+        keep_latest(&mut self.measured, limit);
+        keep_latest(&mut self.unanswered, limit);
     }
 }
 
@@ -67,6 +79,27 @@ pub(super) fn unmeasured(
     // After each start, an agent needs a moment to find its far ends.
     gaps.retain(|gap| !has_measurements || gap.until.since(gap.from) >= SIGNIFICANT);
     gaps
+}
+
+/// Returns the parts of the `unanswered` time that aren't known to be the site's fault. A short one is
+/// only the edge of an outage that it overlaps, or a drop-out of a `degraded` line.
+pub(super) fn unexplained(
+    unanswered: Vec<Span>,
+    outages: &[SiteOutage],
+    degraded: &[DegradedPeriod],
+) -> Vec<Span> {
+    let down: Vec<Span> = outages.iter().map(SiteOutage::span).collect();
+    let troubled =
+        Spans::new(degraded.iter().map(DegradedPeriod::span).chain(down.clone()).collect());
+    let mut parts = Vec::new();
+    for span in Spans::new(unanswered).iter() {
+        let length_min =
+            if troubled.within(span).next().is_some() { SIGNIFICANT } else { Duration::ZERO };
+        parts.extend(
+            subtract(span, &down).into_iter().filter(|it| it.until.since(it.from) >= length_min),
+        );
+    }
+    parts
 }
 
 #[cfg(test)]
@@ -93,7 +126,7 @@ mod tests {
             for (second, quality) in records {
                 coverage.apply(quality, &PathState::default(), Wall(second * 1000));
             }
-            let found = unmeasured(&[seconds((0, 600))], coverage.0, &[]);
+            let found = unmeasured(&[seconds((0, 600))], coverage.measured, &[]);
             assert_eq!(found, Vec::from_iter(gaps.iter().copied().map(seconds)));
         }
     }

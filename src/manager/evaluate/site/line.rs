@@ -21,7 +21,7 @@ use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::line::{Hop, LineAddresses, LineEvidence, LineQuality, LineStatus, LossPlace};
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
-use crate::model::symptom::{BySymptom, LineCondition, Symptom};
+use crate::model::symptom::{BySymptom, Extent, LineCondition, Symptom, slow_above_us};
 use crate::model::{Versioned, Wall, millis};
 
 /// The period that the current quality covers.
@@ -62,6 +62,8 @@ pub(crate) struct CurrentLine {
     pub symptoms: BySymptom<DegradedPeriod>,
     /// The latency that the agent has learned to expect, in microseconds.
     pub usual_us: Option<u64>,
+    /// The latest latency, if it is high. It takes minutes longer than loss to become a symptom.
+    high_latency: Option<Extent>,
     /// Whether all symptoms have stopped, although the line is still degraded.
     pub is_recovering: bool,
     /// The IP family that has failed while the other works.
@@ -194,6 +196,7 @@ impl CurrentLine {
             manager_path: if is_line { QualitySummary::default() } else { measured },
             symptoms: if state == LineState::Degraded { symptoms } else { BySymptom::default() },
             usual_us: records.recent.back().and_then(|(_, quality)| quality.usual_us),
+            high_latency: records.high_latency().filter(|_| state == LineState::Degraded),
             is_recovering: degraded_since.is_some() && !is_any_present,
             dead_family: status.and_then(|status| status.dead_family),
             provider: addresses.provider,
@@ -222,9 +225,20 @@ impl CurrentLine {
 
     /// Describes the extent of each symptom, as in `4% packet loss and 310ms latency`.
     pub fn describe_symptoms(&self) -> Option<String> {
-        let texts: Vec<_> =
-            self.symptoms.values().filter_map(|it| it.extent().describe()).collect();
+        let others = self.symptoms.values().filter(|it| it.condition.symptom != Symptom::Latency);
+        let extents = others.map(DegradedPeriod::extent).chain(self.latency_extent());
+        let texts: Vec<_> = extents.filter_map(Extent::describe).collect();
         if texts.is_empty() { None } else { Some(texts.join(" and ")) }
+    }
+
+    /// Returns the usual latency, if the symptoms include one that is worth comparing with it.
+    pub fn exceeded_usual_us(&self) -> Option<u64> {
+        let latency = self.latency_extent()?;
+        self.usual_us.filter(|usual_us| latency.is_well_above(*usual_us))
+    }
+
+    fn latency_extent(&self) -> Option<Extent> {
+        self.symptoms[Symptom::Latency].map(|period| period.extent()).or(self.high_latency)
     }
 }
 
@@ -399,6 +413,15 @@ impl LineRecords {
             .filter(|period| period.condition.place == LossPlace::ManagerPath)
             .map(|it| (it.condition, Span { from: it.from, until: it.until.min(it.seen_at) }))
             .collect()
+    }
+
+    /// Returns the latest latency, if it and the one before it were far above the usual one.
+    fn high_latency(&self) -> Option<Extent> {
+        let mut latest = self.recent.iter().rev().filter_map(|(_, it)| it.latency.zip(it.usual_us));
+        let (latency, usual_us) = latest.next()?;
+        let (previous, _) = latest.next()?;
+        let is_high = latency.p50_us.min(previous.p50_us) > slow_above_us(usual_us);
+        is_high.then_some(Extent::Latency { us: latency.p50_us })
     }
 
     /// Returns whether the agent records evidence about its line. Older agents don't.

@@ -7,6 +7,7 @@
 //! | a gap between two runs of the agent, and a new boot ID | `host` |
 //! | a gap between two runs, and the same boot ID | `agent` |
 //! | the agent recorded that its LAN or line was down | `lan`, `line` |
+//! | the agent's host lost its default route | `lan` |
 //! | the agent recorded a doubt, and the comparison with other places confirmed it | `line` |
 //! | the same, but only because the manager's place was cut off too | `unknown` |
 //! | all targets that test the agent's uplink were down | `line` |
@@ -81,6 +82,8 @@ pub(crate) const SIGNIFICANT: Duration = Duration::from_secs(30);
 /// An agent that is stopped for at least this long is considered to have had an outage, rather than
 /// an ordinary restart.
 pub(crate) const RESTART_MAX: Duration = Duration::from_secs(10);
+/// The evidence for an outage that [is unrouted](SiteOutage::is_unrouted).
+pub(crate) const NO_ROUTE: &str = "the agent's host lost its default route";
 
 words! {
     /// The cause of an outage at an agent's site. If outages overlap, the cause that is listed
@@ -110,11 +113,14 @@ pub(crate) struct SiteOutage {
     pub family: Family,
     /// The router's state during an outage of the LAN or the line, if the agent recorded it.
     pub router: Option<RouterState>,
+    /// Whether the fault in the LAN was that the agent's host had no default route.
+    pub is_unrouted: bool,
 }
 
-times!(SiteOutage: from, until; cause, evidence, family, router);
+times!(SiteOutage: from, until; cause, evidence, family, router, is_unrouted);
 
-object_fields!(SiteOutage: from, until, cause, evidence, family or Family::Any, router);
+object_fields!(SiteOutage: from, until, cause, evidence, family or Family::Any, router,
+    is_unrouted as "unrouted" or false);
 
 impl SiteOutage {
     pub fn new(span: Span, cause: SiteCause) -> SiteOutage {
@@ -125,6 +131,7 @@ impl SiteOutage {
             evidence: None,
             family: Family::Any,
             router: None,
+            is_unrouted: false,
         }
     }
 
@@ -156,7 +163,9 @@ impl SiteOutage {
 
     /// Returns whether both outages have the same culprit.
     pub fn is_like(&self, other: &SiteOutage) -> bool {
-        self.cause == other.cause && self.is_router_down() == other.is_router_down()
+        self.cause == other.cause
+            && self.is_router_down() == other.is_router_down()
+            && self.is_unrouted == other.is_unrouted
     }
 
     pub fn span(&self) -> Span {
@@ -192,6 +201,9 @@ impl SiteOutage {
 
     /// Describes what the agent observed, if it found its LAN or internet connection down.
     pub fn describe_evidence(&self) -> Option<String> {
+        if self.is_unrouted {
+            return Some(NO_ROUTE.to_string());
+        }
         if self.is_router_down() {
             return Some("it did not answer, but other devices did".to_string());
         }
@@ -294,6 +306,8 @@ pub(crate) struct SiteTimeline {
     pub running: Vec<Span>,
     /// The parts of `running` in which the agent had nothing to test its line with.
     pub unmeasured: Vec<Span>,
+    /// The parts of `unmeasured` in which it had far ends, but none responded.
+    pub unanswered: Vec<Span>,
     /// The outages, sorted and disjoint.
     pub outages: Vec<SiteOutage>,
     /// The periods of all symptoms, oldest first. Those of different symptoms may overlap.
@@ -345,7 +359,14 @@ impl SiteTimeline {
         }
 
         let outages = startup::split_by_router(&resolve_overlaps(outages), &routers);
-        let outages = absorb_short(startup::join_startups(outages));
+        let mut outages = absorb_short(startup::join_startups(outages));
+        for outage in outages.iter_mut().filter(|outage| outage.is_of_line()) {
+            let mut starts = histories.iter().flat_map(|records| &records.unrouted);
+            if starts.any(|at| outage.span().contains(*at)) {
+                outage.cause = SiteCause::Lan;
+                outage.is_unrouted = true;
+            }
+        }
 
         let lines = histories.iter().map(|records| &records.line);
         let mut degraded: Vec<_> = lines.clone().flat_map(|line| line.degraded(now)).collect();
@@ -356,8 +377,12 @@ impl SiteTimeline {
         });
         let measured = lines.clone().flat_map(|line| line.coverage.periods());
         let measured = measured.chain(&context.anchored).copied().collect();
+        let silences = lines.clone().flat_map(|line| line.coverage.unanswered.iter().copied());
+        let unanswered = coverage::unexplained(silences.collect(), &outages, &degraded);
+        let unmeasured = coverage::unmeasured(&running, measured, &outages);
         SiteTimeline {
-            unmeasured: coverage::unmeasured(&running, measured, &outages),
+            unmeasured: Spans::new([&unmeasured[..], &unanswered].concat()).into(),
+            unanswered,
             running,
             unresolved: startup::name_server_failures(unresolved, &outages, now),
             outages,
@@ -434,6 +459,7 @@ impl SiteTimeline {
         SiteTimeline {
             running: restrict(self.running),
             unmeasured: restrict(self.unmeasured),
+            unanswered: restrict(self.unanswered),
             outages,
             degraded,
             backup: restrict(self.backup),
@@ -460,6 +486,7 @@ impl SiteTimeline {
         SiteTimeline {
             running: splice(&self.running, &later.running),
             unmeasured: splice(&self.unmeasured, &later.unmeasured),
+            unanswered: splice(&self.unanswered, &later.unanswered),
             outages,
             degraded: symptoms::splice(&self.degraded, at, &later.degraded),
             backup: splice(&self.backup, &later.backup),

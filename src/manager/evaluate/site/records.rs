@@ -45,6 +45,8 @@ pub(crate) struct SiteRecords {
     /// The finished periods in each state of the router, and those without a name server.
     routers: Vec<RouterPeriod>,
     unresolved: Vec<Span>,
+    /// The starts of the faults and doubts that the host's loss of its default route caused.
+    pub(super) unrouted: Vec<Wall>,
     /// The periods for which the agent's records were lost.
     lost: Vec<Span>,
     /// Each run whose first records are lost, paired with the last earlier run that has records.
@@ -55,8 +57,8 @@ pub(crate) struct SiteRecords {
     pub line: LineRecords,
 }
 
-times!(SiteRecords: runs, outages, doubts, routers, unresolved, lost, excused, line; predecessors,
-    is_replaced);
+times!(SiteRecords: runs, outages, doubts, routers, unresolved, unrouted, lost, excused, line;
+    predecessors, is_replaced);
 
 /// What the records of a site's agents show. Only `running` is sorted and disjoint.
 pub(super) struct Recorded {
@@ -209,6 +211,10 @@ impl SiteRecords {
                 }
                 run.apply_path(path, at, offset_ms, &mut self.outages);
                 self.doubts.extend(run.apply_doubt(path.doubt, at, offset_ms));
+                let began = run.line.map(|fault| fault.from).or(run.doubt.map(|it| it.span.from));
+                if path.unrouted && self.unrouted.last() != began.as_ref() {
+                    self.unrouted.extend(began);
+                }
                 self.routers.extend(RouterPeriod::follow(
                     &mut run.router,
                     path.router,
@@ -310,6 +316,7 @@ impl SiteRecords {
         keep_latest(&mut self.doubts, limit);
         keep_latest(&mut self.routers, limit.saturating_mul(2));
         keep_latest(&mut self.unresolved, limit);
+        keep_latest(&mut self.unrouted, limit);
         keep_latest(&mut self.lost, limit);
         keep_latest(&mut self.excused, limit);
         self.line.keep_latest(limit);

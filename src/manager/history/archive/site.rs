@@ -30,7 +30,7 @@ pub(crate) struct ArchivedSite {
 object_fields!(ArchivedSite: timeline as inline, faults, lost or Spans::default(), handovers or Spans::default(),
     addresses or Vec::new(), has_line or false, delivered_until);
 object_fields!(SiteTimeline: running, unmeasured or Vec::new(), outages or Vec::new(), degraded or Vec::new(),
-    backup or Vec::new(), unresolved or Vec::new(), traces or Vec::new());
+    backup or Vec::new(), unresolved or Vec::new(), traces or Vec::new(), unanswered or Vec::new());
 
 impl ArchivedSite {
     /// Adds the `valid` parts of a `later` time.

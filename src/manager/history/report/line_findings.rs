@@ -7,12 +7,13 @@ use crate::base::units::{format_latency, format_spaced_length, millis};
 use crate::manager::display::chart_axes::format_ms;
 use crate::manager::evaluate::site::QualitySummary;
 use crate::manager::history::site_incidents::{
-    IncidentKind, SiteIncident, format_times, summarise_as,
+    IncidentKind, PoorTime, SiteIncident, format_times, summarise_as,
 };
 use crate::manager::history::sites::SiteReport;
 use crate::model::line::{GatewayQuality, LossPlace};
+use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
-use crate::model::symptom::Extent;
+use crate::model::symptom::Symptom;
 use crate::model::{PathEvidence, RouterState, Wall};
 
 const DAY_MS: u64 = 86_400_000;
@@ -31,6 +32,8 @@ pub(super) struct LineFindings<'r> {
     /// The time in which the line was down, and in which it was poor.
     pub down: Spans,
     pub poor: Spans,
+    /// The poor periods. An outage within one takes from its time, but doesn't split it.
+    pub poor_periods: Vec<Span>,
     /// The time in which the LAN or the router was down or poor.
     pub inside: Spans,
     outages: Vec<SiteIncident<'r>>,
@@ -84,11 +87,13 @@ impl<'r> LineFindings<'r> {
             }
         }
         let inside = others.iter().filter(|incident| is_inside(incident.kind));
+        let poor = PoorTime::new(site, &symptoms);
         LineFindings {
             report,
             site,
             down: Spans::new(outages.iter().map(SiteIncident::span).collect()),
-            poor: Spans::new(symptoms.iter().map(SiteIncident::span).collect()),
+            poor: poor.time,
+            poor_periods: poor.periods,
             inside: Spans::new(inside.map(SiteIncident::span).collect()),
             outages,
             symptoms,
@@ -112,7 +117,8 @@ impl<'r> LineFindings<'r> {
             ms if ms < 3 * DAY_MS => format_spaced_length(ms),
             ms => format!("{} days", (ms + DAY_MS / 2) / DAY_MS),
         };
-        let verdict = match (describe_total(&self.down), describe_total(&self.poor)) {
+        let down = describe_total(self.down.iter().count(), &self.down);
+        let verdict = match (down, describe_total(self.poor_periods.len(), &self.poor)) {
             (Some(down), Some(poor)) => format!("down {down}, and poor {poor}"),
             (Some(down), None) => format!("down {down}"),
             (None, Some(poor)) => format!("poor {poor}, but never down"),
@@ -120,27 +126,51 @@ impl<'r> LineFindings<'r> {
             (None, None) => "neither down nor poor".to_string(),
         };
         let mut text = format!("In {measured} of measurements, the line was {verdict}.");
+        if !self.site.unanswered.is_empty() {
+            let length = format_spaced_length(self.site.unanswered.total_ms());
+            text += &format!(
+                " For another {length}, no public host answered, so the line may have been down."
+            );
+        }
         if let Some(outage) = worst(&self.outages) {
-            text += &format!(" The worst outage {}.", self.describe_times(outage));
+            let times =
+                self.describe_times(outage.from, millis(outage.length), outage.until.is_some());
+            text += &format!(" The worst outage {times}.");
         }
-        if let Some(period) = worst(&self.symptoms) {
-            text += &format!(" The worst poor period {}", self.describe_times(period));
-            if let IncidentKind::Degraded(_, extent) = period.kind {
-                text.extend(extent.describe().map(|extent| format!(", with {extent}")));
-                let usual_us = self.site.quality.and_then(|quality| quality.usual_us());
-                if let (Extent::Latency { .. }, Some(us)) = (extent, usual_us) {
-                    text += &format!(" instead of the usual {}", format_latency(us));
-                }
-            }
-            text.push('.');
-        }
+        text.extend(self.describe_worst_poor());
         text
     }
 
-    fn describe_times(&self, incident: &SiteIncident<'_>) -> String {
-        let length = format_spaced_length(millis(incident.length));
-        let verb = if incident.until.is_some() { "lasted" } else { "had not ended after" };
-        format!("began {} and {verb} {length}", self.report.describe_moment(incident.from))
+    /// Describes the poor period that has the worst incident, with each of its symptoms.
+    fn describe_worst_poor(&self) -> Option<String> {
+        let began = worst(&self.symptoms)?.from;
+        let period = self.poor_periods.iter().find(|period| period.contains(began))?;
+        let incidents = self.symptoms.iter().filter(|incident| period.contains(incident.from));
+        let usual_us = self.site.quality.and_then(|quality| quality.usual_us());
+        let mut extents = Vec::new();
+        for symptom in Symptom::ALL {
+            let alike = incidents.clone().filter(|incident| incident.symptom() == Some(symptom));
+            let kind = alike.max_by_key(|incident| incident.harm()).map(|incident| incident.kind);
+            let Some(IncidentKind::Degraded(_, extent)) = kind else { continue };
+            let mut text = extent.describe().unwrap_or_else(|| symptom.name().to_string());
+            if let Some(us) = usual_us.filter(|us| extent.is_well_above(*us)) {
+                text += &format!(" instead of the usual {}", format_latency(us));
+            }
+            extents.push(text);
+        }
+        let ms = self.poor.overlap_ms(period.from, period.until);
+        let has_ended = incidents.clone().all(|incident| incident.until.is_some());
+        let times = self.describe_times(period.from, ms, has_ended);
+        Some(format!(" The worst poor period {times}, with {}.", extents.join(" and ")))
+    }
+
+    fn describe_times(&self, from: Wall, ms: u64, has_ended: bool) -> String {
+        let verb = if has_ended { "lasted" } else { "had not ended after" };
+        format!(
+            "began {} and {verb} {}",
+            self.report.describe_moment(from),
+            format_spaced_length(ms)
+        )
     }
 
     /// Returns the sentences that say how the LAN did, and what else happened at the site.
@@ -221,7 +251,7 @@ impl<'r> LineFindings<'r> {
             .u64("outages", self.outages.len() as u64)
             .u64("outages_with_router_up", self.outages_with_router() as u64)
             .u64("down_ms", self.down.total_ms())
-            .u64("poor_periods", self.poor.iter().count() as u64)
+            .u64("poor_periods", self.poor_periods.len() as u64)
             .u64("poor_ms", self.poor.total_ms());
         write_quality(o, &quality);
         o.or_null("jitter_us", quality.latency().and_then(|latency| latency.jitter_us))
@@ -268,10 +298,10 @@ fn worst<'i, 'r>(incidents: &'i [SiteIncident<'r>]) -> Option<&'i SiteIncident<'
     incidents.iter().max_by_key(|incident| incident.harm())
 }
 
-/// Returns words such as `3 times, for 12 min in total`, or `None` if there are no `periods`.
-fn describe_total(periods: &Spans) -> Option<String> {
-    let length = format_spaced_length(periods.total_ms());
-    match periods.iter().count() as u64 {
+/// Returns words such as `3 times, for 12 min in total`, or `None` if the `count` is zero.
+fn describe_total(count: usize, time: &Spans) -> Option<String> {
+    let length = format_spaced_length(time.total_ms());
+    match count as u64 {
         0 => None,
         1 => Some(format!("once, for {length}")),
         count => Some(format!("{}, for {length} in total", format_times(count))),

@@ -8,7 +8,9 @@ use super::{Audience, Report, ReportStats, TargetReport, UnobservedRule};
 use crate::base::text::format_list;
 use crate::base::time_zone::LocalTime;
 use crate::base::units::{format_count, format_latency, format_spaced_length, pluralize};
-use crate::manager::display::line::{REMEDY, describe_loss, describe_quality, local_facts};
+use crate::manager::display::line::{
+    REMEDY, blame_lan, describe_loss, describe_quality, local_facts,
+};
 use crate::manager::evaluate::site::SiteCause;
 use crate::manager::history::site_incidents::{IncidentKind, summarise_as};
 use crate::manager::history::sites::SiteReport;
@@ -26,6 +28,9 @@ pub(super) type GroupsByMembers<'r> = BTreeMap<BTreeSet<&'r str>, &'r Name>;
 const TARGETS_LISTED_MAX: usize = 6;
 /// Maximum number of different periods that the note on partial coverage lists.
 const COVERAGES_LISTED_MAX: usize = 10;
+const UNANSWERED: &str =
+    "because no public host answered, and it is not known whether they or the line had failed";
+const UNANSWERED_REMEDY: &str = "Public targets in three networks tell these apart.";
 
 impl Report {
     pub(super) fn local(&self, at: Wall) -> LocalTime<'_> {
@@ -72,7 +77,11 @@ impl Report {
             facts.extend(only.provider.map(|address| ("Provider's router", address.to_string())));
         }
         let quality = site.quality.as_ref().and_then(describe_quality);
-        facts.extend(quality.map(|text| ("Average quality", text)));
+        let includes_lan = site.degraded.iter().any(|it| it.condition.place == LossPlace::Lan)
+            && site.quality.as_ref().and_then(blame_lan).is_none();
+        let caveat =
+            if includes_lan { "; this includes trouble that arose in the LAN" } else { "" };
+        facts.extend(quality.map(|text| ("Average quality", text + caveat)));
         if let Some((us, at)) = self.samples.peak() {
             facts.push((
                 "Highest latency",
@@ -114,10 +123,30 @@ impl Report {
         Some(format!("At the {place}: {summary}."))
     }
 
-    /// Says for how long lines could not be tested and, except to a customer, what to do about it.
+    /// Says for how long lines could not be tested, why and, except to a customer, what to do about it.
     pub(super) fn describe_unmeasured(&self) -> Option<String> {
-        let sites = Vec::from_iter(self.sites.iter().filter(|site| !site.unmeasured.is_empty()));
-        let longest_ms = sites.iter().map(|site| site.unmeasured.total_ms()).max()?;
+        let untested = self.describe_unmeasured_time(|site| {
+            site.unmeasured.total_ms().saturating_sub(site.unanswered.total_ms())
+        });
+        let unanswered = self.describe_unmeasured_time(|site| site.unanswered.total_ms());
+        let mut sentences = Vec::new();
+        for (time, reason, remedy) in [
+            (untested, "so an outage would have gone unnoticed", REMEDY),
+            (unanswered, UNANSWERED, UNANSWERED_REMEDY),
+        ] {
+            let Some(time) = time else { continue };
+            sentences.push(format!("{time}, {reason}."));
+            if self.audience != Audience::Customer {
+                sentences.push(remedy.to_string());
+            }
+        }
+        if sentences.is_empty() { None } else { Some(sentences.join(" ")) }
+    }
+
+    /// Says where lines were not measured, and for how long, given each site's milliseconds.
+    fn describe_unmeasured_time(&self, ms_of: fn(&SiteReport) -> u64) -> Option<String> {
+        let sites = Vec::from_iter(self.sites.iter().filter(|site| ms_of(site) > 0));
+        let longest_ms = sites.iter().map(|site| ms_of(site)).max()?;
         let mut text = format!("The line was {NOT_MEASURED}");
         if !sites.iter().all(|site| site.was_never_measured()) {
             let limit = if sites.len() > 1 { "up to " } else { "" };
@@ -129,8 +158,7 @@ impl Report {
         } else if self.sites.len() > 1 {
             text += &format!(" at {}", pluralize(sites.len(), "site"));
         }
-        text += ", so an outage would have gone unnoticed.";
-        Some(if self.audience == Audience::Customer { text } else { format!("{text} {REMEDY}") })
+        Some(text)
     }
 
     /// Formats a site's packet loss as its page does, or returns `None` if it is unknown.

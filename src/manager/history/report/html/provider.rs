@@ -45,7 +45,7 @@ fn figures(findings: &LineFindings<'_>) -> Html {
         figure(
             "Poor",
             length_or(poor.total_ms(), "Never"),
-            &pluralize(poor.iter().count(), "period"),
+            &pluralize(findings.poor_periods.len(), "period"),
         ),
         figure("Usual latency", usual.map_or_else(dash, Html::text), &peak.unwrap_or_default()),
     ];

@@ -1,11 +1,14 @@
 //! Tests the findings in the provider's report.
 
 use super::*;
+use crate::base::json;
+use crate::base::units::format_spaced_length;
 use crate::manager::history::report::hours::{HourState, grid};
 use crate::manager::history::report::line_findings::LineFindings;
-use crate::model::PathState;
 use crate::model::line::{GatewayQuality, LineEvidence, LineLatency, LineQuality, LossPlace};
 use crate::model::symptom::{Grade, LineCondition, Symptom, SymptomRecord};
+use crate::model::{PathEvidence, PathFault, PathState};
+use crate::sys::clock::simulated::SeededRng;
 
 const HOUR: u64 = 3_600 * S;
 const DAY: u64 = 24 * HOUR;
@@ -37,6 +40,16 @@ fn evenings(at: Wall, place: LossPlace) -> LineQuality {
 
 /// Returns the report on the last `days` whole days, in which the agent recorded `quality`.
 fn report(days: u64, zone: &str, quality: &dyn Fn(Wall) -> Option<LineQuality>) -> Report {
+    report_with_faults(days, zone, quality, &|_| None)
+}
+
+/// Like [`report`]. `fault` gives the state of the network just before a record, if it had failed.
+fn report_with_faults(
+    days: u64,
+    zone: &str,
+    quality: &dyn Fn(Wall) -> Option<LineQuality>,
+    fault: &dyn Fn(Wall) -> Option<PathState>,
+) -> Report {
     let data = tempfile::tempdir().unwrap();
     let until = Wall(NOW.0 / DAY * DAY);
     let from = Wall(until.0 - days * DAY);
@@ -44,6 +57,9 @@ fn report(days: u64, zone: &str, quality: &dyn Fn(Wall) -> Option<LineQuality>) 
     let mut run = epoch(data.path(), Id(7), 1, Epoch(1), ONE_SEGMENT);
     run.put(from, start());
     for at in (from.0 + RECORD..=until.0).step_by(RECORD as usize).map(Wall) {
+        for path in fault(at).into_iter().flat_map(|path| [path, PathState::default()]) {
+            run.put(at, Body::Path { boot: String::new(), up_ms: 0, path });
+        }
         let measured = quality(at).map(|quality| LineEvidence::Quality(quality.into()));
         let evidence = measured.unwrap_or(LineEvidence::Lans(Vec::new()));
         run.put(
@@ -104,4 +120,117 @@ fn time_in_which_the_line_could_not_be_tested_is_not_uptime() {
         ((at.0 - 1) % DAY >= 6 * HOUR).then(|| evenings(at, LossPlace::Line))
     });
     assert_has(&later, &[Format::Text, Format::Html], &["In 18 h of", "not measured for 6 h"]);
+}
+
+/// Returns the state of a line that has been cut for a minute at the time `at`.
+fn cut(at: Wall) -> PathState {
+    let fault = PathFault { since: Wall(at.0 - 60 * S), evidence: PathEvidence::Provider };
+    PathState { line: Some(fault), ..PathState::default() }
+}
+
+/// Like [`evenings`], with 8 % of loss too.
+fn congested(at: Wall) -> LineQuality {
+    let mut quality = evenings(at, LossPlace::Line);
+    quality.symptoms[Symptom::Loss] =
+        quality.symptoms[Symptom::Latency].map(|slow| SymptomRecord { amount: 80_000, ..slow });
+    quality
+}
+
+#[test]
+fn a_congestion_counts_once_without_its_downtime_and_names_both_symptoms() {
+    let fault = |at: Wall| (at.0 % DAY == 18 * HOUR).then(|| cut(at));
+    let report = report_with_faults(1, "UTC", &|at| Some(congested(at)), &fault);
+    let texts = ["poor once, for 1 h 59 min", "packet loss and 800ms latency"];
+    assert_has(&report, &[Format::Text, Format::Html, Format::Json], &texts);
+    assert_has(
+        &report,
+        &[Format::Text],
+        &["line degraded once (1h59m, with packet loss and high latency)"],
+    );
+    assert_eq!(report.render(Format::Csv).matches("line degraded").count(), 2);
+}
+
+#[test]
+fn time_without_any_response_is_unmeasured_unless_it_is_an_outage() {
+    let is_silent = |at: Wall| at.0 % DAY == HOUR;
+    let quality = |at| {
+        Some(LineQuality {
+            unanswered_ms: is_silent(at).then_some(65 * S),
+            ..evenings(Wall(0), LossPlace::Line)
+        })
+    };
+    let unknown = report(1, "UTC", &quality);
+    assert_has(&unknown, &[Format::Json], &[r#""unmeasured_ms":65000,"outages":0"#]);
+    assert_has(
+        &unknown,
+        &[Format::Text, Format::Html],
+        &["may have been down", "because no public host answered"],
+    );
+    assert!(!unknown.text().contains("add a public target"));
+    let down = report_with_faults(1, "UTC", &quality, &|at| is_silent(at).then(|| cut(at)));
+    assert_has(&down, &[Format::Json], &[r#""unmeasured_ms":0,"outages":1"#]);
+}
+
+#[test]
+fn a_lost_default_route_is_a_fault_inside() {
+    let fault = |at: Wall| (at.0 % DAY == HOUR).then(|| PathState { unrouted: true, ..cut(at) });
+    let report =
+        report_with_faults(1, "UTC", &|_| Some(evenings(Wall(0), LossPlace::Line)), &fault);
+    assert_has(
+        &report,
+        &[Format::Text, Format::Html],
+        &["neither down nor poor", "inside the building", "lost its default route"],
+    );
+}
+
+#[test]
+fn a_latency_is_not_compared_with_one_that_was_learned_from_it() {
+    let quality =
+        |at| Some(LineQuality { usual_us: Some(790_000), ..evenings(at, LossPlace::Line) });
+    assert_has(&report(1, "UTC", &quality), &[Format::Text], &["with 800ms latency."]);
+}
+
+#[test]
+fn the_average_says_when_its_loss_arose_in_the_lan() {
+    for (lost_per_million, ending) in [(200_000, "; most of the loss arises in the LAN"), (0, "\n")]
+    {
+        let gateway = Some(GatewayQuality { p50_us: 1_000, lost_per_million });
+        let quality = LineQuality { lost: 6, gateway, ..evenings(Wall(0), LossPlace::Line) };
+        let average = format!("Average quality: latency 20ms, packet loss 20%{ending}");
+        assert_has(&report(1, "UTC", &|_| Some(quality)), &[Format::Text], &[&average]);
+    }
+}
+
+#[test]
+fn good_poor_down_and_unknown_time_add_up_to_the_period() {
+    for seed in 0..crate::sim::scaled(5, 200) {
+        let dice = |at: Wall, times| SeededRng::new(at.0 + 100 * seed + times).once_in(times);
+        let quality = |at: Wall| {
+            let hour = Wall(at.0 / HOUR * HOUR);
+            let degraded = dice(hour, 4).then_some(hour);
+            let unanswered_ms = dice(at, 9).then_some(120 * S);
+            (!dice(hour, 11)).then(|| LineQuality { degraded, unanswered_ms, ..congested(at) })
+        };
+        let report = report_with_faults(1, "UTC", &quality, &|at| dice(at, 7).then(|| cut(at)));
+        let text = report.json();
+        let document = json::parse(text.as_bytes()).unwrap();
+        let line = document.get("line").unwrap();
+        let good: u64 = line.get("otherwise").unwrap().field("duration_ms").unwrap();
+        let [poor, down, unknown, measured]: [u64; 4] =
+            ["poor_ms", "down_ms", "unmeasured_ms", "measured_ms"]
+                .map(|key| line.field(key).unwrap());
+        assert_eq!([good + poor + down, measured + unknown], [measured, DAY], "seed {seed}");
+
+        let unanswered = report.sites[0].unanswered.total_ms();
+        for ms in [poor, down, measured, unanswered, unknown - unanswered]
+            .into_iter()
+            .filter(|ms| *ms > 0)
+        {
+            assert_has(&report, &[Format::Text, Format::Html], &[&format_spaced_length(ms)]);
+        }
+        let csv = report.render(Format::Csv).replace('"', "");
+        let rows = csv.lines().map(|row| Vec::from_iter(row.split(',')));
+        let outages = rows.filter(|row| row[5] == "line").map(|row| row[4].parse::<u64>().unwrap());
+        assert_eq!(outages.sum::<u64>(), down, "seed {seed}");
+    }
 }
