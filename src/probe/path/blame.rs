@@ -36,7 +36,7 @@ const STRAY_LOSS_EXPLAINS: Duration = Duration::from_secs(45);
 pub(super) enum Cause {
     /// The result counts as it is, whether it is a success or a failure.
     Target,
-    /// An outage or the packet loss of the agent's network.
+    /// An outage, the packet loss or the delay of the agent's network.
     Network,
     /// An interruption of the agent's network, which may not have been reported yet.
     Interruption,
@@ -74,6 +74,9 @@ impl Judge<'_> {
             return Some(Cause::Network);
         }
         let counted = self.counted(probe.target);
+        if counted <= CONFIRMED_AFTER && self.was_line_too_slow(probe) {
+            return Some(Cause::Network);
+        }
         let is_known_to_be_down = counted >= LOSSY_MISSES_MIN
             || (counted >= CONFIRMED_AFTER && !self.may_be_packet_loss(probe));
         is_known_to_be_down.then_some(Cause::Target)
@@ -185,6 +188,15 @@ impl Judge<'_> {
         }
         let is_brief = peer.failed_at.since(peer.failing_since) < STRAY_LOSS_EXPLAINS;
         self.meter.is_lossy() || (is_brief && self.meter.has_stray_loss(address.ip, probe.started))
+    }
+
+    /// Returns whether `probe` timed out before any reply could have crossed the line.
+    fn was_line_too_slow(&self, probe: &HeldProbe) -> bool {
+        let address = self.evidence.peers().target(probe.target).and_then(|peer| peer.address);
+        address.is_some_and(|address| {
+            self.evidence.surroundings().is_outside_lan(address)
+                && self.meter.was_slower_than(probe.took, address.ip, probe.started)
+        })
     }
 
     /// Returns whether an outage of the LAN or the line may yet turn out to explain `probe`.

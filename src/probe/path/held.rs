@@ -2,6 +2,7 @@
 //! results of the same target queue up behind them, so that all are recorded in order.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use super::observation::{Observation, Response};
 use super::state::{Interruption, State};
@@ -23,6 +24,7 @@ pub(super) struct HeldProbe {
     pub is_rejected: bool,
     pub scope: AddressScope,
     pub started: Mono,
+    pub took: Duration,
     /// The brief network outage during which the probe started, if any. If several outages qualify,
     /// this is the one that ended last.
     pub interruption: Option<Interruption>,
@@ -31,7 +33,7 @@ pub(super) struct HeldProbe {
 impl HeldProbe {
     /// Describes a probe of `address`, which is `None` if it says nothing about the agent's
     /// network.
-    pub fn new(probe: &Observation, address: Option<Address>) -> HeldProbe {
+    pub fn new(probe: &Observation, address: Option<Address>, now: Mono) -> HeldProbe {
         let scope = address.map_or(AddressScope::Own, |address| address.scope);
         HeldProbe {
             target: probe.target,
@@ -39,6 +41,7 @@ impl HeldProbe {
             is_rejected: probe.is_rejected && scope == AddressScope::Public,
             scope,
             started: probe.started,
+            took: now.since(probe.started),
             interruption: None,
         }
     }

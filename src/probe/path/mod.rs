@@ -299,7 +299,7 @@ impl<T> PathMonitor<T> {
                 );
             }
         }
-        self.hold_or_release(HeldProbe::new(&probe, address), result);
+        self.hold_or_release(HeldProbe::new(&probe, address, now), result);
         self.advance(now);
     }
 

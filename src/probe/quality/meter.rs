@@ -179,6 +179,12 @@ impl LineMeter {
             .any(|point| self.symptoms.log.has_stray_loss(point, at))
     }
 
+    /// Returns whether the line was too slow for a probe of `ip` that was `sent` with this `timeout`.
+    pub fn was_slower_than(&self, timeout: Duration, ip: IpAddr, sent: Mono) -> bool {
+        self.symptoms.has_missed_within(MINUTE, sent)
+            && self.symptoms.log.was_slower_than(timeout, self.hosts.point_of(ip), sent)
+    }
+
     fn has_gateway(&self, at: Mono) -> bool {
         self.gateway_replied_at.is_some_and(|replied_at| at.since(replied_at) < MINUTE)
     }

@@ -4,7 +4,7 @@
 //! conditions, and the pings that the meter wants sent. It does no I/O and takes the time as an argument.
 //!
 //! Every packet becomes one of the [`samples`]. A [`window`] selects those that describe the line, the
-//! detectors find [`symptoms`] in it, and one rule [places](sighting) them. Only [`heavy_loss`] can explain
+//! detectors find [`symptoms`] in it, and one rule [places](sighting) them. Of these, only [`heavy_loss`] can explain
 //! a target's failed probes. The [`sampler`] decides which pings that takes.
 
 mod count;

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::count::Count;
-use crate::model::Mono;
+use crate::model::{Mono, micros};
 
 /// Packets go to *points*, which are identified by an index: the ISP's router, the hosts and the gateway.
 pub(super) const ROUTER: usize = 0;
@@ -15,6 +15,8 @@ pub(super) const GATEWAY: usize = 5;
 pub(super) const SETTLED_AFTER: Duration = Duration::from_secs(6);
 /// For how long a stray loss makes the line a suspect for the failure of a target.
 const STRAY_LOSS_WITHIN: Duration = Duration::from_secs(30);
+/// For how long a late reply does. On a line that stays slow, each host is pinged more often than this.
+const SLOW_WITHIN: Duration = Duration::from_secs(45);
 /// How long samples are kept. A loss of 3 % can take most of this time to show.
 pub(super) const KEPT_FOR: Duration = Duration::from_secs(1800);
 /// Maximum number of samples, which only targets with very short intervals reach.
@@ -124,6 +126,28 @@ impl SampleLog {
         let mut samples = self.0.range(first..).filter(|sample| sample.point == point);
         samples.any(|sample| sample.is_lost() && sample.is_evidence)
             && samples.any(|sample| !sample.is_missed())
+    }
+
+    /// Returns whether a probe that was sent at `sent` had no chance within its `timeout`: replies were
+    /// late then, and two points took longer than that. If the probe went to a point, `own` is its index, and
+    /// its latest ping must not have been lost.
+    pub fn was_slower_than(&self, timeout: Duration, own: Option<usize>, sent: Mono) -> bool {
+        let mut slow_points = 0_u8;
+        let mut is_late = false;
+        let mut is_dead = false;
+        for sample in self.during(sent.before(SLOW_WITHIN)..sent.after(timeout + SETTLED_AFTER)) {
+            if own == Some(sample.point) && sample.is_echo() {
+                is_dead = sample.is_lost();
+            }
+            let Some(us) = sample.round_trip_us().filter(|_| sample.point != GATEWAY) else {
+                continue;
+            };
+            is_late = us > LATE_US || (is_late && sample.sent > sent);
+            if us > LATE_US && us >= micros(timeout) {
+                slow_points |= 1 << sample.point;
+            }
+        }
+        is_late && !is_dead && slow_points.count_ones() >= 2
     }
 
     /// Returns the samples that were sent during `period`.

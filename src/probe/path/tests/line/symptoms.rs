@@ -356,3 +356,30 @@ fn heavy_loss_is_found_if_the_far_ends_ignore_pings() {
         }
     }
 }
+
+#[test]
+fn a_timeout_is_excused_only_if_the_line_is_slower_than_that() {
+    for (what, delay_ms, first, down, is_announced) in [
+        ("a slow line", 3200, Point::Router, NEVER, false),
+        ("a slower line", 4500, Point::Router, NEVER, false),
+        ("a slow server", 3200, Point::Target(3), NEVER, true),
+        ("a dead server on a line that is fast enough", 2300, Point::Router, 330..600, true),
+        ("a dead server on a slow line", 3200, Point::Router, 330..600, true),
+    ] {
+        for seed in seeds(4) {
+            let mut line =
+                Line { has_slow_failures: true, length_s: 800, ..partial::branch(&THREE_NETWORKS) };
+            line.hosts[3].down = down.clone();
+            let is_slow = |it: Packet| {
+                (300..740).contains(&it.second) && it.to >= first && it.to != Point::Target(0)
+            };
+            let log = line.run_with(seed, Some(&only(is_slow, delay(delay_ms))));
+            assert_eq!(
+                log.longest_streak >= 3,
+                is_announced,
+                "{what}, seed {seed}: {:?}",
+                log.outcome.counted
+            );
+        }
+    }
+}
