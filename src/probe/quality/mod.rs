@@ -10,6 +10,7 @@
 mod count;
 mod drop_outs;
 mod figures;
+mod gaps;
 mod heavy_loss;
 mod hosts;
 mod latency;

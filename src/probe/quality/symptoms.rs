@@ -5,7 +5,8 @@
 
 use std::time::Duration;
 
-use super::drop_outs::{self, GAPS_WITHIN, Gap};
+use super::drop_outs::{self, GAPS_WITHIN};
+use super::gaps::{Gap, find_gaps};
 use super::heavy_loss::{CONFIRMING_SENT_MIN, HeavyLoss, RECOVERY, Suspicion};
 use super::hosts::Hosts;
 use super::latency::LatencyWatch;
@@ -317,7 +318,7 @@ impl SymptomWatch {
         if self.settings.grade(Symptom::Latency).is_some() {
             self.latency.advance(&self.log, hosts, self.settings, now.before(SETTLED_AFTER));
         }
-        let gaps = drop_outs::find_gaps(&window.hosts);
+        let gaps = find_gaps(&window.hosts);
         if let Some(gap) = gaps.last() {
             self.sampled_until = self.sampled_until.max(gap.last.after(GAPS_WITHIN));
         }

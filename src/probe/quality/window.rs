@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use super::count::{Count, loses_more};
-use super::drop_outs::{find_gaps, find_short_gaps};
+use super::gaps::{find_gaps, find_short_gaps};
 use super::samples::{
     GATEWAY, HOSTS, ROUTER, SETTLED_AFTER, Sample, Source, count_loss, of_point, runs, sent_from,
 };
