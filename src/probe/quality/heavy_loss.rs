@@ -39,7 +39,7 @@ pub(super) const CONFIRMING_SENT_MIN: u64 = 10;
 /// The number of packets from which the absence of loss means something.
 const TELLING_SENT_MIN: u64 = 20;
 /// A router that limits its replies never answers three pings in a row within this time.
-const UNLIMITED_WITHIN: Duration = Duration::from_secs(4);
+const UNLIMITED_WITHIN: Duration = Duration::from_secs(5);
 /// How long a suspicion waits for the routers to show the place of the loss.
 const PLACING_MAX: Duration = Duration::from_secs(90);
 

@@ -701,6 +701,7 @@ fn seeds(default: u64) -> Range<u64> {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn loss_is_announced_in_time_and_blames_no_target() {
     for (percent, interval_s, within_s) in [(20, 10, 300), (20, 1, 300), (30, 1, 120)] {
         for (site, line) in Line::sites().into_iter().enumerate() {
@@ -736,6 +737,17 @@ fn loss_is_announced_in_time_and_blames_no_target() {
                 late <= delays.len() / 100,
                 "{percent}% every {interval_s}s, site {site}: {delays:?}"
             );
+        }
+    }
+}
+
+#[test]
+fn the_router_confirms_the_loss_of_one_network_at_any_interval() {
+    for interval_s in [1, 2, 3, 5, 10] {
+        for seed in seeds(3) {
+            let line = Line { has_manager: true, ..Line::new(&[host(NAS, 80)]) };
+            let log = Line { loss: (36, 100..400), interval_s, length_s: 400, ..line }.run(seed);
+            assert_eq!(log.place(), Some(LossPlace::Line), "every {interval_s}s, seed {seed}");
         }
     }
 }

@@ -46,7 +46,7 @@ impl Log {
     }
 
     /// Returns where the loss was placed, if the line has been degraded.
-    fn place(&self) -> Option<LossPlace> {
+    pub(super) fn place(&self) -> Option<LossPlace> {
         let mut degraded = self.qualities.iter().filter(|(_, quality)| quality.degraded.is_some());
         degraded.next().map(|(_, quality)| quality.figures.place)
     }
