@@ -4,12 +4,13 @@
 //! `agents` of the targets at that address. It ignores the other members, and an empty list.
 
 use std::collections::{BTreeMap, HashSet};
+use std::net::{Ipv4Addr, Ipv6Addr};
 use std::sync::{Arc, LazyLock};
 
 use super::{Location, Roster, Rule};
 use crate::base::json::{self, Field, Value, object_fields};
 use crate::base::keyword::words;
-use crate::base::units::{AddressScope, Cidr};
+use crate::base::units::{AddressScope, Cidr, Host};
 use crate::model::Name;
 use crate::model::config::{BUILT_IN, Fleet, FleetTarget};
 
@@ -179,6 +180,9 @@ impl Placements {
         let known =
             if self.by_address.is_empty() { None } else { self.by_address.get(&key_of(target)) };
         let known = known.map(Arc::as_ref);
+        if target.is_on_loopback() && known.is_none_or(Placement::is_unclaimed) {
+            return self.of_other_spelling(target).or(known).or(Some(&*UNTRIED));
+        }
         let is_in_lan = written_scope(target) == Some(AddressScope::Private)
             && self.lans.iter().any(|lan| {
                 target.address.literal().is_some_and(|address| lan.contains(address.ip()))
@@ -191,6 +195,23 @@ impl Placements {
             return Some(&self.home);
         }
         known.or(is_private.then_some(&*UNTRIED))
+    }
+
+    /// Returns the placement of a loopback address that a host holds under another spelling. Each
+    /// spelling keeps its own entry, because that is where earlier releases look for it.
+    fn of_other_spelling(&self, target: &FleetTarget) -> Option<&Placement> {
+        let hosts = [
+            Host::Ip(Ipv4Addr::LOCALHOST.into()),
+            Host::from("localhost"),
+            Host::Ip(Ipv6Addr::LOCALHOST.into()),
+        ];
+        let mut address = target.full_address();
+        hosts.into_iter().find_map(|host| {
+            address.endpoint.host = host;
+            let placement: &Placement = self.by_address.get(&address.to_string())?;
+            let has_answered = matches!(placement.stage, Stage::Home | Stage::Elsewhere);
+            (has_answered && placement.kept.is_empty()).then_some(placement)
+        })
     }
 
     /// Returns whether the target's address belongs to the manager's LAN.

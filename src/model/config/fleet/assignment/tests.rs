@@ -356,6 +356,19 @@ fn a_loopback_address_stays_with_one_host() {
 }
 
 #[test]
+fn every_spelling_of_a_loopback_address_means_the_same_host() {
+    for (address, expected) in
+        [("localhost:22", "local"), ("[::1]:22", "local"), ("localhost:23", "attic")]
+    {
+        let mut play = loopback_play();
+        play.see("+++++");
+        play.fleet = Play::new(&format!(r#""new {address}", "ssh 127.0.0.1:22""#)).fleet;
+        play.fleet.assign(Some(&play.placements));
+        assert_eq!(play.see("+cccc"), expected, "{address}");
+    }
+}
+
+#[test]
 fn a_new_agent_gets_a_failing_loopback_address_only_if_it_is_on_that_host() {
     for (outcomes, expected) in [("-+++c", "local"), ("-++++", "attic local")] {
         let mut play = loopback_play();
