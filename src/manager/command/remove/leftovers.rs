@@ -16,30 +16,44 @@ pub(super) fn describe(fleet: &Fleet, words: &[String]) -> Vec<String> {
     let mut rest = fleet.clone();
     let mut members = Vec::new();
     for group in rest.groups.iter_mut().filter(|group| selects(&patterns, &group.name)) {
-        let agents = if group.agents.is_empty() { "" } else { " agents=" };
-        let login = if group.token_file.is_none() { "" } else { " token_file=" };
-        if !agents.is_empty() || !login.is_empty() {
-            commands.push(hint::manager(&format!("set group:{}{agents}{login}", group.name)));
-        }
         members.append(&mut group.agents);
     }
+    // These never leave their group, because an agent without one gets other people's targets.
+    members.retain(|agent| agent.as_str() != BUILT_IN && rest.groups_of(agent).is_empty());
+    let mut groups = Vec::new();
+    for group in fleet.groups.iter().filter(|group| selects(&patterns, &group.name)) {
+        let own = group.agents.iter().filter(|agent| members.contains(agent));
+        let own: Vec<&str> = own.map(Name::as_str).collect();
+        let mut settings = String::new();
+        if own.len() < group.agents.len() {
+            settings += &format!(" agents={}", own.join(","));
+        }
+        if group.token_file.is_some() {
+            settings += " token_file=";
+        }
+        if !settings.is_empty() {
+            commands.push(hint::manager(&format!("set group:{}{settings}", group.name)));
+        }
+        groups.push(Selector::new(Section::Group, group.name.as_str()));
+    }
+
     let mut agents = Vec::new();
     let mut obstacles = Vec::new();
-    for agent in members.iter().filter(|agent| agent.as_str() != BUILT_IN) {
-        if rest.groups_of(agent).is_empty() {
-            match rest.remove_agent(agent) {
-                Ok(true) => agents.push(Selector::new(Section::Agent, agent.as_str())),
-                Ok(false) => {}
-                Err(reason) => {
-                    obstacles.push(format!("agent:{agent} can't be removed yet, because {reason}"))
-                }
+    for agent in &members {
+        match rest.remove_agent(agent) {
+            Ok(true) => agents.push(Selector::new(Section::Agent, agent.as_str())),
+            Ok(false) => {}
+            Err(reason) => {
+                obstacles.push(format!("agent:{agent} can't be removed yet, because {reason}"))
             }
         }
     }
-    commands.extend(remove_command(&agents));
+    if !agents.is_empty() {
+        commands.extend(remove_command(&[groups, agents].concat()));
+    }
 
     if commands.is_empty() {
-        return Vec::new();
+        return obstacles;
     }
     let mut lines = vec![
         "the group keeps its agents, receivers and login; if it has left for good, also run:"
@@ -103,14 +117,26 @@ mod tests {
         let fleet = parse_fleet(FLEET, KeyRule::Waived).unwrap();
         let commands = [
             "remove alert:own alert:mixed",
-            "set group:garage agents= token_file=",
-            "remove agent:pi",
+            "set group:garage agents=pi token_file=",
+            "remove group:garage agent:pi",
         ];
         assert_eq!(
             describe(&fleet, &["group:garage".into()])[1..],
             commands.map(|it| format!("  tcpmon-manager {it}"))
         );
         assert!(describe(&fleet, &["*".into()]).is_empty());
+    }
+
+    #[test]
+    fn the_last_agent_is_removed_without_leaving_its_group_first() {
+        let mut fleet = parse_fleet(FLEET, KeyRule::Waived).unwrap();
+        fleet.groups[0].agents.truncate(1);
+        let words = ["group:garage", "agent:pi"].map(String::from);
+        assert!(!describe(&fleet, &words[..1]).concat().contains("agents="));
+        assert!(fleet.clone().remove(&words[1..]).is_err());
+        assert!(fleet.clone().remove(&["group:shop", "agent:pi"].map(String::from)).is_err());
+        fleet.remove(&words).unwrap();
+        assert_eq!(fleet.names(Section::Agent), ["hub"]);
     }
 
     #[test]

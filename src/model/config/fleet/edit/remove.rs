@@ -66,6 +66,7 @@ impl Fleet {
                 removed.others.push(window);
             }
         }
+        self.release_agents(&target_words, &removed.others);
         self.remove_others(&removed.others)?;
         problems.extend(self.dangling_references(&removed.targets));
         fail_on_problems(problems)?;
@@ -86,6 +87,19 @@ impl Fleet {
         }
         self.maintenance = windows;
         emptied
+    }
+
+    /// Takes the agents among `entries` out of the groups that `words` have emptied, so that even a
+    /// group's last agent can go. If that took two edits, it would get other targets in between.
+    fn release_agents(&mut self, words: &[String], entries: &[Selector]) {
+        let patterns: Vec<Pattern> = words.iter().filter_map(|word| word.parse().ok()).collect();
+        for group in &mut self.groups {
+            if patterns.iter().any(|pattern| pattern.matches_group(&group.name)) {
+                group
+                    .agents
+                    .retain(|it| !entries.contains(&Selector::new(Section::Agent, it.as_str())));
+            }
+        }
     }
 
     fn remove_others(&mut self, entries: &[Selector]) -> Result<(), String> {
