@@ -434,3 +434,16 @@ fn urgent_changes_neither_the_catalogue_nor_what_agents_are_sent() {
         }
     }
 }
+
+#[test]
+fn yes_and_no_mean_true_and_false_only_where_text_is_refused() {
+    let with = |keys: &str| format!(r#"{{"targets":[{{"name":"a","address":"h:1"{keys}}}]}}"#);
+    for (command, keys) in [
+        ("a~alerts=off~paused=on", r#","alerts":false,"paused":true"#),
+        ("a~alerts=No~paused=yes", r#","alerts":false,"paused":true"#),
+        ("a~title=off~tags=no", r#","title":"off","tags":["no"]"#),
+    ] {
+        assert_edit(&with(""), command, &with(keys));
+    }
+    assert!(set(&mut fleet(&with("")), "a~retries=off", None).is_err());
+}
