@@ -53,6 +53,8 @@ pub(crate) const HAS_DATA: &str = "has data";
 pub const FORGET: &str = "forget data";
 /// Request for the names of the targets that don't seem to have ever been up, one per line.
 pub(crate) const NEVER_UP: &str = "never up";
+/// Request for the names of the targets without history from before a time, which follows in milliseconds.
+pub(super) const NEW_SINCE: &str = "new since";
 /// Request for the URLs of the named heartbeats, one per line.
 pub(crate) const HEARTBEAT_URLS: &str = "heartbeat urls";
 /// Request to create an invitation for an agent.

@@ -12,12 +12,12 @@ use crate::base::json::{self, Field};
 use crate::model::Name;
 
 use crate::manager::command::control_client::{
-    FORGET, FRAME, FREE_AGENT, HAS_DATA, HEARTBEAT_URLS, INVITE, LOAD, NEVER_UP, REVOKE, SUMMARY,
-    TOKEN_FILE,
+    FORGET, FRAME, FREE_AGENT, HAS_DATA, HEARTBEAT_URLS, INVITE, LOAD, NEVER_UP, NEW_SINCE, REVOKE,
+    SUMMARY, TOKEN_FILE,
 };
 use crate::manager::command::remove::{self, forget};
 use crate::manager::command::{
-    alert, glance, invite, reload, report, shared_page, silence, status,
+    add, alert, glance, invite, reload, report, shared_page, silence, status,
 };
 use crate::manager::display::view;
 use crate::manager::runtime::Core;
@@ -72,6 +72,7 @@ pub(super) fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String>
         [shared_page::REQUEST] => shared_page::handle_request(core),
         [glance::REQUEST, names @ ..] => Ok(glance::handle_request(core, names)),
         [NEVER_UP] => Ok(remove::handle_never_up(core)),
+        [NEW_SINCE, since] => add::undo::handle_new_since(core, since),
         [HAS_DATA, selectors @ ..] => Ok(forget::handle_has_data(core, selectors)),
         [FORGET, words @ ..] => forget::handle_forget(core, words),
         ["alert", "test", name] => alert::handle_test(core, name),

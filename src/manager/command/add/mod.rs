@@ -6,26 +6,26 @@ mod preview;
 mod rows;
 mod twins;
 mod typed;
+pub(super) mod undo;
 
 use std::collections::HashSet;
 use std::io::{self, IsTerminal};
+use std::path::Path;
 use std::process::ExitCode;
 
-use crate::base::error::Result;
+use crate::base::error::{Error, Result};
 use crate::base::hint;
 use crate::base::json::{self, Object};
 use crate::base::text::escape_lines;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
-use crate::manager::command::control_client::restore_command;
 use crate::manager::command::editor::{FleetEditor, JSON, heartbeat_names};
 use crate::manager::command::glance;
-use crate::manager::command::remove::keep_previous;
 use crate::model::Name;
 use crate::model::config::edit::Setting;
 use crate::model::config::{Fleet, FleetTarget, TARGETS_MAX};
 use crate::model::heartbeat::PATH_PREFIX;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
-use crate::sys::terminal;
+use crate::sys::{clock, terminal};
 use preview::SHOWN_TARGETS_MAX;
 
 pub(super) use list::{add_list, read_list};
@@ -39,7 +39,6 @@ old_names!(in_manager_command_add);
 /// Maximum number of names that a message lists.
 const LISTED_NAMES_MAX: usize = 8;
 const DRY_RUN: &str = "--dry-run";
-const EMPTY_FLEET: &[u8] = b"{ \"targets\": [] }\n";
 
 pub const ADD: Program = Program {
     name: "tcpmon-manager add",
@@ -90,7 +89,8 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
     let add = |fleet: &mut Fleet| {
         let mut outcome = match &list {
             Some(list) => add_list(fleet, list, group.as_ref())?,
-            None => add_typed(fleet, args.positionals(), group.as_ref())?,
+            None => add_typed(fleet, args.positionals(), group.as_ref())
+                .map_err(|error| Error::new(format!("{error}{}", file_hint(args.positionals()))))?,
         };
         if !settings.is_empty() {
             fleet.set_added_targets(outcome.added.len(), &outcome.present, &settings)?;
@@ -99,6 +99,7 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
             }
         }
         outcome.ignored.extend(group.as_ref().and_then(|group| fleet.new_group_warning(group)));
+        outcome.is_dry_run = args.flag(DRY_RUN);
         outcome.describe_new_targets(fleet, &editor.placements(fleet));
         Ok(outcome)
     };
@@ -107,6 +108,7 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
         return finish(&outcome, describe_dry_run(args, editor, &outcome, &fleet));
     }
 
+    let started = clock::wall();
     let edited = editor.edit(|fleet| {
         let outcome = add(fleet)?;
         let targets = if args.flag("--json") { named_targets(fleet, &outcome) } else { Vec::new() };
@@ -115,7 +117,7 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
     let (outcome, targets) = &edited.output;
     let mut undo = String::new();
     if list.is_some() && !outcome.added.is_empty() {
-        undo = describe_undo(editor, outcome, edited.previous.as_deref());
+        undo = undo::describe(editor, &outcome.added, edited.previous.as_deref(), started);
     }
     let text = if args.flag("--json") {
         let instructions = editor.heartbeat_urls(&heartbeat_names(targets))? + &undo;
@@ -159,21 +161,12 @@ fn describe_dry_run(
     })
 }
 
-/// Returns the line that says how to undo an import into a file with the `previous` content. For a long
-/// list, it saves that content, to keep the command short.
-fn describe_undo(
-    editor: &FleetEditor<'_>,
-    outcome: &AddOutcome,
-    previous: Option<&[u8]>,
-) -> String {
-    if outcome.added.len() > SHOWN_TARGETS_MAX {
-        if let Ok(copy) = keep_previous(editor, previous.unwrap_or(EMPTY_FLEET)) {
-            let command = restore_command(&copy, &editor.path);
-            return format!("to undo this before the next edit, run: {command}\n");
-        }
-    }
-    let names: Vec<&str> = outcome.added.iter().map(String::as_str).collect();
-    format!("to undo this, run: {}\n", hint::command("tcpmon-manager remove", &names))
+/// Returns what to append to an error if one of the `words` names a file instead of a target.
+fn file_hint(words: &[String]) -> String {
+    let file = words.iter().find(|word| Path::new(word).is_file());
+    file.map_or(String::new(), |file| {
+        format!("\nto import a file, pass it as input in a shell: add - <{}", hint::quote(file))
+    })
 }
 
 /// Waits for the first results of the new targets that a running manager probes, and describes them.

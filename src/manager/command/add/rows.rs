@@ -60,6 +60,8 @@ pub struct AddOutcome {
     site_hints: Vec<String>,
     /// What to do about the skipped rows, and about likely mistakes.
     pub(super) remedies: BTreeSet<&'static str>,
+    /// Whether the new targets won't be saved, so that no other command can change them.
+    pub(super) is_dry_run: bool,
 }
 
 impl AddOutcome {
@@ -77,6 +79,9 @@ impl AddOutcome {
         }
         hints.extend(self.warnings.iter().cloned());
         hints.extend(self.remedies.iter().map(|remedy| remedy.to_string()));
+        if self.is_dry_run && hints.iter().any(|hint| hint.contains("set NAME")) {
+            hints.push("set works on the new targets only once they are added".to_string());
+        }
         hints
     }
 
@@ -152,7 +157,7 @@ impl AddOutcome {
             self.warnings = fleet.describe_all(fleet.targets.iter(), placements);
             let exposed = fleet.exposure_warnings(&fleet.targets, None);
             self.warnings.extend(exposed.iter().map(|warning| format!("warning: {warning}")));
-            self.site_hints = site_hints(&fleet, placements);
+            self.site_hints = site_hints(&fleet, placements, self.is_dry_run);
         }
         // `--set` may have chosen other agents.
         let local = added.iter().filter(|it| self.local.contains(&it.name) && names_built_in(it));
@@ -317,7 +322,7 @@ fn label(row: &Service) -> String {
 }
 
 /// Returns how to limit a target of `fleet` to one site, unless all of them have their agents.
-fn site_hints(fleet: &Fleet, placements: &Placements) -> Vec<String> {
+fn site_hints(fleet: &Fleet, placements: &Placements, is_dry_run: bool) -> Vec<String> {
     let mut hints = Vec::new();
     let open: Vec<_> = fleet.targets.iter().filter(|it| it.probers().is_none()).collect();
     let Some(target) = open.first() else { return hints };
@@ -328,14 +333,21 @@ fn site_hints(fleet: &Fleet, placements: &Placements) -> Vec<String> {
         let name = if rest.is_empty() { first.name.as_str() } else { "NAME" };
         if fleet.agents.iter().any(FleetAgent::is_built_in) {
             let command = hint::manager(&format!("set {name} agents=local"));
-            hints.push(format!("to probe only from the manager's site, run: {command}"));
+            let how = if is_dry_run {
+                "use --set agents=local".into()
+            } else {
+                format!("run: {command}")
+            };
+            hints.push(format!("to probe only from the manager's site, {how}"));
         }
         let mut option = format!("--group {site}");
         if !others.is_empty() {
             option += &format!(" (other sites: {})", format_list(others, LISTED_NAMES_MAX));
         }
-        let command = hint::manager(&format!("set {name} group={site}"));
-        hints.push(format!("to probe only from {site}, use {option}, or run: {command}"));
+        if !is_dry_run {
+            option += &format!(", or run: {}", hint::manager(&format!("set {name} group={site}")));
+        }
+        hints.push(format!("to probe only from {site}, use {option}"));
     }
     if let Some(group) = &target.group {
         let command = hint::manager(&format!("invite NAME --group {group}"));

@@ -434,6 +434,19 @@ fn a_dry_run_shows_every_target_and_writes_nothing() {
     assert_eq!(dir.path().read_dir().unwrap().count(), 0);
 }
 
+#[test]
+fn a_dry_run_advises_options_instead_of_commands() {
+    let text = br#"{"local": true, "agents": [{"name": "pi", "dials_in": true}],
+        "groups": [{"name": "bakery", "agents": ["pi"]}], "targets": []}"#;
+    let mut fleet = parse_fleet(text, KeyRule::Waived).unwrap();
+    let mut outcome = add_list(&mut fleet, "till=h:1", None).unwrap();
+    assert!(outcome.to_string().contains("set till group=bakery"), "{outcome}");
+    outcome.is_dry_run = true;
+    outcome.describe_new_targets(&fleet, &Default::default());
+    let output = outcome.to_string();
+    assert!(output.contains("--group bakery") && !output.contains("set till"), "{output}");
+}
+
 fn one_of<'t>(dice: &mut SeededRng, texts: &[&'t str]) -> &'t str {
     texts[dice.below(texts.len() as u64) as usize]
 }

@@ -160,6 +160,11 @@ impl Catalogue {
         self.by_name.contains_key(name)
     }
 
+    /// Returns whether a target has this name, and none that ever had it has history from before `since`.
+    pub(crate) fn is_new(&self, name: &Name, since: Wall) -> bool {
+        self.knows(name) && self.named(name).all(|it| it.is_forgotten() || it.added() >= since)
+    }
+
     /// Returns whether any pattern matches a current or former target or group. Targets are matched
     /// by their unique name (`label`).
     pub(crate) fn matches_any(&self, patterns: &[Pattern]) -> bool {

@@ -245,6 +245,18 @@ fn results_are_matched_by_agent_name_and_address() {
 }
 
 #[test]
+fn a_target_is_new_only_if_neither_it_nor_its_name_has_a_past() {
+    for (fleets, expected) in [
+        (["b 2", "b 2", "a 1, b 2"], true),
+        (["a 1", "", "a 1"], false),
+        (["a 1 group=g", "", "a 2 group=h"], false),
+        (["b 1", "b 1", "a 1 was=b"], false),
+    ] {
+        assert_eq!(catalogue(&fleets).is_new(&name("a"), Wall(2_500)), expected, "{fleets:?}");
+    }
+}
+
+#[test]
 fn forgetting_covers_one_target_or_the_time_in_one_group() {
     let moves =
         ["a 1 group=g, b 2 group=h, c 3 group=g", "a 1 group=h, c 3 group=g", "c 3 group=g"];
@@ -266,6 +278,7 @@ fn forgetting_covers_one_target_or_the_time_in_one_group() {
         catalogue(&["a 1", ""]).forgetting(&["a".parse().unwrap()], &[name("pi")], Wall(3_000));
     let again = Arc::new(forgotten).updated(&fleet("a 1 was=a"), Wall(4_000));
     assert_eq!(matches(&again, "+1@1000 1500 3500 4500"), "forgotten forgotten a");
+    assert!(again.is_new(&name("a"), Wall(4_000)));
     let is_forgotten = |(text, at)| again.has_forgotten(&name(text), Wall(at));
     assert_eq!(
         [("a", 1_500), ("pi", 1_500), ("b", 1_500), ("a", 4_500)].map(is_forgotten),

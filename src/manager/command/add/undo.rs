@@ -1,0 +1,98 @@
+//! Says how to undo an import, without ever deleting results that are older than it.
+
+use std::collections::HashSet;
+
+use super::LISTED_NAMES_MAX;
+use super::preview::SHOWN_TARGETS_MAX;
+use crate::base::error::{Error, Result};
+use crate::base::hint;
+use crate::base::text::format_list;
+use crate::manager::command::control_client::{NEW_SINCE, restore_command};
+use crate::manager::command::editor::FleetEditor;
+use crate::manager::command::remove::keep_previous;
+use crate::manager::runtime::Core;
+use crate::model::Wall;
+
+const EMPTY_FLEET: &[u8] = b"{ \"targets\": [] }\n";
+
+/// Returns the lines that say how to undo an import into a file with the `previous` content. For a long
+/// list, it saves that content, to keep the command short.
+pub(super) fn describe(
+    editor: &FleetEditor<'_>,
+    added: &[String],
+    previous: Option<&[u8]>,
+    started: Wall,
+) -> String {
+    let names: Vec<&str> = added.iter().map(String::as_str).collect();
+    let is_long = names.len() > SHOWN_TARGETS_MAX;
+    let mut text = match is_long.then(|| keep_previous(editor, previous.unwrap_or(EMPTY_FLEET))) {
+        Some(Ok(copy)) => {
+            let command = restore_command(&copy, &editor.path);
+            format!("to undo this before the next edit, run: {command}\n")
+        }
+        _ => format!("to undo this, run: {}\n", hint::command("tcpmon-manager remove", &names)),
+    };
+    // Without a manager, nothing is being recorded.
+    let Some(ask) = &editor.ask else { return text };
+
+    let answer = ask(&[NEW_SINCE, &started.0.to_string()]).unwrap_or_default();
+    let without_past: HashSet<&str> = answer.lines().collect();
+    let (new, older): (Vec<&str>, Vec<&str>) =
+        names.iter().copied().partition(|name| without_past.contains(name));
+    if older.is_empty() && !is_long {
+        return format!("to undo this, run: {}\n", forget_command(&new));
+    }
+    if !new.is_empty() {
+        let command = forget_command(if is_long { &["NAME..."] } else { &new });
+        text += &format!("to take them out of the reports too, then run: {command}\n");
+    }
+    if !older.is_empty() {
+        let older = format_list(&older, LISTED_NAMES_MAX);
+        text += &format!(
+            "reports will still name {older}; remove --with-data ends that, but may also delete results from before this import\n"
+        );
+    }
+    text
+}
+
+fn forget_command(names: &[&str]) -> String {
+    let mut words = names.to_vec();
+    words.push("--with-data");
+    hint::command("tcpmon-manager remove", &words)
+}
+
+/// Handles [`NEW_SINCE`] in the running manager.
+pub(in crate::manager::command) fn handle_new_since(core: &Core, since: &str) -> Result<String> {
+    let since = Wall(since.parse().map_err(|_| Error::new("expected a time in milliseconds"))?);
+    let fleet = core.fleet();
+    let new = fleet.targets.iter().filter(|target| fleet.catalogue.is_new(&target.name, since));
+    Ok(new.map(|target| format!("{}\n", target.name)).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manager::command::editor::Caller;
+    use crate::model::config::KeyRule;
+
+    #[test]
+    fn only_targets_without_a_past_are_removed_with_their_data() {
+        for (new, expected) in [
+            ("a\nb\nc\n", &["a b --with-data"][..]),
+            ("b\n", &["a b", "b --with-data"]),
+            ("", &["a b"]),
+        ] {
+            let editor = FleetEditor {
+                path: "fleet.json".into(),
+                data: None,
+                key_rule: KeyRule::Waived,
+                ask: Some(Box::new(move |_: &[&str]| Ok(new.to_string()))),
+                caller: Caller::CommandLine { service_hint: String::new() },
+            };
+            let text = describe(&editor, &["a".into(), "b".into()], None, Wall(0));
+            let commands = text.lines().filter_map(|line| line.split("manager remove ").nth(1));
+            assert_eq!(Vec::from_iter(commands), expected, "{text}");
+            assert_eq!(text.contains("still name a"), !new.contains('a'), "{text}");
+        }
+    }
+}
