@@ -13,9 +13,9 @@ use crate::manager::command::editor::{Edited, FleetEditor, JSON, escaped_lines};
 use crate::manager::command::secret_file;
 use crate::manager::command::webhook_format::{self, Advice};
 use crate::manager::fleet_file;
-use crate::model::Name;
-use crate::model::config::edit::{Change, Section, Selector, Setting};
+use crate::model::config::edit::{Change, Section, Selector, Setting, SettingRow};
 use crate::model::config::{Fleet, FleetAgent, PATTERNS_MAX};
+use crate::model::{CheckKind, Name, TargetAddress};
 use crate::sys::cli::{Args, EarlyExit, Program};
 
 /// Maximum number of settings in one command.
@@ -133,6 +133,7 @@ pub(super) fn apply(
         let before = fleet.clone();
         let mut changes = Vec::new();
         for selector in select(fleet) {
+            refuse_port(fleet, &selector, settings)?;
             let result = fleet.set(&selector, settings, loaded.as_ref());
             changes
                 .extend(result.map_err(|error| error + &title_hint(&before, &selector, settings))?);
@@ -143,6 +144,45 @@ pub(super) fn apply(
         }
         Ok(outcome)
     })
+}
+
+/// Fails with the command that changes the port, if `settings` treat it as a key.
+fn refuse_port(fleet: &Fleet, selector: &Selector, settings: &[Setting]) -> Result<()> {
+    let section = selector.section;
+    let port = settings.iter().find(|setting| setting.key == "port");
+    let (Some(port), Section::Target | Section::Agent) = (port, section) else { return Ok(()) };
+    let mut command = "set NAME address=HOST:PORT".to_string();
+    if settings.iter().all(|setting| setting.key != "address") {
+        if let [index] = fleet.find(selector)?[..] {
+            let entry = Selector::new(section, &fleet.names(section)[index]);
+            let address =
+                address_with_port(&entry, &fleet.setting_rows(section, index), &port.value)?;
+            command = format!("set {entry} address={address}");
+        }
+    }
+    let command = hint::manager(&command);
+    Err(Error::new(format!("the port is part of the address; to change it, run: {command}")))
+}
+
+/// Returns the address of `entry`, whose settings are `rows`, with another port. A ping becomes a TCP check.
+pub(super) fn address_with_port(
+    entry: &Selector,
+    rows: &[SettingRow],
+    port: &str,
+) -> Result<String> {
+    let row = rows.iter().find(|row| row.is_set && row.key == "address");
+    let address = row.and_then(|row| row.value.parse::<TargetAddress>().ok());
+    let Some(mut address) = address.filter(|address| !address.kind.is_heartbeat()) else {
+        return Err(format!("{entry} has no setting for a port").into());
+    };
+    let Ok(port @ 1..) = port.parse() else {
+        return Err(Error::new("port: expected a number from 1 to 65535"));
+    };
+    address.endpoint.port = port;
+    if address.kind == CheckKind::Ping {
+        address.kind = CheckKind::Tcp;
+    }
+    Ok(address.to_string())
 }
 
 /// Returns what to append to the error of an edit that was meant to give an entry a title.

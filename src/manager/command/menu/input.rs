@@ -13,9 +13,10 @@ use crate::base::json;
 use crate::base::text::closest_match;
 use crate::base::text::redact::redact_input;
 use crate::manager::command::add::is_setting;
+use crate::manager::command::set::address_with_port;
+use crate::model::Name;
 use crate::model::config::Fleet;
 use crate::model::config::edit::{Section, Selector, Setting, SettingRow, is_target_key};
-use crate::model::{CheckKind, Name, TargetAddress};
 
 pub(super) const HELP: &[&str] = &[
     "  NUMBER or NAME         show and change its settings",
@@ -208,26 +209,10 @@ impl View<'_> {
             if sets_address {
                 return Err(Error::new("the port is part of the address: type address=HOST:PORT"));
             }
-            *setting = Setting::new("address", &self.address_with_port(entry, &setting.value)?);
+            let address = address_with_port(entry, &self.rows(entry)?, &setting.value)?;
+            *setting = Setting::new("address", &address);
         }
         Ok(Request::Set(entry.clone(), settings))
-    }
-
-    /// Returns the address of `entry` with another port. A ping becomes a TCP check.
-    fn address_with_port(&self, entry: &Selector, port: &str) -> Result<String> {
-        let row = self.rows(entry)?.into_iter().find(|row| row.is_set && row.key == "address");
-        let address = row.and_then(|row| row.value.parse::<TargetAddress>().ok());
-        let Some(mut address) = address.filter(|address| !address.kind.is_heartbeat()) else {
-            return Err(format!("{entry} has no setting for a port").into());
-        };
-        let Ok(port @ 1..) = port.parse() else {
-            return Err(Error::new("port: expected a number from 1 to 65535"));
-        };
-        address.endpoint.port = port;
-        if address.kind == CheckKind::Ping {
-            address.kind = CheckKind::Tcp;
-        }
-        Ok(address.to_string())
     }
 
     /// Replaces the numbers and listed names in a command line with what the command expects.
