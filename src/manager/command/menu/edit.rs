@@ -3,7 +3,7 @@
 
 use std::io;
 
-use super::commands::normalize;
+use super::commands::{find_edit_command, normalize};
 use super::input::{HELP, Request, View, typed_setting};
 use super::mail::NewMailReceiver;
 use super::screen::{self, PAGE_ROWS};
@@ -187,7 +187,13 @@ impl Menu<'_> {
         request: Request,
     ) -> io::Result<Redraw> {
         match request {
-            Request::Command(words) => self.run_command(console, &words)?,
+            Request::Command(words) => {
+                self.run_command(console, &words)?;
+                // The notice of an edit would only repeat its output.
+                if find_edit_command(&words[0]).is_none() {
+                    self.print_notices(console)?;
+                }
+            }
             Request::Set(entry, settings) => console.print_outcome(self.set(&entry, &settings))?,
             Request::AskValue(entry, row) => {
                 let prompt = format!("{} [{}]: ", row.key, row.value);

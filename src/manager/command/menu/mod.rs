@@ -113,6 +113,7 @@ impl Menu<'_> {
                 return Ok(words.pop());
             }
             self.run_command(console, &words)?;
+            self.print_notices(console)?;
         }
     }
 
@@ -122,10 +123,13 @@ impl Menu<'_> {
         let summary =
             (self.ask)(&[control_client::SUMMARY]).unwrap_or_else(|error| error.to_string());
         // Take the notices last, because the summary may have waited for agents to send their results.
-        if let Some(core) = self.core {
-            console.print_lines(core.take_notices())?;
-        }
+        self.print_notices(console)?;
         console.print_lines(summary.lines().chain(MAIN))
+    }
+
+    /// Prints what the manager in this process has logged since the last call.
+    fn print_notices(&self, console: &mut Console<'_>) -> io::Result<()> {
+        console.print_lines(self.core.map(|core| core.take_notices()).unwrap_or_default())
     }
 
     /// Tells the user what stops and what continues, and how to resume. Prints nothing if the

@@ -89,7 +89,9 @@ fn transcript(answers: &str, found: &str) -> (String, Vec<(String, String)>) {
         .unwrap();
     let out = String::from_utf8(out).unwrap().replace(&place, "DIR");
     // What the link to an agent notices comes when it comes.
-    let out = out.split_inclusive('\n').filter(|line| !line.starts_with("agent attic"));
+    let out = out.split_inclusive('\n').filter(|line| {
+        !line.starts_with("agent attic") && !line.contains(" was removed from the fleet: ")
+    });
     let out: String = out.collect();
     assert!(!out.contains('\x1b'), "{out:?}");
     let mut written = read_files(dir.path());
@@ -526,5 +528,55 @@ fn a_faulty_fleet_file_is_no_list() {
     ] {
         fs::write(&path, text).unwrap();
         assert_eq!(import::read_list(&path).is_some(), is_list, "{text}");
+    }
+}
+
+/// Types `answers` into the menu of `core`, which logs the name of each request. Returns the output.
+fn run_logging_requests(core: &Arc<Core>, answers: &str) -> String {
+    let ask = |words: &[&str]| {
+        core.notice(format!("asked for {}", words[0]));
+        Ok(String::new())
+    };
+    let menu = Menu {
+        path: core.data().join("fleet.json"),
+        data: core.data().to_path_buf(),
+        key_rule: KeyRule::Waived,
+        core: Some(core),
+        ask: &ask,
+        confirms: false,
+        zone: None,
+    };
+    let input = lines(io::Cursor::new(answers.to_string())).unwrap();
+    let mut out = Vec::new();
+    menu.run(&mut Console::new(&input, &mut out)).unwrap();
+    String::from_utf8(out).unwrap()
+}
+
+#[test]
+fn a_notice_appears_before_the_next_prompt() {
+    let dir = TempDir::new().unwrap();
+    let core = Core::assemble(ManagerOptions::of_test(dir.path()), None).unwrap();
+    let out =
+        run_logging_requests(&core, "add a=127.0.0.1:1\nremove b\n2\nremove b\nstatus --help\n");
+    for prompt in ["menu>", "config>"] {
+        let expected = format!("asked for {}\n{prompt}", control_client::NEVER_UP);
+        assert!(out.contains(&expected), "{out}");
+    }
+}
+
+#[test]
+fn a_common_mistake_is_answered_with_what_works() {
+    for (line, expected) in [
+        ("set web port=2", "run: set web address=127.0.0.1:2\n"),
+        ("set w* port=2", "run: set web address=127.0.0.1:2\n"),
+        ("set * port=2", "run: set NAME address=HOST:PORT\n"),
+        ("set web port=0", "expected a number from 1 to 65535"),
+        ("add DIR/new.json", "add - <"),
+    ] {
+        let (out, _) = transcript(
+            &format!("1\nDIR/new.json\nweb=127.0.0.1:1 db=127.0.0.1:3\n\n\n{line}\n"),
+            "",
+        );
+        assert!(out.contains(expected) && !out.contains("unknown key"), "{out}");
     }
 }
