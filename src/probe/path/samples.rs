@@ -21,6 +21,9 @@ pub(super) fn add_probe(
     }
     if probe.response == Response::Unanswered {
         meter.record_response(address.ip, false, probe.started);
+        if probe.is_datagram {
+            meter.record_failed_datagram(address.ip, probe.started, now);
+        }
     }
     if let Some(slow) = probe.slow_ip {
         meter.record_probe(slow.to_canonical(), probe.target, FirstPacket::Lost, probe.started);

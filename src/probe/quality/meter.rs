@@ -9,6 +9,7 @@ use std::time::Duration;
 use super::figures;
 use super::heavy_loss::RECOVERY;
 use super::hosts::{Hosts, PROBE_SPACING};
+use super::ping_limit::PAUSE;
 use super::sampler::{FAST_PACE, Sampler};
 use super::samples::{Fate, GATEWAY, HOSTS, ROUTER, SETTLED_AFTER, Sample, Source};
 use super::symptoms::{Degradation, Episode, SymptomWatch};
@@ -29,6 +30,8 @@ const FIRST_PERIOD: Duration = Duration::from_secs(15);
 const CALM_PERIOD_MAX: Duration = Duration::from_secs(300);
 /// If a ping's timeout is noticed this late, the agent was too busy to see a reply.
 const OVERLOADED_AFTER: Duration = Duration::from_millis(1500);
+/// A host that has been silent for longer has had its failure confirmed.
+const NEW_FAILURE_WITHIN: Duration = Duration::from_secs(30);
 /// The time between connections that measure a degraded line.
 const DEGRADED_CONNECTION_PACE: Duration = Duration::from_secs(20);
 /// How far a handshake may be from a whole number of retransmission timeouts, beyond the round-trip
@@ -281,6 +284,16 @@ impl LineMeter {
         {
             host.unanswered_at = host.unanswered_at.max(Some(sent));
             self.unanswered.record_miss(&self.hosts, sent);
+        }
+    }
+
+    /// Records that a ping or DNS target at `ip` has failed. If the line works, and the host did until just now,
+    /// the extra pings may have used up a firewall's allowance, so they make way for the next attempt.
+    pub fn record_failed_datagram(&mut self, ip: IpAddr, sent: Mono, now: Mono) {
+        let host = self.hosts.point_of(ip).and_then(|point| self.hosts.get(point));
+        let is_new = host.is_some_and(|host| now.since(host.seen_at) < NEW_FAILURE_WITHIN);
+        if is_new && self.symptoms.prompt_at > sent {
+            self.sampler.paused_until = now.after(PAUSE);
         }
     }
 

@@ -20,7 +20,7 @@ const LOST_WITHIN: Duration = Duration::from_secs(120);
 const EVIDENCE_MIN: f64 = 2.4;
 const RATE_MIN: f64 = 0.04;
 /// A trial begins with this pause, in which a firewall's allowance recovers.
-const PAUSE: Duration = Duration::from_secs(4);
+pub(super) const PAUSE: Duration = Duration::from_secs(4);
 /// The loss is real once a trial has lost as much as this many packets would have before it.
 const TRIAL_PACKETS: f64 = 4.0;
 /// The loss has stopped once a trial has lost this many packets fewer than expected.

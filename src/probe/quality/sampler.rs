@@ -41,6 +41,8 @@ pub(super) struct Sampler {
     /// Each extra ping moves this time ahead by its share of the budget.
     paid_until: Mono,
     pub last_round: Mono,
+    /// Until this time, only regular and requested pings are sent.
+    pub paused_until: Mono,
     /// When a host was last measured by a probe or a regular ping.
     pub measured_at: Mono,
     /// Whether one round was requested to test the line.
@@ -80,7 +82,9 @@ impl Sampler {
     pub fn round_at(&self, watch: &SymptomWatch) -> Mono {
         match self.round_pace(watch) {
             _ if self.wants_round => self.last_round.after(FAST_PACE),
-            Some(pace) if !watch.limit.is_on_trial() => self.last_round.after(pace),
+            Some(pace) if !watch.limit.is_on_trial() => {
+                self.last_round.after(pace).max(self.paused_until)
+            }
             _ => self.measured_at.after(IDLE_PACE),
         }
     }
@@ -128,7 +132,8 @@ impl Sampler {
             None if watch.has_sampled_symptom() && !may_be_gap => last.after(RELAXED_PACE),
             None => last.after(FAST_PACE),
         };
-        let earliest = paced.max(self.paid_until.before(CREDIT).min(last.after(SLOW_PACE)));
+        let affordable_at = self.paid_until.before(CREDIT).min(last.after(SLOW_PACE));
+        let earliest = paced.max(affordable_at).max(self.paused_until);
         let due = hosts.iter().filter_map(|(point, host)| {
             Some((sample_due(point, host, watch, earliest)?, host.pinged_at, point))
         });

@@ -329,6 +329,22 @@ fn a_firewall_that_limits_pings_causes_no_symptom_and_no_outage() {
 }
 
 #[test]
+fn sampling_makes_way_for_the_retries_of_a_ping_target() {
+    let mut hosts = THREE_NETWORKS.map(|address| host(address, 0)).to_vec();
+    hosts.extend([host("192.7.2.10", 443), host("192.8.2.10", 443)]);
+    for seed in seeds(20) {
+        let line = Line {
+            cuts: std::iter::once(100..104 + seed % 8).collect(),
+            ping_limit: Some(1),
+            has_slow_failures: true,
+            length_s: 400,
+            ..Line::new(&hosts)
+        };
+        assert!(line.run(seed).longest_streak < 3, "seed {seed}");
+    }
+}
+
+#[test]
 fn real_loss_is_found_behind_a_firewall_that_limits_pings() {
     for seed in seeds(3) {
         let cuts = std::iter::once(100..111).collect();
