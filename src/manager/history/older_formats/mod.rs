@@ -3,3 +3,4 @@
 //! They answer for time that has neither records nor an archived day, and a rollback needs them.
 
 pub(super) mod days;
+pub(super) mod sites;
