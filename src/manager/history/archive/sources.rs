@@ -152,14 +152,16 @@ impl Sources {
         self.decisions = self.current_decisions(day, evidence);
     }
 
-    /// Extends `day` to the nearest records on both sides. If none follows, any later record can
-    /// explain why.
+    /// Extends `day` to the nearest records on both sides. If a side has none, any record that
+    /// arrives there can explain why.
     fn context(&self, day: Span) -> Span {
         let spans = self.stretches.iter().map(|stretch| stretch.span);
         let before = spans.clone().map(|span| span.until).filter(|at| *at <= day.from).max();
+        let began_earlier = spans.clone().any(|span| span.from < day.from);
         let after = spans.map(|span| span.from).filter(|at| *at >= day.until).min();
         Span {
-            from: before.map_or(day.from, |at| at.offset_by(-1)),
+            from: before
+                .map_or(if began_earlier { day.from } else { Wall(0) }, |at| at.offset_by(-1)),
             until: after
                 .map_or(if self.continues_after(day) { day.until } else { Wall::LAST }, |at| {
                     at.offset_by(1)
