@@ -126,12 +126,7 @@ impl<'r> LineFindings<'r> {
             (None, None) => "neither down nor poor".to_string(),
         };
         let mut text = format!("In {measured} of measurements, the line was {verdict}.");
-        if !self.site.unanswered.is_empty() {
-            let length = format_spaced_length(self.site.unanswered.total_ms());
-            text += &format!(
-                " For another {length}, no public host answered, so the line may have been down."
-            );
-        }
+        text.extend(self.describe_unanswered());
         if let Some(outage) = worst(&self.outages) {
             let times =
                 self.describe_times(outage.from, millis(outage.length), outage.until.is_some());
@@ -139,6 +134,18 @@ impl<'r> LineFindings<'r> {
         }
         text.extend(self.describe_worst_poor());
         text
+    }
+
+    /// Describes the time in which nothing is known about the line, because every far end was down.
+    fn describe_unanswered(&self) -> Option<String> {
+        let time = &self.site.unanswered;
+        let longest = time.iter().max_by_key(|span| span.until.since(span.from))?;
+        let subject = if time.iter().count() == 1 { "That" } else { "The longest such time" };
+        Some(format!(
+            " For another {}, no public host answered, so the line may have been down. {subject} began {}.",
+            format_spaced_length(time.total_ms()),
+            self.report.describe_moment(longest.from)
+        ))
     }
 
     /// Describes the poor period that has the worst incident, with each of its symptoms.
@@ -161,7 +168,14 @@ impl<'r> LineFindings<'r> {
         let ms = self.poor.overlap_ms(period.from, period.until);
         let has_ended = incidents.clone().all(|incident| incident.until.is_some());
         let times = self.describe_times(period.from, ms, has_ended);
-        Some(format!(" The worst poor period {times}, with {}.", extents.join(" and ")))
+        let mut text = format!(" The worst poor period {times}, with {}.", extents.join(" and "));
+        if self.down.overlap_ms(period.from, period.until) > 0 {
+            text += " That length leaves out the time in which the line was down.";
+            if incidents.clone().any(|incident| incident.symptom() == Some(Symptom::DropOuts)) {
+                text += " The drop-outs include the short outages.";
+            }
+        }
+        Some(text)
     }
 
     fn describe_times(&self, from: Wall, ms: u64, has_ended: bool) -> String {

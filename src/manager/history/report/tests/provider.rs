@@ -140,7 +140,8 @@ fn congested(at: Wall) -> LineQuality {
 fn a_congestion_counts_once_without_its_downtime_and_names_both_symptoms() {
     let fault = |at: Wall| (at.0 % DAY == 18 * HOUR).then(|| cut(at));
     let report = report_with_faults(1, "UTC", &|at| Some(congested(at)), &fault);
-    let texts = ["poor once, for 1 h 59 min", "packet loss and 800ms latency"];
+    let texts =
+        ["poor once, for 1 h 59 min", "packet loss and 800ms latency", "That length leaves out"];
     assert_has(&report, &[Format::Text, Format::Html, Format::Json], &texts);
     assert_has(
         &report,
@@ -164,7 +165,7 @@ fn time_without_any_response_is_unmeasured_unless_it_is_an_outage() {
     assert_has(
         &unknown,
         &[Format::Text, Format::Html],
-        &["may have been down", "because no public host answered"],
+        &["may have been down. That began on", "because no public host answered"],
     );
     assert!(!unknown.text().contains("add a public target"));
     let down = report_with_faults(1, "UTC", &quality, &|at| is_silent(at).then(|| cut(at)));
