@@ -334,7 +334,7 @@ fn describe_outages(site: &str, outages: &[SiteOutage]) -> Option<String> {
         }
         let alike = outages.iter().filter(|outage| outage.is_like(first));
         let mut length = format_incident_length(alike.clone().map(SiteOutage::length).sum());
-        if let count @ 2.. = alike.count() {
+        if let count @ 2.. = alike.clone().count() {
             length += &format!(" in {count} outages");
         }
         let mut text = match first.cause {
@@ -353,7 +353,9 @@ fn describe_outages(site: &str, outages: &[SiteOutage]) -> Option<String> {
             SiteCause::Unknown => format!("{site} was down for {length}, for an unknown reason"),
         };
         if let Some(evidence) = first.describe_evidence() {
-            text += &format!(" ({evidence})");
+            let is_shared = alike.clone().all(|outage| outage.evidence == first.evidence);
+            let scope = if is_shared { "" } else { "the first time, " };
+            text += &format!(" ({scope}{evidence})");
         }
         texts.push(text);
     }
