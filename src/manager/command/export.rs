@@ -12,6 +12,7 @@ use crate::manager::command::args::{
 };
 use crate::manager::command::watch::push_line;
 use crate::manager::command::zone::{ZONE, command_zone};
+use crate::manager::history::reading::has_deleted_records;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::matching::HistoryMatcher;
 use crate::manager::store::replay;
@@ -21,6 +22,9 @@ use crate::model::record::{Body, Record};
 use crate::model::{Name, NameInterner, Wall};
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
+
+const DELETED: &str = "some records from this period were deleted to stay within --history-limit; \
+                       `tcpmon-manager report` also reads the archive";
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-manager export",
@@ -41,8 +45,12 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let (since, until) = period(args, clock::wall(), &command_zone(args, &fleet)?)?;
     let data = existing_data_dir(args)?;
     let mut out = BufWriter::new(io::stdout().lock());
-    write_records(&data, &fleet, &selection, Span { from: since, until }, &mut out)?;
+    let window = Span { from: since, until };
+    write_records(&data, &fleet, &selection, window, &mut out)?;
     cli::exit_on_write_error(out.flush());
+    if has_deleted_records(&data, window).unwrap_or(false) {
+        let _ = writeln!(io::stderr(), "warning: {DELETED}");
+    }
     Ok(String::new())
 }
 

@@ -13,7 +13,7 @@ mod older_formats;
 pub(crate) mod past_outages;
 mod probe_counts;
 pub(crate) mod pruning;
-mod reading;
+pub(crate) mod reading;
 pub mod report;
 pub(crate) mod runs;
 pub mod scope;

@@ -35,6 +35,17 @@ pub(super) fn histories(data: &Path, catalogue: &Catalogue) -> Result<Vec<(Name,
     Ok(all)
 }
 
+/// Returns whether any agent's records from `period` were deleted to stay within the history's limit.
+pub(crate) fn has_deleted_records(data: &Path, period: Span) -> Result<bool> {
+    for (agent, id, _) in replay::histories(data)? {
+        let deleted = StoredHistory::open(data, &agent, id)?.deleted_period()?;
+        if deleted.is_some_and(|deleted| deleted.overlap(period).is_some()) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 pub(super) fn newest_header(archive: &ArchiveDir) -> Result<Option<Header>> {
     Ok(archive.days()?.into_iter().rev().find_map(|day| Header::read_file(archive, day)))
 }

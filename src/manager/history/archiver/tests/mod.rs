@@ -8,6 +8,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::base::error::Error;
+use crate::manager::history::reading::has_deleted_records;
 use crate::manager::history::report::{self, Format, Report, ReportRequest};
 use crate::manager::history::trends::Trends;
 use crate::manager::shared::ManagerOptions;
@@ -203,7 +204,9 @@ fn whole_days_stay_exact_when_their_records_are_summarised_and_deleted() {
     assert_eq!(data.archive(), [Change::Added; 8]);
     data.summarise();
     assert_same(&expected, &data.json(hours(0, 72)), 0, &[], "summarised");
+    assert!(!has_deleted_records(data.path(), hours(0, 24)).unwrap());
     data.delete_records(END);
+    assert!(has_deleted_records(data.path(), hours(0, 24)).unwrap());
     assert_eq!(data.archive(), []);
     assert_same(&expected, &data.json(hours(0, 72)), 0, &[], "deleted");
 }
