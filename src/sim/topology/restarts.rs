@@ -17,7 +17,6 @@ pub const KNOWN_DIFFERENCES: &[(u64, &str)] = &[
     (478, "a cut 11 s after a router's reboot is taken for the line's startup"),
     (575, "a cut that ends 2 min after a switch's reboot is taken for the line's startup"),
     (513, "a power cut of 24 s during a cut measures over 30 s, and so counts on its own"),
-    (774, "without targets, only the lost connection could have dated a power cut"),
     // The twin has a real outage of the site that the plain run leaves to the targets.
     (673, "a provider's failure of 29 s is confirmed in time, although a hoster is down too"),
     (997, "a dead provider is an unexplained absence from a manager behind a VPN"),
