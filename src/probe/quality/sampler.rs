@@ -71,6 +71,7 @@ impl Sampler {
     pub fn round_pace(&self, watch: &SymptomWatch) -> Option<Duration> {
         let is_fast = watch.suspicion.is_some_and(|suspicion| suspicion.is_likely)
             && watch.limit.slow_from().is_none()
+            && !watch.limit.is_undecided()
             && self.paid_until.since(self.last_round) < CREDIT + RESERVE;
         if is_fast {
             return Some(FAST_PACE);
