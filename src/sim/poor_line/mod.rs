@@ -110,6 +110,7 @@ fn the_alert_about_a_congestion_names_its_latency_too() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_shortest_gaps_keep_an_incident_going() {
     simulate("", "", |site| {
         site.run(10 * MINUTE, &stuttering);

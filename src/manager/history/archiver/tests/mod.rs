@@ -258,6 +258,7 @@ fn a_corrected_clock_revises_only_the_days_of_its_run() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_damaged_day_is_rebuilt_or_costs_only_itself() {
     let data = Data::new(&World::calm(), None);
     let [all, first] = [72, 24].map(|until| data.json(hours(0, until)));

@@ -230,6 +230,7 @@ fn loss_is_placed_at_the_first_hop_that_shares_it() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn one_lossy_target_stays_unconfirmed() {
     for has_ping in [true, false] {
         for has_manager in [true, false] {
