@@ -13,15 +13,13 @@ use crate::model::stats::Spans;
 /// few seconds, which tips a rule that is at its threshold.
 pub const KNOWN_DIFFERENCES: &[(u64, &str)] = &[
     // The site is down in both runs, but for another cause.
+    (205, "a second reboot of a switch, of 10 s, is noticed in only one of the runs"),
     (320, "a dead provider that follows a router's reboot is taken for the line's startup"),
     (478, "a cut 11 s after a router's reboot is taken for the line's startup"),
     (575, "a cut that ends 2 min after a switch's reboot is taken for the line's startup"),
     (513, "a power cut of 24 s during a cut measures over 30 s, and so counts on its own"),
     // The twin has a real outage of the site that the plain run leaves to the targets.
     (673, "a provider's failure of 29 s is confirmed in time, although a hoster is down too"),
-    (997, "a dead provider is an unexplained absence from a manager behind a VPN"),
-    // The twin has an outage of the site that never happened, in addition to the target's.
-    (397, "the agent is killed while it holds failures that a stray loss may explain"),
     // The twin has a real outage of a server behind a VPN, which the plain run takes for a slow tunnel.
     (378, "between two cuts, the server answers two probes instead of one before it fails"),
 ];
