@@ -159,6 +159,11 @@ impl QualitySummary {
         if self.is_unconfirmed() { self.unconfirmed } else { self.confirmed }
     }
 
+    /// Replaces the packet loss with one that has been proven.
+    pub fn with_loss(self, loss: Ratio) -> QualitySummary {
+        QualitySummary { confirmed: loss, ..self }
+    }
+
     /// Returns whether there is a figure for the loss, but only one point on the path supports it.
     pub fn is_unconfirmed(&self) -> bool {
         self.confirmed.1 == 0 && self.unconfirmed.1 > 0

@@ -12,8 +12,8 @@ use crate::manager::history::site_incidents::{
 use crate::manager::history::sites::SiteReport;
 use crate::model::line::{GatewayQuality, LossPlace};
 use crate::model::maintenance::Span;
-use crate::model::stats::Spans;
-use crate::model::symptom::Symptom;
+use crate::model::stats::{Ratio, Spans};
+use crate::model::symptom::{Extent, Symptom};
 use crate::model::{PathEvidence, RouterState, Wall};
 
 const DAY_MS: u64 = 86_400_000;
@@ -154,18 +154,22 @@ impl<'r> LineFindings<'r> {
         let period = self.poor_periods.iter().find(|period| period.contains(began))?;
         let incidents = self.symptoms.iter().filter(|incident| period.contains(incident.from));
         let usual_us = self.site.quality.and_then(|quality| quality.usual_us());
+        let ms = self.poor.overlap_ms(period.from, period.until);
         let mut extents = Vec::new();
         for symptom in Symptom::ALL {
             let alike = incidents.clone().filter(|incident| incident.symptom() == Some(symptom));
-            let kind = alike.max_by_key(|incident| incident.harm()).map(|incident| incident.kind);
-            let Some(IncidentKind::Degraded(_, extent)) = kind else { continue };
+            let Some(incident) = alike.max_by_key(|incident| incident.harm()) else { continue };
+            let IncidentKind::Degraded(_, extent) = incident.kind else { continue };
             let mut text = extent.describe().unwrap_or_else(|| symptom.name().to_string());
             if let Some(us) = usual_us.filter(|us| extent.is_well_above(*us)) {
                 text += &format!(" instead of the usual {}", format_latency(us));
             }
+            let own_ms = self.poor_ms_of(incident);
+            if own_ms < ms - ms / 20 {
+                text += &format!(" (for {} of it)", format_spaced_length(own_ms));
+            }
             extents.push(text);
         }
-        let ms = self.poor.overlap_ms(period.from, period.until);
         let has_ended = incidents.clone().all(|incident| incident.until.is_some());
         let times = self.describe_times(period.from, ms, has_ended);
         let mut text = format!(" The worst poor period {times}, with {}.", extents.join(" and "));
@@ -176,6 +180,34 @@ impl<'r> LineFindings<'r> {
             }
         }
         Some(text)
+    }
+
+    fn poor_ms_of(&self, incident: &SiteIncident<'_>) -> u64 {
+        let Span { from, until } = incident.span();
+        self.poor.overlap_ms(from, until)
+    }
+
+    /// Returns the quality while the line was poor. Incidents of loss count with their own figures,
+    /// because the minutes in the records begin and end at other times.
+    fn quality_while_poor(&self) -> QualitySummary {
+        let samples = &self.report.samples;
+        let mut spans = Vec::new();
+        let mut lost_ms = 0.0;
+        for incident in &self.symptoms {
+            if let IncidentKind::Degraded(_, Extent::Loss(loss @ Ratio(_, 1..))) = incident.kind {
+                spans.push(incident.span());
+                lost_ms += loss.fraction() * self.poor_ms_of(incident) as f64;
+            }
+        }
+        let quality = samples.during(self.poor.iter());
+        if spans.is_empty() {
+            return quality;
+        }
+        let rest = self.poor.clone().without(&Spans::new(spans));
+        if let loss @ Ratio(_, 1..) = samples.during(rest.iter()).loss() {
+            lost_ms += loss.fraction() * rest.total_ms() as f64;
+        }
+        quality.with_loss(Ratio(lost_ms.ceil() as u64, self.poor.total_ms()))
     }
 
     fn describe_times(&self, from: Wall, ms: u64, has_ended: bool) -> String {
@@ -242,12 +274,12 @@ impl<'r> LineFindings<'r> {
         }
         let rest = self.site.working.clone().without(&self.poor).without(&self.inside);
         let mut phases = Vec::new();
-        for (key, label, time) in [
-            ("while_poor", "While the line was poor", &self.poor),
-            ("during_lan_faults", "During faults of the LAN", &self.inside),
-            ("otherwise", "At other times", &rest),
+        let during = |time: &Spans| self.report.samples.during(time.iter());
+        for (key, label, time, quality) in [
+            ("while_poor", "While the line was poor", &self.poor, self.quality_while_poor()),
+            ("during_lan_faults", "During faults of the LAN", &self.inside, during(&self.inside)),
+            ("otherwise", "At other times", &rest, during(&rest)),
         ] {
-            let quality = self.report.samples.during(time.iter());
             if quality.latency().is_some() {
                 phases.push(Phase { key, label, ms: time.total_ms(), quality });
             }

@@ -155,6 +155,9 @@ fn former_group(catalogue: &Catalogue, patterns: &[Pattern], month: Month) -> Op
     Some(first.filter(|_| groups.len() == 1).cloned())
 }
 
+/// A shorter measurement has so few round trips that a stray one would pass for the highest latency.
+const TELLING_MIN_MS: u64 = 30_000;
+
 impl Report {
     /// Adds the measurements that the agents have not recorded yet to the lines of the sites that
     /// still belong to `selection`, if the report extends to the present.
@@ -172,7 +175,8 @@ impl Report {
                 if minute.latency.is_some() {
                     site.mark_measured(self.until.before(Duration::from_millis(minute.ms)));
                 }
-                if self.audience == Audience::Provider {
+                let is_telling = minute.ms >= TELLING_MIN_MS || self.samples.is_empty();
+                if self.audience == Audience::Provider && is_telling {
                     self.samples.add(minute, self.until);
                 }
             }

@@ -152,6 +152,29 @@ fn a_congestion_counts_once_without_its_downtime_and_names_both_symptoms() {
 }
 
 #[test]
+fn a_poor_period_has_the_loss_of_its_incident() {
+    let whole = report(1, "UTC", &|at| Some(LineQuality { lost: 1, ..congested(at) }));
+    assert_has(&whole, &[Format::Text], &["with 8.0% packet loss and", "800ms  8.0%"]);
+    assert_has(&whole, &[Format::Json], &[r#""duration_ms":7200000,"p50_us":800000,"loss":0.08,"#]);
+
+    let half = report(1, "UTC", &|at| {
+        Some(if at.0 % DAY <= 18 * HOUR { congested(at) } else { evenings(at, LossPlace::Line) })
+    });
+    assert_has(&half, &[Format::Text], &["8.0% packet loss (for 1 h of it) and", "800ms  4.0%"]);
+}
+
+#[test]
+fn the_first_pings_of_a_minute_do_not_set_the_highest_latency() {
+    for (seconds, peak_us) in [(5, 20_000), (40, 800_000)] {
+        let mut report = report(1, "UTC", &|_| Some(evenings(Wall(0), LossPlace::Line)));
+        report.request.now = report.until;
+        let minute = LineQuality { ms: seconds * S, ..evenings(Wall(18 * HOUR), LossPlace::Line) };
+        report.add_unfinished_minutes(&[("attic".parse().unwrap(), minute)], &Default::default());
+        assert_eq!(report.samples.peak().unwrap().0, peak_us);
+    }
+}
+
+#[test]
 fn time_without_any_response_is_unmeasured_unless_it_is_an_outage() {
     let is_silent = |at: Wall| at.0 % DAY == HOUR;
     let quality = |at| {
