@@ -150,6 +150,8 @@ pub(crate) fn line_hints(agent: &AgentStatus) -> Vec<&'static str> {
     let mut hints = Vec::new();
     if agent.line.needs_public_target {
         hints.push(REMEDY);
+    } else if agent.line.is_unanswered {
+        hints.push("No public host answers, so the internet may be down. To tell, this agent needs public targets in three different networks.");
     } else if agent.line.quality.is_unconfirmed() {
         hints.push("Only one far end is measured. To confirm packet loss and be alerted to it, add a public target in another network for this agent.");
     }

@@ -516,6 +516,8 @@ impl LineMeter {
             latency: self.hosts.latency(),
             private: self.hosts.iter().any(|(_, host)| host.is_private),
             slow_us: self.slow_us,
+            // This stays the same throughout a period, which keeps keepalives short.
+            unanswered_ms: self.unanswered.length_at(began).map(millis),
             ..figures::loss(window, &self.symptoms, &self.hosts, self.reported_until, now)
         };
         Quality { figures, degraded: self.degradation().map(|degradation| degradation.since) }

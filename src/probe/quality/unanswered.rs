@@ -44,6 +44,11 @@ impl Unanswered {
         self.since.is_some() && self.misses == 0
     }
 
+    /// If no far end responds now, returns for how long that had been so at the earlier time `at`.
+    pub fn length_at(&self, at: Mono) -> Option<Duration> {
+        self.since.filter(|_| !self.has_ended()).map(|since| at.since(since))
+    }
+
     /// Returns for how long no far end has responded, for a record at `now`.
     pub fn take_length(&mut self, now: Mono) -> Option<Duration> {
         let since = if self.has_ended() { self.since.take() } else { self.since };

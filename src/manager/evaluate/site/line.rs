@@ -43,7 +43,7 @@ words! {
         Up = "up",
         Degraded = "degraded",
         Down = "down",
-        /// The agent is disconnected, its LAN is down, or it knows no public address to measure.
+        /// The agent is disconnected, its LAN is down, or no public host responds to it.
         Unknown = "unknown",
     }
 }
@@ -75,6 +75,8 @@ pub(crate) struct CurrentLine {
     pub is_backup: Option<bool>,
     /// Whether the line is unknown because the agent has no public address to measure.
     pub needs_public_target: bool,
+    /// Whether it is unknown because no far end responds, although nothing proves an outage.
+    pub is_unanswered: bool,
     /// Whether the agent's `ping` can't trace paths.
     pub cannot_trace: bool,
     /// Whether the agent is disconnected because the manager's own network is down.
@@ -148,6 +150,7 @@ impl CurrentLine {
         let unfinished = status.and_then(|status| status.quality);
         // The path to a private address need not cross the line.
         let is_private = unfinished.is_some_and(|quality| quality.private);
+        let is_unanswered = unfinished.is_some_and(|quality| quality.unanswered_ms.is_some());
         let is_measured = records.unmeasured_since(now).is_none();
         let ongoing = records.degraded.ongoing().filter(|_| is_measured);
         let (heavy, others): (Vec<&DegradedPeriod>, Vec<_>) =
@@ -162,7 +165,7 @@ impl CurrentLine {
             Some(since) => (LineState::Down, Some(since)),
             None if unfinished.is_none() => (LineState::Unknown, None),
             None if degraded_since.is_some() => (LineState::Degraded, degraded_since),
-            None if is_private => (LineState::Unknown, None),
+            None if is_private || is_unanswered => (LineState::Unknown, None),
             None => (LineState::Up, None),
         };
 
@@ -171,7 +174,8 @@ impl CurrentLine {
         let addresses =
             addresses.unwrap_or(LineAddresses { public: link.origin, ..LineAddresses::default() });
         let measured = unfinished.map(|unfinished| records.current_quality(unfinished, now));
-        let measured = measured.unwrap_or_default();
+        let is_unanswered = is_unanswered && state == LineState::Unknown && !link.is_lan_down;
+        let measured = measured.filter(|_| !is_unanswered).unwrap_or_default();
         let is_line = !is_private || state == LineState::Degraded;
         let degraded = unfinished.filter(|quality| quality.degraded.is_some());
         let recorded_place = heavy.last().map(|period| period.condition.place).unwrap_or_default();
@@ -205,6 +209,7 @@ impl CurrentLine {
             needs_public_target: status.is_some()
                 && (unfinished.is_none() || is_private)
                 && link.offline_since.is_none(),
+            is_unanswered,
             cannot_trace: status.is_some_and(|status| status.cannot_trace),
             is_manager_offline: link.is_manager_offline,
         }
@@ -615,6 +620,22 @@ mod tests {
             records.current_quality(LineQuality::default(), minute(2)).loss().hundredths(),
             Some(2_970)
         );
+    }
+
+    #[test]
+    fn a_line_is_not_up_while_no_far_end_responds() {
+        for (unanswered_ms, offline_since, expected) in [
+            (None, None, LineState::Up),
+            (Some(0), None, LineState::Unknown),
+            (Some(0), Some(minute(1)), LineState::Down),
+        ] {
+            let quality = Some(LineQuality { unanswered_ms, ..quality(10, 0) });
+            let status = Some(LineStatus { quality, ..LineStatus::default() });
+            let link =
+                LineLink { is_connected: true, offline_since, status, ..LineLink::default() };
+            let line = CurrentLine::new(&LineRecords::default(), link, &[], minute(2));
+            assert_eq!((line.state, line.needs_public_target), (expected, false));
+        }
     }
 
     #[test]
