@@ -325,9 +325,66 @@ impl RunResult {
     }
 }
 
+/// Fails if `text`, which is meant for people, has a word that another has replaced.
+#[cfg(test)]
+#[track_caller]
+pub(crate) fn assert_plain(text: &str) {
+    if let Some(word) = tests::find_retired(text) {
+        panic!("\"{word}\" is a retired word:\n{text}");
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// The words that only logs, JSON, metrics and the headings of columns still have.
+    const RETIRED: &[&str] = &[
+        "away",
+        "cut off",
+        "degraded",
+        "disconnected",
+        "flapping",
+        "intermittent",
+        "line down",
+        "line is down",
+        "line was down",
+        "lost its network",
+        "lost their network",
+        "its network is down",
+        "own network is down",
+        "mute",
+        "muted",
+        "mutes",
+        "no data",
+        "no network",
+        "not ok",
+        "offline",
+        "stale",
+        "unknown",
+        "unobserved",
+        "uplink",
+    ];
+
+    /// Returns a retired word that `text` has. Options and keys, such as `--unobserved`, don't count.
+    pub(super) fn find_retired(text: &str) -> Option<&'static str> {
+        let text = text.to_lowercase();
+        let words = text.split(|it: char| !it.is_alphanumeric() && !matches!(it, '-' | '_'));
+        let spaced = format!(" {} ", Vec::from_iter(words.filter(|it| !it.is_empty())).join(" "));
+        RETIRED.iter().copied().find(|word| spaced.contains(&format!(" {word} ")))
+    }
+
+    #[test]
+    fn retired_words_are_found_in_any_case_but_not_inside_others() {
+        for (text, expected) in [
+            ("nas: No\n  data.", Some("no data")),
+            ("(muted)", Some("muted")),
+            ("--unobserved, uplink_down and takeaway", None),
+        ] {
+            assert_eq!(find_retired(text), expected, "{text}");
+        }
+        assert_plain(NOT_MEASURED);
+    }
 
     #[test]
     fn a_reason_takes_nothing_but_an_http_status_from_the_message() {

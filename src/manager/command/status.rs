@@ -52,7 +52,7 @@ pub const PROGRAM: Program = Program {
     usage: &[
         "tcpmon-manager status [--all | --short | --json | --check] [--zone ZONE] [--data DIR]",
         "tcpmon-manager status TARGET|PATTERN [--json | --check] [--zone ZONE] [--data DIR]",
-        "tcpmon-manager status agent:NAME [--json | --check] [--zone ZONE] [--data DIR]",
+        "tcpmon-manager status SITE|agent:NAME [--json | --check] [--zone ZONE] [--data DIR]",
     ],
     opts: &[
         DATA,
@@ -223,8 +223,8 @@ fn load_failure_notice(core: &Core) -> Option<String> {
     ))
 }
 
-/// Returns the details of the target whose name or address is `selector`, or of the site
-/// `agent:NAME` or `NAME`. Any other `selector` is taken as a pattern that filters the status tables.
+/// Returns the details of the target whose name or address is `selector`, or of the site that it
+/// names. Any other `selector` is taken as a pattern that filters the status tables.
 fn selected_status(
     core: &Core,
     mut snapshot: Snapshot,
@@ -237,8 +237,7 @@ fn selected_status(
         }
     }
 
-    let is_agent = snapshot.agents.iter().any(|agent| agent.name.as_str() == selector);
-    if let Some(name) = selector.strip_prefix(AGENT).or(is_agent.then_some(selector)) {
+    if let Some(name) = selected_agent(selector, &core.fleet()) {
         return site_status(core, &snapshot, name, columns);
     }
 
@@ -246,14 +245,23 @@ fn selected_status(
     Ok(tables(&snapshot, &[], &[], columns))
 }
 
+/// Returns the agent that `selector` stands for: `agent:NAME`, or the name of a site unless a target
+/// has that name.
+fn selected_agent<'a>(selector: &'a str, fleet: &'a Fleet) -> Option<&'a str> {
+    if fleet.targets.iter().any(|target| target.name.as_str() == selector) {
+        return None;
+    }
+    selector.strip_prefix(AGENT).or_else(|| fleet.find_site(selector).map(Name::as_str))
+}
+
 /// Reduces `snapshot` to the targets and agents that `selector` selects. That is a target's name or
-/// address, a pattern, or `agent:NAME`.
+/// address, a pattern, or a site.
 ///
 /// # Errors
 ///
 /// Fails if the fleet has nothing that matches.
 fn narrow(snapshot: &mut Snapshot, selector: &str, fleet: &Fleet) -> Result<()> {
-    if let Some(name) = selector.strip_prefix(AGENT) {
+    if let Some(name) = selected_agent(selector, fleet) {
         let unknown = unknown_agent(snapshot, name);
         snapshot.rows.retain(|row| row.agent.as_str() == name);
         snapshot.agents.retain(|agent| agent.name.as_str() == name);
@@ -384,6 +392,19 @@ fn describe_check(fleet: &Fleet, target: &TargetStatus<'_>, zone: &Zone) -> Stri
 mod tests {
     use super::*;
     use crate::model::config::{KeyRule, parse_fleet};
+
+    #[test]
+    fn a_target_comes_before_a_site_of_the_same_name() {
+        for (target, expected) in [("tv", Some("pi")), ("mum", None)] {
+            let text = format!(
+                r#"{{"agents":[{{"name":"pi","dials_in":true}}],
+                "groups":[{{"name":"mum","agents":["pi"]}}],"targets":["{target} h:1"]}}"#
+            );
+            let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+            assert_eq!(selected_agent("mum", &fleet), expected);
+            assert_eq!(selected_agent("agent:pi", &fleet), Some("pi"));
+        }
+    }
 
     #[test]
     fn a_narrow_terminal_gets_only_the_settings_that_differ_from_the_defaults() {

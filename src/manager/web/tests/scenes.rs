@@ -362,7 +362,7 @@ fn a_partial_outage_invents_no_certificate() {
             .replace(r#""script":"https""#, r#""down_when":"all""#)
     };
     let page = Scene::new(fleet, 1, Situation::Partial).page("/target/wiki");
-    assert_has(&page, &["wiki is up", "down from pi-01"]);
+    assert_has(&page, &["wiki is up", "down from shop-01"]);
     assert!(!page.contains("certificate"), "{page}");
 }
 
@@ -373,8 +373,8 @@ fn a_company_opens_only_the_groups_with_a_problem() {
     for (situation, headline, open_count) in [
         (Situation::Well, "All 122 targets are up", 0),
         (Situation::Outage, "1 <i>of 122 targets</i> is down", 0),
-        (Situation::Away, "No contact with pi-01", 1),
-        (Situation::Degraded, "The line of pi-01 is degraded", 0),
+        (Situation::Away, "No contact with shop-01", 1),
+        (Situation::Degraded, "The line of shop-01 is degraded", 0),
         (Situation::MissedBackup, "1 <i>of 122 targets</i> is down", 0),
         (Situation::Muted, "121 targets are up", 0),
     ] {

@@ -184,7 +184,7 @@ fn a_report_up_to_the_present_includes_the_unfinished_minute() {
         paths.map(|path| {
             let report = ask(&web, path);
             let table = report.split_once("JITTER").unwrap().1;
-            table.lines().find(|line| line.starts_with("north-pi")).unwrap().to_string()
+            table.lines().find(|line| line.starts_with("north ")).unwrap().to_string()
         })
     };
     let before = loss_lines();
@@ -247,7 +247,7 @@ fn sites_stand_above_the_targets_under_their_titles_and_problems_come_first() {
     web.core.board().set_link(&name("north-pi"), link, NOW);
 
     let page = ask(&web, "/");
-    let texts = ["&lt;South&gt;</a> <b>No contact", "north-pi</a> <small>Up", "18 ms", "id=\"t-"];
+    let texts = ["&lt;South&gt;</a> <b>No contact", "north</a> <small>Up", "18 ms", "id=\"t-"];
     let positions = texts.map(|text| page.find(text).expect(text));
     assert!(positions.is_sorted(), "{page}");
 }

@@ -44,7 +44,7 @@ impl FleetGroup {
         let is_built_in = agent.as_str() == BUILT_IN;
         match (&self.title, self.agents.len()) {
             (Some(title), 1) => Some(title.clone()),
-            (None, 1) if is_built_in => Some(self.name.to_string()),
+            (None, 1) if is_built_in || self.name != *agent => Some(self.name.to_string()),
             (Some(title), _) if !is_built_in => Some(format!("{title} ({agent})")),
             _ => None,
         }
@@ -462,8 +462,19 @@ impl Fleet {
         (groups.next().is_none() && first.agents.len() == 1).then_some(&first.name)
     }
 
-    /// Returns what people call the site of `agent`: the title of its group, or else the agent's name.
-    /// Nobody chose the name of the built-in agent, so that is never used.
+    /// Returns the agent of the site that `text` names: by the agent's own name, or else by the name or
+    /// title of its [own group](Fleet::own_group). A title that several sites share names none.
+    pub(crate) fn find_site(&self, text: &str) -> Option<&Name> {
+        let agents = || self.all_agents().map(|agent| &agent.name);
+        let by_name = agents().find(|agent| agent.as_str() == text).or_else(|| {
+            agents().find(|agent| self.own_group(agent).is_some_and(|group| group.as_str() == text))
+        });
+        let mut by_title = agents().filter(|agent| self.site_title(agent, &|_| true) == text);
+        by_name.or_else(|| by_title.next().filter(|_| by_title.next().is_none()))
+    }
+
+    /// Returns what people call the site of `agent`: the title or name of its group, or else the agent's
+    /// name. Nobody chose the name of the built-in agent, so that is never used.
     ///
     /// Only the groups that the reader `may_know` are considered.
     pub(crate) fn site_title(&self, agent: &Name, may_know: &dyn Fn(&Name) -> bool) -> String {
@@ -576,7 +587,9 @@ mod tests {
                 "the manager's site",
             ),
             (r#"{"name":"all","title":"All","agents":["local","pi"]}"#, "pi", "All (pi)"),
-            (r#"{"name":"mum","agents":["pi"]}"#, "pi", "pi"),
+            (r#"{"name":"mum","agents":["pi"]}"#, "pi", "mum"),
+            (r#"{"name":"all","agents":["local","pi"]}"#, "pi", "pi"),
+            (r#"{"name":"a","agents":["pi"]},{"name":"b","agents":["pi"]}"#, "pi", "pi"),
             (r#"{"name":"mum","title":"Mum","agents":["pi"]}"#, "pi", "Mum"),
             (r#"{"name":"hidden","title":"Other","agents":["pi"]}"#, "pi", "pi"),
         ] {
@@ -585,6 +598,22 @@ mod tests {
             let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
             let found = fleet.site_title(&agent.parse().unwrap(), &|it| it.as_str() != "hidden");
             assert_eq!(found, title, "{groups}");
+        }
+    }
+
+    #[test]
+    fn a_site_is_found_by_what_it_is_called() {
+        for (groups, text, agent) in [
+            (r#"{"name":"mum","title":"Mum","agents":["pi"]}"#, "mum", Some("pi")),
+            (r#"{"name":"mum","title":"Mum","agents":["pi"]}"#, "Mum", Some("pi")),
+            (r#"{"name":"mum","title":"Mum","agents":["pi"]}"#, "pi", Some("pi")),
+            (r#"{"name":"pi","agents":["local"]}"#, "pi", Some("pi")),
+            (r#"{"name":"all","agents":["local","pi"]}"#, "all", None),
+        ] {
+            let agents = r#"[{"name":"local"},{"name":"pi","dials_in":true}]"#;
+            let file = format!(r#"{{"agents":{agents},"groups":[{groups}]}}"#);
+            let fleet = parse_fleet(file.as_bytes(), KeyRule::Waived).unwrap();
+            assert_eq!(fleet.find_site(text).map(|name| name.as_str()), agent, "{text}: {groups}");
         }
     }
 

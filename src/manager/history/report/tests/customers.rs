@@ -266,7 +266,7 @@ fn the_customers_document_names_the_sender_and_has_nothing_private() {
     let outage = "19:52:42 UTC 19:52:52 10 s web refused connections";
     assert_has(
         &words(&report),
-        &["From Northwind Call 555", "New cabling", outage, "attic not measured"],
+        &["From Northwind Call 555", "New cabling", outage, "acme not measured"],
     );
     assert_eq!(report.outages[0].cause.as_ref().unwrap().why, FailureKind::Refused);
     for format in Format::ALL {
