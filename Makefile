@@ -12,12 +12,13 @@ BUILD = $(CARGO) build --profile $(PROFILE) --bins
 # Ask cargo for the target directory, because its configuration may change it. `sudo make install` may find no cargo.
 BUILT = $(or $(shell $(CARGO) metadata --no-deps --format-version 1 2>/dev/null | \
     sed 's/.*"target_directory":"\([^"]*\)".*/\1/'),target)/$(PROFILE)
-# `make install` takes the programs from BINS. It installs into PREFIX, SYSCONFDIR and UNITDIR, all below DESTDIR.
+# `make install` takes the PROGRAMS from BINS. It installs into PREFIX, SYSCONFDIR and UNITDIR, all below DESTDIR.
 # The systemd units are omitted if UNITDIR is empty, which is the default on systems other than Linux.
 PREFIX     ?= /usr/local
 SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX)),/etc,$(PREFIX)/etc)
 UNITDIR    ?= $(if $(DESTDIR)$(filter Linux,$(shell uname)),$(PREFIX)/lib/systemd/system)
 BINS       ?= $(BUILT)
+PROGRAMS    = server agent manager
 TARGET     ?= $(shell uname -m)-unknown-linux-musl
 ARCH       ?= $(shell dpkg --print-architecture 2>/dev/null)
 TO = $(DESTDIR)$(PREFIX)
@@ -148,14 +149,14 @@ bench: ## measures speed and memory, and shows the goals; ARGS= selects parts
 	$(CARGO) bench --bench figures -- $(ARGS)
 
 install: ## installs programs, manuals, completions and units: PREFIX= DESTDIR=
-	test -x "$(BINS)/tcpmon-manager" || { echo "install: no programs in $(BINS): run make build first"; exit 1; }
+	test -x "$(BINS)/tcpmon-$(lastword $(PROGRAMS))" || { echo "install: no programs in $(BINS): run make build first"; exit 1; }
 	(umask 022 && mkdir -p $(TO)/bin) 2>/dev/null && test -w $(TO)/bin || { echo "install: can't write to $(TO)/bin: run sudo make install"; exit 1; }
 	install -d $(TO)/bin $(TO)/share/man/man1 $(TO)/share/man/man5 $(TO)/share/doc/tcpmon/examples \
 	    $(TO)/share/bash-completion/completions $(TO)/share/zsh/site-functions $(TO)/share/fish/vendor_completions.d \
 	    $(DESTDIR)$(UNITDIR) $(DESTDIR)$(SYSCONFDIR)/tcpmon
 	umask 022 && sh docs/packaging/man.sh $(TO)/share/man
 	install -m 644 docs/packaging/completion.zsh $(TO)/share/zsh/site-functions/_tcpmon
-	for p in server agent manager; do \
+	for p in $(PROGRAMS); do \
 	    install -m 755 "$(BINS)/tcpmon-$$p" $(TO)/bin && \
 	    install -m 644 docs/packaging/completion.bash $(TO)/share/bash-completion/completions/tcpmon-$$p && \
 	    install -m 644 docs/packaging/completion.fish $(TO)/share/fish/vendor_completions.d/tcpmon-$$p.fish || exit 1; done

@@ -66,6 +66,7 @@ if [ "$1" = remove ]; then
 fi
 
 name=tcpmon-$1
+[ -e "bin/$name" ] || fail "this archive has no $name: run make $1 HOST=USER@ADDRESS on the computer that built it"
 [ ! -e "/usr/bin/$name" ] || fail "the Debian package is installed. Upgrade it, or remove it first: apt remove tcpmon"
 # Prints the name of the archive for this system, whose kernel may have more bits than its programs.
 right_archive() {

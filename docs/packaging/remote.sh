@@ -36,8 +36,8 @@ case $machine in
 "Linux armv6l") target=arm-unknown-linux-musleabihf ;;
 *) echo "remote: $host has the unsupported architecture $machine: see docs/packaging/README.md" >&2; exit 1 ;;
 esac
-STD=rustup sh docs/packaging/dist.sh "$target"
-set -- target/dist/tcpmon-*-"$target".tar.gz
+STD=rustup sh docs/packaging/dist.sh "$target" "$program"
+set -- target/remote/tcpmon-*-"$target".tar.gz
 # Up to 0.6.0, the archive for ARMv7 could have the second name.
 there "$host" "sh -c 'rm -rf tcpmon-*-$target tcpmon-*-armv7-unknown-linux-gnueabihf' && tar -xz" <"$1"
 # sudo may ask for a password, which needs a terminal.

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Builds small, statically linked programs for one target:
-#   sh docs/packaging/static.sh TARGET
+#   sh docs/packaging/static.sh TARGET [PROGRAM]          with PROGRAM, such as agent, builds only that one
 # Rebuilds std without backtraces and unwinding, and links only the code that is used. rustup provides the std source,
 # musl and lld, so no C compiler is needed; Windows targets need Debian's mingw. Where rustup lacks these, as for MIPS,
 # the compiler and std source come from Debian (see debian-rust.sh), and musl and the linker from zig (PyPI). Prints the
@@ -9,7 +9,8 @@
 # STD=rustup uses the prebuilt std, which needs only stable Rust but adds a few hundred KB to each program.
 set -eu
 
-target=${1:?usage: sh docs/packaging/static.sh TARGET}
+target=${1:?usage: sh docs/packaging/static.sh TARGET [PROGRAM]} program=${2-}
+if [ -n "$program" ]; then selection=--bin=tcpmon-$program; else selection=--bins; fi
 cd "$(dirname "$0")/../.."
 case $target in
 x86_64-unknown-linux-musl) zig="x86_64-linux-musl" ;;
@@ -22,7 +23,7 @@ mips-unknown-linux-musl) zig="mips-linux-musl -mcpu=mips32r2+soft_float" ;;
 mipsel-unknown-linux-musl) zig="mipsel-linux-musl -mcpu=mips32r2+soft_float" ;;
 # Earlier releases had this target. Even a static glibc loads its host's modules to look up names, and crashes if
 # those belong to another version.
-armv7-unknown-linux-gnueabihf) exec sh docs/packaging/static.sh armv7-unknown-linux-musleabihf ;;
+armv7-unknown-linux-gnueabihf) exec sh docs/packaging/static.sh armv7-unknown-linux-musleabihf "$program" ;;
 *)
     echo "static: $target: unknown target. The supported targets are:" >&2
     sed -n 's/^\([a-z0-9_]*-[a-z0-9-]*\)) .*/  \1/p' docs/packaging/static.sh >&2
@@ -74,5 +75,5 @@ variable=CARGO_TARGET_$(echo "$target" | tr 'a-z-' 'A-Z_')
 # shellcheck disable=SC2086
 env RUSTC="$(remapped "$rustc" "$out")" $unstable CARGO_TARGET_DIR="$out" "${variable}_LINKER=$linker" \
     RUSTFLAGS="-C target-feature=+crt-static $flags" \
-    cargo build --profile small --bins --target "$target" $std >&2
+    cargo build --profile small "$selection" --target "$target" $std >&2
 echo "$out/$target/small"

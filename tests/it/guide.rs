@@ -333,8 +333,8 @@ fn an_agent_is_installed_on_another_machine() {
     fs::create_dir_all(&scripts).unwrap();
     fs::write(scripts.join("remote.sh"), document("docs/packaging/remote.sh")).unwrap();
     // In place of the programs, the archive has an installer that prints its arguments.
-    let archive = "mkdir -p target/dist tcpmon-1-$1 there && echo 'echo \"installs $*\"' >tcpmon-1-$1/install.sh
-        chmod 755 tcpmon-1-$1/install.sh && tar -czf target/dist/tcpmon-1-$1.tar.gz tcpmon-1-$1";
+    let archive = "mkdir -p target/remote tcpmon-1-$1 there && echo 'echo \"installs $*\"' >tcpmon-1-$1/install.sh
+        chmod 755 tcpmon-1-$1/install.sh && tar -czf target/remote/tcpmon-1-$1.tar.gz tcpmon-1-$1 && echo \"builds $2\"";
     fs::write(scripts.join("dist.sh"), archive).unwrap();
     executable(&session.path("bin/sudo"), "#!/bin/sh\nexec \"$@\"\n");
     // The other machine is a directory.
@@ -345,7 +345,10 @@ fn an_agent_is_installed_on_another_machine() {
         |words: &str| run(&mut session.shell(&format!("sh docs/packaging/remote.sh {words}")));
     let invitation = "tcpmon:[::1]:65434/attic/a+b/c=";
     let installs = format!("installs agent {invitation}\n");
-    remote(&format!("attic agent {invitation}")).code(0).stdout_has(&installs);
+    remote(&format!("attic agent {invitation}"))
+        .code(0)
+        .stdout_has("builds agent\n")
+        .stdout_has(&installs);
     // Nothing of it may become a command there.
     for wrong in ["\"tcpmon:'; touch $HOME/there/x; '\"", "'tcpmon:a b'", "attic"] {
         assert!(
@@ -355,8 +358,34 @@ fn an_agent_is_installed_on_another_machine() {
                 .contains("expected the whole")
         );
     }
-    remote("attic manager ''").code(0).stdout_has("installs manager\n");
+    remote("attic manager ''").code(0).stdout_has("builds manager\ninstalls manager\n");
     assert!(remote("'' agent").code(2).to_string().contains("name the machine"));
+}
+
+#[test]
+fn an_archive_for_one_program_builds_no_other_and_spares_the_full_archive() {
+    let session = Session::new();
+    let source = env!("CARGO_MANIFEST_DIR");
+    run(&mut session.shell(&format!("cd '{source}' && cp -r Makefile Cargo.toml docs ~"))).code(0);
+    executable(&session.path("bin/rustup"), "#!/bin/sh\necho $HOME/bin/rustc\n");
+    executable(&session.path("bin/rustc"), "#!/bin/sh\necho rustc 1.85.0\n");
+    let cargo = r#"#!/bin/sh
+        out=$CARGO_TARGET_DIR/aarch64-unknown-linux-musl/small
+        for name in tcpmon-agent tcpmon-manager tcpmon-server; do
+            case $* in *--bins* | *--bin=$name*) echo "compiles $name" && install -D $0 $out/$name ;; esac
+        done"#;
+    executable(&session.path("bin/cargo"), cargo);
+
+    let dist = "STD=rustup sh docs/packaging/dist.sh aarch64-unknown-linux-musl";
+    for (program, count) in [("", 3), ("manager", 1), ("agent", 1)] {
+        let built = run(session.shell(&format!("{dist} {program}")).env_remove("MAKEFLAGS"));
+        assert_eq!(built.code(0).stderr.matches("compiles").count(), count, "{built}");
+    }
+    for (dir, count) in [("dist", 3), ("remote", 1)] {
+        let listed = run(&mut session.shell(&format!("tar -tzf target/{dir}/*.tar.gz")));
+        listed.code(0).stdout_has("/bin/tcpmon-agent\n").stdout_has("/install.sh\n");
+        assert_eq!(listed.stdout.matches("/bin/tcpmon-").count(), count, "{listed}");
+    }
 }
 
 #[test]
