@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use super::Agent;
 use crate::base::error::Result;
-use crate::base::units::{HostPort, format_incident_length};
+use crate::base::units::{HostPort, format_spaced_length, millis};
 use crate::model::alert::{AlertEvent, Change, Condition, Notification, Subject};
 use crate::model::{Mono, Name, Wall};
 use crate::net::delivery::{Webhook, run_program};
@@ -208,7 +208,7 @@ fn message(
     now: Wall,
 ) -> Notification {
     let subject = Subject::Manager(manager.clone());
-    let absence = format_incident_length(now.since(since));
+    let absence = format_spaced_length(millis(now.since(since)));
     let change;
     let text;
     if condition == Condition::Away {
@@ -297,11 +297,11 @@ mod tests {
         for (is, expected) in [
             (
                 Condition::Away,
-                r#"{"id":"0000000000000007","at":1764038105000,"alert":"attic","manager":"hq","subject":"hq: no contact","text":"no contact with manager hq for 5m5s, says attic","count":1,"events":[{"kind":"alive","manager":"hq","state":"away","was":"connected","since":1764037800000,"text":"no contact with manager hq for 5m5s, says attic","agents":[]}]}"#,
+                r#"{"id":"0000000000000007","at":1764038105000,"alert":"attic","manager":"hq","subject":"hq: no contact","text":"no contact with manager hq for 5 min 5 s, says attic","count":1,"events":[{"kind":"alive","manager":"hq","state":"away","was":"connected","since":1764037800000,"text":"no contact with manager hq for 5 min 5 s, says attic","agents":[]}]}"#,
             ),
             (
                 Condition::Fine,
-                r#"{"id":"0000000000000007","at":1764038105000,"alert":"attic","manager":"hq","subject":"hq connected after a loss of contact","text":"manager hq is back after 5m5s, says attic","count":1,"events":[{"kind":"alive","manager":"hq","state":"connected","was":"away","since":1764038105000,"lasted_ms":305000,"text":"manager hq is back after 5m5s, says attic","agents":[]}]}"#,
+                r#"{"id":"0000000000000007","at":1764038105000,"alert":"attic","manager":"hq","subject":"hq back again","text":"manager hq is back after 5 min 5 s, says attic","count":1,"events":[{"kind":"alive","manager":"hq","state":"connected","was":"away","since":1764038105000,"lasted_ms":305000,"text":"manager hq is back after 5 min 5 s, says attic","agents":[]}]}"#,
             ),
         ] {
             let message = message(7, &hq, (is, since), &attic, now);

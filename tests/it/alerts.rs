@@ -319,7 +319,7 @@ fn alerts_report_a_lost_agent_but_not_its_targets() {
     assert_eq!(subjects(&site, 1), ["a: no contact"]);
     let (_a, _) = site.agent("a", &a.to_string());
     let lines = subjects(&site, 2);
-    assert!(lines[1].starts_with("a connected"), "{lines:?}");
+    assert!(lines[1].starts_with("a is back"), "{lines:?}");
 }
 
 /// Answers one request with `status`. Returns its first line and its body.
@@ -364,7 +364,7 @@ fn a_failing_webhook_does_not_delay_others_and_gets_the_current_state() {
     assert_eq!(subjects(&site, 1), ["db down"]);
     let (first, body) = request(&hook, "503 Service Unavailable");
     assert_eq!(first, "POST /hooks/db HTTP/1.1");
-    assert!(body.starts_with(r#"{"text":"main: db down"#), "{body}");
+    assert!(body.starts_with(r#"{"text":"db down"#), "{body}");
     manager.stderr.line("alert chat: post to ");
     // After a restart, the manager sends the same message again.
     noted(&site, 1);
@@ -394,7 +394,7 @@ fn a_failing_webhook_does_not_delay_others_and_gets_the_current_state() {
     fs::write(&file, format!(r#"{before}"in_flight":{id},"at":1,{rest}"#)).unwrap();
     let mut manager = site.serve(&[]);
     let (_, body) = request(&hook, "200 OK");
-    assert!(body.starts_with(r#"{"text":"main: db up"#), "{body}");
+    assert!(body.starts_with(r#"{"text":"db up"#), "{body}");
     manager.stderr.line("alert chat: delivered after ");
     assert_eq!(subjects(&site, 2).len(), 2);
 }

@@ -343,7 +343,7 @@ def test_outage():
     Target.greeting = "Grüße\r\n"
     check("the recovery arrives", wait_for(lambda: len(mails("thread")) == 2))
     outage, recovery = mails("thread")
-    check("the subjects have the states", [outage["Subject"], recovery["Subject"]] == ["hq: .shop down", "hq: .shop up"])
+    check("the subjects have the states", [outage["Subject"], recovery["Subject"]] == [".shop down", ".shop up"])
     check("the recovery replies to the outage", recovery["In-Reply-To"] == recovery["References"] == outage["Message-ID"])
     check("the text is intact", outage.get_content().startswith(".shop down") and "Grüße" in outage.get_content(), outage.get_content())
     check("the export goes through the proxy", wait_for(lambda: any(path == "/write" and "Via" in headers for path, headers, _ in posts)))
@@ -360,7 +360,7 @@ def test_large_outage():
     running.terminate()
     running.wait()
     message = mails("large")[0]
-    *lines, last = message.get_content().splitlines()
+    *lines, last, _signature = message.get_content().splitlines()
     total = 5 + int(re.search(r"machine-\d+ and (\d+) more down", message["Subject"])[1])
     check("it keeps the count and the first names", lines and last == f"and {total - len(lines)} more", last)
 

@@ -170,11 +170,11 @@ class Site:
 
             self.interrupt("provider", "router")
             wait_for(180, "the site to be back", self.is_healthy)
-            self.expect("a cut", "branch", "the line of branch was down", {"nas": 0, "web": 1, "branch": ["line"]})
+            self.expect("a cut", "branch", "Internet at branch was down", {"nas": 0, "web": 1, "branch": ["line"]})
 
             # The loss comes last, because a line stays degraded for five minutes after it.
             self.drop("provider", "router", percent=20)
-            self.expect("20 % loss", "branch", "degraded", {"nas": 0, "web": 1, "branch": ["line"]})
+            self.expect("20 % loss", "branch", "is poor", {"nas": 0, "web": 1, "branch": ["line"]})
             return True
         except Failure as failure:
             told = [event["text"] for event in self.new_events()]

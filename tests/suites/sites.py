@@ -178,7 +178,7 @@ check("nobody else has probed its devices", {a["name"] for t in report["targets"
 ip("-n", f"{MINE}-office", "link", "set", "c3", "down")
 check("a line fails: its customer is told", within(60, lambda: any("no contact with agent c3" in text for text in told("c3-phone"))), told("c3-phone"))
 ip("-n", f"{MINE}-office", "link", "set", "c3", "up")
-check("and when it is back", within(90, lambda: any("c3 is back" in text for text in told("c3-phone"))), told("c3-phone"))
+check("and when it is back", within(90, lambda: any("is back" in text or "was down for" in text for text in told("c3-phone"))), told("c3-phone"))
 
 before = {name: len(told(name)) for name in ("c4-phone", "office")}
 manager("silence", "group:c4", "--for", "10m", "--note", "a technician")

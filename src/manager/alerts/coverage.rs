@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use crate::base::json::object_fields;
 use crate::base::text::{format_list, limit_lines};
-use crate::base::units::format_incident_length;
+use crate::base::units::{format_spaced_length, millis};
 use crate::manager::board::{BlindSpot, Visibility};
 use crate::manager::evaluate::blindness::Blindness;
 use crate::model::alert::{Condition, TimedCondition};
@@ -236,7 +236,7 @@ impl AgentReview {
         let mut parts = Vec::new();
         parts.extend(self.opened.iter().filter_map(|new| describe_open(new, "cannot check")));
         for (incident, at) in &self.ended {
-            let lasted = format_incident_length(at.since(incident.since));
+            let lasted = format_spaced_length(millis(at.since(incident.since)));
             let targets = incident.names(observer, |visibility| visibility != Visibility::Muted);
             parts.extend(
                 targets.map(|names| format!("monitoring of {names} resumed after {lasted}")),

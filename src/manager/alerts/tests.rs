@@ -19,7 +19,7 @@ use crate::model::{
 };
 
 const TARGETS: &str = r#"["nas 192.168.1.10:80", "www 203.0.113.10:80", "erp 10.50.0.10:80"]"#;
-const CAUSE: &str = "(the router answered, the provider did not)";
+const CAUSE: &str = "the router answered, the provider did not";
 
 fn at(second: u64) -> Wall {
     Wall(1_000_000_000 + second * 1000)
@@ -366,8 +366,8 @@ fn a_long_outage_gives_one_message_and_one_recovery() {
              since 13:48 UTC"
                 .to_string(),
             format!(
-                "the line of branch was down for 3m {CAUSE}; agent branch is back; \
-                 the path ends after hop 1, 192.168.1.1; the problem began at 13:48 UTC"
+                "Internet at branch was down for 3 min; {CAUSE}; \
+                 the path ends after hop 1, 192.168.1.1; it failed at 13:48 UTC"
             ),
         ]
     );
@@ -379,14 +379,14 @@ fn a_long_outage_gives_one_message_and_one_recovery() {
 #[test]
 fn an_outage_is_announced_only_if_it_outlasts_group_wait_and_outage_after() {
     let nightly = r#","outage_after":"2m""#;
-    let (away, back) = ("no contact with agent branch", "the line of branch was down for");
+    let (away, back) = ("no contact with agent branch", "Internet at branch was down for");
     for (keys, seconds, expected) in [
         ("", 20, &[][..]),
         (
             "",
             32,
             &[
-                "the line of branch was down for 32s (the router answered, the provider did not), from",
+                "Internet at branch was down for 32 s; the router answered, the provider did not; from",
             ],
         ),
         ("", 45, &[away, back]),
@@ -401,10 +401,23 @@ fn an_outage_is_announced_only_if_it_outlasts_group_wait_and_outage_after() {
 
 #[test]
 fn a_flapping_line_is_announced_once_and_a_lasting_outage_again() {
-    let flapping = "branch is flapping: the line of branch was down for 36s in 3 outages";
+    let flapping = "Internet at branch is unstable; the internet was down for 36 s in 3 outages";
     for (last_cut, expected) in [
-        (12, &[flapping, "the line of branch was down for 1m48s in 9 outages"][..]),
-        (900, &[flapping, "no contact with agent branch", "the line of branch was down for 15m"]),
+        (
+            12,
+            &[
+                flapping,
+                "Internet at branch is stable again after 4 min 12 s; the internet was down for 1 min 48 s in 9 outages",
+            ][..],
+        ),
+        (
+            900,
+            &[
+                flapping,
+                "no contact with agent branch",
+                "Internet at branch is back, but unstable; the internet was down for 15 min",
+            ],
+        ),
     ] {
         let mut world = World::new(&["branch"], "");
         for _ in 0..8 {
@@ -440,7 +453,7 @@ fn three_short_drops_cause_three_messages() {
     }
     let told: Vec<String> = world.told.iter().map(|(_, event)| event.text.clone()).collect();
     let away = "no contact with agent branch";
-    assert_starts(&told, &[away, "the line of branch was down", "branch is flapping"]);
+    assert_starts(&told, &[away, "Internet at branch was down", "Internet at branch is unstable"]);
 }
 
 #[test]
@@ -452,7 +465,7 @@ fn a_site_is_not_said_to_be_back_once_it_has_missed_a_keepalive() {
     // The first recovery was never announced, so the second is not held.
     world.run(40);
     assert_eq!(world.told.len(), 2);
-    let recovery = "the line of branch was down for 1m40s in 2 outages";
+    let recovery = "Internet at branch was down for 1 min 40 s in 2 outages";
     assert_starts(&world.finish(), &["no contact with agent branch", recovery]);
 }
 
@@ -468,12 +481,11 @@ fn flapping_that_ends_an_announced_outage_says_that_the_site_is_back() {
     assert_starts(
         &told,
         &[
-            "branch is flapping",
+            "Internet at branch is unstable",
             "no contact with agent branch",
-            "the line of branch was down for 3m",
+            "Internet at branch is back, but unstable; the internet was down for 3 min",
         ],
     );
-    assert!(told[2].contains("; agent branch is back, but is flapping"), "{told:#?}");
 }
 
 #[test]
@@ -486,13 +498,15 @@ fn an_outage_while_the_manager_was_stopped_is_announced_once_afterwards() {
         world.restart_manager();
         world.run(100);
     }
-    assert_starts(&world.finish(), &["the line of branch was down for 1m"]);
+    assert_starts(&world.finish(), &["Internet at branch was down for 1 min"]);
     assert!(world.told[0].1.is_past());
 }
 
 #[test]
 fn the_managers_own_stop_is_not_announced_but_its_power_cut_is() {
-    for (boot, expected) in [(1, &[][..]), (2, &["the manager's host was off or rebooting for"])] {
+    for (boot, expected) in
+        [(1, &[][..]), (2, &["The manager's site was down for 3 min 16 s: power cut"])]
+    {
         let mut world = World::new(&["local", "branch"], "");
         world.is_manager_running = false;
         world.sites[0].is_running = false;
@@ -518,7 +532,7 @@ fn the_managers_reboot_is_announced_once_its_line_is_known_to_work() {
         world.sites[0].knows_line_from = 250 + unknown_s;
         world.sites[0].start(250);
         world.restart_manager();
-        assert_starts(&world.finish(), &["the manager's host was off"]);
+        assert_starts(&world.finish(), &["Monitoring was down for 2 min 26 s: power cut"]);
         assert!(told_s.contains(&(world.told[0].0 - 250)), "{unknown_s}: {}", world.told[0].0);
     }
 }
@@ -657,7 +671,7 @@ fn alerts_date_a_failure_of_the_name_server_as_the_report_does() {
     let told = world.finish();
     assert!(told[0].ends_with("since 13:47 UTC"), "{told:#?}");
     assert!(
-        told[1].ends_with("2m without a name server; the problem began at 13:47 UTC"),
+        told[1].ends_with("2 min without a name server; the problem began at 13:47 UTC"),
         "{told:#?}"
     );
 }
@@ -668,8 +682,8 @@ fn the_loss_of_the_managers_line_is_not_an_outage_of_the_other_sites() {
     world.cut(0, 300);
     world.sites[2].is_running = false;
     let expected = [
-        "the manager's site: agent local lost its network",
-        "the line of the manager's site was down for 5m",
+        "Internet at the manager's site is down",
+        "Internet at the manager's site was down for 5 min",
         "no contact with agent shop",
     ];
     assert_starts(&world.finish(), &expected);
@@ -677,10 +691,7 @@ fn the_loss_of_the_managers_line_is_not_an_outage_of_the_other_sites() {
 
 #[test]
 fn a_power_cut_covers_the_devices_that_start_slowly_but_not_one_that_stays_down() {
-    let power_cut = [
-        "no contact with agent branch",
-        "the agent's host at branch was off or rebooting for 2m30s",
-    ];
+    let power_cut = ["no contact with agent branch", "branch is back after 2 min 30 s: power cut"];
     for (nas_delay, expected) in [(80, &[][..]), (400, &["nas down", "nas up"])] {
         let mut world = World::new(&["branch"], "");
         world.sites[0].is_running = false;
@@ -700,10 +711,7 @@ fn a_power_cut_covers_the_devices_that_start_slowly_but_not_one_that_stays_down(
 
 #[test]
 fn a_server_behind_the_line_is_blamed_only_if_it_stays_down() {
-    let line = [
-        "the manager's site: agent local lost its network",
-        "the line of the manager's site was down",
-    ];
+    let line = ["Internet is down", "Internet was down"];
     let independent = r#"[{"name":"erp","address":"10.50.0.10:80","needs_line":false}]"#;
     for (targets, delay, is_blamed) in
         [(TARGETS, 110, false), (TARGETS, 300, true), (independent, 0, true)]
@@ -737,8 +745,8 @@ fn a_degraded_line_is_announced_once_even_across_a_restart() {
     world.run(179);
     world.sites[0].degraded = None;
     let expected = [
-        "the line of branch is degraded: 30% packet loss; public address 198.51.100.2",
-        "the line of branch is no longer degraded after 7m",
+        "Internet at branch is poor: 30% loss; public address 198.51.100.2",
+        "Internet at branch is back to normal after 7 min",
     ];
     assert_starts(&world.finish(), &expected);
     let events = world.board.events_after(0);
@@ -754,11 +762,11 @@ fn the_backup_line_is_announced_while_it_is_used_or_afterwards() {
             main_line,
             true,
             &[
-                "branch is on its backup line; public address 192.0.2.2",
-                "branch is back on its main line after 9m",
+                "Internet at branch is on its backup line; public address 192.0.2.2",
+                "Internet at branch is back on its main line after 9 min",
             ],
         ),
-        (main_line, false, &["branch was on its backup line for 9m, from"]),
+        (main_line, false, &["Internet at branch was on its backup line for 9 min; from"]),
     ] {
         let mut world = World::new(&["branch"], keys);
         world.is_manager_running = is_manager_running;
@@ -803,8 +811,8 @@ fn a_site_is_called_by_the_title_of_its_group_with_the_time_in_its_zone() {
     world.run(100);
     world.cut(0, 180);
     let told = world.finish();
-    assert_eq!(told[0], "nas down from Mum's house: timed out; since 14:48 CET");
-    let starts = ["Mum's house: no contact with agent mum", "the line of Mum's house was down"];
+    assert_eq!(told[0], "nas down at Mum's house: timed out; since 14:48 CET");
+    let starts = ["Mum's house: no contact with agent mum", "Internet at Mum's house was down"];
     assert_starts(&told[1..], &starts);
     assert!(told[1].ends_with("; since 14:50 CET"), "{told:#?}");
     assert_eq!(world.told[1].1.title.as_deref(), Some("Mum's house"));
@@ -819,7 +827,7 @@ fn a_shared_site_has_only_the_title_of_the_receivers_own_group() {
         let rule = world.receiver.rule.clone();
         world.receiver.set_rule(&rule, world.fleet.select(&[pattern.parse().unwrap()]));
         world.cut(0, 32);
-        assert_starts(&world.finish(), &[&format!("the line of {site} was down for 32s")]);
+        assert_starts(&world.finish(), &[&format!("Internet at {site} was down for 32 s")]);
     }
 }
 
@@ -859,7 +867,7 @@ fn a_device_that_fails_within_a_cut_is_announced_with_the_sites_return() {
         if is_restarted {
             world.restart_manager();
         }
-        let expected = ["no contact", "the line of branch was down", "nas was down from"];
+        let expected = ["no contact", "Internet at branch was down", "nas was down for"];
         assert_starts(&world.finish(), &expected);
         assert_eq!(world.told[1].0, world.told[2].0);
     }

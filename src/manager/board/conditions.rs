@@ -455,7 +455,7 @@ mod tests {
             }
         }
         let event = text(&play, &agent(), Condition::Trouble.since(at(20)), 50);
-        assert_eq!(event, "agent a works again after 30s");
+        assert_eq!(event, "agent a works again after 30 s");
     }
 
     #[test]
@@ -464,11 +464,11 @@ mod tests {
         play.rows(10, "a", "++ xx xx xx");
         assert_eq!(condition(&play, &agent(), 40), Some(Condition::UplinkDown.since(at(20))));
         let event = text(&play, &agent(), Condition::Fine.since(at(0)), 40);
-        assert_eq!(event, "agent a lost its uplink: gateway down");
+        assert_eq!(event, "Internet at a is down; no answer from gateway");
         play.rows(50, "a", "++ ++");
         assert_eq!(condition(&play, &agent(), 60), Some(Condition::Fine.since(at(60))));
         let event = text(&play, &agent(), Condition::UplinkDown.since(at(20)), 60);
-        assert_eq!(event, "the line of a was down for 30s; agent a has its uplink again");
+        assert_eq!(event, "Internet at a was down for 30 s");
         // Being away matters more than a lost uplink.
         play.rows(70, "a", "xx xx xx");
         play.link("a", 100, false);
@@ -479,8 +479,8 @@ mod tests {
         let event = text(&play, &agent(), Condition::Away.since(at(100)), 170);
         assert_eq!(
             event,
-            "the line of a was down for 30s, then a was down for 1m, for an unknown reason; \
-             agent a is back after 1m30s"
+            "a is back after 1 min 30 s; the internet was down for 30 s, then it was down for 1 min, \
+             and the cause is not known"
         );
     }
 
@@ -544,7 +544,7 @@ mod tests {
             Condition::Down.since(at(20)),
             is,
         ));
-        assert_eq!(event.text, "web up from all 2 agents after 30s");
+        assert_eq!(event.text, "web up from all 2 agents after 30 s");
     }
 
     #[test]
@@ -610,7 +610,7 @@ mod tests {
             Condition::Down.since(at(21)),
             is,
         ));
-        assert_eq!(event.text, "web up from a, c (2 of 3) after 29s");
+        assert_eq!(event.text, "web up from a, c (2 of 3) after 29 s");
         assert_eq!(event.lasted().map(|d| d.as_secs()), Some(29));
         assert_eq!(event.why, None);
     }
@@ -622,7 +622,7 @@ mod tests {
         let view = BoardView { board: &play.board, now: at(52) };
         let is = Condition::Down.since(at(20));
         let event = view.event(Change::new(web(), Condition::Fine.since(at(10)), is));
-        assert_eq!(event.text, "web down from a: connect: timed out");
+        assert_eq!(event.text, "web down at a: connect: timed out");
         assert_eq!(event.why.map(|why| why.as_str()), Some("timeout"));
     }
 

@@ -93,7 +93,7 @@ impl<'a> Names<'a> {
     /// Like [`Selection::list_agents`], but with titles.
     pub fn sites(self, agents: impl IntoIterator<Item = &'a Name>) -> Vec<&'a str> {
         let agents = self.audience.list_agents(agents).into_iter();
-        agents.map(|agent| self.group_title(agent).unwrap_or(agent)).collect()
+        agents.map(|agent| self.site(agent)).collect()
     }
 
     /// Like [`Selection::list_targets`], but with titles.

@@ -9,31 +9,25 @@ use std::borrow::Borrow;
 use std::time::Duration;
 
 use super::site::SiteText;
+use super::style::{duration_suffix, has_one_site};
 use crate::base::text::{format_list, with_cause};
 use crate::base::time_zone::Zone;
-use crate::base::units::{
-    AddressScope, Family, format_duration, format_incident_length, format_latency,
-};
+use crate::base::units::{AddressScope, format_duration, format_latency};
 use crate::manager::board::{
-    Board, LiveAgent, LiveRow, MAX_LISTED_NAMES, NOT_DELIVERING, Names, Role, Rows, SiteLoss,
-    SubjectIndex, VisibleTrouble, latest_failure, latest_result, rows_with_other_certificate,
-    visible_trouble,
+    Board, LiveRow, MAX_LISTED_NAMES, Names, Role, Rows, SiteLoss, SubjectIndex, latest_failure,
+    latest_result, rows_with_other_certificate,
 };
 use crate::manager::evaluate::certificate::describe;
 use crate::manager::evaluate::health::State;
-use crate::manager::evaluate::layout::{AgentNo, TargetNo};
+use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::packet_loss::highest_loss;
-use crate::manager::evaluate::site::{NO_ROUTE, describe_evidence};
 use crate::manager::evaluate::timeline::periods_in;
-use crate::model::alert::{Change, Condition, Subject};
-use crate::model::config::Selection;
+use crate::model::alert::{Change, Condition, Subject, Urgency};
+use crate::model::config::{BUILT_IN, Selection};
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
-use crate::model::wording::Closure;
-use crate::model::{Name, PathEvidence, Rules, Wall};
-
-/// Maximum number of targets listed by name when reporting which targets an agent can't check.
-const LOST_MAX: usize = 20;
+use crate::model::wording::{Closure, MANAGERS_SITE, NOT_MEASURED};
+use crate::model::{Rules, Wall};
 
 /// Returns the one-line description of a change.
 pub(super) fn describe_change(
@@ -72,15 +66,13 @@ pub(super) fn describe_change(
             }
         }
         None => describe_closure(board, &change.subject, name, names),
-        Some(SubjectIndex::Agent(agent)) if change.is_past() => site(agent).describe_past(zone),
-        Some(SubjectIndex::Agent(agent)) if !matches!(change.subject, Subject::Agent(_)) => {
-            site(agent).describe_line()
-        }
+        Some(SubjectIndex::Agent(agent)) if names.is_log() => site(agent).log_line(zone),
+        Some(SubjectIndex::Agent(agent)) => site(agent).alert_text(zone),
         Some(SubjectIndex::PartialOutage(target)) if change.is_past() => {
             let sites =
                 format_list(&sites_of_past_loss(board, target, change, names), MAX_LISTED_NAMES);
             let period = zone.local(change.was.since).through(zone.local(change.is.since));
-            let length = format_incident_length(change.counted());
+            let length = names.length(change.counted());
             format!(
                 "{sites} could not reach {name} from {period} ({length}), although others could"
             )
@@ -90,9 +82,8 @@ pub(super) fn describe_change(
                 describe_unaffected(board, target, change, names)
                     .or_else(|| describe_site_of(board, target, names))
             });
-            describe_past_outage(name, change, zone) + &site.unwrap_or_default()
+            describe_past_outage(name, change, names, zone) + &site.unwrap_or_default()
         }
-        Some(SubjectIndex::Agent(agent)) => describe_agent(site(agent)),
         Some(SubjectIndex::Certificate(target)) => {
             let status =
                 board.rows.certificate(target).map(|certificate| describe(certificate, now, zone));
@@ -135,9 +126,10 @@ fn describe_closure(board: &Board, subject: &Subject, name: &str, names: Names<'
         }
         Some(Closure::Unconfirmed) => {
             let rows = &board.rows;
+            let unknown = if names.is_log() { "unknown" } else { NOT_MEASURED };
             let mut views = Vec::new();
             for (is_responding, words) in
-                [(Some(true), "reachable"), (Some(false), "still down"), (None, "unknown")]
+                [(Some(true), "reachable"), (Some(false), "still down"), (None, unknown)]
             {
                 let agreeing = board.rows_named(subject.name()).filter(|row| {
                     rows.timelines().row(*row).state().is_responding() == is_responding
@@ -206,7 +198,7 @@ fn describe_lost_sites(
         losses.partition(|loss| loss.until.is_some());
     if ongoing.is_empty() {
         let sites = list_sites(&ended, names);
-        return format!("{name} is reachable again from {sites}{}", duration_suffix(change));
+        return format!("{name} is reachable again from {sites}{}", duration_suffix(change, names));
     }
 
     let mut failing = board.rows.agreeing(target, Condition::Down);
@@ -245,12 +237,14 @@ pub(super) fn describe_time(
     let down_since =
         board.agents.find(subject.name()).and_then(|agent| board.agents[agent].site.down_since());
     let (words, problem) = match is.condition {
-        Condition::Flapping if change.ends_site_outage() => ("the problem began at", was),
+        Condition::Flapping if change.ends_site_outage() => ("it failed at", was),
         _ if is.condition.is_site_outage() && down_since > Some(is.since) => {
             ("down repeatedly since", is)
         }
         _ if !change.is_recovery() => ("since", is),
-        Condition::Fine if was.since < is.since => ("the problem began at", was),
+        Condition::Fine if was.since >= is.since => return None,
+        Condition::Fine if was.condition.urgency() == Urgency::Outage => ("it failed at", was),
+        Condition::Fine => ("the problem began at", was),
         _ => return None,
     };
     // An agent reports failing lookups only once they have lasted a while.
@@ -301,10 +295,11 @@ fn describe_target(
             format!(" from {} ({count} of {total})", format_list(&agents, MAX_LISTED_NAMES))
         }
         2.. => format!(" from all {total} agents"),
-        _ => format!(" from {}", agents.concat()),
+        _ if names.is_log() => format!(" from {}", agents.concat()),
+        _ => describe_place(board, rows[0], &agents.concat()),
     };
 
-    let mut suffix = duration_suffix(change);
+    let mut suffix = duration_suffix(change, names);
     if change.is.is_fine() && !rows.is_empty() {
         suffix.extend(describe_failing_sites(board, target, names));
     }
@@ -314,7 +309,10 @@ fn describe_target(
             with_cause(&format!("{name} down{observers}"), cause)
         }
         Condition::Flapping => {
-            format!("{name} flapping{observers}: its outages are not reported one by one")
+            format!(
+                "{name} {}{observers}: its outages are not reported one by one",
+                names.word(Condition::Flapping)
+            )
         }
         Condition::Slow => {
             let loss = highest_loss(rows.iter().map(|row| row.current().loss().share()));
@@ -330,89 +328,16 @@ fn describe_target(
     }
 }
 
-/// Describes a change in an agent's condition, such as a disconnection or a recovery, including
-/// the cause if it is known.
-fn describe_agent(site: SiteText<'_>) -> String {
-    let SiteText { board, agent, change, names, .. } = site;
-    let Change { was, is, .. } = change;
-    let audience = names.audience;
-    let name = &board.agents[agent].name;
-    let prefix = names.site_title(name.as_str()).map(|title| format!("{title}: "));
-    let prefix = prefix.unwrap_or_default();
-    let link = board.agents[agent].link.as_ref();
-    let suffix = duration_suffix(change);
-    let network = if board.rows.layout().anchors[agent].is_empty() { "network" } else { "uplink" };
-    let description = match (is.condition, was.condition) {
-        // An agent that has reconnected keeps the `Away` condition until its results arrive, so
-        // describe it as connected but not delivering results.
-        (Condition::Away, _) if link.is_some_and(|link| link.connected) => {
-            match names.targets(board.blind_spots().lost_targets_of(agent)).as_slice() {
-                [] => NOT_DELIVERING.to_string(),
-                lost => {
-                    format!("{NOT_DELIVERING}: cannot check {}", format_list(lost, LOST_MAX))
-                }
-            }
-        }
-        (Condition::Away, _) => {
-            // The error names another agent if both have the same ID.
-            let error = link.map_or("", |link| &link.last_error);
-            let is_withheld = Name::mentioned_in(error).any(|name| audience.excludes_agent(&name));
-            let error = if is_withheld { "" } else { error };
-            return with_cause(&format!("{prefix}no contact with agent {name}"), error);
-        }
-        (Condition::UplinkDown, _) => describe_uplink_down(board, agent, names),
-        (Condition::Flapping, _) => return site.describe_flapping(),
-        (Condition::Trouble, _) => match visible_trouble(board, name, audience) {
-            VisibleTrouble::All => link.and_then(|link| link.problems().next()).unwrap_or_default(),
-            VisibleTrouble::Restricted(problem) => problem,
-            VisibleTrouble::Unaffected => "has a problem with other targets".to_string(),
-        },
-        (_, Condition::UplinkDown) => format!("has its {network} again{suffix}"),
-        (_, Condition::Trouble) => {
-            format!("works again{}", site.describe_lookups().unwrap_or(suffix))
-        }
-        (_, Condition::Flapping) => match site.describe_stable() {
-            Some(text) => return text,
-            None => format!("is stable again{suffix}"),
-        },
-        _ => format!("connected{suffix}"),
-    };
-    if was.condition.is_site_outage() && !is.condition.is_site_outage() {
-        let state = match (is.condition, was.condition) {
-            (Condition::Trouble, _) => description.clone(),
-            (_, Condition::UplinkDown) => format!("has its {network} again"),
-            _ => "is back".to_string(),
-        };
-        if let Some(text) = site.describe_recovery(&state) {
-            return text;
-        }
+/// Returns a suffix with the `site` of the only agent that checks a target, unless that says nothing.
+fn describe_place(board: &Board, row: &LiveRow, site: &str) -> String {
+    let is_job = row.target.kind.is_heartbeat();
+    let is_device = row.scope() == Some(AddressScope::Private);
+    // A job that reports to the manager, or a server that only it checks, can be anywhere.
+    let is_anywhere = row.agent.as_str() == BUILT_IN && !is_device;
+    if has_one_site(board) || is_anywhere || site == MANAGERS_SITE {
+        return String::new();
     }
-    format!("{prefix}agent {name} {description}")
-}
-
-/// Describes an agent's loss of connectivity, worded to follow "agent NAME".
-///
-/// If the agent has targets that test its uplink, the text lists them. Otherwise, it gives the
-/// network fault that the agent measured, and the targets whose latest probe did not succeed.
-fn describe_uplink_down(board: &Board, agent: AgentNo, names: Names<'_>) -> String {
-    let anchors = board.rows.layout().anchors[agent].iter();
-    let anchors = names.targets(anchors.map(|row| &board.rows[*row].target.name));
-    if !anchors.is_empty() {
-        return format!("lost its uplink: {} down", anchors.join(", "));
-    }
-
-    let rows = board.rows.of_agent(agent).map(|row| &board.rows[row]);
-    let failing = rows.filter(|row| {
-        let may_be_off = row.has_alerts_off && row.scope() == Some(AddressScope::Private);
-        !row.last_probe_succeeded() && !row.target.kind.is_heartbeat() && !may_be_off
-    });
-    let unresponsive = names.targets(failing.map(|row| &row.target.name));
-    let mut details = Vec::new();
-    details.extend(describe_path_fault(&board.agents[agent]));
-    if !unresponsive.is_empty() {
-        details.push(format!("no answer from {}", format_list(&unresponsive, MAX_LISTED_NAMES)));
-    }
-    with_cause("lost its network", &details.join("; "))
+    format!(" {} {site}", if is_device || is_job { "at" } else { "from" })
 }
 
 /// Describes how the agents' results for `target` differ. For example, if the agent `attic`
@@ -431,27 +356,6 @@ fn agent_names(rows: &[&LiveRow], names: Names<'_>) -> String {
     format_list(&names.sites(rows.iter().map(|row| &row.agent)), MAX_LISTED_NAMES)
 }
 
-/// Describes the fault that the agent has measured in its LAN or internet connection, if there
-/// is one.
-fn describe_path_fault(agent: &LiveAgent) -> Option<String> {
-    let path = agent.link.as_ref()?.path?;
-    if path.unrouted && path.lan.is_none() {
-        return Some(format!("its LAN is down ({NO_ROUTE})"));
-    }
-    let doubted =
-        path.doubt.map(|doubt| (doubt.family, doubt.evidence.unwrap_or(PathEvidence::Networks)));
-    let measured = path.lan.or(path.line).map(|fault| (Family::Any, fault.evidence));
-    let (family, evidence) =
-        measured.or(doubted).filter(|(_, seen)| *seen != PathEvidence::Guess)?;
-    let router = path.router.map(|router| router.state);
-    let part = match family {
-        _ if path.lan.is_some() => "LAN".to_string(),
-        Family::Any => "line".to_string(),
-        family => format!("IPv{family}"),
-    };
-    Some(format!("its {part} is down ({})", describe_evidence(evidence, router)))
-}
-
 /// Returns a suffix for a recovery that names the sites that can't reach the target yet.
 fn describe_failing_sites(board: &Board, target: TargetNo, names: Names<'_>) -> Option<String> {
     let mut failing = board.rows.agreeing(target, Condition::Down);
@@ -467,7 +371,7 @@ fn describe_failing_sites(board: &Board, target: TargetNo, names: Names<'_>) -> 
 
 /// Returns a suffix that names the site of a grouped target, if only one agent probes it.
 fn describe_site_of(board: &Board, target: TargetNo, names: Names<'_>) -> Option<String> {
-    board.rows.name_and_group(target).1?;
+    board.rows.name_and_group(target).1.filter(|_| names.is_log() || !has_one_site(board))?;
     let agents = board.rows.layout().rows_of(target).map(|row| &board.rows[row].agent);
     let [site] = names.sites(agents)[..] else { return None };
     Some(format!(", as seen from {site}"))
@@ -492,13 +396,17 @@ fn describe_unaffected(
 }
 
 /// Describes an outage that was discovered only after it ended.
-fn describe_past_outage(name: &str, change: &Change, zone: &Zone) -> String {
+fn describe_past_outage(name: &str, change: &Change, names: Names<'_>, zone: &Zone) -> String {
     let period = zone.local(change.was.since).through(zone.local(change.is.since));
-    let mut duration = format_incident_length(change.lasted().unwrap_or_default());
+    let mut duration = names.length(change.lasted().unwrap_or_default());
     if change.uncounted_ms > 0 {
         duration += ", not counting gaps";
     }
-    format!("{name} was down from {period} ({duration})")
+    if names.is_log() {
+        format!("{name} was down from {period} ({duration})")
+    } else {
+        format!("{name} was down for {duration}, from {period}")
+    }
 }
 
 /// Describes the thresholds that a slow target exceeds, such as `over 300ms` or
@@ -518,27 +426,6 @@ pub fn describe_slow_criteria(
         }
     }
     criteria
-}
-
-/// Returns a message suffix that states how long the previous problem lasted, such as ` after 30s`,
-/// ` after 30s slow` or `, after 30s down`.
-fn duration_suffix(change: &Change) -> String {
-    let Change { was, is, .. } = change;
-    let lasted = format_incident_length(change.counted());
-    match (was.condition, is.condition) {
-        (Condition::Fine | Condition::Gone, _) => String::new(),
-        // Results that arrived late show that the new condition began before the previously
-        // announced one. The announced condition never really applied, so don't give a duration for
-        // it.
-        _ if is.since < was.since => ", and has been all along".to_string(),
-        _ if change.counted().is_zero() && change.uncounted_ms > 0 => {
-            ", with no downtime counted".to_string()
-        }
-        _ if change.counted().is_zero() => String::new(),
-        (was, Condition::Slow) => format!(", after {lasted} {was}"),
-        (was @ (Condition::Slow | Condition::Flapping), _) => format!(" after {lasted} {was}"),
-        _ => format!(" after {lasted}"),
-    }
 }
 
 /// Describes which agents observed something, as in `from attic, cellar` or `from all 3 agents`.

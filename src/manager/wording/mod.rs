@@ -2,6 +2,9 @@
 
 mod change;
 mod site;
+mod site_alert;
+mod site_log;
+mod style;
 
 pub use change::{describe_observers, describe_slow_criteria};
 

@@ -1,27 +1,48 @@
-//! Describes the outages of a site and the state of its line, for the event log and for alerts.
+//! Gathers what the log and alerts say about a change of a site.
 
 use std::time::Duration;
 
+use super::style::{duration_suffix, spaced_latency};
 use crate::base::text::{format_list, with_cause};
-use crate::base::time_zone::Zone;
-use crate::base::units::{format_incident_length, format_latency};
-use crate::manager::board::{AWAY_AFTER, Board, LiveAgent, MAX_LISTED_NAMES, Names};
+use crate::base::units::{AddressScope, Family};
+use crate::manager::board::{
+    AWAY_AFTER, Board, LiveAgent, MAX_LISTED_NAMES, NOT_DELIVERING, Names, VisibleTrouble,
+    visible_trouble,
+};
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
-    LineState, SiteCause, SiteOutage, SiteTimeline, describe_trace, trace_during,
+    LineState, NO_ROUTE, SiteOutage, SiteTimeline, describe_evidence, describe_trace, trace_during,
 };
-use crate::model::Wall;
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::config::BUILT_IN;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
 use crate::model::symptom::{BySymptom, Grade, LineCondition, Symptom};
-use crate::model::wording::MANAGERS_SITE;
+use crate::model::{Name, PathEvidence, Wall};
 
+/// Maximum number of targets listed by name when reporting which targets an agent can't check.
+const LOST_MAX: usize = 20;
 /// An agent that has sent nothing for this long is about to be disconnected.
 const OVERDUE_AFTER: Duration = Duration::from_secs(20);
 /// A recovery states its total duration only if that differs from the downtime by more than this.
 const LENGTH_TOLERANCE: Duration = Duration::from_secs(5);
+
+/// The outages of a site that have the same culprit.
+pub(super) struct Cause {
+    pub first: SiteOutage,
+    /// Their total length, and their number if there are several.
+    pub length: String,
+    pub evidence: Option<String>,
+}
+
+/// Joins the clauses that `describe` gives for `causes`, each followed by its evidence.
+pub(super) fn join_causes(causes: &[Cause], describe: impl Fn(&Cause) -> String) -> Option<String> {
+    let clauses = causes.iter().map(|cause| match &cause.evidence {
+        Some(evidence) => format!("{} ({evidence})", describe(cause)),
+        None => describe(cause),
+    });
+    (!causes.is_empty()).then(|| Vec::from_iter(clauses).join(", then "))
+}
 
 /// A change that concerns a site, and what is needed to put it into words.
 #[derive(Clone, Copy)]
@@ -35,7 +56,7 @@ pub(super) struct SiteText<'a> {
 
 impl SiteText<'_> {
     /// Returns what the reader calls the site: its title, or else its agent's name.
-    fn site(&self) -> &str {
+    pub fn site(&self) -> &str {
         self.names.site(self.live().name.as_str())
     }
 
@@ -47,132 +68,147 @@ impl SiteText<'_> {
         self.board.agents.site_timeline(self.agent)
     }
 
-    /// Describes a change that ends an outage of a site, beginning with its cause and length. `state`
-    /// is what is true of the agent now, such as `is back`. Returns `None` if no outage is known.
-    pub fn describe_recovery(&self, state: &str) -> Option<String> {
-        let change = self.change;
-        let outages = self.timeline().outages_before_recovery(change.previous_span());
-        let causes = describe_outages(self.site(), &outages)?;
-        let downtime: Duration = outages.iter().map(SiteOutage::length).sum();
-        let has_one_cause = outages.iter().all(|outage| outage.is_like(&outages[0]));
-        let mut text = format!("{causes}; agent {} {state}", self.live().name);
-        if change.is.is_fine() && (!has_one_cause || change.counted() > downtime + LENGTH_TOLERANCE)
-        {
-            text += &format!(" after {}", format_incident_length(change.counted()));
-        }
-        Some(text)
-    }
-    /// Describes an outage, degraded period or backup period that was over before it was announced.
-    pub fn describe_past(&self, zone: &Zone) -> String {
-        let (site, change) = (self.site(), self.change);
-        let length = format_incident_length(change.counted());
-        let text = match change.subject {
-            Subject::Line(_) => {
-                let part = self.degraded_part();
-                format!("the {part} was degraded for {length}")
-            }
-            Subject::Backup(_) => format!("{site} was on its backup line for {length}"),
-            _ => {
-                let outages = self.timeline().outages_before_recovery(change.previous_span());
-                describe_outages(site, &outages).unwrap_or(format!("{site} was down for {length}"))
-            }
-        };
-        format!(
-            "{text}, from {}",
-            zone.local(change.was.since).through(zone.local(change.is.since))
-        )
-    }
-
     /// If the change ends a failure of the name servers, returns a suffix with the report's length.
-    pub fn describe_lookups(&self) -> Option<String> {
+    fn describe_lookups(&self) -> Option<String> {
         let trouble = self.change.previous_span();
         let failure = self.timeline().unresolved_at(trouble.from)?;
-        let length = format_incident_length(failure.until.min(trouble.until).since(failure.from));
+        let length = self.names.length(failure.until.min(trouble.until).since(failure.from));
         Some(format!(" after {length} without a name server"))
     }
 
-    /// Describes the start or the end of a degraded period or a backup period.
-    pub fn describe_line(&self) -> String {
-        let (site, change) = (self.site(), self.change);
-        let length = change.lasted().map(format_incident_length);
-        let suffix = length.map_or(String::new(), |length| format!(" after {length}"));
-        let part = self.degraded_part();
-        match (&change.subject, change.is.is_fine()) {
-            (Subject::Backup(_), false) => format!("{site} is on its backup line"),
-            (Subject::Backup(_), true) => format!("{site} is back on its main line{suffix}"),
-            // A receiver that gets no mild symptoms must not be told that all is well.
-            (_, true) if self.timeline().degraded.iter().any(|it| it.is_present(self.now)) => {
-                format!("the {part} is within its limits again{suffix}")
-            }
-            (_, true) => format!("the {part} is no longer degraded{suffix}"),
-            (_, false) => self.describe_degraded(&part),
-        }
-    }
-
-    fn describe_degraded(&self, part: &str) -> String {
-        let line = self.board.agents.line(self.agent, self.now);
-        let state = match self.change.grades() {
-            (Some(Grade::Severe), Some(Grade::Mild)) => "has improved, but is still degraded",
-            _ => "is degraded",
-        };
-        let mut text = with_cause(
-            &format!("the {part} {state}"),
-            &line.describe_symptoms().unwrap_or_default(),
-        );
-        if let Some(usual_us) = line.exceeded_usual_us() {
-            text += &format!(", usually {}", format_latency(usual_us));
-        }
-        text
-    }
-
     /// Returns the main condition of the line that the change is about.
-    fn condition(&self) -> Option<LineCondition> {
+    pub fn condition(&self) -> Option<LineCondition> {
         line_conditions(self.board, self.change, self.now).first().copied()
     }
 
-    /// Names the part of the site's path that is or was degraded.
-    fn degraded_part(&self) -> String {
-        self.condition().map(|condition| condition.place).unwrap_or_default().describe(self.site())
-    }
-
-    /// Describes a site that keeps going down. If this takes the place of a recovery, it begins with that.
-    pub fn describe_flapping(&self) -> String {
-        let site = self.site();
-        let rule = "further short outages are not reported";
-        if self.change.ends_site_outage() {
-            let recovery =
-                self.describe_recovery("is back").unwrap_or_else(|| format!("{site} is back"));
-            return format!("{recovery}, but is flapping, so {rule}");
-        }
-        if self.change.was.condition == Condition::Trouble {
-            return format!(
-                "agent {} works again, but {site} is flapping, so {rule}",
-                self.live().name
-            );
-        }
-        match self.describe_outages_since(self.change.is.since) {
-            Some(causes) => format!("{site} is flapping: {causes}; {rule}"),
-            None => format!("{site} is flapping: it keeps losing contact; {rule}"),
-        }
-    }
-
-    /// Describes the end of flapping, beginning with the number and total length of the outages.
-    pub fn describe_stable(&self) -> Option<String> {
-        let name = &self.live().name;
-        let causes = self.describe_outages_since(self.change.was.since)?;
-        let length = format_incident_length(self.change.counted());
-        Some(format!("{causes}; agent {name} is stable again after {length} flapping"))
-    }
-
-    /// Describes the outages since the time `since` that have ended.
-    fn describe_outages_since(&self, since: Wall) -> Option<String> {
+    /// Returns the outages since the time `since` that have ended, or none unless all are known.
+    pub fn outages_since(&self, since: Wall) -> Vec<SiteOutage> {
         // The timeline only has the recent past, and a part of the outages would pass for all.
         if self.timeline().running.first().is_none_or(|first| first.from > since) {
-            return None;
+            return Vec::new();
         }
         let mut outages = self.timeline().outages_within(Span { from: since, ..Span::ALL });
         outages.retain(|outage| outage.until < Span::ALL.until);
-        describe_outages(self.site(), &outages)
+        outages
+    }
+
+    /// Returns the outages that the change ends.
+    pub fn ended_outages(&self) -> Vec<SiteOutage> {
+        self.timeline().outages_before_recovery(self.change.previous_span())
+    }
+
+    /// Returns whether the problem that has ended lasted noticeably longer than its `outages`.
+    pub fn has_outlasted(&self, outages: &[SiteOutage]) -> bool {
+        let downtime: Duration = outages.iter().map(SiteOutage::length).sum();
+        self.change.counted() > downtime + LENGTH_TOLERANCE
+    }
+
+    /// Returns the place of a symptom that is still present.
+    pub fn poor_place(&self) -> Option<LossPlace> {
+        let period = self.timeline().degraded.iter().find(|it| it.is_present(self.now))?;
+        Some(period.condition.place)
+    }
+
+    /// Groups `outages` by their causes, in the order in which those first occurred.
+    pub fn causes(&self, outages: &[SiteOutage]) -> Vec<Cause> {
+        let mut causes = Vec::new();
+        for (index, &first) in outages.iter().enumerate() {
+            if outages[..index].iter().any(|earlier| earlier.is_like(&first)) {
+                continue;
+            }
+            let alike = outages.iter().filter(|outage| outage.is_like(&first));
+            let mut length = self.names.length(alike.clone().map(SiteOutage::length).sum());
+            if let count @ 2.. = alike.clone().count() {
+                length += &format!(" in {count} outages");
+            }
+            let is_shared = alike.clone().all(|outage| outage.evidence == first.evidence);
+            let scope = if is_shared { "" } else { "the first time, " };
+            let evidence = first.describe_evidence().map(|evidence| format!("{scope}{evidence}"));
+            causes.push(Cause { first, length, evidence });
+        }
+        causes
+    }
+
+    /// Describes a change that concerns the agent itself: a loss of contact, or the start or the end of its
+    /// trouble. Returns `None` for a change of the site's network.
+    pub fn describe_agent(&self) -> Option<String> {
+        let SiteText { board, agent, change, names, .. } = *self;
+        let name = &self.live().name;
+        let link = self.live().link.as_ref();
+        let state = match (change.is.condition, change.was.condition) {
+            // An agent that has reconnected keeps the `Away` condition until its results arrive.
+            (Condition::Away, _) if link.is_some_and(|link| link.connected) => {
+                match names.targets(board.blind_spots().lost_targets_of(agent)).as_slice() {
+                    [] => NOT_DELIVERING.to_string(),
+                    lost => {
+                        format!("{NOT_DELIVERING}: cannot check {}", format_list(lost, LOST_MAX))
+                    }
+                }
+            }
+            (Condition::Away, _) => {
+                // The error names another agent if both have the same ID.
+                let error = link.map_or("", |link| &link.last_error);
+                let is_withheld =
+                    Name::mentioned_in(error).any(|name| names.audience.excludes_agent(&name));
+                let error = if is_withheld { "" } else { error };
+                return Some(with_cause(&format!("no contact with agent {name}"), error));
+            }
+            (Condition::Trouble, _) => match visible_trouble(board, name, names.audience) {
+                VisibleTrouble::All => {
+                    link.and_then(|link| link.problems().next()).unwrap_or_default()
+                }
+                VisibleTrouble::Restricted(problem) => problem,
+                VisibleTrouble::Unaffected => "has a problem with other targets".to_string(),
+            },
+            (Condition::Fine, Condition::Trouble) => {
+                let suffix =
+                    self.describe_lookups().unwrap_or_else(|| duration_suffix(change, names));
+                format!("works again{suffix}")
+            }
+            _ => return None,
+        };
+        let is_own = name.as_str() == BUILT_IN && !names.is_log();
+        Some(if is_own { format!("the manager {state}") } else { format!("agent {name} {state}") })
+    }
+
+    /// Returns the targets that are configured to test the site's line.
+    pub fn anchors(&self) -> Vec<&str> {
+        let rows = &self.board.rows;
+        let anchors = rows.layout().anchors[self.agent].iter();
+        self.names.targets(anchors.map(|row| &rows[*row].target.name))
+    }
+
+    /// Lists the targets whose latest probe did not succeed.
+    pub fn describe_unresponsive(&self) -> Option<String> {
+        let rows = self.board.rows.of_agent(self.agent).map(|row| &self.board.rows[row]);
+        let failing = rows.filter(|row| {
+            let may_be_off = row.has_alerts_off && row.scope() == Some(AddressScope::Private);
+            !row.last_probe_succeeded() && !row.target.kind.is_heartbeat() && !may_be_off
+        });
+        let names = self.names.targets(failing.map(|row| &row.target.name));
+        (!names.is_empty())
+            .then(|| format!("no answer from {}", format_list(&names, MAX_LISTED_NAMES)))
+    }
+
+    /// Returns the part in which the agent has measured a fault, and the evidence. `line` is what the
+    /// reader calls the line.
+    pub fn path_fault(&self, line: &str) -> Option<(String, &'static str)> {
+        let path = self.live().link.as_ref()?.path?;
+        if path.unrouted && path.lan.is_none() {
+            return Some(("LAN".to_string(), NO_ROUTE));
+        }
+        let doubted = path
+            .doubt
+            .map(|doubt| (doubt.family, doubt.evidence.unwrap_or(PathEvidence::Networks)));
+        let measured = path.lan.or(path.line).map(|fault| (Family::Any, fault.evidence));
+        let (family, evidence) =
+            measured.or(doubted).filter(|(_, seen)| *seen != PathEvidence::Guess)?;
+        let part = match family {
+            _ if path.lan.is_some() => "LAN".to_string(),
+            Family::Any => line.to_string(),
+            family => format!("IPv{family}"),
+        };
+        Some((part, describe_evidence(evidence, path.router.map(|router| router.state))))
     }
 
     /// Returns what an alert adds to the description: the site's addresses, traces and note, and the
@@ -186,20 +222,19 @@ impl SiteText<'_> {
             let is_outage = was.condition.is_site_outage()
                 || (change.is_past() && matches!(change.subject, Subject::Agent(_)));
             // After a power cut or a reboot, a trace only shows that the line was still starting.
-            let outages = self.timeline().outages_before_recovery(change.previous_span());
+            let outages = self.ended_outages();
             if is_outage && !matches!(outages[..], [only] if only.is_restart()) {
                 details.extend(describe_trace(trace_during(traces, change.previous_span())));
             }
-            let lasting = self.timeline().degraded.iter().find(|it| it.is_present(self.now));
-            if let Some(period) = lasting.filter(|_| is_outage) {
-                let part = period.condition.place.describe(self.site());
-                details.push(format!("the {part} is still degraded"));
+            if let Some(place) = self.poor_place().filter(|_| is_outage) {
+                let part = if place == LossPlace::Lan { "LAN" } else { "internet" };
+                details.push(format!("the {part} is still poor"));
             }
             // A lasting change ends the symptom too, by becoming usual.
             if self.condition().is_some_and(|condition| condition.symptom == Symptom::Latency) {
                 let latency = self.board.agents.line(self.agent, self.now).quality.latency();
                 details.extend(
-                    latency.map(|it| format!("the latency is now {}", format_latency(it.p50_us))),
+                    latency.map(|it| format!("the latency is now {}", spaced_latency(it.p50_us))),
                 );
             }
             return details;
@@ -322,44 +357,6 @@ pub(super) fn line_conditions(board: &Board, change: &Change, now: Wall) -> Vec<
     let mut conditions: Vec<_> = symptoms.values().map(|period| period.condition).collect();
     conditions.sort_by_key(|condition| condition.grade);
     conditions
-}
-
-/// Describes each distinct cause among `outages` with its length, in the order in which they first
-/// occurred.
-fn describe_outages(site: &str, outages: &[SiteOutage]) -> Option<String> {
-    let mut texts = Vec::new();
-    for (index, first) in outages.iter().enumerate() {
-        if outages[..index].iter().any(|earlier| earlier.is_like(first)) {
-            continue;
-        }
-        let alike = outages.iter().filter(|outage| outage.is_like(first));
-        let mut length = format_incident_length(alike.clone().map(SiteOutage::length).sum());
-        if let count @ 2.. = alike.clone().count() {
-            length += &format!(" in {count} outages");
-        }
-        let mut text = match first.cause {
-            SiteCause::Host if site == MANAGERS_SITE => {
-                format!("the manager's host was off or rebooting for {length}")
-            }
-            SiteCause::Host => {
-                format!("the agent's host at {site} was off or rebooting for {length}")
-            }
-            SiteCause::Agent => format!("the agent at {site} was stopped for {length}"),
-            SiteCause::Lan => format!("the LAN of {site} was down for {length}"),
-            SiteCause::Line if first.is_router_down() => {
-                format!("the router of {site} was down for {length}")
-            }
-            SiteCause::Line => format!("the line of {site} was down for {length}"),
-            SiteCause::Unknown => format!("{site} was down for {length}, for an unknown reason"),
-        };
-        if let Some(evidence) = first.describe_evidence() {
-            let is_shared = alike.clone().all(|outage| outage.evidence == first.evidence);
-            let scope = if is_shared { "" } else { "the first time, " };
-            text += &format!(" ({scope}{evidence})");
-        }
-        texts.push(text);
-    }
-    (!texts.is_empty()).then(|| texts.join(", then "))
 }
 
 /// Returns whether the built-in agent has evidence that the manager's own line works.

@@ -12,15 +12,8 @@ use super::{
 };
 use crate::base::json::{Field, Value, object, object_fields};
 use crate::base::text;
-use crate::base::units::format_incident_length;
-use crate::model::symptom::Symptom;
-use crate::model::wording::{Closure, FailedPart, Problem};
+use crate::model::wording::Closure;
 use crate::model::{Name, Wall, millis};
-
-/// Maximum number of names listed per state in a subject line.
-const NAMES_MAX: usize = 5;
-/// What a subject line says about a disconnected site.
-const NO_CONTACT: &str = "no contact";
 
 impl Subject {
     /// Returns the JSON key that holds the name of the target, agent or other entity that an event
@@ -70,139 +63,7 @@ impl Field for Subject {
     }
 }
 
-impl AlertEvent {
-    /// Returns the words that follow the name of the event's subject in a subject line.
-    fn headline(&self) -> &'static str {
-        if let Some(closure) = self.closure {
-            return closure.describe();
-        }
-        match self.subject {
-            Subject::Locations(_) if self.is_past() => "unreachable earlier",
-            Subject::Locations(_) if !self.sites.is_empty() && self.is.is_fine() => {
-                "reachable again"
-            }
-            Subject::Locations(_) if !self.sites.is_empty() => "unreachable",
-            _ if self.problem.is_some() => self.problem.map_or("", Problem::describe),
-            Subject::Certificate(_) if self.is.is_fine() => "certificate is valid after a warning",
-            Subject::Certificate(_) => "certificate",
-            Subject::Receiver(_) if !self.is_recovery() => "reaches nobody",
-            Subject::Export(_) if !self.is_recovery() => "export disabled",
-            Subject::Coverage(_) if self.is_recovery() => "monitoring again",
-            Subject::Coverage(_) => "cannot check targets",
-            Subject::FleetFile(_) if self.is_recovery() => "fleet file loaded",
-            Subject::FleetFile(_) => "fleet file rejected",
-            Subject::Line(_) if self.is_past() => "line degraded earlier",
-            Subject::Line(_) if self.cause.is_some() => match self.symptoms[..] {
-                [] | [Symptom::Loss] => "line up after packet loss in the LAN",
-                _ => "line up after trouble in the LAN",
-            },
-            Subject::Line(_) if self.is.is_fine() => "line up after being degraded",
-            Subject::Line(_) if !self.is_recovery() => "line degraded",
-            Subject::Backup(_) if self.is_past() => "on backup line earlier",
-            Subject::Backup(_) if self.is.is_fine() => "on main line again",
-            Subject::Backup(_) if !self.is_recovery() => "on backup line",
-            _ if self.is_past() => match self.cause {
-                Some(FailedPart::Host) => "down earlier in a reboot of the agent's host",
-                Some(FailedPart::Lan) => "down earlier in a LAN outage",
-                Some(FailedPart::Router) => "down earlier in an outage of its router",
-                Some(FailedPart::Line) => "down earlier in an outage of the line",
-                _ => "down earlier",
-            },
-            _ if self.is.is_fine() => self.recovery_headline(),
-            _ if self.ends_site_outage() => "connected again, but flapping",
-            _ if self.is.condition == Condition::Away => NO_CONTACT,
-            _ => self.state_name(),
-        }
-    }
-
-    /// Returns the new state, followed by what had happened unless a target was simply down.
-    fn recovery_headline(&self) -> &'static str {
-        match (self.was.condition, self.cause) {
-            (_, Some(FailedPart::Host)) => "connected after a reboot of the agent's host",
-            (_, Some(FailedPart::Agent)) => "connected after a stop of the agent",
-            (_, Some(FailedPart::Lan)) => "connected after a LAN outage",
-            (_, Some(FailedPart::Router)) => "connected after an outage of its router",
-            (_, Some(FailedPart::Line)) => "connected after an outage of the line",
-            (Condition::UplinkDown, _) => "connected after a network outage",
-            (Condition::Away, _) => "connected after a loss of contact",
-            (Condition::Flapping, _) if self.subject.is_site() => "connected after flapping",
-            (Condition::Flapping, _) => "up after flapping",
-            (Condition::Slow, _) => "up after being slow",
-            (Condition::Partly, _) => "up after a partial outage",
-            (Condition::Trouble, _) => "works again",
-            _ => self.state_name(),
-        }
-    }
-
-    /// If the event is a reminder, says that its problem still lasts at `now`, and for how long.
-    pub(crate) fn describe_reminder(&self, now: Wall) -> Option<String> {
-        let state = match self.is.condition {
-            Condition::Down | Condition::UplinkDown => "down",
-            Condition::Away => "unreachable",
-            _ => "unresolved",
-        };
-        let length = format_incident_length(now.since(self.is.since));
-        self.is_reminder.then(|| format!("still {state} after {length}"))
-    }
-}
-
-/// Returns the part of a subject line for `events`, which have the same headline.
-fn summarize(events: &[&AlertEvent], now: Wall) -> String {
-    // The most recent event represents them, because all of them have reached its length.
-    let mut latest = events[0];
-    let mut names = Vec::new();
-    let mut sites = Vec::new();
-    for &event in events {
-        let name = event.title.as_deref().unwrap_or(event.subject.name().as_str());
-        // A pause closes all of a target's problems at once.
-        if event.closure.is_none() || !names.contains(&name) {
-            names.push(name);
-        }
-        for site in &event.sites {
-            if !sites.contains(&site.as_str()) {
-                sites.push(site.as_str());
-            }
-        }
-        if event.is.since > latest.is.since {
-            latest = event;
-        }
-    }
-
-    let state = latest.headline();
-    let separator = if state == NO_CONTACT { ": " } else { " " };
-    let mut part = format!("{}{separator}{state}", text::format_list(&names, NAMES_MAX));
-    if !sites.is_empty() {
-        let preposition = if latest.on == EventKind::Partly { "from" } else { "at" };
-        part += &format!(" {preposition} {}", text::format_list(&sites, NAMES_MAX));
-    }
-    if let Some(reminder) = latest.describe_reminder(now) {
-        part += &format!(" ({reminder})");
-    }
-    part
-}
-
 impl Notification {
-    /// Returns a one-line summary, most important state first: `db, web down; cache slow`.
-    pub fn subject(&self) -> String {
-        if self.test {
-            return format!("test of alert {} by {}", self.alert, self.manager);
-        }
-        let mut groups: Vec<Vec<&AlertEvent>> = Vec::new();
-        for event in &self.events {
-            let group = groups.iter_mut().find(|group| {
-                group[0].headline() == event.headline()
-                    && group[0].is_reminder == event.is_reminder
-                    && group[0].sites.is_empty() == event.sites.is_empty()
-            });
-            match group {
-                Some(group) => group.push(event),
-                None => groups.push(vec![event]),
-            }
-        }
-        let parts: Vec<String> = groups.iter().map(|group| summarize(group, self.at)).collect();
-        text::escape(&parts.join("; ")).into_owned()
-    }
-
     /// Returns the urgency of the worst event. A test has that of an outage, which is what people
     /// want to try out.
     pub(crate) fn urgency(&self) -> Urgency {
@@ -395,7 +256,7 @@ mod tests {
     fn event(kind: &str, subject: (&str, &str), (state, was): (&str, &str), more: &str) -> String {
         let (key, name) = subject;
         format!(
-            r#"{{"kind":"{kind}","{key}":"{name}","state":"{state}","was":"{was}","since":1,"text":"{name} tells",{more}"agents":[]}}"#
+            r#"{{"kind":"{kind}","{key}":"{name}","state":"{state}","was":"{was}","since":1,"text":"{name} tells; more",{more}"agents":[]}}"#
         )
     }
 
@@ -422,19 +283,16 @@ mod tests {
         let many: Vec<String> = ["a", "b", "c", "d", "e", "f", "g"].map(down).into();
         for (events, expected) in [
             (vec![DB.to_string()], "db down"),
-            (
-                vec![down("db"), up("mail"), down("web"), pi],
-                "db, web down; mail up; pi uplink down",
-            ),
-            (vec![certificate], "web certificate is valid after a warning"),
+            (vec![down("db"), up("mail"), down("web"), pi], "db, web down; mail up; pi tells"),
+            (vec![certificate], "web certificate is valid again"),
             (
                 vec![agent("pi", "trouble", "connected", r#""problem":"spool","#)],
                 "pi cannot store results",
             ),
             (vec![agent("pi", "away", "connected", r#""title":"Mum's","#)], "Mum's: no contact"),
             (
-                vec![agent("pi", "connected", "away", r#""cause":"router","#)],
-                "pi connected after an outage of its router",
+                ["pi", "shed"].map(|name| agent(name, "uplink down", "connected", "")).into(),
+                "pi, shed: internet down",
             ),
             (vec![agent("pi", "connected", "trouble", "")], "pi works again"),
             (
@@ -456,7 +314,7 @@ mod tests {
             target(name, "down", "down", r#""reminder":true,"#).replace(r#""since":1"#, &since)
         };
         let events = [target("nas", "down", "up", ""), reminder("db", 90), reminder("web", 15)];
-        assert_eq!(subject(&events), "nas down; db, web down (still down after 15m)");
+        assert_eq!(subject(&events), "nas down; db, web down (still down after 15 min)");
     }
 
     #[test]
@@ -489,15 +347,17 @@ mod tests {
     #[test]
     fn events_about_a_line_name_its_agent_and_are_read_back() {
         for (key, state, was, expected) in [
-            ("line", "degraded", "up", "pi line degraded"),
-            ("line", "up", "degraded", "pi line up after being degraded"),
-            ("line", "up", "degraded earlier", "pi line degraded earlier"),
-            ("backup", "backup", "main", "pi on backup line"),
-            ("backup", "main", "backup", "pi on main line again"),
-            ("agent", "connected", "down", "pi down earlier"),
+            ("line", "degraded", "up", "internet poor"),
+            ("line", "up", "degraded", "no longer poor"),
+            ("line", "up", "degraded earlier", "no longer poor"),
+            ("backup", "backup", "main", "on backup"),
+            ("backup", "main", "backup", "back on the main line"),
+            ("agent", "connected", "down", "was down earlier"),
         ] {
-            let message = message(&[&event("agent", (key, "pi"), (state, was), "")]);
-            assert_eq!(message.subject(), expected);
+            let events = ["pi", "shed"].map(|name| event("agent", (key, name), (state, was), ""));
+            assert_eq!(subject(&events), format!("pi, shed: {expected}"));
+            let message = message(&[&events[0]]);
+            assert_eq!(message.subject(), "pi tells");
             let line = message.json();
             for part in
                 [r#""agent":"pi""#.to_string(), format!(r#""state":"{state}","was":"{was}""#)]

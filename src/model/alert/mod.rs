@@ -24,6 +24,7 @@ mod mail;
 mod message;
 mod quiet;
 mod service;
+mod subject_line;
 
 pub(crate) use condition::Urgency;
 pub use condition::{Condition, TimedCondition};
@@ -416,7 +417,8 @@ pub struct AlertEvent {
     pub change: Change,
     pub address: Option<TargetAddress>,
     pub why: Option<FailureKind>,
-    /// A one-line description. It can contain untrusted text, and must be escaped for display.
+    /// A one-line description: the news, and then any details, each after a semicolon. It can contain
+    /// untrusted text, and must be escaped for display.
     pub text: String,
     /// Each agent's view of the target. Empty if the event is about an agent.
     pub agents: Vec<AgentView>,

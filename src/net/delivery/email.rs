@@ -3,7 +3,7 @@
 //! The result is always 7-bit text with short lines, which every relay passes on unchanged.
 //! Formatting is deterministic, so a retry sends the same bytes.
 
-use super::webhook_formats::title;
+use super::webhook_formats::signature;
 use crate::base::crypto::base64_string;
 use crate::base::text;
 use crate::base::units::http_date;
@@ -30,7 +30,7 @@ pub(super) fn format(message: &Notification, mail: &MailSettings, replies_to: &[
         recipients.extend(mailbox_words(mailbox, separator));
     }
     out += &header("To", &recipients);
-    out += &header("Subject", &words(&title(message), |char| char.is_ascii_graphic()));
+    out += &header("Subject", &words(&message.subject(), |char| char.is_ascii_graphic()));
     out += &header("Message-ID", &[message_id(&message.id, mail)]);
     if !replies_to.is_empty() {
         let parents: Vec<String> = replies_to.iter().map(|id| message_id(id, mail)).collect();
@@ -41,7 +41,7 @@ pub(super) fn format(message: &Notification, mail: &MailSettings, replies_to: &[
     out += "Auto-Submitted: auto-generated\r\nX-Auto-Response-Suppress: All\r\n";
     out += "MIME-Version: 1.0\r\nContent-Type: text/plain; charset=utf-8\r\n";
 
-    let mut body = message.text();
+    let mut body = message.text() + &signature(message);
     if let Some(url) = message.url() {
         body += &format!("\n\n{url}");
     }
@@ -149,7 +149,7 @@ mod tests {
     Date: Tue, 25 Nov 2025 02:30:10 +0000
 From: tcpmon@example.org
 To: a@example.org, Night shift <b@example.org>
-Subject: hq: db down; mail up
+Subject: db down; mail up
 Message-ID: <tcpmon.8f3a52c10e6d4b97@example.org>
 In-Reply-To: <tcpmon.01@example.org>
 References: <tcpmon.01@example.org>
@@ -160,7 +160,8 @@ Content-Type: text/plain; charset=utf-8
 Content-Transfer-Encoding: 7bit
 
 db down from all 2 agents: connect to 10.0.0.7:5432: refused
-mail up from all 2 agents after 15m
+mail up from all 2 agents after 15 min
+Sent by hq
 ";
         assert_eq!(format(&example(), &mail, &["01".to_string()]), expected.replace('\n', "\r\n"));
     }
@@ -213,7 +214,7 @@ mail up from all 2 agents after 15m
                 assert!(!body.contains(" \r\n"), "{body}");
                 body = percent_decode(&body.replace("=\r\n", "").replace('=', "%")).unwrap();
             }
-            assert_eq!(body, notification.text() + "\r\n");
+            assert_eq!(body, notification.text() + "\r\nSent by hq\r\n");
         }
     }
 }

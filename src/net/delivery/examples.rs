@@ -5,7 +5,7 @@ use crate::model::alert::{MailSettings, Notification};
 
 /// A sample alert event in JSON, for a target that two agents see as down.
 pub const DOWN: &str = r#"{"kind":"down","target":"db","address":"10.0.0.7:5432","state":"down","was":"up","since":1764037800000,"why":"refused","text":"db down from all 2 agents: connect to 10.0.0.7:5432: refused","agents":[{"name":"attic","state":"down","why":"refused"},{"name":"cellar","state":"down","why":"refused"}]}"#;
-pub const UP: &str = r#"{"kind":"up","target":"mail","address":"mx.example.org:25","state":"up","was":"down","since":1764037802000,"lasted_ms":900000,"text":"mail up from all 2 agents after 15m","agents":[{"name":"attic","state":"up"},{"name":"cellar","state":"up"}]}"#;
+pub const UP: &str = r#"{"kind":"up","target":"mail","address":"mx.example.org:25","state":"up","was":"down","since":1764037802000,"lasted_ms":900000,"text":"mail up from all 2 agents after 15 min","agents":[{"name":"attic","state":"up"},{"name":"cellar","state":"up"}]}"#;
 pub const AWAY: &str = r#"{"kind":"agent","agent":"shed","state":"away","was":"connected","since":1764037700000,"text":"agent shed away: closed by the agent","agents":[]}"#;
 pub const ALIVE: &str = r#"{"kind":"alive","manager":"hq","state":"alive","was":"alive","since":1764037810000,"text":"manager hq is alive","agents":[]}"#;
 /// An example event in which an agent reports that its manager is disconnected.

@@ -228,19 +228,15 @@ fn defuse_links(text: &str) -> String {
     text.replace("](", "]\u{200b}(")
 }
 
-/// Returns the message's title. It includes the manager's name, because several managers may post
-/// to the same channel.
-pub(super) fn title(message: &Notification) -> String {
-    if message.test {
-        message.subject()
-    } else {
-        format!("{}: {}", message.manager, message.subject())
-    }
+/// Returns the line that follows the text. It names the manager, because several may post to the same
+/// channel.
+pub(super) fn signature(message: &Notification) -> String {
+    format!("\nSent by {}", message.manager)
 }
 
-/// Builds a chat message with the title followed by one line per event.
+/// Builds a chat message with the subject, one line per event, and the signature.
 fn chat(message: &Notification, format: ChatFormat) -> String {
-    let text = defuse_links(&format!("{}\n{}", title(message), message.text()));
+    let text = defuse_links(&format!("{}\n{}", message.subject(), message.text()));
     // A link must leave room for the text.
     let url = message.url().filter(|url| url.len() <= format.len_max / 4);
     let (last_line, suffix) = match (url, format.link_suffix) {
@@ -250,8 +246,8 @@ fn chat(message: &Notification, format: ChatFormat) -> String {
             (String::new(), format!("{before}{}{after}", json::quote(url)))
         }
     };
-    let len_max = format.len_max - last_line.len();
-    let text = escape_and_truncate(&text, len_max, format.escape) + &last_line;
+    let ending = signature(message).chars().map(format.escape).collect::<String>() + &last_line;
+    let text = escape_and_truncate(&text, format.len_max - ending.len(), format.escape) + &ending;
     let quoted = match format.line_separator {
         Some(separator) => text.lines().map(json::quote).collect::<Vec<_>>().join(separator),
         None => json::quote(&text),
@@ -494,11 +490,12 @@ fn ntfy(message: &Notification, topic: &str, requested: Option<i64>) -> String {
         Urgency::Info if !has_good_news => "white_circle",
         Urgency::Info => "green_circle",
     };
-    let title = title(message);
+    let title = message.subject();
+    let lines = text::truncate(&defuse_links(&message.text()), NTFY_BYTES_MAX).to_string();
     json::object_text(|o| {
         o.str("topic", topic)
             .str("title", text::truncate(&title, NTFY_TITLE_BYTES_MAX))
-            .str("message", text::truncate(&defuse_links(&message.text()), NTFY_BYTES_MAX))
+            .str("message", &(lines + &signature(message)))
             .field("priority", &priority)
             .field("tags", &vec![tag.to_string()])
             .field("click", &message.url().map(str::to_string));
@@ -545,11 +542,13 @@ fn numeric_priority(url: &HttpUrl) -> Option<i64> {
 }
 
 fn push_title(message: &Notification) -> String {
-    escape_and_truncate(&title(message), PUSH_TITLE_LEN_MAX, String::from)
+    escape_and_truncate(&message.subject(), PUSH_TITLE_LEN_MAX, String::from)
 }
 
 fn push_text(message: &Notification, len_max: usize) -> String {
-    escape_and_truncate(&defuse_links(&message.text()), len_max, String::from)
+    let signature = signature(message);
+    let lines = defuse_links(&message.text());
+    escape_and_truncate(&lines, len_max - signature.len(), String::from) + &signature
 }
 
 /// Returns whether a template starts with `[`, or with a `{` that does not open a placeholder.
@@ -775,7 +774,7 @@ pub(super) mod tests {
                 let is_whole = form == PayloadFormat::Alertmanager;
                 assert!(is_whole || shown.ends_with('…'), "{form}: {letter}");
             }
-            let short = UP.replace("mail up from all 2 agents after 15m", "a up after 5s");
+            let short = UP.replace("mail up from all 2 agents after 15 min", "a up after 5s");
             for event in [DOWN, &short] {
                 checked(&form, &posted(&message(&vec![event; 500]), &form));
             }
@@ -795,7 +794,7 @@ pub(super) mod tests {
             for live in ["@channel", "@everyone", "@here", "@U1", "http://", "https://", "]("] {
                 assert!(!shown.contains(live), "{form}: {live} in {shown}");
             }
-            assert!(shown.replace('\u{200b}', "").ends_with(text), "{form}: {shown}");
+            assert!(shown.replace('\u{200b}', "").contains(text), "{form}: {shown}");
         }
     }
 
@@ -915,10 +914,10 @@ pub(super) mod tests {
                 let request = pushed(&message, format, "");
                 assert_eq!(request.content_type, JSON);
                 let body = parse(request.body.as_bytes()).unwrap();
-                assert!(text_at(&body, "title", 250).starts_with("hq: disk"));
+                assert!(text_at(&body, "title", 250).starts_with("disk"));
                 let text = text_at(&body, "message", len_max);
                 assert!(text.starts_with("disk full") && !text.contains("://"), "{text}");
-                assert_eq!(text.ends_with('…'), !filler.is_empty());
+                assert_eq!(text.ends_with("…\nSent by hq"), !filler.is_empty());
                 assert_eq!(text_at(&body, link_path, 512), "http://hq/web");
             }
         }
@@ -932,13 +931,13 @@ pub(super) mod tests {
                 "pushover",
                 "&html=1",
                 513,
-                r#""title":"hq: web down","message":"full","priority":1}"#,
+                r#""title":"web down","message":"full\nSent by hq","priority":1}"#,
             ),
             (
                 "pushover",
                 "&title=a&url=b",
                 9,
-                r#""title":"a","url":"b","message":"full","priority":1}"#,
+                r#""title":"a","url":"b","message":"full\nSent by hq","priority":1}"#,
             ),
             (
                 r#"{"message":"{{subject}}"}"#,
@@ -1043,12 +1042,12 @@ pub(super) mod tests {
         message.events[1].text = "x".repeat(5_000);
         for (form, before, after) in [
             (PayloadFormat::Json, r#""url":""#, r#"","count""#),
-            (PayloadFormat::Slack, r"…\n", "\""),
-            (PayloadFormat::Discord, r"…\n", "\""),
+            (PayloadFormat::Slack, r"…\nSent by hq\n", "\""),
+            (PayloadFormat::Discord, r"…\nSent by hq\n", "\""),
             (template(r#"{"url":"{{url}}"}"#), r#""url":""#, "\""),
             (PayloadFormat::Ntfy, r#""click":""#, "\""),
             (PayloadFormat::Teams, r#"Action.OpenUrl","title":"Open in tcpmon","url":""#, "\""),
-            (PayloadFormat::Telegram, r"…\n", "\""),
+            (PayloadFormat::Telegram, r"…\nSent by hq\n", "\""),
             (PayloadFormat::PagerDuty, r#""links":[{"href":""#, "\""),
             (PayloadFormat::Alertmanager, r#""generatorURL":""#, "\""),
         ] {
@@ -1074,9 +1073,9 @@ pub(super) mod tests {
             let body = posted(&message, &form).body;
             parse(body.as_bytes()).unwrap().get(key).unwrap().str().unwrap().to_string()
         };
-        assert_eq!(of(PayloadFormat::Ntfy, "message"), plain);
+        assert_eq!(of(PayloadFormat::Ntfy, "message"), format!("{plain}\nSent by hq"));
         let chat = plain.replace('<', "‹").replace('>', "›").replace('&', "&\u{200b}");
-        assert_eq!(of(PayloadFormat::Slack, "text"), format!("hq: web slow\n{chat}"));
+        assert_eq!(of(PayloadFormat::Slack, "text"), format!("web slow\n{chat}\nSent by hq"));
         assert_eq!(of(template(r#"{"a":"{{text}}"}"#), "a"), plain);
         assert_eq!(posted(&message, &template("{{text}}")).body, plain);
     }

@@ -43,7 +43,7 @@ fn a_site_that_loses_a_target_causes_one_message_and_one_recovery() {
         assert_eq!(chain.subjects_within(660), NOTHING);
         chain.failing.clear();
         assert_eq!(chain.subjects_within(60), [REGAINED]);
-        assert!(chain.told("ops")[1].text().contains("North Street after 14m;"));
+        assert!(chain.told("ops")[1].text().contains("North Street after 14 min;"));
 
         assert_eq!(urgencies(&chain, "ops"), [urgency, Urgency::Info]);
         assert_eq!(urgencies(&chain, "partly"), [Urgency::Warning, Urgency::Info]);
@@ -172,7 +172,7 @@ fn a_lost_target_is_a_problem_of_its_site_and_is_told_after_quiet_hours() {
     chain.restart_manager();
     assert_eq!(chain.subjects_within(400), NOTHING);
     let subjects: Vec<String> = chain.told("sleeper").iter().map(Notification::subject).collect();
-    assert_eq!(subjects, ["sales unreachable earlier from North Street"]);
+    assert_eq!(subjects, ["sales was unreachable from North Street"]);
     assert_eq!(urgencies(&chain, "sleeper"), [Urgency::Info]);
 }
 
@@ -220,7 +220,8 @@ fn an_absent_agent_keeps_its_vote_for_ten_minutes() {
     assert_eq!(chain.subjects_within(590), NOTHING);
     chain.restart_manager();
     assert_eq!(chain.subjects_within(100), [CLOSED]);
-    let views = "reachable from cloud, local, south, west, and unknown from North Street";
+    let views =
+        "reachable from cloud, the manager's site, south, west, and not measured from North Street";
     assert!(chain.told("ops")[1].text().ends_with(views));
     chain.absent.clear();
     assert_eq!(chain.subjects_within(60), ["sales down"]);

@@ -35,7 +35,7 @@ fn a_slower_provider_becomes_usual_after_two_days() {
         assert_told(site, "phone", &[DEGRADED, RECOVERED]);
         assert!(site.texts("phone")[1].contains("the latency is now 300ms"));
         site.run(10 * MINUTE, &|_| Some(700));
-        assert!(site.texts("phone")[2].contains("700ms latency, usually 300ms"));
+        assert!(site.texts("phone")[2].contains("700 ms latency; the usual latency is 300 ms"));
     });
 }
 
@@ -51,11 +51,18 @@ fn a_day_on_the_backup_line_sends_nothing_more_and_does_not_become_usual() {
         assert_told(
             site,
             "phone",
-            &["shop is on its backup line", "shop is back on its main line"],
+            &[
+                "Internet at shop is on its backup line",
+                "Internet at shop is back on its main line",
+            ],
         );
         assert_eq!(site.degraded_periods().len(), 1);
         site.run(10 * MINUTE, &slow);
-        assert!(site.texts("phone")[2].contains("usually 20"), "{:?}", site.texts("phone"));
+        assert!(
+            site.texts("phone")[2].contains("usual latency is 20"),
+            "{:?}",
+            site.texts("phone")
+        );
     });
 }
 
@@ -77,7 +84,7 @@ fn a_week_of_nightly_reconnections_wakes_only_for_the_real_outage_and_at_once() 
             assert_told(
                 site,
                 receiver,
-                &["no contact with agent shop", "the line of shop was down"],
+                &["no contact with agent shop", "Internet at shop was down"],
             );
         }
     });

@@ -15,8 +15,8 @@ use site::{Line, Site, second_of};
 const MINUTE: u64 = 60;
 const HOUR: u64 = 3600;
 
-const DEGRADED: &str = "the line of shop is degraded";
-const RECOVERED: &str = "the line of shop is no longer degraded";
+const DEGRADED: &str = "Internet at shop is poor";
+const RECOVERED: &str = "Internet at shop is back to normal";
 
 fn clean(_: u64) -> Option<u64> {
     Some(20)
@@ -105,7 +105,7 @@ fn the_alert_about_a_congestion_names_its_latency_too() {
         let loss = lossy(15);
         site.run(10 * MINUTE, &|second| loss(second).and(slow(second)));
         let texts = site.texts("phone");
-        assert!(texts[0].contains("packet loss and 300ms latency, usually 20"), "{texts:#?}");
+        assert!(texts[0].contains("loss, 300 ms latency; the usual latency is 20"), "{texts:#?}");
     });
 }
 
@@ -125,7 +125,11 @@ fn the_usual_latency_survives_a_restart_into_a_slow_line() {
     simulate("", "", |site| {
         site.restart_agent();
         site.run(8 * MINUTE, &slow);
-        assert_told(site, "phone", &["the line of shop is degraded: 300ms latency, usually 20"]);
+        assert_told(
+            site,
+            "phone",
+            &["Internet at shop is poor: 300 ms latency; the usual latency is 20"],
+        );
     });
 }
 
@@ -140,7 +144,7 @@ fn heavy_loss_and_an_outage_are_announced_at_once_while_a_mild_alert_is_open() {
         site.run(5 * MINUTE, &lossy(30));
         site.run(7 * MINUTE, &clean);
         let severe =
-            ["no contact with agent shop", "the line of shop was down", DEGRADED, RECOVERED];
+            ["no contact with agent shop", "Internet at shop was down", DEGRADED, RECOVERED];
         assert_told(site, "pager", &severe);
         site.run(HOUR, &clean);
         assert_told(site, "phone", &[&[DEGRADED], &severe[..]].concat());
@@ -154,7 +158,7 @@ fn the_end_of_an_outage_is_no_all_clear_while_the_line_is_slow() {
         site.run(MINUTE, &|_| None);
         site.run(2 * MINUTE, &slow);
         let texts = site.texts("phone");
-        assert!(texts.last().unwrap().contains("is still degraded"), "{texts:#?}");
+        assert!(texts.last().unwrap().contains("is still poor"), "{texts:#?}");
     });
 }
 
@@ -169,9 +173,9 @@ fn the_end_of_heavy_loss_is_no_all_clear_while_the_line_is_slow() {
         assert_told(
             site,
             "phone",
-            &[DEGRADED, DEGRADED, "the line of shop has improved, but is still"],
+            &[DEGRADED, DEGRADED, "Internet at shop is better, but still poor"],
         );
-        assert_told(site, "pager", &[DEGRADED, "the line of shop is within its limits again"]);
+        assert_told(site, "pager", &[DEGRADED, "Internet at shop is within its limits again"]);
         site.run(35 * MINUTE, &clean);
         assert!(site.texts("phone").last().unwrap().starts_with(RECOVERED));
     });
@@ -253,8 +257,8 @@ fn the_gaps_of_a_flapping_line_send_nothing_more() {
             site.run(15 * MINUTE, &|second| (second % 117 >= length_s).then_some(20));
             site.run(HOUR, &clean);
             let texts = site.texts("phone");
-            assert!(texts.iter().any(|text| text.contains("flapping")), "{texts:#?}");
-            assert!(texts.iter().all(|text| !text.contains("degraded")), "{texts:#?}");
+            assert!(texts.iter().any(|text| text.contains("unstable")), "{texts:#?}");
+            assert!(texts.iter().all(|text| !text.contains("is poor")), "{texts:#?}");
         });
     }
 }

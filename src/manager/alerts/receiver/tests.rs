@@ -1322,7 +1322,7 @@ fn a_reminder_says_how_long_the_problem_has_lasted() {
     let rule = AlertRule { repeat: Some(Duration::from_secs(299)), ..rule() };
     let tries = play(rule, "0 db down:\n300: db down<up; db down<down").tries;
     let texts: Vec<_> = tries.iter().map(|(_, sent)| [sent.subject(), sent.text()]).collect();
-    let reminder = ["db down (still down after 5m)", "as it is; still down after 5m"];
+    let reminder = ["db down (still down after 5 min)", "as it is; still down after 5 min"];
     assert_eq!(texts, [["db down", "as it is"], reminder]);
 }
 

@@ -198,7 +198,7 @@ fn alerts_use_titles_but_only_within_their_audience() {
     play.rows(10, "a", "++ x+ x+ x+");
     let message = play.message(&mut receiver, 41).unwrap();
     assert_eq!(message.subject(), "Kasse <Süd> down");
-    assert_eq!(message.text(), "Kasse <Süd> down from a: connect: timed out; since 13:47 UTC");
+    assert_eq!(message.text(), "Kasse <Süd> down at a: connect: timed out; since 13:47 UTC");
     assert!(message.json().contains(r#""target":"db""#));
     assert_eq!(play.announced(), ["db down from a: connect: timed out"]);
 
@@ -227,9 +227,8 @@ fn each_group_is_told_its_own_part_of_an_outage() {
         }
         texts
     };
-    let down = |since| format!("db down from a: connect: timed out; since {since} UTC");
-    let up =
-        |length, since| format!("db up from a after {length}; the problem began at {since} UTC");
+    let down = |since| format!("db down at a: connect: timed out; since {since} UTC");
+    let up = |length, since| format!("db up at a after {length}; it failed at {since} UTC");
 
     play.rows(10, "a", "++ x+ x+ x+ x+ x+ x+ x+ x+ x+");
     assert_eq!(texts(&play, 101), [&down("13:47"), "", &down("13:47")]);
@@ -238,7 +237,7 @@ fn each_group_is_told_its_own_part_of_an_outage() {
     let left = "db is no longer one of this receiver's targets";
     assert_eq!(texts(&play, 111), [left, &down("13:48"), ""]);
     play.rows(120, "a", "++ ++");
-    assert_eq!(texts(&play, 131), ["", &up("15s", "13:48"), &up("1m40s", "13:47")]);
+    assert_eq!(texts(&play, 131), ["", &up("15 s", "13:48"), &up("1 min 40 s", "13:47")]);
 }
 
 #[test]
@@ -275,9 +274,11 @@ fn a_partial_outage_that_outlasts_a_pause_is_a_new_one() {
 
 #[test]
 fn an_outage_continues_across_a_pause_unless_the_target_was_up_afterwards() {
-    for (first, is_restarted, expected) in
-        [("x+", false, "1m5s"), ("x+", true, "1m5s"), ("++", false, "30s")]
-    {
+    for (first, is_restarted, told, logged) in [
+        ("x+", false, "1 min 5 s", "1m5s"),
+        ("x+", true, "1 min 5 s", "1m5s"),
+        ("++", false, "30 s", "30s"),
+    ] {
         let mut play = play();
         let mut receiver = receiver(Selection::default());
         play.rows(10, "a", "++ x+ x+ x+");
@@ -296,10 +297,10 @@ fn an_outage_continues_across_a_pause_unless_the_target_was_up_afterwards() {
         assert_eq!(play.subject(&mut receiver, 331), "db down");
         play.rows(340, "a", "++ ++");
 
-        let expected = format!("db up from a after {expected}");
+        let expected = format!("db up at a after {told}");
         let text = play.message(&mut receiver, 351).unwrap().text();
         assert!(text.starts_with(&format!("{expected};")), "{text}");
-        assert_eq!(play.announced().last(), Some(&expected));
+        assert_eq!(play.announced().last(), Some(&format!("db up from a after {logged}")));
         let listed = play.board.ended(&name("db")).into_iter().map(|it| [it.from, it.until]);
         let spans = if first == "x+" { &[[20, 340]][..] } else { &[[20, 45], [310, 340]] };
         assert_eq!(Vec::from_iter(listed), Vec::from_iter(spans.iter().map(|span| span.map(at))));

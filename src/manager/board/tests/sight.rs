@@ -105,7 +105,7 @@ fn an_exhausted_agent_causes_one_message_and_one_when_it_recovers() {
     scene.restart(200);
     scene.run(200..400, &[("a", "ss")]);
     scene.run(400..500, &[("a", "++")]);
-    assert_eq!(scene.told(), ["430 monitoring of db, web resumed after 4m39s"]);
+    assert_eq!(scene.told(), ["430 monitoring of db, web resumed after 4 min 39 s"]);
 }
 
 #[test]
@@ -171,7 +171,7 @@ fn an_agent_stays_away_until_its_results_arrive() {
     let text = "131 agent a connects, but its results do not arrive: cannot check db, web";
     assert_eq!(scene.told(), [text]);
     scene.run(421..600, &[("a", "++")]);
-    assert_eq!(scene.told(), ["440 agent a connected after 4m30s"]);
+    assert_eq!(scene.told(), ["440 a is back after 4 min 30 s"]);
 }
 
 #[test]
@@ -233,7 +233,7 @@ fn a_sleeping_manager_counts_the_gap_neither_as_an_outage_nor_as_an_incident() {
     }
     scene.run(30_021..30_100, &[("a", "++")]);
     assert_eq!(scene.told[0].1.began(), at(100));
-    assert_eq!(scene.told(), ["30030 db up from a after 50s"]);
+    assert_eq!(scene.told(), ["30030 db up at a after 50 s"]);
 }
 
 #[test]
@@ -266,7 +266,7 @@ fn a_target_that_loses_its_last_agent_is_reported_until_it_gets_one() {
     scene.play.fleet.targets[1].agents = None;
     scene.play.show(500);
     scene.run(500..600, &[("a", "++")]);
-    assert_eq!(scene.told(), ["530 monitoring of web resumed after 6m40s"]);
+    assert_eq!(scene.told(), ["530 monitoring of web resumed after 6 min 40 s"]);
 }
 
 #[test]

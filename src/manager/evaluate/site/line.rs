@@ -228,11 +228,15 @@ impl CurrentLine {
         self.condition().map(|condition| condition.place).unwrap_or_default()
     }
 
+    /// Returns the extent of each symptom.
+    pub fn extents(&self) -> impl Iterator<Item = Extent> {
+        let others = self.symptoms.values().filter(|it| it.condition.symptom != Symptom::Latency);
+        others.map(DegradedPeriod::extent).chain(self.latency_extent())
+    }
+
     /// Describes the extent of each symptom, as in `4% packet loss and 310ms latency`.
     pub fn describe_symptoms(&self) -> Option<String> {
-        let others = self.symptoms.values().filter(|it| it.condition.symptom != Symptom::Latency);
-        let extents = others.map(DegradedPeriod::extent).chain(self.latency_extent());
-        let texts: Vec<_> = extents.filter_map(Extent::describe).collect();
+        let texts: Vec<_> = self.extents().filter_map(Extent::describe).collect();
         if texts.is_empty() { None } else { Some(texts.join(" and ")) }
     }
 

@@ -1,6 +1,7 @@
 //! Tests an agent that loses its uplink, including across a manager restart. In the scripts, `o`
 //! means that the agent reports having no network.
 
+mod messages;
 mod transcripts;
 
 use super::*;

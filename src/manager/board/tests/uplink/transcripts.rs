@@ -5,8 +5,8 @@
 //!
 //! | subject | trouble |
 //! |---|---|
-//! | a site | `off`, `stopped`, `lan`, `cut`, `guess` (a cut without routers to ping), `core` (a failure beyond the provider), `blocked` (only the manager is reached), `unlinked` (only the manager is not), `trickle` (a slow backlog), `lossy`, `lossy-lan`, `lossy-path`, `backup`, `full` (its disk), `nodns`, `rejected` (its configuration), `named` (it dials a host name), `tunnelled` (its LAN is known, and `till` is outside it) |
-//! | a target, or `TARGET@SITE` | `down`, `slow` |
+//! | a site | `off`, `stopped`, `lan`, `cut`, `guess` (a cut without routers to ping), `core` (a failure beyond the provider), `blocked` (only the manager is reached), `unlinked` (only the manager is not), `trickle` (a slow backlog), `lossy`, `lossy-lan`, `lossy-path`, `congested`, `backup`, `full` (its disk), `nodns`, `rejected` (its configuration), `named` (it dials a host name), `tunnelled` (its LAN is known, and `till` is outside it) |
+//! | a target, or `TARGET@SITE` | `down`, `slow`, `failed` (a job), `expiring` (its certificate) |
 //! | `manager` | `stopped`, `asleep` |
 //! | a pattern | `muted` |
 //!
@@ -22,9 +22,15 @@ use crate::base::json::{self, Field};
 use crate::base::units::Family;
 use crate::manager::alerts::receiver::{Receiver, ReceiverState};
 use crate::manager::evaluate::site::LineState;
+use crate::model::alert::Notification;
 use crate::model::config::edit::Setting;
 use crate::model::line::{LineAddresses, LineEvidence, LineQuality, LineStatus, LossPlace};
-use crate::model::{Doubt, PathEvidence, PathFault, PathState, Router, RouterState};
+use crate::model::symptom::{Grade, LineCondition, Symptom, SymptomRecord};
+use crate::model::wording::assert_plain;
+use crate::model::{
+    Certificate, Doubt, Failure, FailureKind, PathEvidence, PathFault, PathState, Router,
+    RouterState, Tls,
+};
 use crate::sim::explained;
 
 const FLEET: &str = r#"{"local":true,"defaults":{"interval":"10s","slow":"200ms"},
@@ -104,7 +110,7 @@ impl Script {
 }
 
 fn is_public(target: &FleetTarget) -> bool {
-    !target.address.to_string().starts_with("10.")
+    !target.address.to_string().starts_with("10.") && !target.kind.is_heartbeat()
 }
 
 /// An agent, and the manager's link to it.
@@ -251,6 +257,20 @@ impl Site {
                 quality = LineQuality { lost: 5, degraded, degraded_per_mille, place, ..quality };
             }
         }
+        if let Some(since) = script.since(&self.name, &["congested"], second) {
+            quality.usual_us = Some(18_000);
+            for (symptom, amount) in [(Symptom::Loss, 70_000), (Symptom::Latency, 290_000)] {
+                let condition = LineCondition {
+                    symptom,
+                    place: LossPlace::Line,
+                    is_beyond_provider: false,
+                    grade: Grade::Mild,
+                };
+                let began_ms_ago = 1_000 * (second - since);
+                quality.symptoms[symptom] =
+                    Some(SymptomRecord { condition, began_ms_ago, seen_ms_ago: 0, amount });
+            }
+        }
         self.line.quality = Some(quality);
         self.put_evidence(second, LineEvidence::Quality(quality.into()));
     }
@@ -262,7 +282,27 @@ impl Site {
             failing => failing.map(|_| "timed out"),
         };
         let us = if script.has(target.name.as_str(), &["slow"], second) { 500_000 } else { 1_000 };
-        self.put(second, record(0, second, target.name.as_str(), us, failure).body);
+        let Body::Result(mut sample) = record(0, second, target.name.as_str(), us, failure).body
+        else {
+            unreachable!()
+        };
+        if script.has(target.name.as_str(), &["failed"], second) {
+            let text = "the job reported exit code 23".to_string();
+            sample.failure = Some(Failure { why: FailureKind::Mismatch, text });
+        }
+        if script.has(target.name.as_str(), &["expiring"], second) {
+            let certificate = Some(Certificate {
+                until: at(10 * 86_400),
+                from: None,
+                issuer: String::new(),
+                flaw: None,
+                trust: None,
+                redirect: None,
+            });
+            sample.tls =
+                Some(Box::new(Tls { version: String::new(), cipher: String::new(), certificate }));
+        }
+        self.put(second, Body::Result(sample));
     }
 
     /// Updates the link, and delivers records over it.
@@ -318,7 +358,7 @@ impl Site {
     }
 }
 
-struct Estate {
+pub(super) struct Estate {
     script: Script,
     fleet: Fleet,
     board: Board,
@@ -327,11 +367,12 @@ struct Estate {
     last_event: u64,
     status: String,
     transcript: String,
+    pub messages: Vec<Notification>,
 }
 
 impl Estate {
-    fn play(script: &str) -> String {
-        let fleet = parse_fleet(FLEET.as_bytes(), KeyRule::Waived).unwrap();
+    pub fn play(fleet: &str, script: &str) -> Estate {
+        let fleet = parse_fleet(fleet.as_bytes(), KeyRule::Waived).unwrap();
         let mut sites = Vec::new();
         for (agent, number) in fleet.agents.iter().zip(2..) {
             let origin = Origin::new([198, 51, 100, number].into(), [192, 0, 2, 5].into(), None);
@@ -350,6 +391,7 @@ impl Estate {
             last_event: 0,
             status: String::new(),
             transcript: String::new(),
+            messages: Vec::new(),
         };
         for second in (0..estate.script.end).step_by(STEP_S as usize) {
             estate.edit_fleet(second);
@@ -362,7 +404,7 @@ impl Estate {
                 estate.show_status(second);
             }
         }
-        estate.transcript
+        estate
     }
 
     fn edit_fleet(&mut self, second: u64) {
@@ -448,6 +490,8 @@ impl Estate {
             for event in &message.events {
                 self.write(second, &reader, &format!("{:?}: {}", event.urgency(), event.text));
             }
+            assert_plain(&format!("{}\n{}", message.subject(), message.text()));
+            self.messages.push(message);
         }
     }
 
@@ -503,7 +547,9 @@ fn second_of(time: Wall) -> u64 {
 
 fn assert_transcripts(file: &str, scripts: &[&str]) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/board").join(file);
-    let texts = scripts.iter().map(|script| format!("=== {script}\n{}\n", Estate::play(script)));
+    let texts = scripts
+        .iter()
+        .map(|script| format!("=== {script}\n{}\n", Estate::play(FLEET, script).transcript));
     if std::env::var_os("TCPMON_BLESS").is_some() {
         return std::fs::write(&path, texts.collect::<String>()).unwrap();
     }

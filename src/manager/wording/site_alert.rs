@@ -1,0 +1,225 @@
+//! The texts of alerts about sites.
+//!
+//! A text begins with the news, which says what happened and where, and also serves as the message's
+//! subject. The evidence follows after a semicolon.
+
+use super::site::{Cause, SiteText, join_causes};
+use super::style::{has_one_site, spaced_latency};
+use crate::base::text::with_cause;
+use crate::base::time_zone::Zone;
+use crate::manager::evaluate::site::{SiteCause, SiteOutage};
+use crate::model::alert::{Condition, Subject};
+use crate::model::config::BUILT_IN;
+use crate::model::symptom::{Extent, Grade, LossPlace};
+use crate::model::wording::leading_site;
+
+const INTERNET: &str = "Internet";
+
+impl SiteText<'_> {
+    pub fn alert_text(&self, zone: &Zone) -> String {
+        let change = self.change;
+        let mut clauses = match change.subject {
+            Subject::Line(_) => self.quality_clauses(),
+            Subject::Backup(_) => vec![self.backup_news()],
+            _ => self.outage_clauses(),
+        };
+        if change.is_past() {
+            let period = zone.local(change.was.since).through(zone.local(change.is.since));
+            clauses.push(format!("from {period}"));
+        }
+        clauses.join("; ")
+    }
+
+    fn is_own_site(&self) -> bool {
+        self.change.subject.name().as_str() == BUILT_IN
+    }
+
+    /// Returns the site's title, without a semicolon that would end the news.
+    fn place(&self) -> String {
+        self.site().replace(';', ",")
+    }
+
+    /// Names a `part` of the site, as in `Internet at Home`.
+    fn part_at_site(&self, part: &str) -> String {
+        if has_one_site(self.board) {
+            part.to_string()
+        } else {
+            format!("{part} at {}", self.place())
+        }
+    }
+
+    /// Names the part that all of `outages` blame, or else the site as a whole.
+    fn culprit(&self, outages: &[SiteOutage]) -> String {
+        match network_part(outages) {
+            Some(part) => self.part_at_site(part),
+            None if !has_one_site(self.board) => leading_site(&self.place()).to_string(),
+            None if outages.iter().all(SiteOutage::is_of_network) => INTERNET.to_string(),
+            None => "Monitoring".to_string(),
+        }
+    }
+
+    /// Returns a suffix with the length of the problem that has ended, as in ` after 2 min`.
+    fn lasted(&self, preposition: &str) -> String {
+        let length = self.change.lasted().filter(|length| !length.is_zero());
+        length.map(|it| format!(" {preposition} {}", self.names.length(it))).unwrap_or_default()
+    }
+
+    fn outage_clauses(&self) -> Vec<String> {
+        if let Some(text) = self.describe_agent() {
+            return self.agent_clauses(text);
+        }
+        match (self.change.is.condition, self.change.was.condition) {
+            (Condition::UplinkDown, _) => self.down_clauses(),
+            (Condition::Flapping, _) => self.unstable_clauses(),
+            (_, Condition::Flapping) => {
+                let outages = self.outages_since(self.change.was.since);
+                let news =
+                    format!("{} is stable again{}", self.culprit(&outages), self.lasted("after"));
+                self.with_causes(news, &outages)
+            }
+            _ => self.recovery_clauses(),
+        }
+    }
+
+    /// Adds the site to a `text` about its agent, and any outage from which that is back.
+    fn agent_clauses(&self, text: String) -> Vec<String> {
+        let change = self.change;
+        let title = self.names.title(&change.subject).filter(|_| !self.is_own_site());
+        let news = title.map(|title| format!("{title}: {text}")).unwrap_or(text);
+        let is_back =
+            change.was.condition.is_site_outage() && change.is.condition == Condition::Trouble;
+        if is_back { self.with_causes(news, &self.ended_outages()) } else { vec![news] }
+    }
+
+    fn down_clauses(&self) -> Vec<String> {
+        let (part, evidence) = self.path_fault(INTERNET).unzip();
+        let mut clauses =
+            vec![format!("{} is down", self.part_at_site(part.as_deref().unwrap_or(INTERNET)))];
+        clauses.extend(evidence.map(str::to_string));
+        clauses.extend(match &self.anchors()[..] {
+            [] => self.describe_unresponsive(),
+            anchors => Some(format!("no answer from {}", anchors.join(", "))),
+        });
+        clauses
+    }
+
+    fn unstable_clauses(&self) -> Vec<String> {
+        let (state, outages) = if self.change.ends_site_outage() {
+            ("is back, but unstable", self.ended_outages())
+        } else {
+            ("is unstable", self.outages_since(self.change.is.since))
+        };
+        let mut clauses = self.with_causes(format!("{} {state}", self.culprit(&outages)), &outages);
+        if self.change.was.condition == Condition::Trouble {
+            clauses.push("the agent works again".to_string());
+        }
+        clauses.push("further short outages are not reported".to_string());
+        clauses
+    }
+
+    /// Describes outages that are over, whether or not their start was announced.
+    fn recovery_clauses(&self) -> Vec<String> {
+        let outages = self.ended_outages();
+        let culprit = self.culprit(&outages);
+        if let (Some(_), [cause]) = (network_part(&outages), &self.causes(&outages)[..]) {
+            let mut clauses = vec![format!("{culprit} was down for {}", cause.length)];
+            clauses.extend(cause.evidence.clone());
+            if self.has_outlasted(&outages) {
+                clauses.push(format!("the site is back{}", self.lasted("after")));
+            }
+            return clauses;
+        }
+
+        let mut news = if self.change.is_past() {
+            format!("{culprit} was down{}", self.lasted("for"))
+        } else {
+            format!("{culprit} is back{}", self.lasted("after"))
+        };
+        let longest = outages.iter().max_by_key(|outage| outage.length());
+        if longest.is_some_and(|outage| outage.cause == SiteCause::Host) {
+            news += ": power cut or reboot";
+        }
+        self.with_causes(news, &outages)
+    }
+
+    /// Returns the `news`, followed by each cause of `outages` with its length and evidence.
+    fn with_causes(&self, news: String, outages: &[SiteOutage]) -> Vec<String> {
+        let program = if self.is_own_site() { "manager" } else { "agent" };
+        let causes = join_causes(&self.causes(outages), |Cause { first, length, .. }| match first
+            .cause
+        {
+            SiteCause::Host => format!("the {program}'s host was off or rebooting for {length}"),
+            SiteCause::Agent => format!("the {program} was stopped for {length}"),
+            SiteCause::Lan => format!("the LAN was down for {length}"),
+            SiteCause::Line if first.is_router_down() => {
+                format!("the router was down for {length}")
+            }
+            SiteCause::Line => format!("the internet was down for {length}"),
+            SiteCause::Unknown => format!("it was down for {length}, and the cause is not known"),
+        });
+        [news].into_iter().chain(causes).collect()
+    }
+
+    fn backup_news(&self) -> String {
+        let internet = self.part_at_site(INTERNET);
+        if self.change.is_past() {
+            format!("{internet} was on its backup line{}", self.lasted("for"))
+        } else if self.change.is.is_fine() {
+            format!("{internet} is back on its main line{}", self.lasted("after"))
+        } else {
+            format!("{internet} is on its backup line")
+        }
+    }
+
+    fn quality_clauses(&self) -> Vec<String> {
+        let part = match self.condition().map(|condition| condition.place).unwrap_or_default() {
+            LossPlace::Line => self.part_at_site(INTERNET),
+            LossPlace::Lan => self.part_at_site("LAN"),
+            LossPlace::ManagerPath => format!("Path from {} to the manager", self.place()),
+        };
+        if self.change.is_past() {
+            return vec![format!("{part} was poor{}", self.lasted("for"))];
+        }
+        if self.change.is.is_fine() {
+            // A receiver that gets no mild symptoms must not be told that all is well.
+            let state = if self.poor_place().is_some() {
+                "within its limits again"
+            } else {
+                "back to normal"
+            };
+            return vec![format!("{part} is {state}{}", self.lasted("after"))];
+        }
+
+        let state = match self.change.grades() {
+            (Some(Grade::Severe), Some(Grade::Mild)) => "better, but still poor",
+            _ => "poor",
+        };
+        let line = self.board.agents.line(self.agent, self.now);
+        let figures = Vec::from_iter(line.extents().filter_map(describe_extent)).join(", ");
+        let mut clauses = vec![with_cause(&format!("{part} is {state}"), &figures)];
+        clauses.extend(
+            line.exceeded_usual_us()
+                .map(|us| format!("the usual latency is {}", spaced_latency(us))),
+        );
+        clauses
+    }
+}
+
+/// Returns the part of the network that all of `outages` blame, if there is one.
+fn network_part(outages: &[SiteOutage]) -> Option<&'static str> {
+    let first = outages.first().filter(|first| outages.iter().all(|it| it.is_like(first)))?;
+    match first.cause {
+        SiteCause::Lan => Some("LAN"),
+        SiteCause::Line if first.is_router_down() => Some("Router"),
+        SiteCause::Line => Some(INTERNET),
+        SiteCause::Host | SiteCause::Agent | SiteCause::Unknown => None,
+    }
+}
+
+fn describe_extent(extent: Extent) -> Option<String> {
+    Some(match extent {
+        Extent::Loss(share) => format!("{} loss", share.short_percent()?.replace(".0%", "%")),
+        Extent::DropOuts(count) => format!("{count} short drop-outs"),
+        Extent::Latency { us } => format!("{} latency", spaced_latency(us)),
+    })
+}

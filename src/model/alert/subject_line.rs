@@ -1,0 +1,150 @@
+//! Sums up a notification in one line, which is often all that a phone shows.
+
+use super::{AlertEvent, Condition, EventKind, Notification, Subject};
+use crate::base::text;
+use crate::base::units::format_spaced_length;
+use crate::model::wording::Problem;
+use crate::model::{Wall, millis};
+
+/// Maximum number of names listed per state.
+const NAMES_MAX: usize = 5;
+
+impl Notification {
+    /// Returns a one-line summary, most important state first: `db, web down; cache slow`.
+    pub fn subject(&self) -> String {
+        if self.test {
+            return format!("test of alert {} by {}", self.alert, self.manager);
+        }
+        let mut groups: Vec<Vec<&AlertEvent>> = Vec::new();
+        for event in &self.events {
+            let group = groups.iter_mut().find(|group| {
+                group[0].state_words() == event.state_words()
+                    && group[0].is_reminder == event.is_reminder
+                    && group[0].sites.is_empty() == event.sites.is_empty()
+            });
+            match group {
+                Some(group) => group.push(event),
+                None => groups.push(vec![event]),
+            }
+        }
+        let parts: Vec<String> = groups.iter().map(|group| summarize(group, self.at)).collect();
+        text::escape(&parts.join("; ")).into_owned()
+    }
+}
+
+impl AlertEvent {
+    /// Returns the words that follow the names of events like this one.
+    fn state_words(&self) -> &'static str {
+        if let Some(closure) = self.closure {
+            return closure.describe();
+        }
+        let is_fine = self.is.is_fine();
+        match self.subject {
+            _ if self.is.condition == Condition::Gone => "no longer watched",
+            Subject::Locations(_) if self.is_past() => "was unreachable",
+            Subject::Locations(_) if is_fine && !self.sites.is_empty() => "reachable again",
+            Subject::Locations(_) if !self.sites.is_empty() => "unreachable",
+            Subject::Line(_) if is_fine => "no longer poor",
+            Subject::Line(_) => match self.problem {
+                Some(Problem::LossyLan) => "LAN poor",
+                Some(_) => "path to the manager poor",
+                None => "internet poor",
+            },
+            _ if self.problem.is_some() => self.problem.map_or("", Problem::describe),
+            Subject::Certificate(_) if is_fine => "certificate is valid again",
+            Subject::Certificate(_) => "certificate",
+            Subject::Receiver(_) if !is_fine => "reaches nobody",
+            Subject::Export(_) if !is_fine => "export disabled",
+            Subject::Coverage(_) if is_fine => "monitoring again",
+            Subject::Coverage(_) => "cannot check targets",
+            Subject::FleetFile(_) if is_fine => "fleet file loaded",
+            Subject::FleetFile(_) => "fleet file rejected",
+            Subject::Backup(_) if is_fine => "back on the main line",
+            Subject::Backup(_) => "on backup",
+            _ if self.is_past() => "was down earlier",
+            _ => self.condition_words(),
+        }
+    }
+
+    /// Returns the new state, followed by what had happened unless a target was simply down.
+    fn condition_words(&self) -> &'static str {
+        match (self.is.condition, self.was.condition) {
+            (Condition::Away, _) => "no contact",
+            (Condition::UplinkDown, _) => "internet down",
+            (Condition::Flapping, _) if self.ends_site_outage() => "back, but unstable",
+            (Condition::Flapping, _) => "unstable",
+            (Condition::Partly, _) => "unreachable from some sites",
+            (Condition::Fine, Condition::Trouble) => "works again",
+            (Condition::Fine, Condition::Flapping) => "up and stable again",
+            (Condition::Fine, Condition::Slow) => "up after being slow",
+            (Condition::Fine, Condition::Partly) => "up everywhere again",
+            (Condition::Fine, _) if !self.subject.names_target() => "back again",
+            _ => self.state_name(),
+        }
+    }
+
+    /// If the event is about a site's internet, or ends its outage, returns the news with which its text
+    /// begins. That has causes and figures, which a list of sites leaves out.
+    fn site_news(&self) -> Option<&str> {
+        let is_about_agent = matches!(
+            (self.is.condition, self.was.condition),
+            (Condition::Away | Condition::Trouble | Condition::Gone, _)
+                | (Condition::Fine, Condition::Trouble)
+        );
+        self.text.split(';').next().filter(|_| self.subject.is_site() && !is_about_agent)
+    }
+
+    /// If the event is a reminder, says that its problem still lasts at `now`, and for how long.
+    pub(crate) fn describe_reminder(&self, now: Wall) -> Option<String> {
+        let state = match self.is.condition {
+            Condition::Down | Condition::UplinkDown => "still down after",
+            Condition::Away => "still missing after",
+            _ => "unchanged after",
+        };
+        let length = format_spaced_length(millis(now.since(self.is.since)));
+        self.is_reminder.then(|| format!("{state} {length}"))
+    }
+}
+
+/// Returns the part of a subject line for `events`, which have the same state.
+fn summarize(events: &[&AlertEvent], now: Wall) -> String {
+    let mut part = match events[0].site_news() {
+        Some(news) if events.len() == 1 => news.to_string(),
+        _ => list_with_state(events),
+    };
+    // The most recent event represents them, because all of them have reached its length.
+    let latest = events.iter().max_by_key(|event| event.is.since);
+    if let Some(reminder) = latest.and_then(|event| event.describe_reminder(now)) {
+        part += &format!(" ({reminder})");
+    }
+    part
+}
+
+/// Returns words such as `till, printer down at North`.
+fn list_with_state(events: &[&AlertEvent]) -> String {
+    let mut names = Vec::new();
+    let mut sites = Vec::new();
+    for event in events {
+        let name = event.title.as_deref().unwrap_or(event.subject.name().as_str());
+        // A pause closes all of a target's problems at once.
+        if event.closure.is_none() || !names.contains(&name) {
+            names.push(name);
+        }
+        for site in &event.sites {
+            if !sites.contains(&site.as_str()) {
+                sites.push(site.as_str());
+            }
+        }
+    }
+
+    let first = events[0];
+    let has_colon = first.is.condition == Condition::Away || first.site_news().is_some();
+    let mut part = text::format_list(&names, NAMES_MAX);
+    part += if has_colon { ": " } else { " " };
+    part += first.state_words();
+    if !sites.is_empty() {
+        part += if first.on == EventKind::Partly { " from " } else { " at " };
+        part += &text::format_list(&sites, NAMES_MAX);
+    }
+    part
+}
