@@ -15,6 +15,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use crate::base::error::{Error, Result};
@@ -165,9 +166,13 @@ impl Shared {
                 .map_or(Ok(false), |(owner, usage)| self.expire_oldest_day(owner, usage));
         }
         let total = archived + usages.values().map(|usage| usage.bytes).sum::<u64>();
+        let catch_up_limit = self.catch_up_limit(total);
         let largest = usages.into_iter().max_by_key(|(_, usage)| usage.bytes + usage.archive_bytes);
         let Some((owner, mut usage)) = largest.filter(|_| total > limit) else { return Ok(false) };
         let is_disk_full = limit == 0;
+        if !is_disk_full && catch_up_limit.is_some_and(|limit| total <= limit) {
+            return Ok(false);
+        }
         if usage.bytes == 0 || (usage.archive_bytes > usage.bytes && !is_disk_full) {
             return self.expire_oldest_day(&owner, &usage);
         }
@@ -200,6 +205,24 @@ impl Shared {
             "history of {owner}: {records} records deleted, because all histories together reached {total}, and this one is the largest"
         ));
         Ok(true)
+    }
+
+    /// Returns the size up to which all records are kept, while those found at the start are being
+    /// archived. The histories now have `total` bytes.
+    fn catch_up_limit(&self, total: u64) -> Option<u64> {
+        if !self.archive.is_catching_up.load(Ordering::Relaxed) {
+            return None;
+        }
+        let initial = *self.archive.initial_bytes.get_or_init(|| total);
+        if initial <= self.history_limit {
+            return Some(self.history_limit);
+        }
+        // The limit was lowered. Until it takes effect, allow for the archive and for new records.
+        Some(
+            initial
+                + self.history_limit / ARCHIVE_DIVISOR
+                + self.history_limit / SEGMENTS_PER_SHARE,
+        )
     }
 
     /// Returns whether the next segment that a history would lose ends on a day that is not archived.

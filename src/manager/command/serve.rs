@@ -4,6 +4,7 @@
 use std::cell::RefCell;
 use std::io::{self, IsTerminal};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use crate::agent::options::parse_flush_delay;
@@ -260,7 +261,10 @@ fn parse_options(args: &Args) -> Result<ManagerOptions, EarlyExit> {
 }
 
 fn start_core(options: ManagerOptions) -> Result<Arc<Core>> {
-    Core::start(ManagerOptions { listen: listening::address(&options)?, ..options })
+    let core = Core::start(ManagerOptions { listen: listening::address(&options)?, ..options })?;
+    // Agents can trigger retention before the archiver has started.
+    core.archive.is_catching_up.store(true, Ordering::Relaxed);
+    Ok(core)
 }
 
 /// Starts the control socket and, if they are configured, the listeners for agents and for HTTP.

@@ -2,7 +2,8 @@
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Mutex, OnceLock};
 
 use crate::base::error::Result;
 use crate::base::units::{parse_utc, timestamp};
@@ -85,6 +86,10 @@ pub(crate) struct ArchiveStore {
     bytes: Mutex<HashMap<Id, u64>>,
     /// Notified when there may be something to archive or to erase.
     pub work: Notifier,
+    /// Whether the records that the manager found at its start have yet to be archived.
+    pub is_catching_up: AtomicBool,
+    /// The size of the records and the archive when retention first measured them.
+    pub initial_bytes: OnceLock<u64>,
 }
 
 impl ArchiveStore {

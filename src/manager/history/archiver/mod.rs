@@ -35,6 +35,8 @@ const PAUSE_FACTOR: u32 = 50;
 const PAUSE_MAX: Duration = Duration::from_secs(600);
 /// How long the last day of a disconnected agent waits for its backlog.
 const AWAY_MAX: Duration = Duration::from_secs(2 * 86_400);
+/// How long records wait for the first pass if the catalogue can't be saved, as on a full disk.
+const CATALOGUE_WAIT_MAX: Duration = Duration::from_secs(10);
 
 pub(super) fn start(core: &Arc<Core>) -> Result<()> {
     let core = Arc::clone(core);
@@ -44,6 +46,7 @@ pub(super) fn start(core: &Arc<Core>) -> Result<()> {
 fn run(core: &Core) {
     let mut eraser = erase::Eraser::default();
     let mut due = clock::mono();
+    let catalogue_deadline = due.after(CATALOGUE_WAIT_MAX);
     loop {
         let generation = core.archive.work.generation();
         let started = clock::mono();
@@ -61,6 +64,8 @@ fn run(core: &Core) {
                 due =
                     clock::mono().after(PAUSE_MAX.min(clock::mono().since(started) * PAUSE_FACTOR));
             }
+        } else if started >= catalogue_deadline {
+            core.archive.is_catching_up.store(false, Ordering::Relaxed);
         }
         core.archive.work.wait(generation, if is_deferred { due } else { started.after(INTERVAL) });
         clock::sleep(DELAY);
@@ -72,6 +77,10 @@ fn update(core: &Core, fleet: &Arc<Fleet>) {
     let mut has_revised = false;
     let pass = Pass { data: core.data(), store: &core.archive, fleet, now: core.now() };
     core.report_if_failed(pass.run(&mut |change| {
+        if !has_written {
+            // Let retention measure the histories before the archive adds much to them.
+            core.enforce_retention();
+        }
         has_written = true;
         has_revised |= change == Change::Revised;
         Ok(())
@@ -80,7 +89,9 @@ fn update(core: &Core, fleet: &Arc<Fleet>) {
     if has_revised {
         core.retroactive_corrections.fetch_add(1, Ordering::Relaxed);
     }
-    if has_written {
+    core.archive.is_catching_up.store(false, Ordering::Relaxed);
+    // Retention has a size only if it was called, and so may have been held back.
+    if has_written || core.archive.initial_bytes.get().is_some() {
         core.enforce_retention();
     }
 }

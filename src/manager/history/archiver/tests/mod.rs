@@ -63,6 +63,11 @@ impl Data {
         ArchiveDir::new(self.path(), id).file(Day(Day::of(Wall(START)).0 + day)).path().into()
     }
 
+    fn record_bytes(&self) -> u64 {
+        let histories = replay::histories(self.path()).unwrap();
+        histories.iter().map(|(_, id, _)| History::reopen(self.path(), *id).unwrap().bytes()).sum()
+    }
+
     fn summarise(&self) {
         for (_, _, dir) in replay::histories(self.path()).unwrap() {
             let (index, _) = Index::open(&dir, Depth::Tails).unwrap();
@@ -401,14 +406,41 @@ fn records_wait_for_the_archive_unless_the_limit_forbids_that() {
         }
         // Without agents, no space is set aside for open segments.
         data.fleet = Arc::new(Fleet { agents: Vec::new(), ..Fleet::default() });
-        let bytes = || {
-            AGENTS
-                .map(|(_, id)| History::reopen(data.path(), id).unwrap().bytes())
-                .iter()
-                .sum::<u64>()
-        };
-        let before = bytes();
+        let before = data.record_bytes();
         data.manager(before * limit_percent / 100).enforce_retention();
-        assert_eq!(bytes() < before, is_shrunk, "{is_archived} {limit_percent}");
+        assert_eq!(data.record_bytes() < before, is_shrunk, "{is_archived} {limit_percent}");
     }
+}
+
+#[test]
+fn a_full_history_or_a_lower_limit_loses_no_day_at_the_first_start() {
+    let _time = time::start(1);
+    time::set_wall_at_zero(END.0 as i64);
+    for limit_percent in [104, 30] {
+        let data = Data::new(&World::calm(), None);
+        let expected = data.json(hours(0, 72));
+        let before = data.record_bytes();
+        let limit = before * limit_percent / 100;
+        let core = data.manager(limit);
+        core.archive.is_catching_up.store(true, Ordering::Relaxed);
+        core.enforce_retention();
+        assert_eq!(data.record_bytes(), before);
+
+        update(&core, &data.fleet);
+        assert!(data.record_bytes() < before.min(limit));
+        assert_same(&expected, &data.json(hours(0, 72)), 0, &[], "within the limit");
+    }
+}
+
+#[test]
+fn new_records_are_limited_while_the_old_ones_wait_for_the_archive() {
+    let world = World::calm();
+    let data = Data::new(&world, Some(3));
+    let limit = data.record_bytes() * 11 / 10;
+    let core = data.manager(limit);
+    core.archive.is_catching_up.store(true, Ordering::Relaxed);
+    core.enforce_retention();
+    world.runs[3].store(data.path(), 1);
+    core.enforce_retention();
+    assert!(data.record_bytes() <= limit);
 }
