@@ -110,12 +110,6 @@ impl Shared {
         }
     }
 
-    /// Returns whether the agents' histories together use at least half of `history_limit`.
-    pub(crate) fn is_history_half_full(&self) -> Result<bool> {
-        let total: u64 = self.usages()?.values().map(|usage| usage.bytes).sum();
-        Ok(total >= self.history_limit / 2)
-    }
-
     /// Reports that the records of `agent` could not be stored. The agent keeps the records until
     /// storing them succeeds.
     ///

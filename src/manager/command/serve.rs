@@ -16,8 +16,8 @@ use crate::manager::command::args::{self, MONITORING, fleet_path, key_rule, star
 use crate::manager::command::control_client::FLEET_FILE;
 use crate::manager::command::menu::{Console, Menu};
 use crate::manager::command::{control_client, control_server, listening, shared_page, status};
+use crate::manager::history::archiver::{self, Duties};
 use crate::manager::history::pruning::prune_catalogue;
-use crate::manager::history::trends;
 use crate::manager::runtime::{Core, accept_agents};
 use crate::manager::shared::{HISTORY_LIMIT_MIN, ManagerOptions};
 use crate::manager::web;
@@ -269,10 +269,7 @@ fn start_core(options: ManagerOptions) -> Result<Arc<Core>> {
 
 /// Starts the control socket and, if they are configured, the listeners for agents and for HTTP.
 /// Prints the listeners' addresses.
-///
-/// If there is no HTTP listener, this also starts the thread that saves the outage timeline of each
-/// agent's location. Otherwise, the thread that keeps the status page's statistics saves those
-/// timelines.
+/// Also starts the archiver.
 fn start_listeners(core: &Arc<Core>, args: &Args, access: Option<Arc<Access>>) -> Result<()> {
     if core.options.key_rule == KeyRule::Waived {
         log::line(
@@ -299,7 +296,7 @@ fn start_listeners(core: &Arc<Core>, args: &Args, access: Option<Arc<Access>>) -
         outcome.unwrap_or_else(log::line);
     }
     if http_on.is_none() {
-        trends::start(core, None)?;
+        archiver::start(core, Duties::ArchiveAndOlderFormats)?;
     }
     // Open the control socket only after the listeners are bound, because invitations and heartbeat
     // URLs contain their addresses.

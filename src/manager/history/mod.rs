@@ -6,7 +6,7 @@
 
 mod agent_rows;
 mod archive;
-mod archiver;
+pub(crate) mod archiver;
 mod line_stats;
 mod lost_targets;
 mod older_formats;

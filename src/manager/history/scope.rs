@@ -18,6 +18,10 @@ use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{ByName, Id, Name, Wall};
 
+/// The maximum number of state changes that stay in memory per agent and target. Without a limit, an
+/// agent could exhaust memory.
+pub(super) const CHANGES_MAX: usize = 1_000;
+
 /// The parameters for replaying histories: the time window to cover, and each target's settings.
 #[derive(Default)]
 pub struct Scope {

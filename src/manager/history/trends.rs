@@ -12,10 +12,10 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use super::archiver;
-use super::archiver::rollback::{self, CHANGES_MAX, OlderFiles};
+use super::archiver::{self, Duties};
+use super::older_formats::OlderFiles;
 use super::older_formats::days::Days;
-use super::scope::Scope;
+use super::scope::{CHANGES_MAX, Scope};
 use super::uptime::Uptime;
 use super::window::HistoryWindow;
 use super::year::Years;
@@ -35,9 +35,6 @@ use crate::sys::files::StateFile;
 use crate::sys::threads::{self, STACK_BYTES};
 use crate::sys::{clock, log};
 
-/// How long after startup to wait before the first replay of the stored records, so that agents
-/// have time to deliver their backlogs.
-const FIRST_DELAY: Duration = Duration::from_secs(60);
 /// How often new records are added to the trends.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const PAUSE_MIN: Duration = Duration::from_secs(3600);
@@ -171,10 +168,12 @@ impl Trends {
         });
     }
 
-    /// Spawns the background thread that keeps the statistics up to date.
+    /// Spawns the background threads that keep the statistics and the archive up to date.
     pub fn start(core: &Arc<Core>) -> Result<Arc<Trends>> {
         let trends = Arc::new(Trends::default());
-        start(core, Some(Arc::clone(&trends)))?;
+        archiver::start(core, Duties::Archive)?;
+        let (core, shared) = (Arc::clone(core), Arc::clone(&trends));
+        threads::start("trends", STACK_BYTES, move || run(&core, &shared))?;
         Ok(trends)
     }
 
@@ -212,27 +211,12 @@ impl Trends {
     }
 }
 
-/// Spawns the threads that write the archive and the older formats. The latter also feeds any `trends`.
-pub(crate) fn start(core: &Arc<Core>, trends: Option<Arc<Trends>>) -> Result<()> {
-    archiver::start(core)?;
-    let core = Arc::clone(core);
-    threads::start("trends", STACK_BYTES, move || run(&core, trends.as_deref())).map(drop)
-}
-
-fn run(core: &Core, trends: Option<&Trends>) {
-    core.report_if_failed(rollback::set_aside_damaged(core.data()));
-    let mut pause = if trends.is_some() { Duration::ZERO } else { FIRST_DELAY };
+fn run(core: &Core, trends: &Trends) {
+    let mut pause = Duration::ZERO;
     loop {
-        let due = clock::mono().after(pause);
-        match trends {
-            Some(trends) => follow_records(core, trends, due),
-            None => clock::sleep(pause),
-        }
+        follow_records(core, trends, clock::mono().after(pause));
         let started = clock::mono();
-        match trends {
-            Some(trends) => trends.save(core),
-            None => core.report_if_failed(rollback::save_if_needed(core)),
-        }
+        trends.save(core);
         pause = PAUSE_MIN.max(clock::mono().since(started) * PAUSE_FACTOR);
     }
 }

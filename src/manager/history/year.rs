@@ -10,6 +10,7 @@ use crate::manager::evaluate::site::QualitySummary;
 use crate::manager::runtime::Core;
 use crate::manager::store::archive::{ArchiveDir, Day};
 use crate::model::config::{Catalogue, TargetId};
+use crate::model::maintenance::Span;
 use crate::model::stats::charts::Series;
 use crate::model::stats::{Spans, bucket_midpoint, bucket_of};
 use crate::model::{Id, Name, Wall};
@@ -128,6 +129,11 @@ impl Years {
 
 pub(crate) fn first_day(now: Wall) -> Day {
     Day((Day::of(now).0 + 1).saturating_sub(DAYS as u64))
+}
+
+/// Returns the period of a year's chart.
+pub(crate) fn until(now: Wall) -> Span {
+    Span { from: first_day(now).span().from, until: now }
 }
 
 /// Groups the bars of the last month's chart by the index of their day in the year's.

@@ -8,48 +8,33 @@ use crate::manager::history::archive::row::DayRow;
 use crate::manager::history::reading::newest_header;
 use crate::manager::store::archive::{ArchiveDir, ArchiveStore};
 use crate::manager::store::run_log;
-use crate::model::Wall;
 use crate::model::config::Catalogue;
 use crate::model::maintenance::Span;
 
-#[derive(Default)]
-pub(super) struct Eraser {
-    /// The stamp of the last removal that this process has dealt with.
-    erased: Option<Wall>,
-}
-
-impl Eraser {
-    pub fn erase_forgotten(
-        &mut self,
-        data: &Path,
-        store: &ArchiveStore,
-        catalogue: &Catalogue,
-    ) -> Result<()> {
-        let latest = catalogue.last_forgetting();
-        if latest == self.erased {
-            return Ok(());
+pub(super) fn erase_forgotten(
+    data: &Path,
+    store: &ArchiveStore,
+    catalogue: &Catalogue,
+) -> Result<()> {
+    let recorded = run_log::agents(data)?;
+    for id in ArchiveDir::ids(data)? {
+        let dir = ArchiveDir::new(data, id);
+        // An earlier release deletes only the records of an agent.
+        let is_forgotten =
+            newest_header(&dir)?.is_some_and(|it| catalogue.has_forgotten(&it.agent, it.span.from));
+        if is_forgotten && !recorded.contains(&id) {
+            store.remove_all(&dir)?;
         }
-        let recorded = run_log::agents(data)?;
-        for id in ArchiveDir::ids(data)? {
-            let dir = ArchiveDir::new(data, id);
-            // An earlier release deletes only the records of an agent.
-            let is_forgotten = newest_header(&dir)?
-                .is_some_and(|it| catalogue.has_forgotten(&it.agent, it.span.from));
-            if is_forgotten && !recorded.contains(&id) {
-                store.remove_all(&dir)?;
-            }
-            for day in dir.days()? {
-                let Some(mut archived) = ArchivedDay::read(&dir, day)? else { continue };
-                let count = archived.rows.len();
-                archived.rows.retain(|row| !is_all_forgotten(row, day.span(), catalogue));
-                if archived.rows.len() < count {
-                    store.save(&dir, day, &archived.text())?;
-                }
+        for day in dir.days()? {
+            let Some(mut archived) = ArchivedDay::read(&dir, day)? else { continue };
+            let count = archived.rows.len();
+            archived.rows.retain(|row| !is_all_forgotten(row, day.span(), catalogue));
+            if archived.rows.len() < count {
+                store.save(&dir, day, &archived.text())?;
             }
         }
-        self.erased = latest;
-        Ok(())
     }
+    Ok(())
 }
 
 fn is_all_forgotten(row: &DayRow, day: Span, catalogue: &Catalogue) -> bool {

@@ -5,7 +5,6 @@
 
 mod compute;
 mod erase;
-pub(super) mod rollback;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -15,7 +14,10 @@ use std::time::Duration;
 
 use super::archive::day::{ArchivedDay, Header};
 use super::archive::sources::Evidence;
-use super::reading::StoredHistory;
+use super::older_formats;
+use super::older_formats::days::DailyStats;
+use super::reading::{StoredHistory, has_deleted_records};
+use super::trends::last_days;
 use crate::base::error::Result;
 use crate::manager::runtime::Core;
 use crate::manager::store::archive::{ArchiveStore, Day};
@@ -23,8 +25,8 @@ use crate::manager::store::replay;
 use crate::model::config::Fleet;
 use crate::model::maintenance::Span;
 use crate::model::{Id, Name, Wall};
-use crate::sys::clock;
 use crate::sys::threads::{self, STACK_BYTES};
+use crate::sys::{clock, files};
 
 /// The longest time between two passes.
 const INTERVAL: Duration = Duration::from_secs(3600);
@@ -38,13 +40,21 @@ const AWAY_MAX: Duration = Duration::from_secs(2 * 86_400);
 /// How long records wait for the first pass if the catalogue can't be saved, as on a full disk.
 const CATALOGUE_WAIT_MAX: Duration = Duration::from_secs(10);
 
-pub(super) fn start(core: &Arc<Core>) -> Result<()> {
-    let core = Arc::clone(core);
-    threads::start("archive", STACK_BYTES, move || run(&core)).map(drop)
+/// What the archiver writes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Duties {
+    Archive,
+    ArchiveAndOlderFormats,
 }
 
-fn run(core: &Core) {
-    let mut eraser = erase::Eraser::default();
+pub(crate) fn start(core: &Arc<Core>, duties: Duties) -> Result<()> {
+    core.report_if_failed(older_formats::set_aside_damaged(core.data()));
+    let core = Arc::clone(core);
+    threads::start("archive", STACK_BYTES, move || run(&core, duties)).map(drop)
+}
+
+fn run(core: &Core, duties: Duties) {
+    let mut last_erased = None;
     let mut due = clock::mono();
     let catalogue_deadline = due.after(CATALOGUE_WAIT_MAX);
     loop {
@@ -54,13 +64,13 @@ fn run(core: &Core) {
         let fleet = core.fleet_with_saved_catalogue();
         let is_deferred = fleet.is_none() || started < due;
         if let Some(fleet) = &fleet {
-            core.report_if_failed(eraser.erase_forgotten(
-                core.data(),
-                &core.archive,
-                &fleet.catalogue(),
-            ));
+            let last_forgetting = fleet.catalogue().last_forgetting();
+            if last_forgetting != last_erased {
+                let outcome = erase(core, fleet, duties);
+                core.report_if_failed(outcome.map(|()| last_erased = last_forgetting));
+            }
             if !is_deferred {
-                update(core, fleet);
+                update(core, fleet, duties);
                 due =
                     clock::mono().after(PAUSE_MAX.min(clock::mono().since(started) * PAUSE_FACTOR));
             }
@@ -72,7 +82,17 @@ fn run(core: &Core) {
     }
 }
 
-fn update(core: &Core, fleet: &Arc<Fleet>) {
+fn erase(core: &Core, fleet: &Fleet, duties: Duties) -> Result<()> {
+    erase::erase_forgotten(core.data(), &core.archive, &fleet.catalogue())?;
+    if duties == Duties::ArchiveAndOlderFormats
+        && files::exists(DailyStats::file(core.data()).path())
+    {
+        older_formats::save_from_archive(core)?;
+    }
+    Ok(())
+}
+
+fn update(core: &Core, fleet: &Arc<Fleet>, duties: Duties) {
     let mut has_written = false;
     let mut has_revised = false;
     let pass = Pass { data: core.data(), store: &core.archive, fleet, now: core.now() };
@@ -88,6 +108,12 @@ fn update(core: &Core, fleet: &Arc<Fleet>) {
 
     if has_revised {
         core.retroactive_corrections.fetch_add(1, Ordering::Relaxed);
+    }
+    // Under a very small limit, records don't last until their day is archived.
+    if duties == Duties::ArchiveAndOlderFormats
+        && (has_written || has_deleted_records(core.data(), last_days(1, pass.now)) == Ok(true))
+    {
+        core.report_if_failed(older_formats::save_from_archive(core));
     }
     core.archive.is_catching_up.store(false, Ordering::Relaxed);
     // Retention has a size only if it was called, and so may have been held back.

@@ -302,8 +302,7 @@ fn forgotten_targets_are_erased_and_pruned_ones_are_skipped() {
     for (catalogue, is_on_disk) in [(pruned, true), (forgetting, false)] {
         data.fleet = Arc::new(Fleet { catalogue: Arc::new(catalogue), ..Fleet::clone(&fleet) });
         assert!(!data.json(hours(0, 24)).contains("web"));
-        erase::Eraser::default()
-            .erase_forgotten(data.path(), &ArchiveStore::default(), &data.fleet.catalogue)
+        erase::erase_forgotten(data.path(), &ArchiveStore::default(), &data.fleet.catalogue)
             .unwrap();
         assert_eq!(fs::read_to_string(data.file(Id(1), 0)).unwrap().contains("web"), is_on_disk);
         assert_eq!(
@@ -426,7 +425,7 @@ fn a_full_history_or_a_lower_limit_loses_no_day_at_the_first_start() {
         core.enforce_retention();
         assert_eq!(data.record_bytes(), before);
 
-        update(&core, &data.fleet);
+        update(&core, &data.fleet, Duties::Archive);
         assert!(data.record_bytes() < before.min(limit));
         assert_same(&expected, &data.json(hours(0, 72)), 0, &[], "within the limit");
     }
@@ -443,4 +442,22 @@ fn new_records_are_limited_while_the_old_ones_wait_for_the_archive() {
     world.runs[3].store(data.path(), 1);
     core.enforce_retention();
     assert!(data.record_bytes() <= limit);
+}
+
+#[test]
+fn the_older_formats_are_written_with_a_new_day_and_answer_without_the_archive() {
+    let _time = time::start(1);
+    time::set_wall_at_zero(END.0 as i64);
+    let data = Data::new(&World::calm(), None);
+    let core = data.manager(1 << 30);
+    update(&core, &data.fleet, Duties::ArchiveAndOlderFormats);
+    let lines = data.path().join("lines.json");
+    fs::remove_file(&lines).unwrap();
+    update(&core, &data.fleet, Duties::ArchiveAndOlderFormats);
+    assert!(!lines.exists());
+
+    data.delete_records(END);
+    fs::remove_dir_all(data.path().join("archive")).unwrap();
+    let report = data.report(hours(0, 72), &Selection::default());
+    assert_eq!((report.outages.len(), report.sites[0].outages.len()), (1, 2));
 }

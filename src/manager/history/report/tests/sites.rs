@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::*;
-use crate::manager::history::archiver::rollback;
+use crate::manager::history::older_formats;
 use crate::manager::runtime::Core;
 use crate::manager::shared::ManagerOptions;
 use crate::manager::store::agent_state::AgentState;
@@ -160,27 +160,6 @@ fn outages_outlive_their_records() {
 }
 
 #[test]
-fn a_manager_without_http_saves_outages_once_its_history_is_half_full() {
-    let _time = time::start(1);
-    time::set_wall_at_zero(NOW.0 as i64);
-    for (history_limit, is_saved) in [(1 << 30, false), (4_096, true)] {
-        let data = tempfile::tempdir().unwrap();
-        let data = data.path();
-        troubled_history(data, 4_096);
-        made::note(data);
-        let options = ManagerOptions { history_limit, ..ManagerOptions::of_test(data) };
-        let core = Core::assemble(options, None).unwrap();
-        std::fs::write(data.join("fleet.json"), customer_fleet(Some("acme"))).unwrap();
-        core.load(&data.join("fleet.json")).unwrap();
-        rollback::save_if_needed(&core).unwrap();
-
-        let saved = std::fs::read_to_string(data.join("sites.json")).unwrap_or_default();
-        assert_eq!(saved.contains(r#""line""#) && saved.contains(r#""host""#), is_saved, "{saved}");
-        assert_eq!(data.join("days.json").exists(), is_saved);
-    }
-}
-
-#[test]
 fn a_running_manager_restores_saved_outages_whose_file_is_damaged() {
     let _time = time::start(1);
     time::set_wall_at_zero(NOW.0 as i64);
@@ -188,11 +167,11 @@ fn a_running_manager_restores_saved_outages_whose_file_is_damaged() {
     let data = data.path();
     troubled_history(data, 4_096);
     made::note(data);
-    let options = ManagerOptions { history_limit: 4_096, ..ManagerOptions::of_test(data) };
+    let options = ManagerOptions::of_test(data);
     let core = Core::assemble(options, None).unwrap();
     std::fs::write(data.join("fleet.json"), customer_fleet(Some("acme"))).unwrap();
     core.load(&data.join("fleet.json")).unwrap();
-    rollback::save_if_needed(&core).unwrap();
+    older_formats::save_from_archive(&core).unwrap();
 
     let fleet = Arc::new(fleet());
     let report = || run(data, &fleet, SINCE, NOW).unwrap();
@@ -208,7 +187,7 @@ fn a_running_manager_restores_saved_outages_whose_file_is_damaged() {
     std::fs::write(data.join("sites.json"), "{").unwrap();
     let days =
         |past: &HistoryWindow<Charts>, target: &Name| past.days(target, NOW, &Selection::default());
-    rollback::OlderFiles::new(&core, &mut past, days).unwrap().save(data).unwrap();
+    older_formats::OlderFiles::new(&core, &mut past, days).unwrap().save(data).unwrap();
     assert_eq!(site_outages(&report(), "attic"), ["line 900-800", "host 600-450"]);
 }
 
@@ -220,18 +199,18 @@ fn saved_timelines_are_not_replaced_while_one_of_their_files_cannot_be_read() {
     let data = data.path();
     troubled_history(data, 4_096);
     made::note(data);
-    let options = ManagerOptions { history_limit: 4_096, ..ManagerOptions::of_test(data) };
+    let options = ManagerOptions::of_test(data);
     let core = Core::assemble(options, None).unwrap();
     std::fs::write(data.join("fleet.json"), customer_fleet(Some("acme"))).unwrap();
     core.load(&data.join("fleet.json")).unwrap();
 
     std::fs::create_dir(data.join("days.json")).unwrap();
-    let error = rollback::save_if_needed(&core).unwrap_err().to_string();
+    let error = older_formats::save_from_archive(&core).unwrap_err().to_string();
     assert!(error.starts_with("read ") && !data.join("sites.json").exists(), "{error}");
 
     std::fs::remove_dir(data.join("days.json")).unwrap();
     std::fs::write(data.join("sites.json"), "{").unwrap();
-    rollback::save_if_needed(&core).unwrap();
+    older_formats::save_from_archive(&core).unwrap();
     assert_eq!(std::fs::read(data.join("sites.json.bad")).unwrap(), b"{");
 }
 
