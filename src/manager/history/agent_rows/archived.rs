@@ -8,7 +8,7 @@ use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::row::RowTimeline;
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::manager::history::archive::day::ArchivedDay;
-use crate::manager::history::archive::figures::{Figures, Slice, Statistics};
+use crate::manager::history::archive::figures::{Figures, Statistics};
 use crate::manager::history::archive::row::{CheckIn, DayRow, PackedChanges};
 use crate::manager::history::scope::Scope;
 use crate::model::config::CatalogueTarget;
@@ -132,11 +132,12 @@ impl<C: Statistics> AgentReplay<C> {
     pub fn into_day_rows(self, scope: &Scope, span: Span) -> Vec<DayRow> {
         let mut rows = Vec::new();
         for (label, row) in self.rows {
-            rows.extend(
-                scope.catalogue.get(&label).map(|target| row.into_day_row(scope, target, span)),
-            );
+            let Some(target) = scope.catalogue.get(&label) else { continue };
+            let mut row = row.into_day_row(scope, target, span);
+            row.erase_forgotten(target, span);
+            rows.push(row);
         }
-        rows.retain(|row| !row.scheduled.is_empty() || row.figures.is_some());
+        rows.retain(|row| !row.is_empty());
         rows.compact_sort_by_key(|row| row.id);
         rows
     }
@@ -153,7 +154,7 @@ impl<C: Statistics> HistoricalRow<C> {
         now: Wall,
     ) {
         if let Some(recorder) = &mut self.recorder {
-            return visit_slices(figures, &counted, &mut |slice| recorder.figures.add(slice));
+            return figures.visit_slices(&counted, &mut |slice| recorder.figures.add(slice));
         }
         if counted.is_empty() {
             return;
@@ -166,7 +167,7 @@ impl<C: Statistics> HistoricalRow<C> {
             if !C::IS_HOURLY && periods.covers(total.span) {
                 self.counts_mut(group).add_slice(&total, now);
             } else if !periods.is_empty() {
-                visit_slices(figures, &periods, &mut |slice| {
+                figures.visit_slices(&periods, &mut |slice| {
                     self.counts_mut(group).add_slice(slice, now)
                 });
             }
@@ -220,15 +221,6 @@ impl<C: Statistics> HistoricalRow<C> {
                 .map(|(agent_time, run)| CheckIn { agent_time, run })
                 .collect(),
             figures: recorder.figures.finish(),
-        }
-    }
-}
-
-/// Calls `visit` with each slice, or part of one, that lies within `periods`.
-fn visit_slices(figures: &Figures, periods: &Spans, visit: &mut dyn FnMut(&Slice)) {
-    for slice in figures.slices() {
-        for span in periods.within(slice.span) {
-            if span == slice.span { visit(&slice) } else { visit(&slice.part(span)) }
         }
     }
 }

@@ -12,7 +12,7 @@ use crate::manager::history::probe_counts::ProbeCounts;
 use crate::model::Wall;
 use crate::model::maintenance::Span;
 use crate::model::stats::charts::{Charts, Probes};
-use crate::model::stats::{Histogram, Ratio, ResultAccumulator, bucket_of};
+use crate::model::stats::{Histogram, Ratio, ResultAccumulator, Spans, bucket_of};
 
 const HOUR_MS: u64 = 3_600_000;
 /// A slice joins buckets if it uses more than this many.
@@ -138,6 +138,25 @@ impl Figures {
     pub fn total(&self) -> Option<Slice> {
         let packed = PackedSlice::read_all(&self.total).pop()?;
         Some(packed.with_buckets(&packed.buckets, self.min_us))
+    }
+
+    /// Returns the figures of the results within `periods`, or `None` if there are none.
+    pub fn within(self, periods: &Spans) -> Option<Figures> {
+        if self.slices().iter().all(|slice| periods.covers(slice.span)) {
+            return Some(self);
+        }
+        let mut builder = FiguresBuilder::default();
+        self.visit_slices(periods, &mut |slice| builder.add(slice));
+        builder.finish()
+    }
+
+    /// Calls `visit` with each slice, or part of one, that lies within `periods`.
+    pub fn visit_slices(&self, periods: &Spans, visit: &mut dyn FnMut(&Slice)) {
+        for slice in self.slices() {
+            for span in periods.within(slice.span) {
+                if span == slice.span { visit(&slice) } else { visit(&slice.part(span)) }
+            }
+        }
     }
 
     /// Returns the slices, oldest first.

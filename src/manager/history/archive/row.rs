@@ -78,6 +78,35 @@ impl DayRow {
         let (_, group) = target.name_and_group_at(day.from);
         (target.added() < day.until || self.group.as_ref() == group).then_some(target)
     }
+
+    pub fn is_empty(&self) -> bool {
+        self.scheduled.is_empty() && self.figures.is_none()
+    }
+
+    /// Removes all that stems from the time for which `remove --with-data` has hidden the row's `target`.
+    pub fn erase_forgotten(&mut self, target: &CatalogueTarget, day: Span) {
+        let kept = target.forgotten().complement();
+        // The cause of an outage may be older than the day.
+        self.causes.retain(|(at, _)| kept.contains(*at));
+        self.certificates.retain(|seen| kept.contains(seen.at));
+        if kept.covers(day) {
+            return;
+        }
+        self.traces.retain(|trace| kept.contains(trace.at));
+        self.check_ins.retain(|check_in| kept.contains(check_in.run.at));
+        if self.scheduled.last().is_none_or(|last| !kept.contains(last.until.offset_by(-1))) {
+            self.resolved = None;
+        }
+        self.scheduled = Spans::new(self.scheduled.clone()).intersection(&kept).into();
+        self.changes.0 = restrict(Cow::Borrowed(&self.changes.0), &kept).into_owned();
+        self.changes.0.retain(|(at, _)| *at < day.until);
+        self.figures = self.figures.take().and_then(|figures| figures.within(&kept));
+        if let Some(first) = kept.within(day).next() {
+            let (name, group) = target.name_and_group_at(first.from);
+            self.target = name.clone();
+            self.group = group.cloned();
+        }
+    }
 }
 
 #[derive(Debug)]

@@ -3,13 +3,12 @@
 use std::path::Path;
 
 use crate::base::error::Result;
+use crate::base::json::Field;
 use crate::manager::history::archive::day::ArchivedDay;
-use crate::manager::history::archive::row::DayRow;
 use crate::manager::history::reading::newest_header;
-use crate::manager::store::archive::{ArchiveDir, ArchiveStore};
+use crate::manager::store::archive::{ArchiveDir, ArchiveStore, Day};
 use crate::manager::store::run_log;
 use crate::model::config::Catalogue;
-use crate::model::maintenance::Span;
 
 pub(super) fn erase_forgotten(
     data: &Path,
@@ -26,18 +25,35 @@ pub(super) fn erase_forgotten(
             store.remove_all(&dir)?;
         }
         for day in dir.days()? {
-            let Some(mut archived) = ArchivedDay::read(&dir, day)? else { continue };
-            let count = archived.rows.len();
-            archived.rows.retain(|row| !is_all_forgotten(row, day.span(), catalogue));
-            if archived.rows.len() < count {
-                store.save(&dir, day, &archived.text())?;
-            }
+            erase_in_day(store, &dir, day, catalogue)?;
         }
     }
     Ok(())
 }
 
-fn is_all_forgotten(row: &DayRow, day: Span, catalogue: &Catalogue) -> bool {
-    let scheduled = row.scheduled.iter().copied().reduce(Span::hull).unwrap_or(day);
-    row.find_target(catalogue, day).is_some_and(|target| target.forgotten().covers(scheduled))
+fn erase_in_day(
+    store: &ArchiveStore,
+    dir: &ArchiveDir,
+    day: Day,
+    catalogue: &Catalogue,
+) -> Result<()> {
+    let mut affected =
+        catalogue.targets().filter(|it| it.forgotten().within(day.span()).next().is_some());
+    let Some(mut archived) = ArchivedDay::read(dir, day)? else {
+        // A damaged day can't be rewritten, and no reader uses it.
+        let bytes = dir.file(day).read_bytes()?.unwrap_or_default();
+        let text = String::from_utf8_lossy(&bytes);
+        let is_affected = affected.any(|target| text.contains(&target.id.to_string()));
+        return if is_affected { store.remove(dir, day) } else { Ok(()) };
+    };
+    let mut has_changed = false;
+    archived.rows.retain_mut(|row| {
+        let target = row.find_target(catalogue, day.span());
+        let Some(target) = target.filter(|it| !it.forgotten().is_empty()) else { return true };
+        let before = row.json();
+        row.erase_forgotten(target, day.span());
+        has_changed |= row.json() != before;
+        !row.is_empty()
+    });
+    if has_changed { store.save(dir, day, &archived.text()) } else { Ok(()) }
 }

@@ -461,3 +461,25 @@ fn the_older_formats_are_written_with_a_new_day_and_answer_without_the_archive()
     let report = data.report(hours(0, 72), &Selection::default());
     assert_eq!((report.outages.len(), report.sites[0].outages.len()), (1, 2));
 }
+
+#[test]
+fn forgetting_a_group_erases_its_part_of_a_day_and_leaves_the_next_groups_report() {
+    let mut world = World::calm();
+    world.edit(hours(0, 12).until, &["move", "detach"]);
+    let mut data = Data::new(&world, None);
+    data.archive();
+    data.delete_records(END);
+    let bolt = Selection::of_group(&name("bolt"));
+    let expected = data.report(hours(0, 72), &bolt).render(Format::Json);
+
+    let catalogue = data.fleet.catalogue.forgetting(&["group:acme".parse().unwrap()], &[], END);
+    erase::erase_forgotten(data.path(), &ArchiveStore::default(), &catalogue).unwrap();
+    let day = ArchivedDay::read(&ArchiveDir::new(data.path(), Id(1)), Day::of(Wall(START)));
+    let till =
+        day.unwrap().unwrap().rows.into_iter().find(|row| row.target == name("till")).unwrap();
+    assert_eq!((till.group, till.scheduled), (Some(name("bolt")), vec![hours(12, 24)]));
+    assert_eq!(till.figures.unwrap().total().unwrap().counts.probes, 144);
+
+    data.fleet = Arc::new(Fleet { catalogue: Arc::new(catalogue), ..Fleet::clone(&data.fleet) });
+    assert_same(&expected, &data.report(hours(0, 72), &bolt).render(Format::Json), 0, &[], "bolt");
+}

@@ -263,11 +263,12 @@ pub fn fleet_text(edits: &[&str]) -> String {
         "groups":[{{"name":"acme","agents":["attic"]}},{{"name":"bolt","agents":["cellar"]}}],
         "defaults":{{"interval":"5m","down_after":{}}},"maintenance":[{}],"targets":[
             {{"name":"gate","address":"10.0.0.1:80","group":"acme"}},
-            {{"name":{},"address":"10.0.0.2:80","agents":["attic"],"depends_on":["gate"],"group":"{}"}},
+            {{"name":{},"address":"10.0.0.2:80","agents":["attic"],"depends_on":[{}],"group":"{}"}},
             {{"name":"vpn","address":"10.9.0.1:80","agents":["attic","cellar"],"paused":{}}}{}]}}"#,
         choose("rules", "2", "3"),
         choose("maintenance", window.as_str(), ""),
         choose("rename", r#""desk","was":"till""#, r#""till""#),
+        choose("detach", "", r#""gate""#),
         choose("move", "bolt", "acme"),
         choose("pause", "true", "false"),
         choose("remove", "", web),

@@ -130,7 +130,9 @@ impl Catalogue {
                 revisions.entry(key).or_default().extend(label.filter(|_| !target.is_forgotten()));
             } else if matches!(rewrite.kind, RevisionKind::Merged | RevisionKind::Forgotten) {
                 let upstream = upstream.get_or_insert_with(|| self.upstream_of(&selected, period));
-                if upstream.contains(&target.id) {
+                let is_joined_to_selected = rewrite.kind == RevisionKind::Merged
+                    && selected.iter().any(|it| it.id == target.id);
+                if is_joined_to_selected || upstream.contains(&target.id) {
                     revisions.entry(key).or_default();
                 }
             }
@@ -147,16 +149,21 @@ impl Catalogue {
             let present = self.presence(agent).filter(|(span, _)| span.overlap(period).is_some());
             unvisited.extend(present.flat_map(|(_, membership)| &membership.anchors));
         }
-        unvisited.extend(targets.iter().map(|target| &target.id));
+        unvisited.extend(targets.iter().flat_map(|target| parents(target, period)));
 
         let mut upstream = HashSet::new();
         while let Some(id) = unvisited.pop() {
             let Some(target) = self.by_id(*id).filter(|target| upstream.insert(target.id)) else {
                 continue;
             };
-            let eras = target.eras().filter(|(era, _)| era.overlap(period).is_some());
-            unvisited.extend(eras.flat_map(|(_, version)| &version.state.traits.depends_on));
+            unvisited.extend(parents(target, period));
         }
         upstream
     }
+}
+
+/// Iterates over the targets on which `target` directly depended during `period`.
+fn parents(target: &CatalogueTarget, period: Span) -> impl Iterator<Item = &TargetId> {
+    let eras = target.eras().filter(move |(era, _)| era.overlap(period).is_some());
+    eras.flat_map(|(_, version)| &version.state.traits.depends_on)
 }
