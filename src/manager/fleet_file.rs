@@ -15,6 +15,7 @@ use crate::base::time_zone::Zone;
 use crate::base::units::format_size;
 use crate::base::{hint, memory, text};
 use crate::manager::pins;
+use crate::manager::store::archive::ArchiveDir;
 use crate::model::Wall;
 use crate::model::config::edit::describe_problem;
 use crate::model::config::{
@@ -69,6 +70,8 @@ const SERVICE_CONFIG_DIR: &str = "etc/tcpmon";
 const CATALOGUE_FILE: &str = "fleet.catalogue";
 /// The file that holds the parts of the catalogue that would not survive a rollback.
 const SUPPLEMENT_FILE: &str = "fleet.supplement";
+/// The file that holds a copy of the entries that a rollback could prune, although the archive needs them.
+const SUPERSEDED_FILE: &str = "fleet.superseded";
 /// Maximum size of the catalogue file (the history of changes to the fleet). This is enough for
 /// about four million changes.
 const CATALOGUE_BYTES_MAX: usize = 512 << 20;
@@ -472,6 +475,7 @@ pub fn attach_catalogue(fleet: &mut Fleet, data: &Path, now: Wall) -> Result<Cat
 fn read_catalogue(data: &Path, now: Wall) -> Result<(Catalogue, CatalogueFiles<usize>)> {
     // Read the files in the opposite order to that of saving, so that the supplement is not older.
     let paths = catalogue_files(data);
+    let superseded = catalogue_file(data, SUPERSEDED_FILE).read_bytes()?.unwrap_or_default();
     let main = paths.main.read_bytes()?;
     let supplement = paths.supplement.read_bytes()?;
     let contents = CatalogueFiles {
@@ -480,6 +484,7 @@ fn read_catalogue(data: &Path, now: Wall) -> Result<(Catalogue, CatalogueFiles<u
     };
     let mut loader = ZoneLoader::default();
     let (catalogue, mut damaged) = Catalogue::parse(contents, now, |name| loader.load(name).ok());
+    let catalogue = catalogue.restored(&superseded, now, &mut |name| loader.load(name).ok());
 
     // An empty file has lost at least one line.
     let is_empty =
@@ -506,7 +511,18 @@ pub(crate) fn save_catalogue(data: &Path, catalogue: &Catalogue) -> Result<()> {
     }
     let saved = main.save_bytes(contents.main.as_bytes());
     memory::release(contents.main.into_bytes());
-    saved
+    saved.and_then(|()| save_superseded(data, catalogue))
+}
+
+/// Updates the copy of the catalogue's superseded entries, which only an archive needs.
+pub(crate) fn save_superseded(data: &Path, catalogue: &Catalogue) -> Result<()> {
+    let file = catalogue_file(data, SUPERSEDED_FILE);
+    let has_archive = !ArchiveDir::ids(data).is_ok_and(|ids| ids.is_empty());
+    let text = if has_archive { catalogue.superseded_text() } else { String::new() };
+    if file.read_bytes()?.unwrap_or_default() == text.as_bytes() {
+        return Ok(());
+    }
+    if text.is_empty() { file.remove() } else { file.save_bytes(text.as_bytes()) }
 }
 
 /// Backs up the catalogue's damaged files before their damaged lines are dropped. Returns the paths
@@ -524,9 +540,14 @@ pub(crate) fn back_up_catalogue(data: &Path, now: Wall) -> Result<String> {
 }
 
 fn catalogue_files(data: &Path) -> CatalogueFiles<StateFile> {
-    let file =
-        |name| StateFile::new(data.join(name), "a catalogue").with_limit(CATALOGUE_BYTES_MAX);
-    CatalogueFiles { main: file(CATALOGUE_FILE), supplement: file(SUPPLEMENT_FILE) }
+    CatalogueFiles {
+        main: catalogue_file(data, CATALOGUE_FILE),
+        supplement: catalogue_file(data, SUPPLEMENT_FILE),
+    }
+}
+
+fn catalogue_file(data: &Path, name: &str) -> StateFile {
+    StateFile::new(data.join(name), "a catalogue").with_limit(CATALOGUE_BYTES_MAX)
 }
 
 /// Saves the path and content of the fleet file in the data directory. Files that are already up to

@@ -166,6 +166,14 @@ impl Core {
         Arc::ptr_eq(file.saved_catalogue.as_ref()?, &fleet.catalogue).then_some(fleet)
     }
 
+    /// See [`fleet_file::save_superseded`].
+    pub(crate) fn save_superseded(&self) -> Result<()> {
+        match &lock(&self.file).saved_catalogue {
+            Some(catalogue) => fleet_file::save_superseded(self.data(), catalogue),
+            None => Ok(()),
+        }
+    }
+
     /// Reads a fleet file and applies it.
     ///
     /// # Errors

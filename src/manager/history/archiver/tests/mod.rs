@@ -8,7 +8,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::base::error::Error;
-use crate::manager::history::reading::has_deleted_records;
+use crate::manager::fleet_file;
 use crate::manager::history::report::{self, Format, Report, ReportRequest};
 use crate::manager::history::trends::Trends;
 use crate::manager::shared::ManagerOptions;
@@ -482,4 +482,31 @@ fn forgetting_a_group_erases_its_part_of_a_day_and_leaves_the_next_groups_report
 
     data.fleet = Arc::new(Fleet { catalogue: Arc::new(catalogue), ..Fleet::clone(&data.fleet) });
     assert_same(&expected, &data.report(hours(0, 72), &bolt).render(Format::Json), 0, &[], "bolt");
+}
+
+#[test]
+fn reports_stay_the_same_after_a_rollback_has_pruned_the_catalogue() {
+    for seed in 1..=3 {
+        let mut world = World::random(seed);
+        world.edit(END, &["remove", "move"]);
+        let mut data = Data::new(&world, None);
+        data.archive();
+        data.delete_records(END);
+        let expected = data.json(hours(0, 72));
+        fleet_file::save_catalogue(data.path(), &data.fleet.catalogue).unwrap();
+
+        let later = END.offset_by(1);
+        let pruned = data.fleet.catalogue.pruned(later, later).unwrap();
+        fs::write(data.path().join("fleet.catalogue"), pruned.to_files().main).unwrap();
+        fs::write(data.path().join("fleet.supplement"), pruned.to_files().supplement).unwrap();
+        let mut fleet = Fleet::clone(&data.fleet);
+        fleet_file::attach_catalogue(&mut fleet, data.path(), later).unwrap();
+        data.fleet = Arc::new(fleet.clone());
+        assert_same(&expected, &data.json(hours(0, 72)), 0, &[], &format!("seed {seed}"));
+
+        // What this release prunes stays pruned.
+        fleet_file::save_catalogue(data.path(), &pruned).unwrap();
+        fleet_file::attach_catalogue(&mut fleet, data.path(), later).unwrap();
+        assert_eq!(fleet.catalogue.to_files(), pruned.to_files());
+    }
 }

@@ -21,6 +21,7 @@ mod matcher;
 mod migrate;
 mod revisions;
 mod stored;
+mod superseded;
 mod target;
 mod terms;
 mod update;

@@ -63,19 +63,7 @@ impl Catalogue {
             add_supplement(&mut entries, supplement);
         }
 
-        for entry in &mut entries {
-            match &mut entry.change {
-                Change::Window(_, window) if window.clock.is_none() => {
-                    let clock = window.zone.as_deref().and_then(&mut load_zone);
-                    Arc::make_mut(window).clock = clock;
-                }
-                Change::Terms(_, terms) => {
-                    let loaded = terms.zone.as_ref().and_then(|zone| load_zone(zone.name()));
-                    terms.zone = loaded.or(terms.zone.take());
-                }
-                _ => {}
-            }
-        }
+        load_zones(&mut entries, &mut load_zone);
         (Catalogue::build(entries, now), damaged)
     }
 
@@ -95,7 +83,30 @@ impl Catalogue {
     }
 }
 
-fn parse_lines(bytes: &[u8], interner: &mut TraitsInterner, damaged: &mut usize) -> Vec<Entry> {
+pub(super) fn load_zones(
+    entries: &mut [Entry],
+    mut load_zone: &mut dyn FnMut(&str) -> Option<Zone>,
+) {
+    for entry in entries {
+        match &mut entry.change {
+            Change::Window(_, window) if window.clock.is_none() => {
+                let clock = window.zone.as_deref().and_then(&mut load_zone);
+                Arc::make_mut(window).clock = clock;
+            }
+            Change::Terms(_, terms) => {
+                let loaded = terms.zone.as_ref().and_then(|zone| load_zone(zone.name()));
+                terms.zone = loaded.or(terms.zone.take());
+            }
+            _ => {}
+        }
+    }
+}
+
+pub(super) fn parse_lines(
+    bytes: &[u8],
+    interner: &mut TraitsInterner,
+    damaged: &mut usize,
+) -> Vec<Entry> {
     let mut entries = Vec::new();
     for line in bytes.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
         match Entry::parse(line, interner) {

@@ -261,28 +261,11 @@ impl Catalogue {
     /// or `None` if there is nothing to remove.
     pub(crate) fn pruned(&self, horizon: Wall, now: Wall) -> Option<Catalogue> {
         let old_count = dates(&self.entries, now).partition_point(|at| *at < horizon);
-        let mut superseded = HashSet::new();
-        let mut entries = Vec::new();
-        for entry in self.entries[..old_count].iter().rev() {
-            // Keep only the newest of the old entries about each item (such as a target or an
-            // agent). Drop that entry too if it records the item's removal.
-            let is_needed = match subject(&entry.change) {
-                Some((Subject::WindowTitle(number), _))
-                    if superseded.contains(&Subject::Window(number)) =>
-                {
-                    false
-                }
-                Some((subject, exists)) => superseded.insert(subject) && exists,
-                None => true,
-            };
-            if is_needed {
-                entries.push(entry.clone());
-            }
-        }
-        if entries.len() == old_count {
+        let (needed, obsolete) = split_obsolete(&self.entries[..old_count]);
+        if obsolete.is_empty() {
             return None;
         }
-        entries.reverse();
+        let mut entries: Vec<Entry> = needed.into_iter().cloned().collect();
         entries.extend_from_slice(&self.entries[old_count..]);
         Some(Catalogue::build(entries, now))
     }
@@ -314,6 +297,25 @@ impl Catalogue {
         }
         catalogue
     }
+}
+
+/// Divides `entries` into those that describe the fleet after the last one, and the obsolete ones.
+pub(super) fn split_obsolete(entries: &[Entry]) -> (Vec<&Entry>, Vec<&Entry>) {
+    let mut superseded = HashSet::new();
+    // Only the newest entry about each item is needed, and not even that if it records a removal.
+    let (mut needed, mut obsolete): (Vec<_>, Vec<_>) =
+        entries.iter().rev().partition(|entry| match subject(&entry.change) {
+            Some((Subject::WindowTitle(number), _))
+                if superseded.contains(&Subject::Window(number)) =>
+            {
+                false
+            }
+            Some((subject, exists)) => superseded.insert(subject) && exists,
+            None => true,
+        });
+    needed.reverse();
+    obsolete.reverse();
+    (needed, obsolete)
 }
 
 /// Returns the target, group or other item that `change` applies to, and whether that item exists
