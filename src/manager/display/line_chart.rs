@@ -8,9 +8,10 @@ use super::chart_axes::{HEIGHT, LatencyAxis, TimeAxis, describe_latencies, forma
 use crate::base::html::{Html, html};
 use crate::base::time_zone::Zone;
 use crate::manager::evaluate::site::QualitySummary;
+use crate::model::Wall;
 use crate::model::line::LineLatency;
 use crate::model::maintenance::Span;
-use crate::model::stats::Ratio;
+use crate::model::stats::{Ratio, Spans};
 
 /// The y coordinates of the top and the bottom of the lane that shows packet loss.
 const LOSS_TOP: u64 = HEIGHT + 28;
@@ -30,6 +31,22 @@ pub struct Bands {
     pub outages: Vec<Span>,
     pub degraded: Vec<Span>,
     pub backup: Vec<Span>,
+}
+
+impl Bands {
+    /// Adds the parts of the `earlier` bands up to the time `until`, at which these begin.
+    pub fn prepend(&mut self, earlier: Bands, until: Wall) {
+        for (spans, earlier) in [
+            (&mut self.outages, earlier.outages),
+            (&mut self.degraded, earlier.degraded),
+            (&mut self.backup, earlier.backup),
+        ] {
+            spans.extend(
+                earlier.iter().filter_map(|span| span.overlap(Span { until, ..Span::ALL })),
+            );
+            *spans = Spans::new(std::mem::take(spans)).into();
+        }
+    }
 }
 
 /// Draws the chart and its legend. `buckets` has the quality in each bucket of `time_axis`.

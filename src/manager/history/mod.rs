@@ -8,6 +8,7 @@ mod agent_rows;
 mod archive;
 pub(crate) mod archiver;
 mod line_stats;
+pub(crate) mod long_past;
 mod lost_targets;
 mod older_formats;
 pub(crate) mod past_outages;

@@ -31,7 +31,7 @@ pub(crate) fn prune_catalogue(core: &Arc<Core>) {
 }
 
 /// Returns the time of the oldest record or archived day, or [`Wall::LAST`] if there is none.
-fn oldest_record(data: &Path) -> Result<Wall> {
+pub(super) fn oldest_record(data: &Path) -> Result<Wall> {
     let mut oldest = Wall::LAST;
     for (agent, id, dir) in replay::histories(data)? {
         let clocks = Clocks::load(data, &agent, id)?;

@@ -170,3 +170,10 @@ impl ScopeTarget {
         Ok(ScopeTarget { host, maintenance, excluded: Spans::new(excluded) })
     }
 }
+
+/// Returns the agents whose records concern the site of `agent`.
+pub(super) fn agents_of_site(fleet: &Fleet, agent: &Name) -> BTreeSet<Name> {
+    // The built-in agent shows whether a disconnection was the fault of the manager's own line.
+    let built_in = fleet.agents.iter().filter(|it| it.is_built_in()).map(|it| &it.name);
+    built_in.chain([agent]).cloned().collect()
+}

@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use super::archiver::{self, Duties};
+use super::long_past::YearTimelines;
 use super::older_formats::OlderFiles;
 use super::older_formats::days::Days;
 use super::scope::{CHANGES_MAX, Scope};
@@ -145,6 +146,7 @@ pub struct Trends {
     sums: Mutex<TrendData>,
     reader: Mutex<HistoryReader>,
     pub(crate) years: Years,
+    pub(crate) year_timelines: YearTimelines,
 }
 
 impl Trends {

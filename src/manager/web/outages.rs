@@ -14,11 +14,15 @@ use crate::base::json::document;
 use crate::base::text::hex;
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_spaced_length, timestamp};
-use crate::manager::history::window::{OUTAGES_MAX, Outage};
+use crate::manager::history::long_past;
+use crate::manager::history::window::{HistoryWindow, OUTAGES_MAX, Outage};
+use crate::model::config::Selection;
 use crate::model::maintenance::Span;
+use crate::model::stats::ResultAccumulator;
 use crate::model::{Id, Name, Wall};
 use crate::net::http::reply::{ATOM, JSON, Reply};
 use crate::net::http::request::{Request, percent_encode};
+use crate::sys::threads::lock;
 
 /// Maximum age of an outage that counts as recent.
 pub const RECENT: Duration = Duration::from_secs(30 * 86_400);
@@ -78,7 +82,34 @@ pub fn api(web: &Web, view: &View, request: &Request) -> Result {
         return Err(history_unread());
     }
 
-    let past = &trend_data.past;
+    let known_from = trend_data.past.scope.window.from;
+    drop(trend_data);
+
+    let query = OutageQuery { request, selection, window, cursor, wants_sites };
+    if window.from < known_from {
+        let _one_at_a_time = lock(&web.reading);
+        if let Some(past) = long_past::read(&web.core, window, selection, known_from)? {
+            return Ok(answer(query, &past, past.scope.read.until));
+        }
+    }
+    Ok(answer(query, &web.trends.lock_data().past, view.now))
+}
+
+/// A valid request for `/api/v1/outages`.
+struct OutageQuery<'r> {
+    request: &'r Request,
+    selection: &'r Selection,
+    window: Span,
+    cursor: Option<Cursor>,
+    wants_sites: bool,
+}
+
+fn answer(
+    query: OutageQuery<'_>,
+    past: &HistoryWindow<impl ResultAccumulator>,
+    now: Wall,
+) -> Reply {
+    let OutageQuery { request, selection, window, cursor, wants_sites } = query;
     let after = cursor.as_ref().map(|cursor| (cursor.from, &cursor.target));
     // Ask for one more than fits, to learn whether there is another page.
     let mut outages = past.newest_outages(OUTAGES_MAX + 1, after, window, selection, |_| true);
@@ -87,12 +118,12 @@ pub fn api(web: &Web, view: &View, request: &Request) -> Result {
         outages.truncate(OUTAGES_MAX);
         next = outages.last().map(|last| next_page(request, window, last));
     }
-    let complete_from = past.trimmed_until(selection, view.now).filter(|at| *at > window.from);
+    let complete_from = past.trimmed_until(selection, now).filter(|at| *at > window.from);
 
     let text = document(|o| {
         o.objects("outages", &outages, |o, outage| outage.write(o));
         if wants_sites {
-            let mut sites = past.sites(window, selection, view.now);
+            let mut sites = past.sites(window, selection, now);
             sites.retain(|site| selection.has_agent(&site.name));
             o.objects("sites", &sites, |o, site| site.write(o));
         }
@@ -100,7 +131,7 @@ pub fn api(web: &Web, view: &View, request: &Request) -> Result {
             .field("next", &next)
             .field("complete_from", &complete_from);
     });
-    Ok(Reply::new(JSON, text))
+    Reply::new(JSON, text)
 }
 
 /// Returns the link to the outages that follow `last`.

@@ -22,6 +22,7 @@ use crate::manager::display::locations::StateClass;
 use crate::manager::evaluate::site::LineState;
 use crate::manager::history::site_incidents::{IncidentKind, SiteIncident, address_text};
 use crate::manager::history::sites::SiteReport;
+use crate::manager::history::trends::last_days;
 use crate::manager::history::year;
 use crate::model::maintenance::Pattern;
 use crate::model::wording::{NOT_MEASURED, SiteProblem};
@@ -40,7 +41,7 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let agent =
         view.agents.iter().find(|agent| agent.name.as_str() == name).ok_or_else(not_found)?;
     let site = view.site(agent, DAYS)?;
-    let incidents = site.incidents(view.now);
+    let mut incidents = site.incidents(view.now);
     let since = site.since.unwrap_or(view.now);
     let age = view.now.since(since);
 
@@ -62,19 +63,23 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let time_axis = range.axis(since, view.now);
     let mut buckets = view.line_chart(agent, range);
     time_axis.clip(&mut buckets);
-    let year = view.site(agent, year::DAYS as u32)?;
-    let bands = if range == ChartRange::Year { year.bands() } else { site.bands() };
+    let year = (range == ChartRange::Year).then(|| view.site_of_year(agent)).transpose()?;
+    let mut bands = site.bands();
+    let mut heading = html!("Incidents");
+    if let Some(year) = &year {
+        let recent_from = last_days(DAYS, view.now).from;
+        bands.prepend(year.bands(), recent_from);
+        incidents.retain(|incident| incident.from > recent_from);
+        let earlier = year.incidents(view.now).into_iter().filter(|it| it.from <= recent_from);
+        incidents.splice(..0, earlier);
+        heading = html!("Incidents in the last year");
+    }
     let chart = line_chart::render(&time_axis, &buckets, &bands, &view.zone);
-    add_chart(
-        &mut page,
-        "Latency and packet loss",
-        chart,
-        range,
-        view.now.since(year.since.unwrap_or(since)),
-    );
+    let first_seen = view.site(agent, year::DAYS as u32)?.since.unwrap_or(since);
+    add_chart(&mut page, "Latency and packet loss", chart, range, view.now.since(first_seen));
 
-    let list = incident_list(view, &site, &incidents, age);
-    page.add_live_element("o", "q", "section", &[("h2", html!("Incidents")), ("section", list)]);
+    let list = incident_list(view, year.as_ref().unwrap_or(&site), &incidents);
+    page.add_live_element("o", "q", "section", &[("h2", heading), ("section", list)]);
 
     let facts = definitions([vec![("Agent", agent.name.to_string())], line_facts(agent)].concat());
     page.add_live_element("d", "q", "section", &[("dl", facts + address_history(view, &site))]);
@@ -142,12 +147,7 @@ fn statistics(view: &View, agent: &AgentStatus, age: Duration) -> [Html; 5] {
 }
 
 /// Formats the latest incidents, newest first.
-fn incident_list(
-    view: &View,
-    site: &SiteReport,
-    incidents: &[SiteIncident<'_>],
-    age: Duration,
-) -> Html {
+fn incident_list(view: &View, site: &SiteReport, incidents: &[SiteIncident<'_>]) -> Html {
     let mut items = Html::default();
     for incident in incidents.iter().rev().take(INCIDENTS_MAX) {
         let is_outage = matches!(incident.kind, IncidentKind::Outage(_));
@@ -164,7 +164,8 @@ fn incident_list(
     let if_empty = if site.was_never_measured() {
         format!("None are known, because the line was {NOT_MEASURED}.")
     } else {
-        format!("None in {}.", format_window(DAYS.into(), age))
+        let age = view.now.since(site.since.unwrap_or(view.now));
+        format!("None in {}.", format_window(year::DAYS as u64, age))
     };
     let mut list = list_or_message("inc", items, &if_empty);
     if incidents.len() > INCIDENTS_MAX {

@@ -19,9 +19,7 @@ use crate::base::units::format_spaced_length;
 use crate::manager::board::{OverallStatus, RowStatus, State, TargetStatus};
 use crate::manager::display::locations::{StateClass, class, describe_missing_agents};
 use crate::manager::evaluate::certificate::describe;
-use crate::manager::history::trends::last_days;
 use crate::manager::history::window::Outage;
-use crate::manager::history::year;
 use crate::model::maintenance::Pattern;
 
 use crate::model::stats::charts::{Probes, Series};
@@ -41,7 +39,13 @@ const UNCOUNTED_MIN: Duration = Duration::from_secs(60);
 pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let (rows, target) = view.find_with_rows(name)?;
     let status = TargetStatus::from_rows(rows.iter()).ok_or_else(not_found)?;
-    let outages = recent_outages(view, &status);
+    let mut outages = recent_outages(view, &status);
+    let shows_year = query.range == Some(ChartRange::Year);
+    if shows_year {
+        let recent_from = view.now.before(outages::RECENT);
+        outages
+            .extend(view.outages_of_year(target)?.into_iter().filter(|it| it.from <= recent_from));
+    }
     let uptime = UptimeSummary::new(view, status.name, None);
     let since = uptime.since.unwrap_or(view.now);
     let age = view.now.since(since);
@@ -59,13 +63,7 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
         let is_recent = status.since.is_some_and(|since| view.now.since(since) < HOUR);
         let range =
             query.range.unwrap_or(default_range(age, needs_attention(&status) && is_recent));
-        let bands = match range {
-            ChartRange::Recent(_) => &outages,
-            ChartRange::Year => &view
-                .outages(Some(status.name), last_days(year::DAYS as u32, view.now))
-                .unwrap_or_default(),
-        };
-        let chart = latency_chart::render(view, target, &status, range, since, bands);
+        let chart = latency_chart::render(view, target, &status, range, since, &outages);
         add_chart(&mut page, "Latency", chart, range, age);
     }
 
@@ -76,11 +74,16 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let items =
         outages.iter().take(OUTAGES_MAX).map(|outage| outage_item(view, &status, outage)).collect();
     let if_empty = match uptime.since {
+        Some(_) if shows_year => "None recorded.".to_string(),
         Some(_) => format!("None in {}.", format_window(30, age)),
         None => "None recorded yet.".to_string(),
     };
-    let list = list_or_message("inc", items, &if_empty);
-    page.add_live_element("o", "q", "section", &[("h2", html!("Outages")), ("section", list)]);
+    let mut list = list_or_message("inc", items, &if_empty);
+    if outages.len() > OUTAGES_MAX {
+        list += html!("<p>and {} more</p>", outages.len() - OUTAGES_MAX);
+    }
+    let heading = if shows_year { html!("Outages in the last year") } else { html!("Outages") };
+    page.add_live_element("o", "q", "section", &[("h2", heading), ("section", list)]);
 
     page.html +=
         html!("<section class=\"q\"><dl>{}</dl></section>", details(view, &status, target));

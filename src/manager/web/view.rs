@@ -420,13 +420,26 @@ impl View {
             None => self.names.public_names.contains_key(name),
         };
         let is_shown = |name: &Name| selected.is_none_or(|only| only == name) && is_visible(name);
-        let mut outages = trend_data.past.outages(window, &self.part, is_shown);
+        Ok(self.redacted(trend_data.past.outages(window, &self.part, is_shown)))
+    }
+
+    /// Returns a year of a target's outages, newest first. Those of the last hour may be missing.
+    pub fn outages_of_year(&self, target: &ListedTarget) -> Result<Vec<Outage>> {
+        let name = &self.config(target).name;
+        let outages = self.trends.year_timelines.of_target(&self.core, name, |year| {
+            year.outages(year.scope.window, &self.part, |other| other == name)
+        })?;
+        Ok(self.redacted(outages))
+    }
+
+    /// Removes from `outages` what only the operator may see.
+    fn redacted(&self, mut outages: Vec<Outage>) -> Vec<Outage> {
         if self.operator.is_none() {
             for outage in &mut outages {
                 *outage = outage.anonymous(self.shown_name(&outage.target));
             }
         }
-        Ok(outages)
+        outages
     }
 
     /// Returns the availability of the visible sites within `window`.
@@ -443,6 +456,15 @@ impl View {
         self.operator.as_ref().ok_or_else(not_found)?;
         let past = &self.trends.lock_data().past;
         Ok(past.site_report(&agent.name, last_days(days, self.now), &self.part, self.now))
+    }
+
+    /// Like [`View::site`], for a year. Its last hour may be missing.
+    pub fn site_of_year(&self, agent: &AgentStatus) -> Result<SiteReport> {
+        self.operator.as_ref().ok_or_else(not_found)?;
+        Ok(self.trends.year_timelines.of_site(&self.core, &agent.name, |year| {
+            let window = year.scope.window;
+            year.site_report(&agent.name, window, &self.part, window.until)
+        })?)
     }
 
     /// Returns the quality of a visible site's line in each time bucket of `range`.

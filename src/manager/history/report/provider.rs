@@ -13,7 +13,7 @@ use super::{Audience, Replayed, Report, ReportRequest};
 use crate::base::error::Result;
 use crate::base::units::millis;
 use crate::manager::evaluate::site::SiteContext;
-use crate::manager::history::scope::Scope;
+use crate::manager::history::scope::{Scope, agents_of_site};
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::uptime::{DownSpan, Uptime};
 use crate::model::Name;
@@ -97,9 +97,6 @@ pub(crate) fn site_history(
 
 /// Reads the records that concern the site of `agent`.
 fn read_site(data: &Path, fleet: &Arc<Fleet>, agent: &Name, scope: Scope) -> Result<Replayed> {
-    // The built-in agent shows whether a disconnection was the fault of the manager's own line.
-    let built_in =
-        fleet.agents.iter().filter(|agent| agent.is_built_in()).map(|agent| agent.name.clone());
-    let agents = Some(built_in.chain([agent.clone()]).collect());
+    let agents = Some(agents_of_site(fleet, agent));
     Replayed::evaluate_sites(data, fleet, Scope { agents, ..scope })
 }

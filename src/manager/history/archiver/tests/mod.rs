@@ -16,6 +16,7 @@ use crate::manager::store::agent_state::{AgentState, ClockSetting};
 use crate::manager::store::archive::ArchiveDir;
 use crate::manager::store::history::History;
 use crate::manager::store::replay::tests::made::{self, name};
+use crate::manager::web::simulated::look;
 use crate::model::config::Selection;
 use crate::model::stats::charts::Series;
 use crate::sys::clock::simulated as time;
@@ -508,5 +509,32 @@ fn reports_stay_the_same_after_a_rollback_has_pruned_the_catalogue() {
         fleet_file::save_catalogue(data.path(), &pruned).unwrap();
         fleet_file::attach_catalogue(&mut fleet, data.path(), later).unwrap();
         assert_eq!(fleet.catalogue.to_files(), pruned.to_files());
+    }
+}
+
+#[test]
+fn the_year_on_pages_and_the_api_have_old_outages_with_their_causes() {
+    let _time = time::start(1);
+    time::set_wall_at_zero((END.0 + 200 * world::DAY) as i64);
+    let data = Data::new(&World::calm(), None);
+    data.archive();
+    data.delete_records(END);
+    fleet_file::save_catalogue(data.path(), &data.fleet.catalogue).unwrap();
+    let core = Core::assemble(ManagerOptions::of_test(data.path()), None).unwrap();
+    fs::write(data.path().join("fleet.json"), world::fleet_text(&[])).unwrap();
+    core.load(&data.path().join("fleet.json")).unwrap();
+    let trends = Trends::of(&core);
+    for (path, text, count) in [
+        ("/api/v1/outages?since=900d", r#""why":"refused""#, 1),
+        ("/api/v1/outages?since=100d", r#""why""#, 0),
+        ("/api/v1/outages?since=900d&until=100d&sites=true", r#""cause":"host""#, 2),
+        ("/target/web?range=1y", "refused", 1),
+        ("/target/web?range=1y", "Outages in the last year", 1),
+        ("/target/web", "refused", 0),
+        ("/site/attic?range=1y", "<time>1 h", 2),
+        ("/site/attic", "<time>1 h", 0),
+    ] {
+        let answer = look(&core, &trends, path);
+        assert_eq!(answer.matches(text).count(), count, "{path}: {text}\n{answer}");
     }
 }
