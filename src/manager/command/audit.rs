@@ -306,6 +306,12 @@ impl Audit {
         }
 
         for agent in &self.agents {
+            if agent.epochs.iter().any(|epoch| epoch.retired > 0) {
+                out += &format!(
+                    "{}: the oldest of these records were deleted to free space\n",
+                    agent.name
+                );
+            }
             let dropped = agent.epochs.iter().map(|epoch| epoch.totals.dropped);
             let dropped = dropped.fold(0, u64::saturating_add);
             if dropped > 0 {
@@ -389,6 +395,8 @@ mod tests {
         for (what, made, expected) in cases {
             let (found, audit) = account(*made);
             assert_eq!(found, *expected, "{what}");
+            let [.., retired] = found;
+            assert_eq!(audit.text().contains("were deleted"), retired > 0, "{what}");
             let [_, _, _, missing, duplicate, ..] = found;
             assert_eq!(audit.ok(), missing + duplicate == 0, "{what}");
         }

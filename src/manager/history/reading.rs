@@ -201,6 +201,7 @@ impl<'d> StoredHistory<'d> {
             Remains::Summarised => detailed,
             Remains::Incomplete => None,
         };
+        past.has_hourly_figures |= cut.is_some() && recounted.is_none();
         let recounted = Spans::new(Vec::from_iter(recounted)).intersection(&valid);
         past.add_day(scope, day, &valid, &valid.clone().without(&recounted), now);
 

@@ -10,6 +10,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::agent_rows::{AgentReplay, HistoricalRow};
 use super::archive::figures::Statistics;
@@ -48,6 +49,8 @@ use crate::sys::log;
 
 /// The maximum number of outages that pages and the API list. The oldest ones are dropped.
 pub const OUTAGES_MAX: usize = 1_000;
+/// The length of the day on which summer time begins.
+const SHORTEST_DAY: Duration = Duration::from_secs(23 * 3600);
 
 /// An outage of a target, with its cause and the agents that observed it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -477,6 +480,12 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         orphaned.any(|group| selection.matches((agent, group.as_ref())))
             || (!deleted.is_empty()
                 && !deleted.intersection(&self.site_periods(agent, selection)).is_empty())
+    }
+
+    /// Returns whether the window is so short that the archive's hours blur the figures of `agent`.
+    pub(super) fn is_approximate(&self, agent: &Name) -> bool {
+        let Span { from, until } = self.scope.window;
+        until.since(from) < SHORTEST_DAY && self.replays_of(agent).any(|it| it.has_hourly_figures)
     }
 
     /// See [`SiteRecords::handovers`].

@@ -86,6 +86,8 @@ pub(super) struct AgentReplay<C> {
     pub(super) archived_site: ArchivedSite,
     /// The groups of the archived rows in the window whose targets the catalogue has lost.
     pub(super) orphaned: BTreeSet<Option<Name>>,
+    /// Whether the figures for a part of a day come from the archive's hours.
+    pub(super) has_hourly_figures: bool,
 }
 
 impl<C: ResultAccumulator> AgentReplay<C> {
@@ -107,6 +109,7 @@ impl<C: ResultAccumulator> AgentReplay<C> {
             archived: Spans::default(),
             archived_site: ArchivedSite::default(),
             orphaned: BTreeSet::new(),
+            has_hourly_figures: false,
         }
     }
 

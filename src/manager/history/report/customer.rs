@@ -81,6 +81,7 @@ impl Report {
             revisions: self.revisions,
             predates_upgrade: self.predates_upgrade,
             has_deleted_time: self.has_deleted_time,
+            is_approximate: self.is_approximate,
             is_pending: self.is_pending,
             has_lost_results: self.has_lost_results,
             ..Report::empty(self.request)

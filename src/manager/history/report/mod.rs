@@ -169,6 +169,8 @@ pub struct Report {
     pub deleted: Vec<(Name, Wall)>,
     /// Whether any agent, even a hidden one, has neither records nor an archive for a part of the period.
     has_deleted_time: bool,
+    /// Whether the period is too short for the hourly figures that remain of it.
+    is_approximate: bool,
     /// The failures that only some of a target's agents saw, oldest first.
     partial_outages: Vec<PartialOutage>,
     /// The occurrences of maintenance windows, oldest first.
@@ -246,6 +248,7 @@ pub(crate) fn build(
             .map(|site| &site.name)
             .chain(agents.iter().copied())
             .any(|agent| history.has_deleted(agent, selection)),
+        is_approximate: agents.iter().any(|agent| history.is_approximate(agent)),
         titles: titles(&targets, catalogue),
         groups,
         group_goals,

@@ -53,6 +53,7 @@ pub(crate) fn build(
         sites: vec![site],
         deleted: history.deleted().into_iter().filter(|(name, _)| name == agent).collect(),
         has_deleted_time: history.deleted_time(agent).within(window).next().is_some(),
+        is_approximate: history.is_approximate(agent),
         pending: Vec::from_iter(pending),
         is_pending,
         has_lost_results: Spans::new(lost).overlap_ms(window.from, window.until) >= LISTED_MIN_MS,

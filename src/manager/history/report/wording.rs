@@ -185,6 +185,11 @@ impl Report {
         if self.has_deleted_time && self.deleted.is_empty() {
             caveats.push("Some measurements from this period were deleted.".to_string());
         }
+        if self.is_approximate {
+            caveats.push(
+                "Probe counts, loss and latencies are estimated from hourly figures.".to_string(),
+            );
+        }
         let probed = self.targets.iter().filter(|target| target.all.heartbeat_polls == 0);
         let estimated: u64 = probed.map(|target| target.all.counted.estimated).sum();
         if estimated > 0 {

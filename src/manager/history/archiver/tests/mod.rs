@@ -538,3 +538,15 @@ fn the_year_on_pages_and_the_api_have_old_outages_with_their_causes() {
         assert_eq!(answer.matches(text).count(), count, "{path}: {text}\n{answer}");
     }
 }
+
+#[test]
+fn only_a_short_period_whose_results_are_gone_has_estimated_figures() {
+    let data = Data::new(&World::calm(), None);
+    let minutes = Span { from: Wall(START + HOUR / 3), ..hours(0, 1) };
+    let is_estimated =
+        |period| data.report(period, &Selection::default()).text().contains("hourly figures");
+    data.archive();
+    assert!(!is_estimated(minutes));
+    data.summarise();
+    assert_eq!([minutes, hours(1, 25)].map(is_estimated), [true, false]);
+}
