@@ -141,7 +141,14 @@ def read_mb(child: subprocess.Popen[bytes]) -> float:
 def is_idle(child: subprocess.Popen[bytes]) -> bool:
     before = read_mb(child)
     time.sleep(5)
-    return read_mb(child) - before < 0.5
+    # On a busy machine, a thread may be waiting for the processor.
+    states = [stat.read_text().rsplit(") ", 1)[1][0] for stat in Path(f"/proc/{child.pid}/task").glob("*/stat")]
+    return read_mb(child) - before < 0.5 and "R" not in states
+
+
+def stored_bytes(data: Path) -> int:
+    # du fails if retention deletes a file meanwhile, but still prints the sum.
+    return int(subprocess.run(["du", "-sb", data], capture_output=True).stdout.split()[0])
 
 
 def date(days_ago: int) -> str:
@@ -170,7 +177,7 @@ def measure_history(programs: Path, data: Path) -> dict[str, float]:
     figures = {"upgrade_s": cpu_s(manager)}
     stop(manager)
     manager = serve()
-    wait_until("the limit is met", lambda: is_idle(manager) and int(run("du", "-sb", data).split()[0]) <= LIMIT)
+    wait_until("the limit is met", lambda: is_idle(manager) and stored_bytes(data) <= LIMIT)
     stop(manager)
 
     manager = serve()

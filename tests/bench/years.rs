@@ -33,7 +33,7 @@ pub fn years(dir: &Dir, table: &mut Table) {
         add(table, &format!("years: {what}{baseline}"), unit, goal, value);
     }
     let sizes = ["100", "1000"].map(|targets| {
-        run("-rn", &["history", "--days", "30", "--targets", targets], &dir.join(targets))
+        run("-rn", &["history", "--days", "10", "--targets", targets], &dir.join(targets))
     });
     let [Some(small), Some(large)] = sizes else { return };
     for (name, what, ..) in
