@@ -15,7 +15,6 @@ use crate::base::time_zone::Zone;
 use crate::base::units::format_size;
 use crate::base::{hint, memory, text};
 use crate::manager::pins;
-use crate::manager::store::archive::ArchiveDir;
 use crate::model::Wall;
 use crate::model::config::edit::describe_problem;
 use crate::model::config::{
@@ -517,7 +516,7 @@ pub(crate) fn save_catalogue(data: &Path, catalogue: &Catalogue) -> Result<()> {
 /// Updates the copy of the catalogue's superseded entries, which only an archive needs.
 pub(crate) fn save_superseded(data: &Path, catalogue: &Catalogue) -> Result<()> {
     let file = catalogue_file(data, SUPERSEDED_FILE);
-    let has_archive = !ArchiveDir::ids(data).is_ok_and(|ids| ids.is_empty());
+    let has_archive = files::exists(&data.join("archive"));
     let text = if has_archive { catalogue.superseded_text() } else { String::new() };
     if file.read_bytes()?.unwrap_or_default() == text.as_bytes() {
         return Ok(());

@@ -12,9 +12,9 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use super::archiver::rollback::OlderFiles;
 use super::archiver::{self, Duties};
 use super::long_past::YearTimelines;
-use super::older_formats::OlderFiles;
 use super::older_formats::days::Days;
 use super::scope::{CHANGES_MAX, Scope};
 use super::uptime::Uptime;

@@ -5,6 +5,7 @@
 
 mod compute;
 mod erase;
+pub(super) mod rollback;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -14,10 +15,8 @@ use std::time::Duration;
 
 use super::archive::day::{ArchivedDay, Header};
 use super::archive::sources::Evidence;
-use super::older_formats;
 use super::older_formats::days::DailyStats;
 use super::reading::{StoredHistory, has_deleted_records};
-use super::trends::last_days;
 use crate::base::error::Result;
 use crate::manager::runtime::Core;
 use crate::manager::store::archive::{ArchiveStore, Day};
@@ -28,6 +27,7 @@ use crate::model::{Id, Name, Wall};
 use crate::sys::threads::{self, STACK_BYTES};
 use crate::sys::{clock, files};
 
+const DAY: Duration = Duration::from_secs(86_400);
 /// The longest time between two passes.
 const INTERVAL: Duration = Duration::from_secs(3600);
 /// How long a pass waits after the start of a backlog, so that a short one is complete.
@@ -48,7 +48,7 @@ pub(crate) enum Duties {
 }
 
 pub(crate) fn start(core: &Arc<Core>, duties: Duties) -> Result<()> {
-    core.report_if_failed(older_formats::set_aside_damaged(core.data()));
+    core.report_if_failed(rollback::set_aside_damaged(core.data()));
     let core = Arc::clone(core);
     threads::start("archive", STACK_BYTES, move || run(&core, duties)).map(drop)
 }
@@ -87,7 +87,7 @@ fn erase(core: &Core, fleet: &Fleet, duties: Duties) -> Result<()> {
     if duties == Duties::ArchiveAndOlderFormats
         && files::exists(DailyStats::file(core.data()).path())
     {
-        older_formats::save_from_archive(core)?;
+        rollback::save_from_archive(core)?;
     }
     Ok(())
 }
@@ -111,10 +111,11 @@ fn update(core: &Core, fleet: &Arc<Fleet>, duties: Duties) {
         core.retroactive_corrections.fetch_add(1, Ordering::Relaxed);
     }
     // Under a very small limit, records don't last until their day is archived.
+    let last_day = Span { from: pass.now.before(DAY), until: pass.now };
     if duties == Duties::ArchiveAndOlderFormats
-        && (has_written || has_deleted_records(core.data(), last_days(1, pass.now)) == Ok(true))
+        && (has_written || has_deleted_records(core.data(), last_day) == Ok(true))
     {
-        core.report_if_failed(older_formats::save_from_archive(core));
+        core.report_if_failed(rollback::save_from_archive(core));
     }
     core.archive.is_catching_up.store(false, Ordering::Relaxed);
     // Retention has a size only if it was called, and so may have been held back.
