@@ -15,7 +15,7 @@ use crate::base::error::{Error, Result};
 use crate::base::time_zone::Zone;
 use crate::base::units::HostPort;
 use crate::manager::board::Board;
-use crate::manager::silences::{SilenceRequest, Silences, all_up};
+use crate::manager::silences::{SilenceRequest, Silences, SiteGroups, all_up};
 use crate::manager::store::agent_state;
 use crate::manager::store::archive::ArchiveStore;
 use crate::manager::store::history::History;
@@ -271,15 +271,17 @@ impl Shared {
     /// Fails without changing anything if [`Silences::apply`] fails, if the request is to silence a
     /// target until it recovers but the target is already up, or if the file cannot be written.
     pub fn mute(&self, request: &SilenceRequest, log_suffix: &str) -> Result<String> {
-        self.mute_in_zone(request, log_suffix, None)
+        self.mute_with(request, log_suffix, None, SiteGroups::WithoutTargets)
     }
 
-    /// Like [`Self::mute`], but the times in the confirmation are in `zone`, if one is given.
-    pub(crate) fn mute_in_zone(
+    /// Like [`Self::mute`], but the times in the confirmation are in `zone`, if one is given, and
+    /// `sites` says for which groups a new silence covers the LAN too.
+    pub(crate) fn mute_with(
         &self,
         request: &SilenceRequest,
         log_suffix: &str,
         zone: Option<Zone>,
+        sites: SiteGroups,
     ) -> Result<String> {
         let _one_at_a_time = self.muting.lock().expect("muting");
         let mut silences = Silences::clone(&self.silences());
@@ -287,6 +289,12 @@ impl Shared {
         let now = self.now();
         let confirmation = silences.apply(request, &fleet, now, zone)?;
         let board = self.board();
+        let added = match request {
+            SilenceRequest::Silence { targets, .. } => targets.len(),
+            SilenceRequest::Unsilence(_) => 0,
+        };
+        silences.extend_to_lans(added, sites, &fleet);
+        silences.update_lans(&fleet, now, &|target| board.whereabouts(target));
         let covered = silences.update_members(&fleet, now, |subject| board.is_failing(subject));
         if let SilenceRequest::Silence { targets, from: None, until_up: true, .. } = request {
             let recovered = silences.recovered(&fleet, now, |name| board.is_up(name));
@@ -301,8 +309,9 @@ impl Shared {
         }
         drop(board);
         let notices = [vec![format!("{confirmation}{log_suffix}")], covered].concat();
+        let in_lans = silences.describe_lans(added).map(|line| format!("\n{line}"));
         self.replace_silences(silences, notices)?;
-        Ok(confirmation)
+        Ok(confirmation + &in_lans.unwrap_or_default())
     }
 
     /// Saves and activates `silences`, and logs `notices`. The caller must hold the `muting` lock.
@@ -324,23 +333,27 @@ impl Shared {
         *self.silences.lock().expect("silences") = Arc::new(silences);
     }
 
-    /// Lifts the `--until-up` silences from the targets and sites that have recovered.
+    /// Lifts the `--until-up` silences from the targets and sites that have recovered, and updates
+    /// what the silences of sites cover.
     pub fn end_silences(&self) {
         let _one_at_a_time = self.muting.lock().expect("muting");
         let fleet = self.fleet();
         let now = self.now();
         let current = self.silences();
-        if !current.awaits_recovery(now) {
+        if !current.awaits_recovery(now) && !current.reaches_lan(now) {
             return;
         }
         let mut silences = Silences::clone(&current);
         let board = self.board();
+        if !board.is_loading_history {
+            silences.update_lans(&fleet, now, &|target| board.whereabouts(target));
+        }
         let mut notices = silences.update_members(&fleet, now, |subject| board.is_failing(subject));
         for pattern in silences.recovered(&fleet, now, |name| board.is_up(name)) {
             notices.push(silences.lift_until_up(&pattern, now) + ": up again");
         }
         drop(board);
-        if !notices.is_empty() {
+        if silences != *current {
             self.report_if_failed(self.replace_silences(silences, notices));
         }
     }

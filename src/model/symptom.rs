@@ -94,9 +94,9 @@ impl LossPlace {
     /// Returns a few words that say that this part is degraded.
     pub(crate) fn label(self) -> &'static str {
         match self {
-            LossPlace::Line => "line degraded",
-            LossPlace::Lan => "LAN degraded",
-            LossPlace::ManagerPath => "path to the manager degraded",
+            LossPlace::Line => "internet poor",
+            LossPlace::Lan => "LAN poor",
+            LossPlace::ManagerPath => "path to the manager poor",
         }
     }
 }

@@ -9,15 +9,23 @@ use super::heartbeat::JobRun;
 use super::line::LossPlace;
 use super::{CheckKind, FailureDetail, FailureKind};
 use crate::base::keyword::words;
-use crate::base::text::format_list;
+use crate::base::text::{capitalise, format_list};
 
 /// Maximum number of locations that a [`Diagnosis`] lists by name.
 const LOCATIONS_LISTED_MAX: usize = 2;
 
-/// What a target has while its results are missing.
-pub(crate) const NO_DATA: &str = "no data";
-/// The state of a line that can't be tested.
+/// The state of anything that has no results.
 pub(crate) const NOT_MEASURED: &str = "not measured";
+/// The state of a site whose agent is not connected.
+pub(crate) const NO_CONTACT: &str = "no contact";
+pub(crate) const INTERNET_DOWN: &str = "internet down";
+pub(crate) const LAN_DOWN: &str = "LAN down";
+/// Stands for either of the two where the evidence doesn't say which.
+pub(crate) const INTERNET_OR_LAN_DOWN: &str = "internet or LAN down";
+pub(crate) const POOR: &str = "poor";
+pub(crate) const SILENCED: &str = "silenced";
+/// Describes targets that have `alerts=false`, or that are muted for different reasons.
+pub(crate) const WITHOUT_ALERTS: &str = "without alerts";
 /// What people read for the site of the built-in agent, unless its group names it.
 pub(crate) const MANAGERS_SITE: &str = "the manager's site";
 
@@ -27,59 +35,41 @@ pub(crate) fn leading_site(title: &str) -> &str {
 }
 
 words! {
-    /// A target's state as people are told it, with the single word for tables in the terminal.
+    /// A target's state as people are told it, with the words for tables in the terminal.
     pub(crate) enum Status {
         Down = "down",
-        /// The target fails while one of its dependencies is down.
+        /// The target fails while one of its dependencies, or its site's internet or LAN, is down.
         Unreachable = "unreachable",
         Slow = "slow",
         /// The target responds now, but keeps going down.
-        Flapping = "flapping",
-        /// The latest result is too old to count.
-        Stale = "stale",
+        Unstable = "unstable",
+        /// There is no result that is recent and conclusive.
+        NotMeasured = "not measured",
         /// A heartbeat has not had its first check-in.
         Waiting = "waiting",
         Paused = "paused",
-        Unknown = "unknown",
         Up = "up",
     }
 }
 
 impl Status {
     /// Returns the label that stands alone on a page.
-    pub fn label(self) -> &'static str {
-        match self {
-            Status::Down => "Down",
-            Status::Unreachable => "Unreachable",
-            Status::Slow => "Slow",
-            Status::Flapping => "Flapping",
-            Status::Stale => "No data",
-            Status::Waiting => "Waiting",
-            Status::Paused => "Paused",
-            Status::Unknown => "Unknown",
-            Status::Up => "Up",
-        }
+    pub fn label(self) -> String {
+        capitalise(self.as_str())
     }
 
     /// Returns the words that follow a number of targets, or the verb of [`predicate`].
     pub fn complement(self) -> &'static str {
         match self {
-            Status::Stale | Status::Unknown => NO_DATA,
             Status::Waiting => "waiting for a first heartbeat",
             _ => self.as_str(),
         }
     }
 }
 
-/// Returns what follows the subject in a sentence about `count` targets, such as `are down` or `has
-/// no data`.
+/// Returns what follows the subject in a sentence about `count` targets, such as `are down`.
 pub(crate) fn predicate(complement: &str, count: usize) -> String {
-    let verb = match (complement, count) {
-        (NO_DATA, 1) => "has",
-        (NO_DATA, _) => "have",
-        (_, 1) => "is",
-        _ => "are",
-    };
+    let verb = if count == 1 { "is" } else { "are" };
     format!("{verb} {complement}")
 }
 
@@ -182,7 +172,7 @@ impl Reason {
 pub(crate) enum Diagnosis<'a> {
     DependencyDown,
     /// The target is down now, and keeps coming back.
-    Intermittent,
+    Unstable,
     /// Each of several locations sees this state.
     Everywhere(Status),
     /// These locations see this state, and the others don't.
@@ -198,7 +188,7 @@ impl fmt::Display for Diagnosis<'_> {
         let list = |names: &[&str]| format_list(names, LOCATIONS_LISTED_MAX);
         match self {
             Diagnosis::DependencyDown => f.write_str("a dependency is down"),
-            Diagnosis::Intermittent => f.write_str("intermittent"),
+            Diagnosis::Unstable => f.write_str(Status::Unstable.as_str()),
             Diagnosis::Everywhere(status) => write!(f, "{status} everywhere"),
             Diagnosis::From(status, names) => write!(f, "{status} from {}", list(names)),
             Diagnosis::UpOnlyFrom(names) => write!(f, "up only from {}", list(names)),
@@ -285,26 +275,48 @@ words! {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum SiteProblem {
     /// The agent is disconnected.
-    Away,
-    /// The agent is connected, but its line is down.
-    NoNetwork,
-    Degraded(LossPlace),
+    NoContact,
+    LanDown,
+    InternetDown,
+    Poor(LossPlace),
     OnBackup,
     /// The site can't reach a target that others reach.
     LostTarget,
 }
 
 impl SiteProblem {
-    /// Returns the sentence, without a full stop, that says that `site` has this problem.
-    pub fn sentence(self, site: &str) -> String {
+    /// Returns whether the agent is connected, and has found its site to be down.
+    pub fn is_outage(self) -> bool {
+        matches!(self, SiteProblem::LanDown | SiteProblem::InternetDown)
+    }
+
+    /// Says, within a sentence, that `site` has this problem. `None` is the manager's site, if there is no other.
+    pub fn clause(self, site: Option<&str>) -> String {
+        let name = site.unwrap_or(MANAGERS_SITE);
         match self {
-            SiteProblem::Away => format!("No contact with {site}"),
-            SiteProblem::NoNetwork => format!("{} has lost its network", leading_site(site)),
-            SiteProblem::Degraded(place) => format!("The {} is degraded", place.describe(site)),
-            SiteProblem::LostTarget => {
-                format!("{} cannot reach a shared target", leading_site(site))
-            }
-            SiteProblem::OnBackup => format!("{} is on its backup line", leading_site(site)),
+            SiteProblem::NoContact => format!("{NO_CONTACT} with {name}"),
+            SiteProblem::LanDown => describe_part(LossPlace::Lan, site, "down"),
+            SiteProblem::InternetDown => describe_part(LossPlace::Line, site, "down"),
+            SiteProblem::Poor(place) => describe_part(place, site, POOR),
+            SiteProblem::OnBackup => describe_part(LossPlace::Line, site, "on its backup line"),
+            SiteProblem::LostTarget => format!("a shared target is unreachable from {name}"),
+        }
+    }
+
+    /// Returns the [`SiteProblem::clause`] as a sentence without a full stop.
+    pub fn sentence(self, site: Option<&str>) -> String {
+        capitalise(&self.clause(site))
+    }
+}
+
+/// Says in which `state` a part of a site's network is, as in `internet at Home is down`.
+pub(crate) fn describe_part(part: LossPlace, site: Option<&str>, state: &str) -> String {
+    let at = site.map(|site| format!(" at {site}")).unwrap_or_default();
+    match part {
+        LossPlace::Line => format!("internet{at} is {state}"),
+        LossPlace::Lan => format!("the LAN{at} is {state}"),
+        LossPlace::ManagerPath => {
+            format!("the {} is {state}", part.describe(site.unwrap_or(MANAGERS_SITE)))
         }
     }
 }
@@ -383,7 +395,6 @@ mod tests {
         ] {
             assert_eq!(find_retired(text), expected, "{text}");
         }
-        assert_plain(NOT_MEASURED);
     }
 
     #[test]

@@ -44,7 +44,7 @@ fn a_silence_survives_a_restart_of_the_manager() {
     assert!(text.contains(r#""targets":["t*"]"#), "{text}");
     command(&site, &["unsilence", "2"]).code(1).stderr_has("there is no silence of 2");
     command(&site, &["unsilence", "t*"]).code(0).stdout_has("silence of t* is lifted\n");
-    command(&site, &["silence"]).code(0).stdout_has("Nothing is muted");
+    command(&site, &["silence"]).code(0).stdout_has("Nothing is silenced");
     command(&site, &["unsilence", "--all"]).code(0).stdout_has("nothing is silenced\n");
 }
 

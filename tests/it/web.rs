@@ -225,7 +225,7 @@ fn the_page_shows_current_states_and_live_changes() {
         .status(200)
         .has("t1 is down")
         .has("Median latency by agent, last 1h")
-        .has("<th scope=\"row\" class=\"i\">attic</th>");
+        .has("<th scope=\"row\" class=\"i\">From attic</th>");
     get(http, "/target/none").status(404);
     let badge = get(http, "/badge/t1.svg");
     badge.status(200).has("t1: down");

@@ -223,7 +223,7 @@ def test_layout(browser, base, source):
     check("the title says how many targets are down", fine, title)
     bars = browser.js("return document.querySelector('#t-db .g svg').getAttribute('aria-label')")
     check("bars show the past hours", "hours with failures" in bars, bars)
-    check("the gap in the history is grey", "with no data" in bars, bars)
+    check("the gap in the history is grey", "not measured" in bars, bars)
     headings = browser.js("return [...document.querySelectorAll('h3')].map(e=>e.textContent)")
     check("targets without a group have their own heading", headings == ["Other targets", "shop"], headings)
     said = browser.js("return document.body.innerText.split('No contact with gone').length-1")

@@ -656,7 +656,7 @@ fn the_status_of_a_site_says_that_it_is_flapping() {
         world.run(rest);
         let now = at(world.second);
         let notes = world.board.snapshot(now).agents[0].notes(now);
-        assert_eq!(notes.concat().contains("flapping"), is_flapping, "{notes:?}");
+        assert_eq!(notes.concat().contains("unstable"), is_flapping, "{notes:?}");
     }
 }
 
@@ -780,7 +780,7 @@ fn the_backup_line_is_announced_while_it_is_used_or_afterwards() {
 
 #[test]
 fn the_status_of_a_site_says_when_the_manager_has_lost_its_own_line() {
-    for (cut, expected) in [(0, "the manager's own network is down"), (1, "no response")] {
+    for (cut, expected) in [(0, "internet at the manager's site is down"), (1, "no response")] {
         let mut world = World::new(&["local", "branch"], "");
         world.sites[cut].cut_at = Some(100);
         world.run(120);

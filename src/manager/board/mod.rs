@@ -27,6 +27,7 @@ mod blind_spots;
 mod conditions;
 mod event;
 mod facts;
+mod lan_targets;
 mod networks;
 mod outages;
 mod result_flow;

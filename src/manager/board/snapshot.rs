@@ -15,6 +15,7 @@ use crate::base::sort::CompactSort;
 use crate::base::text::with_cause;
 use crate::base::time_zone::Zone;
 use crate::base::units::{AddressScope, format_age, format_count, format_latency};
+use crate::manager::evaluate::blindness::LatestProbe;
 use crate::manager::evaluate::certificate::worst;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
@@ -26,7 +27,9 @@ use crate::model::config::{BUILT_IN, Selection};
 use crate::model::heartbeat::{JobRun, Timing};
 use crate::model::stats::{CompactLatency, Ratio, RecentStats};
 use crate::model::symptom::{Grade, Symptom};
-use crate::model::wording::{SiteProblem, Status};
+use crate::model::wording::{
+    INTERNET_DOWN, LAN_DOWN, MANAGERS_SITE, SILENCED, SiteProblem, Status,
+};
 use crate::model::{Certificate, FailureKind, Name, TargetAddress, Wall};
 use crate::probe::schedule::FIRST_PROBE_WITHIN;
 
@@ -70,6 +73,8 @@ pub struct RowStatus {
     pub(crate) last_run: Option<JobRun>,
     /// When a heartbeat's next check-in is or was due, if that is known.
     pub(crate) next_due: Option<Wall>,
+    /// Whether the state is unknown or stale because a site's internet or LAN is down.
+    pub(crate) is_excused: bool,
     pub overall: OverallStatus,
 }
 
@@ -97,6 +102,8 @@ pub struct OverallStatus {
     /// Whether the state is unknown only because the target is a heartbeat check that is waiting
     /// for its first check-in.
     pub(crate) is_waiting: bool,
+    /// Whether the state is unknown or stale because a site's internet or LAN is down.
+    pub(crate) is_excused: bool,
     /// Whether the agents have been seeing different certificates for long enough to announce it.
     pub(crate) has_other_certificate: bool,
 }
@@ -107,6 +114,9 @@ pub struct AgentStatus {
     pub name: Name,
     /// What people call the agent's site. It must be escaped for display.
     pub(crate) title: String,
+    pub(crate) is_only_site: bool,
+    /// Describes the outage of the manager's site, if that is why the agent is disconnected.
+    pub(crate) managers_outage: Option<String>,
     /// The state of the connection, or `None` before the first attempt.
     pub link: Option<LinkState>,
     pub uplink_down: Option<Wall>,
@@ -210,6 +220,7 @@ impl OverallStatus {
             Cause::Silence if self.has_alerts_off => {
                 (self.status() != Status::Up).then_some("alerts off")
             }
+            Cause::Silence => Some(SILENCED),
             cause => Some(cause.as_str()),
         }
     }
@@ -218,14 +229,14 @@ impl OverallStatus {
     pub(crate) fn status(&self) -> Status {
         match self.state {
             _ if self.is_paused() => Status::Paused,
-            State::Up | State::Slow if self.flapping => Status::Flapping,
+            State::Up | State::Slow if self.flapping => Status::Unstable,
             State::Up => Status::Up,
             State::Slow => Status::Slow,
             State::Down => Status::Down,
             State::Unreachable => Status::Unreachable,
-            State::Stale => Status::Stale,
             State::Unknown if self.is_waiting => Status::Waiting,
-            State::Unknown => Status::Unknown,
+            State::Stale | State::Unknown if self.is_excused => Status::Unreachable,
+            State::Stale | State::Unknown => Status::NotMeasured,
         }
     }
 
@@ -337,6 +348,8 @@ pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
         agents.push(AgentStatus {
             name: agent.name.clone(),
             title: names.site(agent.name.as_str()).to_string(),
+            is_only_site: board.agents.all().len() == 1,
+            managers_outage: None,
             link: agent.link.clone(),
             uplink_down: agent.uplink_down,
             has_reported: agent.newest.is_some() || agent.awaited_record.is_some(),
@@ -360,7 +373,25 @@ pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
                 .and_then(|it| LineAlert::from_condition(it.condition)?.grade()),
         });
     }
+
+    let own = agents.iter().find(|agent| agent.name.as_str() == BUILT_IN);
+    let outage = own.and_then(|own| Some(own.outage()?.clause(own.place())));
+    for agent in agents.iter_mut().filter(|agent| agent.line.is_manager_offline) {
+        agent.managers_outage.clone_from(&outage);
+    }
     agents
+}
+
+/// Returns whether a row has no state because a site's internet or LAN is down, or was just now.
+fn is_excused(board: &Board, row: RowNo) -> bool {
+    let rows = &board.rows;
+    let state = rows.timelines().row(row).state();
+    matches!(state, State::Stale | State::Unknown)
+        && !rows[row].is_paused()
+        && !rows[row].target.kind.is_heartbeat()
+        && (board.agents.is_in_outage(rows.layout().agents[row])
+            || rows[row].latest_probe(state) == LatestProbe::NoNetwork
+            || rows.timelines().is_excused(row))
 }
 
 /// Returns the start of the oldest announced loss of a target that `agent` still fails to reach.
@@ -416,6 +447,7 @@ pub(super) fn row_status(
         recent: row.recent.to_vec(),
         certificate: row.certificate.as_deref().cloned(),
         last_run: row.last_run,
+        is_excused: is_excused(board, row_no),
         next_due: match (row.target.kind.timing(), row.last_run) {
             _ if row.is_paused() => None,
             (Some(timing), Some(run)) => timing.next_due(run.at),
@@ -450,6 +482,8 @@ pub(super) fn overall(board: &Board, target: TargetNo, now: Wall) -> OverallStat
         muted: live.muted,
         has_alerts_off: rows.has_alerts_off(target),
         is_waiting: rows.is_waiting(target),
+        is_excused: matches!(state, State::Stale | State::Unknown)
+            && rows.layout().rows_of(target).any(|row| is_excused(board, row)),
         has_other_certificate: live.partial_outage.has_other_certificate(rows, target),
         is_partly_down: state.is_responding() == Some(true) && has_down_row,
         cert_due: live.certificate.problem().is_some(),
@@ -462,14 +496,38 @@ impl AgentStatus {
         self.link.as_ref().is_some_and(|link| link.connected)
     }
 
+    /// Returns the title for a sentence, or `None` if the site is the only one and nobody has named it.
+    pub(crate) fn place(&self) -> Option<&str> {
+        (!self.is_only_site || self.title != MANAGERS_SITE).then_some(&self.title)
+    }
+
+    /// Returns the title for a narrow column, in which the manager's unnamed site goes by its agent.
+    pub(crate) fn short_title(&self) -> &str {
+        if self.title == MANAGERS_SITE { self.name.as_str() } else { &self.title }
+    }
+
+    /// Returns what is down at the site of a connected agent.
+    pub(crate) fn outage(&self) -> Option<SiteProblem> {
+        self.site_problem().map(|(problem, _)| problem).filter(|problem| problem.is_outage())
+    }
+
+    /// Names all symptoms of a poor line, as in `packet loss and high latency`.
+    pub(crate) fn name_symptoms(&self) -> Option<String> {
+        let names =
+            Vec::from_iter(self.line.symptoms.values().map(|it| it.condition.symptom.name()));
+        (!names.is_empty()).then(|| names.join(" and "))
+    }
+
     /// Returns the worst problem of the agent's site, and when it began if that is known.
     pub(crate) fn site_problem(&self) -> Option<(SiteProblem, Option<Wall>)> {
         if self.is_lost && !self.is_connected() {
-            Some((SiteProblem::Away, self.link.as_ref().map(LinkState::last_contact)))
+            Some((SiteProblem::NoContact, self.link.as_ref().map(LinkState::last_contact)))
+        } else if self.is_lost && self.line.state == LineState::Unknown {
+            Some((SiteProblem::LanDown, self.uplink_down))
         } else if self.is_lost {
-            Some((SiteProblem::NoNetwork, self.uplink_down))
+            Some((SiteProblem::InternetDown, self.uplink_down))
         } else if self.line.state == LineState::Degraded {
-            Some((SiteProblem::Degraded(self.line.place()), self.line.since))
+            Some((SiteProblem::Poor(self.line.place()), self.line.since))
         } else if self.line.is_backup == Some(true) {
             Some((SiteProblem::OnBackup, None))
         } else {
@@ -483,14 +541,13 @@ impl AgentStatus {
         let mut notes = Vec::new();
         if self.is_connected() && self.line.state == LineState::Degraded {
             let label = self.line.place().label();
-            let symptom =
-                self.line.condition().map_or(Symptom::Loss, |condition| condition.symptom);
-            notes.push(match (symptom, self.line.is_recovering) {
-                // The loss is shown with every agent.
-                (Symptom::Loss, false) => label.to_string(),
-                (Symptom::Loss, true) => format!("{label}, but the loss has stopped"),
-                (_, false) => format!("{label} by {}", symptom.name()),
-                (_, true) => format!("{label}, but recovering from {}", symptom.name()),
+            // The loss is shown with every agent.
+            let symptoms = self.name_symptoms().filter(|names| names != Symptom::Loss.name());
+            notes.push(match (symptoms, self.line.is_recovering) {
+                (None, false) => label.to_string(),
+                (None, true) => format!("{label}, but the loss has stopped"),
+                (Some(names), false) => format!("{label} with {names}"),
+                (Some(names), true) => format!("{label}, but recovering from {names}"),
             });
         }
         if self.is_connected() && self.line.is_backup == Some(true) {
@@ -536,16 +593,15 @@ impl AgentStatus {
         let mut notes = Vec::new();
         if !link.connected {
             let absence = format!("no contact for {}", format_age(now.since(link.last_contact())));
-            let is_own_fault = self.line.is_manager_offline;
-            let cause =
-                if is_own_fault { "the manager's own network is down" } else { &link.last_error };
+            let cause = self.managers_outage.as_ref().unwrap_or(&link.last_error);
             notes.push(with_cause(&absence, cause));
         }
         if self.uplink_down.is_some() {
-            notes.push("uplink down".to_string());
+            let is_lan = self.outage() == Some(SiteProblem::LanDown);
+            notes.push(if is_lan { LAN_DOWN } else { INTERNET_DOWN }.to_string());
         }
         if self.is_flapping {
-            notes.push("flapping (no alerts for short outages)".to_string());
+            notes.push(format!("{} (no alerts for short outages)", Status::Unstable));
         }
         notes.extend(link.problems());
         notes.extend(self.blindness.iter().cloned());

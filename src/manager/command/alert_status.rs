@@ -76,9 +76,9 @@ fn describe_unsent_outage(board: &Board, receiver: &Receiver, subject: &Subject)
     } else if outage.no != 0 {
         return None;
     } else if subject.is_site() {
-        "was muted, or too short for this site"
+        "was silenced, or too short for this site"
     } else {
-        "was muted, or part of other trouble"
+        "was silenced, or part of other trouble"
     };
     Some(format!("its last outage {reason}"))
 }
@@ -110,14 +110,13 @@ fn describe_told(subject: &Subject, told: &Notified, now: Wall) -> String {
     let state = match (subject, told.condition) {
         // The subject is in the fleet, so a pause or an edit ended its problem.
         (_, Condition::Gone) => "closed",
-        (_, Condition::Away) => "no contact",
         (Subject::Locations(_), Condition::Fine) => "reachable again",
         (Subject::Certificate(_), Condition::Fine) => "valid",
         (Subject::Backup(_), Condition::Fine) => "on main line",
         (Subject::Backup(_), _) => "on backup line",
         (Subject::Coverage(_), Condition::Fine) => "monitoring again",
         (Subject::Coverage(_), _) => "cannot check targets",
-        (_, condition) => condition.display_name(subject),
+        (_, condition) => condition.plain_name(subject),
     };
     let urgency = if told.urgency().wakes() { ", urgent" } else { "" };
     format!("{state} {} ago{urgency}", format_age(now.since(told.at)))
@@ -158,8 +157,8 @@ fn describe_obstacle(
 fn describe_rule(rule: Rule, subject: &Subject, fleet: &Fleet) -> String {
     let parents = fleet.target(subject.name()).map_or(&[][..], |target| &target.depends_on);
     let text = match rule {
-        Rule::Silence => "muted by silence",
-        Rule::Maintenance => "muted by maintenance",
+        Rule::Silence => "silenced",
+        Rule::Maintenance => "in maintenance",
         Rule::Unconfirmed => "no current result shows its state",
         Rule::Dependency if parents.is_empty() => "the site resolves no name at all",
         Rule::Dependency => return format!("behind {}", parents.join(", ")),
@@ -172,7 +171,7 @@ fn describe_rule(rule: Rule, subject: &Subject, fleet: &Fleet) -> String {
         Rule::OutageAfter => "the outage is shorter than outage_after",
         Rule::Unsteady => "the site keeps failing, so only a longer outage is sent",
         Rule::OwnLine => "the manager's own line may be the cause",
-        Rule::Reconnect => "the manager was away, and agents get time to reconnect",
+        Rule::Reconnect => "the manager was not running, and agents get time to reconnect",
         Rule::NewAddress => "nothing is urgent while the manager may have a new address",
     };
     text.to_string()

@@ -18,7 +18,7 @@ const WORDS_MAX: usize = 32;
 
 pub(super) const PROGRAM: Program = Program {
     name: "tcpmon-manager maintenance",
-    about: "Plans times in which alerts for some targets are muted.",
+    about: "Plans times in which alerts for some targets are silenced.",
     usage: &[
         "tcpmon-manager maintenance PATTERN WHEN [KEY=VALUE...] [--json] [--config FILE] [--data DIR]",
         "tcpmon-manager maintenance PATTERN none",
@@ -92,7 +92,7 @@ pub(super) fn command(args: &Args, editor: &FleetEditor<'_>) -> Result<String, E
     }
     text += &describe(windows);
     if added.is_some_and(|index| has_ended(editor, index)) {
-        text += "warning: this window has already ended, so it mutes no alerts, and only affects reports\n";
+        text += "warning: this window has already ended, so it silences no alerts, and only affects reports\n";
     }
     Ok(text + &editor.describe_saving(edited.is_changed))
 }

@@ -177,3 +177,16 @@ fn synonym_hint(word: &str) -> Option<String> {
     };
     Some(hint.to_string())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::wording::assert_plain;
+
+    #[test]
+    fn no_help_has_a_retired_word() {
+        for (program, _) in COMMANDS {
+            assert_plain(&cli::help(program));
+        }
+    }
+}

@@ -38,7 +38,7 @@ pub const PROGRAM: Program = Program {
          text)",
         "--json  the same as --format json",
         "--outages  with --format csv, print a row for each outage instead of each target",
-        "--unobserved RULE  down counts the time with no data as downtime, and ignore leaves it \
+        "--unobserved RULE  down counts time that was not measured as downtime, and ignore leaves it \
          out of the uptime (default: ignore)",
         CONFIG_IN_USE,
         DATA,
@@ -52,7 +52,7 @@ The report covers every target, group and tag, or those that match a PATTERN
   LONGEST   duration of the longest outage
   MTTR      mean duration of the outages that have ended
 GOAL says whether each target and group met its goal.
-TIME divides each target's time into up, down, excluded and unobserved.
+TIME divides each target's time into up, down, excluded and not measured.
 FAILED PROBES lists targets that had failures but no outage.
 SITE shows how long each agent's line, LAN, host or process was down.
 A narrow terminal leaves out P99, MTTR, MAX and PROBES; a pipe gets them all.

@@ -78,9 +78,9 @@ Choose what is monitored:
 
 Control alerts:
   alert       send a test message to an alert receiver
-  silence     mute alerts for some targets temporarily
+  silence     stop alerts for some targets temporarily
   unsilence   lift a silence
-  maintenance plan times in which alerts are muted
+  maintenance plan times in which alerts are silenced
   rehearse    show which alerts other rules would have sent
 
 Manage agents:

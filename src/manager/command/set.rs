@@ -41,7 +41,7 @@ pub(super) const SET: Program = Program {
     more: "\
 NAME is a target, a pattern such as 'cam*', or group:NAME, agent:NAME,
 alert:NAME, export:NAME or window:NUMBER. A new group, receiver or export is
-created. The keys are those of the fleet file; an unknown key lists them.
+created. The keys are those of the fleet file; a wrong key lists them.
 Lists are comma-separated, and an empty value restores the default. Without
 KEY=VALUE, the command lists the settings that differ from the defaults.
   set wiki address=https://wiki.example.org/health body='Family Wiki'
@@ -61,8 +61,8 @@ pub(super) const PAUSE: Program = Program {
     usage: &["tcpmon-manager pause PATTERN... [--json] [--config FILE] [--data DIR]"],
     opts: &[JSON, CONFIG_IN_USE, DATA],
     more: "A PATTERN is a target's name (* matches any characters), a target's address, or \
-           group:NAME. A paused target alerts nobody, and reports count the time as unobserved. \
-           To mute alerts while the probes go on, use silence or maintenance.",
+           group:NAME. A paused target alerts nobody, and reports count the time as not measured. \
+           To stop alerts while the probes go on, use silence or maintenance.",
     free_max: PATTERNS_MAX,
 };
 

@@ -11,17 +11,17 @@ use crate::manager::command::args::{DATA, JSON};
 use crate::manager::command::zone::{ZONE, command_zone};
 use crate::manager::runtime::Core;
 use crate::manager::silences::{
-    DURATION_MAX, MutePeriod, SilenceRequest, list_patterns, parse_duration, parse_note,
-    resolve_silenced,
+    DURATION_MAX, MutePeriod, SilenceRequest, SiteGroups, Whereabouts, list_patterns,
+    parse_duration, parse_note, resolve_silenced,
 };
 use crate::model::Wall;
 use crate::model::config::{Fleet, PATTERNS_MAX};
-use crate::model::maintenance::{Pattern, selects_group};
+use crate::model::maintenance::{Pattern, any_matches, selects_group};
 use crate::sys::cli::{Args, Program};
 
 pub const SILENCE: Program = Program {
     name: "tcpmon-manager silence",
-    about: "Mutes alerts for some targets temporarily. The targets are still probed and shown.",
+    about: "Silences alerts for some targets temporarily. The targets are still probed and shown.",
     usage: &[
         "tcpmon-manager silence PATTERN... [--from WHEN] [--for DURATION] [--until-up] [--note TEXT] [--json] [--zone ZONE] [--data DIR]",
         "tcpmon-manager silence [--json] [--zone ZONE] [--data DIR]",
@@ -29,7 +29,7 @@ pub const SILENCE: Program = Program {
     opts: &[
         "--from WHEN  start time, such as 22:00, or in UTC 2026-12-01T22:00Z (default: now)",
         "--for DURATION  how long the silence lasts, at most 30d (default: 1h)",
-        "--until-up  mute only what is failing now, each until it is up again; without --for, for \
+        "--until-up  silence only what is failing now, each until it is up again; without --for, for \
          at most 30d",
         "--note TEXT  the reason for the silence",
         ZONE,
@@ -38,9 +38,10 @@ pub const SILENCE: Program = Program {
     ],
     more: "A PATTERN is a target's name (* matches any characters), a target's address, \
            group:NAME, which includes the group's agents, or agent:NAME for a site without its \
-           targets. Quote wildcards in the shell: \"db*\". A \
+           targets. A group that only names a site also covers the targets without a group in \
+           that site's LAN. Quote wildcards in the shell: \"db*\". A \
            new silence replaces an existing one with the same PATTERN. Without a PATTERN, the \
-           command lists what is muted.",
+           command lists what is silenced.",
     free_max: PATTERNS_MAX,
 };
 
@@ -50,7 +51,7 @@ pub const UNSILENCE: Program = Program {
     usage: &["tcpmon-manager unsilence PATTERN...|--all [--json] [--data DIR]"],
     opts: &[
         "--all  lift every silence",
-        "--json  print what is still muted as a JSON document",
+        "--json  print what is still silenced as a JSON document",
         DATA,
     ],
     more: "Give the same PATTERN that you gave to silence, or one that matches several of them.\n\
@@ -84,10 +85,10 @@ pub fn silence(core: &Core, args: &Args) -> Result<String> {
     let from = args.parsed("--from", |text| parse_start(text, now, &zone))?;
     let until = from.unwrap_or(now).after(duration);
 
-    let hint = unmuted_sites_hint(&targets, &core.fleet());
+    let hint = unmuted_sites_hint(&targets, &core.fleet()) + &unmuted_lan_hint(&targets, core);
     let request = SilenceRequest::Silence { targets, from, until, until_up, note };
     let before = core.silences().entries(&core.fleet(), now);
-    let confirmation = core.mute_in_zone(&request, "", Some(zone))?;
+    let confirmation = core.mute_with(&request, "", Some(zone), SiteGroups::WithoutTargets)?;
     Ok(render_change(core, args, &before, confirmation + &hint))
 }
 
@@ -124,6 +125,26 @@ fn unmuted_sites_hint(patterns: &[Pattern], fleet: &Fleet) -> String {
     }
     let missing = Vec::from_iter(missing).join(" ");
     format!("\n'*' leaves out the sites and their lines; to include them, add {missing}")
+}
+
+/// Returns the line that names the targets which the page shows under a silenced group, but which are
+/// left out because that group has targets of its own.
+fn unmuted_lan_hint(patterns: &[Pattern], core: &Core) -> String {
+    let fleet = core.fleet();
+    let mut groups = BTreeSet::from_iter(fleet.targets.iter().filter_map(|it| it.group.as_ref()));
+    groups.retain(|group| selects_group(patterns, group));
+    let board = core.board();
+    let mut missing = Vec::new();
+    for target in fleet.targets.iter().filter(|it| !any_matches(patterns, it.name_and_group())) {
+        let Whereabouts::InLanOf(agent) = board.whereabouts(target) else { continue };
+        if fleet.own_group(agent).is_some_and(|group| groups.contains(group)) {
+            missing.push(Pattern::of_target(&target.name));
+        }
+    }
+    if missing.is_empty() {
+        return String::new();
+    }
+    format!("\nthis leaves out the site's targets that have no group: {}", list_patterns(&missing))
 }
 
 /// Returns the `confirmation` of a change, or with `--json` what is muted now, as opposed to `before`.
@@ -170,7 +191,7 @@ fn parse_start(text: &str, now: Wall, zone: &Zone) -> Result<Wall, String> {
 
 fn format_table(entries: &[MutePeriod], zone: &Zone) -> String {
     if entries.is_empty() {
-        return "Nothing is muted, and no maintenance is planned.\n".to_string();
+        return "Nothing is silenced, and no maintenance is planned.\n".to_string();
     }
     let mut rows = Vec::new();
     for entry in entries {

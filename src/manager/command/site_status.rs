@@ -20,7 +20,7 @@ use crate::model::Wall;
 use crate::model::alert::Subject;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
-use crate::model::wording::NOT_MEASURED;
+use crate::model::wording::{NOT_MEASURED, POOR};
 
 /// How far back incidents are listed. They are read from the stored records on each request.
 const RECENT: Duration = Duration::from_secs(24 * 3600);
@@ -70,7 +70,7 @@ pub(super) fn site_status(
     out += &disconnection_table(&disconnections, &snapshot.zone, columns);
     if !site.unmeasured.is_empty() {
         let length = format_length(site.unmeasured.total_ms());
-        out += &format!("\nThe line was {NOT_MEASURED} for {length} of the last 24 hours.\n");
+        out += &format!("\nInternet was {NOT_MEASURED} for {length} of the last 24 hours.\n");
     }
     if incidents.is_empty() && disconnections.is_empty() {
         out += if site.unmeasured.is_empty() {
@@ -110,10 +110,11 @@ fn current_state(agent: &AgentStatus, now: Wall, columns: usize) -> String {
     let mut connection = Vec::from_iter(agent.is_connected().then(|| "connected".to_string()));
     connection.extend(agent.notes(now));
     let part =
-        if is_lan_down(agent) || agent.line.place() == LossPlace::Lan { "LAN" } else { "Line" };
+        if is_lan_down(agent) || agent.line.place() == LossPlace::Lan { "LAN" } else { "Internet" };
     let mut line = match agent.line.state {
         LineState::Unknown if is_lan_down(agent) => LineState::Down.to_string(),
-        LineState::Unknown if agent.is_connected() => NOT_MEASURED.to_string(),
+        LineState::Unknown => NOT_MEASURED.to_string(),
+        LineState::Degraded => POOR.to_string(),
         state => state.to_string(),
     };
     if let Some(since) = agent.line.since {

@@ -19,7 +19,7 @@ use crate::manager::command::site_status::{site_status, unknown_agent};
 use crate::manager::command::zone::{ZONE, command_zone};
 use crate::manager::command::{control_client, tokens};
 use crate::manager::display::json;
-use crate::manager::display::locations::strip_connect_prefix;
+use crate::manager::display::locations::{strip_connect_prefix, strip_excuse};
 use crate::manager::display::view::{short_tables, tables, targets_table};
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::manager::history::past_outages;
@@ -290,7 +290,9 @@ fn target_details(
     for row in target.rows.iter().filter(|row| row.why.is_some() && !target.is_waiting) {
         let since = row.since.filter(|_| row.state == State::Down);
         let duration = since.map_or("-".to_string(), |since| format_age(snapshot.now.since(since)));
-        failures.push([row.agent.to_string(), duration, row.text.to_string()]);
+        let agent = snapshot.agents.iter().find(|agent| agent.name == row.agent);
+        let site = agent.map_or(row.agent.as_str(), AgentStatus::short_title);
+        failures.push([site.to_string(), duration, strip_excuse(&row.text).to_string()]);
     }
 
     let notes = core.board().notes_of(target.name);
@@ -366,7 +368,7 @@ fn outage_rows(core: &Core, target: &Name, snapshot: &Snapshot) -> Vec<[String; 
         let why = match causes.as_ref().map(|causes| &causes[index]) {
             Ok(Some(cause)) => strip_connect_prefix(&cause.text),
             Ok(None) => String::new(),
-            Err(error) => format!("unknown: {error}"),
+            Err(error) => format!("not known: {error}"),
         };
         let [from, until] = [from, until].map(|at| snapshot.zone.local(at).compact());
         rows.push([from, until, lasted, why]);

@@ -9,6 +9,7 @@ use crate::base::html::{Html, html};
 use crate::base::time_zone::{LocalTime, Zone};
 use crate::model::Wall;
 use crate::model::maintenance::Span;
+use crate::model::wording::NOT_MEASURED;
 
 /// The height of the latency plot, in pixels.
 pub const HEIGHT: u64 = 180;
@@ -194,7 +195,7 @@ pub fn format_ms(us: Option<u64>) -> String {
 
 /// Summarises the line of a chart for those who can't see it, as in `2.6 to 34 ms, latest 12 ms`.
 pub fn describe_latencies(line: impl Iterator<Item = u64> + Clone) -> String {
-    let Some(latest) = line.clone().last() else { return "no data".to_string() };
+    let Some(latest) = line.clone().last() else { return NOT_MEASURED.to_string() };
     let [lowest, highest, latest] = [line.clone().min(), line.max(), Some(latest)].map(format_ms);
     format!("{lowest} to {highest} ms, latest {latest} ms")
 }

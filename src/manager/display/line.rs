@@ -9,7 +9,7 @@ use crate::manager::board::AgentStatus;
 use crate::manager::evaluate::site::{LineState, QualitySummary};
 use crate::model::line::LossPlace;
 use crate::model::symptom::LineCondition;
-use crate::model::wording::{NOT_MEASURED, SiteProblem};
+use crate::model::wording::{INTERNET_DOWN, LAN_DOWN, NO_CONTACT, NOT_MEASURED, SiteProblem};
 
 use super::locations::StateClass;
 
@@ -90,11 +90,13 @@ pub(crate) fn is_lan_down(agent: &AgentStatus) -> bool {
 /// Returns the state of a site in a few words, which name the part that is at fault.
 pub(crate) fn site_state(agent: &AgentStatus) -> &'static str {
     match agent.line.state {
-        LineState::Unknown if !agent.is_connected() => "no contact",
-        LineState::Unknown if is_lan_down(agent) => "LAN down",
-        _ if matches!(agent.site_problem(), Some((SiteProblem::LostTarget, _))) => "lost a target",
+        LineState::Unknown if !agent.is_connected() => NO_CONTACT,
+        LineState::Unknown if is_lan_down(agent) => LAN_DOWN,
+        _ if matches!(agent.site_problem(), Some((SiteProblem::LostTarget, _))) => {
+            "target unreachable"
+        }
         LineState::Unknown => NOT_MEASURED,
-        LineState::Down => "line down",
+        LineState::Down => INTERNET_DOWN,
         LineState::Degraded => agent.line.place().label(),
         LineState::Up if agent.line.is_backup == Some(true) => "on the backup line",
         LineState::Up => "up",
@@ -120,6 +122,7 @@ pub(crate) fn site_rank(agent: &AgentStatus) -> impl Ord + use<> {
         has_problem(agent),
         !is_muted,
         agent.is_lost,
+        agent.managers_outage.is_none(),
         severity,
         agent.site_problem().is_some(),
     ))
@@ -190,7 +193,7 @@ pub(crate) fn line_facts(agent: &AgentStatus) -> Vec<(&'static str, String)> {
     }
     let addresses = [("Public address", line.public_address), ("Provider's router", line.provider)];
     for (label, address) in addresses {
-        facts.push((label, address.map_or("unknown".to_string(), |address| address.to_string())));
+        facts.push((label, address.map_or("not known".to_string(), |address| address.to_string())));
     }
     facts.extend(agent.note.clone().map(|note| ("Note", note)));
     facts

@@ -12,6 +12,7 @@ use crate::model::Wall;
 use crate::model::line::LineLatency;
 use crate::model::maintenance::Span;
 use crate::model::stats::{Ratio, Spans};
+use crate::model::wording::{NOT_MEASURED, POOR};
 
 /// The y coordinates of the top and the bottom of the lane that shows packet loss.
 const LOSS_TOP: u64 = HEIGHT + 28;
@@ -75,7 +76,7 @@ pub fn render(
         ("ls", "packet loss", true),
         ("unreachable", "unconfirmed loss", !unconfirmed_loss.is_empty()),
         ("down", "outage", !outage_bands.is_empty()),
-        ("slow", "degraded", !degraded_bands.is_empty()),
+        ("slow", POOR, !degraded_bands.is_empty()),
         ("muted", "backup line", !backup_bands.is_empty()),
     ] {
         if is_shown {
@@ -92,7 +93,7 @@ pub fn render(
     let chart = html!(
         include_str!("line_chart.svg"),
         latencies = describe_latencies(latencies.iter().flatten().map(|latency| latency.p50_us)),
-        total_loss = total_loss.short_percent().as_deref().unwrap_or("unknown"),
+        total_loss = total_loss.short_percent().as_deref().unwrap_or(NOT_MEASURED),
         width = time_axis.width,
         height = LOSS_BOTTOM + 1,
         bands = backup_bands + degraded_bands + outage_bands,

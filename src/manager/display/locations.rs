@@ -13,7 +13,10 @@ use crate::base::time_zone::Zone;
 use crate::base::units::format_duration;
 use crate::manager::board::{AgentStatus, OverallStatus, RowStatus, State, TargetStatus};
 use crate::manager::evaluate::certificate::describe;
-use crate::model::wording::{Diagnosis, NO_DATA, Problem, Reason, Status};
+use crate::model::wording::{
+    Diagnosis, INTERNET_DOWN, INTERNET_OR_LAN_DOWN, LAN_DOWN, NO_CONTACT, NOT_MEASURED, Problem,
+    Reason, SiteProblem, Status, WITHOUT_ALERTS,
+};
 use crate::model::{Name, Trust, Wall};
 
 old_names!(in_manager_display_locations);
@@ -33,6 +36,13 @@ words! {
         Slow = "slow",
         Muted = "muted",
         Up = "up",
+    }
+}
+
+impl StateClass {
+    /// Returns what people read for the class as a whole.
+    pub(crate) fn word(self) -> &'static str {
+        if self == StateClass::Muted { WITHOUT_ALERTS } else { self.as_str() }
     }
 }
 
@@ -241,7 +251,7 @@ fn merge_cells(cells: &[&Cell]) -> Option<Cell> {
         return Some(first.clone());
     }
     if cells.iter().all(|cell| cell.class == first.class) {
-        return Some(Cell::with_text(first.class, first.class.as_str()));
+        return Some(Cell::with_text(first.class, first.class.word()));
     }
     let up = cells.iter().filter(|cell| cell.us.is_some() || cell.class == StateClass::Up).count();
     Some(Cell { class: StateClass::Slow, us: None, text: format!("{up} of {} up", cells.len()) })
@@ -254,13 +264,15 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
         return Some(Cell::with_text(StateClass::Muted, "-"));
     }
     if agent.is_lost && !agent.is_connected() {
-        return Some(Cell::with_text(StateClass::Unreachable, NO_DATA));
+        return Some(Cell::with_text(StateClass::Unreachable, NO_CONTACT));
     }
-    // Show "no network" if the agent has lost its internet connection and has no current result for
-    // the target. An offline agent can still have current results for targets on its LAN.
-    let has_no_state = matches!(row.state, State::Unknown | State::Stale);
-    if agent.is_lost && has_no_state && !target.address.kind.is_heartbeat() {
-        return Some(Cell::with_text(StateClass::Unreachable, "no network"));
+    if row.is_excused {
+        let text = match agent.outage() {
+            Some(SiteProblem::LanDown) => LAN_DOWN,
+            Some(_) => INTERNET_DOWN,
+            None => Status::Unreachable.as_str(),
+        };
+        return Some(Cell::with_text(StateClass::Unreachable, text));
     }
     let limitations = agent.link.as_ref().and_then(|link| link.limitations.as_ref());
     if limitations.is_some_and(|limitations| limitations.withholds(target.name)) {
@@ -277,7 +289,7 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
         State::Up => Cell::with_latency(StateClass::Up, row),
         State::Slow => Cell::with_latency(StateClass::Slow, row),
         State::Down => Cell::with_text(StateClass::Down, reason.as_deref().unwrap_or("recovering")),
-        _ => Cell::with_text(StateClass::Unreachable, reason.as_deref().unwrap_or(NO_DATA)),
+        _ => Cell::with_text(StateClass::Unreachable, reason.as_deref().unwrap_or(NOT_MEASURED)),
     })
 }
 
@@ -294,11 +306,20 @@ pub fn strip_connect_prefix(text: &str) -> String {
     rest.split_once(": ").map_or(text.to_string(), |(_, cause)| format!("{before}{cause}"))
 }
 
-/// Returns the error with which a target fails, overall or from some locations.
+/// Removes the prefix with which an agent marks a failure as that of its own network.
+pub(crate) fn strip_excuse(text: &str) -> &str {
+    text.strip_prefix("no network: ").unwrap_or(text)
+}
+
+/// Returns the error with which a target fails, overall or from some locations, unless it is excused.
 pub(crate) fn reason(target: &TargetStatus<'_>) -> Option<String> {
     let down = target.rows.iter().filter(|row| target.is_partly_down && row.state == State::Down);
     let text = down.max_by_key(|row| row.at).map_or(target.text, |row| &row.text);
-    if text.is_empty() { None } else { Some(strip_connect_prefix(text)) }
+    if text.is_empty() || target.is_excused {
+        None
+    } else {
+        Some(strip_connect_prefix(strip_excuse(text)))
+    }
 }
 
 /// Returns what else is unusual about the target itself: where its problem lies, what limits its
@@ -347,6 +368,7 @@ pub(crate) fn describe_missing_agents(
     }
     let probes = |agent: &&AgentStatus| target.rows.iter().any(|row| row.agent == agent.name);
     describe_unavailable_agents(agents.iter().map(Borrow::borrow).filter(probes))
+        .or_else(|| target.is_excused.then(|| format!("{INTERNET_OR_LAN_DOWN} a moment ago")))
 }
 
 /// Describes the first agent that can't check `target` as configured, because it is too old, has
@@ -363,25 +385,26 @@ fn caveat(target: &TargetStatus<'_>, agents: &[impl Borrow<AgentStatus>]) -> Opt
     })
 }
 
-/// Returns a description of the agents that can't provide results, such as `AGENT has lost its
-/// network`, or `None` if there are no such agents.
+/// Returns a description of the agents that can't provide results, such as `internet at
+/// Home is down`, or `None` if there are no such agents.
 pub fn describe_unavailable_agents<'a>(
     agents: impl Iterator<Item = &'a AgentStatus>,
 ) -> Option<String> {
-    let mut offline = Vec::new();
-    let mut disconnected = Vec::new();
-    for agent in agents.filter(|agent| agent.is_lost) {
-        let names = if agent.is_connected() { &mut offline } else { &mut disconnected };
-        names.push(agent.title.as_str());
-    }
     let mut parts = Vec::new();
-    match offline[..] {
-        [] => {}
-        [only] => parts.push(format!("{only} has lost its network")),
-        _ => parts.push(format!("{} have lost their network", format_list(&offline, NAMED_MAX))),
+    let mut by_problem: BTreeMap<SiteProblem, Vec<&str>> = BTreeMap::new();
+    for agent in agents.filter(|agent| agent.is_lost) {
+        if let Some(outage) = &agent.managers_outage {
+            parts = vec![outage.clone()];
+        } else if let Some((problem, _)) = agent.site_problem() {
+            by_problem.entry(problem).or_default().extend(agent.place());
+        }
     }
-    if !disconnected.is_empty() {
-        parts.push(format!("no contact with {}", format_list(&disconnected, NAMED_MAX)));
+    for (problem, sites) in by_problem.iter().rev() {
+        let list = (!sites.is_empty()).then(|| format_list(sites, NAMED_MAX));
+        let clause = problem.clause(list.as_deref());
+        if !parts.contains(&clause) {
+            parts.push(clause);
+        }
     }
     (!parts.is_empty()).then(|| parts.join("; "))
 }
@@ -403,9 +426,9 @@ fn diagnose<'s>(
     agents: &'s [impl Borrow<AgentStatus>],
 ) -> Option<Diagnosis<'s>> {
     match target.status() {
-        Status::Unreachable => return Some(Diagnosis::DependencyDown),
-        Status::Down if target.flapping => return Some(Diagnosis::Intermittent),
-        Status::Flapping => return None,
+        Status::Unreachable if !target.is_excused => return Some(Diagnosis::DependencyDown),
+        Status::Down if target.flapping => return Some(Diagnosis::Unstable),
+        Status::Unstable => return None,
         _ => {}
     }
 
@@ -567,7 +590,7 @@ mod tests {
             ("a", &["x", "+"], &["a", "t00: refused: "]),
             // A place that is away is nobody's outage, but is told.
             ("a b-", &["++", "++"], &[][..]),
-            ("a b-", &["xx", "++"], &["a b-", "t00: refused, no data: down everywhere"]),
+            ("a b-", &["xx", "++"], &["a b-", "t00: refused, no contact: down everywhere"]),
         ] {
             assert_eq!(seen(places, targets), expected, "{places}: {targets:?}");
         }

@@ -65,7 +65,7 @@ pub(crate) enum Lans {
 
 impl Lans {
     /// Returns whether `target` is a private address that is known to be outside these networks.
-    fn exclude(&self, target: IpAddr) -> bool {
+    pub fn exclude(&self, target: IpAddr) -> bool {
         let target = target.to_canonical();
         let is_link_local = match target {
             IpAddr::V4(ip) => ip.is_link_local(),

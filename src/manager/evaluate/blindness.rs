@@ -61,7 +61,7 @@ impl Blindness {
             }
             Blindness::CannotProbe => "the probe fails on the agent's side",
             Blindness::NoNameServer => "no name server answers",
-            Blindness::NoNetwork => "its network is down",
+            Blindness::NoNetwork => "its internet or LAN is down",
             Blindness::Undecided => "its results are inconclusive",
             Blindness::NoQuorum => "its probes fail, but too few agents report to meet down_when",
             Blindness::Unassigned => "no agent is assigned",

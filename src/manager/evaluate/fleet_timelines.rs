@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::behind_line::{Candidate, NetworkFaults, excuse, span_cuts};
+use super::behind_line::{Candidate, Lans, NetworkFaults, excuse, span_cuts};
 use super::health::State;
 use super::layout::{AgentNo, FleetLayout, RowNo, TargetLayout, TargetNo};
 use super::quorum::target_state;
@@ -112,8 +112,13 @@ impl FleetTimelines {
     /// Returns whether a failure of `row` at the time `at` would be excused if the line turned out
     /// to be down.
     pub(crate) fn needs_line(&self, layout: &FleetLayout, row: RowNo, at: Wall) -> bool {
-        let lans = self.faults[layout.agents[row]].lans.as_ref();
+        let lans = self.lans(layout.agents[row]);
         self.candidate(&layout.targets[layout.target_of(row)], row).needs_line(lans, at)
+    }
+
+    /// Returns the current LANs of `agent`, if it has recorded them.
+    pub(crate) fn lans(&self, agent: AgentNo) -> Option<&Lans> {
+        self.faults[agent].lans.as_ref()
     }
 
     fn candidate<'l>(&self, target: &'l TargetLayout, row: RowNo) -> Candidate<'l> {

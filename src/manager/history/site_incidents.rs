@@ -20,6 +20,7 @@ use crate::model::line::Hop;
 use crate::model::maintenance::Span;
 use crate::model::stats::{Ratio, Spans};
 use crate::model::symptom::{Extent, LineCondition, Symptom};
+use crate::model::wording::{INTERNET_DOWN, LAN_DOWN, NO_CONTACT};
 use crate::model::{Name, Wall};
 
 /// The longest time between the changes of a site's two addresses that count as one change.
@@ -39,16 +40,16 @@ pub(crate) enum IncidentKind {
 }
 
 impl IncidentKind {
-    /// Returns a label of a few words, such as `line down`.
+    /// Returns a label of a few words, such as `internet down`.
     pub fn label(self) -> &'static str {
         match self {
             IncidentKind::Outage(outage) => match outage.cause {
                 SiteCause::Host => "host off",
                 SiteCause::Agent => "agent stopped",
-                SiteCause::Lan => "LAN down",
+                SiteCause::Lan => LAN_DOWN,
                 SiteCause::Line if outage.is_router_down() => "router down",
-                SiteCause::Line => "line down",
-                SiteCause::Unknown => "no contact",
+                SiteCause::Line => INTERNET_DOWN,
+                SiteCause::Unknown => NO_CONTACT,
             },
             IncidentKind::Degraded(condition, _) => condition.place.label(),
             IncidentKind::Backup => "on the backup line",
@@ -104,7 +105,7 @@ impl SiteIncident<'_> {
     }
 
     /// Describes the incident with its evidence, as in
-    /// `line down: the router answered, the provider did not; the path ends after hop 1, 192.168.1.1`.
+    /// `internet down: the router answered, the provider did not; the path ends after hop 1, 192.168.1.1`.
     pub fn describe(&self) -> String {
         self.describe_as(self.kind.label())
     }
@@ -254,7 +255,7 @@ impl PoorTime {
 }
 
 /// Gives the number and total length of each kind of incident, as in
-/// `line down 3 times (4m10s); host off once (2m)`.
+/// `internet down 3 times (4m10s); host off once (2m)`.
 pub(crate) fn summarise(incidents: &[SiteIncident<'_>]) -> String {
     summarise_as(incidents, &IncidentKind::label, format_length)
 }
@@ -383,7 +384,7 @@ mod tests {
         let incidents = site.incidents(Wall(900_000));
         assert_eq!(
             summarise(&incidents),
-            "line down 2 times (1m30s); on the backup line once (2m)"
+            "internet down 2 times (1m30s); on the backup line once (2m)"
         );
         assert_eq!(incidents[2].until, None);
     }

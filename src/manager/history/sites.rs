@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use super::uptime::Uptime;
+use super::uptime::{DownSpan, Uptime};
 use crate::base::json::{Members, Object};
 use crate::base::sort::CompactSort;
 use crate::manager::display::line_chart::Bands;
@@ -15,7 +15,7 @@ use crate::manager::evaluate::timeline::StateChange;
 use crate::model::line::{Hop, LineAddresses};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
-use crate::model::{Name, Wall};
+use crate::model::{Name, Wall, millis};
 
 /// The availability of one site (an agent's location) within a period.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -138,6 +138,29 @@ impl SiteReport {
         !self.unmeasured.is_empty()
             && self.working.is_empty()
             && !self.outages.iter().any(SiteOutage::is_of_line)
+    }
+
+    /// Returns the uptime of the line alone, which was not observed during other outages, or while it
+    /// couldn't be tested.
+    pub fn line_uptime(&self) -> Uptime {
+        let mut uptime = self.uptime_counting(SiteOutage::is_of_line);
+        uptime.known_ms = uptime.known_ms.saturating_sub(self.unmeasured.total_ms());
+        uptime
+    }
+
+    /// Returns the uptime with only the outages that count. The time of the others is left out.
+    pub fn uptime_counting(&self, counts: fn(&SiteOutage) -> bool) -> Uptime {
+        let mut uptime = Uptime { known_ms: self.uptime.known_ms, ..Uptime::default() };
+        for outage in &self.outages {
+            let ms = millis(outage.length());
+            if counts(outage) {
+                uptime.down_ms += ms;
+                uptime.outages.push(DownSpan { from: outage.from, until: self.end_of(outage), ms });
+            } else {
+                uptime.known_ms = uptime.known_ms.saturating_sub(ms);
+            }
+        }
+        uptime
     }
 
     /// Returns whether the uptime is perfect only because a dead line would have gone unnoticed.

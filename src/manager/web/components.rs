@@ -8,12 +8,13 @@ use super::View;
 use super::page::Page;
 use super::strip::{Scale, run_strip, time_strip};
 use crate::base::html::{Html, ToHtml, element, html};
-use crate::base::text::truncate;
+use crate::base::text::{format_list, truncate};
 use crate::base::time_zone::Zone;
 use crate::manager::board::{State, TargetStatus};
 use crate::manager::display::chart_axes::format_ms;
 use crate::manager::display::locations::{
-    StateClass, class, current_latency, reason, remarks, strip_connect_prefix,
+    StateClass, class, current_latency, describe_missing_agents, reason, remarks,
+    strip_connect_prefix,
 };
 use crate::manager::history::trends::Bar;
 use crate::manager::history::uptime::Uptime;
@@ -29,6 +30,8 @@ use crate::model::{Name, Wall};
 /// Maximum number of bytes to display of text from other hosts, such as an error message or a
 /// certificate's issuer.
 pub const TEXT_LEN_MAX: usize = 160;
+/// Maximum number of targets that are named beside the buttons that silence a site.
+const LAN_TARGETS_MAX: usize = 20;
 
 /// Formats a list with the given CSS class, or the message `if_empty` if there are no items.
 pub fn list_or_message(css_class: &str, items: Html, if_empty: &str) -> Html {
@@ -65,7 +68,8 @@ fn state_label(view: &View, status: &TargetStatus<'_>) -> Html {
     match status.muted {
         Some(Cause::Maintenance) => return element("b", "Maintenance"),
         Some(Cause::Silence) if status.has_alerts_off => {
-            let parts = [Some(status.status().label()), status.describe_muting()];
+            let label = status.status().label();
+            let parts = [Some(label.as_str()), status.describe_muting()];
             return Html::join(parts.into_iter().flatten().map(Html::text), ", ");
         }
         Some(Cause::Silence) if status.state == State::Down => {
@@ -77,7 +81,7 @@ fn state_label(view: &View, status: &TargetStatus<'_>) -> Html {
     let label = status.status().label();
     match (status.status(), status.since) {
         (Status::Up, _) => Html::text(label),
-        (Status::Flapping, _) | (_, None) => element("b", label),
+        (Status::Unstable, _) | (_, None) => element("b", label),
         (_, Some(since)) => html!("<b>{} {}</b>", label, format_elapsed(view.now.since(since))),
     }
 }
@@ -97,6 +101,9 @@ pub fn notes_html(view: &View, status: &TargetStatus<'_>) -> Html {
         }));
     }
     parts.extend(remarks(status, &view.agents, view.now, &view.zone));
+    if status.is_excused {
+        parts.extend(describe_missing_agents(status, &view.agents));
+    }
 
     let notes = Html::text(parts.join(" · "));
     let is_warning = class(status) == StateClass::Up && !notes.is_empty();
@@ -177,18 +184,18 @@ pub fn format_uptime(uptime: &Uptime) -> Html {
 }
 
 /// Formats the tiles with the uptime of a day, a week and a month. `format` is given a tile's title
-/// and its number of days.
+/// and its number of days. The first title begins with `label`.
 ///
 /// A tile is left empty if the history, which is `age` long, is so short that it would cover the
 /// same period as the previous tile.
-pub fn uptime_tiles(age: Duration, format: impl Fn(&str, u32) -> Html) -> [Html; 3] {
+pub fn uptime_tiles(label: &str, age: Duration, format: impl Fn(&str, u32) -> Html) -> [Html; 3] {
     let mut previous_window = format_window(0, age);
-    [("Uptime ", 1), ("", 7), ("", 30)].map(|(prefix, days)| {
+    [1, 7, 30].map(|days: u32| {
         let window = format_window(u64::from(days), age);
         if window == previous_window {
             return Html::default();
         }
-        let title = format!("{prefix}{window}");
+        let title = if days == 1 { format!("{label} {window}") } else { window.clone() };
         previous_window = window;
         format(&title, days)
     })
@@ -212,25 +219,37 @@ pub struct UptimeSummary {
     pub since: Option<Wall>,
     day: Uptime,
     pub month: Uptime,
+    /// In a sum, the month of the targets that must be on.
+    pub required_month: Uptime,
 }
 
 impl UptimeSummary {
     /// Returns a target's uptime as seen by `agent`, or by all agents if that is `None`.
     pub fn new(view: &View, target: &Name, agent: Option<&Name>) -> UptimeSummary {
         let [day, month] = [1, 30].map(|days| view.uptime(target, agent, days));
-        UptimeSummary { since: view.history_start(target), day, month }
+        UptimeSummary {
+            since: view.history_start(target),
+            day,
+            month,
+            required_month: Uptime::default(),
+        }
     }
 
     /// Returns the combined uptime of `targets`.
     pub fn sum<'n>(view: &View, targets: impl Iterator<Item = &'n Name>) -> UptimeSummary {
         let mut sum = UptimeSummary::default();
-        for part in targets.map(|target| UptimeSummary::new(view, target, None)) {
+        for target in targets {
+            let part = UptimeSummary::new(view, target, None);
+            if view.find(target.as_str()).is_some_and(|target| !target.overall.has_alerts_off) {
+                sum.required_month.merge(&part.month);
+            }
             sum.since = sum.since.into_iter().chain(part.since).min();
             sum.day.merge(&part.day);
             sum.month.merge(&part.month);
             // Drop the lists of outages, which can be long. Only the total downtime is needed.
             sum.day.outages.clear();
             sum.month.outages.clear();
+            sum.required_month.outages.clear();
         }
         sum
     }
@@ -391,7 +410,22 @@ pub fn silence_buttons(view: &View, heading: &str, pattern: &Pattern, has_until_
     }
     let until_up = has_until_up.then(|| element("button data-for=\"up\"", "until up"));
     let until_up = until_up.unwrap_or_default();
-    html!(include_str!("silence.html"), target = pattern, heading = heading, until_up = until_up)
+    let in_lan = view.targets.iter().filter(|target| {
+        view.group(target).is_none()
+            && view.section(target).is_some_and(|it| pattern.matches_group(it))
+    });
+    let titles = Vec::from_iter(in_lan.map(|target| view.title_of(view.display_name(target))));
+    let mut note = Html::default();
+    if !titles.is_empty() {
+        note = html!("<small>In its LAN: {}</small>", format_list(&titles, LAN_TARGETS_MAX));
+    }
+    html!(
+        include_str!("silence.html"),
+        note = note,
+        target = pattern,
+        heading = heading,
+        until_up = until_up
+    )
 }
 
 /// Formats a link that silences a down target, or that lifts an existing silence. Returns `None` if

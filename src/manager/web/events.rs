@@ -35,7 +35,7 @@ pub fn recent(view: &View, sites: &[SiteReport]) -> Html {
     let mut listed: Vec<Ended<'_>> = Vec::new();
     for change in changes {
         let Some(words) = change.describe_ended_problem() else { continue };
-        let words = if sites::was_in_lan(change, sites) { "had a degraded LAN" } else { words };
+        let words = if sites::was_in_lan(change, sites) { "had a poor LAN" } else { words };
         // A brief disconnection is probably just a restart.
         let is_restart = change.subject.is_site() && change.counted() < MIN_DISCONNECTED_TIME;
         if is_restart || sites::is_listed(change, sites) {

@@ -65,7 +65,11 @@ pub fn render(
     let bands: Vec<Html> = bands.filter(|band| !band.is_empty()).collect();
     let mut summary = Vec::new();
     for (row, line) in rows.iter().zip(&lines) {
-        let agent = if view.agents.is_empty() { String::new() } else { format!("{} ", row.agent) };
+        let agent = if view.agents.is_empty() {
+            String::new()
+        } else {
+            format!("{} ", view.site_title(row.agent.as_str()))
+        };
         summary.push(agent + &describe_latencies(line.iter().copied().filter(|us| *us > 0)));
     }
     summary.push(pluralize(bands.len(), "outage"));
@@ -119,22 +123,24 @@ struct LineLabel {
     text: String,
 }
 
-/// Labels the end of each plotted line with the agent's name and latency.
+/// Labels the end of each plotted line with its latency and, if there are several, its site. A state
+/// never follows a site's name, where it would read as the state of that site.
 fn line_labels(view: &View, rows: &[&RowStatus], lines: &[Vec<u64>], axis: &LatencyAxis) -> Html {
     let mut labels = Vec::new();
     for (line_index, (row, line)) in rows.iter().zip(lines).enumerate() {
         let last_us = line.iter().copied().rfind(|us| *us > 0);
-        let value = match row.state {
-            State::Up | State::Slow => format_ms(last_us.or_else(|| latest_latency(row))),
-            State::Down | State::Unreachable => "down".to_string(),
-            State::Stale | State::Unknown => "no data".to_string(),
-        };
+        let is_responding = matches!(row.state, State::Up | State::Slow);
+        let value = format_ms(last_us.or_else(|| latest_latency(row)).filter(|_| is_responding));
         // Move the text's baseline down by 4 pixels, to centre the label vertically on the plotted
         // line.
         let y = last_us.map_or(HEIGHT / 2, |us| axis.y(us)) + 4;
         let site = view.site_title(row.agent.as_str());
         let site = if site == MANAGERS_SITE { "manager" } else { truncate(site, 12) };
-        let text = format!("{site} {value}");
+        let text = match rows {
+            [_] if is_responding => format!("{value} ms"),
+            [_] => row.overall.status().to_string(),
+            _ => format!("{site} {value}"),
+        };
         labels.push(LineLabel { y, line_index, text });
     }
     labels.compact_sort();

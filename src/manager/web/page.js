@@ -33,7 +33,7 @@ const show=()=>{
     group.hidden=!group.querySelector('tbody tr:not([hidden])');
     group.open=on?true:group.was;
   }
-  const line=one('#f'),says=on?'Only '+[word&&'“'+text+'”',only].filter(Boolean).join(', ')+': '+(found||'none')+' of '+rows.length+' targets':'';
+  const line=one('#f'),says=on?'Only '+[word&&'“'+text+'”',only=='muted'?'without alerts':only].filter(Boolean).join(', ')+': '+(found||'none')+' of '+rows.length+' targets':'';
   if(says===said)return;
   said=says;
   line.replaceChildren();
@@ -52,7 +52,7 @@ if(field){
   });
 }
 // Show a bar's period and state on hover.
-const looks={u:'no failures',p:'some failures',d:'down',m:'down in maintenance',x:'no results',e:'before the start'};
+const looks={u:'no failures',p:'some failures',d:'down',m:'down in maintenance',x:'not measured',e:'before the start'};
 addEventListener('pointermove',e=>{
   const path=e.target.closest('.g path');
   if(!path)return;
@@ -94,7 +94,7 @@ const lose=()=>{
   lost=true;
   const at=local(last),title=one('h2');
   one('#v').className='v unreachable lost';
-  title.textContent='At '+at+' '+title.textContent.replace(/^(All|The|Nothing)/,w=>w.toLowerCase()).replace(/ are /,' were ').replace(/ is /,' was ').replace(/ ha(s|ve) /,' had ');
+  title.textContent='At '+at+' '+title.textContent.replace(/^(All|The|No|A|Internet) /,w=>w.toLowerCase()).replace(/ are /,' were ').replace(/ is /,' was ');
   live.className='live i slow';
   live.textContent='Not live since '+at+', trying again';
 };

@@ -107,7 +107,7 @@ impl DisplayNames {
             public_names.insert(target.name.clone(), name);
         }
 
-        let all_targets = positions_by_name(targets);
+        let all_targets = positions_by_name(&fleet);
         let mut public_targets = all_targets.clone();
         public_targets.retain(|position| public_names.contains_key(&targets[position.index].name));
         public_targets.compact_sort_by_key(|position| &public_names[&targets[position.index].name]);
@@ -176,11 +176,15 @@ impl DisplayNames {
     }
 }
 
-/// Returns the positions of `targets`, sorted by target name.
-fn positions_by_name(targets: &[FleetTarget]) -> Vec<Position> {
-    let groups: BTreeSet<&Name> =
-        targets.iter().filter_map(|target| target.group.as_ref()).collect();
-    let ranks: HashMap<&Name, usize> = groups.into_iter().zip(0..).collect();
+/// Returns the position of each group when groups are sorted by name.
+pub fn group_ranks(fleet: &Fleet) -> HashMap<&Name, usize> {
+    BTreeSet::from_iter(fleet.group_names()).into_iter().zip(0..).collect()
+}
+
+/// Returns the positions of the fleet's targets, sorted by target name.
+fn positions_by_name(fleet: &Fleet) -> Vec<Position> {
+    let targets = &fleet.targets;
+    let ranks = group_ranks(fleet);
 
     let mut positions = Vec::with_capacity(targets.len());
     for (index, target) in targets.iter().enumerate() {

@@ -9,14 +9,16 @@ use super::components::{
 };
 use super::page::Page;
 use super::query::Query;
+use super::sites::further_notes;
 use super::status_page::HOUR;
 use super::time_range::ChartRange;
 use super::{Result, View, not_found};
 use crate::base::html::{Html, definitions, element, html};
+use crate::base::text::capitalise;
 use crate::base::units::{format_spaced_length, millis};
 use crate::manager::board::AgentStatus;
 use crate::manager::display::chart_axes::format_ms;
-use crate::manager::display::line::{is_lan_down, line_class, line_facts, line_hints};
+use crate::manager::display::line::{line_class, line_facts, line_hints};
 use crate::manager::display::line_chart;
 use crate::manager::display::locations::StateClass;
 use crate::manager::evaluate::site::LineState;
@@ -24,8 +26,9 @@ use crate::manager::history::site_incidents::{IncidentKind, SiteIncident, addres
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::trends::last_days;
 use crate::manager::history::year;
+use crate::model::line::LossPlace;
 use crate::model::maintenance::Pattern;
-use crate::model::wording::{NOT_MEASURED, SiteProblem};
+use crate::model::wording::{NOT_MEASURED, SILENCED, SiteProblem, describe_part};
 
 /// The number of days that the page covers.
 const DAYS: u32 = 30;
@@ -88,17 +91,15 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
 
 /// Adds the banner with the state of the line, how long it has lasted, and the agent's problems.
 fn add_verdict(page: &mut Page, view: &View, agent: &AgentStatus, loss: Option<&SiteIncident<'_>>) {
-    let name = &agent.title;
-    let heading = match agent.line.state {
-        LineState::Unknown if !agent.is_connected() => Html::text(SiteProblem::Away.sentence(name)),
-        LineState::Unknown if is_lan_down(agent) => html!("The LAN of {} is down", name),
-        LineState::Unknown => html!("The line of {} is {}", name, NOT_MEASURED),
-        LineState::Up if agent.line.is_backup == Some(true) => {
-            Html::text(SiteProblem::OnBackup.sentence(name))
+    let state = if agent.line.state == LineState::Up { "up" } else { NOT_MEASURED };
+    let heading = match agent.site_problem() {
+        _ if !agent.is_connected() => SiteProblem::NoContact.clause(agent.place()),
+        None | Some((SiteProblem::LostTarget, _)) => {
+            describe_part(LossPlace::Line, agent.place(), state)
         }
-        LineState::Degraded => Html::text(SiteProblem::Degraded(agent.line.place()).sentence(name)),
-        state => html!("The line of {} is {}", name, state),
+        Some((problem, _)) => problem.clause(agent.place()),
     };
+    let heading = Html::text(capitalise(&heading));
 
     let mut parts = Vec::new();
     if let Some(since) = agent.line.since {
@@ -106,8 +107,8 @@ fn add_verdict(page: &mut Page, view: &View, agent: &AgentStatus, loss: Option<&
     }
     parts.extend(agent.line.describe_symptoms());
     parts.extend(loss.map(SiteIncident::describe));
-    parts.extend(agent.notes(view.now));
-    parts.extend(agent.is_muted.then(|| "no alerts (muted)".to_string()));
+    parts.extend(further_notes(agent, view.now));
+    parts.extend(agent.is_muted.then(|| format!("no alerts ({SILENCED})")));
     parts.extend(line_hints(agent).into_iter().map(str::to_string));
     let notes = if parts.is_empty() { Html::default() } else { element("p", parts.join(" · ")) };
     let class = match line_class(agent) {
@@ -118,7 +119,7 @@ fn add_verdict(page: &mut Page, view: &View, agent: &AgentStatus, loss: Option<&
 }
 
 fn statistics(view: &View, agent: &AgentStatus, age: Duration) -> [Html; 5] {
-    let [day, week, month] = uptime_tiles(age, |title, days| {
+    let [day, week, month] = uptime_tiles("Site uptime", age, |title, days| {
         let site = view.site(agent, days).unwrap_or_default();
         if site.has_unfounded_uptime() {
             return tile(title, Html::default(), NOT_MEASURED);
@@ -128,6 +129,10 @@ fn statistics(view: &View, agent: &AgentStatus, age: Duration) -> [Html; 5] {
             [(site.uptime.down_ms, "down"), (site.unmeasured.total_ms(), NOT_MEASURED)]
         {
             notes.extend((ms > 0).then(|| format!("{} {state}", format_spaced_length(ms))));
+        }
+        let line = site.line_uptime();
+        if line.known_ms > 0 && line.down_ms != site.uptime.down_ms {
+            notes.push(format!("internet {}", format_uptime(&line).without_tags().into_string()));
         }
         tile(title, format_uptime(&site.uptime), &notes.join(", "))
     });

@@ -24,10 +24,12 @@ use crate::manager::display::locations::StateClass;
 use crate::manager::evaluate::site::{LineState, SiteOutage};
 use crate::manager::history::site_incidents::{IncidentKind, SiteIncident};
 use crate::manager::history::sites::{SiteReport, newest_outages};
-use crate::model::alert::{Change, Subject};
+use crate::model::Wall;
+use crate::model::alert::{Change, Condition, Subject};
+use crate::model::config::BUILT_IN;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
-use crate::model::wording::{NOT_MEASURED, leading_site};
+use crate::model::wording::{NOT_MEASURED, SILENCED, leading_site};
 
 /// Up to this many sites, none is collapsed. Otherwise, the worst are shown.
 const EXPANDED_MAX: usize = 6;
@@ -117,7 +119,8 @@ fn add_row(page: &mut Page, table: &Table<'_>, row: &SiteRow<'_>) {
     let SiteRow { agent, month, history, .. } = *row;
     let view = table.view;
     let mut class = line_class(agent);
-    let state = capitalise(site_state(agent)) + if agent.is_muted { ", muted" } else { "" };
+    let mut state = capitalise(site_state(agent));
+    state.extend(agent.is_muted.then(|| format!(", {SILENCED}")));
     let state = element(if class == StateClass::Up { "small" } else { "b" }, state);
     let has_lost_target = row.incidents.iter().any(SiteIncident::is_ongoing_loss);
     if class == StateClass::Up && (agent.needs_attention() || has_lost_target) {
@@ -129,8 +132,11 @@ fn add_row(page: &mut Page, table: &Table<'_>, row: &SiteRow<'_>) {
     let usual =
         agent.line.usual_us.map(|us| html!("<small>usually {} ms</small>", format_ms(Some(us))));
     let loss = quality.loss().short_percent().map(|share| html!("{}<em> loss</em>", share));
-    let uptime =
-        if month.has_unfounded_uptime() { Html::default() } else { format_uptime(&month.uptime) };
+    let uptime = if month.was_never_measured() {
+        Html::default()
+    } else {
+        format_uptime(&month.line_uptime())
+    };
     let cells = [
         (
             "div class=\"i\"",
@@ -143,6 +149,11 @@ fn add_row(page: &mut Page, table: &Table<'_>, row: &SiteRow<'_>) {
         ("p class=\"why\"", describe_trouble(view, row)),
     ];
     page.add_live_element(&format!("w-{}", agent.name), &format!("z {class}"), "div", &cells);
+}
+
+/// Returns the notes on an agent, except the one that only repeats the state of its site.
+pub fn further_notes(agent: &AgentStatus, now: Wall) -> Vec<String> {
+    agent.notes(now).into_iter().filter(|note| note != site_state(agent)).collect()
 }
 
 /// Says what is wrong at a site and where, followed by the worst of its past incidents.
@@ -159,7 +170,7 @@ fn describe_trouble(view: &View, row: &SiteRow<'_>) -> Html {
         parts.push(html!("{}{} since {}", period.condition.symptom.name(), place, since));
     }
     if !agent.is_connected() || agent.needs_attention() {
-        parts.push(Html::text(truncate(&agent.notes(view.now).join(", "), TEXT_LEN_MAX)));
+        parts.push(Html::text(truncate(&further_notes(agent, view.now).join(", "), TEXT_LEN_MAX)));
     }
     if agent.line.state == LineState::Unknown {
         parts.extend(agent.describe_loss().map(Html::text));
@@ -191,7 +202,7 @@ fn describe_trouble(view: &View, row: &SiteRow<'_>) -> Html {
     }
     if !row.month.unmeasured.is_empty() && !row.month.was_never_measured() {
         let length = format_spaced_length(row.month.unmeasured.total_ms());
-        parts.push(html!("the line was {} for {}", NOT_MEASURED, length));
+        parts.push(html!("internet was {} for {}", NOT_MEASURED, length));
     }
     Html::join(parts, " · ")
 }
@@ -203,7 +214,7 @@ fn unmeasured_note(view: &View) -> Html {
     if titles.is_empty() {
         return Html::default();
     }
-    html!("The line is {} at {}. {}", NOT_MEASURED, format_list(&titles, NAMED_MAX), REMEDY)
+    html!("Internet is {} at {}. {}", NOT_MEASURED, format_list(&titles, NAMED_MAX), REMEDY)
 }
 
 /// Adds a section that lists the outages at the agents' locations, ongoing ones first. The section
@@ -242,12 +253,16 @@ fn outage_item(view: &View, site: &SiteReport, outage: &SiteOutage) -> Html {
 }
 
 /// Returns whether `change`, which is a recovery, is about an agent whose problem overlapped one of
-/// that agent's outages in `sites`. The list of outages then already covers the recovery.
+/// that agent's outages in `sites`, or that lost contact during one of the manager's site. The list
+/// of outages then already covers the recovery.
 pub fn is_listed(change: &Change, sites: &[SiteReport]) -> bool {
     let Subject::Agent(agent) = &change.subject else { return false };
     let span = change.previous_span();
-    let mut outages =
-        sites.iter().filter(|site| site.name == *agent).flat_map(|site| &site.outages);
+    let had_no_contact = change.was.condition == Condition::Away;
+    let relevant = sites
+        .iter()
+        .filter(|site| site.name == *agent || (had_no_contact && site.name.as_str() == BUILT_IN));
+    let mut outages = relevant.flat_map(|site| &site.outages);
     outages.any(|outage| outage.within(span).is_some())
 }
 

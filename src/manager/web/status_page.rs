@@ -24,9 +24,11 @@ use crate::manager::display::line::worst_first;
 use crate::manager::display::locations::{
     self, Cell, LocationMatrix, MatrixRow, StateClass, class,
 };
+use crate::manager::silences::Cause;
 use crate::model::Name;
+use crate::model::config::BUILT_IN;
 use crate::model::stats::charts::Series;
-use crate::model::wording::{MANAGERS_SITE, NO_DATA, Status, predicate};
+use crate::model::wording::{SILENCED, Status, predicate};
 
 /// The default number of targets per page. The page size is increased if more targets than this
 /// need attention.
@@ -74,7 +76,13 @@ pub fn render(view: &View, query: &Query) -> Page {
         let sites = site_problems(view, site_headline.as_ref());
         let problems = target_problems(view);
         let is_calm = sites.is_empty() && problems.is_empty();
-        details += if is_calm { summary(&table, &total) } else { problems + sites };
+        details += if is_calm {
+            summary(&table, &total)
+        } else if site_headline.is_some() {
+            sites + problems
+        } else {
+            problems + sites
+        };
     }
     add_verdict(&mut page, view, query, site_headline, details);
 
@@ -148,14 +156,21 @@ fn sort_by_group<'v>(targets: impl Iterator<Item = &'v ListedTarget>) -> Vec<&'v
 /// Returns the label to display for `targets`, which are all in the state class `class`.
 ///
 /// The `Unreachable` class also covers targets that have no results. If none of `targets` is
-/// actually unreachable, a more specific label is returned, such as "no data". Likewise,
-/// muted targets are called paused if all of them are.
+/// actually unreachable, a more specific label is returned, such as "not measured". Likewise,
+/// muted targets are described by their cause if they all have the same.
 fn class_label<'t>(
     class: StateClass,
-    mut targets: impl Iterator<Item = &'t ListedTarget>,
+    targets: impl Iterator<Item = &'t ListedTarget>,
 ) -> &'static str {
-    if class == StateClass::Muted && targets.all(|target| target.overall.is_paused()) {
-        return Status::Paused.complement();
+    if class == StateClass::Muted {
+        let mut labels = Vec::from_iter(targets.map(|target| match target.overall.muted {
+            Some(Cause::Paused) => Status::Paused.as_str(),
+            Some(Cause::Maintenance) => "in maintenance",
+            _ if target.overall.has_alerts_off => class.word(),
+            _ => SILENCED,
+        }));
+        labels.dedup();
+        return if let [only] = labels[..] { only } else { class.word() };
     }
     if class != StateClass::Unreachable {
         return class.as_str();
@@ -178,8 +193,22 @@ fn targets_in(view: &View, class: StateClass) -> impl Iterator<Item = &ListedTar
 /// A problem of one or more sites that is the most important thing on the page.
 struct SiteHeadline<'v> {
     text: String,
+    colour: StateClass,
     /// The site, if there is only one.
     site: Option<&'v Name>,
+}
+
+impl SiteHeadline<'_> {
+    /// Returns the headline about the worst problem of one site, if it has any.
+    fn of(agent: &AgentStatus) -> Option<SiteHeadline<'_>> {
+        let (problem, _) = agent.site_problem()?;
+        let colour = if problem.is_outage() { StateClass::Down } else { StateClass::Slow };
+        Some(SiteHeadline {
+            text: problem.sentence(agent.place()),
+            colour,
+            site: Some(&agent.name),
+        })
+    }
 }
 
 /// Adds the status banner, with `details` below it. The banner shows the number of targets in each
@@ -194,12 +223,12 @@ fn add_verdict(
     let mut counts = StateClass::ALL.map(|class| (class, targets_in(view, class).count())).to_vec();
     counts.retain(|(_, count)| *count > 0);
 
-    let (colour, heading) = if let Some(SiteHeadline { text, site }) = site_headline {
+    let (colour, heading) = if let Some(SiteHeadline { text, colour, site }) = site_headline {
         let link = match site {
             Some(site) => site_link(site, "", text),
             None => filter_link(query, StateClass::Unreachable, "", text),
         };
-        (StateClass::Slow, link)
+        (colour, link)
     } else if counts.is_empty() {
         (StateClass::Unreachable, html!("No targets yet"))
     } else {
@@ -229,7 +258,7 @@ fn headline(view: &View, worst: StateClass, count: usize) -> (StateClass, Html) 
         StateClass::Slow
             if targets_in(view, worst).any(|target| target.overall.state != State::Slow) =>
         {
-            (StateClass::Slow, "slow or flapping")
+            (StateClass::Slow, "slow or unstable")
         }
         StateClass::Unreachable => (StateClass::Slow, class_label(worst, targets_in(view, worst))),
         _ => (worst, class_label(worst, targets_in(view, worst))),
@@ -255,12 +284,17 @@ fn filter_link(query: &Query, class: StateClass, css_class: &str, text: impl ToH
     html!("<a class=\"{}\" {}{}>{}</a>", css_class, filter, current, text)
 }
 
-/// Returns the problem of a site that explains why results are missing, such as `AGENT has lost its
-/// network`, or that of a line while no target has one.
+/// Returns the problem of a site that explains why results are missing, or that of a line while no
+/// target has one. An outage of the manager's own site comes before all else, because it hides the rest.
 fn site_headline(view: &View) -> Option<SiteHeadline<'_>> {
     let operator = view.operator.as_ref()?;
+    if let Some(own) = own_site_if_down(view) {
+        return SiteHeadline::of(own);
+    }
+    let mut down = down_sites(view);
     match view.targets.iter().map(ListedTarget::class).min()? {
-        StateClass::Down | StateClass::Slow => None,
+        StateClass::Down => None,
+        StateClass::Slow => SiteHeadline::of(down.next()?),
         StateClass::Unreachable => {
             let affected: Vec<_> = targets_in(view, StateClass::Unreachable)
                 .map(|target| operator.config(target))
@@ -269,26 +303,35 @@ fn site_headline(view: &View) -> Option<SiteHeadline<'_>> {
                 view.agents.iter().filter(|agent| agent.is_lost).collect();
             lost.retain(|agent| affected.iter().any(|target| target.probed_by(&agent.name)));
             let site = if let [only] = lost[..] { Some(&only.name) } else { None };
-            let text = locations::describe_unavailable_agents(lost.into_iter())?;
-            // Any other first word is the name of a site, which keeps its case.
-            let is_prose = text.starts_with("no contact") || text.starts_with(MANAGERS_SITE);
-            Some(SiteHeadline { text: if is_prose { capitalise(&text) } else { text }, site })
+            let is_outage = lost.iter().any(|agent| agent.outage().is_some());
+            let colour = if is_outage { StateClass::Down } else { StateClass::Slow };
+            match locations::describe_unavailable_agents(lost.into_iter()) {
+                Some(text) => Some(SiteHeadline { text: capitalise(&text), colour, site }),
+                None => SiteHeadline::of(down.next()?),
+            }
         }
         StateClass::Muted | StateClass::Up => {
             let mut agents = worst_first(&view.agents);
             agents.retain(|agent| agent.is_connected() && !agent.is_muted);
-            let worst = agents.first()?;
-            let (problem, _) = worst.site_problem()?;
-            Some(SiteHeadline { text: problem.sentence(&worst.title), site: Some(&worst.name) })
+            SiteHeadline::of(agents.first()?)
         }
     }
 }
 
+fn down_sites(view: &View) -> impl Iterator<Item = &AgentStatus> {
+    view.agents.iter().filter(|agent| agent.outage().is_some() && !agent.is_muted)
+}
+
+fn own_site_if_down(view: &View) -> Option<&AgentStatus> {
+    down_sites(view).find(|agent| agent.name.as_str() == BUILT_IN)
+}
+
 /// Formats a line for each site that has a problem, worst first. The site in the `headline` is not
-/// named again.
+/// named again, nor are those that only an outage of the manager's site hides.
 fn site_problems(view: &View, headline: Option<&SiteHeadline<'_>>) -> Html {
     let mut sites: Vec<_> = worst_first(&view.agents)
         .into_iter()
+        .filter(|agent| agent.managers_outage.is_none())
         .filter_map(|agent| Some((agent.site_problem()?, agent)))
         .collect();
     let is_headline = |agent: &AgentStatus| headline.is_some_and(|h| h.site == Some(&agent.name));
@@ -301,11 +344,19 @@ fn site_problems(view: &View, headline: Option<&SiteHeadline<'_>>) -> Html {
         facts.extend(agent.line.describe_symptoms());
         let facts = facts.join(", with ");
         if !is_headline(agent) {
-            let class = if agent.is_lost { StateClass::Unreachable } else { StateClass::Slow };
-            let link = site_link(&agent.name, "", problem.sentence(&agent.title));
+            let class = if problem.is_outage() {
+                StateClass::Down
+            } else if agent.is_lost {
+                StateClass::Unreachable
+            } else {
+                StateClass::Slow
+            };
+            let link = site_link(&agent.name, "", problem.sentence(agent.place()));
             out += html!("<p class=\"i {}\">{} {}</p>", class, link, facts);
         } else if !facts.is_empty() {
-            out += html!("<p class=\"b\">{}</p>", facts);
+            // On a phone, this follows the number of targets that are up.
+            let state = if problem.is_outage() { "down " } else { "" };
+            out += html!("<p class=\"b\">{}{}</p>", state, facts);
         }
     }
     if sites.len() > SITE_PROBLEMS_MAX {
@@ -339,6 +390,15 @@ fn summary(table: &Table<'_>, total: &UptimeSummary) -> Html {
         html!("Add a target: <code>{}</code>", command)
     } else if table.has_short_history() {
         html!("Watching for {}{}.", format_elapsed_coarse(table.age), from_locations(view))
+    } else if total.required_month.known_ms > 0
+        && total.required_month.down_ms < total.month.down_ms
+    {
+        html!(
+            "{} uptime of the targets that must be on in {}; {} including those that may be off",
+            format_uptime(&total.required_month),
+            format_window(30, table.age),
+            format_uptime(&total.month)
+        )
     } else {
         // The operator also sees the uptime of each site.
         let whose = if view.operator.is_some() { " of the targets" } else { "" };
@@ -352,6 +412,10 @@ fn summary(table: &Table<'_>, total: &UptimeSummary) -> Html {
 fn target_problems(view: &View) -> Html {
     let mut problems: Vec<&ListedTarget> = view.targets.iter().collect();
     problems.retain(|target| target.overall.needs_attention() && !has_lost_agents(view, target));
+    if own_site_if_down(view).is_some() {
+        // The results of other sites stop some time before their connections time out.
+        problems.retain(|target| !matches!(target.overall.state, State::Stale | State::Unknown));
+    }
     problems.compact_sort_by_key(|target| (target.class(), Reverse(target.overall.since)));
     if problems.is_empty() {
         return Html::default();
@@ -490,7 +554,7 @@ fn describe_filter(query: &Query, match_count: usize, total: usize) -> Html {
     if !query.search.is_empty() {
         criteria.push(format!("“{}”", query.search));
     }
-    criteria.extend(query.state.map(|state| state.to_string()));
+    criteria.extend(query.state.map(|state| state.word().to_string()));
     let criteria = criteria.join(", ");
     let count_text = if match_count == 0 { "none".to_string() } else { match_count.to_string() };
     html!("Only {}: {} of {} targets · <a href=\"./\">Show all</a>", criteria, count_text, total)
@@ -506,14 +570,14 @@ fn add_groups(page: &mut Page, table: &Table<'_>, query: &Query, rows: &[TargetR
     let view = table.view;
     let unmuted_count = view.targets.len() - targets_in(view, StateClass::Muted).count();
     let may_collapse = !query.has_filter() && unmuted_count > EXPANDED_MAX;
-    let has_headings = rows.iter().any(|row| view.group(row.target).is_some());
+    let has_headings = rows.iter().any(|row| view.section(row.target).is_some());
 
     page.html += html!("<div class=\"card\">");
     for members in rows.chunk_by(|a, b| a.target.group_rank() == b.target.group_rank()) {
         let (unusual, healthy): (Vec<_>, Vec<_>) =
             members.iter().partition(|row| needs_attention(&row.status));
         let has_problem = unusual.iter().any(|row| row.status.muted.is_none());
-        let group = view.group(members[0].target);
+        let group = view.section(members[0].target);
         if has_headings {
             let is_collapsed =
                 group.is_some() && may_collapse && (!has_problem || is_mass_failure(members));
@@ -586,7 +650,7 @@ fn is_mass_failure(rows: &[TargetRow<'_>]) -> bool {
 /// Adds a group's heading, which covers all of the group's targets, even those on other pages.
 fn add_group_heading(page: &mut Page, table: &Table<'_>, query: &Query, group: Option<&Name>) {
     let view = table.view;
-    let members = sort_by_group(view.targets.iter().filter(|target| view.group(target) == group));
+    let members = sort_by_group(view.targets.iter().filter(|target| view.section(target) == group));
     let failure = common_failure(&members);
 
     let mut down_names = Vec::new();
@@ -624,8 +688,7 @@ fn add_group_heading(page: &mut Page, table: &Table<'_>, query: &Query, group: O
 /// `All 5 down · 3 min`.
 fn describe_failed_group(view: &View, members: &[&ListedTarget], class: StateClass) -> Html {
     let label = class_label(class, members.iter().copied());
-    let verb = if label == NO_DATA { "have " } else { "" };
-    let mut text = format!("All {} {verb}{label}", members.len());
+    let mut text = format!("All {} {label}", members.len());
     if let Some(since) = members.iter().filter_map(|target| target.overall.since).min() {
         text += &format!(" · {}", format_elapsed(view.now.since(since)));
     }

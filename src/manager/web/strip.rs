@@ -16,7 +16,7 @@ use crate::manager::history::sites::SiteReport;
 use crate::manager::history::trends::Bar;
 use crate::model::stats::Spans;
 use crate::model::stats::charts::Series;
-use crate::model::wording::RunResult;
+use crate::model::wording::{NOT_MEASURED, RunResult};
 use crate::model::{Wall, millis};
 
 /// The width of a strip in pixels.
@@ -111,8 +111,11 @@ pub fn time_strip(
 
 /// Draws the history of a site's line. A bar is green only if the line was measured.
 pub fn site_strip(site: &SiteReport, current: LineState, scale: Scale, now: Wall) -> Html {
-    let Bands { outages, degraded, backup } = site.bands();
-    let down = Spans::new(outages);
+    let Bands { degraded, backup, .. } = site.bands();
+    // During any other outage of the site, its internet was not measured.
+    let outages = Vec::from_iter(site.outages.iter().filter(|outage| outage.is_of_line()));
+    let is_down = outages.iter().any(|outage| site.end_of(outage).is_none());
+    let down = Spans::new(outages.iter().map(|outage| outage.span()).collect());
     let poor = Spans::new([degraded, backup].concat());
     // The stored history lags behind the live state.
     let last = site.working.iter().next_back().max(site.unmeasured.iter().next_back());
@@ -124,7 +127,7 @@ pub fn site_strip(site: &SiteReport, current: LineState, scale: Scale, now: Wall
         let until = Wall(start + bar_ms);
         let down_ms = down.overlap_ms(from, until);
         let is_last = until > now;
-        styles.push(if down_ms * 10 >= bar_ms || (is_last && site.is_down) {
+        styles.push(if down_ms * 10 >= bar_ms || (is_last && is_down) {
             BarStyle::Down
         } else if down_ms + poor.overlap_ms(from, until) > 0 {
             BarStyle::Partial
@@ -153,7 +156,7 @@ fn draw(styles: &[BarStyle], scale: Scale) -> Html {
         failed => format!("{} with failures", pluralize(failed, unit)),
     };
     if let missing @ 1.. = count_of(&[BarStyle::NoData]) {
-        label += &format!(", {missing} with no data");
+        label += &format!(", {missing} {NOT_MEASURED}");
     }
     // The style sheet has the dash pattern of hourly and daily bars.
     let dashes = if matches!(scale, Scale::Recent(_)) { " stroke-dasharray=\"11 1\"" } else { "" };
@@ -259,7 +262,7 @@ mod tests {
         ];
         assert_eq!(
             draw(&mixed),
-            "<svg role=\"img\" aria-label=\"2 days with failures, 1 with no data\">\
+            "<svg role=\"img\" aria-label=\"2 days with failures, 1 not measured\">\
              <path class=\"d\" d=\"M356 10h4\"/><path class=\"m\" d=\"M352 10h4\"/>\
              <path class=\"p\" d=\"M344 10h4\"/><path class=\"u\" d=\"M348 10h4\"/>\
              <path class=\"x\" d=\"M340 10h4\"/></svg>"

@@ -24,7 +24,7 @@ use crate::model::maintenance::Pattern;
 
 use crate::model::stats::charts::{Probes, Series};
 use crate::model::stats::percent;
-use crate::model::wording::{RunResult, leading_site, predicate};
+use crate::model::wording::{RunResult, predicate};
 use crate::model::{Name, Trust};
 
 const OUTAGES_MAX: usize = 20;
@@ -116,13 +116,15 @@ fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: 
         parts.push(html!("For {}", format_elapsed_coarse(view.now.since(since))));
     }
     let mut notes = vec![notes_html(view, status)];
-    notes.extend(describe_missing_agents(status, &view.agents).map(Html::text));
+    if !status.is_excused {
+        notes.extend(describe_missing_agents(status, &view.agents).map(Html::text));
+    }
     if status.is_paused() {
         notes.push(html!("It is not checked until it is resumed"));
     } else if status.has_alerts_off {
         notes.push(html!("alerts are off"));
     } else {
-        notes.extend(status.muted.map(|cause| html!("no alerts ({})", cause.to_string())));
+        notes.extend(status.describe_muting().map(|cause| html!("no alerts ({})", cause)));
     }
     parts.push(Html::join(notes, " · "));
     let separator = if status.state == State::Up { " · " } else { ": " };
@@ -137,7 +139,7 @@ fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: 
 /// A heartbeat has its last and next run instead of latencies.
 fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5] {
     let [day, week, month] =
-        uptime_tiles(age, |title, days| uptime_tile(view, status.name, title, days, age));
+        uptime_tiles("Uptime", age, |title, days| uptime_tile(view, status.name, title, days, age));
 
     if status.state == State::Stale && !status.address.kind.is_heartbeat() {
         return [day, week, month, Html::default(), Html::default()];
@@ -218,7 +220,7 @@ fn add_agent_table(page: &mut Page, table: &Table<'_>, status: &TargetStatus<'_>
         // With one agent, the banner has said it all.
         let detail =
             if status.rows.len() > 1 { notes_html(view, &agent_status) } else { Html::default() };
-        let cells = [Html::text(leading_site(view.site_title(row.agent.as_str()))), detail];
+        let cells = [html!("From {}", view.site_title(row.agent.as_str())), detail];
         table.add_row(page, &format!("a-{index}"), cells, &agent_status, Some(&row.agent));
     }
     page.html += html!("</table></div>");
@@ -231,6 +233,7 @@ fn status_from_agent<'s>(status: &TargetStatus<'s>, row: &'s RowStatus) -> Targe
             state: row.state,
             since: row.since,
             flapping: row.flapping,
+            is_excused: row.is_excused,
             is_partly_down: false,
             has_other_certificate: false,
             ..status.overall

@@ -10,14 +10,14 @@ use std::sync::{Arc, Mutex};
 
 use super::components::UptimeSummary;
 use super::page::Page;
-use super::public_names::{DisplayNames, Position};
+use super::public_names::{DisplayNames, Position, group_ranks};
 use super::query::Query;
 use super::strip::Scale;
 use super::time_range::ChartRange;
 use super::{Result, Web, bad_request, history_unread, not_found};
 use crate::base::time_zone::Zone;
 use crate::base::units::format_duration;
-use crate::manager::board::{AgentStatus, OverallStatus, RowStatus, State, TargetStatus};
+use crate::manager::board::{AgentStatus, Board, OverallStatus, RowStatus, State, TargetStatus};
 use crate::manager::display::locations::{StateClass, class, site_title};
 use crate::manager::evaluate::site::QualitySummary;
 use crate::manager::history::report::{Format, Report, ReportRequest, Subject};
@@ -27,6 +27,7 @@ use crate::manager::history::trends::{Bar, Trends, last_days};
 use crate::manager::history::uptime::{DownSpan, Uptime};
 use crate::manager::history::window::Outage;
 use crate::manager::runtime::Core;
+use crate::manager::silences::Whereabouts;
 use crate::model::alert::Change;
 use crate::model::config::{Fleet, FleetTarget, Selection};
 use crate::model::heartbeat::JobRun;
@@ -76,6 +77,8 @@ pub struct OperatorView {
 /// A target that is visible in a [`View`].
 pub struct ListedTarget {
     position: Position,
+    /// For a target without a group, the group of the site in whose LAN it is.
+    site_group: Option<Name>,
     pub overall: OverallStatus,
 }
 
@@ -119,10 +122,13 @@ impl View {
         let board = core.board();
         let states = board.states(target_names, now);
         let (agents, events) = board.agents_and_events(now);
+        let site_groups =
+            if is_operator { site_groups(&board, &names.fleet) } else { HashMap::new() };
         drop(board);
 
+        let ranks = group_ranks(&names.fleet);
         let mut targets = Vec::new();
-        for (&position, state) in positions.iter().zip(states) {
+        for (mut position, state) in positions.iter().copied().zip(states) {
             // A target briefly has no state while a new fleet is applied.
             let Some(mut overall) = state else { continue };
             if !is_operator {
@@ -130,7 +136,11 @@ impl View {
                 let since = overall.since.map(|since| names.visible_from(name, since));
                 overall = OverallStatus { since, ..without_locations(overall) };
             }
-            targets.push(ListedTarget { position, overall });
+            let site_group = site_groups.get(&position.index).copied();
+            if let Some(group) = site_group {
+                position.group_rank = ranks[group];
+            }
+            targets.push(ListedTarget { position, site_group: site_group.cloned(), overall });
         }
         let mut changes = Vec::new();
         for event in events {
@@ -201,6 +211,11 @@ impl View {
 
     pub fn group(&self, target: &ListedTarget) -> Option<&Name> {
         self.config(target).group.as_ref()
+    }
+
+    /// Returns the group under whose heading a target stands: its own, or else that of its site.
+    pub(super) fn section<'a>(&'a self, target: &'a ListedTarget) -> Option<&'a Name> {
+        self.group(target).or(target.site_group.as_ref())
     }
 
     /// Returns the heading of a group's targets. The public gets the group's name, because its title
@@ -535,10 +550,28 @@ pub struct Selected {
     pub subject: Subject,
 }
 
+/// Returns the [`ListedTarget::site_group`] of each target that has one, by its index in the fleet.
+fn site_groups<'f>(board: &Board, fleet: &'f Fleet) -> HashMap<usize, &'f Name> {
+    let mut own_groups = HashMap::new();
+    let mut groups = HashMap::new();
+    if fleet.groups.is_empty() {
+        return groups;
+    }
+    for (index, target) in fleet.targets.iter().enumerate() {
+        if let Whereabouts::InLanOf(agent) = board.whereabouts(target) {
+            let group = own_groups.entry(agent).or_insert_with(|| fleet.own_group(agent));
+            groups.extend(group.map(|group| (index, group)));
+        }
+    }
+    groups
+}
+
 /// Removes what an overall status says about certificates and individual locations.
 fn without_locations(overall: OverallStatus) -> OverallStatus {
     OverallStatus {
         cert_due: false,
+        // Without its cause, "unreachable" would seem to blame the target.
+        is_excused: false,
         has_other_certificate: false,
         is_partly_down: false,
         partial_outage_since: None,
@@ -571,6 +604,7 @@ fn anonymous_row(row: RowStatus, target: &Name) -> RowStatus {
         certificate: None,
         last_run: row.last_run,
         next_due: row.next_due,
+        is_excused: false,
         overall: row.overall,
     }
 }

@@ -25,7 +25,7 @@ impl Names<'_> {
     /// Returns the word for a target's `condition`.
     pub(super) fn word(self, condition: Condition) -> &'static str {
         if condition == Condition::Flapping && !self.is_log() {
-            Status::Flapping.complement()
+            Status::Unstable.complement()
         } else {
             condition.as_str()
         }

@@ -4,6 +4,7 @@ use super::{Change, EventKind, LineAlert, Subject};
 use crate::base::json::{Field, Value};
 use crate::base::keyword::words;
 use crate::model::Wall;
+use crate::model::wording::{INTERNET_OR_LAN_DOWN, NO_CONTACT, POOR, Status};
 
 words! {
     /// The state that an alert reports for a target, certificate, agent or manager. Variants are
@@ -99,6 +100,19 @@ impl Condition {
         }
     }
 
+    /// Like [`Condition::display_name`], which logs and JSON keep, but in the words of the displays.
+    pub(crate) fn plain_name(self, subject: &Subject) -> &'static str {
+        match (LineAlert::of(subject, self), self) {
+            (Some(LineAlert::Degraded(_)), _) => POOR,
+            (Some(LineAlert::DegradedEarlier), _) => "poor earlier",
+            (None, Condition::Away) => NO_CONTACT,
+            (None, Condition::UplinkDown) => INTERNET_OR_LAN_DOWN,
+            (None, Condition::Flapping) => Status::Unstable.as_str(),
+            (None, Condition::Fine) if matches!(subject, Subject::Agent(_)) => Status::Up.as_str(),
+            (None, _) => self.display_name(subject),
+        }
+    }
+
     /// Returns whether an agent in this condition is cut off or has lost its network.
     pub(crate) fn is_site_outage(self) -> bool {
         matches!(self, Condition::Away | Condition::UplinkDown)
@@ -153,13 +167,13 @@ impl Change {
         );
         let words = match (&self.subject, self.was.condition) {
             (_, Condition::Fine | Condition::Gone) => return None,
-            (Subject::Line(_), _) => "had a degraded line",
+            (Subject::Line(_), _) => "had poor internet",
             (Subject::Backup(_), _) => "was on its backup line",
             (Subject::Target(_) | Subject::Agent(_), Condition::Down) => "was down",
-            (Subject::Target(_) | Subject::Agent(_), Condition::Flapping) => "was flapping",
+            (Subject::Target(_) | Subject::Agent(_), Condition::Flapping) => "was unstable",
             (Subject::Target(_), Condition::Slow) => "was slow",
             (Subject::Agent(_), Condition::Away) => "had no contact",
-            (Subject::Agent(_), Condition::UplinkDown) => "had no network",
+            (Subject::Agent(_), Condition::UplinkDown) => "had its internet or LAN down",
             (Subject::Agent(_), Condition::Trouble) => "did not work properly",
             _ => return None,
         };

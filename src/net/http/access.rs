@@ -152,7 +152,7 @@ impl Access {
 /// That script repeats its origin in `X-Page-Origin`. A form can't set a header, and a script from
 /// another origin would need a CORS preflight, which is never granted. Unlike a comparison with
 /// `Host`, this works behind any proxy. `Sec-Fetch-Site` isn't enough, because plain HTTP lacks it.
-fn is_from_own_page(request: &Request) -> bool {
+pub(crate) fn is_from_own_page(request: &Request) -> bool {
     let Some(page) = request.header("x-page-origin") else { return false };
     request.header("origin").is_none_or(|origin| origin == page)
         && request.header("sec-fetch-site").is_none_or(|site| site == "same-origin")

@@ -165,7 +165,7 @@ fn a_lost_name_server_is_not_announced_beside_the_sites_own_alert() {
 fn a_lost_target_is_a_problem_of_its_site_and_is_told_after_quiet_hours() {
     let mut chain = failing_chain(&sales(""));
     chain.run(200);
-    assert_eq!(chain.site_states()[..2], ["lost a target", "not measured"]);
+    assert_eq!(chain.site_states()[..2], ["target unreachable", "not measured"]);
     chain.failing.clear();
     chain.run(100);
     assert_eq!(chain.site_states()[0], "not measured");

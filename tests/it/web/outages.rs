@@ -69,7 +69,7 @@ fn badges_show_uptime_and_latency() {
     decided(http);
     get_until(http, "/badge/t0/uptime.svg", &[], "<title>t0 30d: 100.00 %</title>").status(200);
     get_until(http, "/badge/t1/uptime.svg", &[], "<title>t1 30d: 0.00 %</title>");
-    get(http, "/badge/t0/latency.svg").status(200).has("<title>t0 latency: ").lacks("unknown");
-    get(http, "/badge/t1/latency.svg").has("t1 latency: unknown");
+    get(http, "/badge/t0/latency.svg").status(200).has("<title>t0 latency: ").lacks("measured");
+    get(http, "/badge/t1/latency.svg").has("t1 latency: not measured");
     get(http, "/badge/t0/other.svg").status(404);
 }

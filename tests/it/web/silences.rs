@@ -151,3 +151,19 @@ fn the_silence_of_a_site_survives_a_restart_in_a_form_that_older_releases_ignore
     let lifted = ask(http, "DELETE /api/v1/silences?target=agent:attic", &[BEARER], "");
     lifted.status(200).has(r#"{"muted":[]}"#);
 }
+
+#[test]
+fn the_button_of_a_site_silences_its_targets_without_a_group_too() {
+    let (site, _agent) = site("");
+    let token = site.path("token");
+    fs::write(&token, "0123456789abcdef\n").unwrap();
+    restrict(&token);
+    let (_manager, http) = serve(&site, &["--http-token-file", token.to_str().unwrap()]);
+    site.reading(&["set", "group:loft", "agents=attic"]);
+    site.reading(&["set", "t0", "group=loft"]);
+    site.reading_until(&["status", "group:loft"], "t0");
+    let body = r#"{"target":"group:loft","for":"1h"}"#;
+    post(http, &[BEARER], body).status(200).has(r#""targets":["group:loft"]"#);
+    let page = ("X-Page-Origin", "http://pi:8080");
+    post(http, &[BEARER, page], body).status(200).has(r#""targets":["group:loft","t1""#);
+}

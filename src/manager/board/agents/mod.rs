@@ -389,6 +389,13 @@ impl Agents {
     }
 
     /// Returns an agent's own address in its LAN, if it has recorded one.
+    /// Returns whether an outage of its own site or of the manager's keeps `agent` from giving results.
+    pub fn is_in_outage(&self, agent: AgentNo) -> bool {
+        let agent = &self[agent];
+        (agent.connected_link().is_some() && agent.uplink_down.is_some())
+            || self.sites.is_manager_offline(agent)
+    }
+
     pub fn lan_address(&self, agent: AgentNo) -> Option<IpAddr> {
         self.sites.lan_address(agent)
     }

@@ -257,10 +257,8 @@ impl Sites {
         if let Some(quality) = status.as_mut().and_then(|status| status.quality.as_mut()) {
             quality.degraded = quality.degraded.map(agent.clock(now));
         }
-        let lost = link.filter(|link| !link.connected);
         let link = LineLink {
-            is_manager_offline: lost
-                .is_some_and(|link| self.own.explains(agent.away(link.last_contact()))),
+            is_manager_offline: self.is_manager_offline(agent),
             is_connected: agent.connected_link().is_some(),
             offline_since: agent.uplink_down,
             is_lan_down: link
@@ -270,6 +268,12 @@ impl Sites {
             origin: agent.origin().and_then(Origin::public_address),
         };
         CurrentLine::new(&self.sites[index].records.line, link, &agent.main_line.now, now)
+    }
+
+    /// Returns whether an outage of the manager's own site is why `agent` is disconnected.
+    pub fn is_manager_offline(&self, agent: &LiveAgent) -> bool {
+        let lost = agent.link.as_ref().filter(|link| !link.connected);
+        lost.is_some_and(|link| self.own.explains(agent.away(link.last_contact())))
     }
 
     pub fn lan_address(&self, index: AgentNo) -> Option<IpAddr> {

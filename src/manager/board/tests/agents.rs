@@ -104,10 +104,10 @@ fn a_site_shows_its_worst_problem_and_when_that_began() {
     let mut agent = play.board.snapshot(at(0)).agents[0].clone();
     agent.uplink_down = Some(at(2));
     agent.line.since = Some(at(3));
-    let degraded = SiteProblem::Degraded(agent.line.place());
+    let degraded = SiteProblem::Poor(agent.line.place());
     for (connected, is_lost, state, is_backup, expected) in [
-        (false, true, Degraded, true, Some((SiteProblem::Away, Some(at(1))))),
-        (true, true, Degraded, true, Some((SiteProblem::NoNetwork, Some(at(2))))),
+        (false, true, Degraded, true, Some((SiteProblem::NoContact, Some(at(1))))),
+        (true, true, Degraded, true, Some((SiteProblem::InternetDown, Some(at(2))))),
         (true, false, Degraded, true, Some((degraded, Some(at(3))))),
         (true, false, Up, true, Some((SiteProblem::OnBackup, None))),
         (true, false, Up, false, None),

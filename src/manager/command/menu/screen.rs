@@ -5,6 +5,7 @@ use crate::manager::command::glance::{self, Glance};
 use crate::manager::command::live::AskManager;
 use crate::model::config::Fleet;
 use crate::model::config::edit::{Section, Selector, SettingRow};
+use crate::model::wording::NOT_MEASURED;
 
 /// The number of rows per page. It leaves room for the outcome of the previous input.
 pub(super) const PAGE_ROWS: usize = 15;
@@ -107,7 +108,7 @@ fn list_row(
     let glance = glance.filter(|_| entry.section == Section::Target);
     let state = match entry.section {
         Section::Target if fleet.targets[index].paused => "paused",
-        Section::Target => glance.map_or("unknown", |glance| &glance.state),
+        Section::Target => glance.map_or(NOT_MEASURED, |glance| &glance.state),
         _ => "",
     };
     let group = first_set(&["group"]);

@@ -15,6 +15,7 @@ use crate::manager::command::{control_server, glance, set};
 use crate::manager::shared::ManagerOptions;
 use crate::model::config::parse_fleet;
 use crate::model::key::Key;
+use crate::model::wording::assert_plain;
 use crate::sys::cli;
 use crate::sys::terminal::lines;
 
@@ -94,6 +95,8 @@ fn transcript(answers: &str, found: &str) -> (String, Vec<(String, String)>) {
     });
     let out: String = out.collect();
     assert!(!out.contains('\x1b'), "{out:?}");
+    // In these errors, the word is not a state.
+    assert_plain(&out.replace("unknown key", "").replace("unknown command", ""));
     let mut written = read_files(dir.path());
     written.retain(|file| !start.contains(file));
     (out, written)

@@ -11,11 +11,11 @@ mod table;
 use crate::base::sort::CompactSort;
 use crate::base::text;
 use crate::base::time_zone::Zone;
-use crate::base::units::{format_count, pluralize};
+use crate::base::units::{format_count, format_incident_length, pluralize};
 use crate::manager::board::{Board, Event, Snapshot, TargetStatus};
 use crate::manager::display::locations::strip_connect_prefix;
 use crate::model::Wall;
-use crate::model::alert::{Condition, EventKind};
+use crate::model::alert::{Change, Condition, EventKind, Subject};
 use crate::sys::terminal::Size;
 
 pub(crate) use plain::short_tables;
@@ -158,14 +158,20 @@ fn header(snapshot: &Snapshot) -> StyledLine {
     let [down, slow, up] =
         [snapshot.down, snapshot.slow, snapshot.up].map(|n| format_count(n as u64));
     let share = if connected < agents { format!("{connected} of ") } else { String::new() };
+    let outage = snapshot.agents.iter().find_map(|agent| {
+        let problem = agent.outage().filter(|_| !agent.is_muted)?;
+        Some(problem.sentence(agent.place()) + "  ")
+    });
     let text = format!(
-        "{}  {}: {down} down, {slow} slow, {up} up  {share}{}",
+        "{}  {}{}: {down} down, {slow} slow, {up} up  {share}{}",
         snapshot.zone.local(snapshot.now).second(),
+        outage.as_deref().unwrap_or_default(),
         pluralize(snapshot.total, "target"),
         pluralize(agents, "agent")
     );
     let style = match (snapshot.down, snapshot.slow) {
         (1.., _) => RED,
+        _ if outage.is_some() => RED,
         (0, 0) if connected == agents => PLAIN,
         _ => YELLOW,
     };
@@ -208,7 +214,7 @@ fn notes_and_events(snapshot: &Snapshot, max_lines: usize) -> Vec<StyledLine> {
     let mut lines: Vec<StyledLine> = notes.into_iter().map(|note| vec![(note, YELLOW)]).collect();
 
     let skipped = snapshot.events.len().saturating_sub(max_lines - lines.len());
-    lines.extend(snapshot.events[skipped..].iter().map(|it| event_line(it, &snapshot.zone)));
+    lines.extend(snapshot.events[skipped..].iter().map(|it| event_line(it, snapshot)));
     lines
 }
 
@@ -222,7 +228,7 @@ fn agent_notes(snapshot: &Snapshot, max_lines: usize) -> Vec<String> {
     for agent in agents {
         let notes = agent.notes(snapshot.now).join(", ");
         if !notes.is_empty() {
-            lines.push(format!("{} {notes}", agent.name));
+            lines.push(format!("{} {notes}", agent.short_title()));
         }
     }
 
@@ -234,14 +240,38 @@ fn agent_notes(snapshot: &Snapshot, max_lines: usize) -> Vec<String> {
     lines
 }
 
-fn event_line(event: &Event, zone: &Zone) -> StyledLine {
+fn event_line(event: &Event, snapshot: &Snapshot) -> StyledLine {
     let style = match event.change.as_ref().map(|change| (change.is.condition, change.on)) {
         Some((Condition::Down, _)) => RED,
         Some((Condition::Fine, EventKind::Up | EventKind::Agent | EventKind::Partly)) => PLAIN,
         _ => YELLOW,
     };
-    let time = zone.local(event.at).second();
-    vec![(format!("{time} {}", strip_connect_prefix(&event.text)), style)]
+    let time = snapshot.zone.local(event.at).second();
+    let text = event.change.as_ref().and_then(|change| reword(change, snapshot));
+    let text = text.unwrap_or_else(|| strip_connect_prefix(&event.text));
+    vec![(format!("{time} {text}"), style)]
+}
+
+/// Describes `change` in the words of the tables above it, or returns `None` if the log has the same.
+fn reword(change: &Change, snapshot: &Snapshot) -> Option<String> {
+    let Change { subject, was, is, .. } = change;
+    let has_other_word = [was.condition, is.condition].into_iter().any(|condition| {
+        condition != Condition::Fine
+            && condition.plain_name(subject) != condition.display_name(subject)
+    });
+    // The log's line about a target that goes down has the reason, and only that word.
+    let is_target_down = subject.names_target() && is.condition == Condition::Down;
+    if !has_other_word || is_target_down {
+        return None;
+    }
+    let site = snapshot.agents.iter().find(|it| subject.is_site() && it.name == *subject.name());
+    let name = site.map_or(subject.name().as_str(), |site| site.short_title());
+    let part = if matches!(subject, Subject::Line(_)) { "connection " } else { "" };
+    let mut text = format!("{name}: {part}{}", is.condition.plain_name(subject));
+    if is.is_fine() {
+        text += &format!(" after {}", format_incident_length(change.counted()));
+    }
+    Some(text)
 }
 
 fn footer(page: usize, pages: usize) -> StyledLine {

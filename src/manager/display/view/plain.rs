@@ -123,7 +123,7 @@ fn unmonitored_note(snapshot: &Snapshot) -> String {
         return String::new();
     }
     format!(
-        "The line is not monitored at: {}\n\
+        "Internet is not measured at: {}\n\
          Give each a target with a public address, such as a website (add URL --group SITE).\n",
         text::format_list(&names, GUESSING_NAMES_MAX)
     )

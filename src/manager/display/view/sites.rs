@@ -16,6 +16,7 @@ use crate::manager::display::line::{
     current_quality, has_problem, line_class, site_state, worst_first,
 };
 use crate::model::config::Fleet;
+use crate::model::wording::{SILENCED, WITHOUT_ALERTS};
 use crate::model::{Name, Wall};
 
 /// The site label for targets that are in no group and are probed by several agents. The label is
@@ -55,9 +56,9 @@ impl Site {
         let mut parts = Vec::new();
         for (count, label) in [
             (self.up, "up"),
-            (self.muted, "muted"),
+            (self.muted, WITHOUT_ALERTS),
             (self.waiting, "waiting"),
-            (self.unhealthy, "not OK"),
+            (self.unhealthy, "not up"),
         ] {
             if count > 0 {
                 parts.push(format!("{} {label}", format_count(count)));
@@ -82,8 +83,8 @@ fn line_cells(agent: &AgentStatus, now: Wall) -> [String; 4] {
     if let Some((_, Some(since))) = agent.site_problem() {
         state += &format!(" for {}", format_age(now.since(since)));
     }
-    state.extend(agent.line.condition().map(|condition| format!(": {}", condition.symptom.name())));
-    state.extend(agent.is_muted.then_some(", muted"));
+    state.extend(agent.name_symptoms().map(|names| format!(": {names}")));
+    state.extend(agent.is_muted.then(|| format!(", {SILENCED}")));
     let latency = quality.latency().map(|latency| format_latency(latency.p50_us));
     [latency, agent.line.usual_us.map(format_latency), quality.loss().short_percent(), Some(state)]
         .map(|cell| cell.unwrap_or_else(|| "-".to_string()))

@@ -12,6 +12,7 @@ use crate::manager::display::locations::{
 };
 use crate::manager::evaluate::certificate::short_status;
 use crate::model::Wall;
+use crate::model::wording::NOT_MEASURED;
 
 /// Number of spaces between two columns.
 const GAP: usize = 2;
@@ -231,6 +232,8 @@ fn location_cell(cell: Option<&Cell>) -> (String, Style) {
     let (text, style) = match cell {
         None => (String::new(), PLAIN),
         Some(Cell { class, us: Some(us), .. }) => (format_latency(*us), style(*class)),
+        // The words would leave too little space for the reason.
+        Some(Cell { class, text, .. }) if text == NOT_MEASURED => ("-".to_string(), style(*class)),
         Some(Cell { class, text, .. }) => (text.clone(), style(*class)),
     };
     (format!("{text:LOCATION_WIDTH$}"), style)

@@ -11,6 +11,7 @@ use crate::manager::silences::Cause;
 use crate::manager::silences::Muted;
 use crate::model::config::{KeyRule, parse_fleet};
 use crate::model::record::{Body, Record};
+use crate::model::wording::assert_plain;
 use crate::model::{
     Certificate, Epoch, Failure, FailureKind, Flaw, MonitoredTarget, Name, Phases, ProbeSettings,
     Sample, Target, Tls,
@@ -351,6 +352,7 @@ fn seen(frame: &str) -> String {
 }
 
 fn golden(file: &str, text: &str) {
+    assert_plain(text);
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/view");
     let path = path.join(file);
     if std::env::var_os("TCPMON_BLESS").is_some() {
@@ -388,14 +390,13 @@ fn what_is_not_normal_has_a_colour() {
     let drawn = draw(&doubts(), NOW, None, SMALL, 0, Colour::On);
     for (style, state) in [
         (RED, "down"),
-        (YELLOW, "flapping"),
+        (YELLOW, "unstable"),
         (YELLOW, "slow"),
-        (DIM, "stale"),
-        (DIM, "unknown"),
+        (DIM, "not measured"),
         (PLAIN, "up"),
     ] {
         let end = if style == PLAIN { "" } else { "\x1b[0m" };
-        let cell = format!("{style}{state:8}  {end}");
+        let cell = format!("{style}{state:12}  {end}");
         assert!(drawn.lines().any(|line| line.contains(&cell)), "{cell:?}: {drawn:?}");
     }
 }
@@ -445,11 +446,11 @@ fn status_and_the_live_view_show_a_degraded_line_and_a_backup_line() {
     snapshot.agents[1].line.state = LineState::Up;
     snapshot.agents[1].line.is_backup = Some(true);
     let status = tables(&snapshot, &[], &[], usize::MAX);
-    assert!(status.contains("connected, line degraded"), "{status}");
+    assert!(status.contains("connected, internet poor"), "{status}");
     assert!(status.contains("connected, on the backup line"), "{status}");
     let notes = format!("{:?}", sites::live_lines(&snapshot, 2, 80));
     assert!(notes.contains("and 1 more site\""), "{notes}");
-    assert!(notes.contains(" line degraded") && notes.contains(" on the backup line"), "{notes}");
+    assert!(notes.contains(" internet poor") && notes.contains(" on the backup line"), "{notes}");
 }
 
 #[test]
@@ -566,8 +567,8 @@ fn a_place_that_sees_nothing_says_so() {
     play(&mut board, &targets.each_ref().map(script), |_, _| {});
     let frame = seen(&draw(&board, NOW, None, LARGE, 0, Colour::Off));
     let lines: Vec<&str> = frame.lines().collect();
-    assert!(lines[6].contains("  boat       local "), "{frame}");
-    assert!(lines[7].contains("  no data    1.2ms "), "{frame}");
+    assert!(lines[6].contains("  boat        local "), "{frame}");
+    assert!(lines[7].contains("  no contact  1.2ms "), "{frame}");
     let [local, boat] = ["\nlocal 9 to fetch", "\nboat no contact"].map(|note| frame.find(note));
     assert!(local.is_some() && local < boat, "{frame}");
 }

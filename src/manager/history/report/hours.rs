@@ -7,6 +7,7 @@ use crate::base::time_zone::Date;
 use crate::manager::evaluate::site::QualitySummary;
 use crate::model::Wall;
 use crate::model::maintenance::Span;
+use crate::model::wording::NOT_MEASURED;
 
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
@@ -41,7 +42,7 @@ impl HourState {
             HourState::Poor => "poor line",
             HourState::Down => "outage",
             HourState::Lan => "LAN fault",
-            HourState::Unmeasured => "no data",
+            HourState::Unmeasured => NOT_MEASURED,
         }
     }
 

@@ -49,7 +49,7 @@ impl UnobservedCause {
     /// Describes the cause in words that a customer understands too.
     pub(super) fn description(self) -> &'static str {
         match self {
-            UnobservedCause::Line => "line or local network down",
+            UnobservedCause::Line => "internet or local network down",
             UnobservedCause::Host => "monitoring device off",
             UnobservedCause::Agent => "monitoring not running",
             UnobservedCause::Dependency => "something that it depends on was down",

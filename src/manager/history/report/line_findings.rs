@@ -20,8 +20,8 @@ const DAY_MS: u64 = 86_400_000;
 
 pub(super) const METHOD: &str = "How this was measured: a device at the site times round trips to \
     public hosts, and to the site's own router. Latency is the median for the nearest public host, \
-    averaged over time, and loss counts only what those hosts share. The line is down while the \
-    internet can't be reached although the local network works. By default, it is poor (degraded) \
+    averaged over time, and loss counts only what those hosts share. An outage is time in which the \
+    internet can't be reached although the local network works. By default, it is poor \
     with a loss of about 3%, with repeated drop-outs, or with a latency above both twice the usual \
     value and that value plus 100ms. Heavy use of the line can raise its latency too. Uptime is the \
     share of the measured time in which the line worked. The site's other outages don't count.";
@@ -42,7 +42,7 @@ pub(super) struct LineFindings<'r> {
     others: Vec<SiteIncident<'r>>,
 }
 
-/// The quality during one kind of time, such as while the line was poor.
+/// The quality during one kind of time, such as while the internet was poor.
 pub(super) struct Phase {
     key: &'static str,
     label: &'static str,
@@ -125,7 +125,7 @@ impl<'r> LineFindings<'r> {
             (None, None) if self.site.quality.is_none() => "never down".to_string(),
             (None, None) => "neither down nor poor".to_string(),
         };
-        let mut text = format!("In {measured} of measurements, the line was {verdict}.");
+        let mut text = format!("In {measured} of measurements, the internet was {verdict}.");
         text.extend(self.describe_unanswered());
         if let Some(outage) = worst(&self.outages) {
             let times =
@@ -142,7 +142,7 @@ impl<'r> LineFindings<'r> {
         let longest = time.iter().max_by_key(|span| span.until.since(span.from))?;
         let subject = if time.iter().count() == 1 { "That" } else { "The longest such time" };
         Some(format!(
-            " For another {}, no public host answered, so the line may have been down. {subject} began {}.",
+            " For another {}, no public host answered, so the internet may have been down. {subject} began {}.",
             format_spaced_length(time.total_ms()),
             self.report.describe_moment(longest.from)
         ))
@@ -174,7 +174,7 @@ impl<'r> LineFindings<'r> {
         let times = self.describe_times(period.from, ms, has_ended);
         let mut text = format!(" The worst poor period {times}, with {}.", extents.join(" and "));
         if self.down.overlap_ms(period.from, period.until) > 0 {
-            text += " That length leaves out the time in which the line was down.";
+            text += " That length leaves out the time in which the internet was down.";
             if incidents.clone().any(|incident| incident.symptom() == Some(Symptom::DropOuts)) {
                 text += " The drop-outs include the short outages.";
             }
@@ -187,7 +187,7 @@ impl<'r> LineFindings<'r> {
         self.poor.overlap_ms(from, until)
     }
 
-    /// Returns the quality while the line was poor. Incidents of loss count with their own figures,
+    /// Returns the quality while the internet was poor. Incidents of loss count with their own figures,
     /// because the minutes in the records begin and end at other times.
     fn quality_while_poor(&self) -> QualitySummary {
         let samples = &self.report.samples;
@@ -230,15 +230,15 @@ impl<'r> LineFindings<'r> {
                     in_ms(gateway.p50_us),
                     gateway.loss().short_percent().unwrap_or_default()
                 ),
-                None => "There are no figures for the LAN while the line was poor.".to_string(),
+                None => "There are no figures for the LAN while the internet was poor.".to_string(),
             });
         }
         let answered = "The LAN worked and the router answered during";
         sentences.extend(match (self.outages_with_router(), self.outages.len()) {
             (_, 0) => None,
-            (0, _) => {
-                Some("It is not known whether the router answered while the line was down.".into())
-            }
+            (0, _) => Some(
+                "It is not known whether the router answered while the internet was down.".into(),
+            ),
             (_, 1) => Some(format!("{answered} the outage.")),
             (count, all) if count == all => Some(format!("{answered} every outage.")),
             (count, all) => Some(format!("{answered} at least {count} of the {all} outages.")),
@@ -276,7 +276,7 @@ impl<'r> LineFindings<'r> {
         let mut phases = Vec::new();
         let during = |time: &Spans| self.report.samples.during(time.iter());
         for (key, label, time, quality) in [
-            ("while_poor", "While the line was poor", &self.poor, self.quality_while_poor()),
+            ("while_poor", "While the internet was poor", &self.poor, self.quality_while_poor()),
             ("during_lan_faults", "During faults of the LAN", &self.inside, during(&self.inside)),
             ("otherwise", "At other times", &rest, during(&rest)),
         ] {

@@ -64,7 +64,7 @@ impl Report {
         let mut entries = Vec::new();
         for part in self.outage_parts().into_iter().flatten() {
             let is_end_unknown = part.row.totals(last_moment).unobserved_ms > 0;
-            let no_end = if is_end_unknown { "end not observed" } else { self.describe_no_end() };
+            let no_end = if is_end_unknown { "end not measured" } else { self.describe_no_end() };
             let span = Span { from: part.from, until: self.until };
             let cause = describe_failure(part.outage.cause.as_ref());
             let names = vec![part.row.target.name.as_str()];

@@ -214,6 +214,7 @@ pub(crate) fn build(
     let report = |target| target_report(&accountant, target);
     let mut targets: Vec<TargetReport> = listed.chain(removed).filter_map(report).collect();
     make_names_unique(&mut targets);
+    part::mark_optional(&mut targets, fleet);
     let parts = || targets.iter().flat_map(|target| &target.parts);
     let groups = totals(parts().filter_map(|part| Some((part.group.as_ref()?, &part.stats))));
     let selected = groups.iter().map(|(group, _)| group).filter(|group| selection.has_group(group));

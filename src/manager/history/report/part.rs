@@ -8,7 +8,7 @@ use super::ledger::TimeTotals;
 use super::{Report, ReportStats, TargetReport, statistics};
 use crate::base::sort::CompactSort;
 use crate::manager::history::window::Outage;
-use crate::model::config::{CatalogueTarget, Selection};
+use crate::model::config::{CatalogueTarget, Fleet, Selection};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{Goal, Name, TargetGoal, Wall};
@@ -26,6 +26,8 @@ pub(super) struct TargetPart {
     pub is_pending: bool,
     /// The part of the unobserved time whose results are lost for good.
     pub lost_ms: u64,
+    /// Whether the target is still in this group, and has `alerts=false`.
+    pub may_be_off: bool,
 }
 
 /// A part together with its target: one row of a table.
@@ -78,6 +80,7 @@ pub(super) fn split(
             is_pending: !accountant.pending_agents(&target.label, &existed).is_empty(),
             lost_ms: accountant.lost_ms(target, &existed),
             group: group.cloned(),
+            may_be_off: false,
             tags: known.tags_in(group, window.until.max(catalogue.started())).to_vec(),
             existed,
             stats,
@@ -88,6 +91,25 @@ pub(super) fn split(
         });
     }
     parts
+}
+
+/// Marks the parts of the targets that may be off. That setting has no history, so the current one counts.
+pub(super) fn mark_optional(targets: &mut [TargetReport], fleet: &Fleet) {
+    let optional = fleet.targets.iter().filter(|target| target.has_alerts_off);
+    let groups: HashMap<_, _> = optional.map(|target| target.name_and_group()).collect();
+    for target in targets {
+        for part in &mut target.parts {
+            part.may_be_off = groups.get(&target.label) == Some(&part.group.as_ref());
+        }
+    }
+}
+
+pub(super) fn sum_of(rows: &[Row<'_>]) -> ReportStats {
+    let mut total = ReportStats::default();
+    for row in rows {
+        total.merge(&row.part.stats);
+    }
+    total
 }
 
 impl TargetReport {
@@ -132,6 +154,18 @@ impl Row<'_> {
 impl Report {
     pub(super) fn rows(&self) -> impl Iterator<Item = Row<'_>> {
         self.targets.iter().flat_map(TargetReport::rows)
+    }
+
+    /// Returns the rows of the targets that must be on, unless those are all or none.
+    pub(super) fn required_rows(&self) -> Option<Vec<Row<'_>>> {
+        let rows = Vec::from_iter(self.rows().filter(|row| !row.part.may_be_off));
+        (1..self.rows().count()).contains(&rows.len()).then_some(rows)
+    }
+
+    /// Lists the targets that may be off.
+    pub(super) fn list_optional(&self) -> String {
+        let rows = self.rows().filter(|row| row.part.may_be_off);
+        self.list_targets(rows.map(|row| row.target.name.as_str()))
     }
 
     /// Returns the parts of each outage, in the order of [`Report::outages`]. An outage has several

@@ -11,11 +11,10 @@ use super::ledger::LISTED_MIN_MS;
 use super::wording::sender_lines;
 use super::{Audience, Replayed, Report, ReportRequest};
 use crate::base::error::Result;
-use crate::base::units::millis;
 use crate::manager::evaluate::site::SiteContext;
 use crate::manager::history::scope::{Scope, agents_of_site};
 use crate::manager::history::sites::SiteReport;
-use crate::manager::history::uptime::{DownSpan, Uptime};
+use crate::manager::history::uptime::Uptime;
 use crate::model::Name;
 use crate::model::config::{Fleet, Selection};
 use crate::model::maintenance::Span;
@@ -62,23 +61,9 @@ pub(crate) fn build(
 }
 
 impl Report {
-    /// Returns the uptime and the outages of `site`. For its provider, they are those of the line alone,
-    /// which was not observed during other outages, or while it couldn't be tested.
+    /// Returns the uptime and the outages of `site`. For its provider, they are those of the line alone.
     pub(super) fn site_uptime(&self, site: &SiteReport) -> Uptime {
-        let mut uptime = Uptime { known_ms: site.uptime.known_ms, ..Uptime::default() };
-        if self.is_for_provider() {
-            uptime.known_ms -= site.unmeasured.total_ms();
-        }
-        for outage in &site.outages {
-            let ms = millis(outage.length());
-            if self.is_for_provider() && !outage.is_of_line() {
-                uptime.known_ms -= ms;
-            } else {
-                uptime.down_ms += ms;
-                uptime.outages.push(DownSpan { from: outage.from, until: site.end_of(outage), ms });
-            }
-        }
-        uptime
+        if self.is_for_provider() { site.line_uptime() } else { site.uptime_counting(|_| true) }
     }
 }
 

@@ -8,7 +8,7 @@ use super::hours::{grid, grid_text};
 use super::ledger::LISTED_MIN_MS;
 use super::line_findings::{LineFindings, METHOD};
 use super::lists::Entry;
-use super::part::Row;
+use super::part::{Row, sum_of};
 use super::wording::describe_no_incident;
 use super::{Audience, Report, ReportStats, UnobservedRule};
 use crate::base::sort::CompactSort;
@@ -54,6 +54,7 @@ impl Report {
         }
 
         out.extend(findings.map(|findings| evidence_tables(&findings, width)));
+        out.extend(self.describe_required_uptime().map(|text| format!("\n{}\n", escape(&text))));
         out.extend(self.describe_site_trouble().map(|text| format!("\n{}\n", escape(&text))));
         let folded = self.without_short_lived();
         let listed = folded.as_ref().map_or(self, |(report, _)| report);
@@ -112,6 +113,16 @@ impl Report {
             pluralize(self.outages.len() - report.outages.len(), "outage")
         );
         Some((report, sentence))
+    }
+
+    /// Gives the uptime without and with the targets that may be off, if there are both kinds.
+    fn describe_required_uptime(&self) -> Option<String> {
+        let [required, all] = [self.required_rows()?, self.rows().collect()]
+            .map(|rows| percent_text(self.uptime_of(&sum_of(&rows)), None));
+        Some(format!(
+            "Uptime {required} for the targets that must be on. Including what may be off ({}): {all}.",
+            self.list_optional()
+        ))
     }
 
     fn label(&self, row: Row<'_>) -> String {
@@ -291,7 +302,13 @@ impl Report {
             ]);
         }
         let titles = ["SITE", "UPTIME", "OUTAGES", "LONGEST", "LATENCY", "JITTER", "PACKET LOSS"];
-        fitted_table(titles, rows, &["JITTER"], width)
+        let mut out = fitted_table(titles, rows, &["JITTER"], width);
+        let mut outages = self.sites.iter().flat_map(|site| &site.outages);
+        if !self.is_for_provider() && outages.any(|outage| !outage.is_of_line()) {
+            out +=
+                "\nA site's uptime counts outages of its internet, its LAN and its monitoring.\n";
+        }
+        out
     }
 
     /// Formats a section for each site at which something happened, and for the provider's site.

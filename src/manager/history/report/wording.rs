@@ -175,7 +175,8 @@ impl Report {
     pub(super) fn caveats(&self) -> Vec<String> {
         let mut caveats = self.describe_revisions();
         if self.request.unobserved == UnobservedRule::Down && !self.is_for_provider() {
-            caveats.push("Unobserved time counts as downtime in this report.".to_string());
+            caveats
+                .push("Time that was not measured counts as downtime in this report.".to_string());
         }
         caveats.extend(self.describe_partial_coverage());
         for (agent, from) in &self.deleted {
@@ -341,13 +342,9 @@ fn plain_label(kind: IncidentKind) -> &'static str {
             SiteCause::Host => "monitoring device off",
             SiteCause::Agent => "monitoring not running",
             SiteCause::Lan => "local network down",
-            SiteCause::Line if outage.is_router_down() => kind.label(),
-            SiteCause::Line => "internet line down",
+            SiteCause::Line => kind.label(),
             SiteCause::Unknown => "no contact with the site",
         },
-        IncidentKind::Degraded(condition, _) if condition.place == LossPlace::Line => {
-            "internet line unstable"
-        }
         IncidentKind::Degraded(..)
         | IncidentKind::Backup
         | IncidentKind::Unresolved

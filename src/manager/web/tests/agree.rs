@@ -225,7 +225,7 @@ fn every_figure_has_one_value_in_all_formats_and_on_the_pages() {
                 "web 99.995 % missed 87.811 % 1m49s 45ms 90.00 %",
                 "web 13m10s 1m49s - 1m40s monitoring not running 1m40s",
                 "shop 99.58 % 1 3s",
-                "line down once (3s)",
+                "internet down once (3s)",
             ],
         ),
         (
@@ -241,7 +241,7 @@ fn every_figure_has_one_value_in_all_formats_and_on_the_pages() {
         ("/api/v1/targets/web", &["\"uptime\":0.878111,", target[1]]),
         ("/api/v1/outages", &["\"duration_ms\":109700"]),
         ("/target/web", &["87.81% 1 min 49 s down", "UTC 1 min 49 s connection refused"]),
-        ("/site/attic", &["99.58% 3 s down", "UTC 3 s line down"]),
+        ("/site/attic", &["99.58% 3 s down", "UTC 3 s internet down"]),
         ("/feed.atom", &["was down for 1 min 49 s"]),
     ];
     for (path, figures) in expected {

@@ -79,7 +79,7 @@ fn the_order_is_one_over_all_pages_and_counts_only_what_may_be_seen() {
     let trends = Trends::of(&core);
     for (access, heading, groups) in [
         (Access::of_test(), "1 of 260 targets is down", "bcdea"),
-        (Access::of_test_for_all(), "1 of 250 targets has no data", "cdeab"),
+        (Access::of_test_for_all(), "1 of 250 targets is not measured", "cdeab"),
     ] {
         let web = Arc::new(Web::new(&core, Arc::clone(&trends), access.into()));
         let (names, is_public) = (web.names(None), web.access.is_public);

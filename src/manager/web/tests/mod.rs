@@ -4,6 +4,7 @@ mod agree;
 mod alerts;
 mod canary;
 mod golden;
+mod houses;
 mod many;
 mod paging;
 mod scenes;
@@ -22,11 +23,19 @@ use crate::manager::silences::Muted;
 use crate::manager::store::replay::tests::made::{NOW, ago, result};
 use crate::model::config::{KeyRule, parse_fleet};
 use crate::model::record::{Body, Record};
+use crate::model::wording::assert_plain;
 use crate::model::{Certificate, Epoch, Mono, Tls};
 use crate::sys::clock::simulated as time;
 use crate::sys::files;
 
 const S: u64 = 1_000;
+
+/// Returns the words that a reader sees in a page or a part of one.
+fn visible_text(html: &str) -> String {
+    let parts = html.split('<').filter(|part| !part.starts_with("style>"));
+    let parts = parts.take_while(|part| !part.starts_with("script>"));
+    Vec::from_iter(parts.filter_map(|part| Some(part.split_once('>')?.1))).join(" ")
+}
 
 /// A page about targets `t0`, `t1` … in one group, probed every so many seconds, each with the seconds since
 /// when it fails, if it does. All were up before. The first is the anchor, and has a certificate that ends in
@@ -122,7 +131,7 @@ fn a_connected_agent_without_a_network_is_told_apart_from_those_that_are_away() 
         let away =
             |name: &str| AgentStatus { title: name.to_string(), link: None, ..offline.clone() };
         let text = describe_unavailable_agents([away("a"), offline.clone(), away("b")].iter());
-        assert_eq!(text.unwrap(), "attic has lost its network; no contact with a, b");
+        assert_eq!(text.unwrap(), "internet at attic is down; no contact with a, b");
     });
 }
 
@@ -221,7 +230,7 @@ fn many_outages_are_listed_by_name_instead_of_in_a_table() {
 fn a_chart_ends_with_the_latest_answer_however_long_the_interval_is() {
     let page = page("/target/t0", 300, &[None, None]);
     let (label, _) = page.split_once("</text></svg>").expect("a chart with a label");
-    assert!(label.ends_with(">attic 1.0"), "{label}");
+    assert!(label.ends_with(">1.0 ms"), "{label}");
 }
 
 #[test]
@@ -243,13 +252,14 @@ fn without_results_the_heading_has_the_cause() {
     };
     let (all, one) = ([Some(60); 4], [None, None, None, Some(60)]);
     for (failing, connected, heading) in [
-        (all, true, "attic has lost its network"),
+        (all, true, "Internet at attic is down"),
         (all, false, "No contact with attic"),
         (one, true, "1 of 4 targets is down"),
     ] {
         let page = page_of("", "/", 10, &failing, link(connected));
         assert!(page.contains(&format!("<title>{heading} · ")), "{heading}: {page}");
-        let counts = page.contains(">4 no data</a>");
+        let counts =
+            page.contains(if connected { ">4 unreachable</a>" } else { ">4 not measured</a>" });
         assert_eq!(counts, failing == all, "{heading}: {page}");
     }
 }
@@ -263,7 +273,7 @@ fn events_say_what_is_back() {
         ..LinkState::default()
     };
     for (failing, before, text) in [
-        (Some(60), link(true, "", 300), "had no network for 53 s"),
+        (Some(60), link(true, "", 300), "had its internet or LAN down for 53 s"),
         (None, link(false, "", 300), "had no contact for 4 min"),
         (None, link(true, "disk full", 300), "did not work properly for 50 s"),
     ] {

@@ -262,6 +262,7 @@ impl Scene {
                 format!("{}{}.html", self.label, path.trim_end_matches('/').replace('/', "-"));
             std::fs::write(Path::new(&dir).join(name), &page).unwrap();
         }
+        assert_plain(&visible_text(&page));
         part(&page, "<main>", "</main>").to_string()
     }
 }
@@ -318,18 +319,15 @@ fn a_site_that_is_away_is_named_once_and_its_bars_turn_grey() {
     let [x, width] = [x, width].map(|number| number.parse::<u64>().unwrap());
     // Each bar of 12 pixels covers 48 minutes.
     assert_eq!((x + width, (11..=13).contains(&(width / 12))), (360, true), "{row}");
-    assert_has(&scene.page("/target/nas"), &["nas has no data", "no contact with pi"]);
+    assert_has(&scene.page("/target/nas"), &["nas is not measured", "no contact with pi"]);
 }
 
 #[test]
 fn a_degraded_line_is_the_headline_while_all_targets_are_up() {
     let _time = time::start(1);
     let scene = Scene::new(home, 72, Situation::Degraded);
-    assert_has(
-        &scene.page("/"),
-        &["class=\"v slow\"", "The line of pi is degraded", "packet loss"],
-    );
-    assert_has(&scene.page("/site/pi"), &["The line of pi is degraded"]);
+    assert_has(&scene.page("/"), &["class=\"v slow\"", "Internet at pi is poor", "packet loss"]);
+    assert_has(&scene.page("/site/pi"), &["Internet at pi is poor"]);
 }
 
 #[test]
@@ -349,7 +347,7 @@ fn a_heartbeat_has_a_bar_for_each_run() {
 fn a_muted_target_folds_nothing() {
     let _time = time::start(1);
     let page = Scene::new(home, 72, Situation::Muted).page("/");
-    assert_has(&page, &["13 targets are up", "1 muted", "Down, silenced"]);
+    assert_has(&page, &["13 targets are up", "1 silenced", "Down, silenced"]);
     assert!(!page.contains("<details"), "{page}");
 }
 
@@ -374,7 +372,7 @@ fn a_company_opens_only_the_groups_with_a_problem() {
         (Situation::Well, "All 122 targets are up", 0),
         (Situation::Outage, "1 <i>of 122 targets</i> is down", 0),
         (Situation::Away, "No contact with shop-01", 1),
-        (Situation::Degraded, "The line of shop-01 is degraded", 0),
+        (Situation::Degraded, "Internet at shop-01 is poor", 0),
         (Situation::MissedBackup, "1 <i>of 122 targets</i> is down", 0),
         (Situation::Muted, "121 targets are up", 0),
     ] {

@@ -63,9 +63,13 @@ fn only_the_full_page_shows_sites() {
     let dir = tempfile::tempdir().unwrap();
     let web = after_a_power_cut(dir.path());
     let page = ask(&web, "/");
-    for text in ["Site outages", "host off for 5 min", "<span>70.00%"] {
+    for text in ["Site outages", "host off for 5 min"] {
         assert!(page.contains(text), "{text}: {page}");
     }
+    // A host that is off lowers the uptime of the site, but not that of its internet.
+    assert!(!page.contains("70.00%"), "{page}");
+    let site = visible_text(&ask(&web, "/site/north-pi"));
+    assert!(site.contains("Site uptime") && site.contains("70.00%"), "{site}");
 
     let request = Request::parse(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
     for group in ["north", "south"] {
@@ -155,7 +159,7 @@ fn the_page_and_the_reports_give_the_same_account_of_a_line() {
             "; the path ends after hop 2, 198.51.100.1",
             "path: 1 192.168.1.1, 2 198.51.100.1",
             "on the backup line",
-            "line degraded: 20% packet loss",
+            "internet poor: 20% packet loss",
             "198.51.100.2",
             "192.0.2.2",
             "4711",
@@ -169,6 +173,10 @@ fn the_page_and_the_reports_give_the_same_account_of_a_line() {
     for text in ["<rect class=\"down\"", "<rect class=\"muted\"", "scale to 30%</text>", ">18 ms<"]
     {
         assert!(page.contains(text), "{text}: {page}");
+    }
+    assert!(ask(&web, "/").contains("<span>90.00%"));
+    for path in ["/site/north-pi", "/report?since=1h&target=agent:north-pi"] {
+        assert_plain(&visible_text(&ask(&web, path)));
     }
     assert!(ask(&web, "/").contains("href=\"site/north-pi\""));
     assert!(!ask(&web, "/site/south-pi").contains("198.51"));

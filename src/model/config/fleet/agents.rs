@@ -148,11 +148,11 @@ impl Entry for FleetAgent {
 
         keys.describe("the file that contains the link's key; not needed for an invited agent");
         keys.path("key_file", &mut self.key_file);
-        keys.describe("targets that should always respond; while all are down, the agent's uplink is considered down");
+        keys.describe("targets that should always respond; while all are down, the site's internet counts as down");
         keys.string_list("anchors", &mut self.anchors, NAMES_MAX, "a name in quotes");
         keys.describe("the shortest outage of the site that is announced");
         keys.duration("outage_after", &mut self.outage_after, Duration::ZERO..=OUTAGE_AFTER_MAX);
-        keys.describe("the percentage of lost packets at which the line is degraded, instead of 3 (mild) and 10 (severe); 0 turns off the default rules for loss, drop-outs and latency");
+        keys.describe("the percentage of lost packets at which the internet is poor, instead of 3 (mild) and 10 (severe); 0 turns off the default rules for loss, drop-outs and latency");
         keys.number("line_loss", &mut self.line_loss, 0..=100);
         keys.describe(
             "the networks of the main line; outside them, the site is on its backup line",
@@ -162,7 +162,7 @@ impl Entry for FleetAgent {
         keys.validated_string("note", &mut self.note, "text in quotes", check_note);
         keys.comment(&mut self.comment);
         // The menu numbers the keys, so new ones go last.
-        keys.describe("the latency above which the line is degraded, instead of a learned limit; 0 means never");
+        keys.describe("the latency above which the internet is poor, instead of a learned limit; 0 means never");
         keys.duration_or_zero("line_latency", &mut self.line_latency, LINE_LATENCY_MAX);
         urgent_key(keys, &mut self.urgent);
     }
@@ -223,18 +223,25 @@ impl Fleet {
 
 /// Returns whether a target may respond without the line, judging by its address or its domain.
 fn is_within_site(target: &FleetTarget, fleet: &Fleet) -> bool {
-    const LOCAL_DOMAINS: [&str; 6] =
-        [".lan", ".local", ".home", ".home.arpa", ".internal", ".fritz.box"];
-
     if target.effective_settings(fleet.defaults.settings).needs_line == Some(true) {
         return false;
     }
     if let Some(address) = target.address.literal() {
         return !AddressScope::is_public(address.ip());
     }
-    let name = format!(".{}", target.address.host).to_ascii_lowercase();
-    let name = name.trim_end_matches('.');
-    name.rfind('.') == Some(0) || LOCAL_DOMAINS.iter().any(|domain| name.ends_with(domain))
+    target.has_local_name()
+}
+
+impl FleetTarget {
+    /// Returns whether the target's host name has no domain, or one that is used in LANs.
+    pub(crate) fn has_local_name(&self) -> bool {
+        const LOCAL_DOMAINS: [&str; 6] =
+            [".lan", ".local", ".home", ".home.arpa", ".internal", ".fritz.box"];
+
+        let name = format!(".{}", self.address.host).to_ascii_lowercase();
+        let name = name.trim_end_matches('.');
+        name.rfind('.') == Some(0) || LOCAL_DOMAINS.iter().any(|domain| name.ends_with(domain))
+    }
 }
 
 #[cfg(test)]

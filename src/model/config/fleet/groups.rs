@@ -539,7 +539,7 @@ impl Fleet {
         let find_agent = |name: &str| self.all_agents().find(|agent| agent.name.as_str() == name);
         if find_agent(pattern).is_some() {
             return format!(
-                "no target is named {pattern}, but an agent is: to mute it, silence {AGENT}{pattern} or its group; to remove it for good, run {}",
+                "no target is named {pattern}, but an agent is: to stop its alerts, silence {AGENT}{pattern} or its group; to remove it for good, run {}",
                 hint::manager(&format!("revoke {pattern}"))
             );
         }

@@ -109,7 +109,7 @@ pub(super) fn check_heartbeats(fleet: &Fleet, problems: &mut Problems) {
         for (agent_index, agent) in fleet.agents.iter().enumerate() {
             if let Some(position) = agent.anchors.iter().position(|anchor| anchor == name) {
                 problems.report(format_args!("agents[{agent_index}].anchors[{position}]"), || {
-                    "a heartbeat says nothing about the uplink; choose a probed target".to_string()
+                    "a heartbeat says nothing about the line; choose a probed target".to_string()
                 });
             }
         }

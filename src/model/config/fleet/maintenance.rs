@@ -28,7 +28,7 @@ impl Default for Maintenance {
 impl Entry for Maintenance {
     fn keys(&mut self, keys: &mut Keys<'_, '_>) {
         keys.require(&["targets"]);
-        keys.describe("the targets to mute: names or patterns");
+        keys.describe("the targets to silence: names or patterns");
         keys.string_list("targets", &mut self.targets, PATTERNS_MAX, TARGETS_EXPECTED);
 
         let mut from = self.weekly.is_none().then_some(self.span.from);

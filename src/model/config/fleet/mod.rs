@@ -123,7 +123,7 @@ impl Entry for Fleet {
         keys.entries("groups", &mut self.groups, AGENTS_MAX);
         keys.describe("what to probe. Shorthand: `\"NAME HOST:PORT\"`, `\"HOST:PORT\"`, or a URL");
         keys.entries("targets", &mut self.targets, TARGETS_MAX);
-        keys.describe("windows in which targets are muted");
+        keys.describe("windows in which targets are silenced");
         keys.entries("maintenance", &mut self.maintenance, MAINTENANCE_MAX);
         keys.describe("the receivers of alerts");
         keys.entries("alerts", &mut self.alerts, ALERTS_MAX);

@@ -108,7 +108,7 @@ impl Entry for FleetTarget {
             self.exchange.keys(keys);
             answer_key(keys, &mut self.kind);
             self.settings.visit_rule_keys(keys);
-            keys.describe("whether its failures are excused while the agent's line is down");
+            keys.describe("whether its failures are excused while the site's internet is down");
             keys.flag("needs_line", &mut self.settings.needs_line);
         }
         keys.describe(

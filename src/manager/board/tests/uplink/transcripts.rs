@@ -26,6 +26,7 @@ use crate::model::alert::Notification;
 use crate::model::config::edit::Setting;
 use crate::model::line::{LineAddresses, LineEvidence, LineQuality, LineStatus, LossPlace};
 use crate::model::symptom::{Grade, LineCondition, Symptom, SymptomRecord};
+use crate::model::wording::Status;
 use crate::model::wording::assert_plain;
 use crate::model::{
     Certificate, Doubt, Failure, FailureKind, PathEvidence, PathFault, PathState, Router,
@@ -522,7 +523,10 @@ impl Estate {
             );
         }
         for target in snapshot.targets().iter().filter(|target| target.needs_attention()) {
-            let status = format!("{:?}", target.status()).to_lowercase();
+            let status = match target.status() {
+                Status::NotMeasured | Status::Unreachable => target.state.to_string(),
+                status => status.to_string(),
+            };
             let partly = if target.is_partly_down { "partly " } else { "" };
             parts.push(format!("{} {partly}{status}", target.name));
         }

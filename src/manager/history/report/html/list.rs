@@ -30,7 +30,8 @@ impl Report {
         let has_uncounted_time = outages.iter().any(|entry| {
             entry.from.0 + entry.ms + LISTED_MIN_MS <= entry.until.unwrap_or(self.until).0
         });
-        let uncounted = "An outage's length leaves out excluded maintenance and unobserved time.";
+        let uncounted =
+            "An outage's length leaves out excluded maintenance and time that was not measured.";
         for (title, introduction, noun, entries) in [
             ("Outages", if has_uncounted_time { uncounted } else { "" }, "outage", outages),
             (
@@ -41,7 +42,7 @@ impl Report {
             ),
             ("Maintenance", "", "period", self.maintenance_entries(format_spaced_length)),
             (
-                "Unobserved time",
+                "Time not measured",
                 "In these periods, it is not known whether the targets were up.",
                 "gap",
                 self.gap_entries(),

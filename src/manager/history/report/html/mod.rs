@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 
 use super::goal::{Verdict, uptime_digits};
 use super::line_findings::METHOD;
-use super::part::Row;
+use super::part::{Row, sum_of};
 use super::{Report, ReportStats, UnobservedRule};
 use crate::base::html::{Html, ToHtml, element, html};
 use crate::base::units::{format_count, format_spaced_length, pluralize};
@@ -73,7 +73,7 @@ impl Report {
             _ if self.is_for_provider() => METHOD,
             UnobservedRule::Ignore => {
                 "Uptime is the share of the observed time in which a target was up. Excluded \
-                 maintenance and unobserved time count neither as up nor as down."
+                 maintenance and time that was not measured count neither as up nor as down."
             }
             UnobservedRule::Down => {
                 "Uptime is the share of the time in which a target was known to be up. Excluded \
@@ -84,19 +84,21 @@ impl Report {
 
     /// Formats the headline statistics, followed by any caveats.
     fn summary_html(&self) -> Html {
-        let rows: Vec<Row<'_>> = self.rows().collect();
+        let required = self.required_rows();
+        let which = if required.is_some() { " that must be on" } else { "" };
+        let rows = required.unwrap_or_else(|| self.rows().collect());
         let total = sum_of(&rows);
 
         let target_count = count_targets(&rows);
         let targets = pluralize(target_count, "target");
         let with_outages = rows.iter().filter(|row| row.part.stats.time.down_ms > 0);
         let outages_note = match count_targets(with_outages) {
-            0 => "on any target".to_string(),
+            0 => format!("on any target{which}"),
             count => format!("on {} of {targets}", format_count(count as u64)),
         };
         let (uptime_note, sum_note) = match target_count {
-            0 | 1 => (format!("of {targets}"), "in total".to_string()),
-            _ => (format!("average of {targets}"), format!("sum of {targets}")),
+            0 | 1 => (format!("of {targets}{which}"), "in total".to_string()),
+            _ => (format!("average of {targets}{which}"), format!("sum of {targets}")),
         };
         let goal = rows.iter().find_map(|row| row.part.goal);
 
@@ -132,13 +134,27 @@ impl Report {
         Some(figure(label.as_deref().unwrap_or("Goals"), word, &note))
     }
 
+    /// Formats the figures of all targets, if the headline leaves out those that may be off.
+    fn overall_note(&self) -> Option<Html> {
+        self.required_rows()?;
+        let total = sum_of(&Vec::from_iter(self.rows()));
+        Some(html!(
+            "<li>Including what may be off ({}): uptime {}, {}, {} downtime.</li>",
+            self.list_optional(),
+            self.uptime_html(&total, None),
+            pluralize(total.uptime.outages.len(), "outage"),
+            length_or(total.time.down_ms, "no")
+        ))
+    }
+
     /// Formats the caveats.
     fn notes_html(&self) -> Html {
         let finality = self.describe_finality();
         let class = if self.is_final() && !self.has_lost_results { "final" } else { "open" };
         let sites = self.describe_site_trouble().map(|text| element("li class=\"open\"", text));
-        let mut notes =
-            sites.unwrap_or_default() + html!("<li class=\"{}\">{}</li>", class, finality);
+        let mut notes = self.overall_note().unwrap_or_default()
+            + sites.unwrap_or_default()
+            + html!("<li class=\"{}\">{}</li>", class, finality);
         if self.targets.iter().any(|target| target.all.excluded_afterwards_ms > 0) {
             notes += html!(
                 "<li class=\"late\">Figures marked {} leave out maintenance that was \
@@ -146,7 +162,8 @@ impl Report {
                 LATE_MARK
             );
         }
-        let exempt = self.rows().filter(|row| self.is_exempt(*row));
+        let counted = self.required_rows().unwrap_or_else(|| self.rows().collect());
+        let exempt = counted.into_iter().filter(|row| self.is_exempt(*row));
         let names = self.list_targets(exempt.map(|row| row.target.name.as_str()));
         if !names.is_empty() {
             let text = format!("Counted in the figures above, but not towards the goal: {names}.");
@@ -167,14 +184,6 @@ impl Report {
 /// Returns the content of a cell that has no value.
 fn dash() -> Html {
     html!("<i>–</i>")
-}
-
-fn sum_of(rows: &[Row<'_>]) -> ReportStats {
-    let mut total = ReportStats::default();
-    for row in rows {
-        total.merge(&row.part.stats);
-    }
-    total
 }
 
 fn count_targets<'a, 'r: 'a>(rows: impl IntoIterator<Item = &'a Row<'r>>) -> usize {

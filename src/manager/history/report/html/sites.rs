@@ -26,9 +26,9 @@ impl Report {
             let note = format!("{} in total", format_spaced_length(down_ms));
             figure(LABEL, element("span class=\"missed\"", format_count(count as u64)), &note)
         } else if self.sites.iter().all(|site| site.working.is_empty()) {
-            figure(LABEL, dash(), "line not measured")
+            figure(LABEL, dash(), "internet not measured")
         } else {
-            figure(LABEL, count, "line, LAN or power")
+            figure(LABEL, count, "internet, LAN or power")
         })
     }
 
@@ -62,7 +62,7 @@ impl Report {
         ];
         let table = table("sites", &titles, rows);
         let text = "A site is down while its internet line, its local network or its monitoring is. \
-             A target that could not be checked then counts as unobserved.";
+             A target that could not be checked then counts as not measured.";
         section("Sites", intro(text) + table) + sections
     }
 

@@ -67,8 +67,8 @@ impl Bar {
             Bar::Outage => "outage",
             Bar::Down => "down a tenth of the day or more",
             Bar::Maintenance => "maintenance",
-            Bar::PartlyUnobserved => "partly unobserved",
-            Bar::Unobserved => "unobserved",
+            Bar::PartlyUnobserved => "partly measured",
+            Bar::Unobserved => "not measured",
         }
     }
 }

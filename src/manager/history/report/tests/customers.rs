@@ -6,6 +6,7 @@ use crate::base::time_zone::Month;
 use crate::base::units::format_utc;
 use crate::manager::history::report::customer::customer_selection;
 use crate::model::FailureKind;
+use crate::model::wording::assert_plain;
 
 /// The report's period, which has ended and been delivered.
 pub(super) const PERIOD: Span = Span { from: SINCE, until: Wall(NOW.0 - 200 * S) };
@@ -76,6 +77,10 @@ pub(super) fn words(report: &Report) -> String {
     let html = report.render(Format::Html);
     let (_, body) = html.split_once("<body>").unwrap();
     let texts = body.split('<').map(|part| part.split_once('>').map_or(part, |(_, text)| text));
+    // The headings of columns keep their words.
+    let prose = texts.clone().filter(|text| !["Degraded", "Unobserved"].contains(text));
+    assert_plain(&Vec::from_iter(prose).join(" | "));
+    assert_plain(&report.text().replace("UNOBSERVED", ""));
     texts.flat_map(str::split_whitespace).collect::<Vec<_>>().join(" ")
 }
 
@@ -400,6 +405,30 @@ fn html_does_not_deny_that_unobserved_time_counts_as_downtime() {
     report.audience = Audience::Customer;
     report.request.unobserved = UnobservedRule::Down;
     let text = words(&report);
-    assert_has(&text, &["A site is down while", "Unobserved time counts as downtime"]);
+    assert_has(&text, &["A site is down while", "not measured counts as downtime"]);
     assert!(!text.contains("not as down"), "{text}");
+}
+
+#[test]
+fn the_uptime_of_the_targets_that_must_be_on_comes_first() {
+    let data = probed(&[("till", |_| false), ("printer", |left| left > 600)]);
+    let report = |till: bool, printer: bool| {
+        let keys = format!(
+            r#""targets":[{{"name":"till","address":"w:80","group":"acme","alerts":{till}}},
+            {{"name":"printer","address":"w:81","group":"acme","alerts":{printer}}}]"#
+        );
+        customers(data.path(), &fleet_after(&[(2_000, keys)]), "group:acme")
+    };
+    let mixed = report(true, false);
+    assert_has(
+        &words(&mixed),
+        &["Uptime 100% of 1 target that must be on", "(printer): uptime 75.00%"],
+    );
+    assert_has(
+        &mixed.text(),
+        &["Uptime 100.00 % for the targets that must be on", "(printer): 75.00 %"],
+    );
+    for alike in [report(true, true), report(false, false)] {
+        assert_has(&words(&alike), &["Uptime 75.00% average of 2 targets Outages"]);
+    }
 }

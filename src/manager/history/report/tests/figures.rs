@@ -143,7 +143,7 @@ fn an_outage_is_ongoing_only_in_a_period_that_ends_now() {
     // Nobody knows whether an outage continued if the results stop in the middle of it.
     let data = tempfile::tempdir().unwrap();
     probe(&mut history(data.path(), 7, "attic"), 1_200, 500, false);
-    assert_has(&whole(data.path(), &fleet).text(), &["end not observed"]);
+    assert_has(&whole(data.path(), &fleet).text(), &["end not measured"]);
 }
 
 #[test]

@@ -86,7 +86,7 @@ fn assert_has(report: &Report, formats: &[Format], texts: &[&str]) {
 fn congested_evenings_are_summed_up_and_stand_at_their_local_hours() {
     let report = report(7, "<+02>-2", &|at| Some(evenings(at, LossPlace::Line)));
     let summary = [
-        "the line was poor 7 times, for 14 h in total, but never down",
+        "the internet was poor 7 times, for 14 h in total, but never down",
         "lasted 2 h, with 800ms latency instead of the usual 20ms",
     ];
     assert_has(&report, &[Format::Text, Format::Html, Format::Json], &summary);
@@ -104,7 +104,7 @@ fn congested_evenings_are_summed_up_and_stand_at_their_local_hours() {
 #[test]
 fn a_slow_lan_does_not_count_against_the_line() {
     let report = report(2, "UTC", &|at| Some(evenings(at, LossPlace::Lan)));
-    let texts = ["neither down nor poor", "not counted against the line: LAN degraded 2 times"];
+    let texts = ["neither down nor poor", "not counted against the line: LAN poor 2 times"];
     assert_has(&report, &[Format::Text, Format::Html], &texts);
     assert_has(&report, &[Format::Json], &[r#""poor_ms":0"#, r#""hours":[]"#]);
 }
@@ -146,9 +146,9 @@ fn a_congestion_counts_once_without_its_downtime_and_names_both_symptoms() {
     assert_has(
         &report,
         &[Format::Text],
-        &["line degraded once (1h59m, with packet loss and high latency)"],
+        &["internet poor once (1h59m, with packet loss and high latency)"],
     );
-    assert_eq!(report.render(Format::Csv).matches("line degraded").count(), 2);
+    assert_eq!(report.render(Format::Csv).matches("internet poor").count(), 2);
 }
 
 #[test]

@@ -8,6 +8,8 @@
 //! An `--until-up` silence of a group or a wildcard mutes only its *members*: the targets and sites
 //! that were failing when it began, each until it recovers.
 
+mod lan;
+
 use std::ops::Deref;
 use std::path::Path;
 use std::slice::from_ref;
@@ -28,6 +30,8 @@ use crate::model::maintenance::{
 use crate::model::stats::Spans;
 use crate::model::{Name, TargetAddress, Wall};
 use crate::sys::files::StateFile;
+
+pub(crate) use lan::{SiteGroups, Whereabouts};
 
 old_names!(in_manager_silences);
 
@@ -77,6 +81,10 @@ struct Silence {
     has_members: bool,
     /// The members, or `None` if the silence mutes all that its pattern matches.
     members: Option<Vec<Member>>,
+    /// The groups whose sites' LANs the silence covers too.
+    lan_groups: Vec<Name>,
+    /// The targets without a group in those LANs.
+    lan_targets: Vec<Pattern>,
 }
 
 /// A target or a site that was failing when a silence began.
@@ -140,7 +148,9 @@ impl Muted<'_> {
     pub(crate) fn planned_work(&self, target: TargetAndGroup<'_>, window: Span) -> Spans {
         let mut spans = self.maintenance(target, window, |_| true);
         for silence in self.others.iter().flat_map(|(silences, _)| &silences.silences) {
-            if silence.until_up.is_none() && any_matches(&silence.targets, target) {
+            let is_covered =
+                any_matches(&silence.targets, target) || any_matches(&silence.lan_targets, target);
+            if silence.until_up.is_none() && is_covered {
                 spans.extend(window.overlap(Span { from: silence.from, until: silence.until }));
             }
         }
@@ -186,7 +196,8 @@ pub struct Silences {
 }
 
 object_fields!(MutePeriod: cause, targets, from, until, until_up, note);
-object_fields!(Silence: period as inline, has_members or false, members);
+object_fields!(Silence: period as inline, has_members or false, members,
+    lan_groups or Vec::<Name>::new(), lan_targets or Vec::<Pattern>::new());
 object_fields!(Member: name, is_site or false, recovered_at);
 object_fields!(Silences: silences, named_at);
 object_fields!(SavedSilences: others as inline, sites or Vec::new());
@@ -248,9 +259,10 @@ impl Silences {
         if named_at >= catalogue.stamp() || self.silences.is_empty() {
             return false;
         }
-        for Silence { period, members, .. } in &mut self.silences {
+        for Silence { period, members, lan_targets, .. } in &mut self.silences {
             let targets = members.iter_mut().flatten().filter(|member| !member.is_site);
-            for pattern in period.targets.iter_mut().chain(targets.map(|member| &mut member.name)) {
+            let patterns = period.targets.iter_mut().chain(lan_targets);
+            for pattern in patterns.chain(targets.map(|member| &mut member.name)) {
                 let Ok(name) = pattern.as_str().parse() else { continue };
                 *pattern = Pattern::of_target(&catalogue.current_name(&name, named_at));
             }
@@ -282,6 +294,9 @@ impl Silences {
             let is_whole = silence.members.is_none() || silence.targets[0].site().is_some();
             if silence.is_active(at) && is_whole {
                 active.push((Cause::Silence, &silence.targets[..]));
+                if !silence.lan_targets.is_empty() {
+                    active.push((Cause::Silence, &silence.lan_targets[..]));
+                }
             }
             let targets = silence.members_at(at).filter(|member| !member.is_site);
             active.extend(targets.map(|member| (Cause::Silence, from_ref(&member.name))));
@@ -298,7 +313,8 @@ impl Silences {
     }
 
     /// Returns all active and future silences, plus the current or next occurrence of each
-    /// maintenance window, sorted by start time.
+    /// maintenance window, sorted by start time. A silence's pattern is followed by the targets that it
+    /// covers in a LAN.
     pub fn entries(&self, fleet: &Fleet, now: Wall) -> Vec<MutePeriod> {
         let mut entries = Vec::new();
         for window in fleet.maintenance.iter() {
@@ -312,8 +328,11 @@ impl Silences {
                 note: String::new(),
             });
         }
-        let pending = self.silences.iter().filter(|silence| !silence.is_over(now));
-        entries.extend(pending.map(|silence| silence.period.clone()));
+        for silence in self.silences.iter().filter(|silence| !silence.is_over(now)) {
+            let mut entry = silence.period.clone();
+            entry.targets.extend(silence.covered_in_lan().cloned());
+            entries.push(entry);
+        }
         entries.compact_sort_by_key(|entry| (entry.from, entry.until));
         entries
     }
@@ -371,7 +390,13 @@ impl Silences {
             }
             let period = MutePeriod { targets: vec![pattern.clone()], ..new.clone() };
             let has_members = new.until_up.is_some() && pattern.as_str().parse::<Name>().is_err();
-            self.silences.push(Silence { period, has_members, members: None });
+            self.silences.push(Silence {
+                period,
+                has_members,
+                members: None,
+                lan_groups: Vec::new(),
+                lan_targets: Vec::new(),
+            });
         }
 
         let mut message = format!("silence of {}", list_patterns(&new.targets));
@@ -403,7 +428,7 @@ impl Silences {
         let mut lines = Vec::new();
         for silence in self.silences.iter_mut().filter(|it| it.has_members && it.is_active(now)) {
             let before = silence.members.clone();
-            let patterns = &silence.period.targets;
+            let patterns = &[&silence.targets[..], &silence.lan_targets].concat();
             let members = silence
                 .members
                 .get_or_insert_with(|| failing_members(patterns, fleet, &is_failing));
@@ -582,10 +607,10 @@ impl MutePeriod {
 pub fn parse_duration(text: &str) -> std::result::Result<Duration, String> {
     match parse_human_duration(text) {
         Ok(duration) if (DURATION_MIN..=DURATION_MAX).contains(&duration) => Ok(duration),
-        _ => {
-            Err("expected a duration from 1s to 30d (to mute a target for good, set alerts=false)"
-                .to_string())
-        }
+        _ => Err(
+            "expected a duration from 1s to 30d (to silence a target for good, set alerts=false)"
+                .to_string(),
+        ),
     }
 }
 

@@ -1,0 +1,77 @@
+//! Finds the site to which a target without a group belongs, because it is in that site's LAN.
+
+use std::net::IpAddr;
+
+use super::Board;
+use crate::base::units::AddressScope;
+use crate::manager::evaluate::behind_line::Lans;
+use crate::manager::silences::Whereabouts;
+use crate::model::config::{BUILT_IN, FleetTarget};
+
+impl Board {
+    /// Returns which of the sites that probe `target` has it in its LAN. Of several agents in one LAN,
+    /// the manager's own comes first.
+    pub(crate) fn whereabouts(&self, target: &FleetTarget) -> Whereabouts<'_> {
+        if target.group.is_some() || target.kind.is_heartbeat() {
+            return Whereabouts::Elsewhere;
+        }
+        let mut agents = Vec::new();
+        let mut has_address = false;
+        for index in self.rows_named(&target.name) {
+            let row = &self.rows[index];
+            let layout = self.rows.layout();
+            // With `needs_line=false`, the operator vouches for another subnet of the site.
+            let is_vouched = self.rows.rules(layout.target_of(index)).needs_line == Some(false);
+            let lans = self.rows.timelines().lans(layout.agents[index]).filter(|_| !is_vouched);
+            has_address |= row.address().is_some();
+            if row.address().map_or_else(|| target.has_local_name(), |ip| is_in_lan(ip, lans)) {
+                agents.push(&row.agent);
+            }
+        }
+
+        let Some(&first) = agents.iter().min_by_key(|agent| agent.as_str() != BUILT_IN) else {
+            return if has_address { Whereabouts::Elsewhere } else { Whereabouts::Unknown };
+        };
+        // In two houses, one private address is two devices.
+        let location = self.sighting(target, first, None).location;
+        for agent in agents.into_iter().filter(|agent| *agent != first) {
+            match location.zip(self.sighting(target, agent, None).location) {
+                None => return Whereabouts::Unknown,
+                Some((one, other)) if one != other => return Whereabouts::Elsewhere,
+                Some(_) => {}
+            }
+        }
+        Whereabouts::InLanOf(first)
+    }
+}
+
+/// Returns whether `ip` is on the host or in the LAN of an agent, whose `lans` may not be known.
+fn is_in_lan(ip: IpAddr, lans: Option<&Lans>) -> bool {
+    if !AddressScope::is_public(ip) {
+        return !lans.is_some_and(|lans| lans.exclude(ip));
+    }
+    // Devices at home have public IPv6 addresses, but a public IPv4 subnet is that of a hoster.
+    ip.to_canonical().is_ipv6()
+        && matches!(lans, Some(Lans::Attached(lans)) if lans.iter().any(|lan| lan.contains(ip)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn neither_the_internet_nor_a_vpn_is_part_of_the_lan() {
+        let networks = ["192.168.1.0/24", "2001:db8:1::/64", "203.0.113.0/24"];
+        let lans = Lans::Attached(networks.map(|it| it.parse().unwrap()).to_vec());
+        for (ip, expected) in [
+            ("192.168.1.7", true),
+            ("127.0.0.1", true),
+            ("2001:db8:1::7", true),
+            ("2001:db8:2::7", false),
+            ("10.8.0.7", false),
+            ("203.0.113.7", false),
+        ] {
+            assert_eq!(is_in_lan(ip.parse().unwrap(), Some(&lans)), expected, "{ip}");
+        }
+    }
+}

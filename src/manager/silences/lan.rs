@@ -1,0 +1,100 @@
+//! Extends the silence of a site's group to the targets without a group in that site's LAN.
+//!
+//! Whether a silence reaches that far is decided when it is created, so those of earlier releases keep
+//! their meaning. Its list of targets then follows the fleet, as a group's members do.
+
+use super::{Silence, Silences};
+use crate::base::text::format_list;
+use crate::model::config::{Fleet, FleetTarget};
+use crate::model::maintenance::{Pattern, selects_group};
+use crate::model::{Name, Wall};
+
+/// The maximum number of targets that a confirmation lists.
+const LISTED_MAX: usize = 100;
+
+/// Where a target is, as far as silences and the status page are concerned.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Whereabouts<'a> {
+    /// The target has no group, and is in the LAN of this agent.
+    InLanOf(&'a Name),
+    Elsewhere,
+    /// For example, its host name has not been resolved since the manager started.
+    Unknown,
+}
+
+/// Which groups of a single agent stand for that agent's whole site in a new silence.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SiteGroups {
+    /// Those that only name the site.
+    WithoutTargets,
+    /// The silence was asked for on the page of the site.
+    All,
+}
+
+impl Silences {
+    /// Lets the `count` newest silences reach into the LANs of the sites that their groups stand for.
+    pub(crate) fn extend_to_lans(&mut self, count: usize, which: SiteGroups, fleet: &Fleet) {
+        for silence in self.silences.iter_mut().rev().take(count) {
+            for group in &fleet.groups {
+                if group.agents.len() != 1 || !selects_group(&silence.targets, &group.name) {
+                    continue;
+                }
+                let mut used = fleet.targets.iter().filter_map(|target| target.group.as_ref());
+                if which == SiteGroups::All || used.all(|name| *name != group.name) {
+                    silence.lan_groups.push(group.name.clone());
+                }
+            }
+        }
+    }
+
+    /// Returns whether a current or future silence reaches into a LAN.
+    pub(crate) fn reaches_lan(&self, now: Wall) -> bool {
+        self.silences.iter().any(|silence| silence.reaches_lan(now))
+    }
+
+    /// Brings the lists of targets up to date. A target stays listed while its whereabouts are unknown.
+    pub(crate) fn update_lans<'a>(
+        &mut self,
+        fleet: &Fleet,
+        now: Wall,
+        locate: &dyn Fn(&FleetTarget) -> Whereabouts<'a>,
+    ) {
+        if !self.reaches_lan(now) {
+            return;
+        }
+        let located = Vec::from_iter(fleet.targets.iter().map(|it| (&it.name, locate(it))));
+        for silence in self.silences.iter_mut().filter(|silence| silence.reaches_lan(now)) {
+            let groups = fleet.groups.iter().filter(|it| silence.lan_groups.contains(&it.name));
+            let agents = Vec::from_iter(groups.flat_map(|group| &group.agents));
+            let covered = located.iter().filter(|(name, whereabouts)| match whereabouts {
+                Whereabouts::InLanOf(agent) => agents.contains(agent),
+                Whereabouts::Elsewhere => false,
+                Whereabouts::Unknown => silence.lan_targets.contains(&Pattern::of_target(name)),
+            });
+            silence.lan_targets = covered.map(|(name, _)| Pattern::of_target(name)).collect();
+        }
+    }
+
+    /// Returns a line that lists what the `count` newest silences cover in LANs, if anything.
+    pub(crate) fn describe_lans(&self, count: usize) -> Option<String> {
+        let newest = self.silences.iter().rev().take(count);
+        let names = Vec::from_iter(newest.flat_map(Silence::covered_in_lan).map(Pattern::as_str));
+        (!names.is_empty())
+            .then(|| format!("in the site's LAN, it covers {}", format_list(&names, LISTED_MAX)))
+    }
+}
+
+impl Silence {
+    fn reaches_lan(&self, now: Wall) -> bool {
+        !self.lan_groups.is_empty() && !self.is_over(now)
+    }
+
+    /// Returns the targets in LANs that are muted. With `--until-up`, those are only the failing ones.
+    pub(super) fn covered_in_lan(&self) -> impl Iterator<Item = &Pattern> {
+        self.lan_targets.iter().filter(|name| {
+            self.members.as_ref().is_none_or(|members| {
+                members.iter().any(|it| it.name == **name && it.recovered_at.is_none())
+            })
+        })
+    }
+}

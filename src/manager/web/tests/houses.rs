@@ -1,0 +1,200 @@
+//! Tests what the pages and the terminal say about two houses, and what the silence of one covers.
+
+use super::super::simulated::ask;
+use super::*;
+use crate::manager::board::Origin;
+use crate::manager::display::view::{render_frame, short_tables, tables};
+use crate::manager::silences::{SilenceRequest, Silences, SiteGroups};
+use crate::manager::store::replay::tests::made::name;
+
+/// The agent `local` dials in, so that the test probes nothing.
+const FLEET: &str = r#"{"defaults":{"interval":"10s"},
+    "agents":[{"name":"local","dials_in":true,"anchors":["blog"]},{"name":"mum-pi","dials_in":true}],
+    "groups":[{"name":"home","title":"Home","agents":["local"]},{"name":"mum","agents":["mum-pi"]}],
+    "targets":[{"name":"nas","address":"192.168.1.7:445","agents":["local"]},
+               {"name":"printer","address":"printer.lan:631","agents":["local"]},
+               {"name":"blog","address":"203.0.113.10:80","agents":["local"]},
+               {"name":"lab","address":"192.168.1.8:22","agents":["local"],"group":"work"},
+               {"name":"routers","address":"192.168.1.1:80","agents":["local","mum-pi"]},
+               {"name":"radio","address":"192.168.1.21:80","agents":["mum-pi"]},
+               {"name":"tv","address":"192.168.1.20:80","group":"mum"}]}"#;
+
+struct Houses {
+    core: Arc<Core>,
+    data: tempfile::TempDir,
+}
+
+impl Houses {
+    /// The target `failing` has failed for five minutes. If that is the anchor, the line at home is cut.
+    fn new(failing: &str) -> Houses {
+        time::set_wall_at_zero(NOW.0 as i64);
+        let data = tempfile::tempdir().unwrap();
+        let core = Core::assemble(ManagerOptions::of_test(data.path()), None).unwrap();
+        let houses = Houses { core, data };
+        houses.load(FLEET);
+        let fleet = houses.core.fleet();
+        let mut board = houses.core.board();
+        board.is_loading_history = false;
+        let mut seq = 0;
+        for left in (0..=600).rev().step_by(10) {
+            let at = ago(left * S);
+            for agent in ["local", "mum-pi"].map(name) {
+                let connected = agent.as_str() == "local" || failing != "blog" || left > 280;
+                let since = ago(if connected { 600 } else { 280 } * S);
+                let address =
+                    if agent.as_str() == "local" { [192, 168, 1, 5] } else { [198, 51, 100, 2] };
+                let origin = Some(Origin::new(address.into(), [192, 168, 1, 5].into(), None));
+                board.set_link(
+                    &agent,
+                    LinkState { connected, since, origin, ..LinkState::default() },
+                    at,
+                );
+                for target in fleet.probed_by(&agent).filter(|_| connected) {
+                    let target = target.name.as_str();
+                    let body = result(target, at, target != failing || left > 300);
+                    seq += 1;
+                    board.record(&agent, Epoch(1), &Record { seq, at, body }, |at| at, at);
+                }
+            }
+            board.settle(at, &Muted::never());
+        }
+        drop(board);
+        houses
+    }
+
+    fn load(&self, fleet: &str) {
+        let file = self.data.path().join("fleet.json");
+        files::replace(&file, fleet.as_bytes()).unwrap();
+        self.core.load(&file).unwrap();
+    }
+
+    fn page(&self, path: &str) -> String {
+        ask(&Arc::new(Web::new(&self.core, Trends::of(&self.core), Access::of_test().into())), path)
+    }
+
+    /// Returns the targets that the stored silences mute.
+    fn silenced(&self) -> String {
+        let fleet = self.core.fleet();
+        let silences = Silences::load(self.data.path()).unwrap();
+        let muted = silences.muted(&fleet, NOW);
+        let targets =
+            fleet.targets.iter().filter(|it| muted.cause(it.name_and_group(), NOW).is_some());
+        Vec::from_iter(targets.map(|target| target.name.as_str())).join(" ")
+    }
+}
+
+fn silence(pattern: &str, until_up: bool) -> SilenceRequest {
+    let targets = vec![pattern.parse().unwrap()];
+    let until = NOW.after(Duration::from_secs(3_600));
+    SilenceRequest::Silence { targets, from: None, until, until_up, note: String::new() }
+}
+
+#[test]
+fn the_silence_of_a_site_covers_its_lan_and_nothing_else() {
+    let _time = time::start(1);
+    let houses = Houses::new("printer");
+    for (pattern, sites, until_up, expected) in [
+        ("group:home", SiteGroups::WithoutTargets, false, "nas printer"),
+        ("group:home", SiteGroups::WithoutTargets, true, "printer"),
+        ("group:mum", SiteGroups::WithoutTargets, false, "tv"),
+        ("group:mum", SiteGroups::All, false, "radio tv"),
+        ("group:work", SiteGroups::All, false, "lab"),
+    ] {
+        houses.core.mute_with(&silence(pattern, until_up), "", None, sites).unwrap();
+        assert_eq!(houses.silenced(), expected, "{pattern} {sites:?}");
+        let lift = SilenceRequest::Unsilence(Some(vec![pattern.parse().unwrap()]));
+        houses.core.mute(&lift, "").unwrap();
+        assert_eq!(houses.silenced(), "");
+    }
+}
+
+#[test]
+fn the_silence_of_a_site_lists_its_targets_and_follows_edits() {
+    let _time = time::start(1);
+    let houses = Houses::new("");
+    let confirmation = houses.core.mute(&silence("group:home", false), "").unwrap();
+    assert!(confirmation.ends_with("covers nas, printer"), "{confirmation}");
+    let edited =
+        FLEET.replace(r#","group":"work""#, "").replace(r#""nas","#, r#""nas","group":"work","#);
+    houses.load(&edited);
+    houses.core.end_silences();
+    assert_eq!(houses.silenced(), "printer lab");
+}
+
+#[test]
+fn a_silence_of_an_earlier_release_keeps_its_meaning() {
+    let _time = time::start(1);
+    let houses = Houses::new("");
+    let stored = format!(
+        r#"{{"silences":[{{"cause":"silence","targets":["group:home"],"from":1,"until":{},"note":""}}]}}"#,
+        NOW.0 + 1
+    );
+    files::replace(&houses.data.path().join("silences.json"), stored.as_bytes()).unwrap();
+    let mut silences = Silences::load(houses.data.path()).unwrap();
+    let fleet = houses.core.fleet();
+    let board = houses.core.board();
+    silences.update_lans(&fleet, NOW, &|target| board.whereabouts(target));
+    assert_eq!(silences.entries(&fleet, NOW)[0].targets.len(), 1);
+}
+
+#[test]
+fn devices_without_a_group_stand_under_the_name_of_their_site() {
+    let _time = time::start(1);
+    let page = Houses::new("").page("/");
+    for (target, heading) in [
+        ("nas", "Home"),
+        ("printer", "Home"),
+        ("radio", "mum"),
+        ("lab", "work"),
+        ("blog", "Other targets"),
+        ("routers", "Other targets"),
+    ] {
+        let (before, _) = page.split_once(&format!("id=\"t-{target}\"")).unwrap();
+        assert!(before.rsplit_once("<h3>").unwrap().1.starts_with(heading), "{target}: {page}");
+    }
+}
+
+#[test]
+fn a_cut_at_home_is_red_and_blames_nobody_else() {
+    let _time = time::start(1);
+    let page = Houses::new("blog").page("/");
+    let (_, banner) = page.split_once("class=\"v down\"").expect(&page);
+    let banner = visible_text(banner.split_once("</section>").unwrap().0);
+    assert!(banner.contains("Internet at Home is down") && !banner.contains("mum"), "{banner}");
+    let (_, row) = page.split_once("id=\"t-tv\"").unwrap();
+    let row = visible_text(row.split_once("</tr>").unwrap().0);
+    assert!(row.contains("Unreachable") && row.contains("internet at Home is down"), "{row}");
+}
+
+#[test]
+fn a_chart_does_not_give_the_state_of_its_target_to_a_site() {
+    let _time = time::start(1);
+    for target in ["printer", "routers"] {
+        let page = Houses::new(target).page(&format!("/target/{target}"));
+        assert!(page.contains(" is down") && !page.contains("Home down"), "{page}");
+    }
+}
+
+#[test]
+fn no_display_has_a_retired_word() {
+    let _time = time::start(1);
+    for failing in ["", "printer", "blog"] {
+        let houses = Houses::new(failing);
+        for path in [
+            "/",
+            "/?state=muted",
+            "/site/local",
+            "/site/mum-pi",
+            "/target/blog",
+            "/target/tv",
+            "/badge/tv.svg",
+        ] {
+            assert_plain(&visible_text(&houses.page(path)));
+        }
+        let core = &houses.core;
+        let snapshot = core.snapshot(NOW);
+        assert_plain(&tables(&snapshot, &[], &[], 200));
+        assert_plain(&short_tables(&snapshot, &core.fleet(), &[], &[], 200));
+        assert_plain(&render_frame(&core.board(), NOW, None, &["0", "200", "60", ""]).unwrap());
+    }
+}
