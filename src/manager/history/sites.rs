@@ -290,3 +290,63 @@ fn state_changes(timeline: &SiteTimeline) -> Vec<StateChange> {
     changes.dedup_by_key(|(_, state)| *state);
     changes
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manager::evaluate::site::SiteCause;
+    use crate::model::line::LossPlace;
+    use crate::model::stats::Ratio;
+
+    fn span(from_s: u64, until_s: u64) -> Span {
+        Span { from: Wall(from_s * 1000), until: Wall(until_s * 1000) }
+    }
+
+    fn report(timeline: SiteTimeline) -> SiteReport {
+        let timeline = SiteTimeline { running: vec![span(0, 900)], ..timeline };
+        SiteReport::new("attic".parse().unwrap(), &timeline, span(100, 500))
+    }
+
+    #[test]
+    fn only_trouble_that_outlasts_the_period_has_no_end() {
+        for (trouble, expected) in [
+            (span(50, 200), span(100, 200)),
+            (span(200, 500), span(200, 500)),
+            (span(200, 501), Span { until: ONGOING, ..span(200, 500) }),
+        ] {
+            let loss =
+                DegradedPeriod::of_heavy_loss(trouble, LossPlace::Line, Ratio(1, 5), trouble.until);
+            let site = report(SiteTimeline {
+                outages: vec![SiteOutage::new(trouble, SiteCause::Line)],
+                degraded: vec![loss],
+                backup: vec![trouble],
+                unresolved: vec![trouble],
+                ..SiteTimeline::default()
+            });
+            assert_eq!(
+                [site.degraded[0].span(), site.backup[0], site.unresolved[0]],
+                [expected; 3]
+            );
+            assert_eq!(site.end_of(&site.outages[0]).unwrap_or(ONGOING), expected.until);
+        }
+    }
+
+    #[test]
+    fn a_line_was_measured_if_it_was_seen_to_work_or_to_fail() {
+        for (unmeasured_until, cause, is_measured, is_unfounded, known_s) in [
+            (900, None, false, true, 0),
+            (400, None, true, false, 100),
+            (900, Some(SiteCause::Line), true, false, 50),
+            (900, Some(SiteCause::Host), false, false, 0),
+        ] {
+            let site = report(SiteTimeline {
+                unmeasured: vec![span(0, unmeasured_until)],
+                outages: Vec::from_iter(cause.map(|cause| SiteOutage::new(span(200, 250), cause))),
+                ..SiteTimeline::default()
+            });
+            assert_eq!(site.was_never_measured(), !is_measured, "{site:?}");
+            assert_eq!(site.has_unfounded_uptime(), is_unfounded, "{site:?}");
+            assert_eq!(site.line_uptime().known_ms, known_s * 1000, "{site:?}");
+        }
+    }
+}

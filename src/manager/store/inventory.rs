@@ -146,3 +146,11 @@ impl Inventory {
         Remains::Incomplete
     }
 }
+
+#[cfg(test)]
+impl SegmentExtent {
+    pub fn of_test(epoch: Epoch, numbers: SeqSpan, times: (Wall, Wall), remains: Remains) -> Self {
+        let is_summarised = remains == Remains::Summarised;
+        SegmentExtent { epoch, numbers, times: Some(times), is_summarised }
+    }
+}

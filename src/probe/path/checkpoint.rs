@@ -370,3 +370,109 @@ impl Saver {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::ops::Range;
+
+    use super::*;
+    use crate::base::json;
+    use crate::model::PathEvidence;
+    use crate::probe::path::PathMonitor;
+
+    const FAULT: Fault = Fault { since: Mono(0), evidence: PathEvidence::Provider };
+    const MANAGER: u64 = 0;
+
+    fn at(second: u64) -> Mono {
+        Mono(second * 1_000_000)
+    }
+
+    /// Returns a far end at 192.0.2.`octet`.
+    fn end(host: u64, octet: u8, port: u16) -> FarEnd {
+        let text = format!(r#"{{"ip":"192.0.2.{octet}","port":{port},"host":{host}}}"#);
+        FarEnd::read(&json::parse(text.as_bytes()).unwrap()).unwrap()
+    }
+
+    fn with_ends(far_ends: &[FarEnd]) -> Checkpoint {
+        Checkpoint { far_ends: far_ends.to_vec(), ..Checkpoint::default() }
+    }
+
+    /// Returns the seconds at which a checkpoint is saved, if the line has these `phases`.
+    fn saves(phases: &[(Range<u64>, Phase)]) -> Vec<u64> {
+        let mut monitor = PathMonitor::<()>::default();
+        let mut seconds = Vec::new();
+        for second in 0..200 {
+            let current = phases.iter().find(|(during, _)| during.contains(&second));
+            monitor.state[LINE].phase = current.map_or(Phase::Works, |(_, phase)| *phase);
+            monitor.reporter.update(&monitor.state, &monitor.evidence, None);
+            monitor.advance_checkpoint(at(second));
+            seconds.extend(monitor.next_action().map(|_| second));
+        }
+        seconds
+    }
+
+    #[test]
+    fn a_failure_is_saved_at_once_and_a_new_suspicion_at_most_once_a_minute() {
+        let down = Phase::Down(FAULT);
+        let suspected = Phase::Suspected(FAULT);
+        for (phases, expected) in [
+            (&[(10..72, down)][..], &[10, 40, 70, 72][..]),
+            (&[(10..11, suspected)], &[]),
+            (&[(10..13, suspected), (20..30, suspected)], &[11, 13]),
+            (&[(10..13, suspected), (20..80, suspected)], &[11, 13, 71, 80]),
+            (&[(10..13, suspected), (20..30, down)], &[11, 13, 20, 30]),
+            (&[(10..13, down), (20..30, suspected)], &[10, 13, 21, 30]),
+        ] {
+            assert_eq!(saves(phases), expected, "{phases:?}");
+        }
+    }
+
+    #[test]
+    fn each_new_setting_is_saved_at_once_and_only_once() {
+        let default = LineSettings::default();
+        let symptoms = SymptomSettings { has_defaults: true, ..default.symptoms };
+        for settings in [
+            LineSettings { threshold: LossThreshold { per_mille: 77 }, ..default },
+            LineSettings { settles_doubts: true, ..default },
+            LineSettings { symptoms, ..default },
+        ] {
+            let mut monitor = PathMonitor::<()>::default();
+            monitor.evidence.configure(settings);
+            for is_saved in [true, false] {
+                monitor.advance_checkpoint(at(1));
+                assert_eq!(monitor.next_action().is_some(), is_saved, "{settings:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn other_far_ends_are_saved_but_a_targets_new_address_only_after_an_hour() {
+        let manager = end(MANAGER, 1, 7000);
+        let target = end(5, 2, 443);
+        let saver = Saver::new(with_ends(&[manager, target]), at(0));
+        for (ends, second, expected) in [
+            (&[target, manager][..], 3600, false),
+            (&[manager], 1, true),
+            (&[manager, end(6, 2, 443)], 1, true),
+            (&[manager, end(5, 2, 80)], 1, true),
+            (&[manager, end(5, 9, 443)], 3599, false),
+            (&[manager, end(5, 9, 443)], 3600, true),
+            (&[end(MANAGER, 9, 7000), target], 1, true),
+        ] {
+            assert_eq!(saver.is_worth_saving(&with_ends(ends), at(second)), expected, "{ends:?}");
+        }
+    }
+
+    #[test]
+    fn a_saved_address_is_used_only_for_the_same_host_and_port() {
+        let target = end(5, 2, 7000);
+        let manager = end(MANAGER, 1, 7000);
+        let saved = with_ends(&[target, manager, end(MANAGER, 3, 8000), end(MANAGER, 4, 8000)]);
+        for (port, expected) in [(7000, Some(manager.ip)), (8000, None), (9000, None)] {
+            assert_eq!(saved.manager_address(port), expected, "{port}");
+        }
+        for (host, port, expected) in [(5, 7000, Some(target)), (5, 80, None), (6, 7000, None)] {
+            assert_eq!(saved.far_end(host, port), expected, "{host} {port}");
+        }
+    }
+}

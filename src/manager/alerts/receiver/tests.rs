@@ -6,7 +6,8 @@ use std::sync::Arc;
 use super::*;
 use crate::base::error::{Error, ErrorKind};
 use crate::base::json::{self, Field};
-use crate::manager::board::{BlindSpot, Visibility};
+use crate::manager::board::{BlindSpot, Visibility, VisibleTrouble};
+use crate::manager::evaluate::blindness::Blindness;
 use crate::model::alert::{Condition, PayloadFormat, TimedCondition};
 use crate::model::config::{Catalogue, FORGOTTEN, KeyRule, parse_fleet};
 use crate::model::maintenance::Span;
@@ -60,6 +61,12 @@ struct World {
     /// Outages that are over.
     ended: Vec<AlertEvent>,
     catalogue: Catalogue,
+    /// An agent, and a target that it can't check.
+    unchecked: Option<(Name, Name)>,
+    /// The visibility of all targets, unless they have always been visible.
+    visibility: Option<Visibility>,
+    /// Whether the trouble of agents concerns only the targets of other receivers.
+    is_trouble_elsewhere: bool,
 }
 
 impl World {
@@ -109,11 +116,24 @@ impl AlertSource for World {
     }
 
     fn blind_spots(&self) -> Vec<BlindSpot<'_>> {
-        Vec::new()
+        Vec::from_iter(self.unchecked.iter().map(|(agent, target)| BlindSpot {
+            target,
+            agent,
+            cause: Blindness::CannotProbe,
+            reason: "no ping",
+            since: at(0),
+            due: at(0),
+            fine_at: at(0),
+            is_explained: false,
+        }))
     }
 
     fn visibility(&self, _target: &Name) -> Visibility {
-        Visibility::Visible(at(0))
+        self.visibility.unwrap_or(Visibility::Visible(at(0)))
+    }
+
+    fn visible_trouble(&self, _agent: &Name, _selection: &Selection) -> VisibleTrouble {
+        if self.is_trouble_elsewhere { VisibleTrouble::Unaffected } else { VisibleTrouble::All }
     }
 
     fn catalogue(&self) -> &Catalogue {
@@ -1351,4 +1371,102 @@ fn the_managers_own_outage_opens_no_incident_once_it_is_over() {
     play.world.set(subject("local"), Condition::Fine, 50);
     let sent = play.until(100).concat();
     assert!(sent.contains("db down<up") && !sent.contains("local uplink down<"), "{sent}");
+}
+
+#[test]
+fn an_alert_about_an_unchecked_target_recovers_only_if_monitoring_resumes() {
+    for (end, closure) in
+        [(Visibility::Visible(at(15)), None), (Visibility::Removed, Some(Closure::Unwatched))]
+    {
+        let mut play = Play::new(AlertRule { repeat: Some(Duration::from_secs(10)), ..rule() });
+        play.world.unchecked = Some((name("agent"), name("db")));
+        play.world.visibility = Some(Visibility::Lost);
+        play.until(15);
+        play.world.unchecked = None;
+        play.world.visibility = Some(end);
+        play.until(19);
+        let events = play.tries.iter().flat_map(|(_, message)| &message.events);
+        let marks = Vec::from_iter(events.map(|event| (event.is_reminder, event.closure)));
+        assert_eq!(marks, [(false, None), (true, None), (false, closure)]);
+    }
+}
+
+#[test]
+fn only_the_recovery_from_an_outage_names_what_is_still_down() {
+    for (changes, expected) in [
+        ("db up", &["db: nas, web"][..]),
+        ("db up, wiki up", &["db: nas, web"]),
+        ("db up, nas up", &["nas: web"]),
+        ("db up, nas muted", &["db: web"]),
+        ("db up, nas up, web up", &[]),
+        ("db gone", &[]),
+        ("wiki up", &[]),
+    ] {
+        let mut play = play(rule(), "0 db down:\n0 nas down:\n0 web down:\n0 wiki slow:");
+        play.until(100);
+        changes.split(", ").for_each(|change| play.change(change));
+        play.until(200);
+        let mentions = play.tries[1].1.events.iter().filter_map(|event| {
+            let (_, names) = event.text.split_once("; still down: ")?;
+            Some(format!("{}: {names}", event.subject.name()))
+        });
+        assert_eq!(Vec::from_iter(mentions), expected, "{changes}");
+    }
+}
+
+impl Play {
+    fn obstacle(&self, subject: &Subject) -> Option<Obstacle> {
+        self.receiver.obstacle(&self.world, subject, at(self.second))
+    }
+}
+
+#[test]
+fn only_trouble_with_the_targets_of_others_is_kept_from_a_receiver() {
+    for (change, is_elsewhere, expected) in [
+        ("agent trouble", true, Some(Obstacle::OtherTargets)),
+        ("agent trouble", false, None),
+        ("agent away", true, None),
+    ] {
+        let mut play = Play::new(rule());
+        play.world.is_trouble_elsewhere = is_elsewhere;
+        play.change(change);
+        assert_eq!(play.until(60).is_empty(), expected.is_some(), "{change}");
+        assert_eq!(play.obstacle(&subject("agent")), expected, "{change}");
+    }
+}
+
+#[test]
+fn a_kind_of_event_is_an_obstacle_only_if_there_is_such_news() {
+    for (script, expected) in [
+        ("9:", None),
+        ("1 db slow:\n9:", Some(EventKind::Slow)),
+        ("1 db down:\n9: db down<up", None),
+        ("1 db down:\n9 db up: db down<up", Some(EventKind::Up)),
+    ] {
+        let play = play(AlertRule { on: vec![EventKind::Down], ..rule() }, script);
+        assert_eq!(play.obstacle(&subject("db")), expected.map(Obstacle::Unsubscribed), "{script}");
+    }
+}
+
+#[test]
+fn only_a_mild_symptom_is_too_mild_and_only_for_an_incident() {
+    let line = Subject::Line(name("agent"));
+    for (format, condition, expected) in [
+        (PayloadFormat::PagerDuty, Condition::Partly, Some(Obstacle::TooMild)),
+        (PayloadFormat::PagerDuty, Condition::Slow, None),
+        (PayloadFormat::Json, Condition::Partly, None),
+    ] {
+        let mut play = Play::new(rule_with_format(format));
+        play.world.set(line.clone(), condition, 0);
+        assert_eq!(play.until(60).is_empty(), expected.is_some(), "{condition:?}");
+        assert_eq!(play.obstacle(&line), expected, "{condition:?}");
+    }
+}
+
+#[test]
+fn a_message_on_its_way_is_an_obstacle_only_for_its_own_subjects() {
+    let mut play = play(rule(), "1 db down:");
+    play.receiver.observe(&play.world, &name("host"), at(1), String::new);
+    assert_eq!(play.obstacle(&subject("db")), Some(Obstacle::Sending));
+    assert_eq!(play.obstacle(&subject("web")), None);
 }

@@ -489,3 +489,123 @@ fn latest_condition(periods: &[Span], problem: Condition, now: Wall) -> TimedCon
         None => Condition::Fine.since(now),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manager::board::tests::{at, name};
+    use crate::model::stats::Ratio;
+
+    fn span(from: u64, until: u64) -> Span {
+        Span { from: at(from), until: at(until) }
+    }
+
+    /// Returns a site that is connected, and has this `timeline`.
+    fn site<'a>(name: &'a Name, timeline: &'a SiteTimeline) -> SiteNow<'a> {
+        SiteNow {
+            name,
+            timeline,
+            announced: Announced(Some(Condition::Fine.since(at(0)))),
+            is_current: true,
+            is_online: true,
+            recorded_until: at(0),
+            has_heavy_loss: false,
+            own_line: None,
+            is_on_main_line: true,
+            is_overdue: false,
+            is_muted: false,
+            outage_after: None,
+        }
+    }
+
+    fn watched_alerts() -> SiteAlerts {
+        SiteAlerts { known_from: Some(at(0)), ..SiteAlerts::default() }
+    }
+
+    fn with_outage(span: Span, cause: SiteCause) -> SiteTimeline {
+        SiteTimeline { outages: vec![SiteOutage::new(span, cause)], ..SiteTimeline::default() }
+    }
+
+    #[test]
+    fn a_site_is_unsettled_before_its_first_evaluation_and_while_it_is_overdue() {
+        let attic = name("attic");
+        let timeline = SiteTimeline::default();
+        let mut alerts = SiteAlerts::default();
+        assert!(alerts.is_unsettled());
+        for is_overdue in [false, true, false] {
+            alerts.evaluate(&SiteNow { is_overdue, ..site(&attic, &timeline) }, &mut || 1, at(9));
+            assert_eq!(alerts.is_unsettled(), is_overdue);
+        }
+    }
+
+    #[test]
+    fn a_power_cut_waits_for_the_line_to_return_but_only_for_a_minute() {
+        let attic = name("attic");
+        for (cause, from, is_online, told_at) in [
+            (SiteCause::Line, 100, true, 300),
+            (SiteCause::Host, 100, true, 310),
+            (SiteCause::Host, 100, false, 361),
+            (SiteCause::Host, 290, true, 361),
+        ] {
+            let timeline = with_outage(span(from, 300), cause);
+            let site = SiteNow { is_online, ..site(&attic, &timeline) };
+            let mut alerts = watched_alerts();
+            for second in 300..400 {
+                let changes = alerts.evaluate(&site, &mut || 1, at(second));
+                let expected = (usize::from(second == told_at), second < told_at);
+                assert_eq!(
+                    (changes.len(), alerts.is_unsettled()),
+                    expected,
+                    "{cause:?} at {second}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn an_outage_that_ends_in_a_silence_is_not_told_afterwards() {
+        let attic = name("attic");
+        let timeline = with_outage(span(100, 300), SiteCause::Line);
+        for (muted_at, count) in [(299, 1), (300, 0)] {
+            let mut alerts = watched_alerts();
+            let muted = SiteNow { is_muted: true, is_current: false, ..site(&attic, &timeline) };
+            alerts.evaluate(&muted, &mut || 1, at(muted_at));
+            let changes = alerts.evaluate(&site(&attic, &timeline), &mut || 1, at(400));
+            assert_eq!([changes.len(), alerts.finished_after(&attic, 0).len()], [count; 2]);
+        }
+    }
+
+    #[test]
+    fn the_backup_line_explains_only_latency_that_begins_and_ends_with_it() {
+        let attic = name("attic");
+        let timeline = SiteTimeline { backup: vec![span(100, 300)], ..SiteTimeline::default() };
+        for (symptom, seen, expected) in [
+            (Symptom::Latency, span(100, 420), true),
+            (Symptom::Latency, span(100, 421), false),
+            (Symptom::Latency, span(99, 300), false),
+            (Symptom::Loss, span(100, 300), false),
+        ] {
+            let mut period =
+                DegradedPeriod::of_heavy_loss(seen, LossPlace::Line, Ratio(1, 5), seen.until);
+            period.condition.symptom = symptom;
+            assert_eq!(site(&attic, &timeline).is_explained(&period), expected, "{period:?}");
+        }
+    }
+
+    #[test]
+    fn a_restart_keeps_what_was_announced_and_holds_the_all_clear() {
+        let mut before = watched_alerts();
+        before.vanished_at = Some(at(1));
+        before.vanished_alone_at = Some(at(2));
+        before.mild.open(at(3));
+        before.backup = Announced(Some(Condition::Partly.since(at(4))));
+        before.steadiness.notice.open(at(5));
+        let saved = before.save(&name("attic"), None);
+
+        let mut after = SiteAlerts::default();
+        after.restore(&saved);
+        assert_eq!(after.save(&name("attic"), None), saved);
+        assert_eq!(after.line.0, Some(LineAlert::Degraded(Grade::Mild).since(at(3))));
+        assert_eq!(after.line_hold, Some(Rule::Lull.for_now()));
+    }
+}

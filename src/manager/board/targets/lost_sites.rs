@@ -297,3 +297,130 @@ fn hold(
     }
     agent.muted.map(Hold::muted).or(hold_loss(&loss, now))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manager::board::tests::{MAJORITY, Play, at};
+    use crate::manager::silences::{Cause, Muted};
+    use crate::model::config::{KeyRule, parse_fleet};
+    use crate::model::maintenance::Pattern;
+
+    const AGENTS: [&str; 3] = ["a", "b", "c"];
+
+    /// Three sites that share a private target.
+    struct Sites {
+        play: Play,
+        lost: LostSites,
+        second: u64,
+    }
+
+    impl Sites {
+        fn new() -> Sites {
+            let text = br#"{"targets": ["web 10.0.0.7:1"],
+                "agents": [{"name": "a", "dials_in": true}, {"name": "b", "dials_in": true},
+                           {"name": "c", "dials_in": true}],
+                "groups": [{"name": "shops", "agents": ["a", "b", "c"]}]}"#;
+            let mut play = Play::new(&[], &[], MAJORITY);
+            play.fleet = parse_fleet(text, KeyRule::Waived).unwrap();
+            play.fleet.targets[0].agents = Some(AGENTS.map(|it| it.parse().unwrap()).to_vec());
+            play.show(0);
+            AGENTS.iter().for_each(|agent| play.link(agent, 0, true));
+            let mut sites = Sites { play, lost: LostSites::default(), second: 0 };
+            sites.probe("+++", 60);
+            sites
+        }
+
+        /// Probes for some `seconds`. Each agent has a letter: `+` responds, `x` fails, `.` is absent.
+        fn probe(&mut self, letters: &str, seconds: u64) {
+            for _ in 0..seconds / 10 {
+                self.second += 10;
+                for (agent, letter) in AGENTS.iter().zip(letters.chars()) {
+                    if letter != '.' {
+                        self.play.one(self.second, agent, "web", letter == '+');
+                    }
+                }
+            }
+        }
+
+        /// Returns whether there is anything new to save.
+        fn update(&mut self) -> bool {
+            let evidence =
+                Evidence { rows: &self.play.board.rows, agents: &self.play.board.agents };
+            let all = [Pattern::any()];
+            let muted = Muted::always(self.play.muted, &all);
+            let round = Round { evidence, muted: &muted, now: at(self.second) };
+            self.lost.update(TargetNo(0), round, &mut |_| Some(1))
+        }
+
+        fn facts(&self) -> Facts {
+            let evidence =
+                Evidence { rows: &self.play.board.rows, agents: &self.play.board.agents };
+            self.lost.facts(evidence, TargetNo(0), &Selection::default(), at(self.second))
+        }
+
+        /// Returns for each finished loss whether receivers are to hear of it.
+        fn news(&self) -> Vec<bool> {
+            self.lost.all_finished().map(|(_, loss)| loss.no > 0).collect()
+        }
+    }
+
+    #[test]
+    fn the_start_and_the_end_of_a_loss_are_each_saved_once() {
+        for muted in [None, Some(Cause::Silence)] {
+            let mut sites = Sites::new();
+            sites.probe("x++", 100);
+            assert!(!sites.update());
+            sites.probe("x++", 100);
+            assert_eq!([sites.update(), sites.update()], [true, false]);
+            sites.probe("+++", 60);
+            sites.play.muted = muted;
+            assert_eq!([sites.update(), sites.update()], [true, false]);
+            assert_eq!(sites.news(), [muted.is_none()]);
+            assert_eq!(sites.facts().condition, Some(Condition::Fine.since(at(270))));
+
+            sites.second += 7 * 86_400;
+            sites.update();
+            assert_eq!(sites.lost.latest, []);
+        }
+    }
+
+    #[test]
+    fn a_finished_loss_is_news_only_if_a_backlog_has_hidden_it() {
+        for (what, seconds, then, is_backlog, muted, expected) in [
+            ("missed", 200, "+++", true, None, &[true][..]),
+            ("too short", 100, "+++", true, None, &[]),
+            ("seen at the time", 200, "+++", false, None, &[false]),
+            ("silenced", 200, "+++", true, Some(Cause::Silence), &[false]),
+            ("now down everywhere", 200, "xxx", true, None, &[false]),
+        ] {
+            let mut sites = Sites::new();
+            sites.probe("x++", seconds);
+            sites.probe(then, 60);
+            if is_backlog {
+                sites.play.link("a", sites.second, true);
+            }
+            sites.play.muted = muted;
+            assert_eq!([sites.update(), sites.update()], [!expected.is_empty(), false], "{what}");
+            assert_eq!(sites.news(), expected, "{what}");
+        }
+    }
+
+    #[test]
+    fn a_loss_that_results_no_longer_confirm_is_held_but_still_known() {
+        let unconfirmed = Some(Rule::Unconfirmed.for_now());
+        for (then, expected) in [("x++", None), (".++", unconfirmed), ("xxx", unconfirmed)] {
+            let mut sites = Sites::new();
+            for letters in ["x++", then] {
+                sites.probe(letters, 200);
+                sites.update();
+            }
+            let Facts { condition, hold, .. } = sites.facts();
+            assert_eq!(
+                (condition, hold),
+                (Some(Condition::Partly.since(at(70))), expected),
+                "{then}"
+            );
+        }
+    }
+}

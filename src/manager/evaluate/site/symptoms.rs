@@ -226,3 +226,75 @@ pub(super) fn splice(
     }
     periods
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn heavy(from_s: u64, until_s: u64) -> DegradedPeriod {
+        let span = Span { from: Wall(from_s * 1000), until: Wall(until_s * 1000) };
+        DegradedPeriod::of_heavy_loss(span, LossPlace::Line, Ratio(20, 100), span.until)
+    }
+
+    fn mild(symptom: Symptom, from_s: u64, until_s: u64) -> DegradedPeriod {
+        let mut period = heavy(from_s, until_s);
+        period.condition = LineCondition { symptom, grade: Grade::Mild, ..period.condition };
+        period
+    }
+
+    fn seconds(periods: &[DegradedPeriod]) -> Vec<(u64, u64)> {
+        periods.iter().map(|period| (period.from.0 / 1000, period.until.0 / 1000)).collect()
+    }
+
+    #[test]
+    fn splicing_joins_only_the_touching_parts_of_one_symptom() {
+        for (later, expected) in [
+            (mild(Symptom::Loss, 15, 30), &[(10, 30)][..]),
+            (mild(Symptom::Loss, 21, 30), &[(10, 20), (21, 30)]),
+            (mild(Symptom::Latency, 15, 30), &[(10, 20), (20, 30)]),
+            (heavy(15, 30), &[(10, 20), (20, 30)]),
+        ] {
+            let spliced = splice(&[mild(Symptom::Loss, 10, 25)], Wall(20_000), &[later]);
+            assert_eq!(seconds(&spliced), expected, "{later:?}");
+        }
+    }
+
+    #[test]
+    fn spliced_heavy_loss_has_the_figure_from_more_packets_and_mild_loss_the_later_one() {
+        for (earlier, loss, expected) in [
+            (heavy(10, 30), Ratio(9, 50), Ratio(20, 100)),
+            (heavy(10, 30), Ratio(90, 500), Ratio(90, 500)),
+            (mild(Symptom::Loss, 10, 30), Ratio(2, 50), Ratio(2, 50)),
+        ] {
+            let mut later = earlier;
+            later.set_loss(loss);
+            let spliced = splice(&[earlier], Wall(20_000), &[later]);
+            assert_eq!((seconds(&spliced), spliced[0].loss()), (vec![(10, 30)], expected));
+        }
+    }
+
+    #[test]
+    fn heavy_loss_ends_mild_loss_and_absorbs_its_own_first_sign() {
+        for (other, expected) in [
+            (mild(Symptom::Loss, 380, 700), &[(380, 500)][..]),
+            (mild(Symptom::Loss, 381, 700), &[]),
+            (mild(Symptom::Loss, 600, 700), &[(600, 700)]),
+            (mild(Symptom::Latency, 450, 700), &[(450, 700)]),
+            (mild(Symptom::Latency, 450, 450), &[]),
+        ] {
+            let all = DegradedPeriods(vec![heavy(500, 600), other]).all(true);
+            assert_eq!(seconds(&all), [&[(500, 600)], expected].concat(), "{other:?}");
+        }
+    }
+
+    #[test]
+    fn a_symptom_is_present_only_while_it_is_ongoing_measured_and_recent() {
+        let ended = mild(Symptom::Latency, 10, 20);
+        let ongoing = DegradedPeriod { until: ONGOING, ..ended };
+        assert!(ongoing.is_present(Wall(21_000)));
+        assert!(!ongoing.is_present(Wall(3_600_000)));
+        assert!(!ended.is_present(Wall(21_000)));
+        assert_eq!(DegradedPeriods(vec![ongoing]).all(true), [ongoing]);
+        assert_eq!(DegradedPeriods(vec![ongoing]).all(false), [ended]);
+    }
+}

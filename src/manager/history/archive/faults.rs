@@ -89,3 +89,43 @@ fn absorb(span: &mut Span, next: Span) -> bool {
     }
     touches
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::units::Family;
+    use crate::model::Wall;
+
+    /// Returns a fault of each kind, at a site whose agent has the address 10.0.0.`host`.
+    fn faults(from: u64, until: u64, family: Family, host: u8) -> NetworkFaults {
+        let span = Span { from: Wall(from), until: Wall(until) };
+        let fault = Suppression { last_answer: span.from, span };
+        let lans = Some(Lans::Around([10, 0, 0, host].into()));
+        NetworkFaults {
+            cuts: vec![Cut { span, lans: lans.clone(), hidden_max: Duration::MAX }],
+            lan: vec![fault],
+            interruptions: Spans::new(vec![span]),
+            doubts: vec![(family, fault)],
+            lans,
+        }
+    }
+
+    #[test]
+    fn a_fault_across_midnight_is_joined_and_has_the_later_lans() {
+        let mut joined = faults(10, 20, Family::V4, 1);
+        let day = Spans::new(vec![Span { from: Wall(20), until: Wall(30) }]);
+        joined.add_within(&faults(5, 35, Family::V4, 2), &day);
+        assert_eq!(joined, faults(10, 30, Family::V4, 2));
+    }
+
+    #[test]
+    fn separate_faults_and_doubts_about_different_families_stay_apart() {
+        let always = Spans::new(vec![Span::ALL]);
+        for (from, family, counts) in [(21, Family::V4, [2, 2, 2]), (20, Family::V6, [1, 1, 2])] {
+            let mut all = faults(10, 20, Family::V4, 1);
+            all.add_within(&faults(from, 30, family, 2), &always);
+            assert_eq!([all.cuts.len(), all.lan.len(), all.doubts.len()], counts);
+            assert_eq!(all.cuts.last().unwrap().lans, all.lans);
+        }
+    }
+}

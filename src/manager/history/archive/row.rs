@@ -252,3 +252,106 @@ impl ArchivedTimeline {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use State::{Down, Stale, Up};
+
+    fn span(from: u64, until: u64) -> Span {
+        Span { from: Wall(from), until: Wall(until) }
+    }
+
+    fn row(scheduled: Span, state: State) -> DayRow {
+        DayRow {
+            id: TargetId::default(),
+            target: "web".parse().unwrap(),
+            group: None,
+            scheduled: vec![scheduled],
+            changes: PackedChanges(vec![(scheduled.from, state)]),
+            causes: Vec::new(),
+            traces: Vec::new(),
+            resolved: None,
+            certificates: Vec::new(),
+            check_ins: Vec::new(),
+            figures: None,
+        }
+    }
+
+    #[test]
+    fn days_join_without_a_seam_and_only_a_gap_is_stale() {
+        for (next, state, expected) in [
+            (span(20, 30), Down, &[(10, Down), (30, Stale)][..]),
+            (span(20, 30), Up, &[(10, Down), (20, Up), (30, Stale)]),
+            (span(30, 40), Down, &[(10, Down), (20, Stale), (30, Down), (40, Stale)]),
+            (span(12, 15), Up, &[(10, Down), (12, Up), (15, Down), (20, Stale)]),
+        ] {
+            let mut timeline = ArchivedTimeline::default();
+            for (day, state) in [(span(10, 20), Down), (next, state)] {
+                timeline.append(&row(day, state), &Spans::new(vec![day]), 100);
+            }
+            let changes = timeline.changes.iter().map(|(at, state)| (at.0, *state));
+            assert_eq!(Vec::from_iter(changes), expected);
+        }
+    }
+
+    #[test]
+    fn records_count_only_in_the_replayed_time_and_their_last_state_lasts() {
+        let mut timeline = ArchivedTimeline::default();
+        timeline.append(&row(span(10, 40), Up), &Spans::new(vec![span(10, 40)]), 100);
+        timeline.finish(span(15, 50), &Spans::new(vec![span(20, 25), span(40, 50)]));
+        let recorded =
+            Timeline { changes: vec![(Wall(0), Down)].into(), scheduled: vec![span(0, 50)] };
+
+        let joined = timeline.joined(&recorded);
+        assert_eq!(joined.scheduled, [span(15, 50)]);
+        for (at, state) in [(15, Up), (20, Down), (25, Up), (40, Down)] {
+            assert_eq!(joined.at(Wall(at)), Some(state), "at {at}");
+        }
+        assert_eq!(joined.state(), Down);
+    }
+
+    #[test]
+    fn a_slice_ends_with_its_hour_a_pause_or_a_change_of_circumstances() {
+        for (results, expected) in [
+            ([(0, false), (5, false), (10, false)], &[3][..]),
+            ([(55, false), (59, false), (60, false)], &[2, 1]),
+            ([(0, false), (6, false), (7, false)], &[1, 2]),
+            ([(0, false), (1, true), (2, true)], &[1, 2]),
+        ] {
+            let mut recorder = RowRecorder::default();
+            for (minute, is_down) in results {
+                let circumstances = Circumstances { is_down, ..Circumstances::default() };
+                let at = Wall(minute * 60_000);
+                recorder.counts_at(at, circumstances, Duration::from_secs(300)).probes += 1;
+            }
+            recorder.end_slice();
+            let slices = recorder.figures.finish().unwrap().slices();
+            let counts = Vec::from_iter(slices.iter().map(|slice| slice.counts.probes));
+            assert_eq!(counts, expected, "{results:?}");
+        }
+    }
+
+    #[test]
+    fn a_day_keeps_its_first_changes_of_certificate_and_the_last() {
+        for (seen, expected) in [
+            (&[(1, "a"), (2, "a"), (3, "b")][..], &[1, 3][..]),
+            (&[(2, "a"), (1, "b")], &[2]),
+            (&[(1, "a"), (2, "b"), (3, "a"), (4, "b"), (5, "c")], &[1, 2, 3, 5]),
+        ] {
+            let mut recorder = RowRecorder::default();
+            for (at, issuer) in seen {
+                let certificate = Certificate {
+                    until: Wall(99),
+                    from: None,
+                    issuer: issuer.to_string(),
+                    flaw: None,
+                    trust: None,
+                    redirect: None,
+                };
+                recorder.add_certificate(Wall(*at), Some(&certificate));
+            }
+            assert_eq!(Vec::from_iter(recorder.certificates.iter().map(|it| it.at.0)), expected);
+        }
+    }
+}

@@ -286,3 +286,179 @@ impl Sources {
         Spans::new(periods)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manager::evaluate::site::Verdict;
+    use crate::manager::store::agent_state::ClockSetting;
+    use crate::manager::store::replay::tests::made::{self, name};
+    use crate::model::Id;
+    use crate::model::symptom::Symptom;
+    use Remains::{Complete, Incomplete, Summarised};
+
+    const DAY: Span = Span { from: at(1000), until: at(2000) };
+    const WHOLE: &[(u64, u64)] = &[(1000, 2000)];
+    const NOTHING: &[(u64, u64)] = &[];
+
+    const fn at(second: u64) -> Wall {
+        Wall(second * 1000)
+    }
+
+    /// Returns a segment of two records from these seconds.
+    fn segment(run: u64, first: u64, seconds: [u64; 2], remains: Remains) -> SegmentExtent {
+        let numbers = SeqSpan { first, seq: first + 1 };
+        SegmentExtent::of_test(Epoch(run), numbers, seconds.map(at).into(), remains)
+    }
+
+    #[derive(Default)]
+    struct History {
+        segments: Vec<SegmentExtent>,
+        state: AgentState,
+        catalogue: Catalogue,
+    }
+
+    impl History {
+        /// Returns what `remains` of two runs, with a pause in the middle of the day.
+        fn new(remains: Remains) -> History {
+            let mut segments = vec![
+                segment(1, 1, [800, 900], remains),
+                segment(1, 3, [1100, 1200], remains),
+                segment(2, 1, [1800, 1900], remains),
+                segment(2, 3, [2100, 2200], remains),
+            ];
+            if remains == Incomplete {
+                segments.drain(..2);
+            }
+            History { segments, ..History::default() }
+        }
+
+        fn evidence<'e>(&'e self, clocks: &'e Clocks) -> Evidence<'e> {
+            let inventory = Inventory { segments: self.segments.clone() };
+            Evidence { inventory, clocks, state: &self.state, catalogue: &self.catalogue }
+        }
+
+        fn archive(&self) -> Sources {
+            let clocks = Clocks::new(&self.state, Id(1));
+            let mut sources = Sources::default();
+            for segment in &self.segments {
+                let (first, last) = segment.times.unwrap();
+                for (seq, at) in [(segment.numbers.first, first), (segment.numbers.seq, last)] {
+                    let record = Record { seq, at, body: made::start() };
+                    sources.add(DAY, segment.epoch, &record, &clocks, &Matcher::default());
+                }
+            }
+            sources.finish(DAY, &self.evidence(&clocks), None);
+            sources
+        }
+
+        fn valid_seconds(&self, sources: &Sources) -> Vec<(u64, u64)> {
+            let valid = sources.valid_part(DAY, &self.evidence(&Clocks::new(&self.state, Id(1))));
+            valid.iter().map(|span| (span.from.0 / 1000, span.until.0 / 1000)).collect()
+        }
+    }
+
+    /// Checks what stays valid after a `change` if the records are complete, summarised or incomplete.
+    #[track_caller]
+    fn assert_valid(change: &dyn Fn(&mut History), expected: [&[(u64, u64)]; 3]) {
+        let sources = History::new(Complete).archive();
+        for (remains, expected) in [Complete, Summarised, Incomplete].into_iter().zip(expected) {
+            let mut history = History::new(remains);
+            change(&mut history);
+            assert_eq!(history.valid_seconds(&sources), expected, "{remains:?}");
+        }
+    }
+
+    #[test]
+    fn a_backlog_outdates_no_more_than_can_be_computed_again() {
+        for (seconds, expected) in [
+            ([1400, 1500], [NOTHING, &[(1000, 1200), (1800, 2000)], &[(1000, 1400), (1500, 2000)]]),
+            ([930, 960], [NOTHING, &[(1100, 2000)], WHOLE]),
+            ([2030, 2060], [NOTHING, &[(1000, 1900)], WHOLE]),
+            ([500, 600], [WHOLE; 3]),
+            ([2500, 2600], [WHOLE; 3]),
+        ] {
+            assert_valid(&|it| it.segments.push(segment(3, 1, seconds, Complete)), expected);
+        }
+    }
+
+    #[test]
+    fn a_segment_that_grows_after_the_day_is_no_backlog() {
+        assert_valid(&|it| it.segments.last_mut().unwrap().numbers.seq += 5, [WHOLE; 3]);
+    }
+
+    #[test]
+    fn only_a_large_correction_of_the_clock_outdates_a_summarised_day() {
+        for (ms, expected) in [
+            (100, [WHOLE; 3]),
+            (59_000, [NOTHING, WHOLE, WHOLE]),
+            (60_000, [NOTHING, NOTHING, WHOLE]),
+            (-60_000, [NOTHING, NOTHING, WHOLE]),
+        ] {
+            let set =
+                ClockSetting { epoch: Epoch(2), seq: 1, ahead_ms: Some(ms), ..Default::default() };
+            assert_valid(&|it| it.state.clock_sets.push(set.clone()), expected);
+        }
+    }
+
+    #[test]
+    fn a_verdict_outdates_its_own_day_and_only_once() {
+        for (second, expected) in [(999, WHOLE), (1500, NOTHING), (2000, WHOLE)] {
+            let verdict = Verdict {
+                since: at(second),
+                line: true,
+                is_shared: false,
+                is_loss: false,
+                symptom: Symptom::Loss,
+            };
+            assert_valid(&|it| it.state.verdicts.push(verdict), [expected, WHOLE, WHOLE]);
+
+            let mut history = History::new(Complete);
+            history.state.verdicts.push(verdict);
+            let sources = history.archive();
+            assert_eq!(history.valid_seconds(&sources), WHOLE);
+            history.state.verdicts.clear();
+            assert_eq!(history.valid_seconds(&sources), WHOLE);
+        }
+    }
+
+    #[test]
+    fn a_new_machine_or_a_distant_run_outdates_only_a_day_at_the_end_of_the_history() {
+        for (segments, expected) in [(4, WHOLE), (3, NOTHING)] {
+            let mut history = History::new(Complete);
+            history.segments.truncate(segments);
+            let sources = history.archive();
+            history.state.id = Some(Id(2));
+            assert_eq!(history.valid_seconds(&sources), expected);
+            history.state.id = None;
+            history.segments.push(segment(3, 1, [9000, 9100], Complete));
+            assert_eq!(history.valid_seconds(&sources), expected);
+        }
+    }
+
+    #[test]
+    fn of_the_records_around_a_day_only_the_nearest_must_remain() {
+        let sources = History::new(Complete).archive();
+        for (index, first, seq, expected) in
+            [(0, 2, 2, Complete), (0, 1, 1, Incomplete), (3, 3, 3, Complete), (3, 4, 4, Incomplete)]
+        {
+            let mut segments = History::new(Complete).segments;
+            segments[index].numbers = SeqSpan { first, seq };
+            assert_eq!(sources.remains(DAY, &Inventory { segments }), expected, "record {seq}");
+        }
+    }
+
+    #[test]
+    fn twenty_different_names_are_kept_of_the_days_results_without_a_target() {
+        let names = Vec::from_iter((0..30).map(|no| name(&format!("t{no}"))));
+        for (second, count) in [(900, 0), (1500, 20)] {
+            let mut sources = Sources::default();
+            for (seq, target) in (1..).zip(names.iter().flat_map(|name| [name; 2])) {
+                let body = made::result(target.as_str(), at(second), true);
+                let record = Record { seq, at: at(second), body };
+                sources.add(DAY, Epoch(1), &record, &Clocks::default(), &Matcher::default());
+            }
+            assert_eq!(sources.unmatched, names[..count]);
+        }
+    }
+}

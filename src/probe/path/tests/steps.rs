@@ -279,3 +279,17 @@ fn a_manager_cannot_overrule_an_outage_that_was_not_guessed() {
     monitor.overrule_guess(at(3));
     assert_eq!(monitor.summary().findings.line, Some(fault));
 }
+
+#[test]
+fn the_return_of_the_lan_is_reported_without_a_review_while_the_line_stays_down() {
+    let mut monitor = monitor(0, None);
+    let cut = Fault { since: at(2), evidence: Provider };
+    monitor.state[LINE].phase = Phase::Down(cut);
+    monitor.state[Part::Lan].phase = Phase::Down(Fault { since: at(5), evidence: Gateway });
+    for (sent, is_lan_down) in [(4, true), (9, false)] {
+        let answer = evidence::Answer { ip: ip(GATEWAY), sent: at(sent), reach: Reach::Lan };
+        monitor.step(Cue::Answer(answer), at(10));
+        let Some(Action::Report(findings)) = monitor.next_action() else { panic!("no report") };
+        assert_eq!((findings.lan.is_some(), findings.line), (is_lan_down, Some(cut)));
+    }
+}

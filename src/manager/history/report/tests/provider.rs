@@ -258,3 +258,111 @@ fn good_poor_down_and_unknown_time_add_up_to_the_period() {
         assert_eq!(outages.sum::<u64>(), down, "seed {seed}");
     }
 }
+
+/// Returns the quality of a line that has this latency and no symptom.
+fn steady(latency_ms: u64) -> LineQuality {
+    let latency = LineLatency { p50_us: latency_ms * 1_000, ..LineLatency::default() };
+    LineQuality { latency: Some(latency), ..evenings(Wall(0), LossPlace::Line) }
+}
+
+#[test]
+fn only_the_kinds_of_time_that_occurred_are_compared() {
+    for (place, expected) in [
+        (None, &[][..]),
+        (Some(LossPlace::Line), &["while_poor", "otherwise"]),
+        (Some(LossPlace::Lan), &["during_lan_faults", "otherwise"]),
+    ] {
+        let report = report(1, "UTC", &|at| Some(place.map_or(steady(20), |it| evenings(at, it))));
+        let json = report.json();
+        for key in ["while_poor", "during_lan_faults", "otherwise"] {
+            assert_eq!(json.contains(key), expected.contains(&key), "{key}: {json}");
+        }
+        let html = report.render(Format::Html);
+        for (text, is_shown) in [
+            ("Internet latency", place.is_some()),
+            ("arose beyond", place == Some(LossPlace::Line)),
+            ("most of the delay arises in the LAN", place == Some(LossPlace::Lan)),
+            ("includes trouble that arose in the LAN", false),
+            ("Faults inside the building", place == Some(LossPlace::Lan)),
+            ("Other incidents", false),
+            ("That length leaves out", false),
+            ("Hour by hour", false),
+            ("At the site:", false),
+            (">Details<", true),
+        ] {
+            assert_eq!(html.contains(text), is_shown, "{text} with {place:?}");
+        }
+    }
+}
+
+#[test]
+fn a_line_that_was_not_measured_has_no_figures_chart_or_grid() {
+    for quality in [Some(steady(20)), None] {
+        let html = report(7, "UTC", &|_| quality).render(Format::Html);
+        for text in ["Usual latency", "Latency and packet loss", "Hour by hour"] {
+            assert_eq!(html.contains(text), quality.is_some(), "{text}");
+        }
+        assert_eq!(html.contains("In 7 days of measurements"), quality.is_some());
+        assert!(!html.contains("were deleted"));
+    }
+}
+
+#[test]
+fn the_router_is_said_to_have_answered_only_as_far_as_that_is_known() {
+    use PathEvidence::{Networks, Provider};
+    for (outages, expected) in [
+        (&[Provider][..], "answered during the outage."),
+        (&[Provider, Provider], "answered during every outage."),
+        (&[Provider, Networks], "answered during at least 1 of the 2 outages."),
+        (&[Networks], "It is not known whether the router answered"),
+    ] {
+        let fault = |at: Wall| {
+            let evidence = *outages.get((at.0 % DAY / HOUR) as usize)?;
+            let line = Some(PathFault { since: Wall(at.0 - 60 * S), evidence });
+            (at.0 % HOUR == HOUR / 2).then(|| PathState { line, ..PathState::default() })
+        };
+        let report = report_with_faults(1, "UTC", &|_| Some(steady(20)), &fault);
+        assert_has(&report, &[Format::Text], &[expected]);
+    }
+}
+
+#[test]
+fn each_hour_shows_the_worst_that_happened_in_it() {
+    let quality = |at: Wall| match (at.0 - 1) % DAY / HOUR {
+        1 => Some(steady(34)),
+        2 => Some(steady(36)),
+        3 => Some(LineQuality { lost: 3, ..steady(20) }),
+        4 => Some(LineQuality { lost: 3, ..steady(1_500) }),
+        7 | 8 => None,
+        _ => Some(evenings(at, LossPlace::Lan)),
+    };
+    let fault = |at: Wall| (at.0 % DAY == 5 * HOUR + RECORD).then(|| cut(at));
+    let report = report_with_faults(7, "UTC", &quality, &fault);
+    let days = grid(&LineFindings::new(&report));
+    assert_eq!(days.len(), 7);
+    let html = report.render(Format::Html);
+    for (hour, state, text) in [
+        (1, HourState::Good, "34"),
+        (2, HourState::Raised, "36"),
+        (3, HourState::Raised, "10%"),
+        (4, HourState::Raised, "1.5s"),
+        (5, HourState::Down, "×"),
+        (8, HourState::Unmeasured, ""),
+        (17, HourState::Lan, "800"),
+    ] {
+        assert_eq!(days[3].hours[hour].as_ref().unwrap().state, state, "hour {hour}");
+        let cell = format!("<td class=\"{}\">{text}</td>", state.as_str());
+        assert!(html.contains(&cell), "{cell}");
+    }
+    assert_has(&report, &[Format::Text], &["  ....++++++XX..", "..LLLL..........\n"]);
+}
+
+#[test]
+fn a_symptom_that_was_mostly_on_the_backup_line_does_not_count_against_the_main_one() {
+    let mut report = report(1, "UTC", &|at| Some(evenings(at, LossPlace::Line)));
+    let from = Wall(report.since.0 + 17 * HOUR);
+    for (minutes, poor_ms) in [(59, 2 * HOUR), (61, 0)] {
+        report.sites[0].backup = vec![Span { from, until: from.offset_by(minutes * 60_000) }];
+        assert_eq!(LineFindings::new(&report).poor.total_ms(), poor_ms);
+    }
+}
