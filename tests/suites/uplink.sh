@@ -121,20 +121,20 @@ check "cut: attic is connected to its manager" "$(grep -c 'no contact with agent
 while [ "$(now_ms)" -lt $((cut_at + 40000)) ]; do rest; done
 ip -n "$net" link set to1 up
 up_at=$(now_ms)
-wait_for 20 "the message that attic is connected" has_message 'attic connected'
+wait_for 20 "the message that attic is back" has_message 'at attic was down'
 wait_for 20 "all targets to be up again" all_up
 sleep 5
 check "cut: messages about targets" "$(messages 'target\|gateway')" 0 [ "$(messages 'target\|gateway')" = 0 ]
-check "cut: messages that attic's uplink is down" "$(messages 'attic uplink down')" 1 \
-    [ "$(messages 'attic uplink down')" = 1 ]
-check "cut: messages that attic is connected" "$(messages 'attic connected')" 1 [ "$(messages 'attic connected')" = 1 ]
+check "cut: messages that attic's uplink is down" "$(messages 'at attic is down')" 1 \
+    [ "$(messages 'at attic is down')" = 1 ]
+check "cut: messages that attic is back" "$(messages 'at attic was down')" 1 [ "$(messages 'at attic was down')" = 1 ]
 check "cut: all messages" "$(wc -l <"$dir/messages")" 2 [ "$(wc -l <"$dir/messages")" = 2 ]
 # Each probe of the anchor fails after its timeout. That leaves no time for a recheck before the next probe.
 cut_max=$((interval_ms + (down_after - 1) * interval_ms + timeout_ms + 1000))
-took=$(message_after "$cut_at" 'attic uplink down')
+took=$(message_after "$cut_at" 'at attic is down')
 check "cut: message after" "$(seconds "${took:-0}")" "at most $(seconds "$cut_max")" \
     [ "${took:-999999}" -le "$cut_max" ]
-note "after the cut: message after" "$(seconds "$(message_after "$up_at" 'attic connected')")"
+note "after the cut: message after" "$(seconds "$(message_after "$up_at" 'at attic was down')")"
 
 say "uplink: a target that both agents probe goes down"
 pid=$(ip netns pids "$net" | while read -r pid; do

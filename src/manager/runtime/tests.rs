@@ -101,7 +101,7 @@ fn clock_jumps_are_reported_and_cause_no_early_alerts() {
         (80, "this host's clock is correct again"),
         (100, "this host's clock is 1h ahead, and is ignored for now"),
         (400, "this host's clock is used again: time moves 1h forward"),
-        (7_260, "no contact with agent a; since 09:00 UTC; still unreachable after 2h1m"),
+        (7_260, "no contact with agent a; since 09:00 UTC; still no contact after 2 h 1 min"),
     ];
     let expected = expected.map(|(second, text)| (second, text.to_string()));
     assert_eq!(played.said, expected);

@@ -97,12 +97,12 @@ impl AlertEvent {
     /// If the event is a reminder, says that its problem still lasts at `now`, and for how long.
     pub(crate) fn describe_reminder(&self, now: Wall) -> Option<String> {
         let state = match self.is.condition {
-            Condition::Down | Condition::UplinkDown => "still down after",
-            Condition::Away => "still missing after",
-            _ => "unchanged after",
+            Condition::Down | Condition::UplinkDown => "down",
+            Condition::Away => "no contact",
+            _ => "unresolved",
         };
         let length = format_spaced_length(millis(now.since(self.is.since)));
-        self.is_reminder.then(|| format!("{state} {length}"))
+        self.is_reminder.then(|| format!("still {state} after {length}"))
     }
 }
 

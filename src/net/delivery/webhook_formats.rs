@@ -766,13 +766,17 @@ pub(super) mod tests {
                 "*a* _b_ ~c~ `d` ||e|| # f & <b> ```g```",
             ] {
                 let shown = checked(&form, &posted(&message_with_text(text), &form));
+                let shown = shown.trim_end_matches("\nSent by hq");
                 assert!(shown.ends_with(&*text::escape(text)), "{form}: {shown}");
             }
             for letter in ["x", "🦀", "水", "&", "\"", "*", "@"] {
                 let shown =
                     checked(&form, &posted(&message_with_text(&letter.repeat(10_000)), &form));
                 let is_whole = form == PayloadFormat::Alertmanager;
-                assert!(is_whole || shown.ends_with('…'), "{form}: {letter}");
+                assert!(
+                    is_whole || shown.trim_end_matches("\nSent by hq").ends_with('…'),
+                    "{form}: {letter}"
+                );
             }
             let short = UP.replace("mail up from all 2 agents after 15 min", "a up after 5s");
             for event in [DOWN, &short] {

@@ -225,7 +225,7 @@ fn describe_outcome(data: &Path, hidden: &[String], deleted: &[&str], kept: &[&s
         );
     }
     text += &format!(
-        "  the names and addresses in {} and its supplement, which are needed to keep the results hidden\n  \
+        "  the names and addresses in {} and its supplements, which are needed to keep the results hidden\n  \
          any copies in agents' spools, logs and export destinations, which the manager can't delete\n",
         data.join("fleet.catalogue").display()
     );
