@@ -50,11 +50,16 @@ impl Problems {
     /// file can have millions of problems that are never listed.
     pub fn add(&mut self, offset: usize, path: impl fmt::Display, text: impl FnOnce() -> String) {
         if self.collected.len() < PROBLEMS_MAX {
-            let problem = Problem { path: path.to_string(), text: text(), ..Problem::default() };
-            self.collected.push((offset, problem));
+            self.collect(offset, &path, text());
         } else {
             self.omitted += 1;
         }
+    }
+
+    /// This is not generic, so that it is compiled only once.
+    fn collect(&mut self, offset: usize, path: &dyn fmt::Display, text: String) {
+        let problem = Problem { path: path.to_string(), text, ..Problem::default() };
+        self.collected.push((offset, problem));
     }
 
     /// Adds a problem that was found after parsing, so its byte offset in the file is unknown.

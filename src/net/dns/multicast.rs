@@ -12,6 +12,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::time::Duration;
 
 use super::Query;
+use crate::base::sort::CompactSort;
 use crate::base::units::{AddressScope, Cidr};
 use crate::net::listen;
 use crate::net::position::HostNetwork;
@@ -43,7 +44,7 @@ pub(crate) fn lookup(name: &str, last_addrs: &[IpAddr]) -> io::Result<Vec<IpAddr
     };
     let position = HostNetwork::read().map(|network| network.position()).unwrap_or_default();
     let mut lans = position.lans;
-    lans.sort_by_key(|lan| position.guests.contains(lan));
+    lans.compact_sort_by_key(|lan| position.guests.contains(lan));
 
     // Linux sends a multicast packet on the interface that has its source address. Otherwise it would
     // take the default route, which on a router or with a VPN doesn't lead to the LAN.

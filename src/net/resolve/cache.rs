@@ -12,6 +12,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use crate::base::error::tidy_os_message;
+use crate::base::sort::CompactSort;
 use crate::model::{FailureKind, Mono};
 
 /// How long an answer is used before the name is looked up again.
@@ -277,7 +278,9 @@ impl CachedName {
                 let mut addrs: Vec<SocketAddr> =
                     ips.iter().map(|ip| SocketAddr::new(*ip, port)).collect();
                 let rank = |addr: &SocketAddr| self.preferred.iter().position(|it| it == addr);
-                addrs.sort_by_key(|addr| rank(addr).unwrap_or(ADDRS_MAX));
+                if addrs.len() > 1 {
+                    addrs.compact_sort_by_key(|addr| rank(addr).unwrap_or(ADDRS_MAX));
+                }
                 Ok(addrs)
             }
             Some((DnsAnswer::Negative(text), first_given))

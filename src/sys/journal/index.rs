@@ -6,6 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::base::error::{Context, Result};
+use crate::base::sort::CompactSort;
 use crate::model::record::{self, GapReason, LINE_BYTES_MAX, Record, SeqSpan};
 use crate::model::{Epoch, Id};
 use crate::sys::files::{disk, read_bounded, remove, replace};
@@ -388,7 +389,7 @@ pub fn list_segments(dir: &Path) -> Result<Vec<SegmentName>> {
         Some(SegmentName { name, order, epoch, first })
     });
     let mut names: Vec<SegmentName> = named.collect();
-    names.sort_unstable_by_key(|s| (s.order, s.epoch, s.first));
+    names.compact_sort_by_key(|s| (s.order, s.epoch, s.first));
     Ok(names)
 }
 
