@@ -16,6 +16,7 @@ use super::unassigned::{Unassigned, UnassignedTarget};
 use crate::base::units::pluralize;
 use crate::manager::evaluate::blindness::{Blindness, Diagnosis, Evidence, diagnose};
 use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
+use crate::manager::silences::Cause;
 use crate::model::alert::Condition;
 use crate::model::{Name, Wall};
 use crate::probe::schedule::FIRST_PROBE_WITHIN;
@@ -48,6 +49,7 @@ pub struct BlindSpot<'a> {
     /// Whether the target can't be checked because of a problem that is already reported for the
     /// agent itself, such as a disconnection or an uplink outage.
     pub(crate) is_explained: bool,
+    pub(crate) is_ungrouped_at_silenced_site: bool,
 }
 
 /// Whether the manager can tell what state a target is in.
@@ -136,7 +138,9 @@ impl<'a> BlindSpots<'a> {
         let Diagnosis { cause, due } = diagnosis;
         let row = &self.rows[index];
         let own_error = if cause == Blindness::CannotProbe { row.own_error() } else { None };
-        let unmuted_at = self.targets[self.rows.layout().target_of(index)].unmuted_at;
+        let target = self.rows.layout().target_of(index);
+        let agent = &self.agents[self.rows.layout().agents[index]];
+        let unmuted_at = self.targets[target].unmuted_at;
         BlindSpot {
             target: &row.target.name,
             agent: &row.agent,
@@ -145,8 +149,9 @@ impl<'a> BlindSpots<'a> {
             since,
             due,
             fine_at: row.usable_at.into_iter().chain(unmuted_at).fold(row.started_at, Wall::max),
-            is_explained: self.agents[self.rows.layout().agents[index]]
-                .explains(cause, &row.target.name),
+            is_explained: agent.explains(cause, &row.target.name),
+            is_ungrouped_at_silenced_site: agent.muted == Some(Cause::Silence)
+                && self.rows.name_and_group(target).1.is_none(),
         }
     }
 
@@ -248,5 +253,6 @@ fn unassigned_blind_spot(target: &UnassignedTarget) -> BlindSpot<'_> {
         due,
         fine_at: target.since,
         is_explained: false,
+        is_ungrouped_at_silenced_site: false,
     }
 }

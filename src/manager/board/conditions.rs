@@ -291,7 +291,8 @@ impl AlertSource for BoardView<'_> {
     }
 
     fn blind_spots(&self) -> Vec<BlindSpot<'_>> {
-        // A silence of `agent:NAME` covers no target, so its outage would still be announced in this way.
+        // The silence of a site doesn't cover all of its targets, so its outage would still be announced
+        // in this way. That of a group leaves the targets of other groups alone.
         let patterns = self.board.active_mutes.iter().flatten().flat_map(|(_, patterns)| patterns);
         let silenced: Vec<Name> = patterns.filter_map(Pattern::site).collect();
         let mut spots = self.board.blind_spots().all();
@@ -300,7 +301,7 @@ impl AlertSource for BoardView<'_> {
                 spot.cause,
                 Blindness::Away | Blindness::NoNetwork | Blindness::NoNameServer
             );
-            !(is_of_site && silenced.contains(spot.agent))
+            !(is_of_site && (silenced.contains(spot.agent) || spot.is_ungrouped_at_silenced_site))
         });
         spots
     }

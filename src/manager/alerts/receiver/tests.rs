@@ -125,6 +125,7 @@ impl AlertSource for World {
             due: at(0),
             fine_at: at(0),
             is_explained: false,
+            is_ungrouped_at_silenced_site: false,
         }))
     }
 
