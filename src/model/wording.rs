@@ -278,10 +278,13 @@ pub(crate) enum SiteProblem {
     NoContact,
     LanDown,
     InternetDown,
+    NoNameServer,
     Poor(LossPlace),
     OnBackup,
     /// The site can't reach a target that others reach.
     LostTarget,
+    /// The site works now, but keeps going down.
+    Unstable,
 }
 
 impl SiteProblem {
@@ -297,6 +300,10 @@ impl SiteProblem {
             SiteProblem::NoContact => format!("{NO_CONTACT} with {name}"),
             SiteProblem::LanDown => describe_part(LossPlace::Lan, site, "down"),
             SiteProblem::InternetDown => describe_part(LossPlace::Line, site, "down"),
+            SiteProblem::NoNameServer => format!("names cannot be resolved at {name}"),
+            SiteProblem::Unstable => {
+                describe_part(LossPlace::Line, site, Status::Unstable.as_str())
+            }
             SiteProblem::Poor(place) => describe_part(place, site, POOR),
             SiteProblem::OnBackup => describe_part(LossPlace::Line, site, "on its backup line"),
             SiteProblem::LostTarget => format!("a shared target is unreachable from {name}"),

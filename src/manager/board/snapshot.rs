@@ -526,12 +526,17 @@ impl AgentStatus {
             Some((SiteProblem::LanDown, self.uplink_down))
         } else if self.is_lost {
             Some((SiteProblem::InternetDown, self.uplink_down))
+        } else if self.is_connected() && self.link.as_ref().is_some_and(|link| link.unresolved > 0)
+        {
+            Some((SiteProblem::NoNameServer, None))
         } else if self.line.state == LineState::Degraded {
             Some((SiteProblem::Poor(self.line.place()), self.line.since))
         } else if self.line.is_backup == Some(true) {
             Some((SiteProblem::OnBackup, None))
+        } else if self.lost_target_since.is_some() {
+            Some((SiteProblem::LostTarget, self.lost_target_since))
         } else {
-            self.lost_target_since.map(|since| (SiteProblem::LostTarget, Some(since)))
+            self.is_flapping.then_some((SiteProblem::Unstable, None))
         }
     }
 

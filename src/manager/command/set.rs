@@ -280,7 +280,8 @@ fn hints(before: &Fleet, after: &Fleet) -> Vec<String> {
     let used: HashSet<&Name> = after.targets.iter().filter_map(|t| t.group.as_ref()).collect();
     for group in after.groups.iter().skip(before.groups.len()) {
         let name = &group.name;
-        if !used.contains(name) {
+        // A group with one agent may only be meant to name that site.
+        if !used.contains(name) && group.agents.len() != 1 {
             hints.push(format!(
                 "{name} has no targets yet; to move one there, run: {}",
                 hint::manager(&format!("set NAME group={name}"))

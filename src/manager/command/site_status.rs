@@ -16,11 +16,10 @@ use crate::manager::evaluate::site::LineState;
 use crate::manager::history::report::site_history;
 use crate::manager::history::site_incidents::{address_table, incident_table};
 use crate::manager::runtime::Core;
-use crate::model::Wall;
 use crate::model::alert::Subject;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
-use crate::model::wording::{NOT_MEASURED, POOR};
+use crate::model::wording::{NOT_MEASURED, POOR, Status};
 
 /// How far back incidents are listed. They are read from the stored records on each request.
 const RECENT: Duration = Duration::from_secs(24 * 3600);
@@ -56,7 +55,7 @@ pub(super) fn site_status(
     incidents.reverse();
     let (listed, omitted) = incidents.split_at(incidents.len().min(LISTED_MAX));
 
-    let mut out = current_state(agent, now, columns);
+    let mut out = current_state(agent, snapshot, columns);
     let mut subjects = [Subject::Agent, Subject::Line, Subject::Backup, Subject::Coverage]
         .map(|subject| subject(agent.name.clone()))
         .to_vec();
@@ -74,9 +73,9 @@ pub(super) fn site_status(
     }
     if incidents.is_empty() && disconnections.is_empty() {
         out += if site.unmeasured.is_empty() {
-            "\nThere was no incident in the last 24 hours.\n"
+            "\nThe site itself had no incident in the last 24 hours.\n"
         } else {
-            "Otherwise, there was no incident.\n"
+            "Otherwise, the site itself had no incident.\n"
         };
     } else if !omitted.is_empty() {
         out += &format!(
@@ -106,7 +105,23 @@ fn disconnection_table(spans: &[Span], zone: &Zone, columns: usize) -> String {
     fitted_table(["NO CONTACT", "LASTED", "NOTE"], rows, &[], columns)
 }
 
-fn current_state(agent: &AgentStatus, now: Wall, columns: usize) -> String {
+/// Sums up the targets as the site sees them, as in `till down; 4 up`.
+fn describe_targets(snapshot: &Snapshot, agent: &AgentStatus) -> Option<String> {
+    let mut parts = Vec::new();
+    for state in [State::Down, State::Unreachable, State::Slow, State::Up] {
+        let rows = snapshot.rows.iter().filter(|row| row.agent == agent.name && row.state == state);
+        let names = Vec::from_iter(rows.map(|row| row.target.as_str()));
+        match (state, names.len()) {
+            (_, 0) => {}
+            (State::Up, count) => parts.push(format!("{count} {state}")),
+            _ => parts.push(format!("{} {state}", format_list(&names, LISTED_MAX))),
+        }
+    }
+    (!parts.is_empty()).then(|| parts.join("; "))
+}
+
+fn current_state(agent: &AgentStatus, snapshot: &Snapshot, columns: usize) -> String {
+    let now = snapshot.now;
     let mut connection = Vec::from_iter(agent.is_connected().then(|| "connected".to_string()));
     connection.extend(agent.notes(now));
     let part =
@@ -115,6 +130,7 @@ fn current_state(agent: &AgentStatus, now: Wall, columns: usize) -> String {
         LineState::Unknown if is_lan_down(agent) => LineState::Down.to_string(),
         LineState::Unknown => NOT_MEASURED.to_string(),
         LineState::Degraded => POOR.to_string(),
+        LineState::Up if agent.is_flapping => Status::Unstable.to_string(),
         state => state.to_string(),
     };
     if let Some(since) = agent.line.since {
@@ -130,6 +146,7 @@ fn current_state(agent: &AgentStatus, now: Wall, columns: usize) -> String {
     if agent.title != agent.name.as_str() {
         facts.insert(0, ("Site", agent.title.clone()));
     }
+    facts.extend(describe_targets(snapshot, agent).map(|targets| ("Targets", targets)));
     facts.extend(describe_quality(&agent.line.quality).map(|quality| ("Quality", quality)));
     facts.extend(line_facts(agent));
 
@@ -142,4 +159,19 @@ fn current_state(agent: &AgentStatus, now: Wall, columns: usize) -> String {
         out += &format!("\n{hint}\n");
     }
     out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manager::board::tests::{MAJORITY, Play, at};
+
+    #[test]
+    fn a_site_names_the_targets_that_fail_from_there() {
+        let mut play = Play::new(&["a", "b"], &["db", "web"], MAJORITY);
+        play.rows(10, "a", "x+ x+ x+");
+        let snapshot = play.board.snapshot(at(31));
+        let [a, b] = [0, 1].map(|index| describe_targets(&snapshot, &snapshot.agents[index]));
+        assert_eq!((a.as_deref(), b), (Some("db down; 1 up"), None));
+    }
 }

@@ -9,7 +9,9 @@ use crate::manager::board::AgentStatus;
 use crate::manager::evaluate::site::{LineState, QualitySummary};
 use crate::model::line::LossPlace;
 use crate::model::symptom::LineCondition;
-use crate::model::wording::{INTERNET_DOWN, LAN_DOWN, NO_CONTACT, NOT_MEASURED, SiteProblem};
+use crate::model::wording::{
+    INTERNET_DOWN, LAN_DOWN, NO_CONTACT, NOT_MEASURED, SiteProblem, Status,
+};
 
 use super::locations::StateClass;
 
@@ -19,6 +21,8 @@ const NOTABLE_LOSS: f64 = 0.01;
 /// The range of the router's figure, relative to that of the far ends, in which it explains most of it.
 /// A router that is far worse than the hosts behind it is only bad at replying.
 const EXPLAINING: RangeInclusive<f64> = 0.5..=2.0;
+
+const LOOKUPS: &str = "Name lookups";
 
 /// What the operator can do about a line that is not measured.
 pub(crate) const REMEDY: &str =
@@ -49,7 +53,7 @@ pub(crate) fn local_facts(quality: &QualitySummary) -> Vec<(&'static str, String
     let mut facts = Vec::new();
     facts.extend(quality.usual_us().map(|us| ("Usual latency", format_latency(us))));
     facts.extend(describe_gateway(quality).map(|text| ("To the router", text)));
-    facts.extend(quality.lookup_us().map(|us| ("Name lookups", format_latency(us))));
+    facts.extend(quality.lookup_us().map(|us| (LOOKUPS, format_latency(us))));
     facts
 }
 
@@ -87,6 +91,10 @@ pub(crate) fn is_lan_down(agent: &AgentStatus) -> bool {
     agent.line.state == LineState::Unknown && agent.is_connected() && agent.uplink_down.is_some()
 }
 
+fn has_no_name_server(agent: &AgentStatus) -> bool {
+    matches!(agent.site_problem(), Some((SiteProblem::NoNameServer, _)))
+}
+
 /// Returns the state of a site in a few words, which name the part that is at fault.
 pub(crate) fn site_state(agent: &AgentStatus) -> &'static str {
     match agent.line.state {
@@ -95,10 +103,12 @@ pub(crate) fn site_state(agent: &AgentStatus) -> &'static str {
         _ if matches!(agent.site_problem(), Some((SiteProblem::LostTarget, _))) => {
             "target unreachable"
         }
+        _ if has_no_name_server(agent) => "cannot resolve names",
         LineState::Unknown => NOT_MEASURED,
         LineState::Down => INTERNET_DOWN,
         LineState::Degraded => agent.line.place().label(),
         LineState::Up if agent.line.is_backup == Some(true) => "on the backup line",
+        LineState::Up if agent.is_flapping => Status::Unstable.as_str(),
         LineState::Up => "up",
     }
 }
@@ -141,8 +151,7 @@ pub(crate) fn line_class(agent: &AgentStatus) -> StateClass {
         LineState::Unknown if is_lan_down(agent) => StateClass::Down,
         LineState::Down => StateClass::Down,
         LineState::Degraded => StateClass::Slow,
-        LineState::Up if agent.line.is_backup == Some(true) => StateClass::Slow,
-        LineState::Up if agent.lost_target_since.is_some() => StateClass::Slow,
+        LineState::Up if agent.site_problem().is_some() => StateClass::Slow,
         LineState::Up => StateClass::Up,
         LineState::Unknown => StateClass::Unreachable,
     }
@@ -180,6 +189,7 @@ pub(crate) fn line_facts(agent: &AgentStatus) -> Vec<(&'static str, String)> {
     let mut facts = local_facts(&line.quality);
     facts.extend(describe_quality(&line.manager_path).map(|text| ("Path to the manager", text)));
     facts.extend(local_facts(&line.manager_path));
+    facts.retain(|(label, _)| *label != LOOKUPS || !has_no_name_server(agent));
     if let Some(family) = line.dead_family {
         facts.push(("IP families", format!("IPv{family} is down, and the other family works")));
     }

@@ -284,7 +284,7 @@ fn filter_link(query: &Query, class: StateClass, css_class: &str, text: impl ToH
     html!("<a class=\"{}\" {}{}>{}</a>", css_class, filter, current, text)
 }
 
-/// Returns the problem of a site that explains why results are missing, or that of a line while no
+/// Returns the problem of a site that explains why results are missing, or any that it has while no
 /// target has one. An outage of the manager's own site comes before all else, because it hides the rest.
 fn site_headline(view: &View) -> Option<SiteHeadline<'_>> {
     let operator = view.operator.as_ref()?;
@@ -312,8 +312,8 @@ fn site_headline(view: &View) -> Option<SiteHeadline<'_>> {
         }
         StateClass::Muted | StateClass::Up => {
             let mut agents = worst_first(&view.agents);
-            agents.retain(|agent| agent.is_connected() && !agent.is_muted);
-            SiteHeadline::of(agents.first()?)
+            agents.retain(|agent| !agent.is_muted);
+            agents.into_iter().find_map(SiteHeadline::of)
         }
     }
 }

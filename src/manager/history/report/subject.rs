@@ -29,7 +29,7 @@ enum Kind {
 }
 
 impl Subject {
-    /// Parses the operator's arguments: patterns, or a single `agent:NAME`. An agent's bare name is
+    /// Parses the operator's arguments: patterns, or a single `agent:NAME`. A site's bare name is
     /// enough, unless a target has or had that name.
     ///
     /// # Errors
@@ -41,9 +41,10 @@ impl Subject {
                 || fleet.catalogue.remembers_agent(name)
         };
         let name = texts.iter().find_map(|text| {
-            let is_only_agent = text.parse().is_ok_and(|name| is_known(&name))
-                && select_past(from_ref(text), fleet).is_err();
-            text.strip_prefix(AGENT).or(is_only_agent.then_some(text))
+            let known = text.parse().is_ok_and(|name| is_known(&name)).then_some(text.as_str());
+            let site = known.or_else(|| fleet.find_site(text).map(Name::as_str));
+            text.strip_prefix(AGENT)
+                .or(site.filter(|_| select_past(from_ref(text), fleet).is_err()))
         });
         let Some(name) = name else {
             let selection = select_past(texts, fleet)?;

@@ -2,9 +2,10 @@
 
 use super::super::simulated::ask;
 use super::*;
-use crate::manager::board::Origin;
+use crate::manager::board::{AlertSource, BoardView, Origin};
 use crate::manager::display::view::{render_frame, short_tables, tables};
-use crate::manager::silences::{SilenceRequest, Silences, SiteGroups};
+use crate::manager::history::report::Subject;
+use crate::manager::silences::{Cause, SilenceRequest, Silences, SiteGroups};
 use crate::manager::store::replay::tests::made::name;
 
 /// The agent `local` dials in, so that the test probes nothing.
@@ -164,6 +165,50 @@ fn a_cut_at_home_is_red_and_blames_nobody_else() {
     let (_, row) = page.split_once("id=\"t-tv\"").unwrap();
     let row = visible_text(row.split_once("</tr>").unwrap().0);
     assert!(row.contains("Unreachable") && row.contains("internet at Home is down"), "{row}");
+}
+
+#[test]
+fn the_outage_of_a_silenced_site_is_told_only_through_the_targets_of_other_groups() {
+    let _time = time::start(1);
+    for (pattern, keys, is_told) in
+        [("group:mum", "", false), ("group:mum", r#""group":"work","#, true), ("nas", "", true)]
+    {
+        let houses = Houses::new("");
+        houses.load(&FLEET.replace(r#""radio","#, &format!(r#""radio",{keys}"#)));
+        let mut board = houses.core.board();
+        board.set_link(&name("mum-pi"), LinkState { since: NOW, ..LinkState::default() }, NOW);
+        let now = NOW.after(Duration::from_secs(200));
+        board.settle(now, &Muted::always(Some(Cause::Silence), &[pattern.parse().unwrap()]));
+        let view = BoardView { board: &board, now };
+        let has_radio = view.blind_spots().iter().any(|spot| spot.target.as_str() == "radio");
+        assert_eq!(has_radio, is_told, "{pattern} {keys}");
+    }
+}
+
+#[test]
+fn a_site_in_trouble_is_the_headline_even_if_all_targets_are_up() {
+    let _time = time::start(1);
+    for (connected, unresolved, class, heading) in [
+        (false, 0, "v slow", "No contact with mum"),
+        (true, 1, "v slow", "Names cannot be resolved at mum"),
+        (true, 0, "v up", "All 7 targets are up"),
+    ] {
+        let houses = Houses::new("");
+        let link = LinkState { connected, unresolved, since: ago(60 * S), ..LinkState::default() };
+        houses.core.board().set_link(&name("mum-pi"), link, NOW);
+        let page = houses.page("/");
+        let (_, banner) = page.split_once(&format!("class=\"{class}\"")).expect(heading);
+        assert!(banner.split_once("</h2>").unwrap().0.contains(heading), "{banner}");
+    }
+}
+
+#[test]
+fn a_report_accepts_the_name_of_a_site() {
+    let _time = time::start(1);
+    let fleet = Houses::new("").core.fleet();
+    for (text, is_known) in [("home", true), ("Home", true), ("mum", true), ("work", false)] {
+        assert_eq!(Subject::parse(&[text.to_string()], &fleet).is_ok(), is_known, "{text}");
+    }
 }
 
 #[test]
