@@ -237,7 +237,7 @@ for to in $receivers; do expect "$to" $((up_max + 1000)) "shop up"; done
 say "Starting the agent attic again:"
 broke=$(now_ms)
 agent attic "$attic_at"
-for to in $receivers; do expect "$to" "$back_max" "attic connected"; done
+for to in $receivers; do expect "$to" "$back_max" "attic is back"; done
 
 # Duplicates would arrive a little later.
 sleep 2

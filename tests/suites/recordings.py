@@ -134,7 +134,7 @@ def print_and_score(rows: list[list[str]], replay: Replay, truth: list[tuple[str
     for _, kind, number, *rest in rows:
         if kind == "incident":
             print(f"    incident {replay.recorded(int(number))} to {replay.recorded(int(rest[0]))}: {rest[1]}")
-            (incidents if "degraded" in rest[1] else outages).append((int(number), int(rest[0])))
+            (incidents if " poor" in rest[1] else outages).append((int(number), int(rest[0])))
         elif kind == "message":
             print(f"    message at {replay.recorded(int(number))}: {rest[1].split(';')[0]}")
             sent.add(number)
