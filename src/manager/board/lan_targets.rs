@@ -58,6 +58,7 @@ fn is_in_lan(ip: IpAddr, lans: Option<&Lans>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::manager::board::tests::{MAJORITY, Play};
 
     #[test]
     fn neither_the_internet_nor_a_vpn_is_part_of_the_lan() {
@@ -72,6 +73,19 @@ mod tests {
             ("203.0.113.7", false),
         ] {
             assert_eq!(is_in_lan(ip.parse().unwrap(), Some(&lans)), expected, "{ip}");
+        }
+    }
+
+    #[test]
+    fn a_public_address_is_elsewhere_but_an_unresolved_name_may_be_anywhere() {
+        for (address, expected) in [
+            ("203.0.113.7:80", Whereabouts::Elsewhere),
+            ("www.example.com:80", Whereabouts::Unknown),
+        ] {
+            let mut play = Play::new(&["a"], &["web"], MAJORITY);
+            play.fleet.targets[0].address = address.parse().unwrap();
+            play.show(0);
+            assert_eq!(play.board.whereabouts(&play.fleet.targets[0]), expected);
         }
     }
 }

@@ -1471,3 +1471,26 @@ fn a_message_on_its_way_is_an_obstacle_only_for_its_own_subjects() {
     assert_eq!(play.obstacle(&subject("db")), Some(Obstacle::Sending));
     assert_eq!(play.obstacle(&subject("web")), None);
 }
+
+#[test]
+fn the_last_message_about_a_site_is_remembered_until_the_site_is_removed() {
+    let mut play = Play::new(rule());
+    let site = subject("agent-a");
+    for (change, second) in [("agent-a away", 100), ("agent-a up", 200)] {
+        play.change(change);
+        assert_eq!(play.until(second).len(), 1);
+    }
+    assert!(play.receiver.last_told(&site).is_some_and(|told| told.is_over()));
+
+    play.world.set(site.clone(), Condition::Gone, 200);
+    play.until(201);
+    assert_eq!(play.receiver.last_told(&site), None);
+}
+
+#[test]
+fn a_message_about_the_manager_is_not_remembered_among_those_about_sites() {
+    let mut play = Play::new(rule());
+    play.change("host alive");
+    assert_eq!(play.until(9), ["host alive<connected"]);
+    assert_eq!(play.receiver.state.latest_others, []);
+}

@@ -178,3 +178,13 @@ fn a_bad_certificate_that_comes_back_stands_until_it_has_been_absent_for_an_hour
         assert!(events.concat().starts_with(expected.unwrap_or_default()), "{second}: {events:?}");
     }
 }
+
+#[test]
+fn turning_the_warnings_off_is_not_logged_as_a_renewal() {
+    let mut play = Play::new(&["a"], &["web"], MAJORITY);
+    assert_eq!(shows(&mut play, 10, 5 * DAY, None).len(), 1);
+    play.fleet.targets[0].settings.cert_days = Some(0);
+    play.show(20);
+    let events = shows(&mut play, 30, 5 * DAY, None);
+    assert!(matches!(&events[..], [event] if event.contains("no longer watched")), "{events:?}");
+}

@@ -784,4 +784,15 @@ mod tests {
             assert_eq!(minutes(&backup_periods([&records].into_iter(), &rules)), expected);
         }
     }
+
+    #[test]
+    fn a_degraded_line_is_recovering_once_its_loss_has_stopped() {
+        for recovering in [false, true] {
+            let lossy = LineQuality { degraded: Some(minute(1)), recovering, ..quality(60, 20) };
+            let status = Some(LineStatus { quality: Some(lossy), ..LineStatus::default() });
+            let link = LineLink { is_connected: true, status, ..LineLink::default() };
+            let line = CurrentLine::new(&LineRecords::default(), link, &[], minute(2));
+            assert_eq!((line.state, line.is_recovering), (LineState::Degraded, recovering));
+        }
+    }
 }

@@ -1,7 +1,7 @@
 //! Tests site timelines on scripted records. All times are in seconds.
 
 use super::*;
-use crate::model::line::{LineAddresses, LineEvidence};
+use crate::model::line::{GatewayQuality, LineAddresses, LineEvidence, LineQuality};
 use crate::model::record::{Body, GapReason, Record, SkipReason, TargetSummary};
 use crate::model::{Epoch, Name, PathFault, PathState, Phases, Router, Sample};
 
@@ -563,5 +563,26 @@ fn a_failure_of_the_name_servers_is_listed_unless_an_outage_explains_it() {
         ("for longer", "200 boot, 200 dns, 400 up", vec![span(200, 400)]),
     ] {
         assert_eq!(played(steps).unresolved, expected, "{what}");
+    }
+}
+
+#[test]
+fn a_failed_lan_hides_only_short_failures_if_the_agent_measures_its_gateway() {
+    for (gateway, expected) in
+        [(Some(GatewayQuality::default()), SIGNIFICANT), (None, Duration::MAX)]
+    {
+        let mut script = Script::default();
+        script.start(0, "a", 500).probe(0, 100);
+        let addresses = LineAddresses { lan: "10.0.0.2".parse().ok(), ..Default::default() };
+        let quality = LineQuality { gateway, ..LineQuality::default() };
+        for evidence in [LineEvidence::Addresses(addresses), LineEvidence::Quality(quality.into())]
+        {
+            let path = PathState::default();
+            script.put(100, Body::Line { boot: "a".into(), up_ms: 0, path, evidence });
+        }
+        script.path(130, Some(105), None).path(170, None, None);
+
+        let cuts = network_faults(&[&script.records], &script.context, at(200)).cuts;
+        assert_eq!(cuts[0].hidden_max, expected);
     }
 }

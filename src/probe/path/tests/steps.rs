@@ -293,3 +293,50 @@ fn the_return_of_the_lan_is_reported_without_a_review_while_the_line_stays_down(
         assert_eq!((findings.lan.is_some(), findings.line), (is_lan_down, Some(cut)));
     }
 }
+
+#[test]
+fn a_name_that_keeps_changing_its_address_is_saved_once_an_hour() {
+    let mut monitor = monitor(1, None);
+    let mut saves = Vec::new();
+    for minute in 1..=130 {
+        let now = at(60 * minute);
+        let probe = observation(0, ip(&format!("192.0.2.{minute}")), true, now);
+        monitor.record_result(Observation { host: 7, ..probe }, 0, now);
+        while let Some(action) = monitor.next_action() {
+            if matches!(action, Action::Save(_)) {
+                saves.push(minute);
+            }
+        }
+    }
+    assert_eq!(saves, [1, 61, 121]);
+}
+
+#[test]
+fn a_message_from_the_lan_does_not_rule_out_a_cut() {
+    let mut monitor = holding();
+    monitor.record_contact(ip(NAS), Contact::ManagerMessage, at(11));
+    monitor.advance(at(12));
+    assert_eq!(monitor.held().count(), 1);
+}
+
+#[test]
+fn a_suspected_cut_that_a_review_ends_is_remembered_as_an_interruption() {
+    let mut monitor = monitor(0, None);
+    let fault = Fault { since: at(2), evidence: Provider };
+    monitor.state[LINE].phase = Phase::Suspected(fault);
+    let next = decision::next_state(&monitor.state, Cue::Review, &monitor.evidence, at(9));
+    assert_eq!(next[LINE].phase, Phase::Works);
+    assert_eq!(next[LINE].interruption.map(|it| (it.fault, it.until)), Some((fault, at(9))));
+}
+
+#[test]
+fn a_target_is_no_longer_known_to_be_down_even_before_its_answer_is_released() {
+    let mut monitor = holding();
+    (0..2).for_each(|_| monitor.evidence.record_blame(0));
+    let cause = |monitor: &PathMonitor<usize>| {
+        monitor.judge().obvious_cause(&monitor.held.probes_of(0).unwrap()[0])
+    };
+    assert_eq!(cause(&monitor), Some(blame::Cause::Target));
+    _ = monitor.evidence.record_probe(&observation(0, ip(WEB), true, at(11)), at(11));
+    assert_eq!(cause(&monitor), None);
+}

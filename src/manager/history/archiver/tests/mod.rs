@@ -9,13 +9,16 @@ use tempfile::TempDir;
 use super::*;
 use crate::base::error::Error;
 use crate::manager::fleet_file;
+use crate::manager::history::archive::figures::NoStatistics;
 use crate::manager::history::report::{self, Format, Report, ReportRequest};
+use crate::manager::history::scope::Scope;
 use crate::manager::history::trends::Trends;
 use crate::manager::shared::ManagerOptions;
 use crate::manager::store::agent_state::{AgentState, ClockSetting};
 use crate::manager::store::archive::ArchiveDir;
 use crate::manager::store::history::History;
 use crate::manager::store::replay::tests::made::{self, name};
+use crate::manager::store::tail::Positions;
 use crate::manager::web::simulated::look;
 use crate::model::config::Selection;
 use crate::model::stats::charts::Series;
@@ -549,4 +552,67 @@ fn only_a_short_period_whose_results_are_gone_has_estimated_figures() {
     assert!(!is_estimated(minutes));
     data.summarise();
     assert_eq!([minutes, hours(1, 25)].map(is_estimated), [true, false]);
+}
+
+#[test]
+fn an_archived_cut_still_excuses_a_host_name_beyond_the_line() {
+    let data = Data::new(&World::with_named_vpn(), None);
+    let expected = data.json(hours(0, 24));
+    assert_eq!(data.archive(), [Change::Added]);
+    assert_same(&expected, &data.json(hours(0, 24)), 0, &[], "archived");
+}
+
+#[test]
+fn archived_records_are_replayed_if_the_metrics_have_not_counted_them() {
+    let world = World::calm();
+    let data = Data::new(&world, None);
+    data.archive();
+    let cellar = name("cellar");
+    let history = StoredHistory::open(data.path(), &cellar, Id(2)).unwrap();
+    let run = &world.runs[3];
+    let total = run.records.len() as u64;
+    for (position, replays_all) in [(0, true), (total, false)] {
+        let counted = Some(Positions::from([((run.id, run.epoch), position)]));
+        let scope = Scope { counted, ..Scope::new(hours(0, 102), &data.fleet, 100).unwrap() };
+        let mut replayed = 0;
+        history.read::<NoStatistics>(&scope, END, &mut |_, _, _| replayed += 1).unwrap();
+        assert_eq!(replayed == total, replays_all, "{replayed} of {total}");
+    }
+}
+
+#[test]
+fn erasing_rewrites_the_older_formats_only_if_they_exist_and_are_the_archivers_duty() {
+    let _time = time::start(1);
+    time::set_wall_at_zero(END.0 as i64);
+    let data = Data::new(&World::calm(), None);
+    let core = data.manager(1 << 30);
+    let lines = data.path().join("lines.json");
+    let is_written = |duties| {
+        erase(&core, &data.fleet, duties).unwrap();
+        lines.exists()
+    };
+    assert!(!is_written(Duties::ArchiveAndOlderFormats));
+
+    rollback::save_from_archive(&core).unwrap();
+    fs::remove_file(&lines).unwrap();
+    assert!(!is_written(Duties::Archive));
+    assert!(is_written(Duties::ArchiveAndOlderFormats));
+}
+
+#[test]
+fn the_report_on_an_archived_day_is_final_once_the_agent_delivers_a_later_one() {
+    let mut world = World::calm();
+    let Span { from: left, until: back } = hours(36, 80);
+    world.runs[2].records.retain(|(at, _)| *at >= back);
+    world.runs[2].records.insert(0, (back, made::start()));
+    let data = Data::new(&world, Some(2));
+    let mut state = AgentState::default();
+    state.record_disconnect(left, left, "");
+    made::save(data.path(), "attic", &state);
+    data.archive();
+    data.delete_records(END);
+    assert!(!data.for_provider(hours(24, 40)).is_final());
+
+    world.runs[2].store(data.path(), 3);
+    assert!(data.for_provider(hours(24, 40)).is_final());
 }

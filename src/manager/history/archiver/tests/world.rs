@@ -109,6 +109,26 @@ impl World {
         world
     }
 
+    /// Returns a world in which `vpn` has a host name, and fails while the line of `attic` is cut.
+    pub fn with_named_vpn() -> World {
+        let mut world = World { dice: SeededRng::new(1), fleets: Vec::new(), runs: Vec::new() };
+        world.edit(Wall(START), &["host-name"]);
+        let faults = Faults { cuts: Spans::new(vec![hours(5, 6)]), ..Faults::default() };
+        world.add_run(0, hours(0, 30), &faults);
+        for (_, body) in &mut world.runs[0].records {
+            match body {
+                Body::Began { target, address, .. } if *target == name("vpn") => {
+                    *address = "vpn.example:80".parse().unwrap();
+                }
+                Body::Result(sample) if sample.target == name("vpn") => {
+                    sample.addr = Some(Box::new("10.9.0.1:80".parse().unwrap()));
+                }
+                _ => {}
+            }
+        }
+        world
+    }
+
     fn unedited(seed: u64) -> World {
         let mut world = World { dice: SeededRng::new(seed), fleets: Vec::new(), runs: Vec::new() };
         world.edit(Wall(START), &[]);
@@ -264,12 +284,13 @@ pub fn fleet_text(edits: &[&str]) -> String {
         "defaults":{{"interval":"5m","down_after":{}}},"maintenance":[{}],"targets":[
             {{"name":"gate","address":"10.0.0.1:80","group":"acme"}},
             {{"name":{},"address":"10.0.0.2:80","agents":["attic"],"depends_on":[{}],"group":"{}"}},
-            {{"name":"vpn","address":"10.9.0.1:80","agents":["attic","cellar"],"paused":{}}}{}]}}"#,
+            {{"name":"vpn","address":"{}:80","agents":["attic","cellar"],"paused":{}}}{}]}}"#,
         choose("rules", "2", "3"),
         choose("maintenance", window.as_str(), ""),
         choose("rename", r#""desk","was":"till""#, r#""till""#),
         choose("detach", "", r#""gate""#),
         choose("move", "bolt", "acme"),
+        choose("host-name", "vpn.example", "10.9.0.1"),
         choose("pause", "true", "false"),
         choose("remove", "", web),
     )
