@@ -134,7 +134,7 @@ pub(crate) fn site_rank(agent: &AgentStatus) -> impl Ord + use<> {
         agent.is_lost,
         agent.managers_outage.is_none(),
         severity,
-        agent.site_problem().is_some(),
+        agent.site_problem().map(|(problem, _)| Reverse(problem)),
     ))
 }
 
