@@ -2,7 +2,7 @@
 //! reports the reason for a rejection.
 
 use std::fs;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 
 use tcpmon::model::key;
 use tcpmon::net::link::protocol::handshake::{Opening, Side};
@@ -128,8 +128,12 @@ fn an_agent_with_a_wrong_key_gets_no_session() {
 
 /// Starts an agent with its own key file. Returns it and its address.
 fn keyed(site: &Site, name: &str) -> (Running, SocketAddr) {
+    keyed_at(site, name, own_loopback())
+}
+
+fn keyed_at(site: &Site, name: &str, host: Ipv4Addr) -> (Running, SocketAddr) {
     let key_file = format!("{name}.key");
-    let listen = format!("{}:0", own_loopback());
+    let listen = format!("{host}:0");
     let mut agent = agent(site, name, Some(&key_file), &["--listen", &listen]);
     let addr = agent.listening();
     (agent, addr)
@@ -152,8 +156,10 @@ fn keys_rotate_without_gaps_and_the_old_key_stops_working() {
     site.rekey("old.key", &["master.key"]);
     site.keygen(&["--agent", "attic"]);
     site.keygen(&["--agent", "cellar"]);
-    let (mut attic, attic_at) = keyed(&site, "attic");
-    let (mut cellar, cellar_at) = keyed(&site, "cellar");
+    // Behind proxies, two addresses would pass for two hosts, and only one would keep the loopback targets.
+    let host = own_loopback();
+    let (mut attic, attic_at) = keyed_at(&site, "attic", host);
+    let (mut cellar, cellar_at) = keyed_at(&site, "cellar", host);
     let attic_link = Proxy::start(attic_at);
     let link = Proxy::start(cellar_at);
     let defaults = format!(r#"{INTERVAL},"key_file":"master.key""#);
