@@ -33,7 +33,7 @@ fn a_slower_provider_becomes_usual_after_two_days() {
         site.restart_agent();
         site.run(DAY + 2 * HOUR, &slow);
         assert_told(site, "phone", &[DEGRADED, RECOVERED]);
-        assert!(site.texts("phone")[1].contains("the latency is now 300ms"));
+        assert!(site.texts("phone")[1].contains("the latency is now 300 ms"));
         site.run(10 * MINUTE, &|_| Some(700));
         assert!(site.texts("phone")[2].contains("700 ms latency; the usual latency is 300 ms"));
     });
