@@ -22,11 +22,12 @@
 //!   excluded. Devices are muted, and edited only while all managers run.
 //! - `blinded`: Intervals are at most 20 s, and `group_wait` is 10 s. A flapping target need not be
 //!   reported as recovered.
-//! - `topology`: A target's outage need not be announced if it is shorter than `group_wait`, or the
-//!   target was starting after a power cut. A fault may be reported at the nearer object that hid
-//!   it. Its times may be off by 20 s, or by one ping and one probe interval after the site
-//!   recovers. Faults that look the same from every place may be confused, such as a cut beyond the
-//!   routers and the failure of all hosters when there is no witness.
+//! - `topology`: Only its promises hold for every seed, and its other checks are counted. A
+//!   target's outage need not be announced if it is shorter than `group_wait`, or the target was
+//!   starting after a power cut. A fault may be reported at the nearer object that hid it. Its
+//!   times may be off by 20 s, or by one ping and one probe interval after the site recovers.
+//!   Faults that look the same from every place may be confused, such as a cut beyond the routers
+//!   and the failure of all hosters when there is no witness.
 //! - `resolver`: Nothing is required while the agent has no address for the name and the resolver
 //!   doesn't respond in time.
 

@@ -1,10 +1,11 @@
 //! Compares the alerts that were sent with the ground truth.
 
-use std::fmt::Write;
+use std::fmt::{self, Write};
 use std::time::Duration;
 
-use super::check::{Checked, REPORTED_FROM, is_clear_blockade, may_be_down, must_blame_line, wall};
-use super::world::{Fault, ManagerAt, Object, World};
+use super::check::{Checked, EDGE, is_clear_blockade, may_be_down, must_blame_line, wall};
+use super::site::Outcome;
+use super::world::{Fault, LASTING, ManagerAt, Object, World};
 use crate::manager::history::report::Report;
 use crate::model::Mono;
 use crate::model::alert::{AlertEvent, Condition, EventKind, Subject};
@@ -18,32 +19,87 @@ const INCIDENT_GAP: Duration = Duration::from_secs(120);
 /// The default, which the receiver uses.
 const GROUP_WAIT: Duration = Duration::from_secs(30);
 
-pub fn compare(world: &World, report: &Report, alerts: &[(Mono, AlertEvent)]) -> Checked {
-    for outage in report.outages.iter().filter(|outage| !is_startup(world, report, span_of(outage)))
-    {
-        check_announced(outage, alerts.iter().map(|(_, event)| event), GROUP_WAIT)?;
+/// Faults that follow each other closely, and may look like a fault of the site.
+pub struct Incident<'w> {
+    /// Sorted by their start, and never empty.
+    pub faults: Vec<&'w Fault>,
+}
+
+impl Incident<'_> {
+    /// Returns whether a fault that begins at `at`, or a message that is sent then, belongs to the incident.
+    pub fn includes(&self, at: Mono) -> bool {
+        self.faults.iter().any(|fault| (fault.from..fault.until.after(INCIDENT_GAP)).contains(&at))
     }
-    check_targets(world, alerts)?;
-    check_site(world, alerts)?;
-    let degraded = alerts
-        .iter()
-        .filter(|(_, event)| matches!(event.subject, Subject::Line(_)) && is_bad_news(event));
-    let heavy = report.sites[0].degraded.iter().filter(|period| period.is_heavy_loss());
-    for ((_, event), period) in degraded.clone().zip(heavy) {
+
+    /// Returns the bad news about the site that was sent during the incident.
+    pub fn announcements<'r>(&self, run: &'r Outcome) -> Vec<&'r (Mono, AlertEvent)> {
+        run.all_alerts()
+            .filter(|(at, _)| self.includes(*at))
+            .filter(|(_, event)| matches!(event.subject, Subject::Agent(_)) && is_bad_news(event))
+            .collect()
+    }
+}
+
+impl fmt::Display for Incident<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the incident at {}s", self.faults[0].from.0 / 1_000_000)
+    }
+}
+
+/// Checks that each outage in the report is announced unless it is shorter than `group_wait`, and that
+/// each announced outage begins with a fault.
+pub fn check_targets(world: &World, run: &Outcome) -> Checked {
+    for outage in &run.report.outages {
+        if !is_startup(world, &run.report, span_of(outage)) {
+            check_announced(outage, run.alerts.iter().map(|(_, event)| event), GROUP_WAIT)?;
+        }
+    }
+    for (at, event) in run.alerts.iter().filter(|(_, event)| event.on == EventKind::Down) {
+        let Subject::Target(name) = &event.subject else { continue };
+        let server = world.servers.iter().find(|server| server.name == name.as_str()).unwrap();
+        let span = Span { from: event.began(), until: wall(*at) };
+        if event.is.condition != Condition::Flapping && !may_be_down(world, server.object, span) {
+            return Err(format!("{name} was healthy at the start of its announced outage"));
+        }
+    }
+    Ok(())
+}
+
+/// Checks that packet loss is announced, with the place that the report gives, and nothing else is.
+pub fn check_line(world: &World, run: &Outcome) -> Checked {
+    let heavy = run.report.sites[0].degraded.iter().filter(|period| period.is_heavy_loss());
+    for (event, period) in line_announcements(run).zip(heavy) {
         let named = event.problem.map_or(LossPlace::Line.label(), Problem::describe);
         if named != period.condition.place.label() {
             return Err(format!("the alert's subject says {named}"));
         }
     }
-    match (degraded.count(), world.expected_loss()) {
+    match (line_announcements(run).count(), world.expected_loss()) {
         (0, None | Some((_, None))) | (1, Some(_)) => Ok(()),
         (count, _) => Err(format!("the line was announced as degraded {count} times")),
     }
 }
 
+/// Returns whether `event`, which was sent at `at`, says that there is no contact with an agent that is
+/// just restarting.
+///
+/// That is true, and no monitor can know that the agent will be back in seconds. The receiver only
+/// hears of it if a message is due anyway.
+pub fn announces_restart(world: &World, at: Mono, event: &AlertEvent) -> bool {
+    let mut restarts = world.restarts.iter().filter(|restart| !restart.is_manager);
+    event.is.condition == Condition::Away
+        && restarts.any(|restart| (restart.from..restart.until.after(EDGE)).contains(&at))
+}
+
+/// Returns the events that announce a degraded line.
+pub fn line_announcements(run: &Outcome) -> impl Iterator<Item = &AlertEvent> {
+    let events = run.all_alerts().map(|(_, event)| event);
+    events.filter(|event| matches!(event.subject, Subject::Line(_)) && is_bad_news(event))
+}
+
 /// Returns whether a target's outage during `span` is the time in which it starts after a power cut
 /// or a reboot of the switch or the router, which the message about the site covers.
-fn is_startup(world: &World, report: &Report, span: Span) -> bool {
+pub fn is_startup(world: &World, report: &Report, span: Span) -> bool {
     world.faults.iter().filter(|fault| fault.object <= Object::Router).any(|restart| {
         // The site's outage includes a line that is slow to return.
         let mut outages = report.sites[0].outages.iter();
@@ -54,53 +110,12 @@ fn is_startup(world: &World, report: &Report, span: Span) -> bool {
     })
 }
 
-fn is_bad_news(event: &AlertEvent) -> bool {
+pub fn is_bad_news(event: &AlertEvent) -> bool {
     !(event.is.is_fine() || event.ends_site_outage()) || event.is_past()
 }
 
-/// Checks that no healthy target is announced as down.
-fn check_targets(world: &World, alerts: &[(Mono, AlertEvent)]) -> Checked {
-    for (at, event) in alerts.iter().filter(|(_, event)| event.on == EventKind::Down) {
-        let Subject::Target(name) = &event.subject else { continue };
-        let server = world.servers.iter().find(|server| server.name == name.as_str()).unwrap();
-        let span = Span { from: event.began(), until: wall(*at) };
-        if event.is.condition != Condition::Flapping && !may_be_down(world, server.object, span) {
-            return Err(format!("{name} was healthy when it was announced"));
-        }
-    }
-    Ok(())
-}
-
-/// Checks that each incident with a long fault of the site is announced, and no fault twice.
-fn check_site(world: &World, alerts: &[(Mono, AlertEvent)]) -> Checked {
-    let announcements: Vec<&(Mono, AlertEvent)> = alerts
-        .iter()
-        .filter(|(_, event)| matches!(event.subject, Subject::Agent(_)) && is_bad_news(event))
-        .collect();
-    let mut explained = 0;
-    for incident in incidents(world) {
-        let from = incident[0].from;
-        let until = incident.iter().map(|fault| fault.until).max().unwrap().after(INCIDENT_GAP);
-        let sent = || announcements.iter().filter(|(at, _)| (from..until).contains(at));
-        let count = sent().count();
-        // A site that begins to flap is announced as such instead of as recovered.
-        let flapping = sent().any(|(_, event)| event.is.condition == Condition::Flapping);
-        let is_due = incident.iter().any(|fault| must_be_announced(world, fault));
-        if count > incident.len() + usize::from(flapping) || (is_due && count == 0) {
-            return Err(format!(
-                "the incident at {}s was announced {count} times",
-                from.0 / 1_000_000
-            ));
-        }
-        explained += count;
-    }
-    if explained < announcements.len() {
-        return Err("the site was announced without a fault".to_string());
-    }
-    Ok(())
-}
-
-fn must_be_announced(world: &World, fault: &Fault) -> bool {
+/// Returns whether `fault` is a lasting outage of the site that the manager can know of.
+pub fn must_be_announced(world: &World, fault: &Fault) -> bool {
     let mut stops = world.faults.iter().filter(|other| other.object == Object::Manager);
     let is_watched =
         !stops.any(|stop| stop.from < fault.until && stop.until.after(GROUP_WAIT) > fault.from);
@@ -115,30 +130,28 @@ fn must_be_announced(world: &World, fault: &Fault) -> bool {
         Object::Table | Object::Ipv4 | Object::Line if world.networks() == 0 => is_watched,
         object => object <= Object::Line,
     };
-    is_site_fault && fault.until.since(fault.from) >= REPORTED_FROM
+    is_site_fault && fault.until.since(fault.from) >= LASTING
 }
 
 /// Groups the faults that may look like a fault of the site into incidents.
-fn incidents(world: &World) -> Vec<Vec<&Fault>> {
-    let mut incidents: Vec<Vec<&Fault>> = Vec::new();
+pub fn incidents(world: &World) -> Vec<Incident<'_>> {
+    let mut incidents: Vec<Incident> = Vec::new();
     for fault in &world.faults {
         if matches!(fault.object, Object::Device(_) | Object::Vpn) {
             continue;
         }
         match incidents.last_mut() {
-            Some(last) if last.iter().any(|other| fault.from < other.until.after(INCIDENT_GAP)) => {
-                last.push(fault);
-            }
-            _ => incidents.push(vec![fault]),
+            Some(last) if last.includes(fault.from) => last.faults.push(fault),
+            _ => incidents.push(Incident { faults: vec![fault] }),
         }
     }
     incidents
 }
 
 /// Lists the alerts, for the message of a failed check.
-pub fn describe(alerts: &[(Mono, AlertEvent)]) -> String {
+pub fn describe(run: &Outcome) -> String {
     let mut text = String::new();
-    for (at, event) in alerts {
+    for (at, event) in run.all_alerts() {
         writeln!(text, "  alert: {} {}", at.0 / 1_000_000, event.text).unwrap();
     }
     text

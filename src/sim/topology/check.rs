@@ -3,7 +3,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use super::world::{END_S, Fault, Hop, ManagerAt, Object, Server, World, second};
+use super::world::{END_S, Fault, Hop, LASTING, ManagerAt, Object, Server, World, second};
 use crate::manager::evaluate::site::SiteCause;
 use crate::manager::history::report::Report;
 use crate::model::line::LossPlace;
@@ -11,11 +11,9 @@ use crate::model::maintenance::Span;
 use crate::model::{Mono, Wall, micros};
 use crate::sim::host::BEGINS_MS;
 
-/// A fault that lasts this long must appear in the report.
-pub const REPORTED_FROM: Duration = Duration::from_secs(60);
 /// The report may be wrong for this long around the start or end of any fault. It is the longest
 /// probe interval plus the timeout, with a little to spare.
-const EDGE: Duration = Duration::from_secs(20);
+pub const EDGE: Duration = Duration::from_secs(20);
 /// The longest time between two pings of a reference point.
 const PING_INTERVAL_MAX: Duration = Duration::from_secs(10);
 /// How long after a fault of the site a server behind the VPN is excused, with a little to spare.
@@ -31,20 +29,6 @@ const SIGNIFICANT: Duration = Duration::from_secs(30);
 
 pub type Checked = Result<(), String>;
 
-pub fn compare(world: &World, report: &Report) -> Checked {
-    check_target_outages(world, report)?;
-    check_site_outages(world, report)?;
-    check_degraded_periods(world, report)?;
-    check_backup_periods(world, report)?;
-    for fault in &world.faults {
-        if fault.until.since(fault.from) >= REPORTED_FROM && fault.object != Object::Manager {
-            check_fault(world, report, fault)?;
-            check_cut_off_site(world, report, fault)?;
-        }
-    }
-    Ok(())
-}
-
 /// Checks that no healthy target has an outage, unless the fault was beyond both reference points.
 pub fn check_target_outages(world: &World, report: &Report) -> Checked {
     for outage in &report.outages {
@@ -59,19 +43,25 @@ pub fn check_target_outages(world: &World, report: &Report) -> Checked {
 
 /// Returns whether a fault justifies an outage of `server` during `span`.
 pub fn may_be_down(world: &World, server: Object, span: Span) -> bool {
-    world.faults.iter().any(|fault| {
+    faults_blamed_on(world, server).map(span_of).any(|truth| {
+        // The first failed probe may have been lost in a brief cut just before the server died. If
+        // a server behind the VPN stays down after a cut, its whole outage counts.
+        let starts_in_time = span.from.after(EDGE) >= truth.from || server == Object::Vpn;
+        let overlaps = span.from < truth.until && span.until > truth.from;
+        starts_in_time && overlaps
+    })
+}
+
+/// Returns the faults of `server`, and those on the way to it that the agent can't tell from them.
+pub fn faults_blamed_on(world: &World, server: Object) -> impl Iterator<Item = &Fault> {
+    world.faults.iter().filter(move |fault| {
         let is_remote = fault.object.cuts_off(server)
             && match fault.object {
                 Object::Provider | Object::Firewall => !must_blame_line(world, fault),
                 Object::Portal | Object::Ipv4 => !is_clear_blockade(world, fault),
                 _ => false,
             };
-        let truth = span_of(fault);
-        // The first failed probe may have been lost in a brief cut just before the server died. If
-        // a server behind the VPN stays down after a cut, its whole outage counts.
-        let starts_in_time = span.from.after(EDGE) >= truth.from || server == Object::Vpn;
-        let overlaps = span.from < truth.until && span.until > truth.from;
-        (fault.object == server || is_remote) && starts_in_time && overlaps
+        fault.object == server || is_remote
     })
 }
 
@@ -79,11 +69,7 @@ pub fn may_be_down(world: &World, server: Object, span: Span) -> bool {
 pub fn must_blame_line(world: &World, fault: &Fault) -> bool {
     let is_provable = match fault.object {
         Object::Provider => world.networks() >= 3 || (world.has_witness && world.networks() >= 2),
-        _ => {
-            world.has_witness
-                && world.hosters >= 2
-                && fault.until.since(fault.from) >= REPORTED_FROM
-        }
+        _ => world.has_witness && world.hosters >= 2 && fault.until.since(fault.from) >= LASTING,
     };
     is_provable && is_clear_blockade(world, fault)
 }
@@ -101,7 +87,7 @@ pub fn is_clear_blockade(world: &World, portal: &Fault) -> bool {
 }
 
 /// Checks that the line is degraded once if it loses packets, and never otherwise.
-fn check_degraded_periods(world: &World, report: &Report) -> Checked {
+pub fn check_degraded_periods(world: &World, report: &Report) -> Checked {
     let periods: Vec<_> = report.sites[0].degraded.iter().filter(|it| it.is_heavy_loss()).collect();
     let places: Vec<_> = periods.iter().map(|period| period.condition.place).collect();
     let is_right = match (world.expected_loss(), &periods[..]) {
@@ -123,42 +109,55 @@ fn check_degraded_periods(world: &World, report: &Report) -> Checked {
     if is_right { Ok(()) } else { Err(format!("degraded periods at {places:?}")) }
 }
 
-/// Checks that a long fault that cuts the whole site off is an outage of the site: with its cause if
-/// the rules can tell, and otherwise as undetermined. Only a site without a remote manager has none then.
-fn check_cut_off_site(world: &World, report: &Report, fault: &Fault) -> Checked {
+/// Checks that a lasting fault that cuts the whole site off has its [`expected_cause`].
+pub fn check_site_causes(world: &World, report: &Report) -> Checked {
+    for fault in world.lasting_faults() {
+        let Some(expected) = expected_cause(world, fault) else { continue };
+        let middle = fault.from.after(fault.until.since(fault.from) / 2);
+        let cause = site_cause(report, middle);
+        if cause != Some(expected) {
+            return Err(format!(
+                "{:?} is reported as {cause:?} instead of {expected}",
+                fault.object
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the cause of the site's outage during a lasting `fault`, which is undetermined if the rules
+/// can't tell. Returns `None` if the site need not have an outage, or may have one of several causes.
+pub fn expected_cause(world: &World, fault: &Fault) -> Option<SiteCause> {
     let has_far_ends = world.networks() > 0;
     // One disconnection has one cause, so an undetermined one yields to a fault that prolongs it.
     let is_prolonged = world.faults.iter().any(|next| {
         next.object <= Object::Line
             && (fault.until..fault.until.after(TOGETHER)).contains(&next.from)
     });
-    let expected = match fault.object {
-        _ if !is_clear_blockade(world, fault) => return Ok(()),
-        Object::Power => SiteCause::Host,
-        Object::Switch => SiteCause::Lan,
+    match fault.object {
+        _ if !is_clear_blockade(world, fault) => None,
+        Object::Power => Some(SiteCause::Host),
+        Object::Switch => Some(SiteCause::Lan),
         Object::Table | Object::Ipv4 | Object::Line | Object::Portal if has_far_ends => {
-            SiteCause::Line
+            Some(SiteCause::Line)
         }
-        Object::Provider | Object::Firewall if must_blame_line(world, fault) => SiteCause::Line,
+        Object::Provider | Object::Firewall if must_blame_line(world, fault) => {
+            Some(SiteCause::Line)
+        }
         Object::Line | Object::Provider if world.manager != ManagerAt::Home && !is_prolonged => {
-            SiteCause::Unknown
+            Some(SiteCause::Unknown)
         }
-        _ => return Ok(()),
-    };
-    let middle = fault.from.after(fault.until.since(fault.from) / 2);
-    match site_cause(report, middle) {
-        Some(cause) if cause == expected => Ok(()),
-        cause => Err(format!("{:?} is reported as {cause:?} instead of {expected}", fault.object)),
+        _ => None,
     }
 }
 
 /// Checks that the site is reported on its backup line exactly while it is, wherever the provider's
 /// router has been reachable for a minute.
-fn check_backup_periods(world: &World, report: &Report) -> Checked {
+pub fn check_backup_periods(world: &World, report: &Report) -> Checked {
     let is_on_backup = |at| world.backup.as_ref().is_some_and(|backup| backup.contains(&at));
-    for now_s in (REPORTED_FROM.as_secs()..END_S).step_by(10) {
+    for now_s in (LASTING.as_secs()..END_S).step_by(10) {
         let truth = is_on_backup(second(now_s));
-        let mut minute = (now_s - REPORTED_FROM.as_secs()..=now_s).map(second);
+        let mut minute = (now_s - LASTING.as_secs()..=now_s).map(second);
         let is_steady = minute.all(|at| {
             is_on_backup(at) == truth
                 && site_fault(world, at).is_none_or(|object| object > Object::Portal)
@@ -172,7 +171,7 @@ fn check_backup_periods(world: &World, report: &Report) -> Checked {
 }
 
 /// Checks that the site is only reported down while something cuts it off.
-fn check_site_outages(world: &World, report: &Report) -> Checked {
+pub fn check_site_outages(world: &World, report: &Report) -> Checked {
     for outage in &report.sites[0].outages {
         // Until the loss is noticed, a few lost packets look like a short cut.
         if world.loss.is_some() && outage.until.since(outage.from) < 2 * EDGE {
@@ -192,37 +191,57 @@ fn check_site_outages(world: &World, report: &Report) -> Checked {
     Ok(())
 }
 
-/// Checks that a fault appears at its own object, or at the nearer one that hid it.
-fn check_fault(world: &World, report: &Report, fault: &Fault) -> Checked {
-    if matches!(fault.object, Object::Portal | Object::Ipv4) && !is_clear_blockade(world, fault) {
-        return Ok(());
-    }
-    let affected = world.servers.iter().filter(|server| fault.object.cuts_off(server.object));
-    for server in affected {
-        let mut has_appeared = false;
-        for at in (0..END_S).map(second).filter(|at| (fault.from..fault.until).contains(at)) {
-            let cause = site_cause(report, at);
-            let is_down = is_reported_down(report, server, at);
-            if is_indistinguishable(world, server, at) {
-                has_appeared = true;
-                continue;
-            }
-            has_appeared |= is_down || cause.is_some();
-            let is_unreported = !is_down && cause.is_none();
-            if !is_settled(world, at) || (is_unreported && may_be_unreported(world, server, at)) {
-                continue;
-            }
-            if !is_right(world, server, at, cause, is_down) {
-                let at = seconds(wall(at));
-                let name = &server.name;
-                return Err(format!("at {at}, {name} down: {is_down}, site down: {cause:?}"));
-            }
-        }
+/// Checks that, at some time during `fault`, the report has an outage of the site or of each server
+/// that the fault cuts off.
+pub fn check_fault_appears(world: &World, report: &Report, fault: &Fault) -> Checked {
+    for server in noticeably_affected(world, fault) {
+        let has_appeared = moments(fault).any(|at| {
+            is_reported_down(report, server, at)
+                || site_cause(report, at).is_some()
+                || is_indistinguishable(world, server, at)
+        });
         if !has_appeared {
             return Err(format!("{:?} is missing for {}", fault.object, server.name));
         }
     }
     Ok(())
+}
+
+/// Checks that each lasting fault is reported at its own object, or at the nearer one that hid it.
+pub fn check_culprits(world: &World, report: &Report) -> Checked {
+    for fault in world.lasting_faults() {
+        for server in noticeably_affected(world, fault) {
+            moments(fault).try_for_each(|at| check_culprit(world, report, server, at))?;
+        }
+    }
+    Ok(())
+}
+
+fn check_culprit(world: &World, report: &Report, server: &Server, at: Mono) -> Checked {
+    let cause = site_cause(report, at);
+    let is_down = is_reported_down(report, server, at);
+    let is_unreported = !is_down && cause.is_none();
+    let is_excused = is_indistinguishable(world, server, at)
+        || !is_settled(world, at)
+        || (is_unreported && may_be_unreported(world, server, at));
+    if is_excused || is_right(world, server, at, cause, is_down) {
+        return Ok(());
+    }
+    let at = seconds(wall(at));
+    Err(format!("at {at}, {} down: {is_down}, site down: {cause:?}", server.name))
+}
+
+/// Returns the servers that `fault` cuts off, unless it is a blockade that the agent need not notice.
+fn noticeably_affected<'w>(world: &'w World, fault: &Fault) -> impl Iterator<Item = &'w Server> {
+    let object = fault.object;
+    let is_noticeable =
+        !matches!(object, Object::Portal | Object::Ipv4) || is_clear_blockade(world, fault);
+    world.servers.iter().filter(move |server| is_noticeable && object.cuts_off(server.object))
+}
+
+/// Returns the whole seconds during `fault`.
+fn moments(fault: &Fault) -> impl Iterator<Item = Mono> {
+    (0..END_S).map(second).filter(|at| (fault.from..fault.until).contains(at))
 }
 
 /// Returns whether the agent can't tell what keeps it from reaching `server`, or doesn't notice.
@@ -281,7 +300,7 @@ fn is_right(
             cause == Some(SiteCause::Lan)
         }
         Object::Device(_) => is_down,
-        // `check_cut_off_site` knows which of the two it has to be.
+        // `check_site_causes` knows which of the two it has to be.
         Object::Provider | Object::Firewall => is_down || cause == Some(SiteCause::Line),
         _ => is_down || (is_ambiguous(world, at) && cause == Some(SiteCause::Line)),
     }
@@ -352,7 +371,7 @@ fn is_visible_for_long(world: &World, server: &Server, at: Mono) -> bool {
     let is_same = |other_s: &u64| world.obstacle(server.object, second(*other_s)) == obstacle;
     let before = (0..now_s).rev().take_while(is_same).count();
     let after = (now_s..END_S).take_while(is_same).count();
-    (before + after) as u64 >= REPORTED_FROM.as_secs()
+    (before + after) as u64 >= LASTING.as_secs()
 }
 
 /// Returns the failed object that cuts the whole site off, if there is one.
@@ -392,7 +411,7 @@ fn is_reported_down(report: &Report, server: &Server, at: Mono) -> bool {
     })
 }
 
-fn span_of(fault: &Fault) -> Span {
+pub fn span_of(fault: &Fault) -> Span {
     Span { from: wall(fault.from), until: wall(fault.until) }
 }
 

@@ -9,21 +9,46 @@
 //! devices┘                                        ├─ a server behind a VPN
 //!                                                 └─ manager, unless it runs on the agent's host
 //! ```
+//!
+//! Each seed runs twice, the second time with restarts of the agent and the manager. There are two
+//! kinds of check: the [`promises`] hold for every seed, and the failures of [`accuracy`] are counted.
 
+mod accuracy;
 mod alerts;
 mod check;
 mod office;
+mod promises;
 mod restarts;
 mod site;
 mod world;
 
+use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::{scaled, setting};
+use crate::base::sort::CompactSort;
 use crate::sys::clock::simulated::{self as time, SeededRng};
 use crate::sys::files::simulated as disk;
+use accuracy::Accuracy;
 use site::{Outcome, Site};
 use world::World;
+
+/// One sequence of faults, and the same sequence with restarts.
+struct Twins {
+    world: World,
+    plain: Outcome,
+    restarted_world: World,
+    restarted: Outcome,
+}
+
+/// The checks that one seed has failed. There is at least one.
+struct Failure {
+    seed: u64,
+    has_broken_promise: bool,
+    inaccuracies: Vec<Accuracy>,
+    /// One line for each failed check, and then the faults, the reports and the alerts.
+    description: String,
+}
 
 fn simulate(seed: u64, has_restarts: bool) -> (World, Outcome) {
     let _time = time::start(seed);
@@ -33,39 +58,121 @@ fn simulate(seed: u64, has_restarts: bool) -> (World, Outcome) {
     if has_restarts {
         world.add_restarts(&mut dice);
     }
-    let outcome = Site::new(&world, seed).run();
+    let outcome = Site::new(&world, seed).run_until_all_clear();
     (world, outcome)
 }
 
-/// Runs one sequence of faults, and again with restarts. Returns what a report gets wrong.
-fn run(seed: u64) -> Result<(), String> {
+/// Runs a seed with and without restarts, and applies every check.
+fn run(seed: u64) -> Option<Failure> {
     let (world, plain) = simulate(seed, false);
-    check::compare(&world, &plain.report)
-        .and_then(|()| alerts::compare(&world, &plain.report, &plain.alerts))
-        .map_err(|problem| format!("seed {seed}: {problem}\n{world}{}", describe(&plain)))?;
-    let (world, twin) = simulate(seed, true);
-    restarts::check(seed, &world, &plain.report, &twin.report).map_err(|problem| {
-        let [plain, twin] = [&plain, &twin].map(describe);
-        format!("seed {seed}: {problem}\n{world}{plain}  with the restarts:\n{twin}")
-    })
+    let (restarted_world, restarted) = simulate(seed, true);
+    let twins = Twins { world, plain, restarted_world, restarted };
+
+    let mut problems = promises::broken(&twins.world, &twins.plain);
+    for problem in promises::broken(&twins.restarted_world, &twins.restarted) {
+        problems.push(format!("with the restarts, {problem}"));
+    }
+    let has_broken_promise = !problems.is_empty();
+    let mut inaccuracies = Vec::new();
+    for check in Accuracy::ALL {
+        if let Err(problem) = check.check(&twins) {
+            inaccuracies.push(check);
+            problems.push(format!("inaccurate ({check:?}): {problem}"));
+        }
+    }
+    if problems.is_empty() {
+        return None;
+    }
+
+    let mut description = String::new();
+    for problem in problems {
+        description += &format!("seed {seed}: {problem}\n");
+    }
+    let [plain, restarted] = [&twins.plain, &twins.restarted].map(describe);
+    description += &format!("{}{plain}  with the restarts:\n{restarted}", twins.restarted_world);
+    Some(Failure { seed, has_broken_promise, inaccuracies, description })
 }
 
 fn describe(run: &Outcome) -> String {
-    check::describe(&run.report) + &alerts::describe(&run.alerts)
+    check::describe(&run.report) + &alerts::describe(run)
+}
+
+/// Returns whether the `bugs` suite runs this test. It needs one seed that fails any check.
+fn is_looking_for_bug() -> bool {
+    std::env::var_os("TCPMON_BUG").is_some()
+}
+
+/// Runs `seeds` on all processors, and prints each failure as it is found.
+fn run_all(seeds: &Range<u64>) -> Vec<Failure> {
+    let next = AtomicU64::new(seeds.start);
+    let threads = std::thread::available_parallelism().map_or(1, usize::from);
+    let mut failures: Vec<Failure> = std::thread::scope(|scope| {
+        let workers: Vec<_> =
+            (0..threads).map(|_| scope.spawn(|| run_until(&next, seeds.end))).collect();
+        workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
+    });
+    failures.compact_sort_by_key(|failure| failure.seed);
+    failures
 }
 
 /// Runs seeds until `next` reaches `end`, and returns the failures.
-fn run_until(next: &AtomicU64, end: u64) -> Vec<String> {
+fn run_until(next: &AtomicU64, end: u64) -> Vec<Failure> {
     let mut failures = Vec::new();
     loop {
         let seed = next.fetch_add(1, Ordering::Relaxed);
         if seed >= end {
             return failures;
         }
-        failures.extend(run(seed).err());
-        // The `bugs` suite only needs one seed that finds its bug.
-        if !failures.is_empty() && std::env::var_os("TCPMON_BUG").is_some() {
+        let result = std::panic::catch_unwind(|| run(seed)).unwrap_or_else(|_| {
+            let description = format!("seed {seed}: a panic, see above\n");
+            Some(Failure { seed, has_broken_promise: true, inaccuracies: Vec::new(), description })
+        });
+        let Some(failure) = result else { continue };
+        print!("{}", failure.description);
+        failures.push(failure);
+        if is_looking_for_bug() {
             next.store(end, Ordering::Relaxed);
+        }
+    }
+}
+
+/// Returns why the `failures` on `seeds` are too many: a broken promise, or a count that has risen.
+fn judge(seeds: &Range<u64>, failures: &[Failure]) -> Vec<String> {
+    let mut complaints = Vec::new();
+    let broken = seeds_where(failures, &|failure| failure.has_broken_promise);
+    if !broken.is_empty() {
+        complaints.push(format!("these seeds break a promise: {broken:?}"));
+    }
+    for check in Accuracy::ALL {
+        let failed = seeds_where(failures, &|failure| failure.inaccuracies.contains(&check));
+        if let Some(limit) = check.limit(seeds).filter(|limit| failed.len() > *limit) {
+            complaints
+                .push(format!("{check:?} may fail on {limit} seeds, but fails on {failed:?}"));
+        }
+    }
+    complaints
+}
+
+fn seeds_where(failures: &[Failure], condition: &dyn Fn(&Failure) -> bool) -> Vec<u64> {
+    failures.iter().filter(|failure| condition(failure)).map(|failure| failure.seed).collect()
+}
+
+fn print_counts(seeds: &Range<u64>, failures: &[Failure]) {
+    println!("seeds {} to {}: {} fail a check", seeds.start, seeds.end - 1, failures.len());
+    for check in Accuracy::ALL {
+        let count = seeds_where(failures, &|failure| failure.inaccuracies.contains(&check)).len();
+        match check.limit(seeds) {
+            Some(limit) => println!("  {check:?}: {count} (at most {limit})"),
+            None => println!("  {check:?}: {count}"),
+        }
+    }
+}
+
+/// Checks that `seeds` pass every check, including those of accuracy.
+fn assert_exact(seeds: &[u64]) {
+    for seed in seeds {
+        if let Some(failure) = run(*seed) {
+            panic!("{}", failure.description);
         }
     }
 }
@@ -75,9 +182,7 @@ fn run_until(next: &AtomicU64, end: u64) -> Vec<String> {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn rare_sequences_are_reported_rightly() {
-    for seed in [506, 978, 160, 948] {
-        assert_eq!(run(seed), Ok(()));
-    }
+    assert_exact(&[506, 978, 160, 948]);
 }
 
 /// In these seeds, the agent restarts during a doubt, before it has confirmed a cut, during a router's
@@ -85,9 +190,7 @@ fn rare_sequences_are_reported_rightly() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn restarts_at_awkward_times_change_no_verdict() {
-    for seed in [359, 398, 342, 101] {
-        assert_eq!(run(seed), Ok(()));
-    }
+    assert_exact(&[359, 398, 342, 101]);
 }
 
 /// In these seeds, the manager restarts as a cut begins, and as the backlog of one arrives. In the
@@ -95,16 +198,14 @@ fn restarts_at_awkward_times_change_no_verdict() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn restarts_hide_no_cut_and_blame_no_healthy_target() {
-    for seed in [301, 384, 907] {
-        assert_eq!(run(seed), Ok(()));
-    }
+    assert_exact(&[301, 384, 907]);
 }
 
 /// In this seed, a server behind the VPN fails just over half a minute before a power cut.
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_power_cut_hides_no_earlier_outage() {
-    assert_eq!(run(925), Ok(()));
+    assert_exact(&[925]);
 }
 
 /// The first seed has heavy loss in the LAN, one far end and a provider's router with a rate limit. In the
@@ -112,29 +213,41 @@ fn a_power_cut_hides_no_earlier_outage() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn rare_losses_get_the_right_symptom() {
-    for seed in [651, 653] {
-        assert_eq!(run(seed), Ok(()));
-    }
+    assert_exact(&[651, 653]);
 }
 
 #[test]
-#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
-fn the_known_differences_between_twins_remain() {
-    for (seed, _) in restarts::KNOWN_DIFFERENCES {
-        assert_eq!(run(*seed), Ok(()));
+fn only_a_broken_promise_or_a_risen_count_fails_a_run() {
+    let failure = |has_broken_promise, inaccuracies: &[Accuracy]| Failure {
+        seed: 5,
+        has_broken_promise,
+        inaccuracies: inaccuracies.to_vec(),
+        description: String::new(),
+    };
+    let broken = || failure(true, &[]);
+    let different = || failure(false, &[Accuracy::SameAfterRestarts]);
+    for (seeds, failures, passes) in [
+        (1..301, vec![different()], true),
+        (1..301, vec![different(), different()], false),
+        (1..301, vec![failure(false, &[Accuracy::SiteCauses])], false),
+        (1..301, vec![broken()], false),
+        (1..13, vec![different()], false),
+        (5000..6000, vec![different(), different()], true),
+        (5000..6000, vec![broken()], false),
+    ] {
+        assert_eq!(judge(&seeds, &failures).is_empty(), passes, "{seeds:?}");
     }
 }
 
 #[test]
 fn every_fault_is_reported_at_the_right_object() {
     let first = setting("TCPMON_SEED", 1);
-    let count = setting("TCPMON_SEEDS", scaled(12, 3000).min(1000));
-    let next = AtomicU64::new(first);
-    let threads = std::thread::available_parallelism().map_or(1, usize::from);
-    let failures: Vec<String> = std::thread::scope(|scope| {
-        let workers: Vec<_> =
-            (0..threads).map(|_| scope.spawn(|| run_until(&next, first + count))).collect();
-        workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
-    });
-    assert!(failures.is_empty(), "{}\n{} of {count} failed", failures.join("\n"), failures.len());
+    let seeds = first..first + setting("TCPMON_SEEDS", scaled(12, 3000).min(1000));
+    let failures = run_all(&seeds);
+    if is_looking_for_bug() {
+        assert!(failures.is_empty());
+    }
+    print_counts(&seeds, &failures);
+    let complaints = judge(&seeds, &failures);
+    assert!(complaints.is_empty(), "{}", complaints.join("\n"));
 }

@@ -4,6 +4,7 @@ use std::fmt::Debug;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use super::promises::open_alerts;
 use super::world::{END_S, MAIN_LINE, ManagerAt, Object, Server, World, second};
 use crate::agent::simulated::{SimAgent, SimSession};
 use crate::manager::history::report::Report;
@@ -25,19 +26,35 @@ const SPOOL_BYTES: u64 = 64 << 20;
 const EDIT_INTERVAL_S: u64 = 47;
 /// How long a connection attempt to an unreachable manager takes.
 const DIAL_TAKES: Duration = Duration::from_secs(5);
+/// How long after [`END_S`] an alert may stay open. Some all-clears wait for a long good period.
+const OVERTIME_MAX_S: u64 = 2 * 3600;
+/// How often a run in overtime checks whether all alerts have ended.
+const OVERTIME_STEP_S: u64 = 60;
 const MANAGER_PORT: u16 = 65434;
 
 /// What the manager made of a run.
 pub struct Outcome {
     pub report: Report,
-    /// The events that the receiver got, and when.
+    /// The events that the receiver got until the report was made, and when.
     pub alerts: Vec<(Mono, AlertEvent)>,
+    /// The events that it got afterwards, while an alert was still open.
+    later_alerts: Vec<(Mono, AlertEvent)>,
+}
+
+impl Outcome {
+    pub fn all_alerts(&self) -> impl Iterator<Item = &(Mono, AlertEvent)> {
+        self.alerts.iter().chain(&self.later_alerts)
+    }
 }
 
 /// The programs of a simulated fleet.
 pub struct Site<'w> {
     world: &'w World,
     dice: SeededRng,
+    /// The time of the next step.
+    now: Mono,
+    /// The number of edits of the fleet file so far.
+    edition: u64,
     /// The agent of the site, and then the witness if there is one.
     stations: Vec<Station<'w>>,
     manager: Host<SimManager>,
@@ -72,6 +89,8 @@ impl<'w> Site<'w> {
         Site {
             world,
             dice: SeededRng::new(!seed),
+            now: clock::mono(),
+            edition: 0,
             stations,
             manager: Host::new("manager"),
             alerts: Vec::new(),
@@ -81,13 +100,38 @@ impl<'w> Site<'w> {
 
     /// Runs to the end, and returns the manager's report and alerts.
     pub fn run(mut self) -> Outcome {
-        let mut now = clock::mono();
-        let mut edition = 0;
-        while now < second(END_S) {
+        self.run_until(second(END_S));
+        self.outcome()
+    }
+
+    /// Runs to the end, and then for as long as an alert is open, but at most [`OVERTIME_MAX_S`].
+    pub fn run_until_all_clear(mut self) -> Outcome {
+        self.run_until(second(END_S));
+        let mut outcome = self.outcome();
+        let mut overtime_s = 0;
+        while overtime_s < OVERTIME_MAX_S && !open_alerts(outcome.all_alerts()).is_empty() {
+            overtime_s += OVERTIME_STEP_S;
+            self.run_until(second(END_S + overtime_s));
+            outcome.later_alerts.append(&mut self.alerts);
+        }
+        outcome
+    }
+
+    fn outcome(&mut self) -> Outcome {
+        self.manager.enter();
+        let manager = self.manager.program.as_ref().unwrap();
+        manager.save().unwrap();
+        let report = manager.report(manager.now());
+        Outcome { report, alerts: std::mem::take(&mut self.alerts), later_alerts: Vec::new() }
+    }
+
+    fn run_until(&mut self, end: Mono) {
+        while self.now < end {
+            let now = self.now;
             time::set_mono(now);
-            if now >= second(EDIT_INTERVAL_S * (edition + 1)) {
-                edition += 1;
-                write_fleet(self.world, edition);
+            if now >= second(EDIT_INTERVAL_S * (self.edition + 1)) && now < second(END_S) {
+                self.edition += 1;
+                write_fleet(self.world, self.edition);
             }
             for station in &mut self.stations {
                 station.switch_agent(now, &mut self.dice);
@@ -103,16 +147,12 @@ impl<'w> Site<'w> {
             for line in time::logged().iter().filter(|_| self.is_loud) {
                 eprintln!("{:.1} {line}", now.0 as f64 / 1e6);
             }
-            now = self.next_at(now).max(now);
+            self.now = self.next_at(now).clamp(now, end);
         }
-        self.manager.enter();
-        let manager = self.manager.program.as_ref().unwrap();
-        manager.save().unwrap();
-        Outcome { report: manager.report(manager.now()), alerts: self.alerts }
     }
 
     fn next_at(&self, now: Mono) -> Mono {
-        let mut times = vec![second(END_S)];
+        let mut times = Vec::new();
         times.extend(self.world.next_change(now));
         times.extend(self.manager.program.as_ref().map(SimManager::next_at));
         times.extend(self.stations.iter().filter_map(|station| station.next_at(now)));

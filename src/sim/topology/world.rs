@@ -16,6 +16,8 @@ use crate::sys::clock::simulated::SeededRng;
 /// The second in which a run ends. The time before it is free of faults, so that the agent can
 /// reconnect and deliver its backlog.
 pub const END_S: u64 = 720;
+/// A fault of this length must be reported and announced.
+pub const LASTING: Duration = Duration::from_secs(60);
 /// Faults begin in these seconds. The agent has found its reference points before.
 const FAULTS_BEGIN_S: Range<u64> = 30..360;
 const GATEWAY: [u8; 4] = [192, 168, 77, 1];
@@ -318,6 +320,13 @@ impl World {
     /// Returns the timeout of the probes, which allows for a slow line.
     pub fn timeout(&self) -> Duration {
         Duration::from_secs(if self.is_slow { 5 } else { 3 })
+    }
+
+    /// Returns the [`LASTING`] faults of the site and its targets.
+    pub fn lasting_faults(&self) -> impl Iterator<Item = &Fault> {
+        self.faults.iter().filter(|fault| {
+            fault.object != Object::Manager && fault.until.since(fault.from) >= LASTING
+        })
     }
 
     /// Returns the objects that are down at `at`.

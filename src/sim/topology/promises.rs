@@ -1,0 +1,224 @@
+//! What must hold for every seed, with and without restarts.
+//!
+//! A failure here is a bug in the product or in the check. A check may excuse a situation in which no
+//! monitor could know better, but must describe that situation in general terms, and never by seed.
+//! Causes and exact times are not promised; [`super::accuracy`] counts those.
+
+use std::collections::BTreeSet;
+
+use super::alerts::{
+    self, Incident, announces_restart, is_bad_news, is_startup, must_be_announced,
+};
+use super::check::{self, Checked, EDGE, wall};
+use super::site::Outcome;
+use super::world::{Fault, LASTING, Server, World};
+use crate::manager::history::window::Outage;
+use crate::model::alert::{AlertEvent, Condition, EventKind, Subject};
+use crate::model::maintenance::Span;
+use crate::model::{Mono, Wall};
+use crate::sim::announced::{check_announced, span_of};
+
+type Promise = fn(&World, &Outcome) -> Checked;
+
+const PROMISES: [(&str, Promise); 7] = [
+    ("a lasting outage is in the report", check_outages_are_reported),
+    ("a lasting outage of the site is announced", check_site_is_announced),
+    ("a lasting outage of a target is announced", check_targets_are_announced),
+    ("every alert ends", check_alerts_end),
+    ("no healthy target is announced", check_no_healthy_target),
+    ("no healthy site is announced", check_no_healthy_site),
+    ("no fault is announced twice", check_nothing_is_announced_twice),
+];
+
+/// Returns a description of each promise that the run has broken.
+pub fn broken(world: &World, run: &Outcome) -> Vec<String> {
+    let mut problems = Vec::new();
+    for (promise, check) in PROMISES {
+        if let Err(problem) = check(world, run) {
+            problems.push(format!("broken promise ({promise}): {problem}"));
+        }
+    }
+    problems
+}
+
+/// Checks that each lasting fault is an outage of the site, or of all the targets that it cuts off.
+fn check_outages_are_reported(world: &World, run: &Outcome) -> Checked {
+    for fault in world.lasting_faults() {
+        let mut outages = run.report.sites[0].outages.iter();
+        if outages.any(|outage| outage.span().overlap(check::span_of(fault)).is_some()) {
+            continue;
+        }
+        if check::expected_cause(world, fault).is_some() {
+            return Err(format!("{:?} is missing for the site", fault.object));
+        }
+        check::check_fault_appears(world, &run.report, fault)?;
+    }
+    Ok(())
+}
+
+fn check_site_is_announced(world: &World, run: &Outcome) -> Checked {
+    for incident in alerts::incidents(world) {
+        let is_due = incident.faults.iter().any(|fault| must_be_announced(world, fault));
+        if is_due && incident.announcements(run).is_empty() {
+            return Err(format!("{incident} was not announced"));
+        }
+    }
+    Ok(())
+}
+
+/// Checks the report's lasting outages. Together with [`check_outages_are_reported`], that covers every
+/// lasting fault that no outage of the site hides.
+fn check_targets_are_announced(world: &World, run: &Outcome) -> Checked {
+    for outage in &run.report.outages {
+        if !is_startup(world, &run.report, span_of(outage)) && !has_own_alert(outage, run) {
+            check_announced(outage, run.all_alerts().map(|(_, event)| event), LASTING)?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether an alert was opened for `outage`. Its recovery may give the times of a later outage
+/// instead, if the manager could not see the gap between them in time.
+fn has_own_alert(outage: &Outage, run: &Outcome) -> bool {
+    events_about(outage.target.as_str(), run).any(|(_, event)| {
+        event.is.condition == Condition::Down && span_of(outage).contains(event.is.since)
+    })
+}
+
+fn check_alerts_end(_world: &World, run: &Outcome) -> Checked {
+    match open_alerts(run.all_alerts()).first() {
+        Some(subject) => Err(format!("the alert for {subject:?} is still open")),
+        None => Ok(()),
+    }
+}
+
+/// Returns the subjects that still have a problem, as far as the receiver of `alerts` knows.
+pub fn open_alerts<'a>(
+    alerts: impl Iterator<Item = &'a (Mono, AlertEvent)>,
+) -> BTreeSet<&'a Subject> {
+    let mut open = BTreeSet::new();
+    for (_, event) in alerts {
+        if !event.is_recovery() {
+            open.insert(&event.subject);
+        } else if !event.is_past() {
+            open.remove(&event.subject);
+        }
+    }
+    open
+}
+
+/// Checks that a target is only announced after a fault that may be taken for its own.
+fn check_no_healthy_target(world: &World, run: &Outcome) -> Checked {
+    for server in &world.servers {
+        for (at, event) in
+            events_about(&server.name, run).filter(|(_, event)| event.on == EventKind::Down)
+        {
+            let span = Span { from: event.began(), until: wall(*at) };
+            if !faults_announced_as(world, server)
+                .any(|fault| check::span_of(fault).overlap(span).is_some())
+            {
+                return Err(format!("{} was healthy when it was announced", server.name));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Returns the faults that may be announced as an outage of `server`.
+///
+/// These include a brief cut that really made it unreachable, if the agent was stopped before it could
+/// find out where the cut was. Afterwards, there is nothing left to measure.
+fn faults_announced_as<'w>(world: &'w World, server: &Server) -> impl Iterator<Item = &'w Fault> {
+    let object = server.object;
+    let unexamined = world.faults.iter().filter(move |fault| {
+        let mut restarts = world.restarts.iter().filter(|restart| !restart.is_manager);
+        fault.object != object
+            && fault.object.cuts_off(object)
+            && fault.until.since(fault.from) < 2 * EDGE
+            && restarts
+                .any(|restart| restart.until > fault.from && restart.from < fault.until.after(EDGE))
+    });
+    check::faults_blamed_on(world, object).chain(unexamined)
+}
+
+/// Checks that the site is only announced during an incident or a restart, and its line only if it is impaired.
+fn check_no_healthy_site(world: &World, run: &Outcome) -> Checked {
+    let incidents = alerts::incidents(world);
+    for (at, event) in run.all_alerts().filter(|(_, event)| is_bad_news(event)) {
+        let is_justified = match &event.subject {
+            Subject::Agent(_) => {
+                announces_restart(world, *at, event)
+                    || incidents.iter().any(|incident| incident.includes(*at))
+            }
+            Subject::Line(_) => world.loss.is_some() || world.is_slow,
+            Subject::Backup(_) => world.backup.is_some(),
+            _ => true,
+        };
+        if !is_justified {
+            return Err(format!("nothing justifies \"{}\"", event.text));
+        }
+    }
+    Ok(())
+}
+
+/// Checks that no subject is announced more often than it has faults.
+fn check_nothing_is_announced_twice(world: &World, run: &Outcome) -> Checked {
+    for incident in alerts::incidents(world) {
+        check_incident_is_announced_once(world, &incident, run)?;
+    }
+    for server in &world.servers {
+        let count = count_announced_outages(server, run);
+        // A single announcement without a fault breaks another promise.
+        if count > faults_announced_as(world, server).count().max(1) {
+            return Err(format!("{} was announced {count} times", server.name));
+        }
+    }
+    match alerts::line_announcements(run).count() {
+        0 | 1 => Ok(()),
+        count => Err(format!("the line was announced as degraded {count} times")),
+    }
+}
+
+fn check_incident_is_announced_once(world: &World, incident: &Incident, run: &Outcome) -> Checked {
+    let mut announcements = incident.announcements(run);
+    announcements.retain(|(at, event)| !announces_restart(world, *at, event));
+    // A site that begins to flap is announced as such instead of as recovered.
+    let is_flapping =
+        announcements.iter().any(|(_, event)| event.is.condition == Condition::Flapping);
+    if announcements.len() > incident.faults.len() + usize::from(is_flapping) {
+        return Err(format!("{incident} was announced {} times", announcements.len()));
+    }
+    Ok(())
+}
+
+/// Returns how many outages of `server` the receiver has been told of.
+fn count_announced_outages(server: &Server, run: &Outcome) -> usize {
+    let mut count = 0;
+    let mut starts_without_end = Vec::new();
+    for (_, event) in events_about(&server.name, run) {
+        if event.is_past() {
+            // If the next outage begins before a recovery is sent, this is how the first one ends.
+            let began = event.began();
+            let is_same = |start: &Wall| began.since(*start).max(start.since(began)) <= EDGE;
+            match starts_without_end.iter().position(is_same) {
+                Some(index) => _ = starts_without_end.remove(index),
+                None => count += 1,
+            }
+        } else if event.is.condition == Condition::Down {
+            count += 1;
+            starts_without_end.push(event.is.since);
+        } else {
+            starts_without_end.pop();
+        }
+    }
+    count
+}
+
+fn events_about<'r>(
+    target: &'r str,
+    run: &'r Outcome,
+) -> impl Iterator<Item = &'r (Mono, AlertEvent)> {
+    run.all_alerts().filter(
+        move |(_, event)| matches!(&event.subject, Subject::Target(name) if name.as_str() == target),
+    )
+}
