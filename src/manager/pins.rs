@@ -17,6 +17,7 @@ pub(crate) fn assign(data: &Path, fleet: &mut Fleet) {
     let mut placements: Placements = file(data).read_or_default();
     placements.adopt(fleet);
     placements.locate(fleet, None, &|_| None);
+    placements.locate_host(fleet, &|_| None);
     fleet.assign(Some(&placements));
 }
 

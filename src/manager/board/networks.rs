@@ -65,6 +65,11 @@ impl Board {
         location(&self.agents[self.agents.find(agent)?], lans)
     }
 
+    /// Returns whether `agent` connects from the manager's host, if that is known.
+    pub(crate) fn is_on_own_host(&self, agent: &Name) -> Option<bool> {
+        Some(self.agents[self.agents.find(agent)?].origin()?.host() == Location::Home)
+    }
+
     /// Returns each agent that has resolved the host name of `target`, with the address it probed.
     pub(crate) fn resolved_addresses(&self, target: &Name) -> Vec<(Name, IpAddr)> {
         let mut addresses = Vec::new();

@@ -58,6 +58,7 @@ impl Core {
         });
         places.is_unsaved |= places.placements.adopt(fleet);
         places.is_unsaved |= places.placements.locate(fleet, pins::lans().as_deref(), &|_| None);
+        places.is_unsaved |= places.placements.locate_host(fleet, &|_| None);
         places.learned_from = None;
         fleet.assign(Some(&places.placements));
     }
@@ -104,7 +105,8 @@ impl Core {
         let lans = pins::lans();
         let board = self.board();
         let location = |agent: &Name| board.location(agent, lans.as_deref());
-        let has_moved = places.placements.locate(&fleet, lans.as_deref(), &location);
+        let mut has_moved = places.placements.locate(&fleet, lans.as_deref(), &location);
+        has_moved |= places.placements.locate_host(&fleet, &|agent| board.is_on_own_host(agent));
         let learned = places.placements.learn(&fleet, &|target, agent| {
             let mut seen = board.sighting(target, agent, lans.as_deref());
             if seen.location == Some(Location::Home) && answered_here.contains(&target.name) {

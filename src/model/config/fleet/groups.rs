@@ -10,6 +10,7 @@ use std::slice;
 use super::settings::{TITLE_LEN_MAX, check_single_line};
 use super::zones::ZONE_EXPECTED;
 use super::{Catalogue, CatalogueTarget, FORGOTTEN, Fleet, FleetTarget};
+use crate::model::DownWhen;
 use crate::model::config::BUILT_IN;
 use crate::model::wording::MANAGERS_SITE;
 
@@ -431,13 +432,15 @@ impl Fleet {
     }
 
     /// Copies each group's list of agents to the group's targets, as the default for targets that
-    /// list no agents. Also marks the targets whose group may be misspelt.
+    /// list no agents. Also derives what else the assignment needs to know about a target.
     pub(crate) fn inherit_group_agents(&mut self) {
         let by_group: HashMap<&Name, &Vec<Name>> =
             self.groups.iter().rev().map(|group| (&group.name, &group.agents)).collect();
         let misspelt = if by_group.is_empty() { BTreeMap::new() } else { self.misspelt_groups() };
         for target in &mut self.targets {
             target.has_misspelt_group = target.group.iter().any(|it| misspelt.contains_key(it));
+            let down_when = target.settings.down_when.or(self.defaults.settings.down_when);
+            target.is_down_on_any = down_when == Some(DownWhen::Any);
             let agents = target.group.as_ref().and_then(|group| by_group.get(group).copied());
             target.group_agents = agents.filter(|agents| !agents.is_empty()).cloned();
         }

@@ -40,6 +40,8 @@ pub struct FleetTarget {
     pub(crate) skips_built_in: bool,
     /// Whether the target's group is not declared, and its name resembles another group's.
     pub(crate) has_misspelt_group: bool,
+    /// Whether `down_when` is `any`, in the target's own entry or in `defaults`.
+    pub(crate) is_down_on_any: bool,
     pub depends_on: Vec<Name>,
     pub group: Option<Name>,
     pub tags: Vec<Name>,

@@ -256,8 +256,12 @@ impl Placement {
                 return Some("an earlier release chose them for its address".to_string());
             }
             Some(AddressScope::Own) if !self.private_for.is_empty() => {
-                let host = if self.stage == Stage::Home { "the manager's" } else { "that" };
-                return Some(format!("its loopback address has answered on {host} host"));
+                let finding = match self.stage {
+                    Stage::Home if target.is_down_on_any => "has answered in the manager's network",
+                    Stage::Home => "means the manager's host",
+                    _ => "has answered on that host",
+                };
+                return Some(format!("its loopback address {finding}"));
             }
             Some(AddressScope::Private) => "its private address",
             None if !self.private_for.is_empty() => "its name has a private address, which",

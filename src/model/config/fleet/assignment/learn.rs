@@ -5,7 +5,8 @@
 //! without a group, and then the others. Once a place holds an address, failures never move it,
 //! because a device that is off must not be replaced by its twin in another house.
 //!
-//! For a loopback address, each host is a place of its own.
+//! For a loopback address, each host is a place of its own. Most such targets simply stay on the
+//! manager's host, so that there is nothing to learn about them.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -124,6 +125,7 @@ impl Placements {
     ) -> Placements {
         let unnamed = fleet.targets.iter().filter(|target| target.probers().is_none());
         let mut keyed: Vec<(String, &FleetTarget)> = unnamed
+            .filter(|target| !self.on_host.contains(&target.name))
             .filter(|target| {
                 written_scope(target) != Some(AddressScope::Public) || self.of(target).is_some()
             })
@@ -137,6 +139,8 @@ impl Placements {
             pins: BTreeMap::new(),
             is_current: self.is_current,
             home: self.home.clone(),
+            host: self.host.clone(),
+            on_host: self.on_host.clone(),
             lans: self.lans.clone(),
             anchored_elsewhere: self.anchored_elsewhere.clone(),
         };
@@ -149,7 +153,11 @@ impl Placements {
             if !self.anchored_elsewhere.contains(&address) {
                 placement.stay_in_lan(&self.home, &targets, &scouts, sighting);
             }
-            placement.learn(targets[0], &scouts);
+            if targets[0].is_on_loopback() && targets.iter().any(|it| it.is_down_on_any) {
+                placement.learn_loopback_of_lan(&self.home, &scouts);
+            } else {
+                placement.learn(targets[0], &scouts);
+            }
             placement.release_kept(&roster, &targets, &scouts);
             if placement == *UNTRIED {
                 continue;
@@ -348,7 +356,7 @@ impl Placement {
     /// Keeps a loopback address with one host once it has answered, preferably with the manager's.
     /// Every host has that address, so there is no trial, and other hosts are no rivals.
     fn learn_loopback(&mut self, scouts: &[Scout<'_>]) {
-        // Up to 0.7.0, the manager's whole LAN held the address, whichever host had answered.
+        // The manager's whole LAN may hold the address, from 0.7.0 or from `down_when=any`.
         let mut holders = scouts.iter().filter(|scout| self.holders.contains(scout.name));
         let is_held_by_lan = self.stage == Stage::Home
             && holders.any(|scout| scout.seen.location.is_some_and(|it| it != Location::Home));
@@ -370,15 +378,45 @@ impl Placement {
 
         let Some(host) = self.place(scouts) else { return };
         for Scout { name, seen, .. } in scouts {
-            let (add_to, remove_from) = match seen.location {
-                Some(location) if location == host => (&mut self.holders, &mut self.private_for),
-                Some(_) => (&mut self.private_for, &mut self.holders),
-                None => continue,
-            };
-            add_name(add_to, name);
-            remove_from.retain(|other| other != *name);
+            if let Some(location) = seen.location {
+                self.set_holder(name, location == host);
+            }
         }
         self.restart_without_holders();
+    }
+
+    /// Keeps a loopback address with all agents that are `home`, once it has answered one of them.
+    /// With `down_when=any`, the user wants to know if it fails on any of their hosts.
+    fn learn_loopback_of_lan(&mut self, home: &Placement, scouts: &[Scout<'_>]) {
+        let is_at_home = |scout: &Scout<'_>| home.holders.contains(scout.name);
+        match self.stage {
+            Stage::Pinned => return,
+            Stage::Home => {}
+            _ if scouts.iter().any(|it| is_at_home(it) && it.answer_location().is_some()) => {}
+            _ => {
+                // Another host may have held the address before the target had that setting.
+                self.holders.clear();
+                self.private_for.clear();
+                self.stage = Stage::Ungrouped;
+                return;
+            }
+        }
+        self.stage = Stage::Home;
+        for scout in scouts.iter().filter(|scout| scout.seen.location.is_some()) {
+            self.set_holder(scout.name, is_at_home(scout));
+        }
+        self.restart_without_holders();
+    }
+
+    /// Records whether `agent` is one of the holders of a loopback address, or has to leave it alone.
+    fn set_holder(&mut self, agent: &Name, is_holder: bool) {
+        let (add_to, remove_from) = if is_holder {
+            (&mut self.holders, &mut self.private_for)
+        } else {
+            (&mut self.private_for, &mut self.holders)
+        };
+        add_name(add_to, agent);
+        remove_from.retain(|other| other != agent);
     }
 
     /// Records for which agents a host name is private.

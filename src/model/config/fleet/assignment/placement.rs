@@ -12,7 +12,7 @@ use crate::base::json::{self, Field, Value, object_fields};
 use crate::base::keyword::words;
 use crate::base::units::{AddressScope, Cidr, Host};
 use crate::model::Name;
-use crate::model::config::{BUILT_IN, Fleet, FleetTarget};
+use crate::model::config::{BUILT_IN, Contact, Fleet, FleetAgent, FleetTarget};
 
 words! {
     /// How far the search for the place of an address has come.
@@ -162,6 +162,11 @@ pub(crate) struct Placements {
     /// The placement with which an address in the manager's LAN starts. Its holders are the agents
     /// that last connected from that LAN.
     pub(super) home: Placement,
+    /// The placement of the loopback targets that stay on the manager's host. Its holders are the
+    /// agents on that host.
+    pub(super) host: Placement,
+    /// The names of those targets. They are not saved.
+    pub(super) on_host: HashSet<Name>,
     /// The manager's IPv4 LANs, as far as they are known.
     pub(crate) lans: Vec<Cidr>,
     /// The addresses that agents outside the manager's LAN have as anchors. They are not saved.
@@ -176,12 +181,16 @@ impl Placements {
     /// Returns the placement of the target's address, or `None` if the address is public as far as
     /// anybody knows.
     pub(super) fn of(&self, target: &FleetTarget) -> Option<&Placement> {
+        if self.on_host.contains(&target.name) {
+            return Some(&self.host);
+        }
         let is_private = written_scope(target).is_some_and(|scope| scope != AddressScope::Public);
         let known =
             if self.by_address.is_empty() { None } else { self.by_address.get(&key_of(target)) };
         let known = known.map(Arc::as_ref);
         if target.is_on_loopback() && known.is_none_or(Placement::is_unclaimed) {
-            return self.of_other_spelling(target).or(known).or(Some(&*UNTRIED));
+            let other = self.of_other_spelling(target).filter(|_| !target.is_down_on_any);
+            return other.or(known).or(Some(&*UNTRIED));
         }
         let is_in_lan = written_scope(target) == Some(AddressScope::Private)
             && self.lans.iter().any(|lan| {
@@ -256,6 +265,38 @@ impl Placements {
         has_changed
     }
 
+    /// Records which agents are on the manager's host, and which targets stay there. Returns whether
+    /// anything has changed. Where `is_on_host` doesn't know an agent, the last known value stays.
+    pub(crate) fn locate_host(
+        &mut self,
+        fleet: &Fleet,
+        is_on_host: &dyn Fn(&Name) -> Option<bool>,
+    ) -> bool {
+        let mut host = Placement { stage: Stage::Home, ..UNTRIED.clone() };
+        for agent in fleet.agents.iter().filter(|agent| !agent.is_implied) {
+            let is_here = is_on_host(&agent.name).unwrap_or_else(|| self.was_on_host(agent));
+            let names = if is_here { &mut host.holders } else { &mut host.private_for };
+            names.push(agent.name.clone());
+        }
+        let staying = fleet.targets.iter().filter(|target| stays_on_host(target, fleet, &host));
+        let on_host: HashSet<Name> = staying.map(|target| target.name.clone()).collect();
+
+        let has_changed = host != self.host || on_host != self.on_host;
+        self.host = host;
+        self.on_host = on_host;
+        has_changed
+    }
+
+    fn was_on_host(&self, agent: &FleetAgent) -> bool {
+        match &agent.contact {
+            Contact::BuiltIn => true,
+            Contact::Dial(address) if address.is_loopback() => {
+                !self.host.private_for.contains(&agent.name)
+            }
+            Contact::Dial(_) | Contact::DialsIn => self.host.holders.contains(&agent.name),
+        }
+    }
+
     /// Takes over from an earlier release, unless that has already happened. Each target keeps the
     /// agents that the fleet's catalogue last recorded for it. Returns whether it took over.
     ///
@@ -280,6 +321,22 @@ impl Placements {
     }
 }
 
+/// Returns whether `target` is a loopback target that means the manager's `host`, whether or not it
+/// answers there. A stopped service must not be replaced by its twin on another host.
+///
+/// A target that is being probed from another host already, as it may be after an upgrade, is left to
+/// the rules of [`Placements::learn`].
+fn stays_on_host(target: &FleetTarget, fleet: &Fleet, host: &Placement) -> bool {
+    let has_other_meaning =
+        target.probers().is_some() || target.group.is_some() || target.is_down_on_any;
+    if !target.is_on_loopback() || has_other_meaning || host.holders.is_empty() {
+        return false;
+    }
+    let last_agents = fleet.catalogue.last_agents(target).unwrap_or_default();
+    let elsewhere = last_agents.iter().filter(|name| host.private_for.contains(name));
+    elsewhere.filter_map(|name| fleet.agent(name)).all(|agent| agent.anchors.contains(&target.name))
+}
+
 pub(super) fn add_name(names: &mut Vec<Name>, name: &Name) {
     if !names.contains(name) {
         names.push(name.clone());
@@ -287,7 +344,8 @@ pub(super) fn add_name(names: &mut Vec<Name>, name: &Name) {
 }
 
 /// One entry of the saved list. An entry without an address marks the list as written by a release
-/// that has these rules, and has the manager's `lans`, and the agents in them as `holders`.
+/// that has these rules, and has the manager's `lans`, and the agents in them as `holders`. It
+/// also has the placement of the manager's `host`.
 #[derive(Default)]
 struct Saved {
     address: String,
@@ -295,19 +353,21 @@ struct Saved {
     stage: Option<Stage>,
     placement: Placement,
     lans: Vec<Cidr>,
+    host: Option<Placement>,
 }
 
-object_fields!(Saved: address, agents, stage, placement as inline, lans or Vec::<Cidr>::new());
+object_fields!(Saved: address, agents, stage, placement as inline, lans or Vec::<Cidr>::new(), host);
 
 impl Field for Placements {
     fn read(value: &Value<'_>) -> Result<Placements, String> {
         let mut placements = Placements::default();
-        for Saved { address, agents, stage, placement, lans } in Vec::<Saved>::read(value)? {
+        for Saved { address, agents, stage, placement, lans, host } in Vec::<Saved>::read(value)? {
             let placement = match stage {
                 _ if address.is_empty() => {
                     placements.is_current = stage.is_some();
                     placements.home = Placement::in_lan(placement.holders);
                     placements.lans = lans;
+                    placements.host = Placement { stage: Stage::Home, ..host.unwrap_or_default() };
                     continue;
                 }
                 Some(stage) => Placement { stage, ..placement },
@@ -330,12 +390,13 @@ impl Field for Placements {
             agents: self.pins.get(address).cloned().unwrap_or_default(),
             stage: Some(placement.stage),
             placement: Placement::clone(placement),
-            lans: Vec::new(),
+            ..Saved::default()
         });
         let marker = self.is_current.then(|| Saved {
             stage: Some(Stage::Pinned),
             placement: Placement { holders: self.home.holders.clone(), ..UNTRIED.clone() },
             lans: self.lans.clone(),
+            host: Some(self.host.clone()),
             ..Saved::default()
         });
         json::array(out, addresses.chain(marker), |out, saved| saved.write(out));

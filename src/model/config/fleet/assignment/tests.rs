@@ -328,14 +328,111 @@ fn a_name_is_private_only_for_the_agents_that_resolve_it_so() {
     }
 }
 
-/// Returns a play about a loopback address, in which only `cabin` and `porch` share a host.
+/// Returns a play about a loopback address, in which only `cabin` and `porch` share a host. The
+/// manager doesn't know yet which agents are on its own.
 fn loopback_play() -> Play {
-    let mut play = Play::new(r#""ssh 127.0.0.1:22""#);
+    loopback_play_with(r#""tags": []"#)
+}
+
+fn loopback_play_with(keys: &str) -> Play {
+    let mut play = Play::new(&format!(r#"{{"name": "ssh", "address": "127.0.0.1:22", {keys}}}"#));
     for (agent, last) in [("attic", 1), ("cabin", 2), ("porch", 2), ("shop", 3)] {
         let ip = [192, 168, 1, last].into();
         play.locations.insert(agent, Location::Host { seen: ip, reported: ip });
     }
     play
+}
+
+/// Tells the manager which agents are on its host, and returns who probes afterwards.
+fn locate_host(play: &mut Play, on_host: &[&str]) -> String {
+    play.placements.locate_host(&play.fleet, &|agent| Some(on_host.contains(&agent.as_str())));
+    play.fleet.assign(Some(&play.placements));
+    probers(&play.fleet)
+}
+
+#[test]
+fn a_new_loopback_target_stays_on_the_managers_host_even_if_it_only_answers_elsewhere() {
+    for (keys, on_host, expected) in [
+        (r#""tags": []"#, &["local"][..], "local"),
+        (r#""tags": []"#, &["attic", "local"], "attic local"),
+        (r#""tags": []"#, &[], ALL),
+        (r#""group": "florist""#, &["local"], ALL),
+        (r#""group": "shop""#, &["local"], "shop"),
+        (r#""agents": ["cabin"]"#, &["local"], "cabin"),
+        (r#""down_when": "any""#, &["local"], ALL),
+    ] {
+        assert_eq!(locate_host(&mut loopback_play_with(keys), on_host), expected, "{keys}");
+    }
+
+    let mut play = loopback_play();
+    locate_host(&mut play, &["local"]);
+    for now in 1..3 {
+        play.fleet.update_catalogue(Wall(now));
+        assert_eq!(play.see("++++c"), "local");
+        assert_eq!(locate_host(&mut play, &["local"]), "local");
+        assert_eq!(play.warnings(), "");
+    }
+}
+
+#[test]
+fn a_loopback_target_that_another_host_probes_already_stays_there() {
+    let mut play = loopback_play();
+    assert_eq!(play.see("+cccc"), "attic");
+    play.fleet.update_catalogue(Wall(1));
+    assert_eq!(locate_host(&mut play, &["local"]), "attic");
+
+    // A second target at the same address is new.
+    let catalogue = play.fleet.catalogue.clone();
+    play.fleet = Play::new(r#""new 127.0.0.1:22", "ssh 127.0.0.1:22""#).fleet;
+    play.fleet.catalogue = catalogue;
+    assert_eq!(locate_host(&mut play, &["local"]), "local");
+}
+
+#[test]
+fn the_agents_on_the_managers_host_are_known_before_they_connect() {
+    let text = r#"{"agents": [{"name": "near", "address": "localhost:1"},
+        {"name": "proxied", "address": "localhost:2"}, {"name": "far", "address": "10.0.0.1:1"},
+        {"name": "joined", "dials_in": true}], "targets": ["ssh localhost:22"]}"#;
+    let mut play = Play { fleet: parse(text), ..loopback_play() };
+    let mut restart = |saved: &Placements| {
+        let json = saved.json();
+        play.placements = Placements::read(&json::parse(json.as_bytes()).unwrap()).unwrap();
+        play.placements.locate_host(&play.fleet, &|_| None);
+        play.fleet.assign(Some(&play.placements));
+        probers(&play.fleet)
+    };
+    let mut placements = Placements { is_current: true, ..Placements::default() };
+    assert_eq!(restart(&placements), "near proxied");
+    placements
+        .locate_host(&parse(text), &|agent| Some(matches!(agent.as_str(), "near" | "joined")));
+    assert_eq!(restart(&placements), "near joined");
+}
+
+#[test]
+fn with_down_when_any_a_loopback_address_is_checked_on_every_host_of_the_lan() {
+    for steps in [
+        &[("c+++c", ALL), ("+cccc", "attic local"), ("c++++", "attic local")][..],
+        &[("cccc+", "attic local")],
+    ] {
+        let mut play =
+            Play::new(r#"{"name": "ssh", "address": "127.0.0.1:22", "down_when": "any"}"#);
+        play.enter_lan();
+        play.locations = loopback_play().locations;
+        for (outcomes, expected) in steps {
+            assert_eq!(play.see(outcomes), *expected, "{outcomes} in {steps:?}");
+        }
+    }
+
+    // One host may hold the address from before.
+    for (before, after, expected) in [("cccc+", "....+", "attic local"), ("c+ccc", "c+ccc", ALL)] {
+        let mut play = Play::new(r#""ssh 127.0.0.1:22""#);
+        play.enter_lan();
+        play.locations = loopback_play().locations;
+        play.see(before);
+        play.fleet.defaults.settings.down_when = Some(DownWhen::Any);
+        play.fleet.inherit_group_agents();
+        assert_eq!(play.see(after), expected, "{before}");
+    }
 }
 
 #[test]
