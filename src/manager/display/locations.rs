@@ -159,6 +159,24 @@ impl<'s> LocationMatrix<'s> {
         agents: &[AgentStatus],
         max_columns: usize,
     ) -> LocationMatrix<'s> {
+        LocationMatrix::build(targets, agents, max_columns, cell)
+    }
+
+    /// Like [`LocationMatrix::within`], but a failed check is shown even while its target is still up.
+    pub(crate) fn of_latest_checks(
+        targets: &[TargetStatus<'s>],
+        agents: &[AgentStatus],
+        max_columns: usize,
+    ) -> LocationMatrix<'s> {
+        LocationMatrix::build(targets, agents, max_columns, latest_check_cell)
+    }
+
+    fn build(
+        targets: &[TargetStatus<'s>],
+        agents: &[AgentStatus],
+        max_columns: usize,
+        cell: fn(&TargetStatus<'_>, &AgentStatus) -> Option<Cell>,
+    ) -> LocationMatrix<'s> {
         let index = AgentIndex::new(agents);
         let mut rows = Vec::new();
         let mut cells = Vec::new();
@@ -291,6 +309,19 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
         State::Down => Cell::with_text(StateClass::Down, reason.as_deref().unwrap_or("recovering")),
         _ => Cell::with_text(StateClass::Unreachable, reason.as_deref().unwrap_or(NOT_MEASURED)),
     })
+}
+
+/// Like [`cell`], but has the reason of a failed check in place of an earlier latency.
+fn latest_check_cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
+    let cell = cell(target, agent)?;
+    let row = target.rows.iter().find(|row| row.agent == agent.name)?;
+    match (cell.class, row.why) {
+        (StateClass::Up | StateClass::Slow, Some(why)) => {
+            let reason = Reason::new(&target.address.kind, why, &row.text);
+            Some(Cell::with_text(StateClass::Slow, &reason.label()))
+        }
+        _ => Some(cell),
+    }
 }
 
 /// Returns when the target entered its current state. If it is down for only some agents, returns

@@ -2,7 +2,8 @@
 //! `status`.
 //!
 //! A frame has at most `rows - 1` lines, none wider than the terminal, and all external text is
-//! escaped. The layout depends only on the sizes of the terminal and the fleet, so page boundaries are stable.
+//! escaped. The layout depends only on the sizes of the terminal and the fleet, and on whether any line is
+//! measured, so page boundaries are stable.
 
 mod plain;
 mod sites;
@@ -69,7 +70,11 @@ fn page_rows(size: Size) -> usize {
 }
 
 /// Returns the number of sites to show. They get the lines that the targets leave, and at least a third.
-fn site_rows(board: &Board, size: Size) -> usize {
+fn site_rows(board: &Board, now: Wall, size: Size) -> usize {
+    let (agents, _) = board.agents_and_events(now);
+    if !agents.iter().any(sites::is_line_known) {
+        return 0;
+    }
     let available = page_rows(size).saturating_sub(SITES_FRAME_LINES);
     board
         .agent_count()
@@ -88,7 +93,7 @@ fn draw(
     page: i32,
     colour: Colour,
 ) -> String {
-    let site_rows = site_rows(board, size);
+    let site_rows = site_rows(board, now, size);
     let rows = page_rows(size) - if site_rows > 0 { site_rows + SITES_FRAME_LINES } else { 0 };
     let pages = board.target_count().div_ceil(rows).max(1);
     let page = page.rem_euclid(pages as i32) as usize;
@@ -106,7 +111,7 @@ fn draw(
     } else if snapshot.total == 0 {
         lines.push(vec![("Nothing to watch yet: the fleet has no targets.".to_string(), PLAIN)]);
     } else {
-        lines.extend(table::lines(&snapshot, shown, size.columns, table::Overflow::Cut));
+        lines.extend(table::live_lines(&snapshot, shown, size.columns));
     }
     // Pad the table to a fixed height: the header, a blank line, the column titles and the rows.
     lines.resize(3 + page_rows(size), StyledLine::default());

@@ -16,7 +16,7 @@ use crate::manager::display::line::{
     current_quality, has_problem, line_class, site_state, worst_first,
 };
 use crate::model::config::Fleet;
-use crate::model::wording::{SILENCED, WITHOUT_ALERTS};
+use crate::model::wording::{NO_CONTACT, NOT_MEASURED, SILENCED, WITHOUT_ALERTS};
 use crate::model::{Name, Wall};
 
 /// The site label for targets that are in no group and are probed by several agents. The label is
@@ -73,6 +73,15 @@ impl Site {
             agents if agents == self.connected => format!("{agents} connected"),
             agents => format!("{} of {agents} connected", self.connected),
         }
+    }
+}
+
+/// Returns whether the line of an agent's site is measured, or was before the contact was lost.
+pub(super) fn is_line_known(agent: &AgentStatus) -> bool {
+    match site_state(agent) {
+        NOT_MEASURED => false,
+        NO_CONTACT => agent.line.usual_us.is_some(),
+        _ => true,
     }
 }
 

@@ -5,14 +5,14 @@ use std::collections::HashSet;
 use super::{DIM, PLAIN, RED, Style, StyledLine, YELLOW};
 use crate::base::text;
 use crate::base::units::{format_age, format_latency};
-use crate::manager::board::{Snapshot, TargetStatus};
+use crate::manager::board::{RowStatus, Snapshot, State, TargetStatus};
 use crate::manager::display::locations::{
-    AgentIndex, Cell, LocationMatrix, StateClass, class, current_latency, describe_missing_agents,
-    reason, remarks,
+    AgentIndex, Cell, LocationMatrix, StateClass, class, describe_missing_agents, reason, remarks,
+    strip_connect_prefix,
 };
 use crate::manager::evaluate::certificate::short_status;
 use crate::model::Wall;
-use crate::model::wording::NOT_MEASURED;
+use crate::model::wording::{NOT_MEASURED, Status};
 
 /// Number of spaces between two columns.
 const GAP: usize = 2;
@@ -29,6 +29,8 @@ const NOTE_MIN: usize = 3;
 /// The address, latency and agent columns are shown only if the terminal is at least this many
 /// characters wide.
 pub(super) const WIDE: usize = 100;
+/// Minimum terminal width for the age of the latest check.
+const AGE_MIN: usize = 60;
 /// Minimum terminal width for the statistics columns.
 const STATISTICS_MIN: usize = 140;
 
@@ -48,15 +50,24 @@ pub(super) fn lines(
     columns: usize,
     overflow: Overflow,
 ) -> Vec<StyledLine> {
-    let lines = vec![StyledLine::new(); targets.len() + 1];
-    let mut table = Table { snapshot, targets, columns, lines };
-    table.add_status_columns();
-    if columns >= STATISTICS_MIN {
-        table.add_statistics_columns();
-    }
-    let matrix = table.add_location_columns();
-    let notes = table.notes(&matrix);
-    table.with_notes(notes, overflow)
+    Table::new(snapshot, targets, columns, Purpose::Status).build(overflow)
+}
+
+/// Like [`lines`], for the live view.
+pub(super) fn live_lines(
+    snapshot: &Snapshot,
+    targets: &[TargetStatus<'_>],
+    columns: usize,
+) -> Vec<StyledLine> {
+    Table::new(snapshot, targets, columns, Purpose::Live).build(Overflow::Cut)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Status,
+    /// The table follows each check. It gives the age of the latest, and says whether an unstable
+    /// target is up or down right now.
+    Live,
 }
 
 /// A table that is built from left to right.
@@ -65,26 +76,52 @@ struct Table<'s> {
     targets: &'s [TargetStatus<'s>],
     /// The width of the terminal.
     columns: usize,
+    purpose: Purpose,
     /// The header, followed by a line for each target.
     lines: Vec<StyledLine>,
 }
 
 impl<'s> Table<'s> {
+    fn new(
+        snapshot: &'s Snapshot,
+        targets: &'s [TargetStatus<'s>],
+        columns: usize,
+        purpose: Purpose,
+    ) -> Table<'s> {
+        let lines = vec![StyledLine::new(); targets.len() + 1];
+        Table { snapshot, targets, columns, purpose, lines }
+    }
+
+    fn build(mut self, overflow: Overflow) -> Vec<StyledLine> {
+        self.add_status_columns();
+        if self.columns >= STATISTICS_MIN {
+            self.add_statistics_columns();
+        }
+        let matrix = self.add_location_columns();
+        let notes = self.notes(&matrix);
+        self.with_notes(notes, overflow)
+    }
+
     /// Appends each target's name and state and, on a wide terminal, its address and latency.
     fn add_status_columns(&mut self) {
-        let columns = self.columns;
-        let now = self.snapshot.now;
+        let Table { snapshot, columns, purpose, .. } = *self;
+        let now = snapshot.now;
         let is_wide = columns >= WIDE;
         self.add("TARGET", |target| shortened(target.name.as_str(), columns / 3));
         if is_wide {
             self.add("ADDRESS", |target| target.address.to_string());
         }
-        self.add("STATE", |target| format!("{:8}", state_label(target)));
+        self.add("STATE", |target| format!("{:8}", state_label(target, purpose)));
         self.add_figure(" FOR", |target| target.since.map(|at| format_age(now.since(at))));
-        if is_wide {
-            self.add_figure(" LAST", |target| {
-                current_latency(target).or(target.last_us).map(format_latency)
+        if purpose == Purpose::Live && columns >= AGE_MIN {
+            let index = AgentIndex::new(&snapshot.agents);
+            self.add_figure("CHECKED", |target| {
+                let at = latest_check_time(target, &index)?;
+                Some(format!("{} ago", format_age(now.since(at))))
             });
+        }
+        if is_wide {
+            self.add_figure(" LAST", |target| latest_duration(target).map(format_latency));
             self.add("AGENTS", |target| {
                 let agreeing = target.rows.iter().filter(|row| row.state == target.state).count();
                 format!("{agreeing}/{}", target.rows.len())
@@ -122,7 +159,7 @@ impl<'s> Table<'s> {
         let half_filled = 2 * cells / targets.len().max(1);
         let count = count.min(half_filled.max(SPARSE_LOCATIONS_MAX));
 
-        let matrix = LocationMatrix::within(targets, &snapshot.agents, count);
+        let matrix = LocationMatrix::of_latest_checks(targets, &snapshot.agents, count);
         for (index, location) in matrix.locations.iter().enumerate() {
             let cells = matrix.rows.iter().map(|row| location_cell(row.cells[index].as_ref()));
             self.add_column(&location.name, cells.collect());
@@ -140,6 +177,12 @@ impl<'s> Table<'s> {
         for (target, row) in targets.iter().zip(&matrix.rows) {
             let mut notes = Vec::from_iter(reason(target));
             notes.retain(|reason| row.cells.iter().flatten().all(|cell| cell.text != *reason));
+            if self.purpose == Purpose::Live && target.status() == Status::Unstable {
+                notes.push(Status::Unstable.as_str().to_string());
+            }
+            if let Some(failed) = unconfirmed_failure(target) {
+                notes.push(format!("last check: {}", strip_connect_prefix(&failed.text)));
+            }
             let agents = index.of(target);
             notes.extend(remarks(target, &agents, snapshot.now, &snapshot.zone));
             let missing = describe_missing_agents(target, &agents);
@@ -209,6 +252,35 @@ impl<'s> Table<'s> {
     }
 }
 
+/// Returns when any agent last checked `target`, on the manager's clock. For a heartbeat, that is
+/// when its job last checked in.
+fn latest_check_time(target: &TargetStatus<'_>, index: &AgentIndex<'_>) -> Option<Wall> {
+    if target.address.kind.is_heartbeat() {
+        return target.rows.iter().filter_map(|row| Some(row.last_run?.at)).max();
+    }
+    let times = index.of(target).into_iter().filter_map(|agent| {
+        let at = target.rows.iter().find(|row| row.agent == agent.name)?.at?;
+        let ahead_ms = agent.link.as_ref().and_then(|link| link.clock_offset_ms).unwrap_or(0);
+        Some(Wall(at.0.saturating_add_signed(ahead_ms.saturating_neg())))
+    });
+    times.max()
+}
+
+/// Returns how long the latest check took, in microseconds. While the target is up, that would be
+/// read as its latency, so a failed check has none.
+fn latest_duration(target: &TargetStatus<'_>) -> Option<u64> {
+    let agreeing = target.rows.iter().filter(|row| row.state == target.state);
+    let latest = agreeing.max_by_key(|row| row.at)?;
+    latest.us.filter(|_| latest.why.is_none() || target.state.is_responding() != Some(true))
+}
+
+/// Returns a row whose latest check has failed, although the target is still up for that agent.
+fn unconfirmed_failure<'t>(target: &TargetStatus<'t>) -> Option<&'t RowStatus> {
+    let is_unconfirmed =
+        |row: &&RowStatus| row.why.is_some() && matches!(row.state, State::Up | State::Slow);
+    target.rows.iter().copied().find(is_unconfirmed).filter(|_| reason(target).is_none())
+}
+
 /// Summarizes a target's certificate. On a narrow terminal, a certificate is only shown if it needs
 /// attention.
 fn certificate_label(target: &TargetStatus<'_>, is_wide: bool, now: Wall) -> Option<String> {
@@ -249,8 +321,11 @@ fn shortened(name: &str, max_len: usize) -> String {
 }
 
 /// Returns the name of the state, in parentheses if the target is muted but still probed.
-fn state_label(target: &TargetStatus<'_>) -> String {
-    let word = target.status().as_str();
+fn state_label(target: &TargetStatus<'_>, purpose: Purpose) -> String {
+    let mut overall = target.overall;
+    // The live view mentions that among the notes.
+    overall.flapping &= purpose != Purpose::Live;
+    let word = overall.status().as_str();
     let is_muted = target.describe_muting().is_some() && !target.is_paused();
     if is_muted { format!("({word})") } else { word.to_string() }
 }

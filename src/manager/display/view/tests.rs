@@ -388,16 +388,49 @@ fn frames_match_the_golden_files() {
 #[test]
 fn what_is_not_normal_has_a_colour() {
     let drawn = draw(&doubts(), NOW, None, SMALL, 0, Colour::On);
-    for (style, state) in [
-        (RED, "down"),
-        (YELLOW, "unstable"),
-        (YELLOW, "slow"),
-        (DIM, "not measured"),
-        (PLAIN, "up"),
-    ] {
+    for (style, state) in
+        [(RED, "down"), (YELLOW, "up"), (YELLOW, "slow"), (DIM, "not measured"), (PLAIN, "up")]
+    {
         let end = if style == PLAIN { "" } else { "\x1b[0m" };
         let cell = format!("{style}{state:12}  {end}");
         assert!(drawn.lines().any(|line| line.contains(&cell)), "{cell:?}: {drawn:?}");
+    }
+}
+
+/// Returns the words in the line of `target` in the live view.
+fn live_row(board: &Board, target: &str, size: Size) -> String {
+    let frame = seen(&draw(board, NOW, None, size, 0, Colour::Off));
+    let row = frame.lines().find(|line| line.starts_with(target)).expect(&frame);
+    row.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn the_live_view_shows_the_latest_check_and_its_age() {
+    for (target, size, expected) in [
+        ("web", SMALL, " 9s ago no answer last check: timed out"),
+        ("web", LARGE, " 9s ago - 1/1 no answer last check: timed out after 3s"),
+        ("dns", SMALL, "ms"),
+        ("camera", SMALL, "camera up "),
+        ("camera", SMALL, " unstable"),
+    ] {
+        let row = live_row(&doubts(), target, size);
+        assert!(row.contains(expected), "{expected}: {row}");
+    }
+    assert!(!live_row(&doubts(), "dns", LARGE).contains("last check"));
+}
+
+#[test]
+fn the_age_of_a_check_allows_for_the_agents_clock() {
+    let mut board = doubts();
+    board.set_link(&name("local"), LinkState { clock_offset_ms: Some(30_000), ..link() }, ago(1));
+    assert!(live_row(&board, "web", SMALL).contains(" 39s ago "));
+}
+
+#[test]
+fn the_live_view_lists_sites_only_if_a_line_is_known() {
+    for (board, is_listed) in [(home(), false), (troubled(), false), (suppressed(), true)] {
+        let frame = seen(&draw(&board, NOW, None, SMALL, 0, Colour::Off));
+        assert_eq!(frame.contains("\nSITE "), is_listed, "{frame}");
     }
 }
 
@@ -515,10 +548,7 @@ fn frames_fit_any_terminal_size() {
 fn pages_show_every_row_once_and_wrap_around() {
     let board = many();
     let page = |page: i32| seen(&draw(&board, NOW, None, SMALL, page, Colour::Off));
-    let pages = board
-        .target_count()
-        .div_ceil(page_rows(SMALL) - site_rows(&board, SMALL) - SITES_FRAME_LINES)
-        as i32;
+    let pages = board.target_count().div_ceil(page_rows(SMALL)) as i32;
     let all: Vec<String> = (0..pages).map(page).collect();
     let rows = all
         .iter()
@@ -567,8 +597,8 @@ fn a_place_that_sees_nothing_says_so() {
     play(&mut board, &targets.each_ref().map(script), |_, _| {});
     let frame = seen(&draw(&board, NOW, None, LARGE, 0, Colour::Off));
     let lines: Vec<&str> = frame.lines().collect();
-    assert!(lines[6].contains("  boat        local "), "{frame}");
-    assert!(lines[7].contains("  no contact  1.2ms "), "{frame}");
+    assert!(lines[2].contains("  boat        local "), "{frame}");
+    assert!(lines[3].contains("  no contact  1.2ms "), "{frame}");
     let [local, boat] = ["\nlocal 9 to fetch", "\nboat no contact"].map(|note| frame.find(note));
     assert!(local.is_some() && local < boat, "{frame}");
 }
