@@ -36,7 +36,8 @@ pub const PROGRAM: Program = Program {
         "--data DIR  the agent's data directory (default: the same as for tcpmon-agent)",
         "--no-run  join without running the agent; start it later with tcpmon-agent",
     ],
-    more: "tcpmon-manager invite NAME prints the whole command.",
+    more: "tcpmon-manager invite NAME prints the whole command. Repeating it later only runs the \
+           agent.",
     free_max: WORDS_MAX,
 };
 
@@ -50,8 +51,13 @@ pub fn main(args: Vec<OsString>, run: impl FnOnce(&Path) -> Result<(), EarlyExit
         if !args.flag("--data") {
             reject_if_meant_for_service(&dir)?;
         }
-        join(&dir, &invitation)?;
         let Invitation { agent, manager, .. } = &invitation;
+        if !args.flag("--no-run") && joined::has_used(&dir, &invitation.line())? {
+            cli::print(&format!("this host has already joined as {agent}, and resumes\n"));
+            return run(&dir).map(|()| ExitCode::SUCCESS);
+        }
+        join(&dir, &invitation)?;
+        joined::save_used(&dir, &invitation.line())?;
         cli::print(&format!("joined the manager at {manager} as {agent}\n"));
         if let Some(replacement) = Replacement::read(&dir) {
             let how_to_empty =

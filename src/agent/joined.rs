@@ -1,9 +1,11 @@
-//! The files that hold the address of the manager that the agent has joined, and the agent's key.
+//! The files that joining a manager leaves: the manager's address, the agent's key, and a hash of
+//! the invitation.
 
 use std::path::{Path, PathBuf};
 
+use crate::base::crypto::sha256;
 use crate::base::error::Result;
-use crate::base::text::encoding;
+use crate::base::text::{encoding, hex};
 use crate::base::units::HostPort;
 use crate::model::key::Key;
 use crate::sys::files::{self, StateFile};
@@ -30,6 +32,24 @@ pub(super) fn saved_key(dir: &Path) -> Option<Key> {
 /// Returns whether `dir` holds the address of a manager that the agent has joined.
 pub(super) fn has_address(dir: &Path) -> bool {
     files::exists(&dir.join(ADDRESS_FILE))
+}
+
+/// Records that the agent has joined with `invitation`.
+pub(super) fn save_used(dir: &Path, invitation: &str) -> Result<()> {
+    used_file(dir).save(&hash_of(invitation))
+}
+
+/// Returns whether the agent has last joined with `invitation`. The manager needn't be reachable.
+pub(super) fn has_used(dir: &Path, invitation: &str) -> Result<bool> {
+    Ok(has_address(dir) && used_file(dir).load::<String>()? == Some(hash_of(invitation)))
+}
+
+fn hash_of(invitation: &str) -> String {
+    hex::encode(&sha256(invitation.as_bytes()))
+}
+
+fn used_file(dir: &Path) -> StateFile {
+    StateFile::new(dir.join("invitation.used"), "a hash")
 }
 
 /// The manager that an agent has joined, and the file that holds the agent's key.

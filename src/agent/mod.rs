@@ -61,7 +61,8 @@ use spool::{RunPart, Spool};
 old_names!(in_agent);
 
 /// A hint that tells the user how to add this agent to a manager's fleet.
-const JOIN_HINT: &str = "run tcpmon-manager invite NAME on the manager's host";
+const JOIN_HINT: &str =
+    "run tcpmon-manager invite NAME on the manager's host (at its menu's prompt: invite NAME)";
 /// Maximum number of concurrent connections, authenticated or not. This allows two connections per
 /// manager, because the old and new connections can briefly overlap when a manager reconnects.
 const CONNECTIONS_MAX: usize = connection_limiter::THREADS_MAX + 2 * known_managers::MANAGERS_MAX;
@@ -218,8 +219,8 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
         Some(listener) => {
             let address = listen::local_addr(listener)?;
             cli::print(&format!("listening on {address}\n"));
-            if agent.keys.is_none() && lock(&agent.config).revision.is_none() {
-                log_first_steps(&agent.name, address);
+            if agent.keys.is_none() {
+                log_next_steps(&agent, address);
             }
         }
         None => cli::print("not listening: this agent connects to its managers\n"),
@@ -249,16 +250,24 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
     Ok(())
 }
 
-/// Tells the user how to give a new agent, which listens on `address`, to a manager.
-fn log_first_steps(name: &Name, address: SocketAddr) {
+/// Tells the user how to give an agent without a key, which listens on `address`, to a manager.
+fn log_next_steps(agent: &Agent, address: SocketAddr) {
+    let is_new = lock(&agent.config).revision.is_none();
+    if is_new {
+        log::line(format_args!("no manager joined yet: {JOIN_HINT}"));
+    }
     let is_default = AgentOptions::with_defaults(None).is_ok_and(|it| it.listen == Some(address));
-    log::line(format_args!("no manager joined yet: {JOIN_HINT}"));
-    if is_default {
-        log::line("for a manager on this host, type 1 in its menu instead");
-    } else if address.ip().is_loopback() {
-        log::line(format_args!(
-            "for a manager on this host, type this in its menu instead: set agent:{name} address={address}"
-        ));
+    let command = format!("set agent:{} address={address}", agent.name);
+    match (is_new, is_default) {
+        _ if !address.ip().is_loopback() => {}
+        (true, true) => log::line("for a manager on this host, type 1 in its menu instead"),
+        (true, false) => log::line(format_args!(
+            "for a manager on this host, type this in its menu instead: {command}"
+        )),
+        (false, false) => log::line(format_args!(
+            "if the manager still has another address for this agent, type this in its menu: {command}"
+        )),
+        (false, true) => {}
     }
 }
 

@@ -8,18 +8,16 @@ use std::time::Duration;
 
 use super::control::{self, Readiness};
 use super::{handover, join, joined, options};
-use crate::base::crypto::sha256;
 use crate::base::error::{Error, Result};
 use crate::base::hint;
 use crate::base::json::{self, Field};
-use crate::base::text::hex;
 use crate::model::Revision;
 use crate::model::invitation::Invitation;
 use crate::net::listen;
 use crate::net::service_plan::{ServicePlan, TOKEN_FILE};
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::container::{self, INVITATION_VARIABLE, REMOVE_AGENT};
-use crate::sys::files::{self, StateFile};
+use crate::sys::files;
 use crate::sys::service::{self, Service};
 use crate::sys::{clock, environment, log};
 
@@ -135,15 +133,13 @@ pub(super) fn join_from_environment(data: &Path) -> Result<()> {
         return Ok(());
     };
     files::ensure_dir(data)?;
-    let used = StateFile::new(data.join("invitation.used"), "a hash");
-    let hash = hex::encode(&sha256(text.as_bytes()));
-    if joined::has_address(data) && used.load::<String>()?.as_ref() == Some(&hash) {
+    if joined::has_used(data, &text)? {
         return Ok(());
     }
     loop {
         let invitation = text.parse::<Invitation>().map_err(Error::new);
         match invitation.and_then(|invitation| join_for_service(data, &invitation, REMOVE_AGENT)) {
-            Ok(_) => return used.save(&hash),
+            Ok(_) => return joined::save_used(data, &text),
             Err(error) => log::line(format_args!("{INVITATION_VARIABLE}: {error}")),
         }
         if joined::has_address(data) {

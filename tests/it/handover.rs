@@ -141,7 +141,7 @@ fn a_manager_that_is_lost_later_is_only_replaced_by_another_invitation() {
     drop(old);
 
     site.agent_with("pi", &[]).stderr.line("of manager new rejected");
-    run(&mut join).code(1).stderr_has("already joined");
+    Running::start(&mut join).stderr.line("of manager new rejected");
     site.agent_with("pi", &[]).stderr.line("of manager new rejected");
     new.acquire_agent();
 }
