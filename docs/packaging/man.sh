@@ -34,7 +34,8 @@ for program in tcpmon-server tcpmon-agent tcpmon-manager; do
     }
     /^$/ { about = options = 0; gap = is_verbatim; next }
     about { print plain($0); next }
-    /^usage: / && !usage++ { print ".SH SYNOPSIS" }
+    /^examples:$/ { print ".SH EXAMPLES"; next }
+    /^usage: / && !usage++ { verbatim(0); print ".SH SYNOPSIS" }
     /^Commands / { verbatim(0); print ".SH COMMANDS"; next }
     /^options:$/ { verbatim(0); options = 1; if (usage == 1) print ".SH OPTIONS"; next }
     # The text begins in column 27, or on the next line if the option is long.

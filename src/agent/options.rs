@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::joined::Joined;
 use super::known_managers::MANAGERS_MAX;
 use super::manager_watchdog::{AlertReceiver, DELIVERY_TIMEOUT};
-use super::{http, spool};
+use super::{JOIN_HINT, http, spool};
 use crate::base::error::{Error, Result};
 use crate::base::units::{
     AddressFilter, HostPort, HttpUrl, format_duration, parse_duration, parse_size_at_least,
@@ -32,8 +32,13 @@ const FLUSH_MAX: Duration = Duration::from_secs(10);
 
 pub const PROGRAM: Program = Program {
     name: "tcpmon-agent",
-    about: "Probes targets from this machine, and keeps each result on disk until its manager has \
-            it.",
+    about: "\
+Probes targets, and keeps each result until its manager has it.
+
+examples:
+  tcpmon-agent                    wait for a manager on this host
+  tcpmon-agent join 'tcpmon:...'  join a manager that has invited this host
+  tcpmon-agent --status           show what the running agent is doing",
     usage: &[
         "tcpmon-agent up ['tcpmon:...'] [--share]",
         "tcpmon-agent join 'tcpmon:...' [--data DIR] [--no-run]",
@@ -272,7 +277,7 @@ fn check_exposure(
         return Ok(());
     }
     Err(EarlyExit::Usage(format!(
-        "{option} {exposed}: a non-loopback link needs a key, or anyone could read and configure this agent; run tcpmon-manager invite NAME on the manager's host to join it, or use --key-file or --insecure"
+        "{option} {exposed}: a non-loopback link needs a key, or anyone could read and configure this agent; {JOIN_HINT}, and follow its advice without {option}; for a manager on this host, use 127.0.0.1; or use --key-file or --insecure"
     )))
 }
 

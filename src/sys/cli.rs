@@ -66,6 +66,7 @@ impl Opt {
 pub struct Program {
     /// The name that prefixes the help and error messages, such as `tcpmon-manager watch`.
     pub name: &'static str,
+    /// What the program does. Examples may follow on further lines.
     pub about: &'static str,
     /// Complete usage lines, each starting with `name`.
     pub usage: &'static [&'static str],
@@ -287,15 +288,14 @@ fn version(program: &Program) -> String {
 
 /// Renders the help text, wrapped at 80 columns.
 pub fn help(program: &Program) -> String {
-    let mut out =
-        text::wrap(&format!("{}: {}", program.name, program.about), HELP_COLUMNS, 0) + "\n";
+    let mut out = wrap_lines(&format!("{}: {}", program.name, program.about)) + "\n";
     for (index, usage) in program.usage.iter().enumerate() {
         let label = if index == 0 { "usage: " } else { "       " };
         out += &text::wrap(&format!("{label}{usage}"), HELP_COLUMNS, 11);
     }
     let lists_commands = program.more.starts_with(COMMANDS_HEADING);
     if lists_commands {
-        out += &wrap_paragraph(program.more);
+        out += &format!("\n{}", wrap_lines(program.more));
     }
     out += "\noptions:\n";
     for Opt { name, value, help } in program.options() {
@@ -307,14 +307,14 @@ pub fn help(program: &Program) -> String {
         out += &text::wrap(&format!("{head:HELP_INDENT$}{help}"), HELP_COLUMNS, HELP_INDENT);
     }
     if !lists_commands && !program.more.is_empty() {
-        out += &wrap_paragraph(program.more);
+        out += &format!("\n{}", wrap_lines(program.more));
     }
     out
 }
 
 /// Wraps the free text of a help, whose indented lines keep their indentation.
-fn wrap_paragraph(paragraph: &str) -> String {
-    let mut out = String::from("\n");
+fn wrap_lines(paragraph: &str) -> String {
+    let mut out = String::new();
     for line in paragraph.lines() {
         out += &text::wrap(line, HELP_COLUMNS, line.len() - line.trim_start().len());
     }

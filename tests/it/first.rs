@@ -10,7 +10,7 @@ use tcpmon::manager::shared::{ManagerOptions, Shared};
 use tcpmon::model::config::KeyRule;
 use tcpmon::sys::clock;
 
-use super::support::{Finished, Running, Site, program, run, until};
+use super::support::{Finished, Running, Site, program, run, run_with, until};
 
 const LISTEN: [&str; 2] = ["--listen", "127.0.0.1:0"];
 
@@ -394,4 +394,70 @@ fn an_invitation_works_once_and_expires_after_a_day() {
     let advice = "for a service, run sudo tcpmon-agent up 'tcpmon:...'";
     join("attic", &invitation).code(1).stderr_has(advice);
     site.keeps_secrets(&mut [&mut manager, &mut attic]);
+}
+
+#[test]
+fn joining_again_with_the_same_invitation_resumes_even_without_the_manager() {
+    let site = Site::new(1);
+    fleet_without_agents(&site);
+    let mut manager = site.serve(&LISTEN);
+    manager.stderr.line("monitoring");
+    let invitation = invite(&site, "attic");
+    let mut agent = Running::start(&mut join(&site, "attic", &[&invitation]));
+    agent.stderr.line("applied: 1 target");
+    agent.kill();
+
+    // Another invitation is still redeemed.
+    let invitation = invite(&site, "attic");
+    let mut agent = Running::start(&mut join(&site, "attic", &[&invitation]));
+    agent.stdout.line("joined the manager at ");
+    agent.kill();
+    manager.kill();
+    Running::start(&mut join(&site, "attic", &[&invitation])).stderr.line("loaded: 1 target");
+}
+
+/// Types `input` into a menu that runs in the site's directory `dir`, and returns the file that it
+/// has loaded in the end.
+fn last_configuration(site: &Site, dir: &str, args: &[&str], input: &str) -> String {
+    let mut menu = program("tcpmon-manager");
+    menu.args(args).arg("--data").arg(site.path("manager")).current_dir(site.path(dir));
+    let done = run_with(&mut menu, input);
+    let mut lines = done.code(0).stdout.lines().rev();
+    let path = lines.find_map(|line| line.strip_prefix("Configuration: ")).unwrap_or_default();
+    let path = site.path(dir).join(path);
+    path.strip_prefix(site.path("")).unwrap().display().to_string()
+}
+
+#[test]
+fn the_menu_resumes_the_file_that_it_used_last_in_the_same_directory() {
+    let site = Site::new(0);
+    for file in ["a/fleet.json", "a/other.json", "b/fleet.json", "c/notes.txt"] {
+        fs::create_dir_all(site.path(file).parent().unwrap()).unwrap();
+        fs::write(site.path(file), r#"{"targets": []}"#).unwrap();
+    }
+    for (dir, args, input, expected) in [
+        ("a", &[][..], "", "a/fleet.json"),
+        ("a", &[], "1\nother.json\n", "a/other.json"),
+        ("a", &[], "", "a/other.json"),
+        ("a", &["--config", "fleet.json"], "", "a/fleet.json"),
+        ("b", &[], "", "b/fleet.json"),
+        ("c", &[], "", "b/fleet.json"),
+    ] {
+        assert_eq!(last_configuration(&site, dir, args, input), expected, "{dir} {input:?}");
+    }
+}
+
+#[test]
+fn only_the_menu_accepts_a_list_as_its_configuration() {
+    let site = Site::new(1);
+    let (host, port) = (site.ports[0].ip(), site.ports[0].port());
+    let list = format!(r#"{{"targets": [{{"name": "web", "host": "{host}", "port": {port}}}]}}"#);
+    fs::write(site.path("list.json"), &list).unwrap();
+    assert_eq!(last_configuration(&site, "", &["--config", "list.json"], "\n"), "fleet.json");
+    assert!(fs::read_to_string(site.path("fleet.json")).unwrap().contains("web"));
+    assert_eq!(fs::read_to_string(site.path("list.json")).unwrap(), list);
+
+    let path = site.path("list.json").display().to_string();
+    on_data(&site, &["serve", "--config", &path]).code(1).stderr_has("unknown key \"host\"");
+    run(program("tcpmon-manager").args(["validate", &path])).code(1);
 }

@@ -112,3 +112,12 @@ fn the_version_option_prints_the_package_version() {
     let expected = format!("tcpmon-server {}\n", env!("CARGO_PKG_VERSION"));
     assert_eq!(done.code(0).stdout, expected);
 }
+
+#[test]
+fn the_help_of_the_manager_and_the_agent_begins_with_three_examples() {
+    for name in ["tcpmon-manager", "tcpmon-agent"] {
+        let help = help(name);
+        let (start, _) = help.split_once("\nusage: ").unwrap();
+        assert_eq!(start.matches(&format!("\n  {name} ")).count(), 3, "{start}");
+    }
+}

@@ -19,7 +19,7 @@ fn dir(site: &Site) -> PathBuf {
     dir
 }
 
-/// Runs the manager as the Makefile's tryout does.
+/// Runs the manager with a data directory of its own, as the Makefile's tryout does.
 fn manager(site: &Site, words: &[&str]) -> Command {
     let mut command = program("tcpmon-manager");
     command.args(words).current_dir(dir(site)).env("PATH", PATH);
@@ -103,6 +103,31 @@ fn the_commands_that_make_way_for_an_edit_change_the_same_file() {
 }
 
 #[test]
+fn the_command_that_lists_the_receivers_works() {
+    let site = Site::new(0);
+    let fleet = r#"{"targets": [], "alerts": [{"name": "log", "run": ["true"]}]}"#;
+    fs::write(dir(&site).join("my fleet.json"), fleet).unwrap();
+    let refused = run(&mut manager(&site, &["alert", "test", "--config", "my fleet.json"]));
+    run(&mut shell(&site, &hint(refused.code(2), "run: "))).code(0).stdout_has("alert:log");
+}
+
+#[test]
+fn the_commands_that_undo_a_long_import_work() {
+    let site = Site::new(1);
+    run(&mut manager(&site, &["add", &format!("web={}", site.ports[0])])).code(0);
+    let mut served = Running::start(&mut manager(&site, &["serve"]));
+    served.stderr.line("monitoring 1 target");
+    let host = own_loopback();
+    let list: String = (1..=40).map(|port| format!("t{port}={host}:{port}\n")).collect();
+    let added = run_with(&mut manager(&site, &["add", "-"]), &list);
+
+    run(&mut shell(&site, &hint(added.code(0), "next edit, run: "))).code(0);
+    run(&mut shell(&site, &hint(&added, "too, then run: "))).code(0);
+    let report = run(&mut manager(&site, &["report"]));
+    assert!(!report.code(0).stdout.contains("t40"), "{report}");
+}
+
+#[test]
 fn an_installed_program_with_default_files_has_plain_hints() {
     let site = Site::new(0);
     let mut add = program("tcpmon-manager");
@@ -142,6 +167,12 @@ fn the_commands_that_start_and_add_an_agent_keep_its_directory_and_address() {
     let mut menu = Running::start(&mut manager(&site, &[]));
     menu.send(advice.rsplit_once(": ").unwrap().1);
     agent.stderr.line("applied: 1 target");
+
+    agent.kill();
+    let listen = format!("{start} --listen {}:0", own_loopback());
+    let mut moved = Running::start(&mut shell(&site, &listen));
+    menu.send(moved.stderr.line("in its menu").rsplit_once(": ").unwrap().1);
+    moved.stderr.line(" connected from ");
 }
 
 #[test]

@@ -42,7 +42,7 @@ pub const PROGRAM: Program = Program {
 /// `--config` is given. In those cases it is sent directly, as the data directory's owner.
 pub fn command(args: &Args) -> Result<String, EarlyExit> {
     if !matches!(args.positionals(), [verb, _] if verb == "test") {
-        let list = hint::manager("set 'alert:*'");
+        let list = hint::manager("set alert:*");
         return Err(EarlyExit::Usage(format!(
             "expected test NAME; to list the receivers, run: {list}"
         )));

@@ -26,7 +26,7 @@ const MISSED_AFTER: Duration = Duration::from_secs(8);
 
 /// The help text of `--config` for commands that start a manager.
 pub const CONFIG: &str = "--config FILE  the fleet file (default: fleet.json in the current \
-     directory, or the file used last)";
+     directory, or the file used last, which the menu prefers if it last ran in this directory)";
 /// The help text of `--config` for commands that work alongside a running manager.
 pub const CONFIG_IN_USE: &str = "--config FILE  the fleet file (default: the running manager's, \
      then fleet.json in the current directory, then the file used last)";
@@ -209,9 +209,14 @@ fn check_manager_has_file(data: &Path, path: &Path) -> Result<()> {
 /// file. When run as root, it also falls back to the system service's fleet file, which is not
 /// recorded as used until the service has started once.
 pub fn startup_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
-    if let Some(path) = args.get("--config") {
-        return Ok(PathBuf::from(path));
+    match args.get("--config") {
+        Some(path) => Ok(PathBuf::from(path)),
+        None => default_fleet_path(args),
     }
+}
+
+/// Like [`startup_fleet_path`], but ignores `--config`.
+pub(super) fn default_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
     // Never load another user's file implicitly, because a fleet file can specify programs to run.
     if files::exists(FLEET_FILE.as_ref()) && !files::is_trusted(FLEET_FILE.as_ref()) {
         let message =

@@ -164,6 +164,12 @@ pub(super) fn restore_command(copy: &Path, path: &Path) -> String {
     format!("{sudo}cp {} {}", shell_word(copy), shell_word(path))
 }
 
+/// Returns the line that says how to undo an edit of the fleet file at `path` with its `copy`.
+pub(super) fn describe_undo(copy: &Path, path: &Path) -> String {
+    let place = if hint::IS_IN_MENU.get() { " in a shell" } else { "" };
+    format!("to undo this before the next edit, run{place}: {}\n", restore_command(copy, path))
+}
+
 /// Like [`restore_command`], for a fleet file that is missing. `cp` would make the new file as
 /// private as the copy, and so lock out a manager that runs as another user.
 pub(super) fn recreate_command(copy: &Path, path: &Path) -> String {

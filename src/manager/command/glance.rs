@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::base::json::{self, Field, object_fields};
 use crate::base::text::{escape, limit_lines};
 use crate::base::units::format_latency;
-use crate::manager::board::{Snapshot, TargetStatus};
+use crate::manager::board::{AgentStatus, Snapshot, TargetStatus};
 use crate::manager::command::editor::escaped_lines;
 use crate::manager::command::live::AskManager;
 use crate::manager::runtime::Core;
@@ -31,7 +31,7 @@ pub(super) struct Glance {
     /// The outcome of the latest probe, preferring an agent that has succeeded.
     result: Option<String>,
     is_ok: bool,
-    /// Whether a connected agent may still deliver the first success.
+    /// Whether an agent may still deliver the first success.
     is_awaited: bool,
 }
 
@@ -48,7 +48,9 @@ impl Glance {
             None => probed.first().map(|row| format!("failed: {}", escape(&row.text))),
         };
         let is_pending = pending.iter().any(|row| {
-            row.agent.as_str() == BUILT_IN || snapshot.connected().any(|it| it.name == row.agent)
+            // An agent that has just been added needs a moment to connect.
+            let may_deliver = |agent: &AgentStatus| agent.is_connected() || !agent.is_lost;
+            snapshot.agents.iter().any(|agent| agent.name == row.agent && may_deliver(agent))
         });
         let is_ok = success.is_some() || target.is_paused();
         let sites: BTreeSet<_> = target.rows.iter().map(|row| site_of(&row.agent, fleet)).collect();
@@ -58,7 +60,7 @@ impl Glance {
             sites: sites.into_iter().collect(),
             result,
             is_ok,
-            is_awaited: is_pending && !is_ok,
+            is_awaited: is_pending && !is_ok && !target.address.kind.is_heartbeat(),
         }
     }
 }
@@ -88,21 +90,33 @@ pub(super) fn fetch(ask: &AskManager<'_>, names: &[&str]) -> Option<HashMap<Stri
     Some(glances.into_iter().map(|glance| (glance.name.clone(), glance)).collect())
 }
 
+/// Like [`fetch`], but first waits a few seconds for those of the targets that have no result yet.
+/// Without `names`, it waits for all targets.
+pub(super) fn wait_for_results(
+    ask: &AskManager<'_>,
+    names: &[&str],
+) -> Option<HashMap<String, Glance>> {
+    let deadline = clock::mono().after(FIRST_RESULT_WAIT);
+    loop {
+        let glances = fetch(ask, names)?;
+        let is_awaited = match names {
+            [] => glances.values().any(|it| it.is_awaited),
+            _ => names.iter().filter_map(|name| glances.get(*name)).any(|it| it.is_awaited),
+        };
+        if !is_awaited || clock::mono() >= deadline {
+            return Some(glances);
+        }
+        clock::sleep(POLL_INTERVAL);
+    }
+}
+
 /// Waits a few seconds for the first results of new targets, and returns a line for each, with the
 /// successes last.
 pub(super) fn first_results(ask: &AskManager<'_>, names: &[&str]) -> String {
     if names.is_empty() {
         return String::new();
     }
-    let deadline = clock::mono().after(FIRST_RESULT_WAIT);
-    let glances = loop {
-        let Some(glances) = fetch(ask, names) else { return String::new() };
-        let is_awaited = names.iter().filter_map(|name| glances.get(*name)).any(|it| it.is_awaited);
-        if !is_awaited || clock::mono() >= deadline {
-            break glances;
-        }
-        clock::sleep(POLL_INTERVAL);
-    };
+    let Some(glances) = wait_for_results(ask, names) else { return String::new() };
 
     let mut lines = Vec::new();
     let mut successes = Vec::new();
@@ -120,6 +134,17 @@ pub(super) fn first_results(ask: &AskManager<'_>, names: &[&str]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn without_names_every_target_is_awaited() {
+        let is_ready = std::cell::Cell::new(false);
+        let ask = |_: &[&str]| {
+            let is_ok = is_ready.replace(true);
+            let members = format!(r#""is_ok":{is_ok},"is_awaited":{}"#, !is_ok);
+            Ok(format!(r#"[{{"name":"a","state":"up","sites":[],{members}}}]"#))
+        };
+        assert!(wait_for_results(&ask, &[]).unwrap()["a"].is_ok);
+    }
 
     #[test]
     fn failures_are_listed_first_and_an_older_manager_is_no_error() {

@@ -26,6 +26,9 @@ use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::files::{self, FileOperation};
 use crate::sys::{clock, container};
 
+/// What stands for the invitation in a command.
+const PLACEHOLDER: &str = "INVITATION";
+
 pub const INVITE: Program = Program {
     name: "tcpmon-manager invite",
     about: "Adds an agent to the fleet file, and prints the command that lets it join.",
@@ -127,24 +130,32 @@ fn describe_joining(name: &Name, invitation: &str) -> String {
         return join + "\n";
     }
     let hint = public_address_hint(invitation).unwrap_or_default();
-    let mut in_container = String::new();
-    if container::is_inside() {
-        in_container =
-            format!("Or, in a container:\n\n{}\n\n", container::agent_command(invitation));
+    // The invitation is long, so only the likeliest command has it.
+    let as_service = |invitation: &str| format!("sudo tcpmon-agent up '{invitation}'");
+    let mut text = if container::is_inside() {
+        let command = container::agent_command(invitation);
+        let other = as_service(PLACEHOLDER);
+        format!(
+            "To run {name} in a container, run this there:\n\n{command}\n\n\
+             Or put the part in quotes into one of these:\n  \
+             where tcpmon is installed:  {other}\n"
+        )
+    } else {
+        let command = as_service(invitation);
+        format!(
+            "If tcpmon is installed on {name}, run this there:\n\n{command}\n\n\
+             Or put the part in quotes into one of these:\n"
+        )
+    };
+    for (situation, command) in [
+        ("in a terminal there:", format!("make run-agent JOIN='{PLACEHOLDER}'")),
+        ("the same, without make:", join_command(PLACEHOLDER)),
+        ("to install it over ssh:", format!("make agent HOST=USER@ADDRESS JOIN='{PLACEHOLDER}'")),
+        ("from an unpacked archive:", format!("sudo ./install.sh agent '{PLACEHOLDER}'")),
+    ] {
+        text += &format!("  {situation:27} {command}\n");
     }
-    format!(
-        "If tcpmon is installed on {name}, run this there:\n\n\
-         sudo tcpmon-agent up '{invitation}'\n\n\
-         If not, install it over ssh, from tcpmon's source on your computer:\n\n\
-         make agent HOST=USER@ADDRESS JOIN='{invitation}'\n\n\
-         Or unpack an archive there (see the README), and run:\n\n\
-         sudo ./install.sh agent '{invitation}'\n\n\
-         {in_container}\
-         Or, to run the agent in a terminal there, use one of these:\n\n\
-         make run-agent JOIN='{invitation}'\n\
-         {join}\n\n\
-         The invitation works once, within a day.\n{hint}"
-    )
+    format!("{text}\nThe invitation works once, within a day.\n{hint}")
 }
 
 /// Returns a hint for the user if the manager's address in the invitation is unreachable from other

@@ -30,31 +30,58 @@ pub type AskManager<'a> = dyn Fn(&[&str]) -> Result<String> + 'a;
 /// Shows the live view on stdout until the user leaves, the input ends or the output is closed.
 /// Times are shown in `zone`, which defaults to the fleet's time zone.
 pub fn run(ask: &AskManager, lines: &Lines, zone: Option<&Zone>) {
-    let out = io::stdout();
-
-    // Ignore write errors, which only mean that the output was closed.
-    let _ =
-        if can_draw() { draw_frames(ask, lines, zone, out) } else { print_once(ask, lines, out) };
+    show(ask, lines, zone, OtherInput::Ignored);
 }
 
-/// Prints the status table, and waits for a line of input.
-fn print_once(ask: &AskManager, lines: &Lines, mut out: impl Write) -> io::Result<()> {
+/// What the view does with a line that neither turns a page nor asks to leave.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum OtherInput {
+    Ignored,
+    /// The line ends the view, and is returned to the caller.
+    Returned,
+}
+
+/// Like [`run`], but may return the line that has ended the view.
+pub(super) fn show(
+    ask: &AskManager,
+    lines: &Lines,
+    zone: Option<&Zone>,
+    other_input: OtherInput,
+) -> Option<String> {
+    let out = io::stdout();
+    let last_line = if can_draw() {
+        draw_frames(ask, lines, zone, other_input, out)
+    } else {
+        print_once(ask, lines, out)
+    };
+    // Ignore write errors, which only mean that the output was closed.
+    last_line.ok().filter(|line| other_input == OtherInput::Returned && !asks_to_leave(line))
+}
+
+fn asks_to_leave(line: &str) -> bool {
+    matches!(&*line.trim().to_lowercase(), "" | "<" | "q" | "quit" | "exit")
+}
+
+/// Prints the status table, and returns the next line of input.
+fn print_once(ask: &AskManager, lines: &Lines, mut out: impl Write) -> io::Result<String> {
     let table = ask(&["status"]).unwrap_or_else(|error| format!("{error}\n"));
     out.write_all(table.as_bytes())?;
     out.flush()?;
-    let _ = lines.recv();
-    Ok(())
+    Ok(lines.recv().unwrap_or_default())
 }
 
 /// Repeatedly requests a frame from the manager and draws it, until the user leaves or the input
-/// ends. If the first request fails, prints the error and returns. After that, failed requests are
-/// retried while the last frame stays on the screen.
+/// ends. Returns the last line of input.
+///
+/// If the first request fails, prints the error and returns. After that, failed requests are retried
+/// while the last frame stays on the screen.
 fn draw_frames(
     ask: &AskManager,
     lines: &Lines,
     zone: Option<&Zone>,
+    other_input: OtherInput,
     mut out: impl Write,
-) -> io::Result<()> {
+) -> io::Result<String> {
     let mut terminal = size();
     let mut screen = Screen::enter(&mut out, terminal.rows)?;
     // Honour the `NO_COLOR` convention (https://no-color.org).
@@ -88,7 +115,7 @@ fn draw_frames(
             }
             Err(error) if last_frame.is_empty() => {
                 screen.leave()?;
-                return writeln!(out, "{error}");
+                return writeln!(out, "{error}").map(|()| String::new());
             }
             Err(_) => {
                 // The manager may just be restarting, so keep the last frame and replace its header.
@@ -108,13 +135,15 @@ fn draw_frames(
         // The terminal has echoed the input over the frame, so force a full redraw.
         screen.invalidate();
         match &*line.trim().to_lowercase() {
-            "" | "q" | "quit" | "exit" => return screen.leave(),
             "n" => page += 1,
             "p" => page -= 1,
+            _ if asks_to_leave(&line) || other_input == OtherInput::Returned => {
+                return screen.leave().map(|()| line);
+            }
             _ => {}
         }
     }
-    Ok(())
+    Ok(String::new())
 }
 
 #[cfg(test)]
@@ -131,16 +160,27 @@ mod tests {
                 *asked.borrow_mut() = words[1].to_string();
                 Ok("a frame".to_string())
             };
-            draw_frames(&ask, &lines(text.as_bytes()).unwrap(), None, &mut out).unwrap();
+            let input = lines(text.as_bytes()).unwrap();
+            draw_frames(&ask, &input, None, OtherInput::Ignored, &mut out).unwrap();
             assert_eq!(*asked.borrow(), last_page, "{text:?}");
             assert!(String::from_utf8(out).unwrap().contains("a frame"));
         }
     }
 
     #[test]
+    fn a_line_for_the_menu_ends_the_view_only_on_request() {
+        for (other_input, expected) in [(OtherInput::Returned, "4"), (OtherInput::Ignored, "q")] {
+            let input = lines(&b"n\n4\nq\n"[..]).unwrap();
+            let ask = |_: &[&str]| Ok("a frame".to_string());
+            assert_eq!(draw_frames(&ask, &input, None, other_input, io::sink()).unwrap(), expected);
+        }
+    }
+
+    #[test]
     fn the_view_ends_with_an_error_if_no_manager_runs() {
         let (lines, mut out) = (lines(io::empty()).unwrap(), Vec::new());
-        draw_frames(&|_| Err(Error::new("no manager runs")), &lines, None, &mut out).unwrap();
+        let ask = |_: &[&str]| Err(Error::new("no manager runs"));
+        draw_frames(&ask, &lines, None, OtherInput::Ignored, &mut out).unwrap();
         assert!(String::from_utf8(out).unwrap().ends_with("no manager runs\n"));
     }
 }

@@ -12,9 +12,8 @@ use crate::base::error::Result;
 use crate::base::text::format_list;
 use crate::base::units::parse_size_at_least;
 use crate::manager::board::{AgentStatus, MAX_LISTED_NAMES, State};
-use crate::manager::command::args::{self, MONITORING, fleet_path, key_rule, startup_fleet_path};
-use crate::manager::command::control_client::FLEET_FILE;
-use crate::manager::command::menu::{Console, Menu};
+use crate::manager::command::args::{self, MONITORING, key_rule, startup_fleet_path};
+use crate::manager::command::menu::{Console, List, Menu, explain_refusal, first_file};
 use crate::manager::command::{control_client, control_server, listening, shared_page, status};
 use crate::manager::history::archiver::{self, Duties};
 use crate::manager::history::pruning::prune_catalogue;
@@ -45,9 +44,13 @@ const AGENTS_WAIT_MAX: Duration = Duration::from_secs(3);
 
 pub const MENU: Program = Program {
     name: "tcpmon-manager",
-    about: "Probes targets, collects the results of agents, and sends alerts. It checks TCP ports, \
-            ping, DNS, web pages, certificates, mail servers, databases, SSH and scheduled jobs. \
-            Without a command, it opens a menu.",
+    about: "\
+Probes targets, collects agents' results, and sends alerts.
+
+examples:
+  tcpmon-manager                          open the menu
+  tcpmon-manager add nas=192.168.1.7:445  monitor a target
+  tcpmon-manager status                   show what is up and down now",
     usage: &[
         "tcpmon-manager [--config FILE] [--data DIR] [options]",
         "tcpmon-manager COMMAND [options]",
@@ -86,7 +89,10 @@ Control alerts:
 Manage agents:
   invite      let an agent join
   revoke      remove an agent and revoke its key
-  keygen      generate keys for the links to agents",
+  keygen      generate keys for the links to agents
+
+It checks TCP ports, ping, DNS, web pages, certificates, mail servers, databases, SSH and \
+scheduled jobs.",
     free_max: 0,
 };
 
@@ -115,16 +121,17 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
     } else {
         Some(start_core(options)?)
     };
-    let path = if core.is_some() { startup_fleet_path(args) } else { fleet_path(args) };
-    let path = match path {
-        Err(EarlyExit::Usage(_)) => FLEET_FILE.into(),
-        path => path?,
-    };
+    let mut path = first_file::find(args, core.is_some())?;
+    let mut list = None;
 
     if let Some(core) = &core {
         core.set_http_address(access.as_ref().map(|access| access.listen));
-        if files::exists(&path) {
-            core.load_at_startup(&path).unwrap_or_else(|error| core.notice_lines(&error));
+        first_file::remember_directory(&data).unwrap_or_else(|error| core.notice_lines(&error));
+        if let Some(Err(error)) = files::exists(&path).then(|| core.load_at_startup(&path)) {
+            list = List::read(&path);
+            if list.is_none() {
+                core.notice_lines(&explain_refusal(error, &path));
+            }
         }
         start_listeners(core, args, access)?;
     } else if access.is_some() || args.flag("--listen") {
@@ -136,6 +143,10 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
              This menu shows its results and changes its configuration.\n",
             data.display()
         ));
+        list = List::read(&path);
+    }
+    if let Some(list) = &list {
+        path = first_file::for_list(args, &list.path, core.is_some())?;
     }
 
     let awaited = RefCell::new(Vec::new());
@@ -159,7 +170,7 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
         zone: machine_zone(),
     };
     // Ignore write errors, so that a closed stdout ends the menu just like the end of input.
-    let _ = menu.run(&mut Console::new(&lines(io::stdin())?, &mut io::stdout()));
+    let _ = menu.run_with(list, &mut Console::new(&lines(io::stdin())?, &mut io::stdout()));
     Ok(String::new())
 }
 
@@ -202,6 +213,7 @@ pub fn serve(args: &Args) -> Result<String, EarlyExit> {
     core.watch_data_dir(control_server::listen)?;
     let path = startup_fleet_path(args)?;
     core.load_at_startup(&path)?;
+    first_file::forget_directory(core.data()).unwrap_or_else(log::line);
     prune_catalogue(&core);
     container_restart::watch(core.data()).unwrap_or_else(log::line);
     start_listeners(&core, args, access)?;

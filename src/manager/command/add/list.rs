@@ -1,14 +1,16 @@
 //! `tcpmon-manager add -`: imports a list of targets.
 
+use std::collections::HashSet;
 use std::io::Read;
 
 use super::preview::SHOWN_TARGETS_MAX;
 use super::rows::{AddOutcome, add_rows_to};
+use super::{preview, update};
 use crate::base::error::{Context, Error, Result};
 use crate::base::text::{encoding, limit_lines};
 use crate::base::units::format_size;
 use crate::model::Name;
-use crate::model::config::{FLEET_BYTES_MAX, Fleet, parse_list};
+use crate::model::config::{FLEET_BYTES_MAX, Fleet, List, is_json, parse_list};
 
 /// Maximum number of errors that are shown for input that is mostly unreadable.
 const ERRORS_MAX: usize = 10;
@@ -16,6 +18,11 @@ const ERRORS_MAX: usize = 10;
 const GUESS_LINES_MAX: usize = 30;
 const TOO_FEW: &str = "nothing was added, because too few lines could be read; a list needs one host per line, or a table with headings";
 const HEADINGS_HINT: &str = "to have a column used, head it Name, IP, Host, URL, TCP port, Type or Group; for a switch's sockets, use the heading Switch port; without a table, write one NAME=HOST per line";
+/// What follows the refusal of a file. The example is valid both as a list and as a fleet file.
+pub(in crate::manager::command) const EXAMPLE: &str = r#"a valid file looks like this:
+{ "targets": [
+    { "name": "web", "address": "192.168.1.7:80", "interval": "10s" }
+] }"#;
 
 /// Reads a list of targets to import, and decodes it as text. Fails if the input exceeds
 /// [`FLEET_BYTES_MAX`] bytes.
@@ -37,14 +44,52 @@ pub(in crate::manager::command) fn read_list(input: impl Read) -> Result<String>
 /// Fails if the text doesn't look like a list of targets. The caller must then discard `fleet`.
 pub(in crate::manager::command) fn add_list(
     fleet: &mut Fleet,
-    list: &str,
+    text: &str,
     group: Option<&Name>,
 ) -> Result<AddOutcome> {
-    let mut list = parse_list(list, fleet, group).map_err(Error::new)?;
-    let mut outcome = add_rows_to(fleet, &list.services, &list.traits, group);
-    for target in fleet.targets.iter_mut().rev().take(outcome.added.len()) {
-        target.settings.interval = list.intervals.get(&target.address).copied();
-    }
+    let list = parse_list(text, fleet, group).map_err(Error::new);
+    list.and_then(|list| add_parsed(fleet, list, &[], group)).map_err(|it| with_example(it, text))
+}
+
+/// Like [`add_list`], but also [`update`]s the targets that the list names, and finds those that it
+/// lacks. `listed_before` has the [`AddOutcome::listed`] names of the list that was loaded last.
+pub(in crate::manager::command) fn load_list(
+    fleet: &mut Fleet,
+    text: &str,
+    listed_before: &[Name],
+) -> Result<AddOutcome> {
+    let list = parse_list(text, fleet, None).map_err(|it| with_example(Error::new(it), text))?;
+    let namesakes = update::find_namesakes(fleet, &list);
+    let mut unlisted = update::find_unlisted(fleet, &list, &namesakes);
+    let mut edits = update::edits(fleet, &list, &namesakes);
+    edits.extend(update::renames(fleet, &list, &namesakes, listed_before));
+    let mut changes = fleet.set_targets(&edits)?;
+    // That key only repeats the rename.
+    changes.retain(|change| change.key != "was");
+
+    let mut outcome =
+        add_parsed(fleet, list, &namesakes, None).map_err(|it| with_example(it, text))?;
+    let present: HashSet<&Name> = outcome.present.iter().collect();
+    unlisted.retain(|target| !present.contains(&target.name));
+    outcome.changes = changes;
+    outcome.unlisted_lines = preview::listing(&unlisted, SHOWN_TARGETS_MAX);
+    outcome.unlisted = unlisted.into_iter().map(|target| target.name).collect();
+    Ok(outcome)
+}
+
+/// Appends the [`EXAMPLE`] to the refusal of a list in JSON.
+fn with_example(error: Error, text: &str) -> Error {
+    if is_json(text) { Error::new(format!("{error}\n{EXAMPLE}")) } else { error }
+}
+
+/// Adds the rows of `list`. `namesakes` may give each row the position of the target that it stands for.
+fn add_parsed(
+    fleet: &mut Fleet,
+    mut list: List,
+    namesakes: &[Option<usize>],
+    group: Option<&Name>,
+) -> Result<AddOutcome> {
+    let mut outcome = add_rows_to(fleet, &list.services, &list.traits, namesakes, group);
     outcome.ignored = list.notes.into_lines();
     // If most lines of a list are valid, skip the invalid ones. Otherwise the input may not be a
     // list of targets at all.

@@ -7,6 +7,7 @@ mod rows;
 mod twins;
 mod typed;
 pub(super) mod undo;
+mod update;
 
 use std::collections::HashSet;
 use std::io::{self, IsTerminal};
@@ -28,7 +29,7 @@ use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::{clock, terminal};
 use preview::SHOWN_TARGETS_MAX;
 
-pub(super) use list::{add_list, read_list};
+pub(super) use list::{EXAMPLE, add_list, load_list, read_list};
 pub(super) use preview::dry_run;
 pub use rows::{AddOutcome, add_rows};
 pub(super) use typed::is_setting;
@@ -94,9 +95,8 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
         };
         if !settings.is_empty() {
             fleet.set_added_targets(outcome.added.len(), &outcome.present, &settings)?;
-            if list.is_some() {
-                outcome.list_new_targets(fleet, SHOWN_TARGETS_MAX);
-            }
+            let limit = if list.is_some() { SHOWN_TARGETS_MAX } else { usize::MAX };
+            outcome.list_new_targets(fleet, limit);
         }
         outcome.ignored.extend(group.as_ref().and_then(|group| fleet.new_group_warning(group)));
         outcome.is_dry_run = args.flag(DRY_RUN);

@@ -41,7 +41,7 @@ const COMBINING_DIAERESIS: char = '\u{308}';
 /// Returns possible target names for an imported row, best first: `NAME`, `NAME-SERVICE` and
 /// `NAME-PORT`. A row without a usable name is named after its address.
 pub(super) fn candidates(row: &Service, address: &TargetAddress) -> Vec<String> {
-    let name = row.names.first().map(|name| sanitize(name)).unwrap_or_default();
+    let name = own_name(row);
     if name.is_empty() {
         return vec![name_after(address)];
     }
@@ -55,6 +55,11 @@ pub(super) fn candidates(row: &Service, address: &TargetAddress) -> Vec<String> 
     [name].into_iter().chain(with_service).chain([with_port]).collect()
 }
 
+/// Returns the name that `row` gives its device, or an empty string if it has no usable one.
+pub(super) fn own_name(row: &Service) -> String {
+    row.names.first().map(|name| sanitize(name)).unwrap_or_default()
+}
+
 /// Derives a target name from `address`. A name that would start with `-` gets the prefix `ip6`, so
 /// that it can't be mistaken for a command-line option.
 fn name_after(address: &TargetAddress) -> String {
@@ -65,7 +70,7 @@ fn name_after(address: &TargetAddress) -> String {
 /// Returns whether `name` is one that [`candidates`] could have chosen for `row`, with or without a
 /// group in front or a suffix behind.
 pub(super) fn fits(row: &Service, name: &Name) -> bool {
-    let own = row.names.first().map(|name| sanitize(name)).unwrap_or_default();
+    let own = own_name(row);
     own.is_empty() || format!("-{name}-").contains(&format!("-{own}-"))
 }
 

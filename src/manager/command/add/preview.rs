@@ -5,6 +5,7 @@ use std::path::Path;
 use super::AddOutcome;
 use crate::base::error::Result;
 use crate::base::secret::Written;
+use crate::base::units::format_duration;
 use crate::manager::fleet_file;
 use crate::model::config::{Fleet, FleetTarget, KeyRule};
 
@@ -20,21 +21,24 @@ pub(in crate::manager::command) fn dry_run(
     let (mut fleet, _) =
         fleet_file::revise(path, None, KeyRule::Waived, |fleet| Ok(fleet.clone()))?;
     let mut outcome = add(&mut fleet)?;
-    if !outcome.added.is_empty() {
+    if !outcome.added.is_empty() || !outcome.changes.is_empty() {
         fleet_file::check_edited(&fleet.to_json(), path, KeyRule::Waived)?;
     }
     outcome.list_new_targets(&fleet, usize::MAX);
     Ok((outcome, fleet))
 }
 
-/// Returns a line with the name, address and group of each of the first `limit` targets.
+/// Returns a line with the name, address, group and interval of each of the first `limit` targets.
 pub(super) fn listing(targets: &[FleetTarget], limit: usize) -> Vec<String> {
     let (shown, rest) = targets.split_at(limit.min(targets.len()));
     let width = shown.iter().map(|target| target.name.as_str().len()).max().unwrap_or(0);
     let mut lines = Vec::new();
     for target in shown {
-        let group = target.group.as_ref().map_or(String::new(), |it| format!("  group={it}"));
-        lines.push(format!("{:width$}  {}{group}", target.name.as_str(), masked_address(target)));
+        let mut line = format!("{:width$}  {}", target.name.as_str(), masked_address(target));
+        line.extend(target.group.as_ref().map(|group| format!("  group={group}")));
+        let interval = target.settings.interval.map(format_duration);
+        line.extend(interval.map(|interval| format!("  interval={interval}")));
+        lines.push(line);
     }
     if !rest.is_empty() {
         lines.push(format!("and {} more", rest.len()));

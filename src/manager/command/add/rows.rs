@@ -10,7 +10,7 @@ use crate::base::hint;
 use crate::base::secret::Credentials;
 use crate::base::text::format_list;
 use crate::base::units::Host;
-use crate::model::config::edit::{fail_on_problems, require_interface};
+use crate::model::config::edit::{Change, fail_on_problems, require_interface};
 use crate::model::config::{
     BUILT_IN, Exchange, Fleet, FleetAgent, FleetTarget, NO_PORT, Placements, RowTraits,
     SCHEMES_HINT, Service, SkipReason, USES_UDP, default_name_for, has_udp_scheme, quoted,
@@ -34,13 +34,21 @@ const LISTED_ALIASES_MAX: usize = 100;
 pub struct AddOutcome {
     /// The names of the new targets.
     pub(crate) added: Vec<String>,
-    /// A line with the address of each new target, which is shown instead of their names.
+    /// A line with the name and address of each new target.
     listing: Vec<String>,
+    /// What loading a list has changed in the targets that were present.
+    pub(in crate::manager::command) changes: Vec<Change>,
+    /// The targets without a group that a loaded list lacks.
+    pub(in crate::manager::command) unlisted: Vec<Name>,
+    /// A line with the name and address of each of those.
+    pub(super) unlisted_lines: Vec<String>,
     /// The new targets that were given to the built-in agent, because their site is no group.
     local: HashSet<Name>,
     /// For each input row whose target was already in the fleet, that target's name.
     pub(super) present: Vec<Name>,
-    /// A note for each such row whose target has another name, or a group that the row lacks.
+    /// The targets, new or present, that have the names of their rows.
+    pub(in crate::manager::command) listed: Vec<Name>,
+    /// A note for each row whose target has another name, or a group that the row lacks.
     aliases: Vec<String>,
     /// One message for each input row that was skipped, with the reason.
     pub(super) skipped: Vec<String>,
@@ -62,6 +70,8 @@ pub struct AddOutcome {
     pub(super) remedies: BTreeSet<&'static str>,
     /// Whether the new targets won't be saved, so that no other command can change them.
     pub(super) is_dry_run: bool,
+    /// Whether the rows come from item 1 of the menu, which has no options.
+    pub(in crate::manager::command) is_from_menu: bool,
 }
 
 impl AddOutcome {
@@ -70,9 +80,12 @@ impl AddOutcome {
         let mut hints = self.ignored.clone();
         if !self.aliases.is_empty() {
             let aliases = format_list(&self.aliases, LISTED_ALIASES_MAX);
-            hints.push(format!(
-                "already present: {aliases}; for a device at another site, add --group SITE"
-            ));
+            let remedy = if self.is_from_menu {
+                format!("to rename a target, type: {}", hint::manager("set NAME name=NEW"))
+            } else {
+                "for a device at another site, add --group SITE".to_string()
+            };
+            hints.push(format!("already present: {aliases}; {remedy}"));
         }
         for (text, names) in &self.notes {
             hints.push(text.replacen("{}", &format_list(names, LISTED_NAMES_MAX), 1));
@@ -85,10 +98,16 @@ impl AddOutcome {
         hints
     }
 
+    /// Returns a line with the name and address of each new target, followed by the hints.
+    pub(in crate::manager::command) fn brief_lines(&self) -> Vec<String> {
+        self.listing.iter().map(|line| format!("  {line}")).chain(self.hints()).collect()
+    }
+
     /// Records that `target` was added for `row`.
     fn record_added(&mut self, row: &Service, target: &FleetTarget) {
         let FleetTarget { name, address, kind, .. } = target;
         self.added.push(name.to_string());
+        self.listed.push(name.clone());
         if let Some(typed) = row.names.first().filter(|typed| names::loses_letters(typed)) {
             let text = format!("{RENAMED}: {}", hint::manager("set NAME name=NEW"));
             self.note(text, format!("{} is {name}", quoted(typed)));
@@ -138,7 +157,7 @@ impl AddOutcome {
                 let command = hint::manager(&format!("set NAME group={group}"));
                 self.note(format!("already present without a group: {{}}; if {group} has other devices at these addresses, import their rows with --group {group}; otherwise, run for each: {command}"), name);
             }
-            _ if names::fits(row, name) => {}
+            _ if names::fits(row, name) => self.listed.push(name.clone()),
             _ => self.aliases.push(format!("{label} (as {name})")),
         }
     }
@@ -153,6 +172,8 @@ impl AddOutcome {
             let mut fleet = fleet.clone();
             fleet.targets.drain(..first_new);
             fleet.inherit_group_agents();
+            let placements = &mut placements.clone();
+            placements.locate_host(&fleet, &|_| None);
             fleet.assign(Some(placements));
             self.warnings = fleet.describe_all(fleet.targets.iter(), placements);
             let exposed = fleet.exposure_warnings(&fleet.targets, None);
@@ -188,16 +209,27 @@ impl AddOutcome {
 
 impl fmt::Display for AddOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} added, {} already present", self.added.len(), self.present.len())?;
+        let changed: HashSet<&str> = self.changes.iter().map(|it| it.entry.name.as_str()).collect();
+        let unchanged = self.present.iter().filter(|name| !changed.contains(name.as_str()));
+        write!(f, "{} added, ", self.added.len())?;
+        if !changed.is_empty() {
+            write!(f, "{} changed, ", changed.len())?;
+        }
+        write!(f, "{} already present", unchanged.count())?;
         match self.skipped.len() {
             0 => {}
             1 => write!(f, ", 1 left out: {}", self.skipped[0])?,
             count => write!(f, ", {count} left out:\n  {}", self.skipped.join("\n  "))?,
         }
-        if !self.listing.is_empty() {
-            write!(f, "\nnew:\n  {}", self.listing.join("\n  "))?;
-        } else if !self.added.is_empty() {
-            write!(f, "\nnew: {}", format_list(&self.added, LISTED_NAMES_MAX))?;
+        let changes: Vec<String> = self.changes.iter().map(Change::to_string).collect();
+        for (heading, lines) in [
+            ("new", &self.listing),
+            ("changed", &changes),
+            ("not in the list", &self.unlisted_lines),
+        ] {
+            if !lines.is_empty() {
+                write!(f, "\n{heading}:\n  {}", lines.join("\n  "))?;
+            }
         }
         self.hints().iter().chain(&self.site_hints).try_for_each(|hint| write!(f, "\n{hint}"))
     }
@@ -212,11 +244,15 @@ type TargetIndex = HashMap<String, Vec<usize>>;
 ///
 /// Rows that are invalid or unsupported are skipped, and are listed in the outcome.
 pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
-    add_rows_to(fleet, rows, &RowTraits::default(), None)
+    let mut outcome = add_rows_to(fleet, rows, &RowTraits::default(), &[], None);
+    outcome.list_new_targets(fleet, usize::MAX);
+    outcome
 }
 
 /// Like [`add_rows`]. A row without a port is left out if, within its group, another row gives its host
-/// a port, or a target on that host has its name.
+/// a port, or a target on that host has its name, or had it before a rename.
+///
+/// `namesakes` may give each row the position of the target that it stands for.
 ///
 /// One of the [`twins`] stands for the rows of one group, unless a row without a group matches it
 /// too. With `group`, the value of `--group`, the user says that the devices are at another site.
@@ -224,6 +260,7 @@ pub(super) fn add_rows_to(
     fleet: &mut Fleet,
     rows: &[Service],
     traits: &RowTraits,
+    namesakes: &[Option<usize>],
     group: Option<&Name>,
 ) -> AddOutcome {
     let mut index = TargetIndex::new();
@@ -243,6 +280,7 @@ pub(super) fn add_rows_to(
     let first_ping = rows.len() - traits.ping_count;
     twins::rule_out_other_sites(fleet, rows, first_ping, &mut ungrouped);
     let checked: HashSet<_> = rows[..first_ping].iter().filter_map(row_host_key).collect();
+    let named_hosts = if first_ping < rows.len() { named_hosts(fleet) } else { HashSet::new() };
     for (row, position) in rows.iter().zip(&ungrouped) {
         owners.extend(position.filter(|_| row.group.is_none()).map(|at| (at, &row.group)));
         let Some(name) = row.names.first().filter(|it| !traits.shared_names.contains(*it)) else {
@@ -264,6 +302,12 @@ pub(super) fn add_rows_to(
                 outcome.remedies.insert(UNGROUPED_HINT);
             }
         }
+        if let Some(target) = namesakes.get(number).and_then(|at| Some(&fleet.targets[(*at)?])) {
+            // The user is told below if a target keeps a port that its row lacks.
+            if number < first_ping || target.kind == CheckKind::Ping {
+                found = Ok(RowTarget::Present(target));
+            }
+        }
         match found {
             Ok(RowTarget::Present(target)) => {
                 let is_repeated = !row.is_named && !listed.insert(target.name.clone());
@@ -272,7 +316,7 @@ pub(super) fn add_rows_to(
             Ok(_)
                 if number >= first_ping
                     && (row_host_key(row).is_some_and(|key| checked.contains(&key))
-                        || has_namesake_on_host(fleet, &index, row)) =>
+                        || has_namesake_on_host(&named_hosts, row)) =>
             {
                 outcome
                     .skipped
@@ -283,6 +327,9 @@ pub(super) fn add_rows_to(
             Ok(RowTarget::Moved(message)) => outcome.skipped.push(message),
             Ok(RowTarget::New(mut target)) => {
                 listed.insert(target.name.clone());
+                if !target.kind.is_heartbeat() {
+                    target.settings.interval = traits.interval(number);
+                }
                 if is_local {
                     target.agents = Some(vec![BUILT_IN.parse().expect("a valid name")]);
                     outcome.local.insert(target.name.clone());
@@ -374,23 +421,34 @@ fn address_key(address: &TargetAddress, group: Option<&Name>) -> String {
 }
 
 /// Identifies a host within a group.
-fn host_key(host: &Host, group: &Option<Name>) -> (String, Option<Name>) {
+type HostKey = (String, Option<Name>);
+
+fn host_key(host: &Host, group: &Option<Name>) -> HostKey {
     (host.to_string().to_lowercase(), group.clone())
 }
 
-fn row_host_key(row: &Service) -> Option<(String, Option<Name>)> {
+fn row_host_key(row: &Service) -> Option<HostKey> {
     Some(host_key(&row.host()?, &row.group))
 }
 
-/// Returns whether a target in the row's group has its host and its name, which may follow the group's.
-fn has_namesake_on_host(fleet: &Fleet, index: &TargetIndex, row: &Service) -> bool {
-    let Ok((address, _)) = &row.endpoint else { return false };
-    let name = &names::candidates(row, address)[0];
-    let mut namesakes = look_up(fleet, index, name);
-    if let Some(group) = &row.group {
-        namesakes.extend(look_up(fleet, index, &format!("{group}-{name}")));
+/// Returns the name of each target, and its previous name, together with its host.
+fn named_hosts(fleet: &Fleet) -> HashSet<(String, HostKey)> {
+    let mut named = HashSet::new();
+    for target in &fleet.targets {
+        for name in [&target.name].into_iter().chain(&target.was) {
+            named.insert((name.to_string(), host_key(&target.address.host, &target.group)));
+        }
     }
-    namesakes.iter().any(|it| Some(host_key(&it.address.host, &it.group)) == row_host_key(row))
+    named
+}
+
+/// Returns whether the row's host is among the [`named_hosts`] with the row's name, which may follow
+/// its group's.
+fn has_namesake_on_host(named: &HashSet<(String, HostKey)>, row: &Service) -> bool {
+    let (Ok((address, _)), Some(host)) = (&row.endpoint, row_host_key(row)) else { return false };
+    let name = names::candidates(row, address).swap_remove(0);
+    let with_group = row.group.as_ref().map(|group| format!("{group}-{name}"));
+    with_group.into_iter().chain([name]).any(|name| named.contains(&(name, host.clone())))
 }
 
 /// Returns whether `target` or its group lists the built-in agent.
@@ -532,7 +590,7 @@ fn new_target<'f>(
 
 /// Returns whether `target` has everything that a URL can express about the check `listed` in `row`.
 /// Settings that were added to it later, such as an expected text, make no difference.
-fn has_check(target: &FleetTarget, row: &Service, listed: &Exchange) -> bool {
+pub(super) fn has_check(target: &FleetTarget, row: &Service, listed: &Exchange) -> bool {
     let existing = &target.exchange;
     let (Some(old), Some(new)) = (existing.http_preset(), listed.http_preset()) else {
         let is_same_protocol = existing.tls == listed.tls && existing.script == listed.script;

@@ -7,13 +7,15 @@ use super::preview::SHOWN_TARGETS_MAX;
 use crate::base::error::{Error, Result};
 use crate::base::hint;
 use crate::base::text::format_list;
-use crate::manager::command::control_client::{NEW_SINCE, restore_command};
+use crate::manager::command::control_client::{NEW_SINCE, describe_undo};
 use crate::manager::command::editor::FleetEditor;
 use crate::manager::command::remove::keep_previous;
 use crate::manager::runtime::Core;
 use crate::model::Wall;
 
 const EMPTY_FLEET: &[u8] = b"{ \"targets\": [] }\n";
+/// Maximum number of names in a command that is to be copied from a terminal.
+const COMMAND_NAMES_MAX: usize = 200;
 
 /// Returns the lines that say how to undo an import into a file with the `previous` content. For a long
 /// list, it saves that content, to keep the command short.
@@ -26,10 +28,7 @@ pub(super) fn describe(
     let names: Vec<&str> = added.iter().map(String::as_str).collect();
     let is_long = names.len() > SHOWN_TARGETS_MAX;
     let mut text = match is_long.then(|| keep_previous(editor, previous.unwrap_or(EMPTY_FLEET))) {
-        Some(Ok(copy)) => {
-            let command = restore_command(&copy, &editor.path);
-            format!("to undo this before the next edit, run: {command}\n")
-        }
+        Some(Ok(copy)) => describe_undo(&copy, &editor.path),
         _ => format!("to undo this, run: {}\n", hint::command("tcpmon-manager remove", &names)),
     };
     // Without a manager, nothing is being recorded.
@@ -42,8 +41,10 @@ pub(super) fn describe(
     if older.is_empty() && !is_long {
         return format!("to undo this, run: {}\n", forget_command(&new));
     }
-    if !new.is_empty() {
-        let command = forget_command(if is_long { &["NAME..."] } else { &new });
+    if new.len() > COMMAND_NAMES_MAX {
+        text += "reports will still name them, unless you also remove them with --with-data\n";
+    } else if !new.is_empty() {
+        let command = forget_command(&new);
         text += &format!("to take them out of the reports too, then run: {command}\n");
     }
     if !older.is_empty() {
@@ -74,6 +75,25 @@ mod tests {
     use super::*;
     use crate::manager::command::editor::Caller;
     use crate::model::config::KeyRule;
+
+    #[test]
+    fn a_long_list_gets_no_command_with_a_placeholder() {
+        for (count, has_command) in [(40, true), (COMMAND_NAMES_MAX + 1, false)] {
+            let dir = tempfile::tempdir().unwrap();
+            let names: Vec<String> = (0..count).map(|number| format!("t{number}")).collect();
+            let editor = FleetEditor {
+                path: dir.path().join("fleet.json"),
+                data: Some(dir.path().to_path_buf()),
+                key_rule: KeyRule::Waived,
+                ask: Some(Box::new(|_: &[&str]| Ok(names.join("\n")))),
+                caller: Caller::CommandLine { service_hint: String::new() },
+            };
+            let text = describe(&editor, &names, None, Wall(0));
+            let command = format!("remove {} --with-data", names.join(" "));
+            assert_eq!(text.contains(&command), has_command, "{text}");
+            assert!(text.contains("run: cp ") && !text.contains("NAME"), "{text}");
+        }
+    }
 
     #[test]
     fn only_targets_without_a_past_are_removed_with_their_data() {

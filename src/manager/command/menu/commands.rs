@@ -14,6 +14,7 @@ use crate::manager::command::{
 use crate::manager::fleet_file;
 use crate::model::config::KeyRule;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
+use crate::sys::environment;
 use crate::sys::files::Owner;
 
 /// The commands that edit the fleet file. They use the menu's own file and manager.
@@ -218,7 +219,7 @@ fn run_in_child(args: &Args) -> Result<String> {
     Ok(String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
 }
 
-/// Splits a line into words as a shell would, but without expanding anything. A backslash is an
+/// Splits a line into words as a shell would, but expands only `~/`. A backslash is an
 /// ordinary character, as in Windows paths, unless it precedes a quote or a space that it protects.
 pub(super) fn split_words(line: &str) -> Result<Vec<String>> {
     let mut words = Vec::new();
@@ -238,6 +239,9 @@ pub(super) fn split_words(line: &str) -> Result<Vec<String>> {
             (None, None, '\'' | '"') => {
                 quote = Some(char);
                 word.get_or_insert_default();
+            }
+            (None, None, '~') if word.is_none() && chars.peek() == Some(&'/') => {
+                word = Some(environment::variable("HOME").unwrap_or_else(|| "~".to_string()));
             }
             (None, Some(open), _) if char == open => quote = None,
             (None, None, _) if char.is_whitespace() => words.extend(word.take()),
@@ -281,6 +285,9 @@ mod tests {
         ] {
             assert_eq!(split_words(line).unwrap(), expected, "{line}");
         }
+        let home = environment::variable("HOME").unwrap_or_else(|| "~".to_string());
+        let words = split_words("~/a '~/b' c~/d ~e").unwrap();
+        assert_eq!(words, [&format!("{home}/a"), "~/b", "c~/d", "~e"]);
         assert_eq!(split_words("title=Anna's").unwrap_err().to_string(), "a closing ' is missing");
     }
 }

@@ -5,33 +5,35 @@
 //! text are escaped on output. `<`, `q`, `quit`, `exit` and end of input all go back one level.
 
 mod commands;
+mod console;
 mod edit;
+pub(super) mod first_file;
+mod host_agent;
 mod import;
 mod input;
+mod last_list;
+mod load;
 mod mail;
-mod nearby;
 mod screen;
 
-use std::io::{self, IsTerminal, Write};
-use std::path::{Path, PathBuf};
+use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use crate::base::error::{Error, Result};
 use crate::base::hint;
-use crate::base::secret::HIDDEN;
-use crate::base::text::{self, redact::redact_input};
 use crate::base::time_zone::Zone;
-use crate::manager::command::live::{self, AskManager};
-use crate::manager::command::{add, args, control_client, editor};
+use crate::manager::command::live::{self, AskManager, OtherInput};
+use crate::manager::command::{add, control_client, glance};
 use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
-use crate::model::Name;
-use crate::model::config::edit::{Section, Selector, Setting};
-use crate::model::config::{Fleet, FleetAgent, FleetTarget, KeyRule};
-use crate::sys::clock;
-use crate::sys::files;
-use crate::sys::terminal::Lines;
+use crate::model::config::{FleetAgent, KeyRule};
+use crate::sys::terminal;
+
+pub use console::Console;
+pub(super) use console::parse_yes_or_no;
+pub(super) use import::List;
+pub(super) use load::explain_refusal;
 
 const MAIN: [&str; 5] = [
     "  1  create or load a configuration",
@@ -40,15 +42,6 @@ const MAIN: [&str; 5] = [
     "  4  exit",
     "  or a command, such as status NAME, silence, report or set --help",
 ];
-const FILE_HELP: &str =
-    "Name a fleet file or a list of hosts, or add NAME=HOST:PORT to the file in brackets.";
-const TARGETS_HELP: &str =
-    "Type one target per line, as NAME=HOST:PORT. Finish with an empty line.";
-/// Maximum number of fleet files that item 1 names.
-const LISTED_FILES_MAX: usize = 10;
-/// Lines that reach a terminal within this time of each other were pasted, because nobody types that fast.
-const PASTE_GAP: Duration = Duration::from_millis(50);
-const UNSAVED: &str = "No configuration was saved.";
 
 /// The menu, attached to a manager in this process or in another one.
 pub struct Menu<'a> {
@@ -67,6 +60,15 @@ pub struct Menu<'a> {
     pub zone: Option<Zone>,
 }
 
+/// A line that was typed at the first prompt.
+enum MainInput {
+    /// The number of an item.
+    Item(String),
+    Command(Vec<String>),
+    /// A target to add.
+    Target(String),
+}
+
 impl Menu<'_> {
     /// Runs the menu until the user exits or the input ends.
     ///
@@ -74,21 +76,32 @@ impl Menu<'_> {
     ///
     /// Fails if the output can't be written, for example because the pipe was closed.
     pub fn run(&self, console: &mut Console<'_>) -> io::Result<()> {
+        self.run_with(None, console)
+    }
+
+    /// Like [`Menu::run`], but first offers to load `list`.
+    pub(super) fn run_with(&self, list: Option<List>, console: &mut Console<'_>) -> io::Result<()> {
         hint::IS_IN_MENU.set(true);
-        let outcome = self.run_items(console);
+        let offered = list.map_or(Ok(()), |list| self.import(console, &list));
+        let outcome = offered.and_then(|()| self.run_items(console));
         hint::IS_IN_MENU.set(false);
         outcome.and_then(|()| self.print_exit_hint(console))
     }
 
     fn run_items(&self, console: &mut Console<'_>) -> io::Result<()> {
         loop {
-            self.print_overview(console)?;
+            if console.typed_ahead.is_none() {
+                self.print_overview(console)?;
+            }
             let choice = self.run_commands_until_choice(console)?;
             let is_loaded = self.core.is_none_or(|core| core.fleet_path().is_some());
             match choice.as_deref() {
                 None | Some("4") => return Ok(()),
                 Some("2") if is_loaded => self.edit(console)?,
-                Some("3") if is_loaded => live::run(self.ask, console.lines, None),
+                Some("3") if is_loaded => {
+                    self.offer_agent_before_results(console)?;
+                    self.show_results(console);
+                }
                 Some(_) => self.load_or_create(console)?,
             }
         }
@@ -98,23 +111,51 @@ impl Menu<'_> {
     /// user then chooses, or `None` if the user leaves.
     fn run_commands_until_choice(&self, console: &mut Console<'_>) -> io::Result<Option<String>> {
         loop {
-            let words = console.prompt("menu> ", &MAIN, |text| {
-                let words = commands::split_words(&commands::normalize(text))?;
-                let is_command =
-                    words.first().is_some_and(|word| commands::find_program(word).is_some());
-                if is_command || matches!(text, "1" | "2" | "3" | "4") {
-                    return Ok(words);
-                }
-                words.first().map_or(Ok(()), |word| commands::refuse_synonym(word))?;
-                Err(Error::new("expected a number from 1 to 4, or a command"))
-            })?;
-            let Some(mut words) = words else { return Ok(None) };
-            if commands::find_program(&words[0]).is_none() {
-                return Ok(words.pop());
+            match console.prompt("menu> ", &MAIN, |text| self.parse_line(text))? {
+                None => return Ok(None),
+                Some(MainInput::Item(number)) => return Ok(Some(number)),
+                Some(MainInput::Command(words)) => self.run_command(console, &words)?,
+                Some(MainInput::Target(line)) => self.add_target(console, &line)?,
             }
-            self.run_command(console, &words)?;
             self.print_notices(console)?;
         }
+    }
+
+    fn parse_line(&self, text: &str) -> Result<MainInput> {
+        if matches!(text, "1" | "2" | "3" | "4") {
+            return Ok(MainInput::Item(text.to_string()));
+        }
+        let words = commands::split_words(&commands::normalize(text))?;
+        let first = words.first().map_or("", String::as_str);
+        if commands::find_program(first).is_some() {
+            return Ok(MainInput::Command(words));
+        }
+        commands::refuse_synonym(first)?;
+        // A script that has lost its place must not add targets.
+        if !self.confirms {
+            return Err(Error::new("expected a number from 1 to 4, or a command"));
+        }
+        if !first.contains(['=', ':']) || add::is_setting(first) {
+            return Err(Error::new("expected a number from 1 to 4, a command, or NAME=HOST:PORT"));
+        }
+        input::require_target(text)?;
+        Ok(MainInput::Target(text.to_string()))
+    }
+
+    /// Shows the live view. On a terminal, a line that the view doesn't understand goes to the first
+    /// prompt. In a script, any line only ends the view.
+    fn show_results(&self, console: &mut Console<'_>) {
+        if !terminal::can_draw() {
+            // The results are printed only once.
+            glance::wait_for_results(self.ask, &[]);
+        }
+        let other_input = if self.confirms { OtherInput::Returned } else { OtherInput::Ignored };
+        let watch_list = self.watch_last_list();
+        let ask = |words: &[&str]| {
+            watch_list();
+            (self.ask)(words)
+        };
+        console.typed_ahead = live::show(&ask, console.lines, None, other_input);
     }
 
     /// Prints any new notices, the status summary and the main choices.
@@ -123,8 +164,14 @@ impl Menu<'_> {
         let summary =
             (self.ask)(&[control_client::SUMMARY]).unwrap_or_else(|error| error.to_string());
         // Take the notices last, because the summary may have waited for agents to send their results.
-        self.print_notices(console)?;
-        console.print_lines(summary.lines().chain(MAIN))
+        let mut notices = self.core.map(|core| core.take_notices()).unwrap_or_default();
+        let list = self.last_list();
+        // The live view may have logged the reminder, which may be outdated by now.
+        notices.retain(|notice| list.as_ref().is_none_or(|list| *notice != list.reminder()));
+        console.print_lines(notices)?;
+        console.print_lines(summary.lines())?;
+        console.print_lines(list.filter(|list| list.has_changed).map(|list| list.reminder()))?;
+        console.print_lines(MAIN)
     }
 
     /// Prints what the manager in this process has logged since the last call.
@@ -158,255 +205,6 @@ impl Menu<'_> {
     /// Returns the fleet file in use, or the default one to create.
     fn fleet_path(&self) -> PathBuf {
         self.core.and_then(|core| core.fleet_path()).unwrap_or_else(|| self.path.clone())
-    }
-
-    /// Prints the check-in URL of each heartbeat check in `targets`. Returns whether `targets`
-    /// contains any heartbeat checks.
-    fn print_heartbeat_urls(
-        &self,
-        console: &mut Console<'_>,
-        targets: &[FleetTarget],
-    ) -> io::Result<bool> {
-        let names = editor::heartbeat_names(targets);
-        console.print_outcome(editor::heartbeat_urls(&names, self.ask))?;
-        Ok(!names.is_empty())
-    }
-
-    /// Prompts for a fleet file and loads it, creating it first if it doesn't exist.
-    fn load_or_create(&self, console: &mut Console<'_>) -> io::Result<()> {
-        let Some(core) = self.core else {
-            console
-                .print_line("A manager is already running. Type 2 to change its configuration.")?;
-            return self.offer_waiting_agent(console);
-        };
-        let names = nearby::fleet_files(Path::new("."));
-        if !names.is_empty() {
-            let names = text::format_list(&names, LISTED_FILES_MAX);
-            console.print_line(&format!("Fleet files in this directory: {names}"))?;
-        }
-        let default = self.fleet_path();
-        let prompt = format!("File to load or create [{}]: ", default.display());
-        let answer =
-            console.prompt(&prompt, &[FILE_HELP], |text| parse_file_answer(text, &default))?;
-        let Some((path, target)) = answer else { return Ok(()) };
-        if !files::exists(&path) {
-            return self.create(console, core, &path, &target);
-        }
-        if let Some(list) = import::read_list(&path).filter(|_| path != default) {
-            return self.import(console, core, &list);
-        }
-
-        let added = fleet_file::change(&path, KeyRule::Waived, |fleet| add_line(fleet, &target));
-        match added.and_then(|hints| core.load(&path).map(|()| hints)) {
-            Ok(hints) => {
-                console.print_lines(&hints)?;
-                console.print_line(&format!("Loaded {}.", path.display()))?;
-                self.offer_waiting_agent(console)
-            }
-            Err(error) => console.print_error(&error),
-        }
-    }
-
-    /// Creates a fleet file from the targets that the user types, and then opens the live view.
-    ///
-    /// `first_target` is the target that the user already typed at the previous prompt, or an empty
-    /// string if there is none.
-    fn create(
-        &self,
-        console: &mut Console<'_>,
-        core: &Arc<Core>,
-        path: &Path,
-        first_target: &str,
-    ) -> io::Result<()> {
-        console.print_line(&format!("{} is a new file.", path.display()))?;
-        console.print_line(TARGETS_HELP)?;
-        // Save each target immediately, so that nothing is lost if the input ends.
-        let save = |line: &str| self.change_file(path, |fleet| add_line(fleet, line));
-        console.print_lines(save(first_target).unwrap_or_default())?;
-        // The rows of a pasted table only make sense together with its headings.
-        let mut table = String::new();
-        while let Some(text) = console.prompt_for_lines("Target: ", &[TARGETS_HELP])? {
-            if !table.is_empty() || import::starts_list(&text) {
-                table += &format!("{text}\n");
-            } else {
-                for line in text.lines().map(str::trim).filter(|line| !line.starts_with("# ")) {
-                    console.print_outcome(save(line).map(|it| it.join("\n")))?;
-                }
-            }
-            if text.ends_with('\n') {
-                break;
-            }
-        }
-        if !table.is_empty() {
-            let added = self.change_file(path, |fleet| add::add_list(fleet, &table, None));
-            console.print_outcome(added.map(|outcome| outcome.to_string()))?;
-        }
-        if !files::exists(path) {
-            return console.print_line(UNSAVED);
-        }
-
-        console.print_lines(self.adopt_waiting_agent(path))?;
-        console.print_line(&format!("Saved {}.", path.display()))?;
-        core.load(path).or_else(|error| console.print_error(&error))?;
-        let targets = fleet_file::read(path).map(|fleet| fleet.targets).unwrap_or_default();
-        // Don't open the live view after printing heartbeat URLs or notes on a table, because it
-        // would clear the screen before the user can read them.
-        if !self.print_heartbeat_urls(console, &targets)? && table.is_empty() {
-            live::run(self.ask, console.lines, None);
-        }
-        Ok(())
-    }
-
-    /// Changes the fleet file. If this creates it, also sets the time zone to that of this machine.
-    fn change_file<T>(&self, path: &Path, change: impl Fn(&mut Fleet) -> Result<T>) -> Result<T> {
-        fleet_file::change(path, self.key_rule, |fleet| {
-            change(fleet).inspect(|_| editor::set_zone_of_new_file(fleet, path, self.zone.as_ref()))
-        })
-    }
-}
-
-/// Parses the user's answer to the prompt for a fleet file. The answer is either a path, or a
-/// target to add to the file at `default`.
-///
-/// Returns the file's path and the target. The target is empty if the user typed a path.
-fn parse_file_answer(text: &str, default: &Path) -> Result<(PathBuf, String)> {
-    if text.contains([':', '=']) && !files::exists(text.as_ref()) {
-        input::require_target(text)?;
-    }
-    let is_target = !files::exists(text.as_ref()) && add_line(&mut Fleet::default(), text).is_ok();
-    let path = if is_target { default.to_path_buf() } else { PathBuf::from(text) };
-    let target = if is_target { text } else { "" };
-
-    let dir = Path::new(".").join(fleet_file::base_dir(&path));
-    if !dir.is_dir() {
-        return Err(Error::new(format!("there is no directory {}", dir.display())));
-    }
-    args::check_not_missed(&path)?;
-    Ok((path, target.to_string()))
-}
-
-/// Parses a line of user input and adds the targets or the agent that it describes. Targets use the
-/// syntax of the `add` command, and an agent is written as `agent NAME HOST:PORT`. Returns hints
-/// for the user, for example that a new target will only be pinged.
-fn add_line(fleet: &mut Fleet, text: &str) -> Result<Vec<String>> {
-    if let ["agent", name, address] = text.split_whitespace().collect::<Vec<_>>()[..] {
-        let agent = Selector::new(Section::Agent, name.parse::<Name>()?.as_str());
-        fleet.set(&agent, &[Setting::new("address", address)], None)?;
-        return Ok(Vec::new());
-    }
-    input::require_target(text)?;
-    // Strip a leading `add`, which users often type, so that it doesn't become the target's name.
-    let words = match text.strip_prefix("add ") {
-        Some(arguments) => commands::split_words(arguments)?,
-        None => vec![text.to_string()],
-    };
-    Ok(add::add_typed(fleet, &words, None)?.hints())
-}
-
-/// The menu's line-based input and output.
-pub struct Console<'a> {
-    pub lines: &'a Lines,
-    out: &'a mut dyn Write,
-    /// Whether to echo the input. This is off on a terminal, which echoes by itself.
-    echoes: bool,
-    /// Whether the next input is a password, which must not be echoed.
-    hides_input: bool,
-}
-
-impl<'a> Console<'a> {
-    pub fn new(lines: &'a Lines, out: &'a mut dyn Write) -> Console<'a> {
-        Console { lines, out, echoes: !io::stdin().is_terminal(), hides_input: false }
-    }
-
-    /// Prints one line, escaping any control characters.
-    pub fn print_line(&mut self, line: &str) -> io::Result<()> {
-        writeln!(self.out, "{}", text::escape(line))
-    }
-
-    fn print_lines(&mut self, lines: impl IntoIterator<Item: AsRef<str>>) -> io::Result<()> {
-        lines.into_iter().try_for_each(|line| self.print_line(line.as_ref()))
-    }
-
-    /// Prints an error, indented below the input that caused it.
-    pub fn print_error(&mut self, error: &Error) -> io::Result<()> {
-        error.to_string().lines().try_for_each(|line| self.print_line(&format!("  {line}")))
-    }
-
-    fn print_outcome(&mut self, outcome: Result<String>) -> io::Result<()> {
-        match outcome {
-            Ok(text) => self.print_lines(text.lines()),
-            Err(error) => self.print_error(&error),
-        }
-    }
-
-    /// Asks a question whose default answer is no.
-    fn confirm(&mut self, question: &str) -> io::Result<bool> {
-        Ok(self.prompt(&format!("{question} [y/N] "), &[], parse_yes_or_no)? == Some(true))
-    }
-
-    /// Prints a line of input that no terminal has echoed. The output of a script often ends up in
-    /// a log, so likely secrets are left out.
-    fn echo(&mut self, line: &str) -> io::Result<()> {
-        if self.hides_input {
-            self.print_line(HIDDEN)
-        } else if line.contains('=') || line.contains("://") {
-            self.print_line(&redact_input(line))
-        } else {
-            self.print_line(line)
-        }
-    }
-
-    /// Prompts for a line, to which a terminal adds any lines that were pasted with it. Returns `None`
-    /// if the user goes back, or enters only an empty line.
-    fn prompt_for_lines(&mut self, prompt: &str, help: &[&str]) -> io::Result<Option<String>> {
-        let lines = Some(self.lines).filter(|_| !self.echoes);
-        let asked_at = clock::mono();
-        let text = self.prompt(prompt, help, |first| {
-            // An instant answer comes from a script, whose further lines are for later prompts.
-            let lines = lines.filter(|_| clock::mono().since(asked_at) >= PASTE_GAP);
-            let pasted = std::iter::from_fn(|| lines?.recv_timeout(PASTE_GAP).ok());
-            Ok(pasted.fold(first.to_string(), |text, line| text + "\n" + &line))
-        })?;
-        Ok(text.filter(|text| !text.trim().is_empty()))
-    }
-
-    /// Prompts repeatedly until `accept` succeeds. Returns `None` if the user goes back.
-    pub fn prompt<T>(
-        &mut self,
-        prompt: &str,
-        help: &[&str],
-        mut accept: impl FnMut(&str) -> Result<T>,
-    ) -> io::Result<Option<T>> {
-        loop {
-            write!(self.out, "{}", text::escape(prompt))?;
-            self.out.flush()?;
-            let Ok(line) = self.lines.recv() else {
-                // The input has ended without a newline, so terminate the prompt's line.
-                writeln!(self.out)?;
-                return Ok(None);
-            };
-            if self.echoes {
-                self.echo(&line)?;
-            }
-
-            match &*line.trim().to_lowercase() {
-                "<" | "q" | "quit" | "exit" => return Ok(None),
-                "?" | "help" => self.print_lines(help)?,
-                _ => match accept(line.trim()) {
-                    Ok(value) => return Ok(Some(value)),
-                    Err(error) => self.print_error(&error)?,
-                },
-            }
-        }
-    }
-}
-
-/// Parses the answer to a question whose default is no.
-pub(super) fn parse_yes_or_no(answer: &str) -> Result<bool> {
-    match &*answer.to_lowercase() {
-        "y" | "yes" => Ok(true),
-        "" | "n" | "no" => Ok(false),
-        _ => Err(Error::new("expected y or n")),
     }
 }
 

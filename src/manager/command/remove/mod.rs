@@ -13,7 +13,7 @@ use crate::base::json::Object;
 use crate::base::text::format_list;
 use crate::base::units::pluralize;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
-use crate::manager::command::control_client::{NEVER_UP, restore_command};
+use crate::manager::command::control_client::{NEVER_UP, describe_undo};
 use crate::manager::command::editor::{Caller, FleetEditor, JSON, escaped_lines, heartbeat_names};
 use crate::manager::evaluate::health::State;
 use crate::manager::fleet_file::{self, absolute_path};
@@ -144,8 +144,7 @@ pub(super) fn keep_previous(editor: &FleetEditor<'_>, previous: &[u8]) -> Result
 
 /// Returns the lines that say how to undo a removal, and what that can't restore.
 fn describe_way_back(copy: &Path, path: &Path, removed: &Removed) -> String {
-    let command = restore_command(copy, path);
-    let mut text = format!("to undo this before the next edit, run: {command}\n");
+    let mut text = describe_undo(copy, path);
     if !heartbeat_names(&removed.targets).is_empty() {
         text += "that can't restore a revoked URL: the heartbeat gets a new one\n";
     }

@@ -52,7 +52,7 @@ pub(crate) use catalogue::{
 };
 pub use groups::{FleetGroup, Selection};
 pub(crate) use import::{
-    Check, NO_PORT, RowTraits, USES_UDP, is_header_row, is_private, parse_list,
+    Check, List, NO_PORT, RowTraits, USES_UDP, is_header_row, is_json, is_private, parse_list,
 };
 pub use import::{Service, SkipReason, parse_service_list};
 pub(crate) use settings::to_title;

@@ -1,5 +1,6 @@
 //! Tests for importing target lists in many formats.
 
+mod load;
 mod releases;
 mod rows;
 
@@ -183,16 +184,15 @@ fn sites_may_have_devices_with_one_name_and_address() {
     let everywhere = "\nc8-nas: probed by pi, because it is not limited to certain agents\n\
          to probe only from c3, use --group c3 (other sites: c7), or run: tcpmon-manager set c8-nas group=c3\n\
          if c8 is a site of its own, give it an agent now: tcpmon-manager invite NAME --group c8";
+    let new = |name: &str, group: &str| {
+        format!("1 added, 0 already present\nnew:\n  {name}  192.168.1.10:445  group={group}")
+    };
     for (group, is_named, expected) in [
-        ("c3", false, format!("1 added, 0 already present\nnew: nas\nnas: {by_group} c3 says so")),
-        (
-            "c7",
-            true,
-            format!("1 added, 0 already present\nnew: c7-nas\nc7-nas: {by_group} c7 says so"),
-        ),
+        ("c3", false, format!("{}\nnas: {by_group} c3 says so", new("nas", "c3"))),
+        ("c7", true, format!("{}\nc7-nas: {by_group} c7 says so", new("c7-nas", "c7"))),
         ("c7", true, "0 added, 1 already present".to_string()),
         ("c7", false, "0 added, 1 already present".to_string()),
-        ("c8", false, format!("1 added, 0 already present\nnew: c8-nas{everywhere}")),
+        ("c8", false, new("c8-nas", "c8") + everywhere),
     ] {
         let mut rows = parse_service_list("nas 192.168.1.10:445");
         (rows[0].group, rows[0].is_named) = (group.parse().ok(), is_named);
@@ -287,7 +287,7 @@ fn surprising_names_schemes_and_groups_come_with_a_next_step() {
     let text = r#"{"agents":[{"name":"a","dials_in":true}],"groups":[{"name":"home","agents":["a"]}],
         "targets":["[::1]:25"]}"#;
     for (list, group, expected) in [
-        ("[::1]:22", "home", "new: ip6--1-22"),
+        ("[::1]:22", "home", "new:\n  ip6--1-22 "),
         ("Сервер;10.0.0.7;445", "home", "so \"Сервер\" is 10.0.0.7-445, with the original"),
         ("shop htps://h:443", "home", "did you mean https://?"),
         ("switch [fe80::7]:22", "home", "such as [fe80::7%eth0]:22"),

@@ -8,16 +8,15 @@
 use std::collections::HashSet;
 
 use super::heading::is_label_id;
+use super::json_keys::{INTERVAL, is_valid_interval};
 use super::notes::{SKIPPED, UNUSED};
 use super::words::{has_digit, is_address, is_domain, is_one_of};
 use super::yaml::{Node, split_key, strip_comment, strip_dash};
-use super::{
-    Cell, Duration, NO_HOST, Notes, Role, Row, SkipReason, Surroundings, Table, USE_LINES,
-};
-use crate::base::units::parse_seconds;
-use crate::model::{INTERVAL_MAX, INTERVAL_MIN};
+use super::{Cell, NO_HOST, Notes, Role, Row, SkipReason, Surroundings, Table, USE_LINES};
 
 const EXPECTED: &str = "expected a list of objects that each have a name and a host or URL, or Prometheus's \"targets\"";
+const INVALID_INTERVALS: &str =
+    "ignored values of interval (write 1 to 3600, or such as 90s or 5m)";
 
 /// Returns whether `text` is JSON or YAML, rather than a table or lines such as `nas: h:445`.
 pub(super) fn is_document(text: &str) -> bool {
@@ -62,6 +61,7 @@ pub(super) fn is_document(text: &str) -> bool {
 pub(super) fn split(
     documents: &[Node],
     is_ansible: bool,
+    is_json: bool,
 ) -> Result<(Vec<Table<'_>>, Notes), String> {
     let is_ansible = is_ansible || documents.iter().any(|it| it.get("all").is_some());
     // In a Prometheus configuration, the other objects with a URL are not what it monitors.
@@ -87,7 +87,11 @@ pub(super) fn split(
                 || hosts.insert(&entry.key)
                 || entry.get("ansible_host").is_some()
             {
-                rows.push(to_row(rows.len() + 1, entry, &mut notes));
+                let mut row = to_row(rows.len() + 1, entry, &mut notes);
+                if let Row::Cells(cells) = &mut row {
+                    cells.extend(interval_cell(entry, document, is_json, &mut notes));
+                }
+                rows.push(row);
             }
         }
     }
@@ -99,11 +103,21 @@ pub(super) fn split(
     Ok((vec![rows], notes))
 }
 
-/// Returns the interval that an entry gives for its address.
-pub(super) fn interval(row: &Row) -> Option<Duration> {
-    let Row::Cells(cells) = row else { return None };
-    let seconds = cells.iter().find(|cell| cell.role == Role::Interval)?.text;
-    parse_seconds(seconds).filter(|it| (INTERVAL_MIN..=INTERVAL_MAX).contains(it))
+/// Returns a cell with the interval of `entry`. In JSON, the `document` may have one for all entries.
+fn interval_cell<'n>(
+    entry: &'n Node,
+    document: &'n Node,
+    is_json: bool,
+    notes: &mut Notes,
+) -> Option<Cell<'n>> {
+    let own = entry.text_of(INTERVAL).filter(|_| is_json || entry.get("tcp").is_some());
+    let shared = document.text_of(INTERVAL).filter(|_| is_json);
+    let text = own.into_iter().chain(shared).find(|text| !text.is_empty())?;
+    if !is_valid_interval(text, entry) {
+        notes.add(INVALID_INTERVALS, text);
+        return None;
+    }
+    Some(Cell { role: Role::Interval, ..Cell::in_column(INTERVAL, text) })
 }
 
 /// Decides whether the children of a node are entries, given the last key that leads to it.
@@ -129,7 +143,7 @@ fn find_entries<'n>(
     let lists = results.iter().flatten().count();
     for (child, found) in node.children.iter().zip(&results) {
         if !child.key.is_empty() && (lists > 1 || (lists == 1 && found.is_none())) {
-            notes.add(UNUSED, &child.key);
+            notes.add(if child.key == INTERVAL { SKIPPED } else { UNUSED }, &child.key);
         }
     }
     (lists > 0).then(|| results.into_iter().flatten().flatten().collect())
@@ -167,10 +181,6 @@ fn to_row<'n>(number: usize, entry: &'n Node, notes: &mut Notes) -> Row<'n> {
             (Some(_), _) if cell.text.is_empty() || cell.text.ends_with("://") => {}
             (Some(_), _) if is_known => cells.push(cell),
             (_, Some(port)) if key == "tcp" => cells.push(Cell::in_column("port", port)),
-            // Only the format with a `tcp` object is known to count seconds.
-            _ if key == "interval" && entry.get("tcp").is_some() => {
-                cells.push(Cell { role: Role::Interval, ..cell });
-            }
             _ => notes.add(SKIPPED, key),
         }
     }

@@ -40,7 +40,7 @@ pub(super) enum Role {
     Neighbor,
     /// Something that looks like an address or a port, but is not where the device is reached.
     Foreign,
-    /// The seconds between two probes.
+    /// The time between two probes.
     Interval,
     /// What a device is for, in a table that has no other label.
     Purpose,

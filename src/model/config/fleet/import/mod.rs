@@ -16,6 +16,7 @@ mod groups;
 mod guesses;
 mod heading;
 mod host;
+mod json_keys;
 mod line;
 mod notes;
 mod pings;
@@ -27,7 +28,7 @@ mod text;
 mod words;
 mod yaml;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -43,6 +44,7 @@ use notes::Notes;
 use words::trim_markup;
 
 pub(crate) use groups::is_private;
+pub(crate) use json_keys::is_json;
 pub(crate) use table::is_header_row;
 
 /// The reason of a row that names a host, but doesn't say how to check it.
@@ -109,8 +111,6 @@ pub(crate) struct List {
     pub traits: RowTraits,
     /// Lines that name the columns whose roles were guessed, and the headings that settle them.
     pub guesses: Vec<String>,
-    /// The intervals that the list gives for its addresses.
-    pub intervals: HashMap<HostPort, Duration>,
     pub notes: Notes,
 }
 
@@ -122,9 +122,16 @@ pub(crate) struct RowTraits {
     /// The names that say what a device is for, and so don't identify it.
     pub shared_names: BTreeSet<String>,
     local_hosts: BTreeSet<String>,
+    /// The interval of each service, in the same order.
+    intervals: Vec<Option<Duration>>,
 }
 
 impl RowTraits {
+    /// Returns the interval that the list gives the service at `index`.
+    pub fn interval(&self, index: usize) -> Option<Duration> {
+        *self.intervals.get(index)?
+    }
+
     /// Returns whether `row` has a private address at a site that is no group, such as head office.
     pub fn is_local(&self, row: &Service) -> bool {
         row.group.is_none()
@@ -250,13 +257,17 @@ pub(crate) fn parse_list(text: &str, fleet: &Fleet, group: Option<&Name>) -> Res
 fn read(text: &str, groups: &Groups, origin: Origin) -> Result<List, String> {
     let mut text = text::without_fences(text);
     let mut list = List::default();
-    let documents;
+    let mut documents;
     let tables;
     if document::is_document(&text) && !text::has_markdown_table(&text) {
         documents = yaml::parse(&text).map_err(|line| {
             format!("the list looks like JSON or YAML, but line {line} is not valid; correct it, or {USE_LINES}")
         })?;
-        let (found, notes) = document::split(&documents, text.contains("ansible_"))?;
+        let is_json = json_keys::is_json(&text);
+        if is_json {
+            documents.iter_mut().for_each(json_keys::join_ports);
+        }
+        let (found, notes) = document::split(&documents, text.contains("ansible_"), is_json)?;
         tables = found.into_iter().map(|table| (table, None)).collect();
         list.notes = notes;
     } else {
@@ -269,16 +280,14 @@ fn read(text: &str, groups: &Groups, origin: Origin) -> Result<List, String> {
         let (table, notes) = roles::assign(table, groups);
         list.notes.merge(notes);
         for row in table {
-            let interval = document::interval(&row);
+            let interval = json_keys::interval(&row);
             let (services, notes) = row::read(row.clone(), groups, origin);
             guesses.observe(&row, &services);
-            if let (Some(interval), Some(Service { endpoint: Ok((address, _)), .. })) =
-                (interval, services.first())
-            {
-                list.intervals.insert(address.endpoint.clone(), interval);
-                list.notes.add(notes::USED, "interval");
+            if interval.is_some() {
+                list.notes.add(notes::USED, json_keys::INTERVAL);
             }
             list.services.extend(services);
+            list.traits.intervals.resize(list.services.len(), interval);
             list.notes.merge(notes);
         }
         list.guesses.extend(guesses.into_lines());

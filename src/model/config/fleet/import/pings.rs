@@ -11,7 +11,8 @@ use super::{Exchange, List, NO_HOST, NO_PORT, Service, TargetAddress};
 pub(super) fn add(mut list: List) -> List {
     // An inventory gives a host's address once, and only its name in further groups.
     let names: HashSet<String> = list.services.iter().filter_map(own_name).cloned().collect();
-    list.services.retain(|service| {
+    let mut rows: Vec<_> = list.services.drain(..).zip(list.traits.intervals.drain(..)).collect();
+    rows.retain(|(service, _)| {
         if lacks_port(service) && is_no_device(&service.text) {
             list.notes.add(
                 "ignored, because they are local, multicast or blocked addresses",
@@ -22,7 +23,8 @@ pub(super) fn add(mut list: List) -> List {
         service.endpoint.is_ok() || own_name(service).is_some() || !names.contains(&service.text)
     });
 
-    list.services.sort_by_cached_key(lacks_port);
+    rows.sort_by_cached_key(|(service, _)| lacks_port(service));
+    (list.services, list.traits.intervals) = rows.into_iter().unzip();
     for service in list.services.iter_mut().filter(|service| lacks_port(service)) {
         service.endpoint = match TargetAddress::ping(&service.text) {
             Ok(address) => Ok((address, Exchange::default())),

@@ -4,20 +4,28 @@
 //! the files that were written. `TCPMON_BLESS=1` rewrites the transcripts. `DIR` stands for a copy of
 //! `tests/data/menu/start`. No agent is connected, and the live view is a stub that an empty line ends.
 
+mod files_and_agents;
+
 use std::fs;
+use std::io::Write;
+use std::path::Path;
 use std::sync::mpsc;
+use std::time::Duration;
 
 use tempfile::TempDir;
 
+use super::load::UNSAVED;
 use super::*;
+use crate::base::text;
 use crate::manager::command::editor::FleetEditor;
 use crate::manager::command::{control_server, glance, set};
 use crate::manager::shared::ManagerOptions;
+use crate::model::config::edit::{Section, Selector, Setting};
 use crate::model::config::parse_fleet;
 use crate::model::key::Key;
 use crate::model::wording::assert_plain;
-use crate::sys::cli;
 use crate::sys::terminal::lines;
+use crate::sys::{cli, clock, files};
 
 const GLANCES: &str = r#"[
     {"name":"nas","state":"down","sites":["here"],"is_ok":false,"is_awaited":false},
@@ -56,6 +64,8 @@ fn run_menu(
         _ => ask(words),
     };
     let (path, data) = (path.to_path_buf(), core.data().to_path_buf());
+    // The checkout may have files of its user's.
+    console.directory = data.join("keys");
     let zone = "CET-1CEST,M3.5.0,M10.5.0/3".parse().ok();
     Menu {
         path,
@@ -86,8 +96,10 @@ fn transcript(answers: &str, found: &str) -> (String, Vec<(String, String)>) {
     files::write_keys(&data.join("keys/attic.key"), &[Key::new(attic, [7; 32])]).unwrap();
     let core = Core::assemble(ManagerOptions::of_test(&data), None).unwrap();
     let mut out = Vec::new();
-    run_menu(&core, &dir.path().join("fleet.json"), found, &mut Console::new(&input, &mut out))
-        .unwrap();
+    let mut console = Console::new(&input, &mut out);
+    // The tests themselves may run on a terminal.
+    console.echoes = true;
+    run_menu(&core, &dir.path().join("fleet.json"), found, &mut console).unwrap();
     let out = String::from_utf8(out).unwrap().replace(&place, "DIR");
     // What the link to an agent notices comes when it comes.
     let out = out.split_inclusive('\n').filter(|line| {
@@ -173,7 +185,8 @@ fn enter_targets(text: &str, delay: Duration) -> (String, String) {
     let (keyboard, input) = mpsc::channel();
     let texts = ["1", "", text];
     let mut terminal = Terminal { delay, texts: texts.iter(), keyboard, screen: Vec::new() };
-    let mut console = Console { echoes: false, ..Console::new(&input, &mut terminal) };
+    let mut console = Console::new(&input, &mut terminal);
+    console.echoes = false;
     run_menu(&core, &path, "", &mut console).unwrap();
     (core.fleet().names(Section::Target).join(" "), String::from_utf8(terminal.screen).unwrap())
 }
@@ -214,51 +227,7 @@ fn a_new_fleet_uses_an_agent_that_has_no_manager() {
     let usual = crate::agent::options::AgentOptions::with_defaults(None)
         .ok()
         .and_then(|usual| usual.listen);
-    assert_eq!(usual, nearby::AGENT_LISTENS_ON.parse().ok());
-}
-
-/// Loads `fleet` beside a waiting agent called `lab`, and returns the output and the resulting agents.
-fn load_beside_waiting_agent(fleet: &str, answer: &str, confirms: bool) -> (String, Vec<String>) {
-    let dir = TempDir::new().unwrap();
-    let path = dir.path().join("fleet.json");
-    fs::write(&path, fleet).unwrap();
-    let data = dir.path().join("data");
-    fs::create_dir(&data).unwrap();
-    let ask = |words: &[&str]| match words {
-        [control_client::FREE_AGENT, address] => Ok(format!("agent lab {address}")),
-        _ => Ok(String::new()),
-    };
-    // Without a manager in this process, nothing connects to the agents.
-    let key_rule = KeyRule::Required;
-    let menu =
-        Menu { path: path.clone(), data, key_rule, core: None, ask: &ask, confirms, zone: None };
-    let input = lines(io::Cursor::new(format!("1\n{answer}\n"))).unwrap();
-    let mut out = Vec::new();
-    menu.run(&mut Console::new(&input, &mut out)).unwrap();
-    (String::from_utf8(out).unwrap(), fleet_file::read(&path).unwrap().names(Section::Agent))
-}
-
-#[test]
-fn a_waiting_agent_is_added_to_a_loaded_fleet_only_on_request() {
-    let alone = r#"{"targets": ["nas 127.0.0.1:1"]}"#;
-    let with = |agent: &str| format!(r#"{{"agents": [{agent}], "targets": ["nas 127.0.0.1:1"]}}"#);
-    let namesake = with(r#"{"name": "lab", "address": "127.0.0.1:2"}"#);
-    let listed = with(r#"{"name": "pi", "address": "localhost:65432"}"#);
-    let command = "set agent:lab address=127.0.0.1:65432";
-    for (fleet, answer, is_terminal, is_asked, expected) in [
-        (alone, "y", true, true, &["lab", "local"][..]),
-        (alone, "", true, true, &["local"]),
-        (alone, "y", false, false, &["local"]),
-        (alone, command, false, false, &["lab", "local"]),
-        (&namesake, "y", true, true, &["lab", "lab-2"]),
-        (&listed, "y", true, false, &["pi"]),
-    ] {
-        let (out, mut agents) = load_beside_waiting_agent(fleet, answer, is_terminal);
-        agents.sort();
-        assert_eq!(agents, expected, "{out}");
-        assert_eq!(out.contains("[y/N]"), is_asked, "{out}");
-        assert_eq!(out.contains(&format!("type: {command}\n")), !is_terminal, "{out}");
-    }
+    assert_eq!(usual, host_agent::AGENT_LISTENS_ON.parse().ok());
 }
 
 #[test]
@@ -272,23 +241,6 @@ fn a_port_is_offered_only_for_an_invitation_that_lacks_nothing_else() {
         assert_eq!(out.contains("Open TCP port 65434"), is_asked, "{out}");
         assert!(out.contains(expected) && written.is_empty(), "{out}");
     }
-}
-
-#[test]
-fn only_fleet_files_are_listed() {
-    let dir = TempDir::new().unwrap();
-    fs::create_dir(dir.path().join("folder.json")).unwrap();
-    for (name, text) in [
-        ("office.json", r#"{"targets": ["nas 127.0.0.1:1"]}"#),
-        ("invalid.json", r#"{"targets": [7]}"#),
-        ("agents.json", r#"{"agents": [{"name": "pi", "dials_in": true}]}"#),
-        ("dashboard.json", r#"{"panels": [{"targets": []}]}"#),
-        ("empty.json", "{}"),
-        ("notes.txt", "targets"),
-    ] {
-        fs::write(dir.path().join(name), text).unwrap();
-    }
-    assert_eq!(nearby::fleet_files(dir.path()), ["agents.json", "invalid.json", "office.json"]);
 }
 
 #[test]
@@ -501,37 +453,6 @@ fn every_key_is_set_and_reset_alike_by_the_command_and_the_menu() {
         }
     }
     assert_eq!(untested, [], "add these keys to EDITS");
-}
-
-#[test]
-fn a_list_is_shown_and_added_to_the_fleet_file() {
-    let dir = TempDir::new().unwrap();
-    let list = dir.path().join("devices.csv");
-    let text = "Name,IP,Port\nscale,127.0.0.1,9\n";
-    fs::write(&list, text).unwrap();
-    for (answer, is_added) in [("", true), ("n", false)] {
-        let (out, written) = transcript(&format!("1\n{}\n{answer}\n", list.display()), "");
-        assert!(out.contains("  scale  127.0.0.1:9\n"), "{out}");
-        assert_eq!(written.iter().any(|(_, fleet)| fleet.contains("scale")), is_added, "{out}");
-    }
-    assert_eq!(fs::read_to_string(&list).unwrap(), text);
-}
-
-#[test]
-fn a_faulty_fleet_file_is_no_list() {
-    let dir = TempDir::new().unwrap();
-    let path = dir.path().join("home.json");
-    for (text, is_list) in [
-        (r#"{"targets": [{"name": "a", "address": "h:1", "slw": "1s"}]}"#, false),
-        (r#"{"tragets": [{"name": "a", "address": "h:1"}]}"#, false),
-        (r#"{"targets": ["a h:1",]}"#, false),
-        ("nonsense", false),
-        (r#"[{"targets": ["h:1"]}]"#, true),
-        (r#"{"servers": [{"server": "h", "tcp": {"port": 1}}]}"#, true),
-    ] {
-        fs::write(&path, text).unwrap();
-        assert_eq!(import::read_list(&path).is_some(), is_list, "{text}");
-    }
 }
 
 /// Types `answers` into the menu of `core`, which logs the name of each request. Returns the output.

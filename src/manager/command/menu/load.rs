@@ -1,0 +1,287 @@
+//! Item 1 of the menu, which loads a fleet file or creates one.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::host_agent::{Occasion, dropped_agents};
+use super::import::{self, List};
+use super::{Console, Menu, commands, input};
+use crate::base::error::{Error, Result};
+use crate::base::sort::CompactSort;
+use crate::base::{json, text};
+use crate::manager::command::{add, args, control_client, editor};
+use crate::manager::fleet_file;
+use crate::model::Name;
+use crate::model::config::edit::{Section, Selector, Setting};
+use crate::model::config::{Fleet, FleetTarget, KeyRule, parse_fleet};
+use crate::sys::files;
+
+const FILE_HELP: &str =
+    "Name a fleet file or a list of hosts, or add NAME=HOST:PORT to the current file.";
+const TARGETS_HELP: &str =
+    "Type one target per line, as NAME=HOST:PORT. Finish with an empty line.";
+pub(super) const UNSAVED: &str = "No configuration was saved.";
+/// Maximum number of files that item 1 names.
+const LISTED_FILES_MAX: usize = 10;
+/// Maximum number of JSON files to read in search of those.
+const INSPECTED_FILES_MAX: usize = 200;
+
+impl Menu<'_> {
+    /// Prompts for a fleet file or a list, and loads it. A file that doesn't exist is created.
+    pub(super) fn load_or_create(&self, console: &mut Console<'_>) -> io::Result<()> {
+        if self.core.is_none() {
+            console
+                .print_line("A manager is already running. Type 2 to change its configuration.")?;
+            return self.add_agent_to_current_file(console, Occasion::Loaded);
+        }
+        let names = loadable_files(&console.directory);
+        if !names.is_empty() {
+            let list = text::format_list(&names, LISTED_FILES_MAX);
+            console.print_line(&format!("Files in this directory: {list}"))?;
+        }
+        let fleet_path = self.fleet_path();
+        // A script's empty line means the fleet file, whatever was loaded earlier.
+        let last_list = self.last_list().filter(|_| self.confirms);
+        let default = last_list.map_or_else(|| fleet_path.clone(), |list| list.path);
+        let prompt = format!("File to load or create [{}]: ", default.display());
+        let answer = console.prompt(&prompt, &[FILE_HELP], |text| {
+            parse_file_answer(text, if text.is_empty() { &default } else { &fleet_path })
+        })?;
+        let Some((path, target)) = answer else { return Ok(()) };
+
+        if !files::exists(&path) {
+            console.print_line(&format!("{} is a new file.", path.display()))?;
+            let typed = path.to_string_lossy();
+            if let Some(name) = text::closest_match(&typed, names.iter().map(String::as_str)) {
+                console
+                    .print_line(&format!("If you meant {name}, press Enter and start again."))?;
+            }
+            return self.create(console, &path, &target);
+        }
+        if let Some(list) = List::read(&path).filter(|_| target.is_empty()) {
+            return self.import(console, &list);
+        }
+        self.load(console, &path, &target)
+    }
+
+    /// Loads the fleet file at `path`, after adding the `target` that the user has typed, if any.
+    fn load(&self, console: &mut Console<'_>, path: &Path, target: &str) -> io::Result<()> {
+        let changed = fleet_file::change(path, KeyRule::Waived, |fleet| {
+            Ok((add_line(fleet, target)?, fleet.targets.is_empty()))
+        });
+        let (lines, is_empty) = match changed {
+            Ok(changed) => changed,
+            Err(error) => return console.print_error(&explain_refusal(error, path)),
+        };
+        console.print_lines(&lines)?;
+        if !self.use_file(console, path, Occasion::Loaded)? {
+            return Ok(());
+        }
+        console.print_line(&format!("Loaded {}.", path.display()))?;
+        if is_empty {
+            console.print_line("It has no targets yet. To add one, type: add NAME=HOST:PORT")?;
+        }
+        Ok(())
+    }
+
+    /// Creates a fleet file from the targets that the user types, and then opens the live view.
+    ///
+    /// `first_target` is the target that the user already typed at the previous prompt, or an empty
+    /// string if there is none.
+    fn create(&self, console: &mut Console<'_>, path: &Path, first_target: &str) -> io::Result<()> {
+        console.print_line(TARGETS_HELP)?;
+        // Save each target immediately, so that nothing is lost if the input ends.
+        let save = |line: &str| self.change_file(path, |fleet| add_line(fleet, line));
+        console.print_lines(save(first_target).unwrap_or_default())?;
+        // The rows of a pasted table only make sense together with its headings.
+        let mut table = String::new();
+        while let Some(text) = console.prompt_for_lines("Target: ", &[TARGETS_HELP])? {
+            if !table.is_empty() || import::starts_list(&text) {
+                table += &format!("{text}\n");
+            } else {
+                for line in text.lines().map(str::trim).filter(|line| !line.starts_with("# ")) {
+                    console.print_outcome(save(line).map(|it| it.join("\n")))?;
+                }
+            }
+            if text.ends_with('\n') {
+                break;
+            }
+        }
+        if !table.is_empty() {
+            let added = self.change_file(path, |fleet| add::add_list(fleet, &table, None));
+            console.print_outcome(added.map(|outcome| outcome.to_string()))?;
+        }
+        if !files::exists(path) {
+            return console.print_line(UNSAVED);
+        }
+
+        let previous = self.core.map(|core| core.fleet());
+        console.print_line(&format!("Saved {}.", path.display()))?;
+        let is_loaded = self.use_file(console, path, Occasion::Created)?;
+        let targets = fleet_file::read(path).map(|fleet| fleet.targets).unwrap_or_default();
+        let has_urls = self.print_heartbeat_urls(console, &targets)?;
+        let fleets = previous.zip(self.core.map(|core| core.fleet()));
+        // A script's next line is meant to leave the results.
+        let has_warning = self.confirms
+            && fleets.is_some_and(|(previous, next)| !dropped_agents(&previous, &next).is_empty());
+        // The live view would clear the screen before the user can read an error, a heartbeat's URL,
+        // the notes on a table or a warning about agents.
+        if is_loaded && !has_urls && !has_warning && table.is_empty() {
+            self.show_results(console);
+        }
+        Ok(())
+    }
+
+    /// Adds a target that was typed at the first prompt. If there is no fleet file yet, this creates
+    /// one as item 1 does.
+    pub(super) fn add_target(&self, console: &mut Console<'_>, line: &str) -> io::Result<()> {
+        let path = self.fleet_path();
+        if self.core.is_none() || files::exists(&path) {
+            return self.run_command(console, &["add", "--", line].map(str::to_string));
+        }
+        let added = args::check_not_missed(&path)
+            .and_then(|()| self.change_file(&path, |fleet| add_line(fleet, line)));
+        match added {
+            Ok(lines) => console.print_lines(lines)?,
+            Err(error) => return console.print_error(&error),
+        }
+        console.print_line(&format!("Saved {}.", path.display()))?;
+        self.use_file(console, &path, Occasion::Created)?;
+        self.print_heartbeat_urls(console, &fleet_file::read(&path).unwrap_or_default().targets)?;
+        Ok(())
+    }
+
+    /// Makes the manager use the fleet file at `path`, and returns whether it does.
+    ///
+    /// The file gets this host's agent first. Otherwise, an agent that the previous file had would be
+    /// told to stop, and the manager would probe for a moment in its place.
+    pub(super) fn use_file(
+        &self,
+        console: &mut Console<'_>,
+        path: &Path,
+        occasion: Occasion,
+    ) -> io::Result<bool> {
+        let previous_path = self.fleet_path();
+        let previous = self.core.map(|core| core.fleet());
+        let loaded = match fleet_file::check(path, self.key_rule) {
+            Err(error) if self.core.is_some() => Err(error),
+            _ => {
+                self.add_host_agent(console, path, occasion)?;
+                self.apply_file(path)
+            }
+        };
+        if let Err(error) = loaded {
+            return console.print_error(&error).map(|()| false);
+        }
+        if let Some(previous) = previous {
+            self.warn_of_dropped_agents(console, &previous_path, &previous)?;
+        }
+        Ok(true)
+    }
+
+    /// Has the manager load the file at `path`. One in another process loads its own file again.
+    pub(super) fn apply_file(&self, path: &Path) -> Result<()> {
+        match self.core {
+            Some(core) => core.load(path),
+            None => (self.ask)(&[control_client::LOAD]).map(drop),
+        }
+    }
+
+    /// Changes the fleet file. If this creates it, also sets the time zone to that of this machine.
+    pub(super) fn change_file<T>(
+        &self,
+        path: &Path,
+        change: impl Fn(&mut Fleet) -> Result<T>,
+    ) -> Result<T> {
+        let revised = fleet_file::revise(path, Some(&self.data), self.key_rule, |fleet| {
+            change(fleet).inspect(|_| editor::set_zone_of_new_file(fleet, path, self.zone.as_ref()))
+        });
+        revised.map(|(output, _)| output)
+    }
+
+    /// Prints the check-in URL of each heartbeat check in `targets`. Returns whether `targets`
+    /// contains any heartbeat checks.
+    pub(super) fn print_heartbeat_urls(
+        &self,
+        console: &mut Console<'_>,
+        targets: &[FleetTarget],
+    ) -> io::Result<bool> {
+        let names = editor::heartbeat_names(targets);
+        console.print_outcome(editor::heartbeat_urls(&names, self.ask))?;
+        Ok(!names.is_empty())
+    }
+}
+
+/// Appends an example to the `error` that has kept the file at `path` from loading, if the file's
+/// content is at fault.
+pub(in crate::manager::command) fn explain_refusal(error: Error, path: &Path) -> Error {
+    let bytes = fleet_file::read_bytes(path);
+    if bytes.is_ok_and(|bytes| parse_fleet(&bytes, KeyRule::Waived).is_err()) {
+        return Error::new(format!("{error}\n{}", add::EXAMPLE));
+    }
+    error
+}
+
+/// Returns the names of the JSON files in `dir` that are lists or fleet files, even faulty ones.
+pub(super) fn loadable_files(dir: &Path) -> Vec<String> {
+    let mut names = files::list_dir(dir).unwrap_or_default();
+    names.retain(|name| name.ends_with(".json") && dir.join(name).is_file());
+    names.compact_sort();
+    names.truncate(INSPECTED_FILES_MAX);
+    names.retain(|name| {
+        let path = dir.join(name);
+        let bytes = fleet_file::read_bytes(&path).unwrap_or_default();
+        json::parse(&bytes).is_ok_and(|value| value.get("targets").is_some())
+            || parse_fleet(&bytes, KeyRule::Waived).is_ok_and(|fleet| fleet != Fleet::default())
+            || List::read(&path).is_some()
+    });
+    names
+}
+
+/// Parses the user's answer to the prompt for a fleet file. The answer is either a path, or a
+/// target to add to the file at `default`.
+///
+/// Returns the file's path and the target. The target is empty if the user typed a path.
+fn parse_file_answer(text: &str, default: &Path) -> Result<(PathBuf, String)> {
+    let named = typed_path(text);
+    if text.contains([':', '=']) && !files::exists(&named) {
+        input::require_target(text)?;
+    }
+    let is_target = !files::exists(&named) && add_line(&mut Fleet::default(), text).is_ok();
+    let path = if is_target { default.to_path_buf() } else { named };
+    let target = if is_target { text } else { "" };
+
+    let dir = Path::new(".").join(fleet_file::base_dir(&path));
+    if !dir.is_dir() {
+        return Err(Error::new(format!("there is no directory {}", dir.display())));
+    }
+    args::check_not_missed(&path)?;
+    Ok((path, target.to_string()))
+}
+
+/// Returns the path that `text` would be in a shell. Spaces need no quotes, because a prompt takes
+/// only one name.
+fn typed_path(text: &str) -> PathBuf {
+    match commands::split_words(text) {
+        Ok(words) if !files::exists(text.as_ref()) => words.join(" ").into(),
+        _ => text.into(),
+    }
+}
+
+/// Parses a line of user input and adds the targets or the agent that it describes. Targets use the
+/// syntax of the `add` command, and an agent is written as `agent NAME HOST:PORT`. Returns the lines
+/// that show the new targets, and hints such as that one of them will only be pinged.
+fn add_line(fleet: &mut Fleet, text: &str) -> Result<Vec<String>> {
+    if let ["agent", name, address] = text.split_whitespace().collect::<Vec<_>>()[..] {
+        let agent = Selector::new(Section::Agent, name.parse::<Name>()?.as_str());
+        fleet.set(&agent, &[Setting::new("address", address)], None)?;
+        return Ok(Vec::new());
+    }
+    input::require_target(text)?;
+    // Strip a leading `add`, which users often type, so that it doesn't become the target's name.
+    let words = match text.strip_prefix("add ") {
+        Some(arguments) => commands::split_words(arguments)?,
+        None => vec![text.to_string()],
+    };
+    Ok(add::add_typed(fleet, &words, None)?.brief_lines())
+}

@@ -1,0 +1,308 @@
+//! Tests what item 1 does with the user's own files, and how a fleet gets this host's agent.
+
+use std::fs;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use tempfile::TempDir;
+
+use crate::manager::board::LinkState;
+use crate::manager::command::control_client::FREE_AGENT;
+use crate::manager::command::menu::{Console, List, Menu, load};
+use crate::manager::fleet_file;
+use crate::manager::runtime::Core;
+use crate::manager::shared::ManagerOptions;
+use crate::model::config::edit::Section;
+use crate::model::config::{Contact, KeyRule};
+use crate::sys::terminal::lines;
+
+const ALONE: &str = r#"{"targets": ["nas 127.0.0.1:1"]}"#;
+
+/// A directory with files, and a menu that runs there. `DIR` in its input and output stands for that
+/// directory.
+struct Desk {
+    dir: TempDir,
+    /// The manager in this process. Without one, nothing connects to the fleet's agents.
+    core: Option<Arc<Core>>,
+    is_terminal: bool,
+    /// Whether the agent `lab` is waiting for a manager.
+    has_waiting_agent: bool,
+}
+
+impl Desk {
+    fn new(files: &[(&str, &str)]) -> Desk {
+        let dir = TempDir::new().unwrap();
+        let core = Core::assemble(ManagerOptions::of_test(&dir.path().join("data")), None).unwrap();
+        let desk = Desk { dir, core: Some(core), is_terminal: true, has_waiting_agent: false };
+        for (name, text) in files {
+            fs::write(desk.path(name), text).unwrap();
+        }
+        desk
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.dir.path().join(name)
+    }
+
+    /// Types the `answers`, which are separated by `|`, and returns the output.
+    fn run(&self, answers: &str) -> String {
+        let ask = |words: &[&str]| match words {
+            [FREE_AGENT, address] if self.has_waiting_agent => Ok(format!("agent lab {address}")),
+            ["status"] => Ok("(results)\n".to_string()),
+            _ => Ok(String::new()),
+        };
+        let menu = Menu {
+            path: self.path("fleet.json"),
+            data: self.path("data"),
+            key_rule: KeyRule::Required,
+            core: self.core.as_ref(),
+            ask: &ask,
+            confirms: self.is_terminal,
+            zone: None,
+        };
+        let dir = self.dir.path().display().to_string();
+        let input = answers.replace("DIR", &dir).replace('|', "\n") + "\n";
+        let input = lines(io::Cursor::new(input)).unwrap();
+        let mut out = Vec::new();
+        let mut console = Console::new(&input, &mut out);
+        // The tests themselves may run on a terminal.
+        console.echoes = true;
+        console.directory = self.dir.path().to_path_buf();
+        menu.run(&mut console).unwrap();
+        String::from_utf8(out).unwrap().replace(&dir, "DIR")
+    }
+
+    /// Returns the names and addresses of the targets that the manager monitors.
+    fn monitored(&self) -> String {
+        let fleet = self.core.as_ref().unwrap().fleet();
+        let targets = fleet.targets.iter().map(|it| format!("{}={}", it.name, it.full_address()));
+        targets.collect::<Vec<_>>().join(" ")
+    }
+
+    /// Gives the manager the fleet in `file`, in which `agent` is connected. It starts no links, which
+    /// would contradict that.
+    fn pretend_connected(&self, file: &str, agent: &str) {
+        let core = self.core.as_ref().unwrap();
+        let fleet = fleet_file::read(&self.path(file)).unwrap();
+        core.board().set_fleet(&fleet, core.now());
+        core.set_fleet(fleet);
+        let link = LinkState { connected: true, ..LinkState::default() };
+        core.board().set_link(&agent.parse().unwrap(), link, core.now());
+    }
+
+    fn agents_in(&self, file: &str) -> String {
+        fleet_file::read(&self.path(file)).unwrap().names(Section::Agent).join(" ")
+    }
+}
+
+#[test]
+fn a_list_updates_the_fleet_on_a_terminal_and_only_adds_in_a_pipe() {
+    let fleet = r#"{"targets": ["web 127.0.0.1:1", "old 127.0.0.1:2",
+        {"name": "far", "address": "127.0.0.1:3", "group": "shop"}]}"#;
+    let list = r#"{"servers": [{"name": "web", "host": "127.0.0.1", "port": 4}]}"#;
+    for (is_terminal, answers, expected) in [
+        (true, "|", "web=127.0.0.1:4 old=127.0.0.1:2 far=127.0.0.1:3"),
+        (true, "|y", "web=127.0.0.1:4 far=127.0.0.1:3"),
+        (true, "n", "web=127.0.0.1:1 old=127.0.0.1:2 far=127.0.0.1:3"),
+        (false, "|y", "web=127.0.0.1:1 old=127.0.0.1:2 far=127.0.0.1:3 web-4=127.0.0.1:4"),
+    ] {
+        let desk = Desk { is_terminal, ..Desk::new(&[("fleet.json", fleet), ("list.json", list)]) };
+        let out = desk.run(&format!("1||1|DIR/list.json|{answers}"));
+        assert_eq!(desk.monitored(), expected, "{out}");
+        assert_eq!(out.contains("web: address = 127.0.0.1:4 (was 127.0.0.1:1)"), is_terminal);
+        assert_eq!(fs::read_to_string(desk.path("list.json")).unwrap(), list);
+    }
+}
+
+#[test]
+fn a_removal_comes_after_the_agent_is_added_so_that_it_can_be_undone() {
+    let files = [("fleet.json", ALONE), ("list.csv", "Name,IP,Port\nweb,127.0.0.1,2")];
+    let desk = Desk { has_waiting_agent: true, ..Desk::new(&files) };
+    let out = desk.run("1|DIR/list.csv|||y");
+    assert_eq!(desk.monitored(), "web=127.0.0.1:2", "{out}");
+    assert!(out.contains("run in a shell: cp DIR/data/fleet.previous DIR/fleet.json\n"), "{out}");
+
+    let previous = fleet_file::read(&desk.path("data/fleet.previous")).unwrap();
+    assert_eq!(previous.names(Section::Target), ["nas", "web"]);
+    assert_eq!(previous.names(Section::Agent), ["lab"]);
+}
+
+#[test]
+fn an_edit_of_the_last_list_is_pointed_out_until_the_list_is_loaded_again() {
+    let notice = "list.txt has changed. To load it again, type 1.";
+    let desk = Desk::new(&[("list.txt", "web=127.0.0.1:1"), ("other.json", ALONE)]);
+    assert!(!desk.run("1|DIR/list.txt|").contains(notice));
+    fs::write(desk.path("list.txt"), "web=127.0.0.1:2").unwrap();
+    let out = desk.run("1||");
+    assert_eq!(desk.monitored(), "web=127.0.0.1:2", "{out}");
+    assert_eq!(out.matches(notice).count(), 1, "{out}");
+
+    desk.run("1|db=127.0.0.1:3");
+    assert_eq!(desk.monitored(), "web=127.0.0.1:2 db=127.0.0.1:3");
+    fs::write(desk.path("list.txt"), "web=127.0.0.1:4").unwrap();
+    let out = desk.run("1|DIR/other.json|1|");
+    assert_eq!(out.matches(notice).count(), 1, "{out}");
+    assert_eq!(desk.monitored(), "nas=127.0.0.1:1");
+}
+
+#[test]
+fn a_mistyped_file_name_is_pointed_out() {
+    let desk = Desk::new(&[("servers.json", ALONE)]);
+    assert!(desk.run("1|server.json|").contains("If you meant servers.json"));
+    assert!(!desk.run("1|office.json|").contains("If you meant"));
+}
+
+#[test]
+fn a_list_with_the_default_name_is_not_overwritten() {
+    let list = r#"{"targets": [{"name": "web", "host": "127.0.0.1", "port": 1}]}"#;
+    let desk = Desk::new(&[("fleet.json", list)]);
+    let out = desk.run("1||");
+    assert_eq!(desk.monitored(), "web=127.0.0.1:1", "{out}");
+    assert!(out.contains("Saved DIR/fleet-from-list.json."), "{out}");
+    assert_eq!(fs::read_to_string(desk.path("fleet.json")).unwrap(), list);
+}
+
+#[test]
+fn a_faulty_fleet_file_is_no_list() {
+    let desk = Desk::new(&[]);
+    for (text, is_list) in [
+        (r#"{"targets": [{"name": "a", "address": "h:1", "slw": "1s"}]}"#, false),
+        (r#"{"tragets": [{"name": "a", "address": "h:1"}]}"#, false),
+        (r#"{"targets": ["a h:1",]}"#, false),
+        (r#"{"targets": [{"name": "a", "host": "h"}, {"name": "b", "address": "h:1"}]}"#, false),
+        (r#"{"targets": [{"name": "a", "host": "h"}], "alerts": []}"#, false),
+        (r#"{"targets": [{"name": "a", "host": "h"}], "zone": "UTC"}"#, false),
+        ("nonsense", false),
+        (r#"{"targets": [{"host": "h.lan", "port": 1}], "owner": "me"}"#, true),
+        (r#"[{"targets": ["h:1"]}]"#, true),
+        (r#"{"servers": [{"server": "h", "tcp": {"port": 1}}]}"#, true),
+        (r#"{"servers": [{"host": "h.lan", "port": 70000}]}"#, true),
+    ] {
+        fs::write(desk.path("home.json"), text).unwrap();
+        assert_eq!(List::read(&desk.path("home.json")).is_some(), is_list, "{text}");
+        if !is_list {
+            assert!(desk.run("1|DIR/home.json").contains("a valid file looks like this"), "{text}");
+        }
+    }
+}
+
+#[test]
+fn only_fleet_files_and_lists_are_named() {
+    let desk = Desk::new(&[
+        ("office.json", ALONE),
+        ("invalid.json", r#"{"targets": [7]}"#),
+        ("agents.json", r#"{"agents": [{"name": "pi", "dials_in": true}]}"#),
+        ("config.json", r#"{"servers": [{"host": "h.lan", "port": 1}]}"#),
+        ("dashboard.json", r#"{"panels": [{"targets": []}]}"#),
+        ("package.json", r#"{"name": "app", "version": "1.0.0"}"#),
+        ("empty.json", "{}"),
+        ("notes.txt", "targets"),
+    ]);
+    fs::create_dir(desk.path("folder.json")).unwrap();
+    let expected = ["agents.json", "config.json", "invalid.json", "office.json"];
+    assert_eq!(load::loadable_files(desk.dir.path()), expected);
+}
+
+#[test]
+fn a_file_name_may_be_quoted_as_in_a_shell() {
+    let desk = Desk::new(&[("my file.json", ALONE), ("Anna's.json", ALONE)]);
+    for typed in ["DIR/my file.json", "'DIR/my file.json'", r"DIR/my\ file.json", "DIR/Anna's.json"]
+    {
+        assert!(desk.run(&format!("1|{typed}")).contains("\nLoaded DIR/"), "{typed}");
+    }
+}
+
+#[test]
+fn a_waiting_agent_is_offered_to_a_loaded_fleet() {
+    let with = |members: &str| format!(r#"{{{members}, "targets": ["nas 127.0.0.1:1"]}}"#);
+    let namesake = with(r#""agents": [{"name": "lab", "address": "127.0.0.1:2"}]"#);
+    let listed = with(r#""agents": [{"name": "pi", "address": "localhost:65432"}]"#);
+    let enabled = with(r#""local": true"#);
+    let named = with(r#""groups": [{"name": "home", "agents": ["local"]}]"#);
+    let command = "set agent:lab address=127.0.0.1:65432";
+    for (fleet, answers, is_terminal, questions, expected) in [
+        (ALONE, "1|", true, 1, "lab"),
+        (ALONE, "3||", true, 1, "lab"),
+        (ALONE, "1|n|3||1", true, 1, "local"),
+        (ALONE, "3|n||3|", true, 1, "local"),
+        (ALONE, "1|y", false, 0, "local"),
+        (ALONE, "3|y", false, 0, "local"),
+        (ALONE, &format!("1|{command}"), false, 0, "lab local"),
+        (&enabled, "1|", true, 1, "lab local"),
+        (&named, "1|", true, 1, "lab local"),
+        (&namesake, "1|", true, 1, "lab"),
+        (&namesake, "1|y", true, 1, "lab lab-2"),
+        (&namesake, "3|y", true, 0, "lab"),
+        (&listed, "1|y", true, 0, "pi"),
+    ] {
+        let files = [("fleet.json", fleet)];
+        let desk = Desk { core: None, is_terminal, has_waiting_agent: true, ..Desk::new(&files) };
+        let out = desk.run(answers);
+        assert_eq!(desk.agents_in("fleet.json"), expected, "{out}");
+        assert_eq!(out.to_lowercase().matches("[y/n]").count(), questions, "{out}");
+        if !is_terminal && answers.starts_with('1') {
+            assert!(out.contains(&format!("type: {command}\n")), "{out}");
+        }
+    }
+}
+
+#[test]
+fn a_second_file_keeps_the_agent_on_this_host_and_warns_about_the_others() {
+    let first = r#"{"agents": [{"name": "near", "address": "127.0.0.1:1"},
+        {"name": "attic", "dials_in": true}], "targets": []}"#;
+    for (answers, file) in [("1|DIR/b.json", "b.json"), ("1|DIR/c.json|web=127.0.0.1:2|", "c.json")]
+    {
+        let desk = Desk::new(&[("a.json", first), ("b.json", ALONE)]);
+        desk.pretend_connected("a.json", "near");
+        let out = desk.run(answers);
+        assert_eq!(desk.agents_in(file), "near", "{out}");
+        let warning = "the agents that this file lacks stop probing: attic\n";
+        assert!(out.contains(warning) && !out.contains("(results)"), "{out}");
+    }
+}
+
+#[test]
+fn an_agent_that_is_back_at_the_default_port_is_not_added_twice() {
+    let fleet = r#"{"agents": [{"name": "lab", "address": "127.0.0.1:1"}], "targets": []}"#;
+    for (is_connected, answers, expected) in [
+        (false, "1||", "lab=65432"),
+        (false, "3||", "lab=65432"),
+        (false, "3|n||3|", "lab=1"),
+        (true, "1||y", "lab=1 lab-2=65432"),
+    ] {
+        let desk = Desk { has_waiting_agent: true, ..Desk::new(&[("fleet.json", fleet)]) };
+        let core = desk.core.as_ref().unwrap();
+        if is_connected {
+            desk.pretend_connected("fleet.json", "lab");
+        } else {
+            core.load(&desk.path("fleet.json")).unwrap();
+        }
+        let out = desk.run(answers);
+        let agents = fleet_file::read(&desk.path("fleet.json")).unwrap().agents.into_iter();
+        let ports = agents.map(|agent| match agent.contact {
+            Contact::Dial(address) => format!("{}={}", agent.name, address.port),
+            _ => String::new(),
+        });
+        assert_eq!(ports.collect::<Vec<_>>().join(" "), expected, "{out}");
+    }
+}
+
+#[test]
+fn only_a_terminal_adds_targets_at_the_first_prompt() {
+    for (is_terminal, expected) in [(true, "web=127.0.0.1:1 db=127.0.0.1:2"), (false, "")] {
+        let desk = Desk { is_terminal, has_waiting_agent: true, ..Desk::new(&[]) };
+        let out = desk.run("web=127.0.0.1:1|db=127.0.0.1:2|interval=5s|oops");
+        assert_eq!(desk.monitored(), expected, "{out}");
+        assert_eq!(out.contains("It will probe these targets."), is_terminal, "{out}");
+    }
+}
+
+#[test]
+fn only_on_a_terminal_does_4_exit_from_the_live_view() {
+    for is_terminal in [true, false] {
+        let desk = Desk { is_terminal, ..Desk::new(&[("fleet.json", ALONE)]) };
+        let out = desk.run("1||3|4||add db=127.0.0.1:2");
+        assert_eq!(desk.monitored().contains("db="), !is_terminal, "{out}");
+    }
+}
