@@ -10,8 +10,9 @@ JOIN    ?=
 PROFILE ?= release
 BUILD = $(CARGO) build --profile $(PROFILE) --bins
 # Ask cargo for the target directory, because its configuration may change it. `sudo make install` may find no cargo.
-BUILT = $(or $(shell $(CARGO) metadata --no-deps --format-version 1 2>/dev/null | \
-    sed 's/.*"target_directory":"\([^"]*\)".*/\1/'),target)/$(PROFILE)
+TARGET_DIR = $(or $(shell $(CARGO) metadata --no-deps --format-version 1 2>/dev/null | \
+    sed 's/.*"target_directory":"\([^"]*\)".*/\1/'),target)
+BUILT = $(TARGET_DIR)/$(PROFILE)
 # `make install` takes the PROGRAMS from BINS. It installs into PREFIX, SYSCONFDIR and UNITDIR, all below DESTDIR.
 # The systemd units are omitted if UNITDIR is empty, which is the default on systems other than Linux.
 PREFIX     ?= /usr/local
@@ -65,25 +66,39 @@ programs: build ## builds them, and prints their directory
 # shouldn't wait minutes for the optimiser.
 REAL_SETUP = $(ARGS)$(CONFIG)$(DATA)
 TRYOUT = target/tryout
-tryout = $(if $(REAL_SETUP),,mkdir -p $(TRYOUT) && cd $(TRYOUT) && STATE_DIRECTORY="$$PWD/$1")
+TRYOUT_NOTICE = CONFIG=, DATA= and ARGS= do not use the tryout in $(TRYOUT); its menu (plain make run-manager) takes files and commands.
+WARN_OF_TRYOUT = $(if $(REAL_SETUP),test ! -d $(TRYOUT) || echo '$(TRYOUT_NOTICE)' >&2)
+ENTER_TRYOUT = mkdir -p $(TRYOUT) && cd $(TRYOUT) &&
+AGENT_TRYOUT = $(ENTER_TRYOUT) STATE_DIRECTORY="$$PWD/agent"
+# The menu resumes the fleet file that it used last. It runs in the directory of the user's shell, which differs from this
+# one after `make -C`, so that typed file names mean what they do there.
+run-manager: export TCPMON_SHELL_DIR := $(value PWD)
+MANAGER_TRYOUT = $(ENTER_TRYOUT) tryout=$$PWD && \
+    { fleet=$$(cat manager/fleet 2>/dev/null) && test -f "$$fleet" || fleet=$$tryout/fleet.json; } && \
+    cd "$${TCPMON_SHELL_DIR:-$$OLDPWD}" && STATE_DIRECTORY="$$tryout/manager"
 demo: PROFILE = quick
 run-server run-agent run-manager: PROFILE = $(if $(REAL_SETUP),release,quick)
 LISTEN_OPTION = $(if $(LISTEN),--listen '$(LISTEN)')
 DATA_OPTION = $(if $(DATA),--data $(DATA))
 # Without --data, join would take the invitation to be meant for an installed service.
-JOIN_COMMAND = $(if $(JOIN),join '$(JOIN)' $(if $(REAL_SETUP),,--data agent))
+JOIN_COMMAND = $(if $(JOIN),$(if $(LISTEN),,join '$(JOIN)' $(if $(REAL_SETUP),,--data agent)))
+# The command join has no --listen, so an agent that is to listen too gets its invitation as a container does.
+JOIN_VARIABLE = $(if $(JOIN),$(if $(LISTEN),TCPMON_INVITATION='$(JOIN)'))
 
 run-server: ## runs a test target: LISTEN=ADDR
 	$(BUILD)
 	"$(BUILT)/tcpmon-server" $(LISTEN_OPTION) $(ARGS)
 
-run-agent: ## runs an agent: LISTEN=ADDR or, the first time, JOIN='tcpmon:…'; DATA=DIR
+run-agent: ## runs an agent: LISTEN=ADDR JOIN='tcpmon:…' DATA=DIR
+	$(WARN_OF_TRYOUT)
 	$(BUILD)
-	$(call tryout,agent) "$(BUILT)/tcpmon-agent" $(JOIN_COMMAND) $(LISTEN_OPTION) $(DATA_OPTION) $(ARGS)
+	$(if $(REAL_SETUP),,$(AGENT_TRYOUT)) $(JOIN_VARIABLE) "$(BUILT)/tcpmon-agent" $(JOIN_COMMAND) \
+	    $(LISTEN_OPTION) $(DATA_OPTION) $(ARGS)
 
 run-manager: ## opens the manager's menu: LISTEN=ADDR CONFIG=FILE DATA=DIR; ARGS=serve runs the manager
+	$(WARN_OF_TRYOUT)
 	$(BUILD)
-	$(call tryout,manager) "$(BUILT)/tcpmon-manager" $(if $(REAL_SETUP),,--config fleet.json) $(ARGS) \
+	$(if $(REAL_SETUP),,$(MANAGER_TRYOUT)) "$(BUILT)/tcpmon-manager" $(if $(REAL_SETUP),,--config "$$fleet") $(ARGS) \
 	    $(LISTEN_OPTION) $(if $(CONFIG),--config $(CONFIG)) $(DATA_OPTION)
 
 demo: ## shows test targets on this machine in the live view; Enter ends it
@@ -196,5 +211,9 @@ manager: ## installs a manager on another machine, over ssh: HOST=USER@ADDR
 dist: ## builds all archives and packages in target/dist; ARGS=TARGET builds one archive
 	MAKE='$(MAKE_COMMAND)' sh docs/packaging/dist.sh $(ARGS)
 
-clean: ## removes the build output
-	$(CARGO) clean
+# The tryout has history and keys, and `cargo clean` can't spare it.
+clean: ## removes the build output, but not the tryout's files
+	@if test -d $(TRYOUT) && test "$(TARGET_DIR)" -ef target; then \
+	    find target/ -mindepth 1 -maxdepth 1 ! -name $(notdir $(TRYOUT)) ! -name CACHEDIR.TAG -exec rm -rf {} + && \
+	    echo "kept the tryout; to start it from scratch, delete $(TRYOUT)"; \
+	else $(CARGO) clean; fi

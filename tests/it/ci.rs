@@ -141,6 +141,12 @@ fn stale_filters_and_paths_are_found_without_running_the_suite() {
 /// Only Linux is sure to call GNU make `make`.
 #[cfg(target_os = "linux")]
 fn make(args: &[&str], failing: &str) -> Finished {
+    make_after(":", args, failing).1
+}
+
+/// Like [`make`], but first runs the shell commands in `setup`, and also returns the checkout.
+#[cfg(target_os = "linux")]
+fn make_after(setup: &str, args: &[&str], failing: &str) -> (TempDir, Finished) {
     let cargo = r#"
         case $1 in
         metadata) echo "{\"target_directory\":\"$PWD/target\"}" ;;
@@ -162,8 +168,8 @@ fn make(args: &[&str], failing: &str) -> Finished {
     ];
     let dir = checkout(&["Makefile", "tests/count.sh"], &files);
     // Copying in a child process avoids ETXTBSY, which a file written by this process can cause.
-    let script = r#"mv program text && install text program && exec make "$@""#;
-    let mut make = sh(&dir, &["-c", script, "make", "CARGO=sh cargo", "MAKE_COMMAND=echo ran"]);
+    let script = format!(r#"mv program text && install text program && {setup} && exec make "$@""#);
+    let mut make = sh(&dir, &["-c", &script, "make", "CARGO=sh cargo", "MAKE_COMMAND=echo ran"]);
     // Don't inherit the variables of the `make test` that runs this test.
     for name in [
         "MAKEFLAGS",
@@ -178,7 +184,8 @@ fn make(args: &[&str], failing: &str) -> Finished {
     ] {
         make.env_remove(name);
     }
-    run(make.args(args).env("FAILING", failing))
+    let done = run(make.args(args).env("FAILING", failing));
+    (dir, done)
 }
 
 #[cfg(target_os = "linux")]
@@ -208,11 +215,53 @@ fn listening_and_joining_keep_the_data_directory() {
         ("run-agent LISTEN=[::]:1", "[tryout/agent] --listen [::]:1."),
         ("run-agent JOIN=tcpmon:a", "[tryout/agent] join tcpmon:a --data agent."),
         ("run-agent JOIN=tcpmon:a DATA=d", "[] join tcpmon:a --data d."),
-        ("run-manager LISTEN=[::]:1", "[tryout/manager] --config fleet.json --listen [::]:1."),
+        ("run-agent JOIN=tcpmon:a LISTEN=[::]:1", "[tryout/agent] --listen [::]:1."),
+        ("run-manager LISTEN=[::]:1", "[tryout/manager] --config "),
+        ("run-manager LISTEN=[::]:1", "/target/tryout/fleet.json --listen [::]:1."),
         ("run-manager LISTEN=[::]:1 ARGS=serve", "[] serve --listen [::]:1."),
     ] {
         make(&args.split(' ').collect::<Vec<_>>(), "").code(0).stderr_has(expected);
     }
+}
+
+#[cfg(target_os = "linux")]
+const USED_TRYOUT: &str = r#"mkdir -p target/tryout/manager target/quick-old
+    printf %s "$PWD/my own.json" >target/tryout/manager/fleet"#;
+
+#[cfg(target_os = "linux")]
+#[test]
+fn the_tryout_resumes_its_last_file_if_that_still_exists() {
+    for (setup, expected) in
+        [("touch 'my own.json'", "/my own.json."), (":", "/tryout/fleet.json.")]
+    {
+        let (_, done) = make_after(&format!("{USED_TRYOUT} && {setup}"), &["run-manager"], "");
+        done.code(0).stderr_has(expected);
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn make_says_when_it_leaves_an_existing_tryout_alone() {
+    for (setup, args, is_said) in [
+        (USED_TRYOUT, &["run-manager", "CONFIG=a.json"][..], true),
+        (USED_TRYOUT, &["run-manager", "ARGS=status"], true),
+        (USED_TRYOUT, &["run-agent", "DATA=d"], true),
+        (USED_TRYOUT, &["run-manager", "LISTEN=[::]:1"], false),
+        (":", &["run-manager", "CONFIG=a.json"], false),
+    ] {
+        let (_, done) = make_after(setup, args, "");
+        let first_line = done.code(0).stderr.lines().next().unwrap();
+        assert_eq!(first_line.contains("do not use the tryout"), is_said, "{done}");
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn make_clean_spares_the_tryout() {
+    let (dir, done) = make_after(USED_TRYOUT, &["clean"], "");
+    done.code(0);
+    assert!(dir.path().join("target/tryout/manager/fleet").exists());
+    assert!(!dir.path().join("target/quick-old").exists());
 }
 
 #[cfg(target_os = "linux")]
