@@ -201,9 +201,9 @@ fn the_page_shows_current_states_and_live_changes() {
     let page = get(http, "/");
     page.status(200)
         .has("<title>1 of 2 targets is down · A &lt;b&gt;</title>")
-        .has("<tr class=\"down\"><th scope=\"row\"><a class=\"i\" href=\"target/t1\">t1</a></th><td class=\"down\">refused</td>")
-        .has("<td class=\"why\">refused · ")
-        .has("<a href=\"target/t0\" data-t=\"prod\">t0</a>")
+        .has("<tr class=\"down\"><th scope=\"row\"><a class=\"marker\" href=\"target/t1\">t1</a></th><td class=\"down\">refused</td>")
+        .has("<td class=\"notes\">refused · ")
+        .has("<a href=\"target/t0\" data-keywords=\"prod\">t0</a>")
         .has("<h3>shop</h3><small>1 up</small>")
         .has("href=\"site/attic\">attic</a> <b>Not measured")
         .lacks("A <b>");
@@ -225,7 +225,7 @@ fn the_page_shows_current_states_and_live_changes() {
         .status(200)
         .has("t1 is down")
         .has("Median latency by agent, last 1h")
-        .has("<th scope=\"row\" class=\"i\">From attic</th>");
+        .has("<th scope=\"row\" class=\"marker\">From attic</th>");
     get(http, "/target/none").status(404);
     let badge = get(http, "/badge/t1.svg");
     badge.status(200).has("t1: down");

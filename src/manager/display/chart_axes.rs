@@ -113,7 +113,7 @@ impl TimeAxis {
             }
             let x = format!("{:.1}", (at.0 - self.from.0) as f64 * 100.0 / span_ms as f64);
             // Mark every second label, so that the style sheet can hide it on narrow screens.
-            let class = if index % 2 == 1 { html!(" class=\"o\"") } else { html!("") };
+            let class = if index % 2 == 1 { html!(" class=\"minor-label\"") } else { html!("") };
             let position = if step_ms < DAY_MS {
                 html!("x=\"{}%\" y=\"{}\" text-anchor=\"middle\"", x, y)
             } else {
@@ -202,7 +202,7 @@ pub fn describe_latencies(line: impl Iterator<Item = u64> + Clone) -> String {
 
 /// Formats the label at the right end of a plotted line, in the colour of that line.
 pub fn line_label(colour: usize, y: u64, text: &str) -> Html {
-    html!("<text class=\"a{}\" x=\"100%\" dx=\"8\" y=\"{}\">{}</text>", colour, y, text)
+    html!("<text class=\"series-{}\" x=\"100%\" dx=\"8\" y=\"{}\">{}</text>", colour, y, text)
 }
 
 #[cfg(test)]

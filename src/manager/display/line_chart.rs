@@ -63,21 +63,21 @@ pub fn render(
     let (loss, unconfirmed_loss) = loss_bars(buckets, loss_scale);
 
     let router = steps(buckets.iter().map(|bucket| Some(axis.y(bucket.gateway()?.p50_us))));
-    let outage_bands = draw_bands(time_axis, &bands.outages, "down");
-    let degraded_bands = draw_bands(time_axis, &bands.degraded, "slow");
-    let backup_bands = draw_bands(time_axis, &bands.backup, "muted");
+    let outage_bands = draw_bands(time_axis, &bands.outages, "outage");
+    let degraded_bands = draw_bands(time_axis, &bands.degraded, "poor-period");
+    let backup_bands = draw_bands(time_axis, &bands.backup, "backup-line");
 
     let mut legend = Html::default();
     for (class, text, is_shown) in [
-        ("a0", "median", true),
-        ("a0 h", "middle half", true),
-        ("a0 j", "fastest to slowest", true),
-        ("gw", "to the router (LAN)", !router.is_empty()),
-        ("ls", "packet loss", true),
-        ("unreachable", "unconfirmed loss", !unconfirmed_loss.is_empty()),
-        ("down", "outage", !outage_bands.is_empty()),
-        ("slow", POOR, !degraded_bands.is_empty()),
-        ("muted", "backup line", !backup_bands.is_empty()),
+        ("series-0 median", "median", true),
+        ("series-0 quartiles", "middle half", true),
+        ("series-0 extremes", "fastest to slowest", true),
+        ("router", "to the router (LAN)", !router.is_empty()),
+        ("loss", "packet loss", true),
+        ("unconfirmed-loss", "unconfirmed loss", !unconfirmed_loss.is_empty()),
+        ("outage", "outage", !outage_bands.is_empty()),
+        ("poor-period", POOR, !degraded_bands.is_empty()),
+        ("backup-line", "backup line", !backup_bands.is_empty()),
     ] {
         if is_shown {
             legend += html!("<li><i class=\"{}\"></i>{}</li>", class, text);
@@ -112,7 +112,7 @@ pub fn render(
         loss_scale = loss_scale,
         labels = labels,
     );
-    chart + html!("<ul class=\"key\">{}</ul>", legend)
+    chart + html!("<ul class=\"colour-key\">{}</ul>", legend)
 }
 
 fn draw_bands(time_axis: &TimeAxis, periods: &[Span], class: &str) -> Html {

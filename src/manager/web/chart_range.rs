@@ -19,7 +19,7 @@ pub fn default_range(age: Duration, has_recent_problem: bool) -> ChartRange {
 pub fn add_chart(page: &mut Page, title: &str, chart: Html, range: ChartRange, age: Duration) {
     let links = range_links(range, age);
     let caption = html!("<h2>{}</h2><nav aria-label=\"Range\">{}</nav>", title, links);
-    page.add_live_element("c", "card", "figure", &[("figcaption", caption), ("div", chart)]);
+    page.add_live_element("chart", "card", "figure", &[("figcaption", caption), ("div", chart)]);
 }
 
 /// Formats the links that switch a chart's time range, from the shortest range up to the first one

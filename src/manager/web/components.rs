@@ -33,12 +33,17 @@ pub const TEXT_LEN_MAX: usize = 160;
 /// Maximum number of targets that are named beside the buttons that silence a site.
 const LAN_TARGETS_MAX: usize = 20;
 
-/// Formats a list with the given CSS class, or the message `if_empty` if there are no items.
-pub fn list_or_message(css_class: &str, items: Html, if_empty: &str) -> Html {
+/// Formats text that narrow screens leave out.
+pub fn optional(text: impl ToHtml) -> Html {
+    element("span class=\"optional\"", text)
+}
+
+/// Formats a list of events, or the message `if_empty` if there are no items.
+pub fn list_or_message(items: Html, if_empty: &str) -> Html {
     if items.is_empty() {
         return element("p", if_empty);
     }
-    html!("<ul class=\"{}\">{}</ul>", css_class, items)
+    element("ul class=\"events\"", items)
 }
 
 /// Formats an HTML list item that shows what an entry is about (`subject`), its time and a short
@@ -282,7 +287,7 @@ impl<'v> Table<'v> {
     pub fn describe_scale(&self, usual: Html) -> Html {
         let Scale::Recent(length) = self.scale else { return usual };
         let total = format_elapsed(length * self.scale.size().1 as u32);
-        html!("<i>last {}, </i>{} per bar", total, format_elapsed(length))
+        html!("{}{} per bar", optional(format!("last {total}, ")), format_elapsed(length))
     }
 
     /// Returns the headings of the two uptime columns. The first is empty while the history is short.
@@ -293,7 +298,7 @@ impl<'v> Table<'v> {
             // A narrow heading wraps before the number, and not inside the length.
             return [Html::default(), html!("uptime {}", window.replace(' ', "\u{a0}"))];
         }
-        [html!("uptime 24 h"), html!("<em>uptime </em>{}", window)]
+        [html!("uptime 24 h"), html!("<span class=\"narrow-only\">uptime </span>{}", window)]
     }
 
     /// Returns the opening tags of a table, with the header row that screen readers use. Its uptime
@@ -301,8 +306,10 @@ impl<'v> Table<'v> {
     pub fn head(&self) -> Html {
         let [day, month] = self.uptime_headings().map(|heading| heading.without_tags());
         html!(
-            "<table class=\"t\"><thead><tr><th>Name<th>State<th>Latency now, ms<th>p50<th>p95\
-             <th aria-labelledby=\"hd\">{}<th aria-labelledby=\"hm\">{}<th>Latest</thead><tbody>\n",
+            "<table class=\"targets\"><thead class=\"screen-reader\"><tr>\
+             <th>Name<th>State<th>Latency now, ms<th class=\"p50\">p50<th class=\"p95\">p95\
+             <th class=\"day\" aria-labelledby=\"day-heading\">{}\
+             <th aria-labelledby=\"month-heading\">{}<th>Latest</thead><tbody>\n",
             if day.is_empty() { html!("uptime 24 h") } else { day },
             month
         )
@@ -313,13 +320,14 @@ impl<'v> Table<'v> {
     pub fn add_column_headings(&self, page: &mut Page, first: Html, bars: Html) {
         let [day_heading, month_heading] = self.uptime_headings();
         page.html += html!(
-            "<div class=\"bar\">{}<span></span><span class=\"m\">ms now</span><span class=\"m\">p50</span><span class=\"m\">p95</span>",
+            "<div class=\"headings\">{}<span class=\"state\"></span><span class=\"latency\">ms now</span>\
+             <span class=\"p50\">p50</span><span class=\"p95\">p95</span>",
             first
         );
         // These change together with the rows as the history grows.
-        page.add_live_element("hd", "", "span", &[("span", day_heading)]);
-        page.add_live_element("hm", "", "span", &[("span", month_heading)]);
-        page.add_live_element("hb", "", "p", &[("span", bars), ("span", html!("now"))]);
+        page.add_live_element("day-heading", "day", "span", &[("span", day_heading)]);
+        page.add_live_element("month-heading", "month", "span", &[("span", month_heading)]);
+        page.add_live_element("strip-heading", "", "p", &[("span", bars), ("span", html!("now"))]);
         page.html += html!("</div>");
     }
 
@@ -365,19 +373,19 @@ impl<'v> Table<'v> {
     ) {
         let summary = UptimeSummary::new(self.view, status.name, agent);
         let [day, month] = self.uptime_cells(&summary);
-        let current_us = current_latency(status);
+        let latency = current_latency(status).map(|us| Html::text(format_ms(Some(us))));
         let recent = |us: Option<u64>| format_ms(us.filter(|_| status.state != State::Stale));
 
         let cells = [
-            ("th scope=\"row\" class=\"i\"", heading),
-            ("td", state_label(self.view, status)),
-            ("td", current_us.map(|us| Html::text(format_ms(Some(us)))).unwrap_or_default()),
-            ("td", Html::text(recent(status.latest.p50_us))),
-            ("td", Html::text(recent(status.latest.p95_us))),
-            ("td", day),
-            ("td", month),
-            ("td class=\"g\"", self.strip(status, agent, summary.since)),
-            ("td class=\"why\"", detail),
+            ("th scope=\"row\" class=\"marker\"", heading),
+            ("td class=\"state\"", state_label(self.view, status)),
+            ("td class=\"latency\"", latency.unwrap_or_default()),
+            ("td class=\"p50\"", Html::text(recent(status.latest.p50_us))),
+            ("td class=\"p95\"", Html::text(recent(status.latest.p95_us))),
+            ("td class=\"day\"", day),
+            ("td class=\"month\"", month),
+            ("td class=\"strip\"", self.strip(status, agent, summary.since)),
+            ("td class=\"notes\"", detail),
         ];
         page.add_live_element(id, class(status).as_str(), "tr", &cells);
     }

@@ -68,9 +68,9 @@ fn item(view: &View, ended: &Ended<'_>) -> Html {
     let name = change.subject.name();
     let is_site = change.subject.is_site();
     let link = if is_site {
-        site_link(name, "i", leading_site(view.site_title(name.as_str())))
+        site_link(name, "marker", leading_site(view.site_title(name.as_str())))
     } else {
-        target_link(view, name, "i")
+        target_link(view, name, "marker")
     };
     let is_outage =
         matches!(change.subject, Subject::Target(_)) && change.was.condition == Condition::Down;

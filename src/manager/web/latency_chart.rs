@@ -57,11 +57,11 @@ pub fn render(
     let mut paths = Html::default();
     for (index, line) in lines.iter().enumerate() {
         let data = path_data(line, gap_max, |us| latency_axis.y(us));
-        paths += html!("<path class=\"a{}\" d=\"{}\"/>", index % COLOURS, data);
+        paths += html!("<path class=\"series-{}\" d=\"{}\"/>", index % COLOURS, data);
     }
 
     let bands =
-        outages.iter().map(|outage| time_axis.band(outage.from, outage.until, "down", HEIGHT));
+        outages.iter().map(|outage| time_axis.band(outage.from, outage.until, "outage", HEIGHT));
     let bands: Vec<Html> = bands.filter(|band| !band.is_empty()).collect();
     let mut summary = Vec::new();
     for (row, line) in rows.iter().zip(&lines) {

@@ -22,8 +22,30 @@ use crate::net::http::request::Request;
 use crate::net::http::server::Answer;
 use crate::sys::clock;
 
-const STYLE: &str = include_str!("page.css");
-const SCRIPT: &str = include_str!("page.js");
+/// The style of every page. A later file may override an earlier one. Those in `display` are also
+/// part of the report.
+const STYLE: &str = concat!(
+    include_str!("../display/style/colours.css"),
+    include_str!("../display/style/bars.css"),
+    include_str!("../display/style/chart.css"),
+    include_str!("style/theme.css"),
+    include_str!("style/base.css"),
+    include_str!("style/states.css"),
+    include_str!("style/verdict.css"),
+    include_str!("style/targets.css"),
+    include_str!("style/folds.css"),
+    include_str!("style/sites.css"),
+    include_str!("style/sections.css"),
+    include_str!("style/chart.css"),
+);
+/// The script of every page. A file may use what the earlier ones declare.
+const SCRIPT: &str = concat!(
+    include_str!("script/common.js"),
+    include_str!("script/filter.js"),
+    include_str!("script/bars.js"),
+    include_str!("script/silence.js"),
+    include_str!("script/live.js"),
+);
 /// Interval between the live updates sent to the browser. An update is sent even if nothing has
 /// changed, as a keepalive.
 const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
@@ -70,7 +92,7 @@ impl Page {
         self.title = heading.without_tags();
         self.class = Some(class);
         let children = [("h2 aria-live=\"polite\"", heading), beside, ("section", below)];
-        self.add_live_element("v", &format!("v {class}"), "section", &children);
+        self.add_live_element("verdict", &format!("verdict {class}"), "section", &children);
     }
 
     /// Adds an element whose class and children can be updated individually. Each child is given as
@@ -254,7 +276,7 @@ fn changed_cells(sent: &Cells, cells: &Cells) -> Cells {
     let mut changes: Cells = changed.map(|(key, content)| (key.clone(), content.clone())).collect();
     if !sent.is_empty() && !sent.keys().eq(cells.keys()) {
         let prompt = "<a href=\"\">The targets have changed: reload</a>";
-        changes.insert(("new".to_string(), 1), prompt.to_string());
+        changes.insert(("reload-notice".to_string(), 1), prompt.to_string());
     }
     changes
 }
@@ -278,6 +300,6 @@ mod tests {
         let next = page(&[("t-a", "8"), ("t-b", "3")]);
         assert_eq!(changed_cells(&first, &next).json(), r#"[[["t-a",1],"8"]]"#);
         let gone = changed_cells(&next, &page(&[("t-a", "8")])).json();
-        assert!(gone.starts_with(r#"[[["new",1],"<a "#), "{gone}");
+        assert!(gone.starts_with(r#"[[["reload-notice",1],"<a "#), "{gone}");
     }
 }

@@ -57,7 +57,7 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     };
     page.html += silence_buttons(view, heading, &pattern, agent.is_lost);
     let tiles = statistics(view, agent, age).map(|tile| ("li", tile));
-    page.add_live_element("n", "card n", "ul", &tiles);
+    page.add_live_element("tiles", "card tiles", "ul", &tiles);
 
     let has_new_incident = incidents
         .iter()
@@ -82,10 +82,15 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     add_chart(&mut page, "Latency and packet loss", chart, range, view.now.since(first_seen));
 
     let list = incident_list(view, year.as_ref().unwrap_or(&site), &incidents);
-    page.add_live_element("o", "q", "section", &[("h2", heading), ("section", list)]);
+    page.add_live_element("incidents", "section", "section", &[("h2", heading), ("section", list)]);
 
     let facts = definitions([vec![("Agent", agent.name.to_string())], line_facts(agent)].concat());
-    page.add_live_element("d", "q", "section", &[("dl", facts + address_history(view, &site))]);
+    page.add_live_element(
+        "facts",
+        "section",
+        "section",
+        &[("dl", facts + address_history(view, &site))],
+    );
     Ok(page)
 }
 
@@ -157,7 +162,8 @@ fn incident_list(view: &View, site: &SiteReport, incidents: &[SiteIncident<'_>])
     for incident in incidents.iter().rev().take(INCIDENTS_MAX) {
         let is_outage = matches!(incident.kind, IncidentKind::Outage(_));
         let class = if is_outage { StateClass::Down } else { StateClass::Slow };
-        let start = element("a class=\"i\"", time_element(incident.from, view.now, &view.zone));
+        let start =
+            element("a class=\"marker\"", time_element(incident.from, view.now, &view.zone));
         let mut length = format_spaced_length(millis(incident.length));
         if incident.until.is_none() {
             length += ", ongoing";
@@ -172,7 +178,7 @@ fn incident_list(view: &View, site: &SiteReport, incidents: &[SiteIncident<'_>])
         let age = view.now.since(site.since.unwrap_or(view.now));
         format!("None in {}.", format_window(year::DAYS as u64, age))
     };
-    let mut list = list_or_message("inc", items, &if_empty);
+    let mut list = list_or_message(items, &if_empty);
     if incidents.len() > INCIDENTS_MAX {
         list += html!("<p>and {} more</p>", incidents.len() - INCIDENTS_MAX);
     }

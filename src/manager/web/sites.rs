@@ -6,7 +6,7 @@ use std::collections::HashMap;
 
 use super::View;
 use super::components::{
-    TEXT_LEN_MAX, Table, format_uptime, format_window, list_item, site_link, time_element,
+    TEXT_LEN_MAX, Table, format_uptime, format_window, list_item, optional, site_link, time_element,
 };
 use super::outages::RECENT;
 use super::page::Page;
@@ -78,7 +78,7 @@ pub fn add_rows(page: &mut Page, table: &Table<'_>, sites: &[SiteReport]) {
     let (expanded, collapsed) =
         rows.split_at(if rows.len() > expanded + 1 { expanded } else { rows.len() });
 
-    page.html += html!("<section class=\"w\">");
+    page.html += html!("<section class=\"sites\">");
     add_headings(page, table);
     page.html += html!("<div class=\"card\">");
     for row in expanded {
@@ -86,7 +86,7 @@ pub fn add_rows(page: &mut Page, table: &Table<'_>, sites: &[SiteReport]) {
     }
     if !collapsed.is_empty() {
         page.html += html!(
-            "<details><summary><span><small>{}</small></span></summary>",
+            "<details><summary><span class=\"fold-title\"><small>{}</small></span></summary>",
             pluralize(collapsed.len(), "more site")
         );
         for row in collapsed {
@@ -94,13 +94,20 @@ pub fn add_rows(page: &mut Page, table: &Table<'_>, sites: &[SiteReport]) {
         }
         page.html += html!("</details>");
     }
-    page.add_live_element("wn", "", "div", &[("p class=\"r\"", unmeasured_note(view))]);
+    page.add_live_element(
+        "unmeasured",
+        "",
+        "div",
+        &[("p class=\"card-note\"", unmeasured_note(view))],
+    );
     page.html += html!("</div></section>\n");
 }
 
 fn add_headings(page: &mut Page, table: &Table<'_>) {
     let bars = match table.scale {
-        Scale::Series(unit) => html!("<i>{} {}s, </i>1 {} per bar", unit.size().1, unit, unit),
+        Scale::Series(unit) => {
+            html!("{}1 {} per bar", optional(format!("{} {unit}s, ", unit.size().1)), unit)
+        }
         Scale::Recent(_) => table.describe_scale(Html::default()),
     };
     let uptime =
@@ -109,10 +116,10 @@ fn add_headings(page: &mut Page, table: &Table<'_>) {
         ("h2", html!("Internet")),
         ("span", html!("latency")),
         ("span", html!("loss")),
-        ("span", html!("uptime {}", uptime)),
+        ("span class=\"month\"", html!("uptime {}", uptime)),
         ("p", html!("<span>{}</span><span>now</span>", bars)),
     ];
-    page.add_live_element("wh", "", "div", &cells);
+    page.add_live_element("site-headings", "site-headings", "div", &cells);
 }
 
 fn add_row(page: &mut Page, table: &Table<'_>, row: &SiteRow<'_>) {
@@ -131,7 +138,10 @@ fn add_row(page: &mut Page, table: &Table<'_>, row: &SiteRow<'_>) {
     let now = quality.latency().map(|latency| html!("{} ms", format_ms(Some(latency.p50_us))));
     let usual =
         agent.line.usual_us.map(|us| html!("<small>usually {} ms</small>", format_ms(Some(us))));
-    let loss = quality.loss().short_percent().map(|share| html!("{}<em> loss</em>", share));
+    let loss = quality
+        .loss()
+        .short_percent()
+        .map(|share| html!("{}<span class=\"unit\"> loss</span>", share));
     let uptime = if month.was_never_measured() {
         Html::default()
     } else {
@@ -139,16 +149,16 @@ fn add_row(page: &mut Page, table: &Table<'_>, row: &SiteRow<'_>) {
     };
     let cells = [
         (
-            "div class=\"i\"",
+            "div class=\"marker\"",
             html!("{} {}", site_link(&agent.name, "", leading_site(&agent.title)), state),
         ),
-        ("span", Html::join(now.into_iter().chain(usual), " ")),
+        ("span class=\"round-trip\"", Html::join(now.into_iter().chain(usual), " ")),
         ("span", loss.unwrap_or_default()),
-        ("span", uptime),
-        ("span class=\"g\"", site_strip(history, agent.line.state, table.scale, view.now)),
-        ("p class=\"why\"", describe_trouble(view, row)),
+        ("span class=\"month\"", uptime),
+        ("span class=\"strip\"", site_strip(history, agent.line.state, table.scale, view.now)),
+        ("p class=\"notes\"", describe_trouble(view, row)),
     ];
-    page.add_live_element(&format!("w-{}", agent.name), &format!("z {class}"), "div", &cells);
+    page.add_live_element(&format!("w-{}", agent.name), &format!("site {class}"), "div", &cells);
 }
 
 /// Returns the notes on an agent, except the one that only repeats the state of its site.
@@ -223,19 +233,19 @@ pub fn add_outages(page: &mut Page, view: &View, sites: &[SiteReport]) {
     let mut outages = newest_outages(sites);
     outages.compact_sort_by_key(|(site, outage)| site.end_of(outage).is_some());
     if outages.is_empty() {
-        page.add_live_element("o", "", "section", &[("section", Html::default())]);
+        page.add_live_element("site-outages", "", "section", &[("section", Html::default())]);
         return;
     }
 
     let listed = outages.iter().take(OUTAGES_MAX);
     let items: Html = listed.map(|(site, outage)| outage_item(view, site, outage)).collect();
-    let mut content = element("h2", "Site outages") + element("ul class=\"inc\"", &items);
+    let mut content = element("h2", "Site outages") + element("ul class=\"events\"", &items);
     if outages.len() > OUTAGES_MAX {
         let omitted = outages.len() - OUTAGES_MAX;
         let link = element("a href=\"api/v1/outages?sites=true\"", format!("{omitted} more"));
         content += html!("<p>and {}</p>", link);
     }
-    page.add_live_element("o", "q", "section", &[("section", content)]);
+    page.add_live_element("site-outages", "section", "section", &[("section", content)]);
 }
 
 /// Formats a site outage as an HTML list item with its start, cause and duration. Only an ongoing
@@ -248,7 +258,7 @@ fn outage_item(view: &View, site: &SiteReport, outage: &SiteOutage) -> Html {
         text += ", ongoing";
         class = StateClass::Down;
     }
-    let name = site_link(&site.name, "i", leading_site(&site.title));
+    let name = site_link(&site.name, "marker", leading_site(&site.title));
     list_item(class, name, time_element(outage.from, view.now, &view.zone), text)
 }
 

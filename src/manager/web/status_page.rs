@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::components::{
     TEXT_LEN_MAX, Table, UptimeSummary, format_elapsed, format_elapsed_coarse, format_uptime,
-    format_window, list_or_message, shows_address_below, site_link, target_link,
+    format_window, list_or_message, optional, shows_address_below, site_link, target_link,
 };
 use super::page::Page;
 use super::query::Query;
@@ -100,16 +100,16 @@ pub fn render(view: &View, query: &Query) -> Page {
             page.html += next_steps(operator.fleet.alerts.is_empty());
         }
         let content = failing_receivers(&operator.core.receivers.all());
-        page.add_live_element("a", "q", "section", &[("div", content)]);
+        page.add_live_element("receivers", "section", "section", &[("div", content)]);
         sites::add_outages(&mut page, view, &sites);
     }
 
     let has_site_outages = sites.iter().any(|site| !site.outages.is_empty());
     let outage = if has_site_outages { "other outage" } else { "outage" };
     let if_empty = format!("No {outage} has ended yet.");
-    let events = list_or_message("inc", events::recent(view, &sites), &if_empty);
+    let events = list_or_message(events::recent(view, &sites), &if_empty);
     let children = [("h2", html!("Recent events")), ("section", events)];
-    page.add_live_element("e", "q", "section", &children);
+    page.add_live_element("events", "section", "section", &children);
     page
 }
 
@@ -244,7 +244,7 @@ fn add_verdict(
     let mut links = Html::default();
     for (class, count) in counts {
         let text = format!("{count} {}", class_label(class, targets_in(view, class)));
-        links += filter_link(query, class, &format!("i {class}"), text);
+        links += filter_link(query, class, &format!("marker {class}"), text);
     }
     page.add_verdict(colour, heading, ("nav aria-label=\"Show only\"", links), details);
 }
@@ -271,7 +271,7 @@ fn headline(view: &View, worst: StateClass, count: usize) -> (StateClass, Html) 
             html!("All {} targets {}", total, state)
         }
         _ if worst == StateClass::Up => html!("{} {}", pluralize(count, "target"), state),
-        total => html!("{} <i>of {} targets</i> {}", count, total, state),
+        total => html!("{} {} {}", count, optional(format!("of {total} targets")), state),
     };
     (colour, text)
 }
@@ -280,7 +280,7 @@ fn headline(view: &View, worst: StateClass, count: usize) -> (StateClass, Html) 
 fn filter_link(query: &Query, class: StateClass, css_class: &str, text: impl ToHtml) -> Html {
     let current =
         if query.state == Some(class) { html!(" aria-current=\"true\"") } else { html!("") };
-    let filter = html!("href=\"?state={}\" data-is=\"{}\"", class, class);
+    let filter = html!("href=\"?state={}\" data-state=\"{}\"", class, class);
     html!("<a class=\"{}\" {}{}>{}</a>", css_class, filter, current, text)
 }
 
@@ -352,11 +352,11 @@ fn site_problems(view: &View, headline: Option<&SiteHeadline<'_>>) -> Html {
                 StateClass::Slow
             };
             let link = site_link(&agent.name, "", problem.sentence(agent.place()));
-            out += html!("<p class=\"i {}\">{} {}</p>", class, link, facts);
+            out += html!("<p class=\"marker {}\">{} {}</p>", class, link, facts);
         } else if !facts.is_empty() {
             // On a phone, this follows the number of targets that are up.
             let state = if problem.is_outage() { "down " } else { "" };
-            out += html!("<p class=\"b\">{}{}</p>", state, facts);
+            out += html!("<p class=\"headline-facts\">{}{}</p>", state, facts);
         }
     }
     if sites.len() > SITE_PROBLEMS_MAX {
@@ -443,13 +443,13 @@ fn has_lost_agents(view: &View, target: &ListedTarget) -> bool {
 fn problem_names(view: &View, problems: &[&ListedTarget]) -> Html {
     let mut links = Vec::new();
     for target in problems.iter().take(PROBLEM_NAMES_MAX) {
-        let css_class = format!("i {}", target.class());
+        let css_class = format!("marker {}", target.class());
         links.push(target_link(view, view.display_name(target), &css_class));
     }
     if problems.len() > PROBLEM_NAMES_MAX {
         links.push(html!("and {} more", problems.len() - PROBLEM_NAMES_MAX));
     }
-    html!("<p class=\"names\">{}</p>", Html::join(links, " "))
+    html!("<p class=\"problem-names\">{}</p>", Html::join(links, " "))
 }
 
 /// Formats a table with a row per target and a column per visible location.
@@ -460,8 +460,9 @@ fn matrix_table(view: &View, matrix: &LocationMatrix<'_>) -> Html {
         for location in &matrix.locations {
             let class = if location.is_lost { html!(" class=\"unreachable\"") } else { html!("") };
             head += html!(
-                "<th scope=\"col\"{}><i>from </i>{}</th>",
+                "<th scope=\"col\"{}>{}{}</th>",
                 class,
+                optional("from "),
                 view.site_title(&location.name)
             );
         }
@@ -470,12 +471,12 @@ fn matrix_table(view: &View, matrix: &LocationMatrix<'_>) -> Html {
     let columns: Vec<&str> = matrix.locations.iter().map(|it| view.site_title(&it.name)).collect();
     let rows: Html = matrix.rows.iter().map(|row| matrix_row(view, row, &columns)).collect();
     // A phone shows only the names in a long table.
-    let class = if matrix.rows.len() > PHONE_PROBLEMS_MAX { "s long" } else { "s" };
+    let class = if matrix.rows.len() > PHONE_PROBLEMS_MAX { "matrix long" } else { "matrix" };
     html!("<table class=\"{}\">{}<tbody>{}</tbody></table>", class, head, rows)
 }
 
 fn matrix_row(view: &View, row: &MatrixRow<'_>, columns: &[&str]) -> Html {
-    let name = target_link(view, row.target, "i");
+    let name = target_link(view, row.target, "marker");
     let cells: Html = row.cells.iter().map(|cell| matrix_cell(cell.as_ref())).collect();
     let duration = row.since.map(|since| format_elapsed(view.now.since(since))).unwrap_or_default();
     let fault = match view.site_of(row.target) {
@@ -534,14 +535,15 @@ fn add_filter_bar(page: &mut Page, query: &Query, table: &Table<'_>, match_count
     let shows_all = !query.has_filter() && match_count <= ROWS_MAX;
     let form = html!(
         "<form role=\"search\"{}><input type=\"search\" name=\"q\" value=\"{}\" maxlength=\"100\" aria-label=\"Filter targets\" placeholder=\"Filter by name, address or tag\"></form>",
-        if shows_all { " data-all" } else { "" },
+        if shows_all { " data-lists-all" } else { "" },
         query.search
     );
-    let [hours, days] = [Series::Hours, Series::Days]
-        .map(|unit| query.link(1, unit, html!("<i>{} </i>{}s", unit.size().1, unit)));
+    let [hours, days] = [Series::Hours, Series::Days].map(|unit| {
+        query.link(1, unit, html!("{}{}s", optional(format!("{} ", unit.size().1)), unit))
+    });
 
     let description = describe_filter(query, match_count, table.view.targets.len());
-    page.html += html!("<p id=\"f\" aria-live=\"polite\">{}</p>", description);
+    page.html += html!("<p id=\"filter-status\" aria-live=\"polite\">{}</p>", description);
     table.add_column_headings(page, form, table.describe_scale(html!("{} · {}", hours, days)));
 }
 
@@ -588,7 +590,10 @@ fn add_groups(page: &mut Page, table: &Table<'_>, query: &Query, rows: &[TargetR
         if may_collapse && has_problem && healthy.len() > 1 {
             add_table(page, table, unusual);
             let count = element("small", format!("{} up", healthy.len()));
-            page.html += html!("<details class=\"r\"><summary><span>{}</span></summary>", count);
+            page.html += html!(
+                "<details class=\"healthy\"><summary><span class=\"fold-title\">{}</span></summary>",
+                count
+            );
             add_table(page, table, healthy);
             page.html += html!("</details>");
         } else {
@@ -622,7 +627,11 @@ fn add_table<'r>(
         if let Some(address) = address.take_if(|_| shows_address_below(status)) {
             keywords += &format!(" {address}");
         }
-        let link = html!("<a href=\"target/{}\" data-t=\"{}\">{}</a>", name, keywords, title);
+        let keywords = match keywords.trim() {
+            "" => Html::default(),
+            words => html!(" data-keywords=\"{}\"", words),
+        };
+        let link = html!("<a href=\"target/{}\"{}>{}</a>", name, keywords, title);
         let heading = link + element("small", address.unwrap_or_default());
         let cells = [heading, table.detail_line(status)];
         table.add_row(page, &format!("t-{name}"), cells, status, None);
@@ -673,13 +682,18 @@ fn add_group_heading(page: &mut Page, table: &Table<'_>, query: &Query, group: O
     let others = format_list(&other_names, OTHER_NAMES_MAX);
     let title =
         group.map_or_else(|| "Other targets".to_string(), |group| view.group_heading(group));
-    let heading = html!("<h3>{}</h3>{}<small>{}</small>", title, state, others);
+    let heading = html!("<h3>{}</h3>{}<small class=\"members\">{}</small>", title, state, others);
 
     let names = members.iter().map(|target| view.display_name(target));
     let uptime = UptimeSummary::sum(view, names.clone());
     let [day, month] = table.uptime_cells(&uptime);
     let strip = table.combined_strip(&Vec::from_iter(names), uptime.since);
-    let cells = [("span", heading), ("span", day), ("span", month), ("span class=\"g\"", strip)];
+    let cells = [
+        ("span class=\"fold-title\"", heading),
+        ("span class=\"day\"", day),
+        ("span class=\"month\"", month),
+        ("span class=\"strip\"", strip),
+    ];
     let class = failure.map_or("", StateClass::as_str);
     page.add_live_element(&format!("g-{name}"), class, "summary", &cells);
 }
@@ -732,7 +746,7 @@ fn pagination(query: &Query, page_count: usize) -> Html {
     if page < page_count {
         links += query.link(page + 1, query.by, "Next");
     }
-    html!("<section class=\"q\"><p>Page {} of {} {}</p></section>", page, page_count, links)
+    html!("<section class=\"section\"><p>Page {} of {} {}</p></section>", page, page_count, links)
 }
 
 /// Tells the operator that the fleet file is rejected, if it is, with its first problem.
@@ -740,7 +754,7 @@ fn rejection_notice(view: &View) -> Html {
     let rejection = view.operator.as_ref().and_then(|operator| operator.core.rejection());
     let Some((_, problems)) = rejection else { return Html::default() };
     html!(
-        "<p class=\"i slow\">The fleet file is rejected, so the previous configuration stays active. <small>{}</small></p>",
+        "<p class=\"marker slow\">The fleet file is rejected, so the previous configuration stays active. <small>{}</small></p>",
         problems.lines().next().unwrap_or_default()
     )
 }
@@ -754,7 +768,7 @@ pub fn failing_receivers(receivers: &[Receiver]) -> Html {
         let Some(reason) = failure.or(refusal) else { continue };
         let name = &receiver.rule.name;
         let reason = truncate(&reason, TEXT_LEN_MAX);
-        out += html!("<span class=\"i slow\">alert {} <small>{}</small></span>", name, reason);
+        out += html!("<span class=\"marker slow\">alert {} <small>{}</small></span>", name, reason);
     }
     out
 }

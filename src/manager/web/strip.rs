@@ -67,14 +67,14 @@ words! {
     /// tooltip. The variants are in the order in which they are drawn.
     enum BarStyle {
         /// The target was down for at least a tenth of the bar's period.
-        Down = "d",
+        Down = "bar-down",
         /// The bar's whole period is before the start of the recorded history.
-        Empty = "e",
-        Maintenance = "m",
+        Empty = "bar-empty",
+        Maintenance = "bar-maintenance",
         /// Some probes failed during the bar's period.
-        Partial = "p",
-        Up = "u",
-        NoData = "x",
+        Partial = "bar-partial",
+        Up = "bar-up",
+        NoData = "bar-unmeasured",
     }
 }
 
@@ -158,10 +158,12 @@ fn draw(styles: &[BarStyle], scale: Scale) -> Html {
     if let missing @ 1.. = count_of(&[BarStyle::NoData]) {
         label += &format!(", {missing} {NOT_MEASURED}");
     }
-    // The style sheet has the dash pattern of hourly and daily bars.
-    let dashes = if matches!(scale, Scale::Recent(_)) { " stroke-dasharray=\"11 1\"" } else { "" };
-    let paths = paths(styles, WIDTH / scale.size().1, dashes);
-    html!("<svg role=\"img\" aria-label=\"{}\">{}</svg>", label, paths)
+    let class = match scale {
+        Scale::Recent(_) => html!(" class=\"wide-bars\""),
+        Scale::Series(_) => Html::default(),
+    };
+    let paths = paths(styles, WIDTH / scale.size().1);
+    html!("<svg{} role=\"img\" aria-label=\"{}\">{}</svg>", class, label, paths)
 }
 
 /// Makes the newest bars agree with the live state, which the stored history lags behind.
@@ -206,18 +208,19 @@ pub fn run_strip(runs: &[RunResult], is_unobserved: bool) -> Html {
         label += &format!(", {missed} missed");
     }
     html!(
-        "<svg role=\"img\" aria-label=\"{}, {} failed\"><text x=\"{}\" y=\"14\">{}</text>{}</svg>",
+        "<svg class=\"run-bars\" role=\"img\" aria-label=\"{}, {} failed\">\
+         <text x=\"{}\" y=\"14\">{}</text>{}</svg>",
         label,
         count_of(RunResult::Failed),
         WIDTH - RUN_PITCH * (styles.len() + 1),
         label,
-        paths(&styles, RUN_PITCH, " stroke-dasharray=\"4 2\"")
+        paths(&styles, RUN_PITCH)
     )
 }
 
 /// Draws bars `pitch` pixels apart that end at the right edge. Each style is one dashed path, with
-/// a dash for each bar.
-fn paths(styles: &[BarStyle], pitch: usize, dashes: &'static str) -> Html {
+/// a dash for each bar. The style sheet has the dash pattern for each pitch.
+fn paths(styles: &[BarStyle], pitch: usize) -> Html {
     let mut paths = BTreeMap::<BarStyle, String>::new();
     let mut x = WIDTH.saturating_sub(pitch * styles.len());
     for run in styles.chunk_by(|a, b| a == b) {
@@ -227,8 +230,7 @@ fn paths(styles: &[BarStyle], pitch: usize, dashes: &'static str) -> Html {
     }
     let mut content = Html::default();
     for (style, data) in paths {
-        let dashes = Html::literal(dashes);
-        content += html!("<path class=\"{}\"{} d=\"{}\"/>", style, dashes, data);
+        content += html!("<path class=\"{}\" d=\"{}\"/>", style, data);
     }
     content
 }
@@ -250,7 +252,7 @@ mod tests {
         };
         assert_eq!(
             draw(&vec![bar(100, 0, 0, 0); 90]),
-            "<svg role=\"img\" aria-label=\"no days with failures\"><path class=\"u\" d=\"M0 10h360\"/></svg>"
+            "<svg role=\"img\" aria-label=\"no days with failures\"><path class=\"bar-up\" d=\"M0 10h360\"/></svg>"
         );
         // Not known, though probes failed; lost ones without an outage; in maintenance; a short outage.
         let mixed = [
@@ -263,9 +265,9 @@ mod tests {
         assert_eq!(
             draw(&mixed),
             "<svg role=\"img\" aria-label=\"2 days with failures, 1 not measured\">\
-             <path class=\"d\" d=\"M356 10h4\"/><path class=\"m\" d=\"M352 10h4\"/>\
-             <path class=\"p\" d=\"M344 10h4\"/><path class=\"u\" d=\"M348 10h4\"/>\
-             <path class=\"x\" d=\"M340 10h4\"/></svg>"
+             <path class=\"bar-down\" d=\"M356 10h4\"/><path class=\"bar-maintenance\" d=\"M352 10h4\"/>\
+             <path class=\"bar-partial\" d=\"M344 10h4\"/><path class=\"bar-up\" d=\"M348 10h4\"/>\
+             <path class=\"bar-unmeasured\" d=\"M340 10h4\"/></svg>"
         );
     }
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::chart_range::{add_chart, default_range};
 use super::components::{
     TEXT_LEN_MAX, Table, UptimeSummary, describe_cause, format_elapsed, format_elapsed_coarse,
-    format_uptime, format_window, latency_tile, list_item, list_or_message, notes_html, seen_by,
-    silence_buttons, tile, time_element, uptime_tiles,
+    format_uptime, format_window, latency_tile, list_item, list_or_message, notes_html, optional,
+    seen_by, silence_buttons, tile, time_element, uptime_tiles,
 };
 use super::page::Page;
 use super::query::Query;
@@ -57,7 +57,7 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     }
 
     let tiles = statistics(view, &status, age).map(|tile| ("li", tile));
-    page.add_live_element("n", "card n", "ul", &tiles);
+    page.add_live_element("tiles", "card tiles", "ul", &tiles);
 
     if !status.address.kind.is_heartbeat() {
         let is_recent = status.since.is_some_and(|since| view.now.since(since) < HOUR);
@@ -78,15 +78,15 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
         Some(_) => format!("None in {}.", format_window(30, age)),
         None => "None recorded yet.".to_string(),
     };
-    let mut list = list_or_message("inc", items, &if_empty);
+    let mut list = list_or_message(items, &if_empty);
     if outages.len() > OUTAGES_MAX {
         list += html!("<p>and {} more</p>", outages.len() - OUTAGES_MAX);
     }
     let heading = if shows_year { html!("Outages in the last year") } else { html!("Outages") };
-    page.add_live_element("o", "q", "section", &[("h2", heading), ("section", list)]);
+    page.add_live_element("outages", "section", "section", &[("h2", heading), ("section", list)]);
 
     page.html +=
-        html!("<section class=\"q\"><dl>{}</dl></section>", details(view, &status, target));
+        html!("<section class=\"section\"><dl>{}</dl></section>", details(view, &status, target));
     Ok(page)
 }
 
@@ -210,7 +210,7 @@ fn add_agent_table(page: &mut Page, table: &Table<'_>, status: &TargetStatus<'_>
     let bars = if view.runs(status).is_some() {
         html!("a bar for each run")
     } else {
-        table.describe_scale(html!("<i>90 </i>hours"))
+        table.describe_scale(html!("{}hours", optional("90 ")))
     };
     table.add_column_headings(page, html!("<h2>Seen from</h2>"), bars);
     page.html += html!("<div class=\"card\">");
@@ -221,7 +221,7 @@ fn add_agent_table(page: &mut Page, table: &Table<'_>, status: &TargetStatus<'_>
         let detail =
             if status.rows.len() > 1 { notes_html(view, &agent_status) } else { Html::default() };
         let cells = [html!("From {}", view.site_title(row.agent.as_str())), detail];
-        table.add_row(page, &format!("a-{index}"), cells, &agent_status, Some(&row.agent));
+        table.add_row(page, &format!("location-{index}"), cells, &agent_status, Some(&row.agent));
     }
     page.html += html!("</table></div>");
 }
@@ -262,7 +262,7 @@ fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Html 
         notes.extend(seen_by(&Vec::from_iter(sites), status.rows.len()));
     }
 
-    let start = element("a class=\"i\"", time_element(outage.from, view.now, &view.zone));
+    let start = element("a class=\"marker\"", time_element(outage.from, view.now, &view.zone));
     let duration = format_spaced_length(outage.ms);
     list_item(StateClass::Down, start, element("time", duration), notes.join(", "))
 }

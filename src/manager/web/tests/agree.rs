@@ -126,7 +126,7 @@ fn check(core: &Arc<Core>, trends: &Arc<Trends>) {
     let part = percent(shop.uptime.share().hundredths().unwrap());
     let status = look(core, trends, "/");
     let group = between(&status, "id=\"g-shop\"", "</summary>");
-    assert!(group.contains(&format!("<span>{part}%</span>")), "{part}: {group}");
+    assert!(group.contains(&format!("<span class=\"day\">{part}%</span>")), "{part}: {group}");
 }
 
 #[test]

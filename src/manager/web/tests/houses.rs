@@ -159,7 +159,7 @@ fn devices_without_a_group_stand_under_the_name_of_their_site() {
 fn a_cut_at_home_is_red_and_blames_nobody_else() {
     let _time = time::start(1);
     let page = Houses::new("blog").page("/");
-    let (_, banner) = page.split_once("class=\"v down\"").expect(&page);
+    let (_, banner) = page.split_once("class=\"verdict down\"").expect(&page);
     let banner = visible_text(banner.split_once("</section>").unwrap().0);
     assert!(banner.contains("Internet at Home is down") && !banner.contains("mum"), "{banner}");
     let (_, row) = page.split_once("id=\"t-tv\"").unwrap();
@@ -189,9 +189,9 @@ fn the_outage_of_a_silenced_site_is_told_only_through_the_targets_of_other_group
 fn a_site_in_trouble_is_the_headline_even_if_all_targets_are_up() {
     let _time = time::start(1);
     for (connected, unresolved, class, heading) in [
-        (false, 0, "v slow", "No contact with mum"),
-        (true, 1, "v slow", "Names cannot be resolved at mum"),
-        (true, 0, "v up", "All 7 targets are up"),
+        (false, 0, "verdict slow", "No contact with mum"),
+        (true, 1, "verdict slow", "Names cannot be resolved at mum"),
+        (true, 0, "verdict up", "All 7 targets are up"),
     ] {
         let houses = Houses::new("");
         let link = LinkState { connected, unresolved, since: ago(60 * S), ..LinkState::default() };

@@ -118,7 +118,7 @@ fn the_duration_of_a_failed_probe_is_not_shown_as_a_latency() {
             board.replay_record(&"attic".parse().unwrap(), Epoch(1), &record, |at| at, NOW);
             board.settle(NOW, &Muted::never());
         });
-        assert!(page.contains("<td>Up</td>") && !page.contains("3001"), "{page}");
+        assert!(page.contains("<td class=\"state\">Up</td>") && !page.contains("3001"), "{page}");
     }
 }
 
@@ -170,7 +170,7 @@ fn a_target_that_one_place_cannot_reach_counts_as_up_and_says_so() {
         board.settle(NOW, &Muted::never());
     });
     let heading = "<title>All 3 targets are up, but not from every location";
-    for text in [heading, "class=\"v slow\"", " · down from far</b>"] {
+    for text in [heading, "class=\"verdict slow\"", " · down from far</b>"] {
         assert!(page.contains(text), "{text}: {page}");
     }
 }
@@ -182,7 +182,7 @@ fn an_open_group_lists_what_is_not_up_and_folds_the_rest() {
         let failing: Vec<Option<u64>> = (0..count).map(|no| (no == 7).then_some(60)).collect();
         let page = page("/", 10, &failing);
         let (open, folded) = page
-            .split_once("<details class=\"r\"><summary><span><small>29 up</small>")
+            .split_once("<details class=\"healthy\"><summary><span class=\"fold-title\"><small>29 up</small>")
             .unwrap_or((&page, ""));
         // The first one has a mark: its certificate ends soon.
         let listed = if count == few { few } else { 2 };
@@ -221,15 +221,16 @@ fn many_outages_are_listed_by_name_instead_of_in_a_table() {
     let failing: Vec<Option<u64>> =
         (0..10).map(|no| Some(no * 100 + 5).filter(|s| *s > 5)).collect();
     let page = page("/", 10, &failing);
-    assert!(!page.contains("<table class=\"s"), "{page}");
-    let names = page.split("<p class=\"names\">").nth(1).unwrap().split("</p>").next().unwrap();
-    assert_eq!(names.matches("<a class=\"i down\"").count(), 9, "{names}");
+    assert!(!page.contains("<table class=\"matrix"), "{page}");
+    let names =
+        page.split("<p class=\"problem-names\">").nth(1).unwrap().split("</p>").next().unwrap();
+    assert_eq!(names.matches("<a class=\"marker down\"").count(), 9, "{names}");
 }
 
 #[test]
 fn a_chart_ends_with_the_latest_answer_however_long_the_interval_is() {
     let page = page("/target/t0", 300, &[None, None]);
-    let (label, _) = page.split_once("</text></svg>").expect("a chart with a label");
+    let (label, _) = page.split_once("</text>\n</svg>").expect("a chart with a label");
     assert!(label.ends_with(">1.0 ms"), "{label}");
 }
 
@@ -298,7 +299,7 @@ fn the_page_says_which_receiver_nothing_reaches() {
     let failing = Some((NOW, "<gone>".to_string()));
     let well = Receiver::new(rule.clone(), Default::default(), Known::default());
     let gone = Receiver::new(rule, Default::default(), Known { failing, ..Known::default() });
-    let shown = "<span class=\"i slow\">alert chat <small>&lt;gone&gt;</small></span>";
+    let shown = "<span class=\"marker slow\">alert chat <small>&lt;gone&gt;</small></span>";
     assert_eq!(
         [well, gone].map(|receiver| status_page::failing_receivers(&[receiver]).into_string()),
         ["", shown]

@@ -4,20 +4,23 @@
 
 use std::fmt::Write;
 
-use super::super::simulated::ask;
+use super::super::simulated::ask_with_token;
+use super::golden::OPERATOR_TOKEN;
 use super::*;
 use crate::manager::silences::Cause;
 use crate::manager::store::replay::tests::made::{self, ONE_SEGMENT, called, epoch, start};
 use crate::model::config::FleetTarget;
 use crate::model::heartbeat::JobRun;
 use crate::model::line::{LineAddresses, LineEvidence, LineLatency, LineQuality, LineStatus};
-use crate::model::{Failure, FailureKind, Id, PathState};
+use crate::model::{Failure, FailureKind, Id, PathEvidence, PathFault, PathState};
 
 const MINUTE: u64 = 60;
 const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
 /// The interval of all probes, in seconds.
 const STEP: u64 = 10 * MINUTE;
+/// The length of the outage in [`Situation::Cut`], in seconds.
+const CUT_FOR: u64 = 30 * MINUTE;
 const HOME: [&str; 11] = [
     "router", "switch", "nas", "printer", "doorbell", "heating", "photos", "music", "vault", "tv",
     "laptop",
@@ -27,6 +30,10 @@ const HOME: [&str; 11] = [
 enum Situation {
     Well,
     Outage,
+    /// The NAS, or the tills of two shops, have not answered for 40 minutes.
+    DeviceDown,
+    /// The first site has reported for half an hour that its line is down.
+    Cut,
     /// Only the first site sees the outage.
     Partial,
     /// The first site has been disconnected for half of the time.
@@ -58,6 +65,22 @@ fn home() -> String {
           "script":{{"preset":"https","path":"/health?key=hunter2","json":{{"status":"ok"}}}}}},
         {{"name":"backup","address":"heartbeat:1d","grace":"1h","agents":["pi"]}}]}}"#
     )
+}
+
+/// Returns the fleet file of two houses. The agent `local` dials in, so that the test probes nothing.
+fn two_houses() -> String {
+    r#"{"defaults":{"interval":"10m","down_after":1,"up_after":1},"page":{"title":"Family"},
+    "agents":[{"name":"local","dials_in":true},{"name":"mum-pi","dials_in":true}],
+    "groups":[{"name":"home","title":"Home","agents":["local"]},
+              {"name":"mum","title":"Mum","agents":["mum-pi"]}],
+    "targets":[{"name":"router","address":"192.168.1.1:80","agents":["local"]},
+               {"name":"nas","address":"192.168.1.7:445","agents":["local"]},
+               {"name":"printer","address":"192.168.1.12:631","agents":["local"]},
+               {"name":"heating","address":"192.168.178.30:80","group":"mum"},
+               {"name":"television","address":"192.168.178.20:8001","group":"mum","alerts":false},
+               {"name":"mail","address":"mail.example.org:993"},
+               {"name":"wiki","address":"wiki.example.org:443"}]}"#
+        .to_string()
 }
 
 /// Returns the fleet file of a company with 40 sites, and two targets that belong to none.
@@ -102,6 +125,14 @@ fn failure(situation: Situation, target: &str, left: u64) -> Option<Failure> {
         "laptop" | "laptop-01" if situation == Situation::Muted && left < 2 * HOUR => {
             (FailureKind::Timeout, "timed out after 3s")
         }
+        "nas" | "till-07" | "till-23"
+            if situation == Situation::DeviceDown && left <= 40 * MINUTE =>
+        {
+            (FailureKind::Timeout, "timed out after 3s")
+        }
+        "television" if (8 * HOUR..15 * HOUR).contains(&(left % DAY)) => {
+            (FailureKind::Timeout, "timed out after 3s")
+        }
         "backup" if has_backup_failed => (FailureKind::Mismatch, "the job reported exit code 2"),
         "backup" if backup_age - left >= DAY + HOUR => {
             (FailureKind::Timeout, "no heartbeat within the period of 1d and the grace of 1h")
@@ -111,14 +142,33 @@ fn failure(situation: Situation, target: &str, left: u64) -> Option<Failure> {
     Some(Failure { why, text: text.to_string() })
 }
 
+/// Returns a latency that is typical of a LAN or of the internet, and differs between targets and
+/// between probes.
+fn latency_us(target: &FleetTarget, left: u64) -> u64 {
+    let name_sum: u64 = target.name.as_str().bytes().map(u64::from).sum();
+    let usual_us =
+        if is_public(target) { 16_000 + name_sum % 13 * 1_000 } else { 500 + name_sum % 11 * 350 };
+    let jitter_percent = (left / STEP + name_sum).pow(2) % 23;
+    usual_us + usual_us * jitter_percent / 100
+}
+
+fn is_public(target: &FleetTarget) -> bool {
+    target.address.to_string().contains(".example.org")
+}
+
 /// Returns the records that an agent writes about `target`, `left` seconds ago.
 fn records(situation: Situation, target: &FleetTarget, left: u64) -> Vec<Body> {
     let name = target.name.as_str();
     let mut bodies = vec![result(name, ago(left * S), true)];
     if let Body::Result(sample) = &mut bodies[0] {
-        sample.us = 300 * name.len() as u64 + left % 700;
+        sample.us = latency_us(target, left);
         sample.failure = failure(situation, name, left);
         sample.network = sample.failure.is_some().then_some(true);
+        if situation == Situation::Cut && left <= CUT_FOR && is_public(target) {
+            let text = "no network: timed out after 3s".to_string();
+            sample.failure = Some(Failure { why: FailureKind::Local, text });
+            sample.network = Some(false);
+        }
     }
     if name == "backup" {
         let (age, has_failed) = last_backup(situation, left);
@@ -133,12 +183,15 @@ fn records(situation: Situation, target: &FleetTarget, left: u64) -> Vec<Body> {
     bodies
 }
 
-fn line_quality(is_degraded: bool) -> LineQuality {
+fn line_quality(site: u64, is_degraded: bool) -> LineQuality {
     LineQuality {
         ms: STEP * S,
         sent: 200,
         lost: if is_degraded { 24 } else { 0 },
-        latency: Some(LineLatency { p50_us: 14_000, ..LineLatency::default() }),
+        latency: Some(LineLatency {
+            p50_us: 14_000 + (site - 1) * 9_000 % 20_000,
+            ..LineLatency::default()
+        }),
         degraded: is_degraded.then(|| ago(40 * MINUTE * S)),
         ..LineQuality::default()
     }
@@ -190,10 +243,16 @@ impl Scene {
                 let is_first = left == hours * HOUR;
                 let is_degraded =
                     situation == Situation::Degraded && *id == 1 && left < 40 * MINUTE;
-                let quality = line_quality(is_degraded);
+                let quality = line_quality(*id, is_degraded);
+                let is_cut = situation == Situation::Cut && *id == 1 && left <= CUT_FOR;
+                let cut = PathFault { since: ago(CUT_FOR * S), evidence: PathEvidence::Networks };
+                let path = PathState { line: is_cut.then_some(cut), ..PathState::default() };
                 let mut bodies = Vec::new();
                 if is_first {
                     bodies.extend([start(), line(LineEvidence::Addresses(addresses))]);
+                }
+                if is_cut {
+                    bodies.push(Body::Path { boot: String::new(), up_ms: 0, path });
                 }
                 for target in fleet.probed_by(agent) {
                     bodies.extend(is_first.then(|| Body::Began {
@@ -202,11 +261,16 @@ impl Scene {
                         interval: Duration::from_secs(STEP),
                         resumed: false,
                     }));
-                    let is_cut_off = situation == Situation::Partial && *id == 1;
-                    let seen = if is_cut_off { Situation::Outage } else { situation };
+                    let seen = match situation {
+                        Situation::Partial if *id == 1 => Situation::Outage,
+                        Situation::Cut if *id != 1 => Situation::Well,
+                        _ => situation,
+                    };
                     bodies.extend(records(seen, target, left));
                 }
-                bodies.push(line(LineEvidence::Quality(quality.into())));
+                if !is_cut {
+                    bodies.push(line(LineEvidence::Quality(quality.into())));
+                }
                 backlog.extend(bodies.into_iter().map(|body| (now, body)));
 
                 let away = match situation {
@@ -227,7 +291,8 @@ impl Scene {
                 let link = LinkState {
                     connected,
                     since: ago(since * S),
-                    path: Some(PathState::default()),
+                    path: Some(path),
+                    offline: Some(if is_cut { cut.since } else { Wall(0) }),
                     line: Some(status),
                     ..LinkState::default()
                 };
@@ -249,14 +314,18 @@ impl Scene {
         }
         made::note(data);
         time::set_mono(clock::mono().after(Duration::from_secs(hours * HOUR)));
-        let web = Arc::new(Web::new(&core, Trends::of(&core), Access::of_test().into()));
+        files::write_password(&data.join("token"), OPERATOR_TOKEN.as_bytes()).unwrap();
+        let access = Access::of_test_with_login(data.join("token"));
+        let web = Arc::new(Web::new(&core, Trends::of(&core), access.into()));
         let label = format!("{}-{situation:?}", fleet.page.title.as_deref().unwrap_or_default());
         Scene { web, label, _data: dir }
     }
 
     /// Returns the markup of a page's content.
     fn page(&self, path: &str) -> String {
-        let page = ask(&self.web, path);
+        let reply = ask_with_token(&self.web, path, Some(OPERATOR_TOKEN));
+        assert_eq!(reply.status, 200, "{path}");
+        let page = String::from_utf8(reply.body).unwrap();
         if let Some(dir) = std::env::var_os("TCPMON_PAGES") {
             let name =
                 format!("{}{}.html", self.label, path.trim_end_matches('/').replace('/', "-"));
@@ -302,7 +371,7 @@ fn a_single_location_is_not_named_beside_a_reason() {
     let _time = time::start(1);
     let scene = Scene::new(home, 72, Situation::Outage);
     let page = scene.page("/");
-    assert_has(&page, &["1 <i>of 14 targets</i> is down", "<td class=\"why\">json: status is"]);
+    assert_has(&page, &["of 14 targets</span> is down", "<td class=\"notes\">json: status is"]);
     assert!(!page.contains("from pi") && !scene.page("/target/wiki").contains("from pi"), "{page}");
 }
 
@@ -312,10 +381,14 @@ fn a_site_that_is_away_is_named_once_and_its_bars_turn_grey() {
     let scene = Scene::new(home, 20, Situation::Away);
     let page = scene.page("/");
     assert_eq!(page.matches("No contact with").count(), 1, "{page}");
-    assert_has(part(&page, "id=\"hb\"", "</p>"), &["48 min per bar"]);
+    assert_has(part(&page, "id=\"strip-heading\"", "</p>"), &["48 min per bar"]);
     let row = part(&page, "id=\"t-nas\"", "</tr>");
-    let (x, width) =
-        part(row, "class=\"x\"", "\"/>").rsplit_once('M').unwrap().1.split_once(" 10h").unwrap();
+    let (x, width) = part(row, "class=\"bar-unmeasured\"", "\"/>")
+        .rsplit_once('M')
+        .unwrap()
+        .1
+        .split_once(" 10h")
+        .unwrap();
     let [x, width] = [x, width].map(|number| number.parse::<u64>().unwrap());
     // Each bar of 12 pixels covers 48 minutes.
     assert_eq!((x + width, (11..=13).contains(&(width / 12))), (360, true), "{row}");
@@ -326,7 +399,10 @@ fn a_site_that_is_away_is_named_once_and_its_bars_turn_grey() {
 fn a_degraded_line_is_the_headline_while_all_targets_are_up() {
     let _time = time::start(1);
     let scene = Scene::new(home, 72, Situation::Degraded);
-    assert_has(&scene.page("/"), &["class=\"v slow\"", "Internet at pi is poor", "packet loss"]);
+    assert_has(
+        &scene.page("/"),
+        &["class=\"verdict slow\"", "Internet at pi is poor", "packet loss"],
+    );
     assert_has(&scene.page("/site/pi"), &["Internet at pi is poor"]);
 }
 
@@ -370,10 +446,10 @@ fn a_company_opens_only_the_groups_with_a_problem() {
     let _time = time::start(1);
     for (situation, headline, open_count) in [
         (Situation::Well, "All 122 targets are up", 0),
-        (Situation::Outage, "1 <i>of 122 targets</i> is down", 0),
+        (Situation::Outage, "of 122 targets</span> is down", 0),
         (Situation::Away, "No contact with shop-01", 1),
         (Situation::Degraded, "Internet at shop-01 is poor", 0),
-        (Situation::MissedBackup, "1 <i>of 122 targets</i> is down", 0),
+        (Situation::MissedBackup, "of 122 targets</span> is down", 0),
         (Situation::Muted, "121 targets are up", 0),
     ] {
         let page = Scene::new(company, 3, situation).page("/");
@@ -391,8 +467,24 @@ fn a_company_opens_only_the_groups_with_a_problem() {
 fn a_screen_reader_gets_the_charts_and_the_uptime_column_in_words() {
     let _time = time::start(1);
     let scene = Scene::new(home, 6, Situation::Well);
-    let chart = |path| part(&scene.page(path), "<svg class=\"c", ">").to_string();
-    assert_has(&chart("/target/wiki"), &["pi 1.2 to 1.8 ms", "1 outage"]);
+    let chart = |path| part(&scene.page(path), "<svg class=\"chart", ">").to_string();
+    assert_has(&chart("/target/wiki"), &["pi 23 to 27 ms", "1 outage"]);
     assert_has(&chart("/site/pi"), &["14 ms", "packet loss 0%"]);
-    assert_has(part(&scene.page("/"), "<thead>", "</thead>"), &[">uptime 6\u{a0}h<th>Latest"]);
+    assert_has(part(&scene.page("/"), "<thead", "</thead>"), &[">uptime 6\u{a0}h<th>Latest"]);
+}
+
+#[test]
+fn the_first_screen_says_what_is_broken() {
+    let _time = time::start(1);
+    for (situation, headline) in [
+        (Situation::Well, "All 7 targets are up"),
+        (Situation::DeviceDown, "1 of 7 targets is down"),
+        (Situation::Cut, "Internet at Home is down"),
+    ] {
+        let page = Scene::new(two_houses, 3, situation).page("/");
+        assert_has(
+            &visible_text(&page).split_whitespace().collect::<Vec<_>>().join(" "),
+            &[headline],
+        );
+    }
 }

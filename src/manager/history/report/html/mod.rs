@@ -21,8 +21,17 @@ use crate::model::Goal;
 use crate::model::stats::Ratio;
 use crate::model::wording::leading_site;
 
-/// The document's only style sheet.
-pub(crate) const STYLE: &str = include_str!("report.css");
+/// The document's style. A later file may override an earlier one. Those in `display` are also part
+/// of the pages.
+pub(crate) const STYLE: &str = concat!(
+    include_str!("../../../display/style/colours.css"),
+    include_str!("../../../display/style/bars.css"),
+    include_str!("../../../display/style/chart.css"),
+    include_str!("style/document.css"),
+    include_str!("style/tables.css"),
+    include_str!("style/provider.css"),
+    include_str!("style/print.css"),
+);
 /// The footnote mark for a figure that was changed by a retroactive maintenance window.
 const LATE_MARK: &str = "†";
 

@@ -90,7 +90,7 @@ fn grid_html(findings: &LineFindings<'_>) -> Html {
     let content =
         intro("Each hour shows its latency in ms, or its packet loss if only that stood out.")
             + table("", &titles, rows)
-            + element("ul class=\"key\"", Html::from_iter(legend));
+            + element("ul class=\"colour-key\"", Html::from_iter(legend));
     element("div class=\"hours\"", section("Hour by hour", content))
 }
 

@@ -150,6 +150,6 @@ impl Report {
             let [public, provider] = [last.public, last.provider].map(address_text);
             rows += html!("<tr><td>{}</td><td>{}</td><td>{}</td></tr>\n", since, public, provider);
         }
-        table("changes", &["Since", "Public address", "Provider's router"], rows)
+        table("address-changes", &["Since", "Public address", "Provider's router"], rows)
     }
 }

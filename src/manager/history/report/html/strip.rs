@@ -27,13 +27,13 @@ const UNOBSERVED_MIN_MS: u64 = 30_000;
 words! {
     /// The appearance of one day's uptime bar, with its CSS class.
     pub enum Bar {
-        Up = "u",
-        Outage = "p",
+        Up = "bar-up",
+        Outage = "bar-partial",
         /// The target was down for at least a tenth of the time.
-        Down = "d",
-        Maintenance = "m",
-        PartlyUnobserved = "o",
-        Unobserved = "x",
+        Down = "bar-down",
+        Maintenance = "bar-maintenance",
+        PartlyUnobserved = "bar-partly-measured",
+        Unobserved = "bar-unmeasured",
     }
 }
 
