@@ -377,6 +377,7 @@ mod tests {
         "mutes",
         "no data",
         "no network",
+        "no reply",
         "not ok",
         "offline",
         "stale",

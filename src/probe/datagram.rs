@@ -50,7 +50,7 @@ pub(super) fn resend_interval(count: u32, deadline: Mono) -> Duration {
 
 /// Returns the failure for a target that has not replied within its timeout.
 pub(super) fn timed_out(target: &Target) -> Failure {
-    let text = format!("no reply within {}", format_duration(target.timeout));
+    let text = format!("no answer within {}", format_duration(target.timeout));
     Failure { why: FailureKind::Timeout, text }
 }
 

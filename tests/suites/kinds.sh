@@ -99,7 +99,7 @@ for variant in iputils busybox inetutils toybox; do
     fi
     serve "$variant" env PATH="$dir/$variant.bin:$PATH"
     for target in four six named; do expect $target up; done
-    expect dead down "no reply within"
+    expect dead down "no answer within"
     expect unrouted down "network is unreachable"
     expect foreign down "the reply came from another address, 10.97.0.2"
     wait_for 40 "20 replies from the lossy host" has_replies lossy 20
@@ -126,7 +126,7 @@ for variant in iputils inetutils; do
     if [ $variant = inetutils ]; then capability=+net_raw; fi
     serve "$variant-redirects" env PATH="$dir/$variant.bin:$PATH" setpriv --bounding-set $capability
     expect detour up
-    expect dead-detour down "no reply within"
+    expect dead-detour down "no answer within"
     wait_for 20 "5 replies after redirects" has_replies detour 5
     loss=$(value detour loss)
     check "$variant: loss after redirects" "$loss" 0 awk "BEGIN { exit !($loss == 0) }"
@@ -169,7 +169,7 @@ expect closed down "nothing listens"
 
 label=frozen
 kill -STOP "$dnsmasq"
-expect a down "no reply within"
+expect a down "no answer within"
 kill -CONT "$dnsmasq"
 expect a up
 stop

@@ -140,7 +140,7 @@ impl ChannelReader {
             // The read timed out, but the peer is not idle: it sent some data recently, even if
             // only part of a line. Keep the connection open.
             Err(_) if clock::mono() < self.stream().last_received.after(idle_timeout) => Ok(false),
-            Err(_) => Err(Error::new("no response")),
+            Err(_) => Err(Error::new("no answer")),
         }
     }
 
