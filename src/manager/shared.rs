@@ -15,7 +15,7 @@ use crate::base::error::{Error, Result};
 use crate::base::time_zone::Zone;
 use crate::base::units::HostPort;
 use crate::manager::board::Board;
-use crate::manager::silences::{SilenceRequest, Silences, SiteGroups, all_up};
+use crate::manager::silences::{SilenceRequest, Silences, all_up};
 use crate::manager::store::agent_state;
 use crate::manager::store::archive::ArchiveStore;
 use crate::manager::store::history::History;
@@ -24,6 +24,7 @@ use crate::model::config::{self, Catalogue, Fleet, KeyRule};
 use crate::model::key::Identity;
 use crate::sys::{boot_time, budget, clock};
 
+use crate::model::maintenance::Pattern;
 use crate::model::{Id, Mono, Name, Wall};
 use crate::net::http::access::Access;
 use crate::net::link::channel::{self, Channel, LocalEndpoint};
@@ -271,17 +272,17 @@ impl Shared {
     /// Fails without changing anything if [`Silences::apply`] fails, if the request is to silence a
     /// target until it recovers but the target is already up, or if the file cannot be written.
     pub fn mute(&self, request: &SilenceRequest, log_suffix: &str) -> Result<String> {
-        self.mute_with(request, log_suffix, None, SiteGroups::WithoutTargets)
+        self.mute_with(request, log_suffix, None, &[])
     }
 
     /// Like [`Self::mute`], but the times in the confirmation are in `zone`, if one is given, and
-    /// `sites` says for which groups a new silence covers the LAN too.
+    /// the silences of the patterns in `whole_sites` cover all devices of their sites.
     pub(crate) fn mute_with(
         &self,
         request: &SilenceRequest,
         log_suffix: &str,
         zone: Option<Zone>,
-        sites: SiteGroups,
+        whole_sites: &[Pattern],
     ) -> Result<String> {
         let _one_at_a_time = self.muting.lock().expect("muting");
         let mut silences = Silences::clone(&self.silences());
@@ -293,7 +294,7 @@ impl Shared {
             SilenceRequest::Silence { targets, .. } => targets.len(),
             SilenceRequest::Unsilence(_) => 0,
         };
-        silences.extend_to_lans(added, sites, &fleet);
+        silences.extend_to_lans(added, whole_sites, &fleet);
         silences.update_lans(&fleet, now, &|target| board.whereabouts(target));
         let covered = silences.update_members(&fleet, now, |subject| board.is_failing(subject));
         if let SilenceRequest::Silence { targets, from: None, until_up: true, .. } = request {

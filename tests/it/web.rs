@@ -200,9 +200,9 @@ fn the_page_shows_current_states_and_live_changes() {
     decided(http);
     let page = get(http, "/");
     page.status(200)
-        .has("<title>1 of 2 targets is down · A &lt;b&gt;</title>")
-        .has("<tr class=\"down\"><th scope=\"row\"><a class=\"marker\" href=\"target/t1\">t1</a></th><td class=\"down\">refused</td>")
-        .has("<td class=\"notes\">refused · ")
+        .has("<title>t1 is down · A &lt;b&gt;</title>")
+        .has(" s · refused</p>")
+        .has("<td class=\"notes\"><span>refused · ")
         .has("<a href=\"target/t0\" data-keywords=\"prod\">t0</a>")
         .has("<h3>shop</h3><small>1 up</small>")
         .has("href=\"site/attic\">attic</a> <b>Not measured")
@@ -378,7 +378,7 @@ fn the_options_decide_who_can_see_the_pages() {
     restrict(&token);
     let args = ["--http-public", "--http-token-file", token.to_str().unwrap()];
     let (mut manager, http) = serve(&site, &args);
-    until("t1 down for all", || get(http, "/").body.contains("The target is down").then_some(()));
+    until("t1 down for all", || get(http, "/").body.contains("<title>t1 is down").then_some(()));
     for path in ["/", "/target/t1", "/stream"] {
         let page = get_with(http, path, &[("Host", "status.example")]);
         for secret in ["attic", "127.", "t0", "connect to"] {

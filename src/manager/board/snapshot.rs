@@ -248,6 +248,19 @@ impl OverallStatus {
 }
 
 impl RowStatus {
+    /// Returns the status that the target would have if only this agent probed it.
+    pub(crate) fn own_status(&self) -> OverallStatus {
+        OverallStatus {
+            state: self.state,
+            since: self.since,
+            flapping: self.flapping,
+            is_excused: self.is_excused,
+            is_partly_down: false,
+            has_other_certificate: false,
+            ..self.overall
+        }
+    }
+
     /// Returns statistics over this agent's recent results for the target.
     pub(crate) fn recent_stats(&self) -> RecentStats {
         recent_stats(&[self])

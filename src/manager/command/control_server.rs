@@ -79,6 +79,10 @@ pub(super) fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String>
         ["status", words @ ..] => {
             status::handle_status(core, &parse_args(&status::PROGRAM, words)?)
         }
+        [status::FITTED_REQUEST, rows, words @ ..] => {
+            let rows = rows.parse().map_err(|_| Error::new("expected a number of lines"))?;
+            status::handle_within(core, &parse_args(&status::PROGRAM, words)?, Some(rows))
+        }
         ["silence", words @ ..] => silence::silence(core, &parse_args(&silence::SILENCE, words)?),
         ["unsilence", words @ ..] => {
             silence::unsilence(core, &parse_args(&silence::UNSILENCE, words)?)

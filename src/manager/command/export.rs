@@ -42,6 +42,7 @@ pub const PROGRAM: Program = Program {
 
 pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let (fleet, selection) = selected_fleet_part(args)?;
+    super::empty_group::warn(args.positionals(), &fleet);
     let (since, until) = period(args, clock::wall(), &command_zone(args, &fleet)?)?;
     let data = existing_data_dir(args)?;
     let mut out = BufWriter::new(io::stdout().lock());

@@ -66,6 +66,9 @@ pub(super) fn command(args: &Args, editor: &FleetEditor<'_>) -> Result<String, E
         settings.push(Setting::new("exclude", "true"));
     }
     let is_removal = when == ["none"] && settings.is_empty();
+    if !is_removal {
+        super::empty_group::warn_before_edit(args.positionals(), &editor.path);
+    }
     let edited = editor.edit(|fleet| {
         if is_removal {
             let removed = fleet.remove_windows(&pattern)?;

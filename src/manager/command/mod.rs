@@ -10,6 +10,7 @@ pub mod audit;
 pub mod control_client;
 mod control_server;
 mod editor;
+mod empty_group;
 pub mod export;
 mod glance;
 mod invite;

@@ -75,6 +75,9 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let request = ReportRequest { unobserved, ..period };
     let report = subject
         .report(&data, &fleet, request, format, |report| fetch_unfinished_minutes(&data, report))?;
+    if report.targets.is_empty() {
+        super::empty_group::warn(args.positionals(), &fleet);
+    }
     if !data.is_dir() {
         let data = data.display();
         let _ =

@@ -112,6 +112,7 @@ fn set_paused(args: &Args, editor: &FleetEditor<'_>, value: &str) -> Result<Stri
     if args.positionals().is_empty() {
         return Err(EarlyExit::Usage("PATTERN is missing".into()));
     }
+    super::empty_group::warn_before_edit(args.positionals(), &editor.path);
     let patterns = args.positionals().iter();
     let selectors: Vec<_> = patterns.map(|word| Selector::new(Section::Target, word)).collect();
     let edited = apply(editor, |_| selectors.clone(), &[Setting::new("paused", value)])?;

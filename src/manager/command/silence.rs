@@ -1,29 +1,31 @@
 //! `tcpmon-manager silence` and `unsilence`. Both are forwarded to the running manager.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::slice::from_ref;
 
 use crate::base::error::{Error, Result};
 use crate::base::json;
-use crate::base::text::table;
+use crate::base::text::{escape, table};
 use crate::base::time_zone::Zone;
 use crate::base::units::parse_utc;
 use crate::manager::command::args::{DATA, JSON};
+use crate::manager::command::site_status::site_name;
 use crate::manager::command::zone::{ZONE, command_zone};
 use crate::manager::runtime::Core;
 use crate::manager::silences::{
-    DURATION_MAX, MutePeriod, SilenceRequest, SiteGroups, Whereabouts, list_patterns,
-    parse_duration, parse_note, resolve_silenced,
+    Cause, DURATION_MAX, MutePeriod, SilenceRequest, list_patterns, parse_duration, parse_note,
+    resolve_silenced, site_pattern,
 };
-use crate::model::Wall;
-use crate::model::config::{Fleet, PATTERNS_MAX};
+use crate::model::config::{Fleet, FleetTarget, PATTERNS_MAX};
 use crate::model::maintenance::{Pattern, any_matches, selects_group};
+use crate::model::{Name, Wall};
 use crate::sys::cli::{Args, Program};
 
 pub const SILENCE: Program = Program {
     name: "tcpmon-manager silence",
     about: "Silences alerts for some targets temporarily. The targets are still probed and shown.",
     usage: &[
-        "tcpmon-manager silence PATTERN... [--from WHEN] [--for DURATION] [--until-up] [--note TEXT] [--json] [--zone ZONE] [--data DIR]",
+        "tcpmon-manager silence PATTERN|SITE... [--from WHEN] [--for DURATION] [--until-up] [--note TEXT] [--json] [--zone ZONE] [--data DIR]",
         "tcpmon-manager silence [--json] [--zone ZONE] [--data DIR]",
     ],
     opts: &[
@@ -38,9 +40,9 @@ pub const SILENCE: Program = Program {
     ],
     more: "A PATTERN is a target's name (* matches any characters), a target's address, \
            group:NAME, which includes the group's agents, or agent:NAME for a site without its \
-           targets. A group that only names a site also covers the targets without a group in \
-           that site's LAN. Quote wildcards in the shell: \"db*\". A \
-           new silence replaces an existing one with the same PATTERN. Without a PATTERN, the \
+           devices. The name of a SITE covers its internet, its agent and its devices, which \
+           status SITE lists; so does a group that only names a site. Quote wildcards in the \
+           shell: \"db*\". A new silence replaces an existing one with the same PATTERN. Without a PATTERN, the \
            command lists what is silenced.",
     free_max: PATTERNS_MAX,
 };
@@ -48,13 +50,13 @@ pub const SILENCE: Program = Program {
 pub const UNSILENCE: Program = Program {
     name: "tcpmon-manager unsilence",
     about: "Lifts silences before they expire.",
-    usage: &["tcpmon-manager unsilence PATTERN...|--all [--json] [--data DIR]"],
+    usage: &["tcpmon-manager unsilence PATTERN|SITE...|--all [--json] [--data DIR]"],
     opts: &[
         "--all  lift every silence",
         "--json  print what is still silenced as a JSON document",
         DATA,
     ],
-    more: "Give the same PATTERN that you gave to silence, or one that matches several of them.\n\
+    more: "Give the same PATTERN or SITE that you gave to silence, or one that matches several of them.\n\
            To end a maintenance window, run maintenance PATTERN none.",
     free_max: PATTERNS_MAX,
 };
@@ -73,7 +75,7 @@ pub fn silence(core: &Core, args: &Args) -> Result<String> {
     }
 
     refuse_bare_duration(args.positionals(), &core.fleet())?;
-    let targets = resolve_silenced(args.positionals(), &core.fleet())?;
+    let Covered { targets, whole_sites } = resolve_covered(args.positionals(), &core.fleet())?;
     let until_up = args.flag("--until-up");
     let duration = if until_up && !args.flag("--for") {
         DURATION_MAX
@@ -85,11 +87,66 @@ pub fn silence(core: &Core, args: &Args) -> Result<String> {
     let from = args.parsed("--from", |text| parse_start(text, now, &zone))?;
     let until = from.unwrap_or(now).after(duration);
 
-    let hint = unmuted_sites_hint(&targets, &core.fleet()) + &unmuted_lan_hint(&targets, core);
+    let hint = unmuted_sites_hint(&targets, &core.fleet())
+        + &unmuted_devices_hint(&targets, &whole_sites, core);
     let request = SilenceRequest::Silence { targets, from, until, until_up, note };
     let before = core.silences().entries(&core.fleet(), now);
-    let confirmation = core.mute_with(&request, "", Some(zone), SiteGroups::WithoutTargets)?;
+    let confirmation = core.mute_with(&request, "", Some(zone), &whole_sites)?;
     Ok(render_change(core, args, &before, confirmation + &hint))
+}
+
+/// What the arguments of `silence` stand for.
+#[derive(Default)]
+struct Covered {
+    targets: Vec<Pattern>,
+    /// Those of the `targets` that were given as the name of a site.
+    whole_sites: Vec<Pattern>,
+}
+
+fn resolve_covered(words: &[String], fleet: &Fleet) -> Result<Covered> {
+    let mut covered = Covered::default();
+    for word in words {
+        match named_site(word, fleet) {
+            Some(agent) => {
+                let pattern = site_pattern(fleet, agent);
+                covered.targets.push(pattern.clone());
+                covered.whole_sites.push(pattern);
+            }
+            None => covered.targets.extend(resolve_silenced(from_ref(word), fleet)?),
+        }
+    }
+    Ok(covered)
+}
+
+/// Returns the patterns that the arguments of `unsilence` stand for. A site may have been silenced
+/// through its group or its agent, so its name stands for whichever of them is in `muted`.
+fn resolve_lifted(words: &[String], fleet: &Fleet, muted: &[MutePeriod]) -> Result<Vec<Pattern>> {
+    let is_silenced = |pattern: &Pattern| {
+        muted.iter().any(|entry| entry.cause == Cause::Silence && entry.targets[0] == *pattern)
+    };
+    let mut patterns = Vec::new();
+    for word in words {
+        // A silence can outlast the target whose name it has.
+        let has_own_silence = word.parse().is_ok_and(|pattern| is_silenced(&pattern));
+        let Some(agent) = named_site(word, fleet).filter(|_| !has_own_silence) else {
+            patterns.extend(resolve_silenced(from_ref(word), fleet)?);
+            continue;
+        };
+        let candidates = [site_pattern(fleet, agent), Pattern::of_site(agent.as_str())];
+        if !candidates.iter().any(is_silenced) {
+            return Err(Error::new(format!("there is no silence of the site {}", escape(word))));
+        }
+        patterns.extend(candidates.into_iter().filter(is_silenced));
+    }
+    Ok(patterns)
+}
+
+/// Returns the agent of the site that `word` names, unless that is the name or address of a target.
+fn named_site<'f>(word: &str, fleet: &'f Fleet) -> Option<&'f Name> {
+    let is_named = |target: &FleetTarget| {
+        target.name.as_str() == word || target.full_address().to_string() == word
+    };
+    fleet.find_site(word).filter(|_| !fleet.targets.iter().any(is_named))
 }
 
 /// Fails if the last of `words` is a duration that lacks its `--for`, rather than a target.
@@ -127,24 +184,30 @@ fn unmuted_sites_hint(patterns: &[Pattern], fleet: &Fleet) -> String {
     format!("\n'*' leaves out the sites and their lines; to include them, add {missing}")
 }
 
-/// Returns the line that names the targets which the page shows under a silenced group, but which are
-/// left out because that group has targets of its own.
-fn unmuted_lan_hint(patterns: &[Pattern], core: &Core) -> String {
+/// Returns a line for each site whose group is silenced without all of its devices. That happens if
+/// the group has targets of its own.
+fn unmuted_devices_hint(patterns: &[Pattern], whole_sites: &[Pattern], core: &Core) -> String {
     let fleet = core.fleet();
-    let mut groups = BTreeSet::from_iter(fleet.targets.iter().filter_map(|it| it.group.as_ref()));
-    groups.retain(|group| selects_group(patterns, group));
-    let board = core.board();
-    let mut missing = Vec::new();
+    let devices = core.board().devices(&fleet);
+    let used_groups = BTreeSet::from_iter(fleet.targets.iter().filter_map(|it| it.group.as_ref()));
+    let mut missing: BTreeMap<&Name, Vec<Pattern>> = BTreeMap::new();
     for target in fleet.targets.iter().filter(|it| !any_matches(patterns, it.name_and_group())) {
-        let Whereabouts::InLanOf(agent) = board.whereabouts(target) else { continue };
-        if fleet.own_group(agent).is_some_and(|group| groups.contains(group)) {
-            missing.push(Pattern::of_target(&target.name));
+        let Some(agent) = devices.site_of(&target.name) else { continue };
+        let Some(group) = fleet.own_group(agent) else { continue };
+        let is_whole_site = whole_sites.contains(&Pattern::of_group(group));
+        if used_groups.contains(group) && selects_group(patterns, group) && !is_whole_site {
+            missing.entry(agent).or_default().push(Pattern::of_target(&target.name));
         }
     }
-    if missing.is_empty() {
-        return String::new();
+    let mut out = String::new();
+    for (agent, targets) in missing {
+        let names = list_patterns(&targets);
+        out += &format!("\nthis leaves out the site's devices that have no group: {names}");
+        if let Some(site) = site_name(&fleet, agent) {
+            out += &format!("; to include them, silence {site} instead");
+        }
     }
-    format!("\nthis leaves out the site's targets that have no group: {}", list_patterns(&missing))
+    out
 }
 
 /// Returns the `confirmation` of a change, or with `--json` what is muted now, as opposed to `before`.
@@ -159,12 +222,12 @@ fn render_change(core: &Core, args: &Args, before: &[MutePeriod], confirmation: 
 
 /// Handles `unsilence` in the running manager.
 pub fn unsilence(core: &Core, args: &Args) -> Result<String> {
+    let before = core.silences().entries(&core.fleet(), core.now());
     let selection = match (args.positionals(), args.flag("--all")) {
         ([], true) => None,
-        (texts @ [_, ..], false) => Some(resolve_silenced(texts, &core.fleet())?),
+        (texts @ [_, ..], false) => Some(resolve_lifted(texts, &core.fleet(), &before)?),
         _ => return Err(Error::new("expected PATTERN or --all")),
     };
-    let before = core.silences().entries(&core.fleet(), core.now());
     let confirmation = core.mute(&SilenceRequest::Unsilence(selection), "")?;
     Ok(render_change(core, args, &before, confirmation))
 }

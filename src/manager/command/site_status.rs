@@ -9,14 +9,18 @@ use crate::base::text::table::fitted_table;
 use crate::base::text::{escape, format_list, wrap};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_incident_length, format_length};
-use crate::manager::board::{AgentStatus, Snapshot, State};
+use crate::manager::board::{AgentStatus, Devices, Snapshot, State};
 use crate::manager::command::alert_status::alert_table;
-use crate::manager::display::line::{describe_quality, is_lan_down, line_facts, line_hints};
+use crate::manager::display::line::{
+    current_quality, describe_quality, is_lan_down, line_facts, line_hints,
+};
 use crate::manager::evaluate::site::LineState;
 use crate::manager::history::report::site_history;
 use crate::manager::history::site_incidents::{address_table, incident_table};
 use crate::manager::runtime::Core;
+use crate::model::Name;
 use crate::model::alert::Subject;
+use crate::model::config::Fleet;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
 use crate::model::wording::{NOT_MEASURED, POOR, Status};
@@ -25,6 +29,8 @@ use crate::model::wording::{NOT_MEASURED, POOR, Status};
 const RECENT: Duration = Duration::from_secs(24 * 3600);
 /// Maximum number of incidents, and of addresses, that are listed.
 const LISTED_MAX: usize = 10;
+/// Maximum number of targets that are named for each state.
+const TARGETS_MAX: usize = 50;
 
 /// Formats the status of the agent called `name`, with tables at most `columns` wide.
 ///
@@ -55,7 +61,9 @@ pub(super) fn site_status(
     incidents.reverse();
     let (listed, omitted) = incidents.split_at(incidents.len().min(LISTED_MAX));
 
-    let mut out = current_state(agent, snapshot, columns);
+    let fleet = core.fleet();
+    let devices = core.board().devices(&fleet);
+    let mut out = current_state(agent, snapshot, &devices, columns);
     let mut subjects = [Subject::Agent, Subject::Line, Subject::Backup, Subject::Coverage]
         .map(|subject| subject(agent.name.clone()))
         .to_vec();
@@ -105,22 +113,52 @@ fn disconnection_table(spans: &[Span], zone: &Zone, columns: usize) -> String {
     fitted_table(["NO CONTACT", "LASTED", "NOTE"], rows, &[], columns)
 }
 
-/// Sums up the targets as the site sees them, as in `till down; 4 up`.
-fn describe_targets(snapshot: &Snapshot, agent: &AgentStatus) -> Option<String> {
-    let mut parts = Vec::new();
-    for state in [State::Down, State::Unreachable, State::Slow, State::Up] {
-        let rows = snapshot.rows.iter().filter(|row| row.agent == agent.name && row.state == state);
-        let names = Vec::from_iter(rows.map(|row| row.target.as_str()));
-        match (state, names.len()) {
-            (_, 0) => {}
-            (State::Up, count) => parts.push(format!("{count} {state}")),
-            _ => parts.push(format!("{} {state}", format_list(&names, LISTED_MAX))),
-        }
-    }
-    (!parts.is_empty()).then(|| parts.join("; "))
+/// Returns a name by which commands accept the site of `agent`, or `None` if targets have them all.
+pub(super) fn site_name<'f>(fleet: &'f Fleet, agent: &'f Name) -> Option<&'f Name> {
+    let mut names = fleet.own_group(agent).into_iter().chain([agent]);
+    names.find(|name| fleet.target(name).is_none() && fleet.find_site(name.as_str()) == Some(agent))
 }
 
-fn current_state(agent: &AgentStatus, snapshot: &Snapshot, columns: usize) -> String {
+/// Lists the devices of a site, and apart from them its other targets, as the site sees them.
+fn describe_targets(
+    snapshot: &Snapshot,
+    devices: &Devices,
+    agent: &Name,
+) -> Vec<(&'static str, String)> {
+    let mut own = Vec::new();
+    let mut others = Vec::new();
+    for target in snapshot.targets() {
+        let row = target.rows.iter().find(|row| row.agent == *agent);
+        let status = row.map_or(target.overall, |row| row.own_status()).status();
+        if devices.site_of(target.name) == Some(agent) {
+            own.push((status, target.name.as_str()));
+        } else if row.is_some() {
+            others.push((status, target.name.as_str()));
+        }
+    }
+    let lists = [("Devices", own), ("Also probes", others)];
+    let lists = lists.into_iter().filter(|(_, targets)| !targets.is_empty());
+    lists.map(|(label, targets)| (label, list_by_status(&targets))).collect()
+}
+
+/// Names targets by their state, as in `till down; printer, router up`.
+fn list_by_status(targets: &[(Status, &str)]) -> String {
+    let mut parts = Vec::new();
+    for status in Status::ALL {
+        let names = Vec::from_iter(targets.iter().filter(|it| it.0 == status).map(|it| it.1));
+        if !names.is_empty() {
+            parts.push(format!("{} {status}", format_list(&names, TARGETS_MAX)));
+        }
+    }
+    parts.join("; ")
+}
+
+fn current_state(
+    agent: &AgentStatus,
+    snapshot: &Snapshot,
+    devices: &Devices,
+    columns: usize,
+) -> String {
     let now = snapshot.now;
     let mut connection = Vec::from_iter(agent.is_connected().then(|| "connected".to_string()));
     connection.extend(agent.notes(now));
@@ -146,8 +184,8 @@ fn current_state(agent: &AgentStatus, snapshot: &Snapshot, columns: usize) -> St
     if agent.title != agent.name.as_str() {
         facts.insert(0, ("Site", agent.title.clone()));
     }
-    facts.extend(describe_targets(snapshot, agent).map(|targets| ("Targets", targets)));
-    facts.extend(describe_quality(&agent.line.quality).map(|quality| ("Quality", quality)));
+    facts.extend(describe_targets(snapshot, devices, &agent.name));
+    facts.extend(describe_quality(&current_quality(agent)).map(|quality| ("Quality", quality)));
     facts.extend(line_facts(agent));
 
     let width = facts.iter().map(|(label, _)| label.len()).max().unwrap_or_default();
@@ -171,7 +209,9 @@ mod tests {
         let mut play = Play::new(&["a", "b"], &["db", "web"], MAJORITY);
         play.rows(10, "a", "x+ x+ x+");
         let snapshot = play.board.snapshot(at(31));
-        let [a, b] = [0, 1].map(|index| describe_targets(&snapshot, &snapshot.agents[index]));
-        assert_eq!((a.as_deref(), b), (Some("db down; 1 up"), None));
+        for (agent, expected) in [("a", "db down; web up"), ("b", "db, web not measured")] {
+            let facts = describe_targets(&snapshot, &Devices::default(), &agent.parse().unwrap());
+            assert_eq!(facts, [("Also probes", expected.to_string())]);
+        }
     }
 }

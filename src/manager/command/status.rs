@@ -17,10 +17,10 @@ use crate::manager::command::alert_status::alert_table;
 use crate::manager::command::args::{self, DATA, JSON};
 use crate::manager::command::site_status::{site_status, unknown_agent};
 use crate::manager::command::zone::{ZONE, command_zone};
-use crate::manager::command::{control_client, tokens};
+use crate::manager::command::{control_client, empty_group, tokens};
 use crate::manager::display::json;
 use crate::manager::display::locations::{strip_connect_prefix, strip_excuse};
-use crate::manager::display::view::{short_tables, tables, targets_table};
+use crate::manager::display::view::{BriefStatus, tables, targets_table};
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::manager::history::past_outages;
 use crate::manager::runtime::Core;
@@ -37,6 +37,9 @@ use crate::sys::{files, terminal};
 
 old_names!(in_manager_command_status);
 
+/// The control request for a status that fits a terminal. Its first argument is the number of
+/// lines, and those of the command follow.
+pub(super) const FITTED_REQUEST: &str = "fitted status";
 /// Maximum number of past outages shown for one target.
 const OUTAGES_MAX: usize = 10;
 /// Maximum number of agents that are named for one address.
@@ -57,8 +60,7 @@ pub const PROGRAM: Program = Program {
     opts: &[
         DATA,
         JSON,
-        "--short  show one line for each site, and details only for what is wrong; this is the \
-         default if the full list doesn't fit the terminal",
+        "--short  show one line for each site, and details only for what is not up",
         "--all  show every target and agent, even if they don't fit the terminal",
         ZONE,
         "--columns N  width of the tables (default: the terminal's width)",
@@ -72,8 +74,8 @@ pub const PROGRAM: Program = Program {
 };
 
 /// Forwards the `status` command to the running manager, adding the terminal's width unless
-/// `--columns` is given. If the full output has too many lines for the terminal, returns the
-/// `--short` output instead.
+/// `--columns` is given. If the full output has too many lines for the terminal, asks for as much
+/// as fits instead.
 pub fn command(args: &Args) -> Result<String, EarlyExit> {
     if args.flag("--all") && args.flag("--short") {
         return Err(EarlyExit::Usage("--all can't be combined with --short".into()));
@@ -90,14 +92,16 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let full = control_client::send_request_or_fail(&data, &request)?;
 
     // Leave one line free for the shell's prompt.
-    let fits = size.is_none_or(|size| full.lines().count() < size.rows);
+    let rows = size.map_or(usize::MAX, |size| size.rows.saturating_sub(1));
+    let fits = full.lines().count() <= rows;
     let has_format_flag = ["--all", "--short", "--json"].into_iter().any(|name| args.flag(name));
     if fits || has_format_flag || !args.positionals().is_empty() {
         return Ok(full);
     }
-    request.insert(1, "--short");
-    // Fall back to the full output if the manager is too old to support `--short`.
-    Ok(control_client::send_request_or_fail(&data, &request).unwrap_or(full))
+    let rows = rows.to_string();
+    let fitted = [&[FITTED_REQUEST, &rows], &request[1..]].concat();
+    // Fall back to the full output if the manager is too old to know the request.
+    Ok(control_client::send_request_or_fail(&data, &fitted).unwrap_or(full))
 }
 
 /// Describes in one line what the manager is monitoring.
@@ -143,6 +147,11 @@ pub fn summary(core: &Core) -> String {
 /// Handles the `status` command in the running manager. With `--check`, it fails if the fleet has
 /// targets but no agents, or nothing that the argument selects.
 pub fn handle_status(core: &Core, args: &Args) -> Result<String> {
+    handle_within(core, args, None)
+}
+
+/// Like [`handle_status`], but shortens the status of the whole fleet to `rows` lines, if given.
+pub(super) fn handle_within(core: &Core, args: &Args, rows: Option<usize>) -> Result<String> {
     if args.flag("--check") {
         if let [selector] = args.positionals() {
             narrow(&mut core.snapshot(core.now()), selector, &core.fleet())?;
@@ -184,10 +193,25 @@ pub fn handle_status(core: &Core, args: &Args) -> Result<String> {
         out += &format!("{hint}\n\n");
     }
     let out = wrap_sentences(&out, columns);
-    if args.flag("--short") {
-        return Ok(out + &short_tables(&snapshot, &core.fleet(), &receivers, &exports, columns));
+    if rows.is_none() && !args.flag("--short") {
+        return Ok(out + &tables(&snapshot, &receivers, &exports, columns));
     }
-    Ok(out + &tables(&snapshot, &receivers, &exports, columns))
+
+    let fleet = core.fleet();
+    let devices = core.board().devices(&fleet);
+    let brief = BriefStatus {
+        snapshot: &snapshot,
+        fleet: &fleet,
+        devices: &devices,
+        receivers: &receivers,
+        exports: &exports,
+        width: columns,
+    };
+    let text = match rows {
+        Some(rows) => brief.fitted(rows.saturating_sub(out.lines().count())),
+        None => brief.short(),
+    };
+    Ok(out + &text)
 }
 
 /// Returns a hint on how to probe from this host, if the fleet has targets but all of its `agents`
@@ -242,7 +266,9 @@ fn selected_status(
     }
 
     narrow(&mut snapshot, selector, &core.fleet())?;
-    Ok(tables(&snapshot, &[], &[], columns))
+    let note = empty_group::notes(&[selector.to_string()], &core.fleet());
+    let separator = if note.is_empty() { "" } else { "\n" };
+    Ok(tables(&snapshot, &[], &[], columns) + separator + &note)
 }
 
 /// Returns the agent that `selector` stands for: `agent:NAME`, or the name of a site unless a target

@@ -22,6 +22,7 @@ const NOTABLE_LOSS: f64 = 0.01;
 /// A router that is far worse than the hosts behind it is only bad at replying.
 const EXPLAINING: RangeInclusive<f64> = 0.5..=2.0;
 
+const USUAL_LATENCY: &str = "Usual latency";
 const LOOKUPS: &str = "Name lookups";
 
 /// What the operator can do about a line that is not measured.
@@ -51,7 +52,7 @@ pub(crate) fn describe_quality(quality: &QualitySummary) -> Option<String> {
 /// to the site's router, and the name server.
 pub(crate) fn local_facts(quality: &QualitySummary) -> Vec<(&'static str, String)> {
     let mut facts = Vec::new();
-    facts.extend(quality.usual_us().map(|us| ("Usual latency", format_latency(us))));
+    facts.extend(quality.usual_us().map(|us| (USUAL_LATENCY, format_latency(us))));
     facts.extend(describe_gateway(quality).map(|text| ("To the router", text)));
     facts.extend(quality.lookup_us().map(|us| (LOOKUPS, format_latency(us))));
     facts
@@ -117,6 +118,16 @@ pub(crate) fn site_state(agent: &AgentStatus) -> &'static str {
 pub(crate) fn current_quality(agent: &AgentStatus) -> QualitySummary {
     let is_working = matches!(agent.line.state, LineState::Up | LineState::Degraded);
     if is_working { agent.line.quality } else { QualitySummary::default() }
+}
+
+/// Returns whether a site's latest measurements are from before an outage that still lasts.
+fn has_outdated_figures(agent: &AgentStatus) -> bool {
+    agent.is_lost || agent.line.state == LineState::Down || agent.line.is_unanswered
+}
+
+/// Describes notable packet loss at a site, unless that was measured before its outage.
+pub(crate) fn current_loss(agent: &AgentStatus) -> Option<String> {
+    agent.describe_loss().filter(|_| !has_outdated_figures(agent))
 }
 
 /// Returns whether something is wrong with a site or its agent now.
@@ -190,6 +201,7 @@ pub(crate) fn line_facts(agent: &AgentStatus) -> Vec<(&'static str, String)> {
     facts.extend(describe_quality(&line.manager_path).map(|text| ("Path to the manager", text)));
     facts.extend(local_facts(&line.manager_path));
     facts.retain(|(label, _)| *label != LOOKUPS || !has_no_name_server(agent));
+    facts.retain(|(label, _)| *label == USUAL_LATENCY || !has_outdated_figures(agent));
     if let Some(family) = line.dead_family {
         facts.push(("IP families", format!("IPv{family} is down, and the other family works")));
     }

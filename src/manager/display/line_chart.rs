@@ -50,11 +50,19 @@ impl Bands {
     }
 }
 
+/// Whether the end of the median is labelled with its value, which reads as the current latency.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum LineEnd {
+    Labelled,
+    Bare,
+}
+
 /// Draws the chart and its legend. `buckets` has the quality in each bucket of `time_axis`.
 pub fn render(
     time_axis: &TimeAxis,
     buckets: &[QualitySummary],
     bands: &Bands,
+    end: LineEnd,
     zone: &Zone,
 ) -> Html {
     let latencies: Vec<Option<LineLatency>> = buckets.iter().map(QualitySummary::latency).collect();
@@ -85,7 +93,7 @@ pub fn render(
     }
 
     let mut labels = time_axis.labels(zone, TIME_LABELS_Y);
-    if let Some(last) = latencies.iter().flatten().next_back() {
+    if let (Some(last), LineEnd::Labelled) = (latencies.iter().flatten().next_back(), end) {
         let text = format!("{} ms", format_ms(Some(last.p50_us)));
         labels += line_label(0, axis.y(last.p50_us) + 4, &text);
     }

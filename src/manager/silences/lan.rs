@@ -1,4 +1,4 @@
-//! Extends the silence of a site's group to the targets without a group in that site's LAN.
+//! Extends the silence of a site to the targets without a group in that site's LAN.
 //!
 //! Whether a silence reaches that far is decided when it is created, so those of earlier releases keep
 //! their meaning. Its list of targets then follows the fleet, as a group's members do.
@@ -12,7 +12,7 @@ use crate::model::{Name, Wall};
 /// The maximum number of targets that a confirmation lists.
 const LISTED_MAX: usize = 100;
 
-/// Where a target is, as far as silences and the status page are concerned.
+/// Where a target without a group is, which decides whether it is a device of a site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Whereabouts<'a> {
     /// The target has no group, and is in the LAN of this agent.
@@ -22,25 +22,24 @@ pub(crate) enum Whereabouts<'a> {
     Unknown,
 }
 
-/// Which groups of a single agent stand for that agent's whole site in a new silence.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum SiteGroups {
-    /// Those that only name the site.
-    WithoutTargets,
-    /// The silence was asked for on the page of the site.
-    All,
+/// Returns the pattern that stands for the whole site of `agent`: its own group, if it has one.
+pub(crate) fn site_pattern(fleet: &Fleet, agent: &Name) -> Pattern {
+    fleet.own_group(agent).map_or_else(|| Pattern::of_site(agent.as_str()), Pattern::of_group)
 }
 
 impl Silences {
-    /// Lets the `count` newest silences reach into the LANs of the sites that their groups stand for.
-    pub(crate) fn extend_to_lans(&mut self, count: usize, which: SiteGroups, fleet: &Fleet) {
+    /// Lets the `count` newest silences reach into the LANs of the sites that they stand for. Those
+    /// are the patterns in `whole_sites`, and the groups that do nothing but name a site.
+    pub(crate) fn extend_to_lans(&mut self, count: usize, whole_sites: &[Pattern], fleet: &Fleet) {
         for silence in self.silences.iter_mut().rev().take(count) {
+            let is_whole_site = whole_sites.contains(&silence.targets[0]);
+            silence.has_agents_lan = is_whole_site && silence.targets[0].site().is_some();
             for group in &fleet.groups {
                 if group.agents.len() != 1 || !selects_group(&silence.targets, &group.name) {
                     continue;
                 }
                 let mut used = fleet.targets.iter().filter_map(|target| target.group.as_ref());
-                if which == SiteGroups::All || used.all(|name| *name != group.name) {
+                if is_whole_site || used.all(|name| *name != group.name) {
                     silence.lan_groups.push(group.name.clone());
                 }
             }
@@ -65,7 +64,8 @@ impl Silences {
         let located = Vec::from_iter(fleet.targets.iter().map(|it| (&it.name, locate(it))));
         for silence in self.silences.iter_mut().filter(|silence| silence.reaches_lan(now)) {
             let groups = fleet.groups.iter().filter(|it| silence.lan_groups.contains(&it.name));
-            let agents = Vec::from_iter(groups.flat_map(|group| &group.agents));
+            let named = silence.targets[0].site();
+            let agents = Vec::from_iter(groups.flat_map(|group| &group.agents).chain(&named));
             let covered = located.iter().filter(|(name, whereabouts)| match whereabouts {
                 Whereabouts::InLanOf(agent) => agents.contains(agent),
                 Whereabouts::Elsewhere => false,
@@ -86,7 +86,7 @@ impl Silences {
 
 impl Silence {
     fn reaches_lan(&self, now: Wall) -> bool {
-        !self.lan_groups.is_empty() && !self.is_over(now)
+        (self.has_agents_lan || !self.lan_groups.is_empty()) && !self.is_over(now)
     }
 
     /// Returns the targets in LANs that are muted. With `--until-up`, those are only the failing ones.

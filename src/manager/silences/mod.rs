@@ -31,7 +31,7 @@ use crate::model::stats::Spans;
 use crate::model::{Name, TargetAddress, Wall};
 use crate::sys::files::StateFile;
 
-pub(crate) use lan::{SiteGroups, Whereabouts};
+pub(crate) use lan::{Whereabouts, site_pattern};
 
 old_names!(in_manager_silences);
 
@@ -83,6 +83,8 @@ struct Silence {
     members: Option<Vec<Member>>,
     /// The groups whose sites' LANs the silence covers too.
     lan_groups: Vec<Name>,
+    /// Whether a silence of `agent:NAME` covers the LAN of that agent too.
+    has_agents_lan: bool,
     /// The targets without a group in those LANs.
     lan_targets: Vec<Pattern>,
 }
@@ -197,7 +199,8 @@ pub struct Silences {
 
 object_fields!(MutePeriod: cause, targets, from, until, until_up, note);
 object_fields!(Silence: period as inline, has_members or false, members,
-    lan_groups or Vec::<Name>::new(), lan_targets or Vec::<Pattern>::new());
+    lan_groups or Vec::<Name>::new(), has_agents_lan or false,
+    lan_targets or Vec::<Pattern>::new());
 object_fields!(Member: name, is_site or false, recovered_at);
 object_fields!(Silences: silences, named_at);
 object_fields!(SavedSilences: others as inline, sites or Vec::new());
@@ -291,7 +294,8 @@ impl Silences {
             }
         }
         for silence in &self.silences {
-            let is_whole = silence.members.is_none() || silence.targets[0].site().is_some();
+            let is_bare_site = silence.targets[0].site().is_some() && !silence.has_agents_lan;
+            let is_whole = silence.members.is_none() || is_bare_site;
             if silence.is_active(at) && is_whole {
                 active.push((Cause::Silence, &silence.targets[..]));
                 if !silence.lan_targets.is_empty() {
@@ -395,6 +399,7 @@ impl Silences {
                 has_members,
                 members: None,
                 lan_groups: Vec::new(),
+                has_agents_lan: false,
                 lan_targets: Vec::new(),
             });
         }
@@ -652,7 +657,7 @@ pub fn resolve_patterns(texts: &[String], fleet: &Fleet) -> Result<Vec<Pattern>>
     Ok(patterns)
 }
 
-/// Like [`resolve_patterns`], for a silence, which can also be of one site: `agent:NAME`.
+/// Like [`resolve_patterns`], for a silence, which can also be of one agent: `agent:NAME`.
 pub(crate) fn resolve_silenced(texts: &[String], fleet: &Fleet) -> Result<Vec<Pattern>> {
     let mut patterns = Vec::new();
     for text in texts {

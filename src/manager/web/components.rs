@@ -8,7 +8,7 @@ use super::View;
 use super::page::Page;
 use super::strip::{Scale, run_strip, time_strip};
 use crate::base::html::{Html, ToHtml, element, html};
-use crate::base::text::{format_list, truncate};
+use crate::base::text::truncate;
 use crate::base::time_zone::Zone;
 use crate::manager::board::{State, TargetStatus};
 use crate::manager::display::chart_axes::format_ms;
@@ -21,7 +21,6 @@ use crate::manager::history::uptime::Uptime;
 use crate::manager::history::window::Outage;
 use crate::manager::silences::Cause;
 use crate::manager::wording::{describe_observers, describe_slow_criteria};
-use crate::model::maintenance::Pattern;
 use crate::model::stats::charts::Series;
 use crate::model::stats::percent;
 use crate::model::wording::{RunResult, Status};
@@ -30,8 +29,6 @@ use crate::model::{Name, Wall};
 /// Maximum number of bytes to display of text from other hosts, such as an error message or a
 /// certificate's issuer.
 pub const TEXT_LEN_MAX: usize = 160;
-/// Maximum number of targets that are named beside the buttons that silence a site.
-const LAN_TARGETS_MAX: usize = 20;
 
 /// Formats text that narrow screens leave out.
 pub fn optional(text: impl ToHtml) -> Html {
@@ -52,13 +49,21 @@ pub fn list_item(class: StateClass, subject: Html, time: Html, text: impl ToHtml
     html!("<li class=\"{}\">{}{}<span>{}</span></li>", class, subject, time, text)
 }
 
+/// Formats a link from the status page to the page of a target.
 pub fn target_link(view: &View, target: &Name, css_class: &str) -> Html {
-    html!("<a class=\"{}\" href=\"target/{}\">{}</a>", css_class, target, view.title_of(target))
+    link(css_class, &format!("target/{target}"), view.title_of(target))
 }
 
 /// Formats a link from the status page to the page of an agent's site.
 pub fn site_link(agent: &Name, css_class: &str, text: impl ToHtml) -> Html {
-    html!("<a class=\"{}\" href=\"site/{}\">{}</a>", css_class, agent, text)
+    link(css_class, &format!("site/{agent}"), text)
+}
+
+pub fn link(css_class: &str, path: &str, text: impl ToHtml) -> Html {
+    if css_class.is_empty() {
+        return html!("<a href=\"{}\">{}</a>", path, text);
+    }
+    html!("<a class=\"{}\" href=\"{}\">{}</a>", css_class, path, text)
 }
 
 /// Returns the error with which an outage began, if the audience may see it.
@@ -91,10 +96,11 @@ fn state_label(view: &View, status: &TargetStatus<'_>) -> Html {
     }
 }
 
-/// Returns the notes on a target's failure and certificate, which are for the operator.
-pub fn notes_html(view: &View, status: &TargetStatus<'_>) -> Html {
+/// Returns the notes on a target's failure and certificate, which are for the operator. The error,
+/// if there is one, comes first.
+pub fn own_notes(view: &View, status: &TargetStatus<'_>) -> Vec<String> {
     let (Some(operator), Some(target)) = (&view.operator, view.find(status.name.as_str())) else {
-        return Html::default();
+        return Vec::new();
     };
 
     let mut parts =
@@ -106,11 +112,20 @@ pub fn notes_html(view: &View, status: &TargetStatus<'_>) -> Html {
         }));
     }
     parts.extend(remarks(status, &view.agents, view.now, &view.zone));
-    if status.is_excused {
-        parts.extend(describe_missing_agents(status, &view.agents));
-    }
+    parts
+}
 
-    let notes = Html::text(parts.join(" · "));
+/// Describes the outage of a site that keeps a target from being checked.
+pub fn describe_excuse(view: &View, status: &TargetStatus<'_>) -> Option<String> {
+    if !status.is_excused {
+        return None;
+    }
+    describe_missing_agents(status, &view.agents)
+}
+
+/// Formats a target's [`own_notes`], as a warning if the target is up.
+pub fn notes_html(view: &View, status: &TargetStatus<'_>) -> Html {
+    let notes = Html::text(own_notes(view, status).join(" · "));
     let is_warning = class(status) == StateClass::Up && !notes.is_empty();
     if is_warning { element("b class=\"slow\"", &notes) } else { notes }
 }
@@ -171,7 +186,7 @@ pub fn time_element(at: Wall, now: Wall, zone: &Zone) -> Html {
     let date = time.date();
     let text = if date == zone.local(now).date() {
         time.minute()
-    } else if now.since(at) < WEEKDAY_IS_CLEAR_FOR {
+    } else if now.since(at).max(at.since(now)) < WEEKDAY_IS_CLEAR_FOR {
         format!("{} {}", date.weekday(), time.minute())
     } else {
         format!("{} {}", date.day_and_month(), time.minute())
@@ -266,8 +281,6 @@ pub struct Table<'v> {
     pub scale: Scale,
     /// The age of the oldest data in any row of the table.
     pub age: Duration,
-    /// Whether rows have a link to silence their target.
-    pub has_silences: bool,
 }
 
 impl<'v> Table<'v> {
@@ -275,7 +288,7 @@ impl<'v> Table<'v> {
     /// the combined uptime of all rows, and is only used to find out how far back the history goes.
     pub fn new(view: &'v View, series: Series, total: &UptimeSummary) -> Table<'v> {
         let age = view.now.since(total.since.unwrap_or(view.now));
-        Table { view, scale: Scale::new(age, series), age, has_silences: false }
+        Table { view, scale: Scale::new(age, series), age }
     }
 
     /// Returns whether the recorded history is too short for hourly bars.
@@ -295,8 +308,7 @@ impl<'v> Table<'v> {
         let window = format_window(30, self.age);
         if self.has_short_history() {
             let window = if self.age.is_zero() { "" } else { &window };
-            // A narrow heading wraps before the number, and not inside the length.
-            return [Html::default(), html!("uptime {}", window.replace(' ', "\u{a0}"))];
+            return [Html::default(), html!("uptime {}", window)];
         }
         [html!("uptime 24 h"), html!("<span class=\"narrow-only\">uptime </span>{}", window)]
     }
@@ -327,7 +339,12 @@ impl<'v> Table<'v> {
         // These change together with the rows as the history grows.
         page.add_live_element("day-heading", "day", "span", &[("span", day_heading)]);
         page.add_live_element("month-heading", "month", "span", &[("span", month_heading)]);
-        page.add_live_element("strip-heading", "", "p", &[("span", bars), ("span", html!("now"))]);
+        page.add_live_element(
+            "strip-heading",
+            "",
+            "p",
+            &[("span", bars), ("span class=\"now\"", html!("now"))],
+        );
         page.html += html!("</div>");
     }
 
@@ -374,7 +391,9 @@ impl<'v> Table<'v> {
         let summary = UptimeSummary::new(self.view, status.name, agent);
         let [day, month] = self.uptime_cells(&summary);
         let latency = current_latency(status).map(|us| Html::text(format_ms(Some(us))));
-        let recent = |us: Option<u64>| format_ms(us.filter(|_| status.state != State::Stale));
+        // While the target doesn't respond, its latest successes are from before the outage.
+        let is_responding = status.state.is_responding() == Some(true);
+        let recent = |us: Option<u64>| if is_responding { format_ms(us) } else { String::new() };
 
         let cells = [
             ("th scope=\"row\" class=\"marker\"", heading),
@@ -391,17 +410,15 @@ impl<'v> Table<'v> {
     }
 
     /// Formats the line below a target's row on the status page: the reason for a failure, a
-    /// heartbeat's runs, and a link to silence the target.
+    /// heartbeat's runs, and the address.
     pub fn detail_line(&self, status: &TargetStatus<'_>) -> Html {
         let mut parts = vec![notes_html(self.view, status), describe_runs(self.view, status)];
         if shows_address_below(status) {
             let target = self.view.find(status.name.as_str());
             parts.extend(target.and_then(|target| self.view.address(target)).map(Html::text));
         }
-        if self.has_silences {
-            parts.extend(silence_link(status));
-        }
-        Html::join(parts, " · ")
+        let text = Html::join(parts, " · ");
+        if text.is_empty() { text } else { element("span", text) }
     }
 }
 
@@ -409,44 +426,6 @@ impl<'v> Table<'v> {
 pub fn shows_address_below(status: &TargetStatus<'_>) -> bool {
     matches!(class(status), StateClass::Down | StateClass::Slow)
         && !status.address.kind.is_heartbeat()
-}
-
-/// Formats the buttons that silence `pattern`, or nothing if the audience can't do that.
-pub fn silence_buttons(view: &View, heading: &str, pattern: &Pattern, has_until_up: bool) -> Html {
-    if !view.operator.as_ref().is_some_and(|operator| operator.can_silence) {
-        return Html::default();
-    }
-    let until_up = has_until_up.then(|| element("button data-for=\"up\"", "until up"));
-    let until_up = until_up.unwrap_or_default();
-    let in_lan = view.targets.iter().filter(|target| {
-        view.group(target).is_none()
-            && view.section(target).is_some_and(|it| pattern.matches_group(it))
-    });
-    let titles = Vec::from_iter(in_lan.map(|target| view.title_of(view.display_name(target))));
-    let mut note = Html::default();
-    if !titles.is_empty() {
-        note = html!("<small>In its LAN: {}</small>", format_list(&titles, LAN_TARGETS_MAX));
-    }
-    html!(
-        include_str!("silence.html"),
-        note = note,
-        target = pattern,
-        heading = heading,
-        until_up = until_up
-    )
-}
-
-/// Formats a link that silences a down target, or that lifts an existing silence. Returns `None` if
-/// neither action applies.
-fn silence_link(status: &TargetStatus<'_>) -> Option<Html> {
-    let (duration, label) = match status.muted {
-        Some(Cause::Silence) if !status.has_alerts_off => ("", "Lift the silence"),
-        None if status.state == State::Down => ("up", "Silence until it is up"),
-        _ => return None,
-    };
-    let name = status.name;
-    let data = html!("data-target=\"{}\" data-for=\"{}\"", name, duration);
-    Some(html!("<a href=\"target/{}#s\" {}>{}</a> <small></small>", name, data, label))
 }
 
 #[cfg(test)]
@@ -472,6 +451,7 @@ mod tests {
         for (now, text) in [
             ("2026-12-05T14:59Z", "23:02 JST"),
             ("2026-12-05T15:00Z", "Sat 23:02 JST"),
+            ("2026-11-21T00:00Z", "5 Dec 23:02 JST"),
             ("2026-12-11T00:00Z", "5 Dec 23:02 JST"),
         ] {
             let at = parse_utc("2026-12-05T14:02Z").unwrap();

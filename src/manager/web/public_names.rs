@@ -5,7 +5,7 @@
 //! stable across edits and restarts, so links and badges keep working, and only the manager can
 //! derive it from the address.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
@@ -28,9 +28,6 @@ use crate::model::{Name, Wall};
 pub struct Position {
     /// The index in [`Fleet::targets`].
     pub index: usize,
-    /// The position of the target's group when groups are sorted by name. Ungrouped targets come
-    /// last.
-    pub group_rank: usize,
 }
 
 /// A fleet, together with the display names and display order of its targets.
@@ -176,21 +173,10 @@ impl DisplayNames {
     }
 }
 
-/// Returns the position of each group when groups are sorted by name.
-pub fn group_ranks(fleet: &Fleet) -> HashMap<&Name, usize> {
-    BTreeSet::from_iter(fleet.group_names()).into_iter().zip(0..).collect()
-}
-
 /// Returns the positions of the fleet's targets, sorted by target name.
 fn positions_by_name(fleet: &Fleet) -> Vec<Position> {
     let targets = &fleet.targets;
-    let ranks = group_ranks(fleet);
-
-    let mut positions = Vec::with_capacity(targets.len());
-    for (index, target) in targets.iter().enumerate() {
-        let group_rank = target.group.as_ref().map_or(ranks.len(), |group| ranks[group]);
-        positions.push(Position { index, group_rank });
-    }
+    let mut positions = Vec::from_iter((0..targets.len()).map(|index| Position { index }));
     positions.compact_sort_by_key(|position| &targets[position.index].name);
     positions
 }

@@ -83,9 +83,7 @@ impl Query {
         let mut names = [view.display_name(target)].into_iter().chain(labels);
         names.any(|name| self.matches_text(name.as_str()))
             || self.matches_text(view.title_of(view.display_name(target)))
-            || view
-                .section(target)
-                .is_some_and(|group| self.matches_text(&view.group_heading(group)))
+            || view.section_title(&target.section).is_some_and(|title| self.matches_text(&title))
             || view.address(target).is_some_and(|address| self.matches_text(&address))
     }
 

@@ -4,36 +4,43 @@ use std::time::Duration;
 
 use super::chart_range::{add_chart, default_range};
 use super::components::{
-    format_elapsed_coarse, format_uptime, format_window, latency_tile, list_item, list_or_message,
-    silence_buttons, tile, time_element, uptime_tiles,
+    format_elapsed_coarse, format_uptime, format_window, latency_tile, link, list_item,
+    list_or_message, tile, time_element, uptime_tiles,
 };
 use super::page::Page;
 use super::query::Query;
+use super::silence::{self, Offer};
 use super::sites::further_notes;
 use super::status_page::HOUR;
 use super::time_range::ChartRange;
-use super::{Result, View, not_found};
+use super::view::OperatorView;
+use super::{ListedTarget, Result, View, not_found};
 use crate::base::html::{Html, definitions, element, html};
+use crate::base::sort::CompactSort;
 use crate::base::text::capitalise;
 use crate::base::units::{format_spaced_length, millis};
-use crate::manager::board::AgentStatus;
+use crate::manager::board::{AgentStatus, RowStatus};
 use crate::manager::display::chart_axes::format_ms;
-use crate::manager::display::line::{line_class, line_facts, line_hints};
-use crate::manager::display::line_chart;
-use crate::manager::display::locations::StateClass;
+use crate::manager::display::line::{current_quality, line_class, line_facts, line_hints};
+use crate::manager::display::line_chart::{self, LineEnd};
+use crate::manager::display::locations::{StateClass, class};
 use crate::manager::evaluate::site::LineState;
 use crate::manager::history::site_incidents::{IncidentKind, SiteIncident, address_text};
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::trends::last_days;
 use crate::manager::history::year;
+use crate::manager::silences::site_pattern;
+use crate::model::Name;
 use crate::model::line::LossPlace;
-use crate::model::maintenance::Pattern;
-use crate::model::wording::{NOT_MEASURED, SILENCED, SiteProblem, describe_part};
+use crate::model::maintenance::{Pattern, selects_group};
+use crate::model::wording::{NOT_MEASURED, SILENCED, SiteProblem, Status, describe_part};
 
 /// The number of days that the page covers.
 const DAYS: u32 = 30;
 const INCIDENTS_MAX: usize = 20;
 const ADDRESSES_MAX: usize = 10;
+/// Maximum number of devices, and of other targets, that are named.
+const TARGETS_MAX: usize = 50;
 
 /// Renders the page of the site whose agent is called `name`.
 ///
@@ -50,12 +57,9 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
 
     let mut page = Page::default();
     add_verdict(&mut page, view, agent, incidents.iter().find(|it| it.is_ongoing_loss()));
-    let group = view.operator.as_ref().and_then(|operator| operator.fleet.own_group(&agent.name));
-    let (heading, pattern) = match group {
-        Some(group) => ("Silence this site and its targets", Pattern::of_group(group)),
-        None => ("Silence this site", Pattern::of_site(name)),
-    };
-    page.html += silence_buttons(view, heading, &pattern, agent.is_lost);
+    let operator = view.operator.as_ref().ok_or_else(not_found)?;
+    add_silences(&mut page, view, operator, agent);
+    add_targets(&mut page, view, operator, &agent.name);
     let tiles = statistics(view, agent, age).map(|tile| ("li", tile));
     page.add_live_element("tiles", "card tiles", "ul", &tiles);
 
@@ -77,7 +81,9 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
         incidents.splice(..0, earlier);
         heading = html!("Incidents in the last year");
     }
-    let chart = line_chart::render(&time_axis, &buckets, &bands, &view.zone);
+    let end =
+        if current_quality(agent).latency().is_some() { LineEnd::Labelled } else { LineEnd::Bare };
+    let chart = line_chart::render(&time_axis, &buckets, &bands, end, &view.zone);
     let first_seen = view.site(agent, year::DAYS as u32)?.since.unwrap_or(since);
     add_chart(&mut page, "Latency and packet loss", chart, range, view.now.since(first_seen));
 
@@ -123,6 +129,66 @@ fn add_verdict(page: &mut Page, view: &View, agent: &AgentStatus, loss: Option<&
     page.add_verdict(class, heading, ("p", Html::default()), notes);
 }
 
+fn add_silences(page: &mut Page, view: &View, operator: &OperatorView, agent: &AgentStatus) {
+    let pattern = site_pattern(&operator.fleet, &agent.name);
+    let heading = "Silence this site and its devices";
+    silence::add_buttons(
+        page,
+        view,
+        &Offer { heading, pattern: &pattern, has_until_up: agent.is_lost },
+    );
+
+    let groups = operator.fleet.groups_of(&agent.name);
+    let wider = operator.silences.iter().find(|silence| {
+        silence.from <= view.now
+            && groups.iter().any(|group| selects_group(&silence.targets, group))
+    });
+    let own = [pattern, Pattern::of_site(agent.name.as_str())];
+    silence::add_current(page, view, &own, wider.filter(|_| agent.is_muted));
+}
+
+/// Adds the names of the site's devices, and apart from them the other targets that it probes.
+fn add_targets(page: &mut Page, view: &View, operator: &OperatorView, agent: &Name) {
+    let mut devices = Vec::new();
+    let mut others = Vec::new();
+    for target in &view.targets {
+        let config = operator.config(target);
+        if operator.devices.site_of(&config.name) == Some(agent) {
+            devices.push(target);
+        } else if config.probed_by(agent) {
+            others.push(target);
+        }
+    }
+    let mut lists = Html::default();
+    for (label, targets) in [("Devices", devices), ("Also probes", others)] {
+        if !targets.is_empty() {
+            lists += element("dt", label)
+                + element("dd class=\"names\"", link_targets(view, targets, agent));
+        }
+    }
+    page.add_live_element("targets", "section", "section", &[("dl", lists)]);
+}
+
+/// Formats links to `targets`, worst first, each with the state that `agent` sees unless that is up.
+fn link_targets(view: &View, mut targets: Vec<&ListedTarget>, agent: &Name) -> Html {
+    targets.compact_sort_by_key(|target| !target.overall.needs_attention());
+    let omitted = targets.len().saturating_sub(TARGETS_MAX);
+    targets.truncate(TARGETS_MAX);
+    let mut links = Vec::new();
+    for (target, rows) in targets.iter().zip(view.rows(&targets)) {
+        let row = rows.iter().find(|row| row.agent == *agent);
+        let status = row.map_or(target.overall, RowStatus::own_status);
+        let name = view.display_name(target);
+        let mut text = Html::text(view.title_of(name));
+        if status.status() != Status::Up {
+            text += html!(" <small>{}</small>", status.status());
+        }
+        links.push(link(&format!("marker {}", class(&status)), &format!("../target/{name}"), text));
+    }
+    links.extend((omitted > 0).then(|| html!("and {} more", omitted)));
+    Html::join(links, " ")
+}
+
 fn statistics(view: &View, agent: &AgentStatus, age: Duration) -> [Html; 5] {
     let [day, week, month] = uptime_tiles("Site uptime", age, |title, days| {
         let site = view.site(agent, days).unwrap_or_default();
@@ -142,7 +208,7 @@ fn statistics(view: &View, agent: &AgentStatus, age: Duration) -> [Html; 5] {
         tile(title, format_uptime(&site.uptime), &notes.join(", "))
     });
 
-    let quality = &agent.line.quality;
+    let quality = current_quality(agent);
     let latency = quality.latency();
     let jitter_us = latency.and_then(|latency| latency.jitter_us);
     let jitter = jitter_us.map(|us| format!("{} ms jitter", format_ms(Some(us))));

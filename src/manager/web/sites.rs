@@ -18,7 +18,7 @@ use crate::base::units::{format_spaced_length, millis, pluralize};
 use crate::manager::board::AgentStatus;
 use crate::manager::display::chart_axes::format_ms;
 use crate::manager::display::line::{
-    REMEDY, current_quality, has_problem, line_class, site_rank, site_state,
+    REMEDY, current_loss, current_quality, has_problem, line_class, site_rank, site_state,
 };
 use crate::manager::display::locations::StateClass;
 use crate::manager::evaluate::site::{LineState, SiteOutage};
@@ -117,7 +117,7 @@ fn add_headings(page: &mut Page, table: &Table<'_>) {
         ("span", html!("latency")),
         ("span", html!("loss")),
         ("span class=\"month\"", html!("uptime {}", uptime)),
-        ("p", html!("<span>{}</span><span>now</span>", bars)),
+        ("p", html!("<span>{}</span><span class=\"now\">now</span>", bars)),
     ];
     page.add_live_element("site-headings", "site-headings", "div", &cells);
 }
@@ -183,7 +183,7 @@ fn describe_trouble(view: &View, row: &SiteRow<'_>) -> Html {
         parts.push(Html::text(truncate(&further_notes(agent, view.now).join(", "), TEXT_LEN_MAX)));
     }
     if agent.line.state == LineState::Unknown {
-        parts.extend(agent.describe_loss().map(Html::text));
+        parts.extend(current_loss(agent).map(Html::text));
     }
     for incident in row.incidents.iter().filter(|incident| incident.is_ongoing_loss()) {
         let since = time_element(incident.from, view.now, &view.zone);

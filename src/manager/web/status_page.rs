@@ -1,34 +1,26 @@
 //! The status page: the overall status and current problems, then the sites and the targets by group
 //! (worst first), and recent events.
 
-use std::cmp::Reverse;
-
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::components::{
-    TEXT_LEN_MAX, Table, UptimeSummary, format_elapsed, format_elapsed_coarse, format_uptime,
-    format_window, list_or_message, optional, shows_address_below, site_link, target_link,
+    TEXT_LEN_MAX, Table, UptimeSummary, describe_excuse, format_elapsed, list_or_message, optional,
+    shows_address_below,
 };
 use super::page::Page;
 use super::query::Query;
-use super::{ListedTarget, View, events, sites};
+use super::verdict::{self, ADD_COMMAND, class_label, targets_in};
+use super::view::Section;
+use super::{ListedTarget, View, events, silence, sites};
 use crate::base::hint;
-use crate::base::html::{Html, ToHtml, element, html};
+use crate::base::html::{Html, element, html};
 use crate::base::sort::CompactSort;
 use crate::base::text::{capitalise, format_list, truncate};
-use crate::base::units::pluralize;
 use crate::manager::alerts::receiver::Receiver;
-use crate::manager::board::{AgentStatus, OverallStatus, State, TargetStatus};
-use crate::manager::display::chart_axes::format_ms;
-use crate::manager::display::line::worst_first;
-use crate::manager::display::locations::{
-    self, Cell, LocationMatrix, MatrixRow, StateClass, class,
-};
-use crate::manager::silences::Cause;
-use crate::model::Name;
-use crate::model::config::BUILT_IN;
+use crate::manager::board::{OverallStatus, TargetStatus};
+use crate::manager::display::locations::{StateClass, class};
 use crate::model::stats::charts::Series;
-use crate::model::wording::{SILENCED, Status, predicate};
 
 /// The default number of targets per page. The page size is increased if more targets than this
 /// need attention.
@@ -40,22 +32,13 @@ const ENLARGED_ROWS_MAX: usize = 1_000;
 const EXPANDED_MAX: usize = 30;
 /// A group of more than this many targets is collapsed if they all have the same failure.
 const FAILED_GROUP_EXPANDED_MAX: usize = 12;
-/// Maximum number of sites whose problems the banner describes.
-const SITE_PROBLEMS_MAX: usize = 4;
-/// Maximum number of targets in the status page's table of current problems.
-const PROBLEMS_MAX: usize = 8;
-/// Number of rows of the problem table that fit on a phone's screen.
-const PHONE_PROBLEMS_MAX: usize = 4;
-/// Maximum number of targets that are listed by name instead of the table of current problems.
-const PROBLEM_NAMES_MAX: usize = 100;
-/// Maximum number of columns for agent locations in the table of current problems.
-const LOCATIONS_MAX: usize = 4;
+/// Maximum number of outages that a group's note gives as the cause of its missing results.
+const EXCUSES_MAX: usize = 3;
 /// Maximum number of down targets named in a group's heading.
 const DOWN_NAMES_MAX: usize = 3;
 /// Maximum number of names in a group heading's list of the targets that are not down.
 const OTHER_NAMES_MAX: usize = 12;
 pub const HOUR: Duration = Duration::from_secs(3600);
-const ADD_COMMAND: &str = "add NAME=HOST:PORT";
 
 /// A target on the current page.
 struct TargetRow<'v> {
@@ -66,25 +49,10 @@ struct TargetRow<'v> {
 /// Renders the status page.
 pub fn render(view: &View, query: &Query) -> Page {
     let total = view.total_uptime();
-    let has_silences = view.operator.as_ref().is_some_and(|operator| operator.can_silence);
-    let table = Table { has_silences, ..Table::new(view, query.by, &total) };
+    let table = Table::new(view, query.by, &total);
     let mut page = Page::default();
 
-    let site_headline = site_headline(view);
-    let mut details = rejection_notice(view);
-    if !query.has_filter() {
-        let sites = site_problems(view, site_headline.as_ref());
-        let problems = target_problems(view);
-        let is_calm = sites.is_empty() && problems.is_empty();
-        details += if is_calm {
-            summary(&table, &total)
-        } else if site_headline.is_some() {
-            sites + problems
-        } else {
-            problems + sites
-        };
-    }
-    add_verdict(&mut page, view, query, site_headline, details);
+    verdict::add(&mut page, &table, query, &total);
 
     let sites = sites::recent(view);
     if !view.agents.is_empty() && !query.has_filter() && query.page == 1 {
@@ -134,373 +102,32 @@ pub fn needs_attention(overall: &OverallStatus) -> bool {
     class(overall) != StateClass::Up || overall.cert_due || overall.partial_outage_since.is_some()
 }
 
-/// Sorts targets by group, starting with the groups that have the worst states. Ungrouped targets
-/// come after any groups whose state is equally bad.
-fn sort_by_group<'v>(targets: impl Iterator<Item = &'v ListedTarget>) -> Vec<&'v ListedTarget> {
+/// Sorts targets by section, starting with the sections that have the worst problems.
+fn sort_by_section<'v>(
+    view: &View,
+    targets: impl Iterator<Item = &'v ListedTarget>,
+) -> Vec<&'v ListedTarget> {
     let mut targets: Vec<&ListedTarget> = targets.collect();
-    let group_count = targets.iter().map(|target| target.group_rank() + 1).max();
-    let mut worst = vec![StateClass::Up; group_count.unwrap_or_default()];
+    let mut worst = BTreeMap::new();
     for target in &targets {
-        let group = target.group_rank();
-        worst[group] = worst[group].min(target.class());
+        let class = worst.entry(&target.section).or_insert(StateClass::Up);
+        *class = sorting_class(target).min(*class);
     }
 
-    // The sort is stable, so targets that compare equal stay ordered by name.
     targets.sort_by_cached_key(|target| {
-        let group = target.group_rank();
-        (worst[group], group, target.class())
+        let is_calm = target.overall.muted.is_some() || !needs_attention(&target.overall);
+        let within_section = (sorting_class(target), is_calm, view.display_name(target));
+        (worst[&target.section], &target.section, within_section)
     });
     targets
 }
 
-/// Returns the label to display for `targets`, which are all in the state class `class`.
-///
-/// The `Unreachable` class also covers targets that have no results. If none of `targets` is
-/// actually unreachable, a more specific label is returned, such as "not measured". Likewise,
-/// muted targets are described by their cause if they all have the same.
-fn class_label<'t>(
-    class: StateClass,
-    targets: impl Iterator<Item = &'t ListedTarget>,
-) -> &'static str {
-    if class == StateClass::Muted {
-        let mut labels = Vec::from_iter(targets.map(|target| match target.overall.muted {
-            Some(Cause::Paused) => Status::Paused.as_str(),
-            Some(Cause::Maintenance) => "in maintenance",
-            _ if target.overall.has_alerts_off => class.word(),
-            _ => SILENCED,
-        }));
-        labels.dedup();
-        return if let [only] = labels[..] { only } else { class.word() };
+/// Returns the class by which a target is sorted. Only a problem with alerts changes the order.
+fn sorting_class(target: &ListedTarget) -> StateClass {
+    match target.class() {
+        StateClass::Muted => StateClass::Up,
+        class => class,
     }
-    if class != StateClass::Unreachable {
-        return class.as_str();
-    }
-    let mut status = Status::Waiting;
-    for target in targets {
-        match target.overall.status() {
-            Status::Unreachable => return Status::Unreachable.complement(),
-            Status::Waiting => {}
-            other => status = other,
-        }
-    }
-    status.complement()
-}
-
-fn targets_in(view: &View, class: StateClass) -> impl Iterator<Item = &ListedTarget> {
-    view.targets.iter().filter(move |target| target.class() == class)
-}
-
-/// A problem of one or more sites that is the most important thing on the page.
-struct SiteHeadline<'v> {
-    text: String,
-    colour: StateClass,
-    /// The site, if there is only one.
-    site: Option<&'v Name>,
-}
-
-impl SiteHeadline<'_> {
-    /// Returns the headline about the worst problem of one site, if it has any.
-    fn of(agent: &AgentStatus) -> Option<SiteHeadline<'_>> {
-        let (problem, _) = agent.site_problem()?;
-        let colour = if problem.is_outage() { StateClass::Down } else { StateClass::Slow };
-        Some(SiteHeadline {
-            text: problem.sentence(agent.place()),
-            colour,
-            site: Some(&agent.name),
-        })
-    }
-}
-
-/// Adds the status banner, with `details` below it. The banner shows the number of targets in each
-/// state, worst first, unless there is a `site_headline`.
-fn add_verdict(
-    page: &mut Page,
-    view: &View,
-    query: &Query,
-    site_headline: Option<SiteHeadline<'_>>,
-    details: Html,
-) {
-    let mut counts = StateClass::ALL.map(|class| (class, targets_in(view, class).count())).to_vec();
-    counts.retain(|(_, count)| *count > 0);
-
-    let (colour, heading) = if let Some(SiteHeadline { text, colour, site }) = site_headline {
-        let link = match site {
-            Some(site) => site_link(site, "", text),
-            None => filter_link(query, StateClass::Unreachable, "", text),
-        };
-        (colour, link)
-    } else if counts.is_empty() {
-        (StateClass::Unreachable, html!("No targets yet"))
-    } else {
-        // Muted targets are the headline only if there are no others.
-        let index = counts.iter().position(|(class, _)| *class != StateClass::Muted);
-        let (worst, count) = counts.remove(index.unwrap_or_default());
-        let (colour, text) = headline(view, worst, count);
-        // Make the heading a link that filters by the problem, unless all targets have it.
-        let is_link = worst != StateClass::Up && !counts.is_empty();
-        (colour, if is_link { filter_link(query, worst, "", text) } else { text })
-    };
-
-    let mut links = Html::default();
-    for (class, count) in counts {
-        let text = format!("{count} {}", class_label(class, targets_in(view, class)));
-        links += filter_link(query, class, &format!("marker {class}"), text);
-    }
-    page.add_verdict(colour, heading, ("nav aria-label=\"Show only\"", links), details);
-}
-
-/// Returns the colour and heading of the status banner. `worst` is the most severe state of any
-/// target, and `count` is the number of targets in that state.
-fn headline(view: &View, worst: StateClass, count: usize) -> (StateClass, Html) {
-    let is_partial = targets_in(view, worst).any(|target| target.overall.is_partly_down);
-    let (colour, state) = match worst {
-        StateClass::Up if is_partial => (StateClass::Slow, "up, but not from every location"),
-        StateClass::Slow
-            if targets_in(view, worst).any(|target| target.overall.state != State::Slow) =>
-        {
-            (StateClass::Slow, "slow or unstable")
-        }
-        StateClass::Unreachable => (StateClass::Slow, class_label(worst, targets_in(view, worst))),
-        _ => (worst, class_label(worst, targets_in(view, worst))),
-    };
-
-    let state = predicate(state, count);
-    let text = match view.targets.len() {
-        1 => html!("The target {}", state),
-        total if count == total && worst >= StateClass::Muted => {
-            html!("All {} targets {}", total, state)
-        }
-        _ if worst == StateClass::Up => html!("{} {}", pluralize(count, "target"), state),
-        total => html!("{} {} {}", count, optional(format!("of {total} targets")), state),
-    };
-    (colour, text)
-}
-
-/// Formats a link that shows only the targets in `class`.
-fn filter_link(query: &Query, class: StateClass, css_class: &str, text: impl ToHtml) -> Html {
-    let current =
-        if query.state == Some(class) { html!(" aria-current=\"true\"") } else { html!("") };
-    let filter = html!("href=\"?state={}\" data-state=\"{}\"", class, class);
-    html!("<a class=\"{}\" {}{}>{}</a>", css_class, filter, current, text)
-}
-
-/// Returns the problem of a site that explains why results are missing, or any that it has while no
-/// target has one. An outage of the manager's own site comes before all else, because it hides the rest.
-fn site_headline(view: &View) -> Option<SiteHeadline<'_>> {
-    let operator = view.operator.as_ref()?;
-    if let Some(own) = own_site_if_down(view) {
-        return SiteHeadline::of(own);
-    }
-    let mut down = down_sites(view);
-    match view.targets.iter().map(ListedTarget::class).min()? {
-        StateClass::Down => None,
-        StateClass::Slow => SiteHeadline::of(down.next()?),
-        StateClass::Unreachable => {
-            let affected: Vec<_> = targets_in(view, StateClass::Unreachable)
-                .map(|target| operator.config(target))
-                .collect();
-            let mut lost: Vec<&AgentStatus> =
-                view.agents.iter().filter(|agent| agent.is_lost).collect();
-            lost.retain(|agent| affected.iter().any(|target| target.probed_by(&agent.name)));
-            let site = if let [only] = lost[..] { Some(&only.name) } else { None };
-            let is_outage = lost.iter().any(|agent| agent.outage().is_some());
-            let colour = if is_outage { StateClass::Down } else { StateClass::Slow };
-            match locations::describe_unavailable_agents(lost.into_iter()) {
-                Some(text) => Some(SiteHeadline { text: capitalise(&text), colour, site }),
-                None => SiteHeadline::of(down.next()?),
-            }
-        }
-        StateClass::Muted | StateClass::Up => {
-            let mut agents = worst_first(&view.agents);
-            agents.retain(|agent| !agent.is_muted);
-            agents.into_iter().find_map(SiteHeadline::of)
-        }
-    }
-}
-
-fn down_sites(view: &View) -> impl Iterator<Item = &AgentStatus> {
-    view.agents.iter().filter(|agent| agent.outage().is_some() && !agent.is_muted)
-}
-
-fn own_site_if_down(view: &View) -> Option<&AgentStatus> {
-    down_sites(view).find(|agent| agent.name.as_str() == BUILT_IN)
-}
-
-/// Formats a line for each site that has a problem, worst first. The site in the `headline` is not
-/// named again, nor are those that only an outage of the manager's site hides.
-fn site_problems(view: &View, headline: Option<&SiteHeadline<'_>>) -> Html {
-    let mut sites: Vec<_> = worst_first(&view.agents)
-        .into_iter()
-        .filter(|agent| agent.managers_outage.is_none())
-        .filter_map(|agent| Some((agent.site_problem()?, agent)))
-        .collect();
-    let is_headline = |agent: &AgentStatus| headline.is_some_and(|h| h.site == Some(&agent.name));
-    sites.compact_sort_by_key(|(_, agent)| !is_headline(agent));
-
-    let mut out = Html::default();
-    for &((problem, since), agent) in sites.iter().take(SITE_PROBLEMS_MAX) {
-        let elapsed = since.map(|since| format_elapsed_coarse(view.now.since(since)));
-        let mut facts = Vec::from_iter(elapsed.map(|elapsed| format!("for {elapsed}")));
-        facts.extend(agent.line.describe_symptoms());
-        let facts = facts.join(", with ");
-        if !is_headline(agent) {
-            let class = if problem.is_outage() {
-                StateClass::Down
-            } else if agent.is_lost {
-                StateClass::Unreachable
-            } else {
-                StateClass::Slow
-            };
-            let link = site_link(&agent.name, "", problem.sentence(agent.place()));
-            out += html!("<p class=\"marker {}\">{} {}</p>", class, link, facts);
-        } else if !facts.is_empty() {
-            // On a phone, this follows the number of targets that are up.
-            let state = if problem.is_outage() { "down " } else { "" };
-            out += html!("<p class=\"headline-facts\">{}{}</p>", state, facts);
-        }
-    }
-    if sites.len() > SITE_PROBLEMS_MAX {
-        out += html!("<p>and {}</p>", pluralize(sites.len() - SITE_PROBLEMS_MAX, "more site"));
-    }
-    out
-}
-
-/// Formats the number of locations that are probing, such as ` from 2 of 3 locations`. Empty if
-/// the view has no agents.
-fn from_locations(view: &View) -> String {
-    if view.agents.is_empty() {
-        return String::new();
-    }
-    let is_working = |agent: &&AgentStatus| agent.is_connected() && agent.uplink_down.is_none();
-    let working = view.agents.iter().filter(is_working).count();
-    let locations = pluralize(view.agents.len(), "location");
-    let share = if working < view.agents.len() { format!("{working} of ") } else { String::new() };
-    format!(" from {share}{locations}")
-}
-
-/// Formats the line below the headline while nothing has a problem.
-fn summary(table: &Table<'_>, total: &UptimeSummary) -> Html {
-    let view = table.view;
-    let text = if view.targets.is_empty() {
-        // The complete command names the manager's files, which only the operator may see.
-        let command = match view.operator {
-            Some(_) => hint::manager(ADD_COMMAND),
-            None => format!("tcpmon-manager {ADD_COMMAND}"),
-        };
-        html!("Add a target: <code>{}</code>", command)
-    } else if table.has_short_history() {
-        html!("Watching for {}{}.", format_elapsed_coarse(table.age), from_locations(view))
-    } else if total.required_month.known_ms > 0
-        && total.required_month.down_ms < total.month.down_ms
-    {
-        html!(
-            "{} uptime of the targets that must be on in {}; {} including those that may be off",
-            format_uptime(&total.required_month),
-            format_window(30, table.age),
-            format_uptime(&total.month)
-        )
-    } else {
-        // The operator also sees the uptime of each site.
-        let whose = if view.operator.is_some() { " of the targets" } else { "" };
-        html!("{} uptime{} in {}", format_uptime(&total.month), whose, format_window(30, table.age))
-    };
-    element("p", &text)
-}
-
-/// Formats the targets that have problems of their own, worst and newest first: as a table, or by
-/// name if there are many.
-fn target_problems(view: &View) -> Html {
-    let mut problems: Vec<&ListedTarget> = view.targets.iter().collect();
-    problems.retain(|target| target.overall.needs_attention() && !has_lost_agents(view, target));
-    if own_site_if_down(view).is_some() {
-        // The results of other sites stop some time before their connections time out.
-        problems.retain(|target| !matches!(target.overall.state, State::Stale | State::Unknown));
-    }
-    problems.compact_sort_by_key(|target| (target.class(), Reverse(target.overall.since)));
-    if problems.is_empty() {
-        return Html::default();
-    }
-    if problems.len() > PROBLEMS_MAX {
-        return problem_names(view, &problems);
-    }
-
-    let rows = view.rows(&problems);
-    let statuses: Vec<_> =
-        rows.iter().filter_map(|rows| TargetStatus::from_rows(rows.iter())).collect();
-    matrix_table(view, &LocationMatrix::within(&statuses, &view.agents, LOCATIONS_MAX))
-}
-
-/// Returns whether a target has no results because all of its agents have no contact or no network.
-fn has_lost_agents(view: &View, target: &ListedTarget) -> bool {
-    let Some(operator) = &view.operator else { return false };
-    let mut agents =
-        view.agents.iter().filter(|agent| operator.config(target).probed_by(&agent.name));
-    matches!(target.overall.state, State::Stale | State::Unknown)
-        && !target.overall.is_paused()
-        && agents.all(|agent| agent.is_lost)
-}
-
-fn problem_names(view: &View, problems: &[&ListedTarget]) -> Html {
-    let mut links = Vec::new();
-    for target in problems.iter().take(PROBLEM_NAMES_MAX) {
-        let css_class = format!("marker {}", target.class());
-        links.push(target_link(view, view.display_name(target), &css_class));
-    }
-    if problems.len() > PROBLEM_NAMES_MAX {
-        links.push(html!("and {} more", problems.len() - PROBLEM_NAMES_MAX));
-    }
-    html!("<p class=\"problem-names\">{}</p>", Html::join(links, " "))
-}
-
-/// Formats a table with a row per target and a column per visible location.
-fn matrix_table(view: &View, matrix: &LocationMatrix<'_>) -> Html {
-    let mut head = Html::default();
-    if view.agents.len() > 1 {
-        head += html!("<thead><tr><td></td>");
-        for location in &matrix.locations {
-            let class = if location.is_lost { html!(" class=\"unreachable\"") } else { html!("") };
-            head += html!(
-                "<th scope=\"col\"{}>{}{}</th>",
-                class,
-                optional("from "),
-                view.site_title(&location.name)
-            );
-        }
-        head += html!("<td></td><td></td></tr></thead>");
-    }
-    let columns: Vec<&str> = matrix.locations.iter().map(|it| view.site_title(&it.name)).collect();
-    let rows: Html = matrix.rows.iter().map(|row| matrix_row(view, row, &columns)).collect();
-    // A phone shows only the names in a long table.
-    let class = if matrix.rows.len() > PHONE_PROBLEMS_MAX { "matrix long" } else { "matrix" };
-    html!("<table class=\"{}\">{}<tbody>{}</tbody></table>", class, head, rows)
-}
-
-fn matrix_row(view: &View, row: &MatrixRow<'_>, columns: &[&str]) -> Html {
-    let name = target_link(view, row.target, "marker");
-    let cells: Html = row.cells.iter().map(|cell| matrix_cell(cell.as_ref())).collect();
-    let duration = row.since.map(|since| format_elapsed(view.now.since(since))).unwrap_or_default();
-    let fault = match view.site_of(row.target) {
-        _ if view.agents.is_empty() => String::new(),
-        // With many sites, their columns are merged.
-        Some(site) if row.fault.is_empty() && !columns.contains(&site) => format!("at {site}"),
-        _ => row.fault.clone(),
-    };
-    html!(
-        "<tr class=\"{}\"><th scope=\"row\">{}</th>{}<td>{}</td><td>{}</td></tr>",
-        row.class,
-        name,
-        cells,
-        duration,
-        fault
-    )
-}
-
-fn matrix_cell(cell: Option<&Cell>) -> Html {
-    let Some(cell) = cell else {
-        return html!("<td></td>");
-    };
-    let text = cell.us.map_or(cell.text.clone(), |us| format!("{} ms", format_ms(Some(us))));
-    html!("<td class=\"{}\">{}</td>", cell.class, text)
 }
 
 /// Adds the targets that match the query and belong on the requested page. The search filter goes
@@ -508,7 +135,7 @@ fn matrix_cell(cell: Option<&Cell>) -> Html {
 fn add_targets(page: &mut Page, table: &Table<'_>, query: &Query) {
     let view = table.view;
     let mut matching =
-        sort_by_group(view.targets.iter().filter(|target| query.matches(view, target)));
+        sort_by_section(view, view.targets.iter().filter(|target| query.matches(view, target)));
     add_filter_bar(page, query, table, matching.len());
 
     // Put every target that needs attention on the first page.
@@ -516,7 +143,8 @@ fn add_targets(page: &mut Page, table: &Table<'_>, query: &Query) {
     let attention_count = matching.partition_point(|target| needs_attention(&target.overall));
     let mut pages = matching.chunks(attention_count.clamp(ROWS_MAX, ENLARGED_ROWS_MAX));
     let page_count = pages.len();
-    let targets = sort_by_group(pages.nth(query.page - 1).unwrap_or_default().iter().copied());
+    let targets =
+        sort_by_section(view, pages.nth(query.page - 1).unwrap_or_default().iter().copied());
 
     let agent_rows = view.rows(&targets);
     let mut rows = Vec::new();
@@ -566,26 +194,33 @@ fn describe_filter(query: &Query, match_count: usize, total: usize) -> Html {
 ///
 /// Only a long list is collapsed. A group is then collapsed if it has no problem, or if it is large
 /// and its targets are all down or all unreachable. Any other group stays open, and only its healthy
-/// targets are collapsed. A muted target is not a problem. Targets without a group stay open, and
-/// have a heading only if others do.
+/// targets are collapsed. A muted target is not a problem. The devices of the only site stay open.
+/// So do the targets that belong nowhere, which have a heading only if others do.
 fn add_groups(page: &mut Page, table: &Table<'_>, query: &Query, rows: &[TargetRow<'_>]) {
     let view = table.view;
     let unmuted_count = view.targets.len() - targets_in(view, StateClass::Muted).count();
     let may_collapse = !query.has_filter() && unmuted_count > EXPANDED_MAX;
-    let has_headings = rows.iter().any(|row| view.section(row.target).is_some());
+    let has_headings = rows.iter().any(|row| row.target.section != Section::Others);
 
     page.html += html!("<div class=\"card\">");
-    for members in rows.chunk_by(|a, b| a.target.group_rank() == b.target.group_rank()) {
+    for members in rows.chunk_by(|a, b| a.target.section == b.target.section) {
         let (unusual, healthy): (Vec<_>, Vec<_>) =
             members.iter().partition(|row| needs_attention(&row.status));
         let has_problem = unusual.iter().any(|row| row.status.muted.is_none());
-        let group = view.section(members[0].target);
+        let section = &members[0].target.section;
         if has_headings {
+            let is_one_of_many = match section {
+                Section::Site(_) => view.agents.len() > 1,
+                Section::Group(_) => true,
+                Section::Others => false,
+            };
             let is_collapsed =
-                group.is_some() && may_collapse && (!has_problem || is_mass_failure(members));
+                is_one_of_many && may_collapse && (!has_problem || is_mass_failure(members));
             page.html += if is_collapsed { html!("<details>") } else { html!("<details open>") };
-            add_group_heading(page, table, query, group);
+            add_group_heading(page, table, query, section);
         }
+        let note = [("p class=\"group-note\"", describe_excuses(view, members))];
+        page.add_live_element(&format!("note-{}", section_id(section)), "", "div", &note);
 
         if may_collapse && has_problem && healthy.len() > 1 {
             add_table(page, table, unusual);
@@ -605,6 +240,26 @@ fn add_groups(page: &mut Page, table: &Table<'_>, query: &Query, rows: &[TargetR
         }
     }
     page.html += html!("</div>");
+}
+
+/// Returns the ID of a section's heading, to which people may link.
+fn section_id(section: &Section) -> String {
+    match section {
+        Section::Site(agent) => format!("devices-{agent}"),
+        Section::Group(group) => format!("g-{group}"),
+        Section::Others => "g-".to_string(),
+    }
+}
+
+/// Says once which outages of sites keep a group's targets from being checked.
+fn describe_excuses(view: &View, rows: &[TargetRow<'_>]) -> Html {
+    let mut excuses = Vec::new();
+    for excuse in rows.iter().filter_map(|row| describe_excuse(view, &row.status)) {
+        if !excuses.contains(&excuse) {
+            excuses.push(excuse);
+        }
+    }
+    Html::text(capitalise(&format_list(&excuses, EXCUSES_MAX)))
 }
 
 /// Adds a table with one row per target to the page. Each row links to the target's own page.
@@ -633,7 +288,8 @@ fn add_table<'r>(
         };
         let link = html!("<a href=\"target/{}\"{}>{}</a>", name, keywords, title);
         let heading = link + element("small", address.unwrap_or_default());
-        let cells = [heading, table.detail_line(status)];
+        let notes = [table.detail_line(status), silence::row_action(table.view, status)];
+        let cells = [heading, Html::join(notes, " ")];
         table.add_row(page, &format!("t-{name}"), cells, status, None);
     }
     page.html += html!("</table>");
@@ -657,9 +313,10 @@ fn is_mass_failure(rows: &[TargetRow<'_>]) -> bool {
 }
 
 /// Adds a group's heading, which covers all of the group's targets, even those on other pages.
-fn add_group_heading(page: &mut Page, table: &Table<'_>, query: &Query, group: Option<&Name>) {
+fn add_group_heading(page: &mut Page, table: &Table<'_>, query: &Query, section: &Section) {
     let view = table.view;
-    let members = sort_by_group(view.targets.iter().filter(|target| view.section(target) == group));
+    let members =
+        sort_by_section(view, view.targets.iter().filter(|target| target.section == *section));
     let failure = common_failure(&members);
 
     let mut down_names = Vec::new();
@@ -678,10 +335,8 @@ fn add_group_heading(page: &mut Page, table: &Table<'_>, query: &Query, group: O
     } else {
         describe_group(&members, &down_names)
     };
-    let name = group.map_or("", Name::as_str);
     let others = format_list(&other_names, OTHER_NAMES_MAX);
-    let title =
-        group.map_or_else(|| "Other targets".to_string(), |group| view.group_heading(group));
+    let title = view.section_title(section).unwrap_or_else(|| "Other targets".to_string());
     let heading = html!("<h3>{}</h3>{}<small class=\"members\">{}</small>", title, state, others);
 
     let names = members.iter().map(|target| view.display_name(target));
@@ -695,7 +350,7 @@ fn add_group_heading(page: &mut Page, table: &Table<'_>, query: &Query, group: O
         ("span class=\"strip\"", strip),
     ];
     let class = failure.map_or("", StateClass::as_str);
-    page.add_live_element(&format!("g-{name}"), class, "summary", &cells);
+    page.add_live_element(&section_id(section), class, "summary", &cells);
 }
 
 /// Describes a group whose targets all have the same kind of failure, `class`. For example:
@@ -747,16 +402,6 @@ fn pagination(query: &Query, page_count: usize) -> Html {
         links += query.link(page + 1, query.by, "Next");
     }
     html!("<section class=\"section\"><p>Page {} of {} {}</p></section>", page, page_count, links)
-}
-
-/// Tells the operator that the fleet file is rejected, if it is, with its first problem.
-fn rejection_notice(view: &View) -> Html {
-    let rejection = view.operator.as_ref().and_then(|operator| operator.core.rejection());
-    let Some((_, problems)) = rejection else { return Html::default() };
-    html!(
-        "<p class=\"marker slow\">The fleet file is rejected, so the previous configuration stays active. <small>{}</small></p>",
-        problems.lines().next().unwrap_or_default()
-    )
 }
 
 /// Lists the alert receivers whose deliveries are failing, with the reason.

@@ -28,6 +28,8 @@ const RECENT_BARS: usize = 30;
 const RECENT_BAR_SECONDS: [u64; 9] = [10, 30, 60, 120, 240, 720, 1_440, 2_880, 5_400];
 /// The distance between the bars of runs, in pixels. It leaves room for their label on a phone.
 const RUN_PITCH: usize = 6;
+/// The share of failed probes from which a bar without an outage is marked.
+const NOTABLE_LOSS_PERCENT: u64 = 1;
 /// How far the stored history may be behind the live state.
 const HISTORY_LAG: Duration = Duration::from_secs(30);
 
@@ -71,7 +73,7 @@ words! {
         /// The bar's whole period is before the start of the recorded history.
         Empty = "bar-empty",
         Maintenance = "bar-maintenance",
-        /// Some probes failed during the bar's period.
+        /// The period had a shorter outage, or notable loss.
         Partial = "bar-partial",
         Up = "bar-up",
         NoData = "bar-unmeasured",
@@ -80,12 +82,18 @@ words! {
 
 impl BarStyle {
     fn from_bar(Bar { uptime, probes }: &Bar) -> BarStyle {
+        let has_several_failures = probes.lost > 1;
+        let has_notable_loss = has_several_failures
+            && u64::from(probes.lost) * 100 >= u64::from(probes.probes) * NOTABLE_LOSS_PERCENT;
+        // A day of which only the counts are kept has downtime for each failure, but lists no outage.
+        let is_lone_failure = probes.lost == 1 && uptime.outages.is_empty();
         match (uptime.known_ms, uptime.down_ms) {
             (0, _) if uptime.excluded_ms > 0 => BarStyle::Maintenance,
             (0, _) => BarStyle::NoData,
             (known, down) if down > 0 && down * 10 >= known => BarStyle::Down,
-            (_, 0) if probes.lost == 0 => BarStyle::Up,
-            _ => BarStyle::Partial,
+            (_, 1..) if !is_lone_failure => BarStyle::Partial,
+            _ if has_notable_loss => BarStyle::Partial,
+            _ => BarStyle::Up,
         }
     }
 }
@@ -238,7 +246,7 @@ fn paths(styles: &[BarStyle], pitch: usize) -> Html {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manager::history::uptime::Uptime;
+    use crate::manager::history::uptime::{DownSpan, Uptime};
     use crate::model::stats::charts::Probes;
 
     #[test]
@@ -257,7 +265,7 @@ mod tests {
         // Not known, though probes failed; lost ones without an outage; in maintenance; a short outage.
         let mixed = [
             bar(0, 0, 0, 100),
-            bar(100, 0, 0, 1),
+            bar(100, 0, 0, 2),
             bar(100, 0, 0, 0),
             bar(0, 0, 9, 9),
             bar(100, 10, 0, 10),
@@ -269,6 +277,26 @@ mod tests {
              <path class=\"bar-partial\" d=\"M344 10h4\"/><path class=\"bar-up\" d=\"M348 10h4\"/>\
              <path class=\"bar-unmeasured\" d=\"M340 10h4\"/></svg>"
         );
+    }
+
+    #[test]
+    fn a_bar_is_amber_only_for_an_outage_or_notable_loss() {
+        let outage = DownSpan { from: Wall(0), until: Some(Wall(1)), ms: 1 };
+        for (probes, lost, down_ms, outages, expected) in [
+            (8_640, 1, 0, vec![], BarStyle::Up),
+            (8_640, 86, 0, vec![], BarStyle::Up),
+            (8_640, 87, 0, vec![], BarStyle::Partial),
+            (24, 1, 0, vec![], BarStyle::Up),
+            (24, 2, 0, vec![], BarStyle::Partial),
+            (8_640, 1, 1, vec![outage], BarStyle::Partial),
+            // Days that were estimated from their counts.
+            (8_640, 1, 10_000, vec![], BarStyle::Up),
+            (8_640, 6, 60_000, vec![], BarStyle::Partial),
+        ] {
+            let uptime = Uptime { known_ms: 86_400_000, down_ms, excluded_ms: 0, outages };
+            let bar = Bar { uptime, probes: Probes { probes, lost } };
+            assert_eq!(BarStyle::from_bar(&bar), expected, "{lost} of {probes}, {down_ms} ms");
+        }
     }
 
     #[test]

@@ -4,19 +4,20 @@ use std::time::Duration;
 
 use super::chart_range::{add_chart, default_range};
 use super::components::{
-    TEXT_LEN_MAX, Table, UptimeSummary, describe_cause, format_elapsed, format_elapsed_coarse,
-    format_uptime, format_window, latency_tile, list_item, list_or_message, notes_html, optional,
-    seen_by, silence_buttons, tile, time_element, uptime_tiles,
+    TEXT_LEN_MAX, Table, UptimeSummary, describe_cause, describe_excuse, format_elapsed,
+    format_elapsed_coarse, format_uptime, format_window, latency_tile, list_item, list_or_message,
+    notes_html, optional, seen_by, tile, time_element, uptime_tiles,
 };
 use super::page::Page;
 use super::query::Query;
+use super::silence::{self, Offer};
 use super::status_page::{HOUR, needs_attention};
 use super::time_range::ChartRange;
 use super::{ListedTarget, Result, View, latency_chart, not_found, outages};
 use crate::base::html::{Html, definitions, element, html};
 use crate::base::text::truncate;
 use crate::base::units::format_spaced_length;
-use crate::manager::board::{OverallStatus, RowStatus, State, TargetStatus};
+use crate::manager::board::{RowStatus, State, TargetStatus};
 use crate::manager::display::locations::{StateClass, class, describe_missing_agents};
 use crate::manager::evaluate::certificate::describe;
 use crate::manager::history::window::Outage;
@@ -52,9 +53,12 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
 
     let mut page = Page::default();
     add_verdict(&mut page, view, &status, target);
+    let pattern = Pattern::of_target(status.name);
     if !status.has_alerts_off {
-        page.html += silence_buttons(view, "Silence", &Pattern::of_target(status.name), true);
+        let offer = Offer { heading: "Silence", pattern: &pattern, has_until_up: true };
+        silence::add_buttons(&mut page, view, &offer);
     }
+    silence::add_current(&mut page, view, &[pattern], silence::covering(view, &status));
 
     let tiles = statistics(view, &status, age).map(|tile| ("li", tile));
     page.add_live_element("tiles", "card tiles", "ul", &tiles);
@@ -116,9 +120,7 @@ fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: 
         parts.push(html!("For {}", format_elapsed_coarse(view.now.since(since))));
     }
     let mut notes = vec![notes_html(view, status)];
-    if !status.is_excused {
-        notes.extend(describe_missing_agents(status, &view.agents).map(Html::text));
-    }
+    notes.extend(describe_missing_agents(status, &view.agents).map(Html::text));
     if status.is_paused() {
         notes.push(html!("It is not checked until it is resumed"));
     } else if status.has_alerts_off {
@@ -141,7 +143,8 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5
     let [day, week, month] =
         uptime_tiles("Uptime", age, |title, days| uptime_tile(view, status.name, title, days, age));
 
-    if status.state == State::Stale && !status.address.kind.is_heartbeat() {
+    // While the target doesn't respond, its latest successes are from before the outage.
+    if status.state.is_responding() != Some(true) && !status.address.kind.is_heartbeat() {
         return [day, week, month, Html::default(), Html::default()];
     }
     if status.address.kind.is_heartbeat() {
@@ -218,8 +221,11 @@ fn add_agent_table(page: &mut Page, table: &Table<'_>, status: &TargetStatus<'_>
     for (index, row) in status.rows.iter().enumerate() {
         let agent_status = status_from_agent(status, row);
         // With one agent, the banner has said it all.
-        let detail =
-            if status.rows.len() > 1 { notes_html(view, &agent_status) } else { Html::default() };
+        let mut detail = Html::default();
+        if status.rows.len() > 1 {
+            let excuse = describe_excuse(view, &agent_status).map(Html::text).unwrap_or_default();
+            detail = Html::join([notes_html(view, &agent_status), excuse], " · ");
+        }
         let cells = [html!("From {}", view.site_title(row.agent.as_str())), detail];
         table.add_row(page, &format!("location-{index}"), cells, &agent_status, Some(&row.agent));
     }
@@ -229,15 +235,7 @@ fn add_agent_table(page: &mut Page, table: &Table<'_>, status: &TargetStatus<'_>
 /// Returns the target's status as seen by a single agent, the one that `row` belongs to.
 fn status_from_agent<'s>(status: &TargetStatus<'s>, row: &'s RowStatus) -> TargetStatus<'s> {
     TargetStatus {
-        overall: OverallStatus {
-            state: row.state,
-            since: row.since,
-            flapping: row.flapping,
-            is_excused: row.is_excused,
-            is_partly_down: false,
-            has_other_certificate: false,
-            ..status.overall
-        },
+        overall: row.own_status(),
         last_us: row.us,
         why: row.why,
         text: &row.text,

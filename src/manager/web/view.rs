@@ -10,14 +10,14 @@ use std::sync::{Arc, Mutex};
 
 use super::components::UptimeSummary;
 use super::page::Page;
-use super::public_names::{DisplayNames, Position, group_ranks};
+use super::public_names::{DisplayNames, Position};
 use super::query::Query;
 use super::strip::Scale;
 use super::time_range::ChartRange;
 use super::{Result, Web, bad_request, history_unread, not_found};
 use crate::base::time_zone::Zone;
 use crate::base::units::format_duration;
-use crate::manager::board::{AgentStatus, Board, OverallStatus, RowStatus, State, TargetStatus};
+use crate::manager::board::{AgentStatus, Devices, OverallStatus, RowStatus, State, TargetStatus};
 use crate::manager::display::locations::{StateClass, class, site_title};
 use crate::manager::evaluate::site::QualitySummary;
 use crate::manager::history::report::{Format, Report, ReportRequest, Subject};
@@ -27,13 +27,13 @@ use crate::manager::history::trends::{Bar, Trends, last_days};
 use crate::manager::history::uptime::{DownSpan, Uptime};
 use crate::manager::history::window::Outage;
 use crate::manager::runtime::Core;
-use crate::manager::silences::Whereabouts;
+use crate::manager::silences::{Cause, MutePeriod};
 use crate::model::alert::Change;
 use crate::model::config::{Fleet, FleetTarget, Selection};
 use crate::model::heartbeat::JobRun;
 use crate::model::maintenance::{AGENT, GROUP, Pattern, Span};
 use crate::model::stats::charts::{Probes, Series};
-use crate::model::wording::RunResult;
+use crate::model::wording::{RunResult, leading_site};
 use crate::model::{Id, Mono, Name, TargetAddress, Wall, millis};
 use crate::net::http::access::{self, Grant};
 use crate::net::http::reply::Reply;
@@ -71,29 +71,48 @@ pub struct OperatorView {
     pub fleet: Arc<Fleet>,
     /// Whether the operator has a token with which to create silences.
     pub can_silence: bool,
+    /// The current and upcoming silences, earliest first.
+    pub silences: Vec<MutePeriod>,
+    pub devices: Devices,
     pub core: Arc<Core>,
 }
 
 /// A target that is visible in a [`View`].
 pub struct ListedTarget {
     position: Position,
-    /// For a target without a group, the group of the site in whose LAN it is.
-    site_group: Option<Name>,
+    pub section: Section,
     pub overall: OverallStatus,
+}
+
+/// The heading under which a target stands on the status page, in the order of the page.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Section {
+    /// The devices of the site of this agent, which has no group to itself.
+    Site(Name),
+    /// The targets of a group and, if it stands for a site, the other devices there.
+    Group(Name),
+    Others,
 }
 
 impl ListedTarget {
     pub fn class(&self) -> StateClass {
         class(&self.overall)
     }
-
-    /// Returns the position of the target's group when groups are sorted by name.
-    pub fn group_rank(&self) -> usize {
-        self.position.group_rank
-    }
 }
 
 impl OperatorView {
+    fn new(web: &Web, fleet: &Arc<Fleet>, now: Wall) -> OperatorView {
+        let mut silences = web.core.silences().entries(fleet, now);
+        silences.retain(|entry| entry.cause == Cause::Silence);
+        OperatorView {
+            fleet: Arc::clone(fleet),
+            can_silence: web.access.allows_writes(),
+            silences,
+            devices: web.core.board().devices(fleet),
+            core: Arc::clone(&web.core),
+        }
+    }
+
     /// Returns a target's entry in the fleet file.
     pub fn config(&self, target: &ListedTarget) -> &FleetTarget {
         &self.fleet.targets[target.position.index]
@@ -109,11 +128,8 @@ impl View {
             Grant::Group(group) => web.names(Some(group)),
             Grant::Everything | Grant::Public => web.names(None),
         };
-        let operator = (*grant == Grant::Everything).then(|| OperatorView {
-            fleet: Arc::clone(&names.fleet),
-            can_silence: web.access.allows_writes(),
-            core: Arc::clone(core),
-        });
+        let operator =
+            (*grant == Grant::Everything).then(|| OperatorView::new(web, &names.fleet, now));
         let is_operator = operator.is_some();
         let positions = if is_operator { &names.all_targets } else { &names.public_targets };
 
@@ -122,13 +138,10 @@ impl View {
         let board = core.board();
         let states = board.states(target_names, now);
         let (agents, events) = board.agents_and_events(now);
-        let site_groups =
-            if is_operator { site_groups(&board, &names.fleet) } else { HashMap::new() };
         drop(board);
 
-        let ranks = group_ranks(&names.fleet);
         let mut targets = Vec::new();
-        for (mut position, state) in positions.iter().copied().zip(states) {
+        for (position, state) in positions.iter().copied().zip(states) {
             // A target briefly has no state while a new fleet is applied.
             let Some(mut overall) = state else { continue };
             if !is_operator {
@@ -136,11 +149,10 @@ impl View {
                 let since = overall.since.map(|since| names.visible_from(name, since));
                 overall = OverallStatus { since, ..without_locations(overall) };
             }
-            let site_group = site_groups.get(&position.index).copied();
-            if let Some(group) = site_group {
-                position.group_rank = ranks[group];
-            }
-            targets.push(ListedTarget { position, site_group: site_group.cloned(), overall });
+            let config = &names.fleet.targets[position.index];
+            let site = operator.as_ref().and_then(|it| it.devices.site_of(&config.name));
+            let section = section_of(config, site, &names.fleet);
+            targets.push(ListedTarget { position, section, overall });
         }
         let mut changes = Vec::new();
         for event in events {
@@ -213,15 +225,15 @@ impl View {
         self.config(target).group.as_ref()
     }
 
-    /// Returns the group under whose heading a target stands: its own, or else that of its site.
-    pub(super) fn section<'a>(&'a self, target: &'a ListedTarget) -> Option<&'a Name> {
-        self.group(target).or(target.site_group.as_ref())
-    }
-
-    /// Returns the heading of a group's targets. The public gets the group's name, because its title
-    /// may identify a customer.
-    pub(super) fn group_heading(&self, group: &Name) -> String {
-        self.operator.as_ref().map_or_else(|| group.to_string(), |it| it.fleet.title_of(group))
+    /// Returns the heading of a section, or `None` for the targets that belong nowhere. The public
+    /// gets a group's name, because its title may identify a customer.
+    pub(super) fn section_title(&self, section: &Section) -> Option<String> {
+        match (section, &self.operator) {
+            (Section::Site(agent), _) => Some(leading_site(self.site_title(agent.as_str())).into()),
+            (Section::Group(group), Some(operator)) => Some(operator.fleet.title_of(group)),
+            (Section::Group(group), None) => Some(group.to_string()),
+            (Section::Others, _) => None,
+        }
     }
 
     pub fn tags(&self, target: &ListedTarget) -> &[Name] {
@@ -550,20 +562,16 @@ pub struct Selected {
     pub subject: Subject,
 }
 
-/// Returns the [`ListedTarget::site_group`] of each target that has one, by its index in the fleet.
-fn site_groups<'f>(board: &Board, fleet: &'f Fleet) -> HashMap<usize, &'f Name> {
-    let mut own_groups = HashMap::new();
-    let mut groups = HashMap::new();
-    if fleet.groups.is_empty() {
-        return groups;
+/// Returns the section of a target, which is a device of the site of `agent` if that is given.
+fn section_of(target: &FleetTarget, agent: Option<&Name>, fleet: &Fleet) -> Section {
+    match (&target.group, agent) {
+        (Some(group), _) => Section::Group(group.clone()),
+        (None, Some(agent)) => match fleet.own_group(agent) {
+            Some(group) => Section::Group(group.clone()),
+            None => Section::Site(agent.clone()),
+        },
+        (None, None) => Section::Others,
     }
-    for (index, target) in fleet.targets.iter().enumerate() {
-        if let Whereabouts::InLanOf(agent) = board.whereabouts(target) {
-            let group = own_groups.entry(agent).or_insert_with(|| fleet.own_group(agent));
-            groups.extend(group.map(|group| (index, group)));
-        }
-    }
-    groups
 }
 
 /// Removes what an overall status says about certificates and individual locations.

@@ -41,7 +41,7 @@ fn the_public_feed_shows_outages_but_no_causes_or_hidden_targets() {
     let (_manager, http) = serve(&site, &args);
     let feed = until("t1 down for all", || {
         let feed = get(http, "/feed.atom");
-        let says = get(http, "/").body.contains("The target is down");
+        let says = get(http, "/").body.contains("<title>t1 is down");
         (says && feed.body.contains("<title>t1 is down</title>")).then_some(feed)
     });
     feed.status(200)

@@ -79,7 +79,7 @@ fn a_browser_is_told_the_way_on_from_a_wrong_token_or_target() {
 fn other_sites_can_embed_badges_that_everyone_sees() {
     let (site, _agent) = site(r#","page":{"hide":["t0"]}"#);
     let (_manager, http) = serve_with_token(&site, &["--http-public"]);
-    until("t1 down for all", || get(http, "/").body.contains("The target is down").then_some(()));
+    until("t1 down for all", || get(http, "/").body.contains("<title>t1 is down").then_some(()));
     assert_eq!(embedded_by(get(http, "/badge/t1.svg").status(200)), "cross-origin");
     assert_eq!(embedded_by(get(http, "/feed.atom").status(200)), "same-origin");
     // A browser also sends the password of its user.
@@ -138,7 +138,7 @@ fn rows(page: &str) -> Vec<String> {
 fn targets_named_after_their_address_have_another_name_for_everyone() {
     let (site, _agent, own) = unnamed_site();
     let (mut manager, http) = serve_with_token(&site, &["--http-public"]);
-    let decided = "2 <i>of 3 targets</i> are down";
+    let decided = ">web</a> are down";
     let page = get_until(http, "/", &[], decided);
     let shown = rows(&page.body);
     let numbers: Vec<&String> = shown.iter().filter(|name| name.starts_with("target-")).collect();
@@ -235,10 +235,17 @@ fn past_events_tell_everyone_no_addresses() {
     let (mut site, _agent, own) = unnamed_site();
     let (_manager, http) = serve_with_token(&site, &["--http-public"]);
     let page = |text: &str| until(text, || get(http, "/").body.contains(text).then_some(()));
-    page("2 <i>of 3 targets</i> are down");
+    let shows = |down: usize, total: usize| {
+        until(&format!("{down} of {total} targets are down"), || {
+            let body = get(http, "/").body;
+            let down_rows = body.matches("class=\"down\"><th").count();
+            (down_rows == down && rows(&body).len() == total).then_some(())
+        });
+    };
+    shows(2, 3);
     get_until(http, &format!("/badge/{}.svg", own[0]), &[BEARER], ": up</title>");
     site.server.kill();
-    page("3 <i>of 3 targets</i> are down");
+    shows(3, 3);
     site.server_again();
     page("was down");
     get(http, "/").lacks("127.");
@@ -246,7 +253,7 @@ fn past_events_tell_everyone_no_addresses() {
     let text = fs::read_to_string(site.path("fleet.json")).unwrap();
     let first = format!(r#""{}","#, site.ports[0]);
     site.write_fleet(&text.replace(&first, ""));
-    page("2 <i>of 2 targets</i> are down");
+    shows(2, 2);
     get(http, "/").lacks("127.").lacks("was down");
     get_until(http, "/", &[BEARER], "was down").has(&format!(">{}</a>", own[0]));
 }

@@ -167,3 +167,32 @@ fn the_button_of_a_site_silences_its_targets_without_a_group_too() {
     let page = ("X-Page-Origin", "http://pi:8080");
     post(http, &[BEARER, page], body).status(200).has(r#""targets":["group:loft","t1""#);
 }
+
+#[test]
+fn the_name_of_a_site_silences_its_devices_and_nothing_else() {
+    let (site, _agent) = site("");
+    let (_manager, http) = serve(&site, &[]);
+    site.reading(&["set", "t0", "group="]);
+    site.reading(&["add", "backup=heartbeat:1d"]);
+    site.reading_until(&["status", "attic"], "t1 down; t0 up");
+    let silences = || get(http, "/api/v1/silences");
+
+    site.reading(&["silence", "attic"]);
+    silences().has(r#""targets":["agent:attic","t0","t1"]"#);
+    // The silence can still be lifted by name once the site has been given another.
+    site.reading(&["set", "group:loft", "agents=attic"]);
+    site.reading_until(&["status", "group:loft"], "status loft");
+    site.reading(&["unsilence", "loft"]);
+    silences().has(r#"{"muted":[]}"#);
+
+    site.reading(&["set", "t0", "group=loft"]);
+    site.reading_until(&["status", "group:loft"], "t0");
+    site.reading(&["silence", "loft"]);
+    silences().has(r#""targets":["group:loft","t1"]"#);
+    site.reading(&["unsilence", "loft"]);
+
+    site.reading(&["set", "t1", "name=loft"]);
+    site.reading_until(&["status", "loft"], "probed by");
+    site.reading(&["silence", "loft"]);
+    silences().has(r#""targets":["loft"]"#);
+}

@@ -5,6 +5,7 @@
 //! escaped. The layout depends only on the sizes of the terminal and the fleet, and on whether any line is
 //! measured, so page boundaries are stable.
 
+mod brief;
 mod plain;
 mod sites;
 mod table;
@@ -19,7 +20,7 @@ use crate::model::Wall;
 use crate::model::alert::{Change, Condition, EventKind, Subject};
 use crate::sys::terminal::Size;
 
-pub(crate) use plain::short_tables;
+pub(crate) use brief::BriefStatus;
 pub use plain::{tables, targets_table};
 
 /// Number of lines taken by the header, column titles, footer and blank separators.

@@ -1,6 +1,6 @@
 //! Plain-text tables, without escape sequences, for `status` and the menu.
 
-use super::sites::{lines_table, sites_table};
+use super::sites::lines_table;
 use super::{Colour, draw_line, table};
 use crate::base::sort::CompactSort;
 use crate::base::text::table::fitted_table;
@@ -8,10 +8,9 @@ use crate::base::units::{format_age, format_count};
 use crate::base::{hint, text};
 use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{AgentStatus, Snapshot, TargetStatus};
-use crate::manager::display::line::{has_problem, worst_first};
+use crate::manager::display::line::{current_loss, has_problem, worst_first};
 use crate::manager::exporter::ExportRow;
 use crate::model::Wall;
-use crate::model::config::Fleet;
 
 /// Maximum number of names in the note that lists agents with no router to ping. Such agents can
 /// only guess whether their own network works.
@@ -44,17 +43,13 @@ pub fn tables(
     join_tables(&tables, width)
 }
 
-/// Formats the short output of `status`: a line for each agent location, followed by the agents,
-/// receivers, exports and targets that need attention.
-pub(crate) fn short_tables(
+/// Formats what is wrong with agents, receivers and exports, and leaves out those that work.
+pub(super) fn problem_tables(
     snapshot: &Snapshot,
-    fleet: &Fleet,
     receivers: &[Receiver],
     exports: &[ExportRow],
     width: usize,
 ) -> String {
-    let mut targets = snapshot.targets_by_severity();
-    targets.retain(|target| target.needs_attention());
     let mut receivers = receivers.to_vec();
     receivers.retain(|receiver| {
         receiver.failure().is_some() || !receiver.refused_recipients().is_empty()
@@ -63,20 +58,17 @@ pub(crate) fn short_tables(
     exports.retain(|(_, progress)| progress.failing.is_some());
 
     let tables = [
-        sites_table(snapshot, fleet, width),
         agents_table(snapshot, has_problem, width),
         unmonitored_note(snapshot),
         guessing_note(snapshot),
         receivers_table(&receivers, snapshot.now, width),
         exports_table(&exports, snapshot.now, width),
-        targets_table(snapshot, &targets, width),
-        "To see everything, add --all. For one site, add group:NAME or agent:NAME.\n".to_string(),
     ];
     join_tables(&tables, width)
 }
 
 /// Joins the non-empty tables, separated by blank lines, and wraps the notes among them.
-fn join_tables(tables: &[String], width: usize) -> String {
+pub(super) fn join_tables(tables: &[String], width: usize) -> String {
     let tables: Vec<&str> =
         tables.iter().map(|table| table.trim_start()).filter(|table| !table.is_empty()).collect();
     text::wrap_sentences(&tables.join("\n"), width)
@@ -159,7 +151,7 @@ fn agent_row(agent: &AgentStatus, now: Wall) -> [String; 4] {
     let mut state = Vec::from_iter(agent.is_connected().then(|| "connected".to_string()));
     state.extend(agent.notes(now));
     state.extend(agent.line_notes());
-    state.extend(agent.describe_loss());
+    state.extend(current_loss(agent));
     [agent.name.to_string(), ago(last_seen, now), revision.to_string(), state.join(", ")]
 }
 

@@ -1,8 +1,8 @@
 //! The tables of sites in `status` and the live view, with one line per site, worst first.
 //!
-//! In the short form of `status`, each group counts as a site, and so does each agent that is in no group. A target belongs to the
-//! site of its group. If it has no group and only one agent probes it, it belongs to that agent's
-//! site.
+//! In the short form of `status`, each group counts as a site, and so does each agent that is in no
+//! group. A target is counted where the status page lists it: in its group, or else at the site of
+//! which it is a device.
 
 use std::collections::HashMap;
 
@@ -11,7 +11,7 @@ use crate::base::sort::CompactSort;
 use crate::base::text;
 use crate::base::text::table::{fitted_table, following_table};
 use crate::base::units::{format_age, format_count, format_latency, pluralize};
-use crate::manager::board::{AgentStatus, Snapshot, TargetStatus};
+use crate::manager::board::{AgentStatus, Devices, Snapshot, TargetStatus};
 use crate::manager::display::line::{
     current_quality, has_problem, line_class, site_state, worst_first,
 };
@@ -19,7 +19,7 @@ use crate::model::config::Fleet;
 use crate::model::wording::{NO_CONTACT, NOT_MEASURED, SILENCED, WITHOUT_ALERTS};
 use crate::model::{Name, Wall};
 
-/// The site label for targets that are in no group and are probed by several agents. The label is
+/// The site label for targets that are neither in a group nor devices of a site. The label is
 /// not a valid name, so it can't clash with a real site.
 const OTHERS: &str = "(others)";
 const TITLES: [&str; 5] = ["SITE", "LATENCY", "USUAL", "LOSS", "INTERNET"];
@@ -134,8 +134,15 @@ pub(super) fn live_lines(snapshot: &Snapshot, count: usize, columns: usize) -> V
     lines
 }
 
-/// Formats the table of the short form, in which a group shows the line of its worst agent.
-pub(super) fn sites_table(snapshot: &Snapshot, fleet: &Fleet, width: usize) -> String {
+/// Formats the table of the short form, in which a group shows the line of its worst agent. Sites
+/// without a problem are only counted beyond the first `healthy_max`.
+pub(super) fn sites_table(
+    snapshot: &Snapshot,
+    fleet: &Fleet,
+    devices: &Devices,
+    healthy_max: usize,
+    width: usize,
+) -> String {
     let agents = worst_first(&snapshot.agents);
     let mut sites: HashMap<String, Site> = HashMap::new();
     for (position, agent) in agents.iter().enumerate() {
@@ -149,19 +156,32 @@ pub(super) fn sites_table(snapshot: &Snapshot, fleet: &Fleet, width: usize) -> S
 
     let groups: HashMap<_, _> = fleet.targets.iter().map(|t| t.name_and_group()).collect();
     for target in snapshot.targets_by_severity() {
-        let name = match (groups.get(target.name), &target.rows[..]) {
-            (Some(Some(group)), _) => group.to_string(),
-            (_, [row]) => sites_of_agent(fleet, &row.agent)[0].to_string(),
-            _ => OTHERS.to_string(),
+        let agent = devices.site_of(target.name);
+        let name = match groups.get(target.name) {
+            Some(Some(group)) => Some(*group),
+            _ => agent.map(|agent| fleet.own_group(agent).unwrap_or(agent)),
         };
-        sites.entry(name).or_default().add_target(&target);
+        let site = sites.entry(name.map_or(OTHERS, Name::as_str).to_string()).or_default();
+        site.add_target(&target);
+        // An agent that shares its group has a line of its own only for its devices.
+        if let (Some(agent), None) = (agent, site.worst_agent) {
+            site.worst_agent = agents.iter().position(|other| other.name == *agent);
+        }
     }
 
     let mut sites: Vec<(String, Site)> = sites.into_iter().collect();
+    let troubled = |site: &Site| site.worst_agent.filter(|position| has_problem(agents[*position]));
     sites.compact_sort_by_key(|(name, site)| {
-        let troubled = site.worst_agent.filter(|position| has_problem(agents[*position]));
-        (troubled.unwrap_or(agents.len()), site.unhealthy == 0, name.clone())
+        (troubled(site).unwrap_or(agents.len()), site.unhealthy == 0, name == OTHERS, name.clone())
     });
+    let kept =
+        sites.partition_point(|(_, site)| troubled(site).is_some()).saturating_add(healthy_max);
+    let mut rest = String::new();
+    // Counting a single site would save no line.
+    if sites.len().saturating_sub(kept) > 1 {
+        let omitted = sites.drain(kept..).filter(|(name, _)| name != OTHERS).count();
+        rest = format!("and {}\n", pluralize(omitted, "more site"));
+    }
     // The last column shows a lost agent too, and needs the space more.
     let is_wide = width >= table::WIDE;
     let mut rows = Vec::new();
@@ -192,7 +212,7 @@ pub(super) fn sites_table(snapshot: &Snapshot, fleet: &Fleet, width: usize) -> S
         "LOSS",
         "INTERNET",
     ];
-    fitted_table(titles, rows, &[], width)
+    fitted_table(titles, rows, &[], width) + &rest
 }
 
 /// Returns the names of the sites that the agent belongs to. Each of the agent's groups counts as a

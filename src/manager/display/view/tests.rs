@@ -457,7 +457,16 @@ fn the_short_status_has_a_line_per_site_and_details_only_for_problems() {
                     {"name": "nas", "address": "h:2", "group": "shop"},
                     {"name": "db", "address": "h:3", "group": "home"}]}"#;
     let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
-    golden("status-short.txt", &short_tables(&troubled().snapshot(NOW), &fleet, &[], &[], 100));
+    let board = troubled();
+    let brief = BriefStatus {
+        snapshot: &board.snapshot(NOW),
+        fleet: &fleet,
+        devices: &board.devices(&fleet),
+        receivers: &[],
+        exports: &[],
+        width: 100,
+    };
+    golden("status-short.txt", &brief.short());
 }
 
 #[test]

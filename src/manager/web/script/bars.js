@@ -3,8 +3,8 @@
 const HOUR_MS = 3600 * 1000;
 const BAR_PITCH_PX = 4;
 const BAR_MEANINGS = {
-	"bar-up": "no failures",
-	"bar-partial": "some failures",
+	"bar-up": "up",
+	"bar-partial": "a short outage, loss or a poor line",
 	"bar-down": "down",
 	"bar-maintenance": "down in maintenance",
 	"bar-unmeasured": "not measured",

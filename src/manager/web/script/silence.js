@@ -1,5 +1,8 @@
 // Sets and ends silences. A control's data-for is a duration, "up", or empty to end the silence.
 
+/** The place for the outcome beside the buttons, which only the pages of targets and sites have. */
+const silenceOutcome = document.getElementById("silence-outcome");
+
 function requestSilence(target, duration) {
 	const url = resolveUrl(`${homeLink.getAttribute("href")}api/v1/silences`);
 	const request = {
@@ -30,9 +33,9 @@ async function handleSilenceClick(event) {
 	if (!control) return;
 	event.preventDefault();
 	const { target } = control.closest("[data-target]").dataset;
-	const beside = control.parentNode.querySelector("small");
+	const beside = control.closest(".row-action")?.querySelector("small") ?? silenceOutcome;
 	// A live update replaces the text beside a row's link, so screen readers get a lasting copy.
-	const spoken = beside.matches("[role]") ? beside : document.getElementById("announcer");
+	const spoken = silenceOutcome ?? document.getElementById("announcer");
 	beside.textContent = "";
 	spoken.textContent = "";
 

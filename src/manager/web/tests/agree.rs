@@ -168,12 +168,6 @@ fn report_api_metrics_badge_and_page_have_the_same_uptime() {
     check(&core, &Trends::of(&core));
 }
 
-/// Returns the text of some markup, with single spaces between its words.
-fn words(markup: &str) -> String {
-    let texts = markup.split('<').map(|part| part.split_once('>').map_or(part, |(_, text)| text));
-    texts.flat_map(str::split_whitespace).collect::<Vec<_>>().join(" ")
-}
-
 #[test]
 fn every_figure_has_one_value_in_all_formats_and_on_the_pages() {
     let _time = time::start(1);

@@ -1,12 +1,14 @@
 //! Tests what the pages and the terminal say about two houses, and what the silence of one covers.
 
-use super::super::simulated::ask;
+use super::super::simulated::{ask, ask_with_token};
+use super::golden::OPERATOR_TOKEN;
 use super::*;
 use crate::manager::board::{AlertSource, BoardView, Origin};
-use crate::manager::display::view::{render_frame, short_tables, tables};
+use crate::manager::display::view::{BriefStatus, render_frame, tables};
 use crate::manager::history::report::Subject;
-use crate::manager::silences::{Cause, SilenceRequest, Silences, SiteGroups};
+use crate::manager::silences::{Cause, SilenceRequest, Silences};
 use crate::manager::store::replay::tests::made::name;
+use crate::model::maintenance::Pattern;
 
 /// The agent `local` dials in, so that the test probes nothing.
 const FLEET: &str = r#"{"defaults":{"interval":"10s"},
@@ -73,6 +75,39 @@ impl Houses {
         ask(&Arc::new(Web::new(&self.core, Trends::of(&self.core), Access::of_test().into())), path)
     }
 
+    /// Returns the content of a page for an operator who can set silences.
+    fn page_with_login(&self, path: &str) -> String {
+        let token = self.data.path().join("token");
+        files::write_password(&token, OPERATOR_TOKEN.as_bytes()).ok();
+        let access = Access::of_test_with_login(token);
+        let web = Arc::new(Web::new(&self.core, Trends::of(&self.core), access.into()));
+        let page =
+            String::from_utf8(ask_with_token(&web, path, Some(OPERATOR_TOKEN)).body).unwrap();
+        part(&page, "<main>", "</main>").to_string()
+    }
+
+    fn short_status(&self) -> String {
+        let fleet = self.core.fleet();
+        let devices = self.core.board().devices(&fleet);
+        let snapshot = &self.core.snapshot(NOW);
+        BriefStatus {
+            snapshot,
+            fleet: &fleet,
+            devices: &devices,
+            receivers: &[],
+            exports: &[],
+            width: 200,
+        }
+        .short()
+    }
+
+    /// Applies the stored silences to the board, as the manager does every moment.
+    fn settle(&self) {
+        let fleet = self.core.fleet();
+        let silences = self.core.silences();
+        self.core.board().settle(NOW, &silences.muted(&fleet, NOW));
+    }
+
     /// Returns the targets that the stored silences mute.
     fn silenced(&self) -> String {
         let fleet = self.core.fleet();
@@ -84,8 +119,12 @@ impl Houses {
     }
 }
 
+fn parse_pattern(text: &str) -> Pattern {
+    text.strip_prefix("agent:").map_or_else(|| text.parse().unwrap(), Pattern::of_site)
+}
+
 fn silence(pattern: &str, until_up: bool) -> SilenceRequest {
-    let targets = vec![pattern.parse().unwrap()];
+    let targets = vec![parse_pattern(pattern)];
     let until = NOW.after(Duration::from_secs(3_600));
     SilenceRequest::Silence { targets, from: None, until, until_up, note: String::new() }
 }
@@ -94,16 +133,20 @@ fn silence(pattern: &str, until_up: bool) -> SilenceRequest {
 fn the_silence_of_a_site_covers_its_lan_and_nothing_else() {
     let _time = time::start(1);
     let houses = Houses::new("printer");
-    for (pattern, sites, until_up, expected) in [
-        ("group:home", SiteGroups::WithoutTargets, false, "nas printer"),
-        ("group:home", SiteGroups::WithoutTargets, true, "printer"),
-        ("group:mum", SiteGroups::WithoutTargets, false, "tv"),
-        ("group:mum", SiteGroups::All, false, "radio tv"),
-        ("group:work", SiteGroups::All, false, "lab"),
+    for (pattern, is_whole_site, until_up, expected) in [
+        ("group:home", false, false, "nas printer"),
+        ("group:home", false, true, "printer"),
+        ("group:mum", false, false, "tv"),
+        ("group:mum", true, false, "radio tv"),
+        ("group:work", true, false, "lab"),
+        ("agent:local", false, false, ""),
+        ("agent:local", true, false, "nas printer"),
+        ("agent:local", true, true, "printer"),
     ] {
-        houses.core.mute_with(&silence(pattern, until_up), "", None, sites).unwrap();
-        assert_eq!(houses.silenced(), expected, "{pattern} {sites:?}");
-        let lift = SilenceRequest::Unsilence(Some(vec![pattern.parse().unwrap()]));
+        let whole_sites = Vec::from_iter(is_whole_site.then(|| parse_pattern(pattern)));
+        houses.core.mute_with(&silence(pattern, until_up), "", None, &whole_sites).unwrap();
+        assert_eq!(houses.silenced(), expected, "{pattern} {is_whole_site}");
+        let lift = SilenceRequest::Unsilence(Some(vec![parse_pattern(pattern)]));
         houses.core.mute(&lift, "").unwrap();
         assert_eq!(houses.silenced(), "");
     }
@@ -139,19 +182,69 @@ fn a_silence_of_an_earlier_release_keeps_its_meaning() {
 }
 
 #[test]
-fn devices_without_a_group_stand_under_the_name_of_their_site() {
+fn a_site_has_the_same_devices_everywhere_whether_or_not_it_is_named() {
     let _time = time::start(1);
-    let page = Houses::new("").page("/");
-    for (target, heading) in [
-        ("nas", "Home"),
-        ("printer", "Home"),
-        ("radio", "mum"),
-        ("lab", "work"),
-        ("blog", "Other targets"),
-        ("routers", "Other targets"),
+    let unnamed = FLEET.replace(r#"{"name":"home","title":"Home","agents":["local"]},"#, "");
+    for (fleet, home) in [(FLEET, "Home"), (&unnamed, "The manager&#39;s site")] {
+        let houses = Houses::new("");
+        houses.load(fleet);
+        let page = houses.page("/");
+        for (target, heading) in [
+            ("nas", home),
+            ("printer", home),
+            ("radio", "mum"),
+            ("lab", "work"),
+            ("blog", "Other targets"),
+            ("routers", "Other targets"),
+        ] {
+            let (before, _) = page.split_once(&format!("id=\"t-{target}\"")).unwrap();
+            assert!(before.rsplit_once("<h3>").unwrap().1.starts_with(heading), "{target}: {page}");
+        }
+
+        let site = houses.page("/site/local");
+        let lists = words(part(&site, "id=\"targets\"", "</section>"));
+        assert_eq!(lists, "Devices nas printer Also probes blog lab routers");
+        let status = houses.short_status();
+        let counts = status.lines().filter(|line| line.contains("  2 up"));
+        assert_eq!(counts.count(), 3, "both houses and the others: {status}");
+    }
+}
+
+#[test]
+fn a_target_without_alerts_changes_no_order() {
+    let _time = time::start(1);
+    let order = |houses: &Houses| {
+        let page = houses.page("/");
+        let rows = page.split("<tr id=\"t-").skip(1);
+        Vec::from_iter(rows.filter_map(|row| row.split('"').next())).join(" ")
+    };
+    let calm = order(&Houses::new(""));
+    let houses = Houses::new("tv");
+    assert!(order(&houses).starts_with("tv radio"), "{}", order(&houses));
+    houses.load(&FLEET.replace(r#""tv","#, r#""tv","alerts":false,"#));
+    houses.settle();
+    assert_eq!(order(&houses), calm);
+}
+
+#[test]
+fn a_silence_is_shown_with_its_end_and_only_its_own_page_can_lift_it() {
+    let _time = time::start(1);
+    let houses = Houses::new("nas");
+    let paths = ["/", "/target/nas", "/site/local"];
+    for (pattern, lifts, notes) in [
+        ("tv", [1, 0, 0], ["Silenced until 21:01 UTC", "", ""]),
+        ("nas", [1, 1, 0], ["Silenced until 21:01 UTC", "Silenced until 21:01 UTC", ""]),
+        ("group:home", [0, 0, 1], ["", "with group:home until 21:01", "Silenced until 21:01"]),
+        ("agent:local", [0, 0, 1], ["", "", "Silenced until 21:01 UTC"]),
     ] {
-        let (before, _) = page.split_once(&format!("id=\"t-{target}\"")).unwrap();
-        assert!(before.rsplit_once("<h3>").unwrap().1.starts_with(heading), "{target}: {page}");
+        houses.core.mute(&silence(pattern, false), "").unwrap();
+        houses.settle();
+        for (index, path) in paths.into_iter().enumerate() {
+            let page = houses.page_with_login(path);
+            assert_eq!(page.matches("data-for=\"\"").count(), lifts[index], "{pattern}: {page}");
+            assert!(words(&page).contains(notes[index]), "{pattern}: {page}");
+        }
+        houses.core.mute(&SilenceRequest::Unsilence(None), "").unwrap();
     }
 }
 
@@ -162,9 +255,9 @@ fn a_cut_at_home_is_red_and_blames_nobody_else() {
     let (_, banner) = page.split_once("class=\"verdict down\"").expect(&page);
     let banner = visible_text(banner.split_once("</section>").unwrap().0);
     assert!(banner.contains("Internet at Home is down") && !banner.contains("mum"), "{banner}");
-    let (_, row) = page.split_once("id=\"t-tv\"").unwrap();
-    let row = visible_text(row.split_once("</tr>").unwrap().0);
-    assert!(row.contains("Unreachable") && row.contains("internet at Home is down"), "{row}");
+    let group = visible_text(part(&page, "id=\"g-mum\"", "</details>")).to_lowercase();
+    assert_eq!(group.matches("unreachable").count(), 3, "the heading and both rows: {group}");
+    assert_eq!(group.matches("internet at home is down").count(), 1, "{group}");
 }
 
 #[test]
@@ -239,7 +332,7 @@ fn no_display_has_a_retired_word() {
         let core = &houses.core;
         let snapshot = core.snapshot(NOW);
         assert_plain(&tables(&snapshot, &[], &[], 200));
-        assert_plain(&short_tables(&snapshot, &core.fleet(), &[], &[], 200));
+        assert_plain(&houses.short_status());
         assert_plain(&render_frame(&core.board(), NOW, None, &["0", "200", "60", ""]).unwrap());
     }
 }

@@ -78,8 +78,8 @@ fn the_order_is_one_over_all_pages_and_counts_only_what_may_be_seen() {
     core.load(&data.join("fleet.json")).unwrap();
     let trends = Trends::of(&core);
     for (access, heading, groups) in [
-        (Access::of_test(), "1 of 260 targets is down", "bcdea"),
-        (Access::of_test_for_all(), "1 of 250 targets is not measured", "cdeab"),
+        (Access::of_test(), "n011 is down", "bcdae"),
+        (Access::of_test_for_all(), "n102 is not measured", "cdabe"),
     ] {
         let web = Arc::new(Web::new(&core, Arc::clone(&trends), access.into()));
         let (names, is_public) = (web.names(None), web.access.is_public);
@@ -102,7 +102,10 @@ fn the_order_is_one_over_all_pages_and_counts_only_what_may_be_seen() {
         let (mut first, mut rest): (Vec<_>, Vec<_>) = all.into_iter().partition(is_first);
         let mut second = rest.split_off(200 - first.len());
         first.extend(rest);
-        first.sort();
+        // A muted target is sorted among those that are up.
+        first.sort_by_key(|(group, class, name)| {
+            (*group, *class >= StateClass::Muted, name.clone())
+        });
         // There, no group is worse than another.
         second.sort_by_key(|(group, _, name)| (groups.chars().nth(group.unwrap()), name.clone()));
         let expected = first.into_iter().chain(second).map(|(.., shown)| shown);

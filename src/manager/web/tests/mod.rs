@@ -37,6 +37,18 @@ fn visible_text(html: &str) -> String {
     Vec::from_iter(parts.filter_map(|part| Some(part.split_once('>')?.1))).join(" ")
 }
 
+/// Returns the text of some markup, with single spaces between its words.
+fn words(markup: &str) -> String {
+    let texts = markup.split('<').map(|part| part.split_once('>').map_or(part, |(_, text)| text));
+    texts.flat_map(str::split_whitespace).collect::<Vec<_>>().join(" ")
+}
+
+/// Returns the text between `start` and the next `end`.
+fn part<'t>(text: &'t str, start: &str, end: &str) -> &'t str {
+    let (_, rest) = text.split_once(start).unwrap_or_else(|| panic!("no {start} in {text}"));
+    rest.split_once(end).map_or(rest, |(inside, _)| inside)
+}
+
 /// A page about targets `t0`, `t1` … in one group, probed every so many seconds, each with the seconds since
 /// when it fails, if it does. All were up before. The first is the anchor, and has a certificate that ends in
 /// 12 days.
@@ -216,14 +228,30 @@ fn what_comes_again_and_again_is_one_event() {
 }
 
 #[test]
+fn the_headline_names_up_to_three_targets() {
+    for (down, headline) in [
+        (1, "t1 is down"),
+        (2, "t1 and t2 are down"),
+        (3, "t1, t2 and t3 are down"),
+        (4, "4 of 6 targets are down"),
+    ] {
+        let failing = Vec::from_iter((0..6).map(|no| (1..=down).contains(&no).then_some(300)));
+        let page = page("/", 10, &failing);
+        assert!(page.contains(&format!("<title>{headline} · ")), "{headline}: {page}");
+        let banner = part(&page, "id=\"verdict\"", "</section>");
+        assert_eq!(banner.matches("for 4 min · ").count(), down, "{banner}");
+        assert!(!banner.contains("<table"), "{banner}");
+    }
+}
+
+#[test]
 fn many_outages_are_listed_by_name_instead_of_in_a_table() {
     // The other target is up since long before.
     let failing: Vec<Option<u64>> =
         (0..10).map(|no| Some(no * 100 + 5).filter(|s| *s > 5)).collect();
     let page = page("/", 10, &failing);
     assert!(!page.contains("<table class=\"matrix"), "{page}");
-    let names =
-        page.split("<p class=\"problem-names\">").nth(1).unwrap().split("</p>").next().unwrap();
+    let names = page.split("<p class=\"names\">").nth(1).unwrap().split("</p>").next().unwrap();
     assert_eq!(names.matches("<a class=\"marker down\"").count(), 9, "{names}");
 }
 
@@ -255,7 +283,7 @@ fn without_results_the_heading_has_the_cause() {
     for (failing, connected, heading) in [
         (all, true, "Internet at attic is down"),
         (all, false, "No contact with attic"),
-        (one, true, "1 of 4 targets is down"),
+        (one, true, "t3 is down"),
     ] {
         let page = page_of("", "/", 10, &failing, link(connected));
         assert!(page.contains(&format!("<title>{heading} · ")), "{heading}: {page}");

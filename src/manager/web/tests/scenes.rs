@@ -332,13 +332,8 @@ impl Scene {
             std::fs::write(Path::new(&dir).join(name), &page).unwrap();
         }
         assert_plain(&visible_text(&page));
-        part(&page, "<main>", "</main>").to_string()
+        if path.ends_with(".svg") { page } else { part(&page, "<main>", "</main>").to_string() }
     }
-}
-
-fn part<'t>(text: &'t str, start: &str, end: &str) -> &'t str {
-    let (_, rest) = text.split_once(start).unwrap_or_else(|| panic!("no {start} in {text}"));
-    rest.split_once(end).map_or(rest, |(inside, _)| inside)
 }
 
 #[track_caller]
@@ -371,7 +366,7 @@ fn a_single_location_is_not_named_beside_a_reason() {
     let _time = time::start(1);
     let scene = Scene::new(home, 72, Situation::Outage);
     let page = scene.page("/");
-    assert_has(&page, &["of 14 targets</span> is down", "<td class=\"notes\">json: status is"]);
+    assert_has(&page, &[">wiki</a> is down", "<td class=\"notes\"><span>json: status is"]);
     assert!(!page.contains("from pi") && !scene.page("/target/wiki").contains("from pi"), "{page}");
 }
 
@@ -424,7 +419,7 @@ fn a_muted_target_folds_nothing() {
     let _time = time::start(1);
     let page = Scene::new(home, 72, Situation::Muted).page("/");
     assert_has(&page, &["13 targets are up", "1 silenced", "Down, silenced"]);
-    assert!(!page.contains("<details"), "{page}");
+    assert!(!page.contains("<details>"), "{page}");
 }
 
 #[test]
@@ -446,10 +441,11 @@ fn a_company_opens_only_the_groups_with_a_problem() {
     let _time = time::start(1);
     for (situation, headline, open_count) in [
         (Situation::Well, "All 122 targets are up", 0),
-        (Situation::Outage, "of 122 targets</span> is down", 0),
+        (Situation::Outage, "wiki</a> is down", 0),
+        (Situation::DeviceDown, "till-23</a> are down", 2),
         (Situation::Away, "No contact with shop-01", 1),
         (Situation::Degraded, "Internet at shop-01 is poor", 0),
-        (Situation::MissedBackup, "of 122 targets</span> is down", 0),
+        (Situation::MissedBackup, "backup</a> is down", 0),
         (Situation::Muted, "121 targets are up", 0),
     ] {
         let page = Scene::new(company, 3, situation).page("/");
@@ -470,21 +466,41 @@ fn a_screen_reader_gets_the_charts_and_the_uptime_column_in_words() {
     let chart = |path| part(&scene.page(path), "<svg class=\"chart", ">").to_string();
     assert_has(&chart("/target/wiki"), &["pi 23 to 27 ms", "1 outage"]);
     assert_has(&chart("/site/pi"), &["14 ms", "packet loss 0%"]);
-    assert_has(part(&scene.page("/"), "<thead", "</thead>"), &[">uptime 6\u{a0}h<th>Latest"]);
+    assert_has(part(&scene.page("/"), "<thead", "</thead>"), &[">uptime 6 h<th>Latest"]);
 }
 
 #[test]
-fn the_first_screen_says_what_is_broken() {
+fn the_banner_says_what_is_broken_where_and_for_how_long() {
     let _time = time::start(1);
-    for (situation, headline) in [
-        (Situation::Well, "All 7 targets are up"),
-        (Situation::DeviceDown, "1 of 7 targets is down"),
-        (Situation::Cut, "Internet at Home is down"),
+    for (situation, texts, has_table) in [
+        (Situation::Well, ["All 7 targets are up", "from 2 locations"], false),
+        (Situation::DeviceDown, ["nas is down", "for 40 min · no answer · at Home"], false),
+        (Situation::Cut, ["Internet at Home is down", "down for 30 min"], false),
+        (Situation::Outage, ["wiki is down", "20 min down everywhere"], true),
     ] {
-        let page = Scene::new(two_houses, 3, situation).page("/");
-        assert_has(
-            &visible_text(&page).split_whitespace().collect::<Vec<_>>().join(" "),
-            &[headline],
-        );
+        // The README's picture shows the page with five days of history.
+        let hours = if situation == Situation::DeviceDown { 120 } else { 3 };
+        let page = Scene::new(two_houses, hours, situation).page("/");
+        let banner = part(&page, "id=\"verdict\"", "</section>");
+        assert_has(&words(banner), &texts);
+        assert_eq!(banner.contains("<table"), has_table, "{banner}");
+    }
+}
+
+#[test]
+fn no_figure_from_before_an_outage_is_shown_as_current() {
+    let _time = time::start(1);
+    for (situation, is_working) in [(Situation::Well, true), (Situation::Cut, false)] {
+        let scene = Scene::new(home, 3, situation);
+        let site = scene.page("/site/pi");
+        for text in ["Recent packet loss 0%", "Recent latency 14 ms"] {
+            assert_eq!(words(&site).contains(text), is_working, "{text}: {site}");
+        }
+        assert_eq!(site.contains(">14 ms</text>"), is_working, "{site}");
+        assert_eq!(scene.page("/target/wiki").contains("Recent p50"), is_working);
+        assert_eq!(scene.page("/badge/wiki/latency.svg").contains("ms<"), is_working);
+        let page = scene.page("/");
+        let p50 = part(part(&page, "id=\"t-wiki\"", "</tr>"), "class=\"p50\">", "<");
+        assert_eq!(!p50.is_empty(), is_working, "{p50}");
     }
 }

@@ -170,9 +170,12 @@ fn the_page_and_the_reports_give_the_same_account_of_a_line() {
     }
 
     let page = ask(&web, "/site/north-pi");
-    for text in
-        ["<rect class=\"outage\"", "<rect class=\"backup-line\"", "scale to 30%</text>", ">18 ms<"]
-    {
+    for text in [
+        "<rect class=\"outage\"",
+        "<rect class=\"backup-line\"",
+        "scale to 30%</text>",
+        "latest 18 ms",
+    ] {
         assert!(page.contains(text), "{text}: {page}");
     }
     assert!(ask(&web, "/").contains("<span class=\"month\">90.00%"));

@@ -1,14 +1,50 @@
-//! Finds the site to which a target without a group belongs, because it is in that site's LAN.
+//! Decides which targets are the devices of a site, for the pages, `status` and silences.
+//!
+//! A site's devices are the targets of the group that it has to itself, and the targets without a
+//! group in its LAN. Whatever else its agent probes, such as a website, is not one of them.
 
+use std::collections::HashMap;
 use std::net::IpAddr;
 
 use super::Board;
 use crate::base::units::AddressScope;
 use crate::manager::evaluate::behind_line::Lans;
 use crate::manager::silences::Whereabouts;
-use crate::model::config::{BUILT_IN, FleetTarget};
+use crate::model::Name;
+use crate::model::config::{BUILT_IN, Fleet, FleetTarget};
+
+/// The devices of all sites.
+#[derive(Debug, Default)]
+pub(crate) struct Devices {
+    agents_by_target: HashMap<Name, Name>,
+}
+
+impl Devices {
+    /// Returns the agent of the site of which `target` is a device.
+    pub fn site_of(&self, target: &Name) -> Option<&Name> {
+        self.agents_by_target.get(target)
+    }
+}
 
 impl Board {
+    pub(crate) fn devices(&self, fleet: &Fleet) -> Devices {
+        let mut agents_by_group = HashMap::new();
+        for agent in fleet.groups.iter().flat_map(|group| &group.agents) {
+            agents_by_group.extend(fleet.own_group(agent).map(|group| (group, agent)));
+        }
+        let mut devices = Devices::default();
+        for target in &fleet.targets {
+            let agent = match self.whereabouts(target) {
+                Whereabouts::InLanOf(agent) => Some(agent),
+                _ => target.group.as_ref().and_then(|group| agents_by_group.get(group).copied()),
+            };
+            if let Some(agent) = agent {
+                devices.agents_by_target.insert(target.name.clone(), agent.clone());
+            }
+        }
+        devices
+    }
+
     /// Returns which of the sites that probe `target` has it in its LAN. Of several agents in one LAN,
     /// the manager's own comes first.
     pub(crate) fn whereabouts(&self, target: &FleetTarget) -> Whereabouts<'_> {
