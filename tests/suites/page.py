@@ -1,9 +1,10 @@
 """Tests the status page in a real browser: Debian's Chromium, controlled over WebDriver.
 
-    python3 tests/suites/page.py RELEASE_DIR [SCREENSHOT_DIR]
+    python3 tests/suites/page.py PROGRAM_DIR AXE_SCRIPT [SCREENSHOT_DIR]
 
 All programs are real. Only the history is invented: 80 hours with an outage and a gap. The tests check that the page
 
+- names what is down, and uses the same class names in its style and its markup,
 - loads nothing from other servers, and follows its own security policy,
 - shows changes without moving anything, and keeps the focus,
 - shows names with markup as text, also in live updates,
@@ -13,19 +14,32 @@ All programs are real. Only the history is invented: 80 hours with an outage and
 - passes the accessibility tests of axe (axe-core from npm), in light and dark colours.
 """
 
-import base64, http.server, json, os, pathlib, random, shutil, subprocess, sys, tempfile, threading, time, urllib.error, urllib.request, zlib
+import base64, http.server, json, os, pathlib, random, re, shutil, socket, subprocess, sys, tempfile, threading, time, urllib.error, urllib.request, zlib
 
 RELEASE = pathlib.Path(sys.argv[1]).resolve()
-SHOTS = pathlib.Path(sys.argv[2]) if len(sys.argv) > 2 else None
+AXE = pathlib.Path(sys.argv[2])
+SHOTS = pathlib.Path(sys.argv[3]) if len(sys.argv) > 3 else None
+SOURCE = pathlib.Path(__file__).resolve().parents[2] / "src" / "manager"
 DIR = pathlib.Path(tempfile.mkdtemp())
-FLAGS = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run",
+FLAGS = ["--headless=new", "--disable-gpu", "--disable-quic", "--no-first-run",
          "--disable-background-networking", "--disable-component-update", "--disable-sync",
          # Over plain HTTP, only loopback addresses get Sec-Fetch-Site. This name behaves like a host in a LAN.
          "--host-resolver-rules=MAP pi.test 127.0.0.1", "--no-proxy-server"]
+if os.geteuid() == 0:
+    # Chromium refuses to start its sandbox as root.
+    FLAGS.append("--no-sandbox")
 PATIENCE_S = 300
-PROXY = 25991
 TOKEN = "0123456789abcdef"
 processes, failed = [], []
+
+
+def free_port():
+    """Returns a port for nginx, which can't report one that it has chosen itself."""
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        return listener.getsockname()[1]
+
+
+PROXY = free_port()
 
 
 def check(what, fine, more=""):
@@ -189,14 +203,19 @@ def start_programs():
     return value_after(manager, "http on "), (flaky, flaky_at), command, manager
 
 
-def axe():
-    """Downloads axe-core from npm, and returns its script."""
-    pack = subprocess.run(["npm", "pack", "--silent", "axe-core@4"], cwd=DIR, capture_output=True, text=True)
-    if pack.returncode != 0:
-        check("axe-core from npm", False, pack.stderr.strip()[-300:])
-        return None
-    shutil.unpack_archive(DIR / pack.stdout.strip(), DIR / "axe", "gztar")
-    return (DIR / "axe" / "package" / "axe.min.js").read_text()
+def test_names():
+    """Checks that each class in the style sheets has a real name, which the markup or the script uses."""
+    files = [path for path in SOURCE.rglob("*") if path.is_file() and "tests" not in path.relative_to(SOURCE).parts]
+    style = "".join(path.read_text() for path in files if path.suffix == ".css")
+    users = "".join(path.read_text() for path in files if path.suffix in (".rs", ".html", ".svg", ".js"))
+    selectors = " ".join(re.findall(r"([^{};]+)\{", re.sub(r"(?s)/\*.*?\*/", "", style)))
+    names = set(re.findall(r"[.#]([a-z][\w-]*)", selectors))
+    check("the style sheets have classes", len(names) > 50, names)
+    short = [name for name in names if len(name) < 3 and name != "up"]
+    check("no class or ID is an abbreviation", not short, short)
+    # The markup appends the number of a chart's series.
+    unused = [name for name in names if not re.search(rf'[" ]{re.sub("-[0-9]$", "-", name)}[\\" {{]', users)]
+    check("the markup has every class and ID of the style sheets", not unused, unused)
 
 
 def axe_violations(browser, source):
@@ -214,18 +233,18 @@ def test_layout(browser, base, source):
             until("the page is live", lambda: text(".live").startswith("Live"))
             wide = browser.js("return document.documentElement.scrollWidth-document.documentElement.clientWidth")
             check(f"{name}: fits into {width} pixels", wide <= 0, wide)
-            fine = source and not (found := axe_violations(browser, source))
-            check(f"{name}: axe finds no fault at {width} pixels, {scheme}", fine, source and found)
+            found = axe_violations(browser, source)
+            check(f"{name}: axe finds no fault at {width} pixels, {scheme}", not found, found)
             browser.shot(f"{name}-{width}-{scheme}")
     browser.go(f"http://{base}/")
     title = browser.js("return document.title")
-    fine = title.startswith("1 of 5 targets is down") and title.endswith("Example & Co. <status>")
-    check("the title says how many targets are down", fine, title)
-    bars = browser.js("return document.querySelector('#t-db .g svg').getAttribute('aria-label')")
+    fine = title.startswith("nobody is down") and title.endswith("Example & Co. <status>")
+    check("the title says what is down", fine, title)
+    bars = browser.js("return document.querySelector('#t-db .strip svg').getAttribute('aria-label')")
     check("bars show the past hours", "hours with failures" in bars, bars)
     check("the gap in the history is grey", "not measured" in bars, bars)
     headings = browser.js("return [...document.querySelectorAll('h3')].map(e=>e.textContent)")
-    check("targets without a group have their own heading", headings == ["Other targets", "shop"], headings)
+    check("devices without a group stand under their sites", headings == ["attic", "gone", "shop", "Other targets"], headings)
     said = browser.js("return document.body.innerText.split('No contact with gone').length-1")
     check("a site without contact is named once", said == 1, said)
     painted = "return performance.getEntriesByName('first-contentful-paint').map(e=>e.startTime)"
@@ -237,12 +256,28 @@ def test_layout(browser, base, source):
     check("the page is drawn within 3 s, median of five", sorted(paints)[2] < 3000, paints)
 
 
+def test_phone_layout(browser, base):
+    browser.looks(390, "light")
+    browser.go(f"http://{base}/")
+    banner = browser.js("return [...document.querySelectorAll('#verdict :is(h2, p)')].map(e => e.innerText).join(' ')")
+    check("a phone shows what is down, why and for how long", re.match(r"nobody is down\s+For \d.* · refused", banner), banner)
+    check("one location needs no table", browser.js("return document.querySelector('.matrix') === null"))
+
+    def box(css):
+        return browser.js("return document.querySelector(arguments[0]).getBoundingClientRect().toJSON()", css)
+
+    bars, uptime = box("#strip-heading span"), box("#month-heading")
+    check("the headings share one line", abs(bars["top"] - uptime["top"]) < 4 and bars["right"] < uptime["left"], (bars, uptime))
+    check("the bars' heading stands above them", bars["left"] == box("#t-db .strip")["left"], bars)
+    check("the uptime's heading stands above it", uptime["right"] == box("#t-db .month")["right"], uptime)
+
+
 def test_changes(browser, base, flaky):
     server, at = flaky
     browser.looks(1440, "light")
     browser.go(f"http://{base}/?by=hour")
     state = lambda name: browser.js("const e=document.getElementById('t-'+arguments[0]);return e?e.className:''", name)
-    rows = "return [...document.querySelectorAll('.t tbody tr')].map(r=>r.id)"
+    rows = "return [...document.querySelectorAll('.targets tbody tr')].map(r=>r.id)"
     until("db is up", lambda: state("db") == "up")
     before = browser.js(rows)
     browser.js("document.querySelector('#t-db a').focus()")
@@ -251,17 +286,17 @@ def test_changes(browser, base, flaky):
     check("no row moves", browser.js(rows) == before)
     held = browser.js("return document.activeElement.textContent")
     check("the link to db keeps the focus", held == "db", held)
-    title = until("the title changes", lambda: browser.js("return document.title").startswith("2 of 5"))
+    title = until("the title changes", lambda: browser.js("return document.title").startswith("db and nobody are down"))
     start(RELEASE / "tcpmon-server", "--quiet", "--listen", at)
     until("the page shows that db is up again", lambda: state("db") == "up")
-    shown = "return [...document.querySelectorAll('.t tbody tr')].filter(r=>!r.hidden).map(r=>r.id)"
+    shown = "return [...document.querySelectorAll('.targets tbody tr')].filter(r=>!r.hidden).map(r=>r.id)"
     browser.js("document.querySelector('input').focus()")
     browser.keys("nobo")
     check("the filter shows only matching targets", browser.js(shown) == ["t-nobody"], browser.js(shown))
-    note = browser.js("return document.querySelector('#f').textContent")
+    note = browser.js("return document.querySelector('#filter-status').textContent")
     check("the page says what it shows", note == "Only “nobo”: 1 of 5 targets · Show all", note)
     browser.keys("\ue003" * 4)
-    browser.js("document.querySelector('[data-is=muted]').click()")
+    browser.js("document.querySelector('[data-state=muted]').click()")
     check("a click on a count shows only these targets", browser.js(shown) == ["t-camera-yard"], browser.js(shown))
 
 
@@ -281,16 +316,16 @@ def test_hostile_names(browser):
     manager = start(RELEASE / "tcpmon-manager", "serve", "--config", DIR / "hostile.json", "--data", DIR / "hostile", "--http", "127.0.0.1:0")
     base = value_after(manager, "http on ")
     text = lambda css: browser.js("return document.querySelector(arguments[0])?.textContent ?? ''", css)
-    until("the healthy targets are folded", lambda: browser.go(f"http://{base}/") or text("details.r summary") == "40 up")
+    until("the healthy targets are folded", lambda: browser.go(f"http://{base}/") or text("details.healthy summary") == "40 up")
     flaky.kill()
-    until("the fold names the failed target", lambda: text("details.r summary b"))
-    check("a folded title stays text", text("details.r summary b") == "Down: " + hostile, text("details.r summary"))
+    until("the fold names the failed target", lambda: text("details.healthy summary b"))
+    check("a folded title stays text", text("details.healthy summary b") == "Down: " + hostile, text("details.healthy summary"))
     browser.js("const field=document.querySelector('input');field.value=arguments[0];field.dispatchEvent(new Event('input'))", hostile)
-    check("the filter stays text", hostile in text("#f"), text("#f"))
+    check("the filter stays text", hostile in text("#filter-status"), text("#filter-status"))
     check("no update of the status page adds an element", not text(".hostile"))
     browser.go(f"http://{base}/target/tv")
     start(RELEASE / "tcpmon-server", "--quiet", "--listen", flaky_at)
-    until("the target's page shows the recovery", lambda: text("#v.up"))
+    until("the target's page shows the recovery", lambda: text("#verdict.up"))
     check("no update of the target's page adds an element", not text(".hostile"))
     browser.go(f"http://{base}/site/local")
     check("the site's title stays text", hostile in text("body") and not text(".hostile"))
@@ -321,7 +356,7 @@ def test_reconnect(browser, base, command, manager):
     manager.kill()
     manager.wait()
     until("the page says that it is not live", lambda: text(".live").startswith("Not live since"))
-    grey = browser.js("return document.getElementById('v').className") == "v unreachable lost"
+    grey = browser.js("return document.getElementById('verdict').className") == "verdict unreachable not-live"
     check("the page turns grey", grey, grey)
     check("the heading has the time of the last update",
           text("h2").startswith("At ") and " was " in text("h2"), text("h2"))
@@ -335,7 +370,7 @@ def test_without_script(browser, base):
     browser.looks(1024, "light")
     browser.tool("Emulation.setScriptExecutionDisabled", value=True)
     browser.go(f"http://{base}/")
-    seen = browser.js("return [document.querySelectorAll('.t tbody tr').length,document.querySelector('.live').textContent]")
+    seen = browser.js("return [document.querySelectorAll('.targets tbody tr').length,document.querySelector('.live').textContent]")
     check("without its script, the page has all rows, and times in UTC", seen[0] == 5 and seen[1].endswith("UTC"), seen)
     browser.tool("Emulation.setScriptExecutionDisabled", value=False)
 
@@ -365,8 +400,11 @@ def test_phone(browser, base, host):
         browser.tool("Emulation.setDeviceMetricsOverride", width=390, height=660, deviceScaleFactor=1, mobile=True)
         browser.go(f"http://{place}/{path}")
         for choice, wanted in (("8h", [pattern]), ("", [])):
+            can_lift = browser.js("return document.querySelector(`[data-for='']`) !== null")
+            check(f"{host}/{path}: lift is offered only during a silence", can_lift == (not wanted), can_lift)
             size = browser.tap(f"[data-for='{choice}']")
-            until("the page shows it", lambda: browser.js("return document.querySelector('#v.muted')!==null") == bool(wanted))
+            shown = "return ['#verdict.muted', '#silences time'].map(css => document.querySelector(css) !== null)"
+            until("the page shows the silence and its end", lambda: browser.js(shown) == [bool(wanted)] * 2)
             check(f"{host}/{path}: after one tap, the silences are {wanted}", silenced(base) == wanted, silenced(base))
             check("the button is large enough for a finger", size >= 44, size)
 
@@ -399,14 +437,15 @@ def test_other_origin(browser, base, host):
     check(f"{host}: a form on another port changes nothing", silenced(base) == ["db"], silenced(base))
     other.shutdown()
     browser.go(f"http://{place}/target/db")
+    until("lift is offered", lambda: browser.js("return document.querySelector('#silences button') !== null"))
     browser.tap("[data-for='']")
     until("the silence is lifted", lambda: not silenced(base))
 
 
 def test_silence(browser, base, manager):
     """Silences a target from its row, and at each address that its page may have."""
-    verdict = lambda: browser.js("return document.getElementById('v').className")
-    said = lambda: browser.js("return document.querySelector('#s small').textContent")
+    verdict = lambda: browser.js("return document.getElementById('verdict').className")
+    said = lambda: browser.js("return document.querySelector('#silence-outcome').textContent")
     click = "document.querySelector(`[data-for='${arguments[0]}']`).click()"
     browser.go(f"http://any:{TOKEN}@{base}/")
     row = lambda: browser.js("return document.getElementById('t-nobody').className")
@@ -416,7 +455,8 @@ def test_silence(browser, base, manager):
         check(f"a click on its row makes nobody {after}", until(f"nobody is {after}", lambda: row() == after))
     for place in (base, f"pi.test:{PROXY}/second"):
         browser.go(f"http://any:{TOKEN}@{place}/target/web")
-        for choice, answer, state in (("8h", "Silenced for 8 h", "v muted"), ("", "Lifted", "v up")):
+        for choice, answer, state in (("8h", "Silenced for 8 h", "verdict muted"), ("", "Lifted", "verdict up")):
+            until("the button is there", lambda: browser.js("return document.querySelector(arguments[0]) !== null", f"[data-for='{choice}']"))
             browser.js(click, choice)
             done = until("the page answers", lambda: said() == answer) and until("it is live", lambda: verdict() == state)
             check(f"with the token in its address, {place} says {answer!r}", done, said())
@@ -445,10 +485,12 @@ def test_log_and_requests(browser, base):
 
 def main():
     try:
+        test_names()
         base, flaky, command, manager = start_programs()
         until("the manager has read the history", lambda: answers(f"http://{base}/readyz"))
         browser = Browser()
-        test_layout(browser, base, axe())
+        test_layout(browser, base, AXE.read_text())
+        test_phone_layout(browser, base)
         test_changes(browser, base, flaky)
         test_without_script(browser, base)
         test_log_and_requests(browser, base)
