@@ -9,7 +9,6 @@ use crate::model::Wall;
 use crate::model::line::LineQuality;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
-use crate::model::stats::charts::Series;
 
 /// The number of parts into which a query's window is divided, so that a total can leave out the
 /// time in which the site belonged to somebody else.
@@ -114,20 +113,24 @@ impl LineSamples {
     }
 }
 
+/// The time that one bar of a chart covers, in milliseconds, and the number of bars.
+pub(crate) type ChartSize = (u64, usize);
+
 /// The quality of one agent's line over time.
 #[derive(Debug, Default)]
 pub(super) struct LineStats {
     /// The parts of the window, by number, each with the period that its records cover.
     parts: BTreeMap<u64, (Span, QualitySummary)>,
-    /// The bars of each of [`Series::CHARTS`], by their number since the Unix epoch.
-    charts: [BTreeMap<u64, QualitySummary>; Series::CHARTS.len()],
+    /// The bars of each chart that is wanted, by their number since the Unix epoch.
+    charts: BTreeMap<ChartSize, BTreeMap<u64, QualitySummary>>,
     /// The measurements within the window, if they are wanted.
     pub samples: Option<LineSamples>,
 }
 
 impl LineStats {
-    pub fn new(samples: Option<LineSamples>) -> LineStats {
-        LineStats { samples, ..LineStats::default() }
+    pub fn new(charts: &[ChartSize], samples: Option<LineSamples>) -> LineStats {
+        let charts = charts.iter().map(|size| (*size, BTreeMap::new())).collect();
+        LineStats { charts, samples, ..LineStats::default() }
     }
 
     /// Adds the quality of the period that ended at `at`, unless it need not be that of the line.
@@ -175,14 +178,14 @@ impl LineStats {
             summary.merge(quality);
         }
 
-        for (series, bars) in Series::CHARTS.into_iter().zip(&mut self.charts) {
-            let (bar_ms, _) = series.size();
-            let oldest = series.begins(now).0 / bar_ms;
+        for (&(bar_ms, count), bars) in &mut self.charts {
+            let newest = now.0 / bar_ms;
+            let oldest = (newest + 1).saturating_sub(count as u64);
             // A record can be longer than a bar, so it goes into each bar whose middle it covers,
             // and at least into the one that contains its own middle.
             let first = ((from + bar_ms / 2) / bar_ms).min(middle.0 / bar_ms);
             let last = (until.0.saturating_sub(bar_ms / 2 + 1) / bar_ms).max(middle.0 / bar_ms);
-            for number in first.max(oldest)..=last {
+            for number in first.max(oldest)..=last.min(newest) {
                 bars.entry(number).or_default().merge(quality);
             }
             while bars.first_key_value().is_some_and(|(number, _)| *number < oldest) {
@@ -200,13 +203,12 @@ impl LineStats {
         total
     }
 
-    /// Merges the chart `series` into `bars`, which run from its oldest bar to the one that contains
-    /// `now`.
-    pub fn merge_chart(&self, series: Series, now: Wall, bars: &mut [QualitySummary]) {
-        let Some(index) = Series::CHARTS.iter().position(|chart| *chart == series) else { return };
-        let oldest = series.begins(now).0 / series.size().0;
+    /// Merges the chart of this `size` into `bars`, the last of which contains `now`.
+    pub fn merge_chart(&self, size: ChartSize, now: Wall, bars: &mut [QualitySummary]) {
+        let Some(chart) = self.charts.get(&size) else { return };
+        let oldest = (now.0 / size.0 + 1).saturating_sub(size.1 as u64);
         for (number, bar) in (oldest..).zip(bars) {
-            if let Some(summary) = self.charts[index].get(&number) {
+            if let Some(summary) = chart.get(&number) {
                 bar.merge(summary);
             }
         }
@@ -218,6 +220,7 @@ mod tests {
     use super::*;
 
     const START: u64 = 100 * 86_400_000;
+    const LAST_HOUR: ChartSize = (30_000, 120);
 
     fn minute(number: u64) -> Wall {
         Wall(START + number * 60_000)
@@ -226,7 +229,7 @@ mod tests {
     /// Returns the statistics of two hours, of which the second lost half of its packets.
     fn two_hours() -> LineStats {
         let window = Span { from: minute(0), until: minute(120) };
-        let mut stats = LineStats::default();
+        let mut stats = LineStats::new(&[LAST_HOUR], None);
         for number in 1..=120 {
             let lost = if number > 60 { 5 } else { 0 };
             let quality = LineQuality { ms: 60_000, sent: 10, lost, ..LineQuality::default() };
@@ -247,10 +250,19 @@ mod tests {
     #[test]
     fn a_record_fills_all_the_bars_that_it_covers() {
         let stats = two_hours();
-        let mut bars = vec![QualitySummary::default(); Series::LastHour.size().1];
-        stats.merge_chart(Series::LastHour, minute(120), &mut bars);
+        let mut bars = vec![QualitySummary::default(); LAST_HOUR.1];
+        stats.merge_chart(LAST_HOUR, minute(120), &mut bars);
         assert_eq!(bars.pop().unwrap().loss().hundredths(), None);
         assert!(bars.iter().all(|bar| bar.loss().hundredths() == Some(5_000)));
-        assert!(stats.charts[0].len() <= Series::LastHour.size().1);
+        assert!(stats.charts[&LAST_HOUR].len() <= LAST_HOUR.1);
+    }
+
+    #[test]
+    fn archived_quality_from_after_a_chart_adds_no_bars() {
+        let mut stats = two_hours();
+        let window = Span { from: minute(0), until: minute(120) };
+        let later = Span { from: minute(120), until: minute(9_000) };
+        stats.add_archived(later, &QualitySummary::default(), window, minute(120));
+        assert_eq!(stats.charts[&LAST_HOUR].len(), LAST_HOUR.1);
     }
 }

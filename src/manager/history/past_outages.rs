@@ -30,7 +30,6 @@ pub(crate) fn causes(
         let scope = Scope::new(Span { until, ..nearby[0] }, fleet, usize::MAX)?.for_report(now);
         let mut scope = scope.narrowed(data, fleet, &selection)?;
         scope.targets.retain(|name, _| name == target);
-        scope.skips_later_records = true;
         let history: HistoryWindow<ProbeCounts> = HistoryWindow::evaluate(data, fleet, scope)?;
 
         for outage in nearby {

@@ -50,6 +50,18 @@ pub(super) fn newest_header(archive: &ArchiveDir) -> Result<Option<Header>> {
     Ok(archive.days()?.into_iter().rev().find_map(|day| Header::read_file(archive, day)))
 }
 
+/// Returns the end of the time that has to be read for `scope`, given what `past` has so far.
+fn last_needed<C: Statistics>(past: &AgentReplay<C>, scope: &Scope) -> Wall {
+    let started = scope.catalogue.started();
+    if scope.counted.is_some() {
+        Span::ALL.until
+    } else if scope.dates_targets && scope.read.until < started && past.lacks_first_result(scope) {
+        started
+    } else {
+        scope.read.until
+    }
+}
+
 /// All that is stored about one machine.
 pub(super) struct StoredHistory<'d> {
     data: &'d Path,
@@ -130,30 +142,38 @@ impl<'d> StoredHistory<'d> {
         scope: &Scope,
         now: Wall,
     ) -> Result<Option<Span>> {
-        let mut unarchived = Spans::new(vec![scope.replayed()]);
-        let days: Vec<Day> =
-            self.days.iter().copied().filter(|day| self.is_needed(*day, scope, now)).collect();
+        let mut evidence = None;
+        for &day in self.days.iter().filter(|day| self.is_needed(**day, scope, now)) {
+            let from = day.span().from;
+            if from > scope.read.until && from > last_needed(past, scope) {
+                break;
+            }
+            let evidence = match &evidence {
+                Some(evidence) => evidence,
+                None => evidence.insert(self.evidence(&scope.catalogue)?),
+            };
+            if let Some(day) = ArchivedDay::read_or_skip(&self.archive, day) {
+                self.add_day(past, day, scope, evidence, now)?;
+            }
+        }
+        if scope.archiving.is_none() {
+            let recorded =
+                evidence.as_ref().and_then(|it| it.inventory.delivered_until(Wall::LAST));
+            let archived = self.days.last().map(|day| day.span().from);
+            let site = &mut past.archived_site;
+            site.delivered_until = site.delivered_until.max(recorded).max(archived);
+        }
+
+        let needed = Span { until: last_needed(past, scope), ..scope.read };
+        let mut unarchived = Spans::new(vec![needed]);
         let mut uncounted_from = None;
-        if !days.is_empty() {
-            let evidence = self.evidence(&scope.catalogue)?;
-            for day in
-                days.into_iter().filter_map(|day| ArchivedDay::read_or_skip(&self.archive, day))
-            {
-                self.add_day(past, day, scope, &evidence, now)?;
-            }
-            if scope.archiving.is_none() {
-                let site = &mut past.archived_site;
-                site.delivered_until =
-                    site.delivered_until.max(evidence.inventory.delivered_until(Wall::LAST));
-            }
-            let described = evidence.inventory.described(None);
+        if let Some(Evidence { inventory, .. }) = &evidence {
+            let described = inventory.described(None);
             let mut gaps = Vec::from(unarchived.without(&past.archived));
-            gaps.retain(|gap| {
-                gap.until == scope.replayed().until || described.within(*gap).next().is_some()
-            });
+            gaps.retain(|gap| gap.until == needed.until || described.within(*gap).next().is_some());
             unarchived = Spans::new(gaps);
             past.finish_archive(scope, &unarchived);
-            uncounted_from = self.first_uncounted(scope, &evidence.inventory);
+            uncounted_from = self.first_uncounted(scope, inventory);
         }
 
         let Some(mut period) = unarchived.iter().reduce(Span::hull) else { return Ok(None) };
@@ -176,8 +196,7 @@ impl<'d> StoredHistory<'d> {
         }
         // A day that was archived while the clock was ahead must not hide the records that arrive now.
         let is_still_open = now < scope.read.until && now < day.span().until;
-        !is_still_open
-            && (Day::of(scope.read.from)..=Day::of(scope.replayed().until)).contains(&day)
+        !is_still_open && day >= Day::of(scope.read.from)
     }
 
     fn add_day<C: Statistics>(

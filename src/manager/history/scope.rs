@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
+use super::line_stats::ChartSize;
 use crate::base::error::{Error, Result};
 use crate::manager::evaluate::record_router::host_id;
 use crate::manager::evaluate::row_driver::RowRef;
@@ -32,8 +33,9 @@ pub struct Scope {
     pub read: Span,
     /// The maximum number of state changes kept per agent and target.
     pub changes_max: usize,
-    /// Whether to skip the history files that begin after the end of `self.read`.
-    pub(crate) skips_later_records: bool,
+    /// Whether it matters when each target was added. Before the catalogue began, only a target's first
+    /// result shows that, and it may come after `read`.
+    pub(super) dates_targets: bool,
     /// The targets, keyed by a name that is unique among current and former targets. Targets that
     /// were removed before the `read` period began are omitted.
     pub targets: ByName<ScopeTarget>,
@@ -42,9 +44,11 @@ pub struct Scope {
     pub(crate) agents: Option<BTreeSet<Name>>,
     /// The agent whose line's measurements are kept one by one.
     pub(crate) detailed_site: Option<Name>,
+    /// The charts of each line's quality that are wanted.
+    pub(super) line_charts: Vec<ChartSize>,
     /// The period whose statistics must be finer than the archive's, as long as it has records.
     pub(super) detailed: Option<Span>,
-    /// The records after these positions are replayed even if they are archived.
+    /// The records after these positions are replayed, even if they are archived or later than `read`.
     pub(super) counted: Option<Positions>,
     /// The history whose day `window` is being archived.
     pub(super) archiving: Option<Id>,
@@ -90,10 +94,6 @@ impl Scope {
     pub(crate) fn for_report(mut self, now: Wall) -> Scope {
         let settled_at = self.window.until.after(self.catalogue.lookback(self.window.from));
         self.read.until = settled_at.min(now).max(self.window.until);
-        // Skip the records after `self.read` only if the fleet's configuration history covers the
-        // whole window. Otherwise, those records may be the only evidence that a target was added
-        // after the window ended.
-        self.skips_later_records = !self.catalogue.predates(self.window.from);
         self
     }
 
@@ -140,12 +140,6 @@ impl Scope {
 
     pub(super) fn has_agent(&self, agent: &Name) -> bool {
         self.agents.as_ref().is_none_or(|agents| agents.contains(agent))
-    }
-
-    /// Returns the period whose stored records must be replayed.
-    pub(super) fn replayed(&self) -> Span {
-        let until = if self.skips_later_records { self.read.until } else { Span::ALL.until };
-        Span { until, ..self.read }
     }
 }
 

@@ -287,6 +287,7 @@ impl HistoryReader {
         let scope = Scope {
             detailed: Some(detailed),
             counted: Some(counted.clone()),
+            line_charts: Series::CHARTS.map(Series::size).into(),
             ..Scope::new(window, &fleet, CHANGES_MAX)?
         };
         let mut history =

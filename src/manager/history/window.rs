@@ -15,7 +15,7 @@ use std::time::Duration;
 use super::agent_rows::{AgentReplay, HistoricalRow};
 use super::archive::figures::Statistics;
 use super::archive::site::ArchivedSite;
-use super::line_stats::LineSamples;
+use super::line_stats::{ChartSize, LineSamples};
 use super::older_formats::days::{DailyStats, Days};
 use super::older_formats::sites::SavedSites;
 use super::reading::{StoredHistory, histories};
@@ -42,7 +42,6 @@ use crate::model::heartbeat::JobRun;
 use crate::model::line::Hop;
 use crate::model::maintenance::Span;
 use crate::model::record::Record;
-use crate::model::stats::charts::Series;
 use crate::model::stats::{ResultAccumulator, Spans};
 use crate::model::{Epoch, Failure, Id, Name, Versioned, Wall};
 use crate::sys::log;
@@ -905,17 +904,17 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         report
     }
 
-    /// Returns the quality of an agent's line in each bar of the chart `series`, from the oldest bar
-    /// to the one that contains `now`.
+    /// Returns the quality of an agent's line in each bar of one of [`Scope::line_charts`], from the
+    /// oldest bar to the one that contains `now`.
     pub(crate) fn line_chart(
         &self,
         agent: &Name,
-        series: Series,
+        size: ChartSize,
         now: Wall,
     ) -> Vec<QualitySummary> {
-        let mut bars = vec![QualitySummary::default(); series.size().1];
+        let mut bars = vec![QualitySummary::default(); size.1];
         for replay in self.replays_of(agent) {
-            replay.line.merge_chart(series, now, &mut bars);
+            replay.line.merge_chart(size, now, &mut bars);
         }
         bars
     }

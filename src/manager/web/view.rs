@@ -499,8 +499,11 @@ impl View {
         if self.operator.is_none() {
             return Vec::new();
         }
-        let recent =
-            self.trends.lock_data().past.line_chart(&agent.name, range.recent_part(), self.now);
+        let recent = self.trends.lock_data().past.line_chart(
+            &agent.name,
+            range.recent_part().size(),
+            self.now,
+        );
         if range != ChartRange::Year {
             return recent;
         }

@@ -79,6 +79,13 @@ impl<C: Statistics> AgentReplay<C> {
         }
     }
 
+    /// Returns whether a target has no row yet, although the agent is assumed to have probed it in the
+    /// window. Only a later result can then show that it hadn't been added.
+    pub fn lacks_first_result(&self, scope: &Scope) -> bool {
+        let mut missing = scope.known_targets().filter(|it| !self.rows.contains_key(&it.label));
+        missing.any(|target| self.matcher.assigned(target).within(scope.window).next().is_some())
+    }
+
     fn row_mut(&mut self, scope: &Scope, target: &CatalogueTarget) -> &mut HistoricalRow<C> {
         self.rows.entry(target.label.clone()).or_insert_with(|| {
             Box::new(HistoricalRow::new(

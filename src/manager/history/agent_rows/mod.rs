@@ -105,7 +105,7 @@ impl<C: ResultAccumulator> AgentReplay<C> {
             rows: ByName::default(),
             site: SiteRecords::default(),
             has_new_faults: false,
-            line: LineStats::new(samples),
+            line: LineStats::new(&scope.line_charts, samples),
             archived: Spans::default(),
             archived_site: ArchivedSite::default(),
             orphaned: BTreeSet::new(),

@@ -38,7 +38,6 @@ impl Pass<'_> {
             agents: Some([agent.clone()].into()),
             detailed_site: Some(agent.clone()),
             archiving: Some(id),
-            skips_later_records: true,
             ..Scope::new(day.span(), self.fleet, usize::MAX)?.for_report(self.now)
         };
         let now = scope.read.until;

@@ -204,7 +204,7 @@ pub(crate) fn build(
 ) -> Result<Report> {
     let window = request.period;
     let scope = Scope::new(window, fleet, usize::MAX)?.for_report(request.now);
-    let scope = scope.narrowed(data, fleet, selection)?;
+    let scope = Scope { dates_targets: true, ..scope.narrowed(data, fleet, selection)? };
     let history = HistoryWindow::evaluate_sites(data, fleet, scope)?;
     let accountant = Accountant::new(&history, selection);
 

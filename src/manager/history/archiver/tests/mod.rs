@@ -345,7 +345,7 @@ fn pages_have_the_same_bars_and_outages_from_the_archive_and_a_year_of_latencies
         let trends = Trends::of(&data.manager(1 << 30));
         let past = &trends.lock_data().past;
         let bars = [Series::Hours, Series::Days].map(|by| past.bars(&web, None, by, END, &all));
-        let lines = Series::CHARTS.map(|range| past.line_chart(&name("cellar"), range, END));
+        let lines = Series::CHARTS.map(|range| past.line_chart(&name("cellar"), range.size(), END));
         format!("{bars:?} {lines:?} {:?}", past.outages(hours(0, 100), &all, |_| true))
     };
     let expected = shown();
