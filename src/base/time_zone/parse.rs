@@ -1,18 +1,35 @@
 //! Parses times entered by users.
 
+use std::time::Duration;
+
 use super::{UTC, Zone};
 use crate::base::units::{Wall, parse_human_duration, parse_utc};
 
 const DATE_LEN: usize = "YYYY-MM-DD".len();
 
+const YEAR: Duration = Duration::from_secs(365 * 86_400);
+
+/// Parses a duration that may begin with a number of years, as in `1y` or `2 years 30d`.
+fn parse_age(text: &str) -> Option<Duration> {
+    let after_digits = text.trim_start_matches(|c: char| c.is_ascii_digit());
+    let mut units = ["years", "year", "y"].into_iter();
+    let Some(rest) = units.find_map(|unit| after_digits.trim_start().strip_prefix(unit)) else {
+        return parse_human_duration(text).ok();
+    };
+    let years = text.strip_suffix(after_digits)?.parse().ok()?;
+    let rest =
+        if rest.trim().is_empty() { Duration::ZERO } else { parse_human_duration(rest).ok()? };
+    Some(YEAR.saturating_mul(years).saturating_add(rest))
+}
+
 impl Zone {
     /// Parses a point in time as a user would type it.
     ///
-    /// Accepts a duration before `now` (`24h`, `2 days ago`), a relative day (`yesterday`, `today
+    /// Accepts a duration before `now` (`24h`, `1y`, `2 days ago`), a relative day (`yesterday`, `today
     /// 08:00`), or anything that [`Zone::parse_timestamp`] accepts.
     pub(crate) fn parse_time(&self, text: &str, now: Wall) -> Result<Wall, String> {
         let text = text.trim();
-        if let Ok(ago) = parse_human_duration(text.trim_end_matches("ago")) {
+        if let Some(ago) = parse_age(text.trim_end_matches("ago")) {
             return Ok(now.before(ago));
         }
         let absolute = self.expand_relative_day(text, now);
@@ -78,4 +95,26 @@ impl Zone {
 fn parse_as_utc(text: &str) -> Option<Wall> {
     let suffix = if text.len() > DATE_LEN { "Z" } else { "" };
     parse_utc(&format!("{text}{suffix}")).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_age_may_begin_with_years() {
+        for (text, days) in [
+            ("1y", Some(365)),
+            ("2 years ", Some(730)),
+            ("1 year 5 days", Some(370)),
+            ("1y1w", Some(372)),
+            ("3 days", Some(3)),
+            ("y", None),
+            ("1y1y", None),
+            ("1 yesterday", None),
+            ("99999999999y", None),
+        ] {
+            assert_eq!(parse_age(text).map(|age| age.as_secs() / 86_400), days, "{text}");
+        }
+    }
 }
