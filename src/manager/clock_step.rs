@@ -3,9 +3,13 @@
 //!
 //! A [`ClockStep`] visits every value that implements [`Times`]. Structs implement that with
 //! `times!`, which doesn't compile until each field is listed as moving or as staying.
+//!
+//! Stored results are another matter. A step doesn't say whether the clock was wrong before, or has only
+//! missed some time, as in a paused virtual machine. Whether they move depends on the [`ClockAge`].
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::base::units::Cidr;
 use crate::model::alert::{Condition, Subject, TimedCondition};
@@ -29,6 +33,29 @@ impl ClockStep {
     /// The timestamps saved before the reboot are already correct.
     pub fn new(by_ms: i64, started_at: Wall) -> ClockStep {
         ClockStep { since: if by_ms > 0 { started_at } else { Wall(0) }, by_ms }
+    }
+}
+
+/// A clock that has run this long without a correction is taken to have been right.
+pub(crate) const TRUSTED_AFTER: Duration = Duration::from_secs(86_400);
+
+/// How long the running manager's clock had gone uncorrected before a step.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ClockAge {
+    /// It was obviously never set.
+    Unset,
+    /// Less than [`TRUSTED_AFTER`].
+    Recent,
+    Trusted,
+}
+
+impl ClockAge {
+    pub fn new(set_at: Option<Wall>, now: Wall) -> ClockAge {
+        match set_at {
+            None => ClockAge::Unset,
+            Some(at) if now.since(at) < TRUSTED_AFTER => ClockAge::Recent,
+            Some(_) => ClockAge::Trusted,
+        }
     }
 }
 
@@ -123,6 +150,12 @@ impl<T: Times + Clone> Times for Arc<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_clock_is_trusted_after_a_day_unless_it_is_unset() {
+        let ages = [None, Some(6), Some(5)].map(|at| ClockAge::new(at.map(Wall), Wall(86_400_005)));
+        assert_eq!(ages, [ClockAge::Unset, ClockAge::Recent, ClockAge::Trusted]);
+    }
 
     #[test]
     fn only_a_backward_step_moves_times_from_before_the_start() {

@@ -22,7 +22,7 @@ use crate::base::units::pluralize;
 use crate::manager::alerts::dispatcher::Receivers;
 use crate::manager::board::rounds::{self, Rounds};
 use crate::manager::board::{BoardView, Snapshot};
-use crate::manager::clock_step::{ClockStep, Times};
+use crate::manager::clock_step::{ClockAge, ClockStep, Times};
 use crate::manager::collect::link::Link;
 use crate::manager::evaluate::site::SiteContext;
 use crate::manager::exporter::Exports;
@@ -416,6 +416,8 @@ impl Core {
     /// the new time has proved stable. It then adopts the new time and shifts all timestamps in
     /// memory to match.
     fn watch_clock(&self) {
+        let set_at = lock(&self.time).set_at();
+        let age = ClockAge::new(set_at, self.now());
         let Some(change) = lock(&self.time).update(read_clocks()) else { return };
         if let ClockChange::Set(by_ms) = change {
             let step = ClockStep::new(by_ms, self.board().started_at);
@@ -423,7 +425,7 @@ impl Core {
             self.receivers.follow_clock_step(step);
             lock(&self.load_status).shift(step);
             for link in self.all_links() {
-                link.follow_clock_step(step);
+                link.follow_clock_step(step, age);
             }
             self.retroactive_corrections.fetch_add(1, Ordering::Relaxed);
         }

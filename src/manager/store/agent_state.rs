@@ -22,7 +22,7 @@ use crate::sys::log;
 object_fields!(AgentState: id, saved, clock_offset_ms, announced_epochs, states, clock_sets,
     boots, compared_up_ms, otherwise_ms, away or Vec::new(), verdicts or Vec::new(),
     check_ins or Vec::new(), evaluated_until, has_backlog or false, is_cloned or false,
-    stored_steps or Vec::new(); has_compared);
+    stored_steps or Vec::new(); has_compared, has_earlier_offsets);
 
 /// Maximum number of brief disconnections kept per agent. The oldest are dropped first.
 const BRIEF_AWAY_MAX: usize = 100;
@@ -112,6 +112,9 @@ pub struct AgentState {
     /// Whether the agent's clock has been compared with the manager's since this state was loaded.
     /// The comparison happens when a keepalive arrives. This field is not saved to disk.
     pub has_compared: bool,
+    /// Whether offsets from before the manager's start are not final, because its clock has continued as
+    /// it was. This field is not saved to disk.
+    pub(crate) has_earlier_offsets: bool,
     /// The uptime of the agent's host, in milliseconds, when its clock was last compared with the
     /// manager's. The clocks are compared at each keepalive.
     pub compared_up_ms: Option<u64>,
@@ -314,6 +317,7 @@ mod tests {
                 .to_vec(),
             boots: vec![("b".into(), -3)],
             has_compared: false,
+            has_earlier_offsets: false,
             clock_sets: vec![ClockSetting {
                 epoch: Epoch(9),
                 seq: 2,

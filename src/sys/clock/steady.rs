@@ -53,6 +53,8 @@ pub struct SteadyClock {
     /// time at which the jump was first seen.
     pending_step: Option<(i64, Mono)>,
     slept_ms: u64,
+    /// See [`SteadyClock::set_at`].
+    set_at: Option<Wall>,
     /// The latest time that [`SteadyClock::now`] has returned.
     latest: Wall,
 }
@@ -85,6 +87,7 @@ impl SteadyClock {
             unset_until: is_unset.then_some(earliest),
             pending_step: None,
             slept_ms: reading.slept_ms,
+            set_at: (!is_unset).then_some(wall),
             latest: Wall(0),
         }
     }
@@ -96,6 +99,11 @@ impl SteadyClock {
     pub fn now(&mut self, mono: Mono) -> Wall {
         self.latest = self.latest.max(self.at(mono));
         self.latest
+    }
+
+    /// Returns when this clock was created or last stepped, or `None` while it is obviously unset.
+    pub(crate) fn set_at(&self) -> Option<Wall> {
+        self.set_at
     }
 
     /// Converts a monotonic time to this clock's wall time.
@@ -119,6 +127,7 @@ impl SteadyClock {
         let was_just_set = self.unset_until.is_some_and(|until| reading.wall >= until);
         if was_just_set {
             self.unset_until = None;
+            self.set_at = Some(reading.wall);
         }
         let step_ms = zero_ms - self.zero_ms;
         if step_ms.unsigned_abs() <= JUMP_MS {
@@ -136,6 +145,7 @@ impl SteadyClock {
         if was_just_set || has_settled {
             self.zero_ms = zero_ms;
             self.pending_step = None;
+            self.set_at = Some(reading.wall);
             // Forget the latest returned time, so that `now` can follow a step backwards.
             self.latest = Wall(0);
             return Some(ClockChange::Set(step_ms));

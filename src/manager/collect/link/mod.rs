@@ -22,7 +22,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::manager::board;
-use crate::manager::clock_step::{ClockStep, Times};
+use crate::manager::clock_step::{ClockAge, ClockStep, Times};
 use crate::manager::shared::Shared;
 use crate::manager::store::agent_state::AgentState;
 use crate::manager::store::invitations;
@@ -499,13 +499,18 @@ impl Link {
 
     /// Shifts the link's timestamps by `by_ms` milliseconds after a step of the manager's clock.
     pub fn move_times(&self, by_ms: i64) {
-        self.follow_clock_step(ClockStep { since: Wall(0), by_ms });
+        self.follow_clock_step(ClockStep { since: Wall(0), by_ms }, ClockAge::Unset);
     }
 
-    pub(crate) fn follow_clock_step(&self, step: ClockStep) {
+    pub(crate) fn follow_clock_step(&self, step: ClockStep, age: ClockAge) {
+        let now = self.manager.now();
         self.with(|inner| {
-            inner.state.move_times(step.by_ms);
-            inner.state.away.shift(step);
+            inner.state.follow_clock_step(step, age, now);
+            let current = inner.state.announced_epochs.last().filter(|_| inner.shown.connected);
+            if let Some(&EpochRange { epoch, last, .. }) = current {
+                let evaluated = inner.board_cursors.get(&epoch).copied().unwrap_or(0);
+                inner.state.apply_latest_offset(epoch, last.max(evaluated) + 1);
+            }
             inner.shown.shift(step);
             inner.is_save_due = true;
             inner.unsaved = true;

@@ -23,15 +23,18 @@
 //! the offset with which the next boot began if that fits, or are placed directly before that boot.
 //!
 //! The manager's clock can be wrong too. When it is stepped, the boot times measured with it move
-//! as well ([`AgentState::move_times`]).
+//! as well, unless it had been right for all we know. The `manager_step` module decides that.
 //!
 //! Offsets and steps of up to [`MAX_CLOCK_SKEW_MS`] are ignored.
+
+mod manager_step;
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 
 use crate::base::error::Result;
 use crate::manager::board::MAX_CLOCK_SKEW_MS;
+use crate::manager::clock_step::ClockAge;
 use crate::manager::store::agent_state::{self, AgentState, ClockSetting};
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Id, Name, Wall};
@@ -252,7 +255,7 @@ impl AgentState {
         };
         if !self.has_compared {
             self.has_compared = true;
-            self.reconcile_after_restart(previous_ms, booted_ms, base_ms);
+            self.reconcile_after_restart(previous_ms, booted_ms, base_ms, up_ms);
         }
 
         self.clock_offset_ms = Some(base_ms.saturating_sub(booted_ms));
@@ -304,14 +307,25 @@ impl AgentState {
     /// - `base_ms`, according to the agent's clock
     ///
     /// If `previous_ms` and `booted_ms` agree, nothing changes. If they differ and `booted_ms` is
-    /// closer to `base_ms`, the manager's clock was wrong, so the stored clock offsets are
-    /// corrected. In all other cases the offsets are marked as final, so that later steps of the
-    /// manager's clock don't change them.
-    fn reconcile_after_restart(&mut self, previous_ms: Option<i64>, booted_ms: i64, base_ms: i64) {
+    /// closer to `base_ms`, that counts as a step of the manager's clock. In all other cases the
+    /// offsets are marked as final, so that later steps don't change them.
+    fn reconcile_after_restart(
+        &mut self,
+        previous_ms: Option<i64>,
+        booted_ms: i64,
+        base_ms: i64,
+        up_ms: u64,
+    ) {
+        self.has_earlier_offsets = true;
         match previous_ms {
             Some(previous_ms) if is_near(previous_ms, booted_ms) => {}
             Some(previous_ms) if base_ms.abs_diff(booted_ms) < base_ms.abs_diff(previous_ms) => {
-                self.move_times(booted_ms.saturating_sub(previous_ms));
+                let stepped_at_ms = previous_ms.saturating_add(signed(up_ms));
+                self.move_offsets(
+                    booted_ms.saturating_sub(previous_ms),
+                    ClockAge::Recent,
+                    stepped_at_ms,
+                );
             }
             _ => self.settle(),
         }
@@ -346,6 +360,7 @@ impl AgentState {
     /// Marks all clock offsets measured so far as final, so that later steps of the manager's clock
     /// don't change them.
     fn settle(&mut self) {
+        self.has_earlier_offsets = false;
         for set in &mut self.clock_sets {
             set.is_settled = set.ahead_ms.map(|_| true);
         }
@@ -627,32 +642,6 @@ impl AgentState {
 
         let (_, last_up_ms) = last.up_ms?;
         Some(BootTime { ms: next_ms.saturating_sub(signed(last_up_ms)), is_estimate: true })
-    }
-
-    /// Adjusts the measured boot times and clock offsets after the manager's clock was stepped by
-    /// `by_ms`.
-    pub fn move_times(&mut self, by_ms: i64) {
-        if let Some(offset_ms) = &mut self.clock_offset_ms {
-            *offset_ms = offset_ms.saturating_sub(by_ms);
-        }
-        // Don't adjust the measurements if no keepalive has arrived since the manager restarted.
-        // They date from before the restart, and `reconcile_after_restart` will decide whether they
-        // need correcting.
-        if !self.has_compared {
-            return;
-        }
-        for (_, booted_ms) in &mut self.boots {
-            *booted_ms = booted_ms.saturating_add(by_ms);
-        }
-
-        // Don't adjust the measured offsets for a small clock step. Such a step only corrects
-        // drift, so the offsets were right when they were measured.
-        if is_near(by_ms, 0) {
-            return;
-        }
-        for set in self.clock_sets.iter_mut().filter(|set| set.is_settled.is_none()) {
-            set.ahead_ms = set.ahead_ms.map(|ms| ms.saturating_sub(by_ms));
-        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Simulates an agent's host, and compares the corrected timestamps with the true times.
 
 use super::*;
+use crate::manager::clock_step::ClockStep;
 use crate::manager::store::replay::tests::made::result;
 
 const ID: Id = Id(7);
@@ -776,6 +777,115 @@ fn only_the_offsets_from_before_a_restart_become_final() {
     let moved = [play.stored[3], play.stored[play.stored.len() - 1]]
         .map(|(epoch, seq, at, _)| clocks.manager_time(epoch, seq, at).since(at).as_secs());
     assert_eq!(moved, [0, 3_600]);
+}
+
+impl Play {
+    /// Returns by how many hours each stored result is off, without repetitions.
+    fn errors_h(&self) -> Vec<i64> {
+        let clocks = Clocks::new(&self.state, ID);
+        let results = self.stored.iter().map(|(epoch, seq, at, truth)| {
+            let error_ms = clocks.manager_time(*epoch, *seq, *at).0 as i64 - *truth as i64;
+            (error_ms as f64 / HOUR as f64).round() as i64
+        });
+        let mut errors = Vec::from_iter(results);
+        errors.dedup();
+        errors
+    }
+
+    /// The running manager's clock, which has this `age`, is corrected.
+    fn manager_corrects(&mut self, age: ClockAge) {
+        let step = ClockStep { since: Wall(0), by_ms: -self.manager_ahead };
+        self.manager_ahead = 0;
+        self.state.follow_clock_step(step, age, self.manager_now());
+        self.state.apply_latest_offset(Epoch(self.epoch), self.seq + 1);
+        self.record(result("web", self.wall(), true));
+    }
+
+    /// The manager's machine is paused for eight hours, and then the host's clock is set.
+    fn manager_pauses(&mut self, is_on_same_host: bool) {
+        self.now += 8 * HOUR;
+        self.manager_ahead -= 8 * HOUR;
+        if is_on_same_host {
+            self.booted += 8 * HOUR;
+            self.recorded = None;
+            self.clock();
+        } else {
+            self.connects();
+        }
+    }
+}
+
+#[test]
+fn a_pause_of_the_managers_machine_moves_nothing_if_its_clock_has_run_for_a_day() {
+    for is_on_same_host in [true, false] {
+        for restart in ["never", "before the pause", "instead of the step"] {
+            let mut play = Play::new(0);
+            play.connects();
+            play.runs(25 * HOUR);
+            play.restarts();
+            play.connects();
+            play.state.record_disconnect(play.manager_now(), play.manager_now(), "");
+            play.state.record_reconnect(play.manager_now());
+            let away = play.state.away.clone();
+            if restart == "before the pause" {
+                play.manager_starts(0);
+            }
+            play.runs(HOUR);
+            play.manager_pauses(is_on_same_host);
+            play.runs(300 * S);
+            match restart {
+                "never" => play.manager_corrects(ClockAge::Trusted),
+                "before the pause" => play.manager_corrects(ClockAge::Recent),
+                _ => play.manager_starts(0),
+            }
+            play.runs(60 * S);
+            assert_eq!(play.errors_h(), [0], "restart {restart}, same host: {is_on_same_host}");
+            assert_eq!(play.state.away, away);
+        }
+    }
+}
+
+#[test]
+fn a_wrong_clock_is_corrected_within_a_day_or_if_it_was_unset() {
+    for (ahead_h, hours, age, expected) in [
+        (-5, 23, ClockAge::Recent, &[0][..]),
+        (5, 23, ClockAge::Recent, &[0]),
+        (-5, 25, ClockAge::Trusted, &[-5, 0]),
+        (5, 25, ClockAge::Trusted, &[5, 0]),
+        (-5, 25, ClockAge::Unset, &[0]),
+    ] {
+        for agent_ahead in [0, ahead_h * HOUR] {
+            let mut play = Play::new(agent_ahead);
+            play.manager_starts(ahead_h * HOUR);
+            play.runs(hours * HOUR);
+            play.manager_corrects(age);
+            assert_eq!(play.errors_h(), expected, "{ahead_h} h for {hours} h, {agent_ahead}");
+        }
+    }
+}
+
+#[test]
+fn a_restart_corrects_old_results_only_if_the_clock_was_before_2025() {
+    for (ahead, expected) in [(-5 * HOUR, &[-5, 0][..]), (DAYS_1970, &[0])] {
+        let mut play = Play::new(0);
+        play.manager_starts(ahead);
+        play.runs(25 * HOUR);
+        play.manager_starts(0);
+        play.runs(60 * S);
+        assert_eq!(play.errors_h(), expected);
+    }
+}
+
+#[test]
+fn an_old_backlog_that_a_wrong_clock_has_just_dated_moves_only_to_its_own_times() {
+    for (agent_ahead, expected) in [(0, &[0][..]), (HOUR, &[-5, 0])] {
+        let mut play = Play::new(agent_ahead);
+        play.runs(25 * HOUR);
+        play.manager_starts(-5 * HOUR);
+        play.runs(300 * S);
+        play.manager_corrects(ClockAge::Recent);
+        assert_eq!(play.errors_h(), expected);
+    }
 }
 
 #[test]
