@@ -3,6 +3,7 @@
 
 pub(crate) mod boot_time;
 pub(crate) mod budget;
+pub(crate) mod cancellation;
 pub(crate) mod child_process;
 pub mod cli;
 pub mod clock;

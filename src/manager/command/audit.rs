@@ -1,4 +1,4 @@
-//! `tcpmon-manager audit`: checks the histories for missing records.
+//! `tcpmon-manager audit`: checks the histories for missing records, and the archive for damage.
 //!
 //! The audit reads every stored line, and works without agents or a running manager. It relies on
 //! this invariant for the sequence numbers of each run of an agent:
@@ -21,6 +21,7 @@ use crate::base::sort::CompactSort;
 use crate::base::text::table::table;
 use crate::base::units::format_count;
 use crate::manager::command::args::{self, DATA, JSON};
+use crate::manager::history::archiver::{DamagedDay, damaged_days};
 use crate::manager::store::agent_state::{self, AgentState};
 use crate::manager::store::replay;
 use crate::manager::store::run_log::{self, KnownRun, Mark, Runs};
@@ -44,7 +45,8 @@ Agents number their records, so that a loss can be detected. The columns count:
   DROPPED     records replaced by a gap record, which gives the reason
   MISSING     records that were stored, but are now lost or damaged
   TO FETCH    records that only the agent has so far
-The exit code is 1 if any record is missing or stored twice.
+Damaged days of the archive are listed. The exit code is 1 if any record is
+missing or stored twice, or if no records remain to rebuild such a day.
 A PATTERN, as in silence, selects the agents that probe the matching targets.",
     free_max: PATTERNS_MAX,
 };
@@ -265,12 +267,20 @@ impl Audit {
         self.epochs().all(|epoch| epoch.missing == 0 && epoch.duplicate == 0)
     }
 
+    fn is_ok_with(&self, days: &[DamagedDay]) -> bool {
+        self.ok() && days.iter().all(|day| day.can_rebuild)
+    }
+
     fn epochs(&self) -> impl Iterator<Item = &EpochAudit> {
         self.agents.iter().flat_map(|agent| &agent.epochs)
     }
 
     /// Formats the audit as a JSON document with a trailing newline.
     pub fn json(&self) -> String {
+        self.json_with(&[])
+    }
+
+    fn json_with(&self, days: &[DamagedDay]) -> String {
         let unlisted: Vec<String> =
             self.unlisted.iter().map(|path| path.display().to_string()).collect();
         document(|o| {
@@ -278,14 +288,21 @@ impl Audit {
                 .objects("damage", &self.damage, |o, damage| {
                     o.str("file", &damage.path.display().to_string()).u64("lines", damage.lines);
                 })
-                .field("unlisted", &unlisted)
-                .field("ok", &self.ok());
+                .field("unlisted", &unlisted);
+            if !days.is_empty() {
+                o.objects("damaged_days", days, write_damaged_day);
+            }
+            o.field("ok", &self.is_ok_with(days));
         })
     }
 
     /// Formats the audit as a table of agents, followed by any damaged files and the verdict.
     pub fn text(&self) -> String {
-        if self.agents.is_empty() {
+        self.text_with(&[])
+    }
+
+    fn text_with(&self, days: &[DamagedDay]) -> String {
+        if self.agents.is_empty() && days.is_empty() {
             return "no records yet\n".to_string();
         }
         let titles = COUNTS.map(|(name, _)| name.to_uppercase().replace('_', " "));
@@ -324,6 +341,21 @@ impl Audit {
             }
         }
 
+        for DamagedDay { agent, date, path, can_rebuild } in days {
+            let remedy = if *can_rebuild {
+                "a running manager rebuilds it from the records within an hour".to_string()
+            } else {
+                format!(
+                    "its records are gone, so restore {} from a backup, or delete it",
+                    path.display()
+                )
+            };
+            out += &format!("{agent}: the archived day {date} is damaged; {remedy}\n");
+        }
+        if self.ok() && !self.is_ok_with(days) {
+            return out + "NOT OK: the archive is damaged\n";
+        }
+
         let verdict = if self.ok() { "ok: no" } else { "NOT OK:" };
         let is_behind = self.epochs().any(|epoch| epoch.to_fetch > 0);
         let backlog = if is_behind { "; some have not been fetched yet" } else { "" };
@@ -338,6 +370,14 @@ fn write_agent(object: &mut Object<'_>, agent: &AgentAudit) {
     }
 }
 
+fn write_damaged_day(object: &mut Object<'_>, day: &DamagedDay) {
+    object
+        .field("agent", &day.agent)
+        .str("day", &day.date)
+        .str("file", &day.path.display().to_string())
+        .field("can_rebuild", &day.can_rebuild);
+}
+
 fn table_row(name: String, id: String, counts: [String; 7]) -> [String; 9] {
     let mut cells = [name, id].into_iter().chain(counts);
     std::array::from_fn(|_| cells.next().unwrap_or_default())
@@ -345,10 +385,16 @@ fn table_row(name: String, id: String, counts: [String; 7]) -> [String; 9] {
 
 pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let (_, selection) = args::selected_fleet_part(args)?;
-    let mut audit = run(&args::existing_data_dir(args)?)?;
+    let data = args::existing_data_dir(args)?;
+    let mut audit = run(&data)?;
     audit.agents.retain(|agent| selection.has_agent(&agent.name));
-    let text = if args.flag("--json") { audit.json() } else { audit.text() };
-    if audit.ok() { Ok(text) } else { Err(EarlyExit::Printed(text, ExitCode::FAILURE)) }
+    let days = damaged_days(&data, &|agent| selection.has_agent(agent))?;
+    let text = if args.flag("--json") { audit.json_with(&days) } else { audit.text_with(&days) };
+    if audit.is_ok_with(&days) {
+        Ok(text)
+    } else {
+        Err(EarlyExit::Printed(text, ExitCode::FAILURE))
+    }
 }
 
 #[cfg(test)]
@@ -703,6 +749,23 @@ mod tests {
         made::golden("audit-wrong.txt", &audit.text().replace(&place, "DATA/"));
         let json = audit.json().replace(&place, "DATA/");
         made::golden("audit-wrong.json", &json);
+    }
+
+    #[test]
+    fn a_damaged_day_is_named_and_fails_the_audit_unless_it_can_be_rebuilt() {
+        let (_, audit) = account(|data| epoch(data, 1).fill(3));
+        for (can_rebuild, verdict) in [(true, "\nok: no records"), (false, "\nNOT OK: the archive")]
+        {
+            let date = "2026-03-01".to_string();
+            let days = [DamagedDay { agent: name("attic"), date, path: "a/b".into(), can_rebuild }];
+            let text = audit.text_with(&days);
+            assert!(text.contains("attic: the archived day 2026-03-01 is damaged"), "{text}");
+            assert!(text.contains(verdict), "{text}");
+            let expected = format!(
+                r#""day":"2026-03-01","file":"a/b","can_rebuild":{can_rebuild}}}],"ok":{can_rebuild}}}"#
+            );
+            assert!(audit.json_with(&days).contains(&expected), "{}", audit.json_with(&days));
+        }
     }
 
     #[test]

@@ -12,7 +12,7 @@ use crate::manager::command::args::{
 };
 use crate::manager::command::watch::push_line;
 use crate::manager::command::zone::{ZONE, command_zone};
-use crate::manager::history::reading::has_deleted_records;
+use crate::manager::history::window::has_deleted_records;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::matching::HistoryMatcher;
 use crate::manager::store::replay;

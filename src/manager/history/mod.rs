@@ -1,25 +1,24 @@
-//! Queries over stored records, for reports, the status page, badges and metrics.
+//! Queries over the past, for reports, the status page, badges and metrics.
 //!
 //! ```text
-//! archive and records (reading) ─► per-agent results (agent_rows) ─► all targets (window) ─► uptime, outages, trends
+//! records, archive, older files ─► window ─► report, trends, year, past_outages
 //! ```
+//!
+//! A query describes its period in a [`scope::Scope`], and gets a [`window::HistoryWindow`]. Only that
+//! module knows which of the stored forms answers.
 
-mod agent_rows;
 mod archive;
 pub(crate) mod archiver;
 mod line_stats;
-pub(crate) mod long_past;
 mod lost_targets;
-mod older_formats;
 pub(crate) mod past_outages;
-mod probe_counts;
 pub(crate) mod pruning;
-pub(crate) mod reading;
 pub mod report;
 pub(crate) mod runs;
 pub mod scope;
 pub(crate) mod site_incidents;
 pub(crate) mod sites;
+mod statistics;
 pub mod trends;
 pub mod uptime;
 pub mod window;

@@ -1,15 +1,36 @@
-//! Looks up why a target was down, without building a whole report.
+//! Looks up past outages and their causes, without building a whole report.
 
 use std::path::Path;
 use std::sync::Arc;
 
-use super::report::ProbeCounts;
-use super::scope::Scope;
-use super::window::{HistoryWindow, closest_cause};
+use super::scope::{Scope, agents_of_selection};
+use super::statistics::ProbeCounts;
+use super::window::{HistoryWindow, closest_cause, oldest};
 use crate::base::error::Result;
-use crate::model::config::Fleet;
+use crate::manager::runtime::Core;
+use crate::model::config::{Fleet, Selection};
 use crate::model::maintenance::{Pattern, Span};
 use crate::model::{Failure, Name, Wall};
+
+/// Reads the timelines of `selection` within `window`. Returns `None` if nothing in that window is older
+/// than `known_from`.
+pub(crate) fn timelines(
+    core: &Core,
+    window: Span,
+    selection: &Selection,
+    known_from: Wall,
+) -> Result<Option<HistoryWindow<ProbeCounts>>> {
+    let fleet = core.fleet();
+    let from = window.from.max(oldest(core.data(), &fleet.catalogue()).unwrap_or_default());
+    if from >= known_from.min(window.until) {
+        return Ok(None);
+    }
+    let scope = Scope::exact(Span { from, ..window }, &fleet, core.now())?;
+    let agents = agents_of_selection(core.data(), &fleet, selection)?;
+    let mut timelines = HistoryWindow::evaluate(core.data(), &fleet, Scope { agents, ..scope })?;
+    timelines.connections.extend(core.site_contexts(core.now()));
+    Ok(Some(timelines))
+}
 
 /// Returns the failure that began each of the `outages` of `target`, or `None` if its records are
 /// gone or not yet written. The outages must be sorted.
@@ -22,13 +43,13 @@ pub(crate) fn causes(
     outages: &[Span],
     now: Wall,
 ) -> Result<Vec<Option<Failure>>> {
-    let selection = fleet.select(&[Pattern::of_target(target)]);
+    let agents = agents_of_selection(data, fleet, &fleet.select(&[Pattern::of_target(target)]))?;
     let lookback = fleet.lookback();
     let mut found = Vec::new();
     for nearby in outages.chunk_by(|a, b| b.from.since(a.from) <= lookback * 2) {
         let until = nearby[nearby.len() - 1].from.offset_by(1);
-        let scope = Scope::new(Span { until, ..nearby[0] }, fleet, usize::MAX)?.for_report(now);
-        let mut scope = scope.narrowed(data, fleet, &selection)?;
+        let scope = Scope::exact(Span { until, ..nearby[0] }, fleet, now)?;
+        let mut scope = Scope { agents: agents.clone(), ..scope };
         scope.targets.retain(|name, _| name == target);
         let history: HistoryWindow<ProbeCounts> = HistoryWindow::evaluate(data, fleet, scope)?;
 

@@ -86,42 +86,16 @@ impl Scope {
         Ok(Scope { window, read, changes_max, targets, catalogue, ..Scope::default() })
     }
 
-    /// Extends the scope for a report that is made at `now`, so that it also reads the results just
-    /// after the window.
+    /// Creates the scope of an exact query that is made at `now`. It also reads the results just after
+    /// the window.
     ///
     /// Those results can still change the states within the window, for example by showing that a
     /// dependency had failed. Including them keeps the reports for consecutive periods consistent.
-    pub(crate) fn for_report(mut self, now: Wall) -> Scope {
-        let settled_at = self.window.until.after(self.catalogue.lookback(self.window.from));
-        self.read.until = settled_at.min(now).max(self.window.until);
-        self
-    }
-
-    /// Limits the scope to the agents that a report on `selection` shows or depends on.
-    pub(crate) fn narrowed(
-        self,
-        data: &Path,
-        fleet: &Fleet,
-        selection: &Selection,
-    ) -> Result<Scope> {
-        if *selection == Selection::default() {
-            return Ok(self);
-        }
-        let Some(affecting) = self.catalogue.agents_affecting(selection) else { return Ok(self) };
-        let mut agents: BTreeSet<Name> = affecting.iter().copied().cloned().collect();
-        // The built-in agent shows whether a disconnection was the fault of the manager's own line.
-        let current =
-            fleet.agents.iter().filter(|it| it.is_built_in() || selection.has_agent(&it.name));
-        agents.extend(current.map(|agent| agent.name.clone()));
-        for (agent, _, dir) in replay::histories(data)? {
-            // A renamed agent keeps its history under its new name.
-            let names = agent_names(&dir, &agent, &self.catalogue);
-            if selection.has_agent(&agent) || names.iter().any(|(_, name)| affecting.contains(name))
-            {
-                agents.insert(agent);
-            }
-        }
-        Ok(Scope { agents: Some(agents), ..self })
+    pub(super) fn exact(window: Span, fleet: &Fleet, now: Wall) -> Result<Scope> {
+        let mut scope = Scope::new(window, fleet, usize::MAX)?;
+        let settled_at = window.until.after(scope.catalogue.lookback(window.from));
+        scope.read.until = settled_at.min(now).max(window.until);
+        Ok(scope)
     }
 
     /// Returns the row of `target`, or `None` if the target is not in this scope.
@@ -163,6 +137,32 @@ impl ScopeTarget {
         let host = host_id(target, window.until);
         Ok(ScopeTarget { host, maintenance, excluded: Spans::new(excluded) })
     }
+}
+
+/// Returns the agents that `selection` shows or depends on, or `None` if that may be any.
+pub(super) fn agents_of_selection(
+    data: &Path,
+    fleet: &Fleet,
+    selection: &Selection,
+) -> Result<Option<BTreeSet<Name>>> {
+    if *selection == Selection::default() {
+        return Ok(None);
+    }
+    let catalogue = fleet.catalogue();
+    let Some(affecting) = catalogue.agents_affecting(selection) else { return Ok(None) };
+    let mut agents: BTreeSet<Name> = affecting.iter().copied().cloned().collect();
+    // The built-in agent shows whether a disconnection was the fault of the manager's own line.
+    let current =
+        fleet.agents.iter().filter(|it| it.is_built_in() || selection.has_agent(&it.name));
+    agents.extend(current.map(|agent| agent.name.clone()));
+    for (agent, _, dir) in replay::histories(data)? {
+        // A renamed agent keeps its history under its new name.
+        let names = agent_names(&dir, &agent, &catalogue);
+        if selection.has_agent(&agent) || names.iter().any(|(_, name)| affecting.contains(name)) {
+            agents.insert(agent);
+        }
+    }
+    Ok(Some(agents))
 }
 
 /// Returns the agents whose records concern the site of `agent`.

@@ -12,29 +12,27 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use super::archiver::rollback::OlderFiles;
 use super::archiver::{self, Duties};
-use super::long_past::YearTimelines;
-use super::older_formats::days::Days;
 use super::scope::{CHANGES_MAX, Scope};
 use super::uptime::Uptime;
 use super::window::HistoryWindow;
-use super::year::Years;
+use super::year::YearCache;
 use crate::base::error::Result;
 use crate::base::json::object_fields;
 use crate::manager::runtime::Core;
-use crate::manager::store::archive::Day;
 use crate::manager::store::clock_correction::ClocksCache;
 use crate::manager::store::tail::{Positions, RunId, Tail, positions};
 use crate::model::config::{Fleet, Matcher, Selection};
 use crate::model::maintenance::Span;
 use crate::model::metrics::Tally;
 use crate::model::record::{Body, Record};
-use crate::model::stats::charts::{Charts, Probes, Series};
-use crate::model::{Mono, Name, NameInterner, Wall, millis};
+use crate::model::stats::charts::{Charts, Series};
+use crate::model::{Mono, Name, NameInterner, Wall};
 use crate::sys::files::StateFile;
 use crate::sys::threads::{self, STACK_BYTES};
 use crate::sys::{clock, log};
+
+pub use super::window::Bar;
 
 /// How often new records are added to the trends.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -57,31 +55,6 @@ pub const WINDOWS: [(&str, u32); 3] = [("24h", 1), ("7d", 7), ("30d", 30)];
 /// Returns the period of `days` days that ends at `now`.
 pub(crate) fn last_days(days: u32, now: Wall) -> Span {
     Span { from: now.before(DAY * days), until: now }
-}
-
-/// One bar of a chart: a target's uptime and probe counts for an hour or a day.
-#[derive(Debug, Clone, Default)]
-pub struct Bar {
-    pub uptime: Uptime,
-    pub probes: Probes,
-}
-
-impl Bar {
-    /// Creates the bar for a day of which only the probe counts were kept. The probes are assumed
-    /// to be spread evenly over the day.
-    fn estimated(probes: Probes) -> Bar {
-        let mut uptime = Uptime::default();
-        if probes.probes > 0 {
-            uptime.known_ms = millis(DAY);
-            uptime.down_ms = (millis(DAY) * u64::from(probes.lost)).div_ceil(probes.probes.into());
-        }
-        Bar { uptime, probes }
-    }
-
-    pub fn merge(&mut self, other: &Bar) {
-        self.uptime.merge(&other.uptime);
-        self.probes.add(other.probes);
-    }
 }
 
 /// The statistics accumulated from all histories.
@@ -145,8 +118,7 @@ impl<T> Cached<T> {
 pub struct Trends {
     sums: Mutex<TrendData>,
     reader: Mutex<HistoryReader>,
-    pub(crate) years: Years,
-    pub(crate) year_timelines: YearTimelines,
+    pub(crate) year: YearCache,
 }
 
 impl Trends {
@@ -199,7 +171,7 @@ impl Trends {
         };
         trend_data.counters.rows.retain(|row, _| is_probed(row));
         let now = core.now();
-        let files = OlderFiles::new(core, &mut trend_data.past, |past, target| {
+        let files = trend_data.past.files_for_rollback(core, &|past, target| {
             past.days(target, now, &Selection::default())
         });
         let counters = trend_data.counters.clone();
@@ -255,9 +227,12 @@ impl HistoryReader {
         let fleet = core.fleet();
         let now = core.now();
         let clock_corrections = core.retroactive_corrections.load(Ordering::Relaxed);
-        if clock_corrections == self.clock_corrections
-            && trends.lock_data().past.keep_current(&fleet, now)
-        {
+        let mut trend_data = trends.lock_data();
+        let is_current = clock_corrections == self.clock_corrections
+            && now < trend_data.past.scope.window.until
+            && trend_data.past.follow_edit(&fleet);
+        drop(trend_data);
+        if is_current {
             return self.read_new(core, trends, now);
         }
         self.reload(core, trends, fleet, now)?;
@@ -335,80 +310,6 @@ impl HistoryReader {
 }
 
 impl HistoryWindow<Charts> {
-    /// Applies any edit of the fleet, and returns whether this data is still usable at `now`.
-    fn keep_current(&mut self, fleet: &Arc<Fleet>, now: Wall) -> bool {
-        now < self.scope.window.until && self.follow_edit(fleet)
-    }
-
-    /// Returns a target's probe counts per hour or day, from `agent` or summed over all agents.
-    pub fn probes(
-        &self,
-        target: &Name,
-        agent: Option<&Name>,
-        by: Series,
-        now: Wall,
-        selection: &Selection,
-    ) -> Vec<Probes> {
-        let mut totals = vec![Probes::default(); by.size().1];
-        let agents = self.agents_of(target).filter(|name| agent.is_none_or(|agent| agent == *name));
-        for counts in agents.flat_map(|agent| self.counts(target, agent, selection)) {
-            for (sum, probes) in totals.iter_mut().zip(counts.probes(by, now)) {
-                sum.add(probes);
-            }
-        }
-        totals
-    }
-
-    /// Returns a target's uptime and probe counts per hour or day.
-    ///
-    /// For a day whose records have been deleted, the uptime is estimated from the saved probe
-    /// counts.
-    pub fn bars(
-        &self,
-        target: &Name,
-        agent: Option<&Name>,
-        by: Series,
-        now: Wall,
-        selection: &Selection,
-    ) -> Vec<Bar> {
-        let has_saved_days = by == Series::Days && agent.is_none();
-        let daily_counts =
-            if has_saved_days { self.days(target, now, selection) } else { Days::new() };
-        let first_index = by.begins(now).0 / by.size().0;
-        let mut bars = self.uptime_bars(target, agent, by.begins(now), by.size(), now, selection);
-        let counted = (first_index..).zip(self.probes(target, agent, by, now, selection));
-        for (bar, (index, probes)) in bars.iter_mut().zip(counted) {
-            bar.probes = probes;
-            let is_empty = probes.probes == 0 && bar.uptime.known_ms == 0;
-            if let Some(saved) = daily_counts.get(&index).filter(|_| is_empty) {
-                *bar = Bar::estimated(*saved);
-            }
-        }
-        bars
-    }
-
-    /// Returns `count` bars of `bar_ms` each from the time `begins`, without probe counts.
-    pub(crate) fn uptime_bars(
-        &self,
-        target: &Name,
-        agent: Option<&Name>,
-        begins: Wall,
-        (bar_ms, count): (u64, usize),
-        now: Wall,
-        selection: &Selection,
-    ) -> Vec<Bar> {
-        let mut bars = vec![Bar::default(); count];
-        // Look up the state changes and the target's settings once, rather than for each bar.
-        let Some(scoped) = self.scope.targets.get(target) else { return bars };
-        let changes = self.changes(target, agent, begins, selection);
-        for (index, bar) in (0..).zip(&mut bars) {
-            let from = Wall(begins.0 + index * bar_ms);
-            let span = Span { from, until: Wall(from.0 + bar_ms).min(now) };
-            bar.uptime = Uptime::new(span, &scoped.excluded, &changes);
-        }
-        bars
-    }
-
     /// Returns the uptime over the last `days` days, overall or as seen by `agent`.
     pub fn uptime_of(
         &self,
@@ -419,28 +320,6 @@ impl HistoryWindow<Charts> {
         selection: &Selection,
     ) -> Uptime {
         self.uptime(target, agent, last_days(days, now), selection)
-    }
-
-    /// Returns the earliest time at which the target had a known state (up, slow or down).
-    pub fn since(&self, target: &Name, selection: &Selection) -> Option<Wall> {
-        let changes = self.changes(target, None, self.scope.read.from, selection);
-        changes.iter().find(|(_, state)| state.is_responding().is_some()).map(|(at, _)| *at)
-    }
-
-    /// Returns up to a year of daily probe counts, including days whose records have been deleted.
-    pub fn days(&self, target: &Name, now: Wall, selection: &Selection) -> Days {
-        let first = Series::Days.begins(now).0 / Series::Days.size().0;
-        let counted = (first..).zip(self.probes(target, None, Series::Days, now, selection));
-        let counted: Days = counted.filter(|(_, bar)| bar.probes > 0).collect();
-        let mut days = self.saved.days(target, counted.clone());
-        // Keep a day's saved counts only if the target belonged to the selected groups for that
-        // whole day, because the counts can't be split into parts of a day.
-        let selected = self.selected_spans(target, selection);
-        days.retain(|day, _| selected.covers(Day(*day).span()));
-        for (day, probes) in counted {
-            days.entry(day).or_insert(probes);
-        }
-        days
     }
 }
 
@@ -489,20 +368,11 @@ mod tests {
     use crate::manager::store::replay::tests::made::{NOW, ONE_SEGMENT, called, epoch, result};
     use crate::model::config::{KeyRule, parse_fleet};
     use crate::model::record::{self, SeqSpan as Numbers};
+    use crate::model::stats::charts::Probes;
     use crate::model::{Epoch, Id};
     use crate::sys::clock::simulated as time;
     use crate::sys::files;
     use std::path::Path;
-
-    #[test]
-    fn a_day_with_only_probe_counts_weighs_as_much_as_a_measured_day() {
-        let uptime = Uptime { known_ms: millis(DAY), ..Uptime::default() };
-        let mut total = Bar { uptime, probes: Probes { probes: 1440, lost: 0 } };
-        total.merge(&Bar::estimated(Probes { probes: 1440, lost: 720 }));
-        total.merge(&Bar::estimated(Probes::default()));
-        assert_eq!(total.uptime.known_ms, 2 * millis(DAY));
-        assert_eq!(total.uptime.down_ms, millis(DAY) / 2);
-    }
 
     impl Trends {
         /// Reads all histories and returns their statistics.
@@ -557,9 +427,7 @@ mod tests {
             });
             let mut past: HistoryWindow<Charts> = past.unwrap();
             past.update_timelines(NOW);
-            let days = past
-                .days_to_save(NOW, |past, target| past.days(target, NOW, &Selection::default()));
-            days.save(data).unwrap();
+            past.older_files(NOW, &HistoryWindow::saved_days).save(data).unwrap();
             past.outages(window, &Selection::default(), |_| true).len()
         };
         assert_eq!([0, 8, 0, 4, 0].map(&mut read), [6; 5]);
@@ -618,7 +486,7 @@ mod tests {
         ] {
             let scope = Scope::new(last_days(3, NOW.after(DAY)), &fleet, CHANGES_MAX).unwrap();
             let mut past = HistoryWindow::<Charts>::evaluate(data.path(), &fleet, scope).unwrap();
-            assert_eq!(past.keep_current(&edited(&fleet, keys, NOW), NOW), is_kept, "{keys}");
+            assert_eq!(past.follow_edit(&edited(&fleet, keys, NOW)), is_kept, "{keys}");
         }
     }
 }

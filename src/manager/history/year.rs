@@ -1,148 +1,82 @@
-//! The daily latencies of the last year, for the charts of targets and sites.
+//! The last year, for the pages of targets and sites. This is the only cache of a long period.
 //!
-//! A history's year is read from the archive when a page first needs it, and kept until that changes.
+//! An open page is rendered again every few seconds, so the year is kept. It begins empty, and each page
+//! adds the agents that it needs. No history is therefore read twice, or without being asked for.
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
-use super::archive::day::ArchivedDay;
-use crate::manager::evaluate::site::QualitySummary;
+use super::scope::{CHANGES_MAX, Scope, agents_of_selection, agents_of_site};
+use super::window::HistoryWindow;
+use crate::base::error::Result;
 use crate::manager::runtime::Core;
-use crate::manager::store::archive::{ArchiveDir, Day};
-use crate::model::config::{Catalogue, TargetId};
-use crate::model::maintenance::Span;
-use crate::model::stats::charts::Series;
-use crate::model::stats::{Spans, bucket_midpoint, bucket_of};
-use crate::model::{Id, Name, Wall};
+use crate::model::Name;
+use crate::model::maintenance::{Pattern, Span};
+use crate::model::stats::year::{CHART, DailyMedians, begins};
 use crate::sys::threads::lock;
 
-/// The number of days in a chart, including today.
-pub(crate) const DAYS: usize = 366;
+/// How long the year is reused. Pages take its last month's outages from [memory](super::trends).
+const KEPT_FOR: Duration = Duration::from_secs(3600);
 
+pub(crate) type Year = HistoryWindow<DailyMedians>;
+
+/// The year, with the number of changes to the stored past that it reflects.
 #[derive(Default)]
-pub(crate) struct Years(Mutex<HashMap<Id, Arc<Year>>>);
+pub(crate) struct YearCache(Mutex<Option<(usize, Year)>>);
 
-/// The figures of one history for each day, oldest first.
-struct Year {
-    first: Day,
-    /// The size of the archive that was read, which shows whether it has changed.
-    bytes: u64,
-    /// The histogram bucket of each day's median, or 0.
-    medians: HashMap<TargetId, Vec<u16>>,
-    line: Vec<QualitySummary>,
-}
-
-impl Year {
-    fn read(dir: &ArchiveDir, catalogue: &Catalogue, first: Day, bytes: u64) -> Year {
-        let mut year = Year {
-            first,
-            bytes,
-            medians: HashMap::new(),
-            line: vec![QualitySummary::default(); DAYS],
-        };
-        for index in 0..DAYS {
-            let Some(day) = ArchivedDay::read_or_skip(dir, Day(first.0 + index as u64)) else {
-                continue;
-            };
-            day.site.quality.iter().for_each(|(_, quality)| year.line[index].merge(quality));
-            for row in &day.rows {
-                let median_us =
-                    row.figures.as_ref().and_then(|it| it.total()?.counts.latencies.quantile(0.5));
-                if let Some((target, us)) =
-                    row.find_target(catalogue, day.header.span).zip(median_us)
-                {
-                    year.medians.entry(target.id).or_insert_with(|| vec![0; DAYS])[index] =
-                        bucket_of(us);
-                }
-            }
-        }
-        year
-    }
-}
-
-impl Years {
-    fn get(&self, core: &Core, id: Id, now: Wall) -> Arc<Year> {
-        let dir = ArchiveDir::new(core.data(), id);
-        let first = first_day(now);
-        let bytes = core.archive.bytes(&dir).unwrap_or_default();
-        let mut years = lock(&self.0);
-        years.retain(|other, year| year.first == first && (*other != id || year.bytes == bytes));
-        Arc::clone(
-            years.entry(id).or_insert_with(|| {
-                Arc::new(Year::read(&dir, &core.fleet().catalogue(), first, bytes))
-            }),
-        )
-    }
-
-    /// Returns the median latency of `target` on each day that is `visible` as a whole, or 0. The days
-    /// that the `machines` of an agent haven't archived come from the chart of the last `month`.
-    pub fn latencies(
+impl YearCache {
+    /// Passes a year that includes `target` to `query`. It may have ended up to [`KEPT_FOR`] ago.
+    pub fn of_target<T>(
         &self,
         core: &Core,
-        machines: &[Id],
         target: &Name,
-        visible: &Spans,
-        month: &[u64],
-        now: Wall,
-    ) -> Vec<u64> {
-        let catalogue = core.fleet().catalogue();
-        let mut days = vec![0; DAYS];
-        for (index, mut bars) in by_day(month, now) {
-            bars.retain(|us| *us > 0);
-            bars.sort_unstable();
-            days[index] = bars.get(bars.len() / 2).copied().unwrap_or(0);
-        }
-        for year in machines.iter().map(|id| self.get(core, *id, now)) {
-            let of_target = year
-                .medians
-                .iter()
-                .filter(|(id, _)| catalogue.by_id(**id).is_some_and(|it| it.label == *target));
-            for (index, bucket) in of_target.flat_map(|(_, medians)| medians.iter().enumerate()) {
-                if *bucket > 0 && visible.covers(Day(year.first.0 + index as u64).span()) {
-                    days[index] = bucket_midpoint(*bucket);
-                }
-            }
-        }
-        days
+        query: impl FnOnce(&Year) -> T,
+    ) -> Result<T> {
+        let fleet = core.fleet();
+        let selection = fleet.select(&[Pattern::of_target(target)]);
+        self.of_agents(core, agents_of_selection(core.data(), &fleet, &selection)?, query)
     }
 
-    /// Like [`Years::latencies`], for the quality of the agent's line.
-    pub fn line(
+    /// Like [`YearCache::of_target`], for the site of `agent`.
+    pub fn of_site<T>(
         &self,
         core: &Core,
-        machines: &[Id],
-        month: &[QualitySummary],
-        now: Wall,
-    ) -> Vec<QualitySummary> {
-        let mut days = vec![QualitySummary::default(); DAYS];
-        for year in machines.iter().map(|id| self.get(core, *id, now)) {
-            days.iter_mut().zip(&year.line).for_each(|(day, quality)| day.merge(quality));
-        }
-        for (index, bars) in by_day(month, now) {
-            if days[index] == QualitySummary::default() {
-                bars.iter().for_each(|quality| days[index].merge(quality));
+        agent: &Name,
+        query: impl FnOnce(&Year) -> T,
+    ) -> Result<T> {
+        self.of_agents(core, Some(agents_of_site(&core.fleet(), agent)), query)
+    }
+
+    fn of_agents<T>(
+        &self,
+        core: &Core,
+        agents: Option<BTreeSet<Name>>,
+        query: impl FnOnce(&Year) -> T,
+    ) -> Result<T> {
+        let mut kept = lock(&self.0);
+        let fleet = core.fleet();
+        let now = core.now();
+        let changes = core.retroactive_corrections.load(Ordering::Relaxed)
+            + core.archive.additions.load(Ordering::Relaxed);
+        kept.take_if(|(known_changes, year)| {
+            *known_changes != changes
+                || !(now.before(KEPT_FOR)..=now).contains(&year.scope.window.until)
+                || !year.follow_edit(&fleet)
+        });
+        let (_, year) = match &mut *kept {
+            Some(entry) => entry,
+            None => {
+                let scope =
+                    Scope::new(Span { from: begins(now), until: now }, &fleet, CHANGES_MAX)?;
+                let scope =
+                    Scope { agents: Some(BTreeSet::new()), line_charts: vec![CHART], ..scope };
+                kept.insert((changes, Year::evaluate(core.data(), &fleet, scope)?))
             }
-        }
-        days
+        };
+        year.add_agents(agents)?;
+        year.connections.extend(core.site_contexts(now));
+        Ok(query(year))
     }
-}
-
-pub(crate) fn first_day(now: Wall) -> Day {
-    Day((Day::of(now).0 + 1).saturating_sub(DAYS as u64))
-}
-
-/// Returns the period of a year's chart.
-pub(crate) fn until(now: Wall) -> Span {
-    Span { from: first_day(now).span().from, until: now }
-}
-
-/// Groups the bars of the last month's chart by the index of their day in the year's.
-fn by_day<T: Copy>(month: &[T], now: Wall) -> HashMap<usize, Vec<T>> {
-    let (bar_ms, _) = Series::LastMonth.size();
-    let starts = (Series::LastMonth.begins(now).0..).step_by(bar_ms as usize);
-    let mut days: HashMap<usize, Vec<T>> = HashMap::new();
-    for (from, bar) in starts.zip(month) {
-        days.entry((Day::of(Wall(from)).0 - first_day(now).0) as usize).or_default().push(*bar);
-    }
-    days
 }

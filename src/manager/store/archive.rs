@@ -1,19 +1,27 @@
-//! The files of the archive, one for each history and day: their names, sizes and deletion.
+//! The files of the archive, one for each history and day: their names, sizes and deletion, and
+//! which records they have.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Mutex, OnceLock};
 
+use super::inventory::SegmentExtent;
 use crate::base::error::Result;
+use crate::base::json::{self, Field, Value, object_fields};
 use crate::base::units::{parse_utc, timestamp};
 use crate::model::maintenance::Span;
-use crate::model::{Id, Wall};
+use crate::model::stats::Spans;
+use crate::model::{Epoch, Id, Wall, record};
 use crate::sys::files::{self, StateFile};
 use crate::sys::notifier::Notifier;
 use crate::sys::threads::lock;
 
-const DAY_MS: u64 = 86_400_000;
+pub(crate) const DAY_MS: u64 = 86_400_000;
+/// How much of a day's file is read at first to find its header.
+const HEADER_BYTES: usize = 2048;
+/// The maximum number of separate periods that were deleted without being archived. The oldest are joined.
+const NEVER_ARCHIVED_MAX: usize = 1_000;
 
 /// A UTC day, counted from the Unix epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,6 +39,38 @@ impl Day {
     pub fn date(self) -> String {
         timestamp(self.span().from).split('T').take(1).collect()
     }
+}
+
+/// How far a run had been delivered when a day was archived.
+#[derive(Debug)]
+pub(crate) struct RunEnd {
+    pub epoch: Epoch,
+    pub seq: u64,
+    pub at: Wall,
+}
+
+/// The part of a day's header that shows which records it has.
+struct Delivered {
+    runs: Vec<RunEnd>,
+}
+
+object_fields!(RunEnd: epoch, seq, at);
+object_fields!(Delivered: runs);
+
+impl Field for Spans {
+    fn read(value: &Value<'_>) -> Result<Spans, String> {
+        Field::read(value).map(Spans::new)
+    }
+
+    fn write(&self, out: &mut String) {
+        Vec::from_iter(self.iter()).write(out);
+    }
+}
+
+/// Parses one line of a day's file. Returns `None` if it is damaged.
+pub(crate) fn parse_line<T: Field>(line: &str) -> Option<T> {
+    record::verify(line.as_bytes()).ok()?;
+    T::read(&json::parse(line.as_bytes()).ok()?).ok()
 }
 
 /// The directory with the archived days of one history.
@@ -65,9 +105,60 @@ impl ArchiveDir {
         StateFile::new(self.path.join(day.date() + ".jsonl"), "an archived day")
     }
 
+    /// Reads only the first line of a day.
+    pub fn header_line(&self, day: Day) -> Option<String> {
+        let mut bytes = files::read_prefix(self.file(day).path(), HEADER_BYTES).ok()?;
+        if !bytes.contains(&b'\n') {
+            bytes = self.file(day).read_bytes().ok()??;
+        }
+        String::from_utf8(bytes.split(|byte| *byte == b'\n').next()?.to_vec()).ok()
+    }
+
+    /// Returns the time up to `now` in which `segment` has records that are yet to be archived.
+    pub fn lacking(&self, segment: &SegmentExtent, now: Wall) -> Spans {
+        let wanted = Span { from: self.expired_until(), until: now.offset_by(1) };
+        let mut lacking = Spans::default();
+        for period in segment.periods().into_iter().filter_map(|period| period.overlap(wanted)) {
+            for day in (Day::of(period.from).0..=Day::of(period.until).0).map(Day) {
+                let header = self.header_line(day).and_then(|line| parse_line::<Delivered>(&line));
+                let mut runs = header.into_iter().flat_map(|header| header.runs);
+                let from = match runs.find(|run| run.epoch == segment.epoch) {
+                    Some(run) if run.seq >= segment.numbers.seq => continue,
+                    Some(run) => run.at.max(period.from),
+                    None => period.from,
+                };
+                if let Some(part) = day.span().overlap(Span { from, ..period }) {
+                    lacking.insert(part);
+                }
+            }
+        }
+        lacking
+    }
+
+    /// Returns the periods whose records retention had to delete before they were archived.
+    pub fn never_archived(&self) -> Spans {
+        self.never_archived_file().read_or_default()
+    }
+
+    pub fn add_never_archived(&self, periods: &Spans) -> Result<()> {
+        let mut all =
+            Vec::from(Spans::new(self.never_archived().iter().chain(periods.iter()).collect()));
+        let surplus = all.len().saturating_sub(NEVER_ARCHIVED_MAX);
+        if surplus > 0 {
+            all[surplus].from = all[0].from;
+            all.drain(..surplus);
+        }
+        files::ensure_dir(&self.path)?;
+        self.never_archived_file().save(&all)
+    }
+
+    fn never_archived_file(&self) -> StateFile {
+        StateFile::new(self.path.join("never-archived"), "a list of periods")
+    }
+
     /// Returns the end of the last day that retention has deleted. Earlier days aren't archived again.
-    pub fn expired_until(&self) -> Result<Wall> {
-        Ok(self.expiry_file().load()?.unwrap_or_default())
+    pub fn expired_until(&self) -> Wall {
+        self.expiry_file().read_or_default()
     }
 
     fn expiry_file(&self) -> StateFile {
@@ -86,6 +177,10 @@ pub(crate) struct ArchiveStore {
     bytes: Mutex<HashMap<Id, u64>>,
     /// Notified when there may be something to archive or to erase.
     pub work: Notifier,
+    /// Whether retention is about to shrink a backlog, so that the next pass should not be put off.
+    pub is_awaited: AtomicBool,
+    /// The number of passes that have written a day.
+    pub additions: AtomicUsize,
     /// Whether the records that the manager found at its start have yet to be archived.
     pub is_catching_up: AtomicBool,
     /// The size of the records and the archive when retention first measured them.
@@ -116,7 +211,7 @@ impl ArchiveStore {
     /// Deletes a day for good, to free its space.
     pub fn expire(&self, dir: &ArchiveDir, day: Day, now: Wall) -> Result<()> {
         self.remove(dir, day)?;
-        dir.expiry_file().save(&day.span().until.min(now).max(dir.expired_until()?))
+        dir.expiry_file().save(&day.span().until.min(now).max(dir.expired_until()))
     }
 
     pub fn remove_all(&self, dir: &ArchiveDir) -> Result<()> {

@@ -20,7 +20,7 @@ use crate::net::link::protocol::EpochRange;
 use crate::sys::files::{self, StateFile};
 use crate::sys::journal::{
     Appender, Depth, EpochIndex, InFlight, Index, Segment, SegmentHeader, SyncJob, SyncTrust,
-    last_line, list_segments, shrink,
+    list_segments, shrink,
 };
 use crate::sys::{clock, log};
 
@@ -397,12 +397,13 @@ impl History {
     /// Also returns a list of record ranges. A summary must not cross the start or end of any of
     /// these ranges.
     pub fn next_to_compact(&self) -> Option<(Segment, Vec<InFlight>)> {
+        self.oldest_uncompacted().filter(|_| self.index.is_mostly_uncompacted())
+    }
+
+    /// Like [`History::next_to_compact`], however much is compacted already.
+    pub(crate) fn oldest_uncompacted(&self) -> Option<(Segment, Vec<InFlight>)> {
         let live = self.writer.as_ref().map(|writer| writer.durable.epoch);
         let segment = self.index.oldest_uncompacted(live)?;
-        if !self.index.is_mostly_uncompacted() {
-            return None;
-        }
-
         let mut boundaries = self.index.edges_in(segment);
         // Exclude the segment's last record from compaction. An agent that still has this record
         // compares its checksum with that of the manager's copy, so the copy must not change.
@@ -411,13 +412,9 @@ impl History {
         Some((segment.clone(), boundaries))
     }
 
-    /// Returns the last record of the segment that is to be compacted next, or else to be deleted.
-    pub(crate) fn end_of_next_to_shrink(&self) -> Option<(Epoch, Record)> {
-        let segment = match self.next_to_compact() {
-            Some((segment, _)) => segment,
-            None => self.index.epochs().next()?.segments.first()?.clone(),
-        };
-        Some((segment.base.epoch, Record::parse(&last_line(&segment.path).ok()??).ok()?))
+    /// Returns the segments of the oldest run. [`History::delete_oldest`] deletes the first.
+    pub(crate) fn oldest_run(&self) -> &[Segment] {
+        self.index.epochs().next().map_or(&[], |run| &run.segments)
     }
 
     /// Replaces a segment's content with the summarized `text`. If `text` is `None`, only marks the

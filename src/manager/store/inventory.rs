@@ -11,7 +11,9 @@ use crate::model::maintenance::Span;
 use crate::model::record::{Record, SeqSpan};
 use crate::model::stats::Spans;
 use crate::model::{Epoch, Wall};
-use crate::sys::journal::{Item, SegmentName, first_line, last_line, read_header, walk};
+use crate::sys::journal::{
+    Item, Segment, SegmentHeader, SegmentName, first_line, last_line, read_header, walk,
+};
 
 /// A longer time between two records is taken for the step of a wrong clock.
 const PAUSE_MAX: Duration = Duration::from_secs(366 * 86_400);
@@ -38,6 +40,14 @@ pub(crate) struct SegmentExtent {
 }
 
 impl SegmentExtent {
+    /// Reads the extent of a segment in an open history. Returns `None` if it is unreadable.
+    pub fn of(segment: &Segment, clocks: &Clocks) -> Option<SegmentExtent> {
+        let SegmentHeader { epoch, order, last, .. } = segment.base;
+        let name = segment.path.file_name()?.to_str()?.to_string();
+        let name = SegmentName { order, epoch, first: last + 1, name };
+        SegmentExtent::read(segment.path.parent()?, &name, clocks)
+    }
+
     fn read(dir: &Path, segment: &SegmentName, clocks: &Clocks) -> Option<SegmentExtent> {
         let path = dir.join(&segment.name);
         let first = Record::parse(&first_line(&path).ok()??).ok();

@@ -18,11 +18,11 @@ use crate::manager::store::run_log;
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Id, Name, NameInterner, Wall};
-use crate::sys::files;
 use crate::sys::journal::{
     Item, SegmentName, first_line, last_line, list_segments, read_header, walk,
 };
 use crate::sys::threads::STACK_BYTES;
+use crate::sys::{cancellation, files};
 
 old_names!(in_manager_store_replay);
 
@@ -63,6 +63,7 @@ pub(crate) fn replay_period(
     thread::scope(|scope| {
         let (recycler, spares) = mpsc::channel();
         for batch in read_batches(scope, dir, clocks, period, BATCH_RECORDS, spares)? {
+            cancellation::check()?;
             let batch = batch?;
             for (epoch, record) in &batch.records {
                 each(*epoch, record);
@@ -116,19 +117,24 @@ fn read_batches<'s>(
     batch_records: usize,
     spares: mpsc::Receiver<Batch>,
 ) -> Result<mpsc::Receiver<Result<Batch>>> {
-    let read = move |send: &dyn Fn(Result<Batch>)| {
+    let read = move |send: &dyn Fn(Result<Batch>) -> bool| {
+        let mut is_wanted = true;
         let mut batch = Batch::default();
         // Collect the records in this thread's own buffer, and copy them into the batch all at
         // once. A reused batch is still in the consumer's CPU cache, so writing single records to
         // it would stall on every cache line.
         let mut parsed = Vec::new();
         let outcome = lines_within(dir, clocks, period, |epoch, line| {
+            if !is_wanted {
+                return;
+            }
             if let Ok(record) = Record::parse_checked(line, &mut batch.names) {
                 parsed.push((epoch, record));
             }
             if parsed.len() == batch_records {
                 batch.records.append(&mut parsed);
-                send(Ok(mem::replace(&mut batch, spares.try_recv().unwrap_or_default())));
+                is_wanted =
+                    send(Ok(mem::replace(&mut batch, spares.try_recv().unwrap_or_default())));
                 batch.records.clear();
             }
         });
@@ -142,13 +148,15 @@ fn read_batches<'s>(
     if files::simulated::with(|_| ()).is_some() {
         // Read on this thread, because the simulated disk is thread-local.
         let (sender, batches) = mpsc::channel();
-        read(&|batch| _ = sender.send(batch));
+        read(&|batch| sender.send(batch).is_ok());
         return Ok(batches);
     }
     let (sender, batches) = mpsc::sync_channel(BATCHES_AHEAD);
     let thread = Builder::new().name("replay".into()).stack_size(STACK_BYTES);
     let starting = || format!("start reading {}", dir.display());
-    thread.spawn_scoped(scope, move || read(&|batch| _ = sender.send(batch))).context(starting)?;
+    thread
+        .spawn_scoped(scope, move || read(&|batch| sender.send(batch).is_ok()))
+        .context(starting)?;
     Ok(batches)
 }
 

@@ -3,6 +3,7 @@
 //! A feed entry keeps its ID as long as the outage's start time doesn't change. Links are relative,
 //! so that they work behind a proxy under any path.
 
+use std::cmp::Reverse;
 use std::time::Duration;
 
 use super::api::requested_window;
@@ -14,7 +15,8 @@ use crate::base::json::document;
 use crate::base::text::hex;
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_spaced_length, timestamp};
-use crate::manager::history::long_past;
+use crate::manager::history::past_outages;
+use crate::manager::history::uptime::DownSpan;
 use crate::manager::history::window::{HistoryWindow, OUTAGES_MAX, Outage};
 use crate::model::config::Selection;
 use crate::model::maintenance::Span;
@@ -30,11 +32,7 @@ const ENTRIES_MAX: usize = 50;
 
 /// Returns the recent outages of one or all of the view's targets, newest first.
 pub fn recent(view: &View, target: Option<&Name>) -> Result<Vec<Outage>> {
-    let from = view.now.before(RECENT);
-    let mut outages = view.outages(target, Span { from, until: view.now })?;
-    // Drop outages that began before the window, because their start time is unknown.
-    outages.retain(|outage| outage.from > from);
-    Ok(outages)
+    view.outages(target, Span { from: view.now.before(RECENT), until: view.now })
 }
 
 /// Where a list of outages continues. It includes the period, so that all pages cover the same one
@@ -88,7 +86,7 @@ pub fn api(web: &Web, view: &View, request: &Request) -> Result {
     let query = OutageQuery { request, selection, window, cursor, wants_sites };
     if window.from < known_from {
         let _one_at_a_time = lock(&web.reading);
-        if let Some(past) = long_past::read(&web.core, window, selection, known_from)? {
+        if let Some(past) = past_outages::timelines(&web.core, window, selection, known_from)? {
             return Ok(answer(query, &past, past.scope.read.until));
         }
     }
@@ -110,9 +108,14 @@ fn answer(
     now: Wall,
 ) -> Reply {
     let OutageQuery { request, selection, window, cursor, wants_sites } = query;
-    let after = cursor.as_ref().map(|cursor| (cursor.from, &cursor.target));
+    let follows_cursor = |outage: &DownSpan, target: &Name| {
+        cursor
+            .as_ref()
+            .is_none_or(|it| (Reverse(outage.from), target) > (Reverse(it.from), &it.target))
+    };
     // Ask for one more than fits, to learn whether there is another page.
-    let mut outages = past.newest_outages(OUTAGES_MAX + 1, after, window, selection, |_| true);
+    let mut outages =
+        past.newest_outages(OUTAGES_MAX + 1, window, selection, &|_| true, &follows_cursor);
     let mut next = None;
     if outages.len() > OUTAGES_MAX {
         outages.truncate(OUTAGES_MAX);

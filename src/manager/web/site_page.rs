@@ -28,11 +28,11 @@ use crate::manager::evaluate::site::LineState;
 use crate::manager::history::site_incidents::{IncidentKind, SiteIncident, address_text};
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::trends::last_days;
-use crate::manager::history::year;
 use crate::manager::silences::site_pattern;
 use crate::model::Name;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::{Pattern, selects_group};
+use crate::model::stats::year;
 use crate::model::wording::{NOT_MEASURED, SILENCED, SiteProblem, Status, describe_part};
 
 /// The number of days that the page covers.
@@ -51,7 +51,11 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let agent =
         view.agents.iter().find(|agent| agent.name.as_str() == name).ok_or_else(not_found)?;
     let site = view.site(agent, DAYS)?;
-    let mut incidents = site.incidents(view.now);
+    // A longer period shows the start of an incident that began earlier.
+    let known = view.site(agent, year::DAYS as u32)?;
+    let recent_from = last_days(DAYS, view.now).from;
+    let mut incidents = known.incidents(view.now);
+    incidents.retain(|incident| incident.until.is_none_or(|until| until > recent_from));
     let since = site.since.unwrap_or(view.now);
     let age = view.now.since(since);
 
@@ -74,7 +78,6 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let mut bands = site.bands();
     let mut heading = html!("Incidents");
     if let Some(year) = &year {
-        let recent_from = last_days(DAYS, view.now).from;
         bands.prepend(year.bands(), recent_from);
         incidents.retain(|incident| incident.from > recent_from);
         let earlier = year.incidents(view.now).into_iter().filter(|it| it.from <= recent_from);
@@ -84,7 +87,7 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let end =
         if current_quality(agent).latency().is_some() { LineEnd::Labelled } else { LineEnd::Bare };
     let chart = line_chart::render(&time_axis, &buckets, &bands, end, &view.zone);
-    let first_seen = view.site(agent, year::DAYS as u32)?.since.unwrap_or(since);
+    let first_seen = known.since.unwrap_or(since);
     add_chart(&mut page, "Latency and packet loss", chart, range, view.now.since(first_seen));
 
     let list = incident_list(view, year.as_ref().unwrap_or(&site), &incidents);

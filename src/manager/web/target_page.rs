@@ -44,8 +44,8 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     let shows_year = query.range == Some(ChartRange::Year);
     if shows_year {
         let recent_from = view.now.before(outages::RECENT);
-        outages
-            .extend(view.outages_of_year(target)?.into_iter().filter(|it| it.from <= recent_from));
+        let year = view.outages_of_year(target)?.into_iter();
+        outages.extend(year.filter(|it| it.until.is_some_and(|until| until <= recent_from)));
     }
     let uptime = UptimeSummary::new(view, status.name, None);
     let since = uptime.since.unwrap_or(view.now);

@@ -1,9 +1,9 @@
 //! The time ranges that a chart can show.
 
 use crate::manager::display::chart_axes::TimeAxis;
-use crate::manager::history::year;
 use crate::model::Wall;
 use crate::model::stats::charts::Series;
+use crate::model::stats::year;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum ChartRange {
@@ -23,19 +23,11 @@ impl ChartRange {
         }
     }
 
-    /// Returns the longest chart in memory that is a part of this range.
-    pub fn recent_part(self) -> Series {
-        match self {
-            ChartRange::Recent(series) => series,
-            ChartRange::Year => Series::LastMonth,
-        }
-    }
-
     /// See [`Series::size`].
     pub fn size(self) -> (u64, usize) {
         match self {
             ChartRange::Recent(series) => series.size(),
-            ChartRange::Year => (Series::Days.size().0, year::DAYS),
+            ChartRange::Year => year::CHART,
         }
     }
 
@@ -43,9 +35,7 @@ impl ChartRange {
     pub fn axis(self, since: Wall, now: Wall) -> TimeAxis {
         match self {
             ChartRange::Recent(series) => TimeAxis::new(series.begins(now), self.size(), since),
-            ChartRange::Year => {
-                TimeAxis::new(year::first_day(now).span().from, self.size(), Wall(0))
-            }
+            ChartRange::Year => TimeAxis::new(year::begins(now), self.size(), Wall(0)),
         }
     }
 }

@@ -26,6 +26,7 @@ use crate::manager::history::sites::SiteReport;
 use crate::manager::history::trends::{Bar, Trends, last_days};
 use crate::manager::history::uptime::{DownSpan, Uptime};
 use crate::manager::history::window::Outage;
+use crate::manager::history::year::Year;
 use crate::manager::runtime::Core;
 use crate::manager::silences::{Cause, MutePeriod};
 use crate::model::alert::Change;
@@ -407,31 +408,33 @@ impl View {
         let rows = self.core.board().rows_of(name, target.overall, self.now);
         let mut lines = Vec::new();
         for row in rows.iter().take(rows_max) {
-            let trend_data = self.trends.lock_data();
-            let counts = trend_data.past.counts(name, &row.agent, &self.part);
-            let mut all_series =
-                counts.map(|counts| counts.latencies(range.recent_part(), self.now));
-            let mut merged = all_series.next().unwrap_or_default();
+            let all_series: Vec<Vec<u64>> = match range {
+                ChartRange::Recent(series) => {
+                    let past = &self.trends.lock_data().past;
+                    let counts = past.counts(name, &row.agent, &self.part);
+                    counts.map(|counts| counts.latencies(series, self.now)).collect()
+                }
+                ChartRange::Year => {
+                    let of_year = |year: &Year| {
+                        let counts = year.counts(name, &row.agent, &self.part);
+                        counts.map(|counts| counts.latencies(self.now)).collect()
+                    };
+                    self.trends.year.of_target(&self.core, name, of_year).unwrap_or_default()
+                }
+            };
+            let mut merged = vec![0; range.size().1];
             for series in all_series {
                 for (highest, us) in merged.iter_mut().zip(series) {
                     *highest = us.max(*highest);
                 }
-            }
-            if range == ChartRange::Year {
-                let machines = trend_data.past.machines(&row.agent);
-                let visible = trend_data.past.selected_spans(name, &self.part);
-                drop(trend_data);
-                merged = self
-                    .trends
-                    .years
-                    .latencies(&self.core, &machines, name, &visible, &merged, self.now);
             }
             lines.push(merged);
         }
         lines
     }
 
-    /// Returns the outages of one or all of the view's targets within `window`, newest first.
+    /// Returns the outages of one or all of the view's targets within `window`, newest first. One that
+    /// began earlier is listed whole.
     ///
     /// # Errors
     ///
@@ -447,14 +450,14 @@ impl View {
             None => self.names.public_names.contains_key(name),
         };
         let is_shown = |name: &Name| selected.is_none_or(|only| only == name) && is_visible(name);
-        Ok(self.redacted(trend_data.past.outages(window, &self.part, is_shown)))
+        Ok(self.redacted(trend_data.past.whole_outages(window, &self.part, is_shown)))
     }
 
     /// Returns a year of a target's outages, newest first. Those of the last hour may be missing.
     pub fn outages_of_year(&self, target: &ListedTarget) -> Result<Vec<Outage>> {
         let name = &self.config(target).name;
-        let outages = self.trends.year_timelines.of_target(&self.core, name, |year| {
-            year.outages(year.scope.window, &self.part, |other| other == name)
+        let outages = self.trends.year.of_target(&self.core, name, |year| {
+            year.whole_outages(year.scope.window, &self.part, |other| other == name)
         })?;
         Ok(self.redacted(outages))
     }
@@ -488,7 +491,7 @@ impl View {
     /// Like [`View::site`], for a year. Its last hour may be missing.
     pub fn site_of_year(&self, agent: &AgentStatus) -> Result<SiteReport> {
         self.operator.as_ref().ok_or_else(not_found)?;
-        Ok(self.trends.year_timelines.of_site(&self.core, &agent.name, |year| {
+        Ok(self.trends.year.of_site(&self.core, &agent.name, |year| {
             let window = year.scope.window;
             year.site_report(&agent.name, window, &self.part, window.until)
         })?)
@@ -499,16 +502,11 @@ impl View {
         if self.operator.is_none() {
             return Vec::new();
         }
-        let recent = self.trends.lock_data().past.line_chart(
-            &agent.name,
-            range.recent_part().size(),
-            self.now,
-        );
         if range != ChartRange::Year {
-            return recent;
+            return self.trends.lock_data().past.line_chart(&agent.name, range.size(), self.now);
         }
-        let machines = self.trends.lock_data().past.machines(&agent.name);
-        self.trends.years.line(&self.core, &machines, &recent, self.now)
+        let chart = |year: &Year| year.line_chart(&agent.name, range.size(), self.now);
+        self.trends.year.of_site(&self.core, &agent.name, chart).unwrap_or_default()
     }
 
     /// Returns the targets that the pattern in `text` selects or, for the operator, the site

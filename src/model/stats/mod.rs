@@ -10,6 +10,7 @@ use crate::model::Wall;
 
 pub mod charts;
 mod spans;
+pub(crate) mod year;
 
 pub use spans::Spans;
 

@@ -7,6 +7,7 @@
 pub mod access;
 pub(crate) mod chunks;
 mod client;
+mod client_watch;
 mod dialer;
 pub(crate) mod exchange;
 pub(crate) mod message;

@@ -5,11 +5,13 @@
 
 use std::io::{self, BufReader, Write};
 use std::net::{IpAddr, SocketAddr, TcpStream};
+use std::rc::Rc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use super::access::Access;
+use super::client_watch::ClientWatch;
 use super::reply::{EVENTS, Reply};
 use super::request::{self, Method, Request, Upload};
 use crate::base::error::Result;
@@ -112,6 +114,7 @@ fn handle_connection(
     state: &ServerState,
     handler: &dyn Fn(&Request) -> Answer,
 ) -> io::Result<()> {
+    let client = Rc::new(ClientWatch::new(Arc::clone(&stream)));
     let stream = TimedStream::new(stream, clock::mono().after(REQUEST_TIMEOUT));
     let mut source = BufReader::new(stream);
     let request = read_request(&mut source, permit.peer.ip());
@@ -123,11 +126,15 @@ fn handle_connection(
         Ok(request) if request.upload.is_some() => {
             (answer_upload(request, &mut source, permit, state, handler), Method::Post)
         }
-        Ok(request) => (handler(&request), request.method),
+        Ok(request) => (client.watch(|| handler(&request)), request.method),
         Err(Some(refusal)) => (refusal.into(), Method::Get),
         // The client disconnected or timed out, so there is nobody to respond to.
         Err(None) => return Ok(()),
     };
+
+    if client.was_gone() {
+        return Ok(());
+    }
 
     let mut stream = source.into_inner();
     let (reply, event_source) = match answer {
@@ -151,7 +158,7 @@ fn handle_connection(
     // slowly.
     let idle_from = if has_token { None } else { Some(clock::mono().after(SLOW_READER_AFTER)) };
     permit.set_idle(idle_from);
-    send(&mut stream, &bytes)?;
+    send(&mut stream, &bytes[client.begin_response()..])?;
 
     if let (Some(event_source), Method::Get) = (event_source, method) {
         state.streams.fetch_add(1, Ordering::Relaxed);
@@ -159,7 +166,7 @@ fn handle_connection(
         // Dropping `events` closes the connection. Keep it until the count of open streams has been
         // decremented, so that the client can reconnect immediately.
         let mut events = EventStream(stream);
-        let result = event_source(&mut events);
+        let result = client.watch(|| event_source(&mut events));
         state.streams.fetch_sub(1, Ordering::Relaxed);
         return result;
     }

@@ -49,7 +49,7 @@ struct Restriction {
     reason: &'static str,
 }
 
-const RESTRICTIONS: [Restriction; 3] = [
+const RESTRICTIONS: [Restriction; 4] = [
     Restriction {
         modules: &["agent", "manager"],
         must_not_use: &["server"],
@@ -73,6 +73,24 @@ const RESTRICTIONS: [Restriction; 3] = [
         modules: &["probe", "agent::link", "agent::prober", "agent::recorder", "agent::spool"],
         must_not_use: &["agent::plugin", "agent::http", "net::delivery", "model::metrics"],
         reason: "measuring and storing a result does not depend on optional features",
+    },
+    Restriction {
+        modules: &[
+            "manager::history::past_outages",
+            "manager::history::pruning",
+            "manager::history::report",
+            "manager::history::trends",
+            "manager::history::year",
+            "manager::web",
+        ],
+        must_not_use: &[
+            "manager::history::archive",
+            "manager::history::window::reading",
+            "manager::store::archive",
+            "manager::store::inventory",
+            "manager::store::replay",
+        ],
+        reason: "only history::window knows which stored form answers for a period",
     },
 ];
 
@@ -287,6 +305,8 @@ fn the_layer_rule_detects_violations() {
         ("src/manager/board/mod.rs", "use super::web;", false),
         ("src/net/tls/a.rs", "use crate::sys::clock;", false),
         ("src/agent/spool/mod.rs", "use super::http;", false),
+        ("src/manager/history/year.rs", "use super::window::HistoryWindow;", true),
+        ("src/manager/history/year.rs", "use super::archive::day::ArchivedDay;", false),
     ] {
         let complaints = layer_violations(&tree(&[(path, text)]));
         assert_eq!(complaints.is_empty(), allowed, "{path}: {text}: {complaints:?}");

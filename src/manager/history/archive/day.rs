@@ -4,18 +4,15 @@ use super::row::DayRow;
 use super::site::ArchivedSite;
 use super::sources::Sources;
 use crate::base::error::{Error, Result};
-use crate::base::json::{self, Field, Value, object_fields};
+use crate::base::json::{Field, object_fields};
 use crate::manager::history::line_stats::LineSamples;
-use crate::manager::store::archive::{ArchiveDir, Day};
+use crate::manager::store::archive::{ArchiveDir, Day, parse_line};
 use crate::model::maintenance::Span;
-use crate::model::stats::Spans;
 use crate::model::{Name, Wall, record};
-use crate::sys::{files, log};
+use crate::sys::log;
 
 /// The version of the format. A file with a later one is neither read nor replaced.
 const FORMAT: u64 = 1;
-/// How much of a file is read at first to find its header.
-const HEADER_BYTES: usize = 2048;
 
 #[derive(Debug)]
 pub(crate) struct ArchivedDay {
@@ -56,11 +53,12 @@ object_fields!(Trailer: format, rows);
 impl Header {
     /// Reads only the header of a day. Returns `None` if it is missing or unusable.
     pub fn read_file(dir: &ArchiveDir, day: Day) -> Option<Header> {
-        let start = files::read_prefix(dir.file(day).path(), HEADER_BYTES).ok()?;
-        match start.iter().position(|byte| *byte == b'\n') {
-            Some(end) => parse_line(std::str::from_utf8(&start[..end]).ok()?),
-            None => Some(ArchivedDay::read(dir, day).ok()??.header),
-        }
+        parse_line(&dir.header_line(day)?)
+    }
+
+    /// Reads the last usable header of an archive.
+    pub fn read_newest(dir: &ArchiveDir) -> Result<Option<Header>> {
+        Ok(dir.days()?.into_iter().rev().find_map(|day| Header::read_file(dir, day)))
     }
 }
 
@@ -68,42 +66,38 @@ impl ArchivedDay {
     /// Reads a day. Returns `None` if it is missing or damaged, and logs the damage.
     pub fn read(dir: &ArchiveDir, day: Day) -> Result<Option<ArchivedDay>> {
         let file = dir.file(day);
+        let path = file.path().display();
         let Some(bytes) = file.read_bytes()? else { return Ok(None) };
-        let text = std::str::from_utf8(&bytes).unwrap_or_default();
-        if text
-            .lines()
-            .next_back()
-            .and_then(parse_line::<Trailer>)
-            .is_some_and(|it| it.format > FORMAT)
-        {
-            return Err(Error::new(format!(
-                "read {}: written by a later release",
-                file.path().display()
-            )));
+        if is_of_later_release(&bytes) {
+            return Err(Error::new(format!("read {path}: written by a later release")));
         }
-        let parsed = ArchivedDay::parse(text)
-            .filter(|it| it.header.span.overlap(day.span()) == Some(it.header.span));
+        let parsed = ArchivedDay::parse(&bytes, day);
         if parsed.is_none() {
             log::line(format_args!(
-                "read {}: the file is damaged, so only the remaining records show that day",
-                file.path().display()
+                "read {path}: the file is damaged, so only the remaining records show that day"
             ));
         }
         Ok(parsed)
     }
 
-    /// Like [`ArchivedDay::read`], for a query, which can do without a day.
-    pub fn read_or_skip(dir: &ArchiveDir, day: Day) -> Option<ArchivedDay> {
-        ArchivedDay::read(dir, day).inspect_err(|error| log::line(error)).ok()?
+    /// Returns whether a day has a file that is damaged or unreadable.
+    pub fn is_damaged(dir: &ArchiveDir, day: Day) -> bool {
+        let Ok(bytes) = dir.file(day).read_bytes() else { return true };
+        bytes.is_some_and(|it| !is_of_later_release(&it) && ArchivedDay::parse(&it, day).is_none())
     }
 
-    fn parse(text: &str) -> Option<ArchivedDay> {
-        let mut lines = text.lines();
-        let header = parse_line(lines.next()?)?;
+    fn parse(bytes: &[u8], day: Day) -> Option<ArchivedDay> {
+        let mut lines = std::str::from_utf8(bytes).ok()?.lines();
+        let header: Header = parse_line(lines.next()?)?;
         let site = parse_line(lines.next()?)?;
         let trailer: Trailer = parse_line(lines.next_back()?)?;
         let rows: Vec<DayRow> = lines.map(parse_line).collect::<Option<_>>()?;
-        (rows.len() as u64 == trailer.rows).then_some(ArchivedDay { header, site, rows })
+        let is_of_day = header.span.overlap(day.span()) == Some(header.span);
+        (is_of_day && rows.len() as u64 == trailer.rows).then_some(ArchivedDay {
+            header,
+            site,
+            rows,
+        })
     }
 
     pub fn text(&self) -> String {
@@ -115,17 +109,7 @@ impl ArchivedDay {
     }
 }
 
-fn parse_line<T: Field>(line: &str) -> Option<T> {
-    record::verify(line.as_bytes()).ok()?;
-    T::read(&json::parse(line.as_bytes()).ok()?).ok()
-}
-
-impl Field for Spans {
-    fn read(value: &Value<'_>) -> Result<Spans, String> {
-        Field::read(value).map(Spans::new)
-    }
-
-    fn write(&self, out: &mut String) {
-        Vec::from_iter(self.iter()).write(out);
-    }
+fn is_of_later_release(bytes: &[u8]) -> bool {
+    let last = std::str::from_utf8(bytes).unwrap_or_default().lines().next_back();
+    last.and_then(parse_line::<Trailer>).is_some_and(|trailer| trailer.format > FORMAT)
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::base::json::{self, Field, Value, object_fields};
 use crate::base::sort::CompactSort;
-use crate::base::units::millis;
+use crate::base::units::{AddressScope, Cidr, millis};
 use crate::manager::evaluate::behind_line::{Cut, Lans, NetworkFaults};
 use crate::manager::evaluate::suppression::Suppression;
 use crate::model::maintenance::Span;
@@ -36,9 +36,16 @@ impl Field for Lans {
         Field::read(value).map(Lans::Attached).or_else(|_| Field::read(value).map(Lans::Around))
     }
 
+    /// Leaves out the site's public addresses, which excuse no target.
     fn write(&self, out: &mut String) {
         match self {
-            Lans::Attached(networks) => networks.write(out),
+            Lans::Attached(networks) => {
+                let private = networks.iter().filter(|it| !AddressScope::is_public(it.address()));
+                Vec::from_iter(private.copied()).write(out);
+            }
+            Lans::Around(address) if AddressScope::is_public(*address) => {
+                Cidr::typical_subnet(*address).address().write(out);
+            }
             Lans::Around(address) => address.write(out),
         }
     }

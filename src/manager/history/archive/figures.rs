@@ -8,11 +8,10 @@
 use super::packing::{Packer, Unpacker};
 use crate::base::json::object_fields;
 use crate::base::sort::CompactSort;
-use crate::manager::history::probe_counts::ProbeCounts;
+use crate::manager::history::statistics::ProbeCounts;
 use crate::model::Wall;
 use crate::model::maintenance::Span;
-use crate::model::stats::charts::{Charts, Probes};
-use crate::model::stats::{Histogram, Ratio, ResultAccumulator, Spans, bucket_of};
+use crate::model::stats::{Histogram, Ratio, Spans, bucket_of};
 
 const HOUR_MS: u64 = 3_600_000;
 /// A slice joins buckets if it uses more than this many.
@@ -21,47 +20,6 @@ const BUCKETS_MAX: usize = 12;
 const COARSENESS_MAX: u64 = 2;
 /// No real count is larger, and sums and products of such counts can't overflow.
 const COUNT_MAX: u64 = 1 << 31;
-
-/// Statistics that can also be built from the archive.
-pub trait Statistics: ResultAccumulator {
-    /// Whether the time of day matters. Otherwise a whole day may be passed as one slice.
-    const IS_HOURLY: bool = false;
-
-    fn add_slice(&mut self, slice: &Slice, now: Wall);
-}
-
-impl Statistics for ProbeCounts {
-    fn add_slice(&mut self, slice: &Slice, _now: Wall) {
-        self.merge(&slice.counts);
-    }
-}
-
-impl Statistics for Charts {
-    const IS_HOURLY: bool = true;
-
-    fn add_slice(&mut self, Slice { span, counts }: &Slice, now: Wall) {
-        let probes = Probes { probes: counts.probes as u32, lost: counts.failed() as u32 };
-        self.add_probes(span.from, now, probes);
-        // One latency for each quarter of an hour, which is a bar in the chart of the last day.
-        let times = (span.from.0..span.until.0).step_by(HOUR_MS as usize / 4);
-        let Some(us) = counts.latencies.quantile(0.5) else { return };
-        for at in times.take(4) {
-            self.add_latency(Wall(at), now, us);
-        }
-    }
-}
-
-/// Discards all results, for a caller that only needs timelines.
-#[derive(Default)]
-pub(crate) struct NoStatistics;
-
-impl ResultAccumulator for NoStatistics {
-    fn add(&mut self, _at: Wall, _now: Wall, _answered_us: Option<u64>, _is_estimate: bool) {}
-}
-
-impl Statistics for NoStatistics {
-    fn add_slice(&mut self, _slice: &Slice, _now: Wall) {}
-}
 
 /// Consecutive results, which are taken to be evenly spaced.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -319,6 +277,7 @@ impl PackedSlice {
 mod tests {
     use super::*;
     use crate::base::json::Field;
+    use crate::model::stats::ResultAccumulator;
     use crate::sys::clock::simulated::SeededRng;
 
     /// Returns a day of results every 10 s, whose latency is multiplied by `factor` at noon.

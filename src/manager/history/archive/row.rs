@@ -12,7 +12,7 @@ use crate::manager::evaluate::site::DatedTrace;
 use crate::manager::evaluate::timeline::{
     StateChange, Timeline, keep_latest, merge_old_slow_periods, overlay, restrict,
 };
-use crate::manager::history::probe_counts::ProbeCounts;
+use crate::manager::history::statistics::ProbeCounts;
 use crate::model::config::{Catalogue, CatalogueTarget, TargetId};
 use crate::model::heartbeat::JobRun;
 use crate::model::maintenance::Span;

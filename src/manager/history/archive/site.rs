@@ -55,6 +55,12 @@ impl ArchivedSite {
         self.has_line |= has_line;
         self.delivered_until = self.delivered_until.max(delivered_until);
     }
+
+    /// Removes the addresses of the site and of the routers on its line from before `until`.
+    pub fn erase_addresses(&mut self, until: Wall) {
+        self.addresses.retain(|(at, _)| *at >= until);
+        self.timeline.traces.retain(|trace| trace.at >= until);
+    }
 }
 
 impl SiteTimeline {

@@ -13,6 +13,7 @@ use crate::base::crc32::crc32;
 use crate::base::json::{Field, object_fields};
 use crate::manager::board::MAX_CLOCK_SKEW_MS;
 use crate::manager::store::agent_state::AgentState;
+use crate::manager::store::archive::RunEnd;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::inventory::{Inventory, Remains, SegmentExtent};
 use crate::model::config::{Catalogue, Matcher};
@@ -54,16 +55,8 @@ struct Stretch {
     span: Span,
 }
 
-#[derive(Debug)]
-struct RunEnd {
-    epoch: Epoch,
-    seq: u64,
-    at: Wall,
-}
-
 object_fields!(Sources: stretches, runs, unmatched, decisions);
 object_fields!(Stretch: epoch, first, last, ahead_ms or 0, span);
-object_fields!(RunEnd: epoch, seq, at);
 
 impl Stretch {
     /// Returns by how much the records have moved since they were read.
@@ -294,6 +287,8 @@ mod tests {
     use crate::manager::store::agent_state::ClockSetting;
     use crate::manager::store::replay::tests::made::{self, name};
     use crate::model::Id;
+    use crate::model::config::{KeyRule, parse_fleet};
+    use crate::model::record::{GapReason, TargetSummary};
     use crate::model::symptom::Symptom;
     use Remains::{Complete, Incomplete, Summarised};
 
@@ -446,6 +441,168 @@ mod tests {
             segments[index].numbers = SeqSpan { first, seq };
             assert_eq!(sources.remains(DAY, &Inventory { segments }), expected, "record {seq}");
         }
+    }
+
+    /// Returns the sources of one run that has these records.
+    fn sources_of(records: Vec<(u64, Body)>, clocks: &Clocks) -> Sources {
+        let mut sources = Sources::default();
+        for (seq, (second, body)) in (1..).zip(records) {
+            let record = Record { seq, at: at(second), body };
+            sources.add(DAY, Epoch(1), &record, clocks, &Matcher::default());
+        }
+        sources
+    }
+
+    fn starts(seconds: &[u64]) -> Vec<(u64, Body)> {
+        seconds.iter().map(|second| (*second, made::start())).collect()
+    }
+
+    fn offset_from(epoch: u64, seq: u64, ms: i64) -> ClockSetting {
+        // Each has its own boot, so that none is derived from another.
+        let boot = format!("{epoch} {seq}");
+        ClockSetting { epoch: Epoch(epoch), seq, boot, ahead_ms: Some(ms), ..Default::default() }
+    }
+
+    #[test]
+    fn stretches_end_at_midnight_and_at_a_change_of_offset_and_leave_out_gaps() {
+        let mut records = starts(&[900, 999, 1000, 1100, 1210, 1310, 2010]);
+        records.push((2500, Body::Gap { first: 8, why: GapReason::Deleted }));
+        let clock_sets = vec![offset_from(1, 0, 0), offset_from(1, 5, 10_000)];
+        let clocks = Clocks::new(&AgentState { clock_sets, ..AgentState::default() }, Id(1));
+        let stretches = sources_of(records, &clocks).stretches;
+        let found =
+            stretches.iter().map(|it| (it.first, it.last, it.ahead_ms, it.span.from.0 / 1000));
+        assert_eq!(
+            Vec::from_iter(found),
+            [(1, 2, 0, 900), (3, 4, 0, 1000), (5, 6, 10_000, 1200), (7, 7, 10_000, 2000)]
+        );
+    }
+
+    #[test]
+    fn a_day_is_recorded_until_its_last_record_and_continues_with_any_later_one() {
+        for (seconds, until, continues) in [
+            (&[900][..], Some(900_001), false),
+            (&[900, 1999], Some(1_999_001), false),
+            (&[1500, 2000], Some(1_500_001), true),
+            (&[2000], None, true),
+        ] {
+            let sources = sources_of(starts(seconds), &Clocks::default());
+            assert_eq!(sources.recorded_until(DAY), until.map(Wall), "{seconds:?}");
+            assert_eq!(sources.continues_after(DAY), continues, "{seconds:?}");
+        }
+    }
+
+    #[test]
+    fn a_summary_reaches_as_far_as_its_last_result() {
+        let of = [1700, 2100].map(|to| TargetSummary {
+            target: name("web"),
+            count: 2,
+            from: at(1500),
+            to: at(to),
+            min_us: 1,
+            mean_us: 1,
+            max_us: 1,
+            p95_us: 1,
+        });
+        let summary = Body::Summary { first: 1, of: of.into() };
+        let sources = sources_of(vec![(1500, summary)], &Clocks::default());
+        assert_eq!(sources.recorded_until(DAY), Some(DAY.until));
+        assert_eq!(sources.context(DAY), Span { from: Wall(0), ..DAY });
+    }
+
+    #[test]
+    fn only_the_runs_around_a_day_are_noted_each_with_its_end() {
+        let mut history = History::new(Complete);
+        history.segments.insert(0, segment(7, 1, [100, 200], Complete));
+        history.segments.push(segment(8, 1, [3000, 3100], Complete));
+        let sources = history.archive();
+        let runs = sources.runs.iter().map(|run| (run.epoch, run.seq, run.at));
+        assert_eq!(Vec::from_iter(runs), [(Epoch(1), 4, at(1200)), (Epoch(2), 4, at(2200))]);
+        assert_eq!(sources.stretches.len(), 4);
+    }
+
+    #[test]
+    fn a_segment_that_grows_within_the_day_is_a_backlog_from_its_former_end() {
+        let sources = History::new(Complete).archive();
+        let mut history = History::new(Complete);
+        history.segments[1] = segment(1, 3, [1100, 1300], Complete);
+        history.segments[1].numbers.seq += 5;
+        history.segments.insert(2, segment(1, 10, [1400, 1500], Complete));
+        let backlog = sources.backlog(DAY, &Inventory { segments: history.segments });
+        assert_eq!(Vec::from(backlog), [Span { from: at(1200), until: Wall(1_500_001) }]);
+    }
+
+    #[test]
+    fn a_correction_counts_above_the_tolerated_skew_at_either_end_of_a_stretch() {
+        // Offsets within the skew are ignored, so this begins with a larger one.
+        for (seq, ms, expected) in
+            [(0, 12_000, WHOLE), (0, 12_001, NOTHING), (0, 7_999, NOTHING), (2, 12_001, NOTHING)]
+        {
+            let mut history = History::new(Complete);
+            history.state.clock_sets = vec![offset_from(2, 0, 10_000)];
+            let sources = history.archive();
+            history.state.clock_sets.extend([offset_from(2, seq, ms), offset_from(2, 3, 10_000)]);
+            assert_eq!(history.valid_seconds(&sources), expected, "{seq} {ms}");
+        }
+    }
+
+    #[test]
+    fn a_summarised_day_is_misdated_only_by_records_that_move_within_it_or_into_it() {
+        let sources = History::new(Complete).archive();
+        for (ms, is_misdated) in [(90_000, false), (-500_000, false), (110_000, true)] {
+            let clock_sets = vec![offset_from(2, 0, 0), offset_from(2, 3, ms)];
+            let clocks = Clocks::new(&AgentState { clock_sets, ..AgentState::default() }, Id(1));
+            assert_eq!(sources.is_misdated(DAY, &clocks), is_misdated, "{ms}");
+        }
+    }
+
+    #[test]
+    fn a_verdict_is_dated_by_the_agents_clock() {
+        for (second, expected) in [(2050, NOTHING), (2100, WHOLE)] {
+            let mut history = History::new(Complete);
+            history.state.clock_sets = vec![offset_from(2, 0, 100_000)];
+            let sources = history.archive();
+            history.state.verdicts.push(Verdict::new(at(second), true));
+            assert_eq!(history.valid_seconds(&sources), expected, "{second}");
+        }
+    }
+
+    #[test]
+    fn a_disconnection_outdates_the_day_that_it_touches_once_it_counts_as_an_outage() {
+        for (from, is_unexplained, expected) in
+            [(1900, true, NOTHING), (1900, false, WHOLE), (2000, true, WHOLE)]
+        {
+            let disconnect = |history: &mut History| {
+                history.state.record_disconnect(at(from), at(from), "");
+                history.state.away[0].unexplained = is_unexplained;
+            };
+            assert_valid(&disconnect, [expected, WHOLE, WHOLE]);
+        }
+    }
+
+    #[test]
+    fn a_new_target_outdates_a_day_that_has_unmatched_results_of_its_name() {
+        for (target, expected) in [("web", NOTHING), ("mail", WHOLE)] {
+            let mut history = History::new(Complete);
+            let mut sources = history.archive();
+            sources.add_unmatched(&name("web"));
+            let text = format!(r#"{{"targets":["{target} h:1"]}}"#);
+            let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+            history.catalogue = Catalogue::clone(&fleet.catalogue());
+            assert_eq!(history.valid_seconds(&sources), expected, "{target}");
+        }
+    }
+
+    #[test]
+    fn a_revised_day_keeps_the_stretches_of_its_earlier_version() {
+        let history = History::new(Incomplete);
+        let mut sources = Sources::default();
+        sources.finish(
+            DAY,
+            &history.evidence(&Clocks::default()),
+            Some(History::new(Complete).archive()),
+        );
+        assert_eq!(sources.remains(DAY, &Inventory { segments: history.segments }), Incomplete);
     }
 
     #[test]

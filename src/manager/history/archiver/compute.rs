@@ -6,12 +6,12 @@ use super::Pass;
 use crate::base::error::{Error, Result};
 use crate::manager::evaluate::site::SiteTimeline;
 use crate::manager::history::archive::day::{ArchivedDay, DaySite, Header};
-use crate::manager::history::archive::figures::NoStatistics;
 use crate::manager::history::archive::site::ArchivedSite;
 use crate::manager::history::archive::sources::{Evidence, Sources};
-use crate::manager::history::reading::StoredHistory;
 use crate::manager::history::scope::Scope;
+use crate::manager::history::statistics::ProbeCounts;
 use crate::manager::history::window::HistoryWindow;
+use crate::manager::history::window::reading::StoredHistory;
 use crate::manager::store::archive::Day;
 use crate::model::Wall;
 use crate::model::maintenance::Span;
@@ -38,11 +38,11 @@ impl Pass<'_> {
             agents: Some([agent.clone()].into()),
             detailed_site: Some(agent.clone()),
             archiving: Some(id),
-            ..Scope::new(day.span(), self.fleet, usize::MAX)?.for_report(self.now)
+            ..Scope::exact(day.span(), self.fleet, self.now)?
         };
         let now = scope.read.until;
         let mut sources = Sources::default();
-        let mut window = HistoryWindow::<NoStatistics>::read(
+        let mut window = HistoryWindow::<ProbeCounts>::read(
             self.data,
             self.fleet,
             scope,
@@ -89,6 +89,7 @@ impl Pass<'_> {
         whole.has_line = replay.has_line_evidence();
         let mut past = ArchivedSite::default();
         past.append(whole, &Spans::new(vec![span]));
+        past.erase_addresses(evidence.catalogue.agent_forgotten_until(agent).unwrap_or_default());
         let quality = replay.line.samples.take().unwrap_or_default().condensed(&edges);
         Ok(Some(ArchivedDay {
             header: Header { agent: agent.clone(), span, is_first, resume_at, sources },

@@ -5,27 +5,26 @@
 
 mod compute;
 mod erase;
-pub(super) mod rollback;
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::archive::day::{ArchivedDay, Header};
 use super::archive::sources::Evidence;
-use super::older_formats::days::DailyStats;
-use super::reading::{StoredHistory, has_deleted_records};
+use super::window::reading::{StoredHistory, histories};
+use super::window::{OlderFiles, has_deleted_records};
 use crate::base::error::Result;
 use crate::manager::runtime::Core;
 use crate::manager::store::archive::{ArchiveStore, Day};
 use crate::manager::store::replay;
-use crate::model::config::Fleet;
+use crate::model::config::{Catalogue, Fleet};
 use crate::model::maintenance::Span;
 use crate::model::{Id, Name, Wall};
+use crate::sys::clock;
 use crate::sys::threads::{self, STACK_BYTES};
-use crate::sys::{clock, files};
 
 const DAY: Duration = Duration::from_secs(86_400);
 /// The longest time between two passes.
@@ -48,7 +47,7 @@ pub(crate) enum Duties {
 }
 
 pub(crate) fn start(core: &Arc<Core>, duties: Duties) -> Result<()> {
-    core.report_if_failed(rollback::set_aside_damaged(core.data()));
+    core.report_if_failed(OlderFiles::set_aside_damaged(core.data()));
     let core = Arc::clone(core);
     threads::start("archive", STACK_BYTES, move || run(&core, duties)).map(drop)
 }
@@ -62,7 +61,8 @@ fn run(core: &Core, duties: Duties) {
         let started = clock::mono();
         // The IDs in the archive mean nothing without the catalogue.
         let fleet = core.fleet_with_saved_catalogue();
-        let is_deferred = fleet.is_none() || started < due;
+        let is_urgent = core.archive.is_awaited.swap(false, Ordering::Relaxed);
+        let is_deferred = fleet.is_none() || (started < due && !is_urgent);
         if let Some(fleet) = &fleet {
             let last_forgetting = fleet.catalogue().last_forgetting();
             if last_forgetting != last_erased {
@@ -84,10 +84,8 @@ fn run(core: &Core, duties: Duties) {
 
 fn erase(core: &Core, fleet: &Fleet, duties: Duties) -> Result<()> {
     erase::erase_forgotten(core.data(), &core.archive, &fleet.catalogue())?;
-    if duties == Duties::ArchiveAndOlderFormats
-        && files::exists(DailyStats::file(core.data()).path())
-    {
-        rollback::save_from_archive(core)?;
+    if duties == Duties::ArchiveAndOlderFormats && OlderFiles::exist(core.data()) {
+        OlderFiles::update(core)?;
     }
     Ok(())
 }
@@ -107,6 +105,7 @@ fn update(core: &Core, fleet: &Arc<Fleet>, duties: Duties) {
         Ok(())
     }));
 
+    core.archive.additions.fetch_add(usize::from(has_written), Ordering::Relaxed);
     if has_revised {
         core.retroactive_corrections.fetch_add(1, Ordering::Relaxed);
     }
@@ -115,13 +114,47 @@ fn update(core: &Core, fleet: &Arc<Fleet>, duties: Duties) {
     if duties == Duties::ArchiveAndOlderFormats
         && (has_written || has_deleted_records(core.data(), last_day) == Ok(true))
     {
-        core.report_if_failed(rollback::save_from_archive(core));
+        core.report_if_failed(OlderFiles::update(core));
     }
     core.archive.is_catching_up.store(false, Ordering::Relaxed);
     // Retention has a size only if it was called, and so may have been held back.
     if has_written || core.archive.initial_bytes.get().is_some() {
         core.enforce_retention();
     }
+}
+
+/// An archived day that can't be read.
+pub(crate) struct DamagedDay {
+    pub agent: Name,
+    pub date: String,
+    pub path: PathBuf,
+    /// Whether all of its records remain, so that the next pass replaces it.
+    pub can_rebuild: bool,
+}
+
+/// Reads the archives of the agents that `is_selected` accepts, and returns their damaged days.
+pub(crate) fn damaged_days(
+    data: &Path,
+    is_selected: &dyn Fn(&Name) -> bool,
+) -> Result<Vec<DamagedDay>> {
+    let catalogue = Catalogue::default();
+    let mut damaged = Vec::new();
+    for (agent, id) in histories(data, &catalogue)?.iter().filter(|(agent, _)| is_selected(agent)) {
+        let history = StoredHistory::open(data, agent, *id)?;
+        let recorded = history.evidence(&catalogue)?.inventory.described(None);
+        for &day in
+            history.days.iter().filter(|day| ArchivedDay::is_damaged(&history.archive, **day))
+        {
+            damaged.push(DamagedDay {
+                agent: agent.clone(),
+                date: day.date(),
+                path: history.archive.file(day).path().into(),
+                can_rebuild: recorded.within(day.span()).next().is_some()
+                    && history.retained_since()? <= Some(day.span().from),
+            });
+        }
+    }
+    Ok(damaged)
 }
 
 /// What a pass has done to a day.
@@ -176,7 +209,7 @@ impl Pass<'_> {
             return Ok(());
         };
 
-        let expired_until = history.archive.expired_until()?;
+        let expired_until = history.archive.expired_until();
         let mut outcome = Ok(());
         for &day in &recorded {
             let Span { from, until } = day.span();
@@ -217,8 +250,8 @@ impl Pass<'_> {
         let mut replaced_at = None;
         if let Some(successor) = successor {
             let next = StoredHistory::open(self.data, history.agent, successor)?;
-            let first_day = next.days.first().map(|day| day.span().from);
-            replaced_at = first_day.or(next.oldest_record()?).filter(|at| *at > delivered_until);
+            replaced_at =
+                Some(next.oldest()?).filter(|at| delivered_until < *at && *at < Wall::LAST);
             let inventory = next.evidence(evidence.catalogue)?.inventory;
             delivered_until =
                 delivered_until.max(inventory.delivered_until(self.now).unwrap_or_default());

@@ -301,8 +301,8 @@ impl<'w> Accountant<'w> {
         let mut lost = Vec::from(self.never_delivered(label, &target.existed));
         let dropped = |agent: &Name| dropped_records(self.history, agent, &self.sites[agent]);
         lost.extend(self.periods_of_agents(label, dropped).iter());
-        // Deleted records are no loss where the saved timeline stands in for them.
-        let saved = Spans::new(self.history.saved.saved_period(label).into_iter().collect());
+        // Deleted records are no loss where the target's state is still known.
+        let saved = self.history.known_without_results(label);
         let deleted = |agent: &Name| Vec::from(self.history.deleted_time(agent));
         lost.extend(self.periods_of_agents(label, deleted).without(&saved).iter());
 

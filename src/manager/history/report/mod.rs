@@ -42,7 +42,7 @@ use self::part::TargetPart;
 use crate::base::error::Result;
 use crate::manager::evaluate::certificate::worst;
 use crate::manager::history::line_stats::LineSamples;
-use crate::manager::history::scope::Scope;
+use crate::manager::history::scope::{Scope, agents_of_selection};
 use crate::manager::history::sites::SiteReport;
 use crate::manager::history::uptime::Uptime;
 use crate::manager::history::window::{HistoryWindow, Outage};
@@ -51,7 +51,7 @@ use crate::model::maintenance::Span;
 use crate::model::stats::{Ratio, Spans};
 use crate::model::{Certificate, Goal, Name, Wall};
 
-pub use super::probe_counts::ProbeCounts;
+pub use super::statistics::ProbeCounts;
 pub(crate) use html::STYLE;
 pub(crate) use provider::site_history;
 pub(crate) use request::{Format, ReportRequest, UnobservedRule};
@@ -203,9 +203,10 @@ pub(crate) fn build(
     selection: &Selection,
 ) -> Result<Report> {
     let window = request.period;
-    let scope = Scope::new(window, fleet, usize::MAX)?.for_report(request.now);
-    let scope = Scope { dates_targets: true, ..scope.narrowed(data, fleet, selection)? };
-    let history = HistoryWindow::evaluate_sites(data, fleet, scope)?;
+    let scope = Scope::exact(window, fleet, request.now)?;
+    let agents = agents_of_selection(data, fleet, selection)?;
+    let history =
+        HistoryWindow::evaluate(data, fleet, Scope { agents, dates_targets: true, ..scope })?;
     let accountant = Accountant::new(&history, selection);
 
     let catalogue = &history.scope.catalogue;
@@ -443,7 +444,8 @@ fn list_outages(accountant: &Accountant<'_>, targets: &[TargetReport]) -> Vec<Ou
         targets.iter().map(|target| (&target.label, target)).collect();
     let window = history.scope.window;
     let is_shown = |label: &Name| by_label.contains_key(label);
-    let mut outages = history.newest_outages(usize::MAX, None, window, selection, is_shown);
+    let mut outages =
+        history.newest_outages(usize::MAX, window, selection, &is_shown, &|_, _| true);
     for outage in &mut outages {
         let target = by_label[&outage.target];
         outage.target = target.name.clone();

@@ -31,11 +31,12 @@ pub(crate) fn build(
     agent: &Name,
 ) -> Result<Report> {
     let window = request.period;
-    let scope = Scope::new(window, fleet, usize::MAX)?.for_report(request.now);
+    let scope = Scope::exact(window, fleet, request.now)?;
     let evaluated_at = scope.read.until;
     let detailed = (window.until.since(window.from) < DETAILED_MAX).then_some(window);
-    let scope = Scope { detailed_site: Some(agent.clone()), detailed, ..scope };
-    let mut history = read_site(data, fleet, agent, scope)?;
+    let agents = Some(agents_of_site(fleet, agent));
+    let scope = Scope { agents, detailed_site: Some(agent.clone()), detailed, ..scope };
+    let mut history = Replayed::evaluate(data, fleet, scope)?;
 
     let timeline = history.site(agent, evaluated_at);
     let delivered_until = history.delivered_until(agent, &timeline);
@@ -76,13 +77,9 @@ pub(crate) fn site_history(
     window: Span,
     connections: Vec<(Name, SiteContext)>,
 ) -> Result<SiteReport> {
-    let mut history = read_site(data, fleet, agent, Scope::new(window, fleet, usize::MAX)?)?;
+    let agents = Some(agents_of_site(fleet, agent));
+    let scope = Scope { agents, ..Scope::new(window, fleet, usize::MAX)? };
+    let mut history = Replayed::evaluate(data, fleet, scope)?;
     history.connections.extend(connections);
     Ok(history.site_report(agent, window, &Selection::default(), window.until))
-}
-
-/// Reads the records that concern the site of `agent`.
-fn read_site(data: &Path, fleet: &Arc<Fleet>, agent: &Name, scope: Scope) -> Result<Replayed> {
-    let agents = Some(agents_of_site(fleet, agent));
-    Replayed::evaluate_sites(data, fleet, Scope { agents, ..scope })
 }

@@ -1,5 +1,8 @@
 //! Compares reports from the records with those from the archive.
 
+mod readers;
+mod reading;
+mod retention;
 mod world;
 
 use std::fs;
@@ -8,19 +11,20 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::base::error::Error;
+use crate::base::units::format_spaced_length;
 use crate::manager::fleet_file;
-use crate::manager::history::archive::figures::NoStatistics;
 use crate::manager::history::report::{self, Format, Report, ReportRequest};
 use crate::manager::history::scope::Scope;
+use crate::manager::history::statistics::ProbeCounts;
 use crate::manager::history::trends::Trends;
 use crate::manager::shared::ManagerOptions;
 use crate::manager::store::agent_state::{AgentState, ClockSetting};
 use crate::manager::store::archive::ArchiveDir;
 use crate::manager::store::history::History;
 use crate::manager::store::replay::tests::made::{self, name};
-use crate::manager::store::tail::Positions;
 use crate::manager::web::simulated::look;
 use crate::model::config::Selection;
+use crate::model::record::Body;
 use crate::model::stats::charts::Series;
 use crate::sys::clock::simulated as time;
 use crate::sys::journal::{Depth, Index, compact};
@@ -151,6 +155,12 @@ fn assert_same(expected: &str, found: &str, percent: u64, ignored: &[&str], what
     assert_eq!(expected.len(), found.len(), "{what}");
 }
 
+fn seeds() -> std::ops::Range<u64> {
+    let number = |name, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
+    let first: u64 = number("TCPMON_SEED", 1);
+    first..first + number("TCPMON_SEEDS", crate::sim::runs(30))
+}
+
 fn check_seed(seed: u64) {
     let mut world = World::random(seed);
     let zone = world.dice.below(48);
@@ -201,9 +211,7 @@ fn check_seed(seed: u64) {
 
 #[test]
 fn reports_are_the_same_from_the_records_and_from_the_archive() {
-    let number = |name, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
-    let first: u64 = number("TCPMON_SEED", 1);
-    (first..first + number("TCPMON_SEEDS", crate::sim::runs(30))).for_each(check_seed);
+    seeds().for_each(check_seed);
 }
 
 #[test]
@@ -317,25 +325,7 @@ fn forgotten_targets_are_erased_and_pruned_ones_are_skipped() {
 }
 
 #[test]
-fn the_largest_archive_loses_its_oldest_day_above_a_quarter_of_the_limit() {
-    let data = Data::new(&World::calm(), None);
-    data.archive();
-    let dirs = AGENTS.map(|(_, id)| ArchiveDir::new(data.path(), id));
-    let store = ArchiveStore::default();
-    store.expire(&dirs[1], Day::of(Wall(START)), END).unwrap();
-    assert_eq!(data.archive(), [], "an expired day is not archived again");
-
-    data.delete_records(END);
-    let bytes: u64 = dirs.iter().map(|dir| store.bytes(dir).unwrap()).sum();
-    for (limit, days) in [(4 * bytes, [4, 3]), (4 * bytes - 4, [3, 3])] {
-        data.manager(limit).enforce_retention();
-        assert_eq!(dirs.each_ref().map(|dir| dir.days().unwrap().len()), days);
-    }
-    assert!(!data.file(Id(1), 0).exists());
-}
-
-#[test]
-fn pages_have_the_same_bars_and_outages_from_the_archive_and_a_year_of_latencies() {
+fn pages_have_the_same_bars_and_outages_from_the_archive() {
     let _time = time::start(1);
     time::set_wall_at_zero(END.0 as i64);
     let data = Data::new(&World::calm(), None);
@@ -352,11 +342,6 @@ fn pages_have_the_same_bars_and_outages_from_the_archive_and_a_year_of_latencies
     data.archive();
     data.delete_records(hours(0, 70).until);
     assert_same(&expected, &shown(), 0, &[], "the page");
-
-    let core = data.manager(1 << 30);
-    let visible = crate::model::stats::Spans::new(vec![hours(12, 96)]);
-    let year = Trends::default().years.latencies(&core, &[Id(1)], &web, &visible, &[], END);
-    assert_eq!(Vec::from_iter(year[360..].iter().map(|us| us / 20_000)), [0, 0, 1, 1, 1, 0]);
 }
 
 #[test]
@@ -395,57 +380,6 @@ fn a_replaced_machine_keeps_its_days_when_all_its_records_are_deleted() {
     History::open(data.path(), Id(1), &name("attic")).unwrap().delete_oldest().unwrap();
     assert_same(&expected, &data.json(hours(0, 100)), 0, &[], "deleted");
     assert_eq!(data.report(hours(0, 100), &Selection::default()).deleted, []);
-}
-
-#[test]
-fn records_wait_for_the_archive_unless_the_limit_forbids_that() {
-    let world = World::calm();
-    for (is_archived, limit_percent, is_shrunk) in
-        [(false, 105, false), (true, 105, true), (false, 99, true)]
-    {
-        let mut data = Data::new(&world, None);
-        if is_archived {
-            data.archive();
-        }
-        // Without agents, no space is set aside for open segments.
-        data.fleet = Arc::new(Fleet { agents: Vec::new(), ..Fleet::default() });
-        let before = data.record_bytes();
-        data.manager(before * limit_percent / 100).enforce_retention();
-        assert_eq!(data.record_bytes() < before, is_shrunk, "{is_archived} {limit_percent}");
-    }
-}
-
-#[test]
-fn a_full_history_or_a_lower_limit_loses_no_day_at_the_first_start() {
-    let _time = time::start(1);
-    time::set_wall_at_zero(END.0 as i64);
-    for limit_percent in [104, 30] {
-        let data = Data::new(&World::calm(), None);
-        let expected = data.json(hours(0, 72));
-        let before = data.record_bytes();
-        let limit = before * limit_percent / 100;
-        let core = data.manager(limit);
-        core.archive.is_catching_up.store(true, Ordering::Relaxed);
-        core.enforce_retention();
-        assert_eq!(data.record_bytes(), before);
-
-        update(&core, &data.fleet, Duties::Archive);
-        assert!(data.record_bytes() < before.min(limit));
-        assert_same(&expected, &data.json(hours(0, 72)), 0, &[], "within the limit");
-    }
-}
-
-#[test]
-fn new_records_are_limited_while_the_old_ones_wait_for_the_archive() {
-    let world = World::calm();
-    let data = Data::new(&world, Some(3));
-    let limit = data.record_bytes() * 11 / 10;
-    let core = data.manager(limit);
-    core.archive.is_catching_up.store(true, Ordering::Relaxed);
-    core.enforce_retention();
-    world.runs[3].store(data.path(), 1);
-    core.enforce_retention();
-    assert!(data.record_bytes() <= limit);
 }
 
 #[test]
@@ -543,6 +477,85 @@ fn the_year_on_pages_and_the_api_have_old_outages_with_their_causes() {
 }
 
 #[test]
+fn pages_list_an_outage_that_began_before_their_month_once_and_with_its_start() {
+    let mut world = World::calm();
+    for (at, body) in world.runs.iter_mut().flat_map(|run| &mut run.records) {
+        let is_of_web = matches!(body, Body::Result(sample) if sample.target == name("web"));
+        if is_of_web && hours(40, 99).contains(*at) {
+            *body = made::result("web", *at, false);
+        }
+    }
+    let data = Data::new(&world, None);
+    fleet_file::save_catalogue(data.path(), &data.fleet.catalogue).unwrap();
+    fs::write(data.path().join("fleet.json"), world::fleet_text(&[])).unwrap();
+    for (month_begins, in_month) in [(60, 1), (101, 0)] {
+        let _time = time::start(1);
+        time::set_wall_at_zero((START + month_begins * HOUR + 30 * world::DAY) as i64);
+        let core = Core::assemble(ManagerOptions::of_test(data.path()), None).unwrap();
+        core.load(&data.path().join("fleet.json")).unwrap();
+        let trends = Trends::of(&core);
+        let length = format_spaced_length(59 * HOUR);
+        for (path, count) in [
+            ("/target/web?range=30d", in_month),
+            ("/feed.atom", in_month),
+            ("/target/web?range=1y", 1),
+        ] {
+            let page = look(&core, &trends, path);
+            assert_eq!(
+                page.matches(&format!("{length}<")).count(),
+                count,
+                "{path}: {length}\n{page}"
+            );
+        }
+    }
+}
+
+#[test]
+fn the_audit_finds_a_damaged_day_and_whether_its_records_remain() {
+    let data = Data::new(&World::calm(), None);
+    data.archive();
+    let found = |agent: &str| {
+        let days = damaged_days(data.path(), &|it| it.as_str() == agent).unwrap();
+        Vec::from_iter(days.into_iter().map(|day| (day.path, day.can_rebuild)))
+    };
+    assert_eq!(found("attic"), []);
+    let [second, third] = [1, 2].map(|day| data.file(Id(1), day));
+    made::damage(&second, 2);
+    fs::write(&third, "").unwrap();
+    assert_eq!(found("attic"), [(second.clone(), true), (third.clone(), true)]);
+    assert_eq!(found("cellar"), []);
+    data.delete_records(hours(0, 40).until);
+    assert_eq!(found("attic"), [(second, false), (third, true)]);
+}
+
+#[test]
+fn outages_from_before_the_archive_outlast_a_clock_that_is_years_ahead_but_not_the_archive() {
+    let data = Data::new(&World::calm(), None);
+    let save_after = |days: u64, has_pages: bool| {
+        let _time = time::start(1);
+        time::set_wall_at_zero((END.0 + days * world::DAY) as i64);
+        let core = data.manager(1 << 30);
+        if has_pages {
+            Trends::of(&core).save(&core)
+        } else {
+            OlderFiles::update(&core).unwrap()
+        }
+        let report = data.report(hours(0, 48), &Selection::default());
+        (report.outages.len(), report.sites[0].outages.len())
+    };
+    assert_eq!(save_after(0, false), (1, 2));
+    data.delete_records(hours(0, 60).until);
+    data.archive();
+    for (days, has_pages) in [(400, false), (0, true), (4_000, true), (0, false)] {
+        assert_eq!(save_after(days, has_pages), (1, 2), "after {days} days");
+    }
+
+    let dir = ArchiveDir::new(data.path(), Id(1));
+    ArchiveStore::default().expire(&dir, dir.days().unwrap()[0], END).unwrap();
+    assert_eq!([0, 400].map(|days| save_after(days, false).1), [2, 0]);
+}
+
+#[test]
 fn only_a_short_period_whose_results_are_gone_has_estimated_figures() {
     let data = Data::new(&World::calm(), None);
     let minutes = Span { from: Wall(START + HOUR / 3), ..hours(0, 1) };
@@ -563,24 +576,6 @@ fn an_archived_cut_still_excuses_a_host_name_beyond_the_line() {
 }
 
 #[test]
-fn archived_records_are_replayed_if_the_metrics_have_not_counted_them() {
-    let world = World::calm();
-    let data = Data::new(&world, None);
-    data.archive();
-    let cellar = name("cellar");
-    let history = StoredHistory::open(data.path(), &cellar, Id(2)).unwrap();
-    let run = &world.runs[3];
-    let total = run.records.len() as u64;
-    for (position, replays_all) in [(0, true), (total, false)] {
-        let counted = Some(Positions::from([((run.id, run.epoch), position)]));
-        let scope = Scope { counted, ..Scope::new(hours(0, 102), &data.fleet, 100).unwrap() };
-        let mut replayed = 0;
-        history.read::<NoStatistics>(&scope, END, &mut |_, _, _| replayed += 1).unwrap();
-        assert_eq!(replayed == total, replays_all, "{replayed} of {total}");
-    }
-}
-
-#[test]
 fn erasing_rewrites_the_older_formats_only_if_they_exist_and_are_the_archivers_duty() {
     let _time = time::start(1);
     time::set_wall_at_zero(END.0 as i64);
@@ -593,7 +588,7 @@ fn erasing_rewrites_the_older_formats_only_if_they_exist_and_are_the_archivers_d
     };
     assert!(!is_written(Duties::ArchiveAndOlderFormats));
 
-    rollback::save_from_archive(&core).unwrap();
+    OlderFiles::update(&core).unwrap();
     fs::remove_file(&lines).unwrap();
     assert!(!is_written(Duties::Archive));
     assert!(is_written(Duties::ArchiveAndOlderFormats));

@@ -2,10 +2,10 @@
 
 use super::*;
 use crate::base::units::format_utc;
-use crate::manager::history::older_formats::days::DailyStats;
 use crate::manager::history::trends::Trends;
 use crate::manager::runtime::Core;
 use crate::manager::shared::ManagerOptions;
+use crate::model::stats::charts::Charts;
 use crate::sys::clock::simulated as time;
 
 /// Returns the last of several fleets, each of which is loaded the given number of seconds ago. The
@@ -337,12 +337,10 @@ fn daily_figures_follow_the_target_and_not_its_name() {
         core.load(&data.join("fleet.json")).unwrap();
     };
     let probes = |label| {
-        let saved = DailyStats::read(data, &core.fleet().catalogue).unwrap();
-        saved
-            .days(&made::name(label), Default::default())
-            .values()
-            .map(|day| day.probes)
-            .sum::<u32>()
+        let scope = Scope::new(Span { from: SINCE, until: NOW }, &core.fleet(), 100).unwrap();
+        let past = HistoryWindow::<Charts>::evaluate(data, &core.fleet(), scope).unwrap();
+        let days = past.saved_days(&made::name(label));
+        days.values().map(|day| day.probes).sum::<u32>()
     };
     load("web w:80 acme");
     Trends::of(&core).save(&core);
@@ -360,9 +358,8 @@ fn a_groups_report_reads_only_the_agents_that_can_affect_it() {
     probe_web(data.path(), 8, "cellar", 2_000, (0, 0));
     made::note(data.path());
     let read_for_acme = |fleet: Fleet| {
-        let scope = Scope::new(Span { from: SINCE, until: NOW }, &fleet, usize::MAX).unwrap();
         let acme = Selection::of_group(&made::name("acme"));
-        let agents = scope.narrowed(data.path(), &fleet, &acme).unwrap().agents.unwrap();
+        let agents = agents_of_selection(data.path(), &fleet, &acme).unwrap().unwrap();
         Vec::from_iter(agents).join(" ")
     };
     let separate = fleet_text("web w:80 acme, db d:80 bolt");

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::*;
-use crate::manager::history::archiver::rollback;
+use crate::manager::history::window::OlderFiles;
 use crate::manager::runtime::Core;
 use crate::manager::shared::ManagerOptions;
 use crate::manager::store::agent_state::AgentState;
@@ -146,7 +146,7 @@ fn outages_outlive_their_records() {
     let mut past: HistoryWindow<Charts> =
         HistoryWindow::read(data, &fleet, scope, NOW, |_, _, _, _| {}).unwrap();
     past.update_timelines(NOW);
-    past.sites_to_save(NOW).save(data).unwrap();
+    past.older_files(NOW, &HistoryWindow::saved_days).save(data).unwrap();
 
     let mut history = History::open(data, Id(7), &made::name("attic")).unwrap();
     loop {
@@ -171,7 +171,7 @@ fn a_running_manager_restores_saved_outages_whose_file_is_damaged() {
     let core = Core::assemble(options, None).unwrap();
     std::fs::write(data.join("fleet.json"), customer_fleet(Some("acme"))).unwrap();
     core.load(&data.join("fleet.json")).unwrap();
-    rollback::save_from_archive(&core).unwrap();
+    OlderFiles::update(&core).unwrap();
 
     let fleet = Arc::new(fleet());
     let report = || run(data, &fleet, SINCE, NOW).unwrap();
@@ -187,7 +187,7 @@ fn a_running_manager_restores_saved_outages_whose_file_is_damaged() {
     std::fs::write(data.join("sites.json"), "{").unwrap();
     let days =
         |past: &HistoryWindow<Charts>, target: &Name| past.days(target, NOW, &Selection::default());
-    rollback::OlderFiles::new(&core, &mut past, days).unwrap().save(data).unwrap();
+    past.files_for_rollback(&core, &days).unwrap().save(data).unwrap();
     assert_eq!(site_outages(&report(), "attic"), ["line 900-800", "host 600-450"]);
 }
 
@@ -205,12 +205,12 @@ fn saved_timelines_are_not_replaced_while_one_of_their_files_cannot_be_read() {
     core.load(&data.join("fleet.json")).unwrap();
 
     std::fs::create_dir(data.join("days.json")).unwrap();
-    let error = rollback::save_from_archive(&core).unwrap_err().to_string();
+    let error = OlderFiles::update(&core).unwrap_err().to_string();
     assert!(error.starts_with("read ") && !data.join("sites.json").exists(), "{error}");
 
     std::fs::remove_dir(data.join("days.json")).unwrap();
     std::fs::write(data.join("sites.json"), "{").unwrap();
-    rollback::save_from_archive(&core).unwrap();
+    OlderFiles::update(&core).unwrap();
     assert_eq!(std::fs::read(data.join("sites.json.bad")).unwrap(), b"{");
 }
 
@@ -303,7 +303,7 @@ fn the_periods_and_traces_of_a_line_outlive_their_records() {
     let mut past: HistoryWindow<Charts> =
         HistoryWindow::read(data, &fleet, scope, NOW, |_, _, _, _| {}).unwrap();
     past.update_timelines(NOW);
-    past.sites_to_save(NOW).save(data).unwrap();
+    past.older_files(NOW, &HistoryWindow::saved_days).save(data).unwrap();
     let mut history = History::open(data, Id(7), &made::name("attic")).unwrap();
     loop {
         history.delete_oldest().unwrap();

@@ -395,6 +395,18 @@ impl Catalogue {
         self.presence(agent).last().is_some_and(|(span, _)| !self.has_forgotten(agent, span.from))
     }
 
+    /// Returns the time before which the data of `agent` was hidden by `remove --with-data`, if any was.
+    /// It is in the future unless the name is in use again.
+    pub(crate) fn agent_forgotten_until(&self, agent: &Name) -> Option<Wall> {
+        let reused_at = *self.forgotten_names.get(agent)?;
+        let forgetting = self.entries.iter().rfind(
+            |entry| matches!(&entry.change, entry::Change::ForgottenName(name) if name == agent),
+        )?;
+        // A group of the same name may have been forgotten, while the agent stayed.
+        let has_stayed = self.presence(agent).any(|(span, _)| span.contains(forgetting.stamp));
+        (!has_stayed).then_some(reused_at)
+    }
+
     /// Returns whether a viewer may see that `agent` probed `target` during `period`. `selection` is the
     /// subset of the fleet that the viewer has access to.
     ///

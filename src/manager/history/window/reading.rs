@@ -3,11 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use super::agent_rows::AgentReplay;
-use super::archive::day::{ArchivedDay, Header};
-use super::archive::figures::Statistics;
-use super::archive::sources::Evidence;
-use super::scope::Scope;
 use crate::base::error::Result;
+use crate::base::sort::CompactSort;
+use crate::manager::history::archive::day::{ArchivedDay, Header};
+use crate::manager::history::archive::sources::Evidence;
+use crate::manager::history::scope::Scope;
+use crate::manager::history::statistics::Statistics;
 use crate::manager::store::agent_state::{AgentState, history_dir};
 use crate::manager::store::archive::{ArchiveDir, Day};
 use crate::manager::store::clock_correction::Clocks;
@@ -19,19 +20,21 @@ use crate::model::maintenance::Span;
 use crate::model::record::Record;
 use crate::model::stats::Spans;
 use crate::model::{Epoch, Id, Name, Wall};
+use crate::sys::{cancellation, log};
 
-/// Lists the histories as [`replay::histories`] does, after those of which only the archive is left.
-pub(super) fn histories(data: &Path, catalogue: &Catalogue) -> Result<Vec<(Name, Id)>> {
+/// Lists the histories as [`replay::histories`] does, and those of which only the archive is left.
+pub(crate) fn histories(data: &Path, catalogue: &Catalogue) -> Result<Vec<(Name, Id)>> {
     let recorded = replay::histories(data)?;
     let mut all = Vec::new();
     for id in ArchiveDir::ids(data)? {
         if recorded.iter().all(|(_, other, _)| *other != id) {
-            let header = newest_header(&ArchiveDir::new(data, id))?;
+            let header = Header::read_newest(&ArchiveDir::new(data, id))?;
             let header = header.filter(|it| !catalogue.has_forgotten(&it.agent, it.span.from));
             all.extend(header.map(|header| (header.agent, id)));
         }
     }
     all.extend(recorded.into_iter().map(|(agent, id, _)| (agent, id)));
+    all.compact_sort_by(|(a, _), (b, _)| a.cmp(b));
     Ok(all)
 }
 
@@ -44,10 +47,6 @@ pub(crate) fn has_deleted_records(data: &Path, period: Span) -> Result<bool> {
         }
     }
     Ok(false)
-}
-
-pub(super) fn newest_header(archive: &ArchiveDir) -> Result<Option<Header>> {
-    Ok(archive.days()?.into_iter().rev().find_map(|day| Header::read_file(archive, day)))
 }
 
 /// Returns the end of the time that has to be read for `scope`, given what `past` has so far.
@@ -63,7 +62,7 @@ fn last_needed<C: Statistics>(past: &AgentReplay<C>, scope: &Scope) -> Wall {
 }
 
 /// All that is stored about one machine.
-pub(super) struct StoredHistory<'d> {
+pub(crate) struct StoredHistory<'d> {
     data: &'d Path,
     pub agent: &'d Name,
     pub id: Id,
@@ -106,6 +105,7 @@ impl<'d> StoredHistory<'d> {
         on_record: &mut dyn FnMut(&Matcher, Epoch, &Record),
     ) -> Result<AgentReplay<C>> {
         let mut past = AgentReplay::new(scope, self.agent, &self.dir);
+        past.never_archived = self.archive.never_archived();
         let Some(period) = self.read_archive(&mut past, scope, now)? else { return Ok(past) };
 
         past.site.set_predecessors(replay::predecessors(&self.dir, &self.clocks)?);
@@ -148,20 +148,25 @@ impl<'d> StoredHistory<'d> {
             if from > scope.read.until && from > last_needed(past, scope) {
                 break;
             }
+            cancellation::check()?;
             let evidence = match &evidence {
                 Some(evidence) => evidence,
                 None => evidence.insert(self.evidence(&scope.catalogue)?),
             };
-            if let Some(day) = ArchivedDay::read_or_skip(&self.archive, day) {
-                self.add_day(past, day, scope, evidence, now)?;
+            match ArchivedDay::read(&self.archive, day) {
+                Ok(Some(day)) => self.add_day(past, day, scope, evidence, now)?,
+                Ok(None) => {}
+                Err(error) => log::line(error),
             }
         }
         if scope.archiving.is_none() {
             let recorded =
                 evidence.as_ref().and_then(|it| it.inventory.delivered_until(Wall::LAST));
-            let archived = self.days.last().map(|day| day.span().from);
+            // A later day shows that the period was delivered, even if no record is left.
+            let later =
+                self.days.last().map(|day| day.span().from).filter(|at| *at >= scope.read.until);
             let site = &mut past.archived_site;
-            site.delivered_until = site.delivered_until.max(recorded).max(archived);
+            site.delivered_until = site.delivered_until.max(recorded).max(later);
         }
 
         let needed = Span { until: last_needed(past, scope), ..scope.read };
@@ -247,10 +252,12 @@ impl<'d> StoredHistory<'d> {
         times.map(|(first, _)| first.max(scope.read.from)).min()
     }
 
-    /// Returns the time of the oldest record, if there is one.
-    pub fn oldest_record(&self) -> Result<Option<Wall>> {
-        let oldest = replay::epochs(&self.dir)?.into_iter().flatten().next();
-        Ok(oldest.and_then(|oldest| replay::segment_start(&self.dir, &oldest, &self.clocks)))
+    /// Returns the earliest time of any record or archived day, or [`Wall::LAST`] if there is none.
+    pub fn oldest(&self) -> Result<Wall> {
+        let segments = replay::epochs(&self.dir)?.concat();
+        let starts =
+            segments.iter().filter_map(|it| replay::segment_start(&self.dir, it, &self.clocks));
+        Ok(starts.fold(self.days.first().map_or(Wall::LAST, |day| day.span().from), Wall::min))
     }
 
     /// Returns the time before which records were deleted: `None` if none were, and [`Wall::LAST`] if
@@ -260,20 +267,36 @@ impl<'d> StoredHistory<'d> {
         if runs.oldest_first().iter().all(|run| run.deleted.last == 0) {
             return Ok(None);
         }
-        Ok(Some(self.oldest_record()?.unwrap_or(Wall::LAST)))
+        let oldest = replay::epochs(&self.dir)?.into_iter().flatten().next();
+        let start = oldest.and_then(|it| replay::segment_start(&self.dir, &it, &self.clocks));
+        Ok(Some(start.unwrap_or(Wall::LAST)))
     }
 
     /// Returns the period whose records are deleted. The archive may know when the history began and ended.
     pub fn deleted_period(&self) -> Result<Option<Span>> {
         let Some(mut until) = self.retained_since()? else { return Ok(None) };
         if until == Wall::LAST {
-            let last =
-                newest_header(&self.archive)?.filter(|it| !it.sources.continues_after(it.span));
+            let last = Header::read_newest(&self.archive)?
+                .filter(|it| !it.sources.continues_after(it.span));
             until = last.map_or(until, |header| header.span.until);
         }
         let oldest = self.days.first().and_then(|day| Header::read_file(&self.archive, *day));
         let from =
             oldest.filter(|header| header.is_first).map_or(Wall(0), |header| header.span.from);
         Ok(Some(Span { from, until }))
+    }
+
+    /// Returns the time that has neither records nor an archived day. `archived` is what the archive has
+    /// answered within `read`. Days outside of that are taken to be intact.
+    pub(super) fn deleted_time(&self, read: Span, archived: &Spans) -> Result<Spans> {
+        let Some(deleted) = self.deleted_period()? else { return Ok(Spans::default()) };
+        let mut filed = Spans::default();
+        for days in self.days.chunk_by(|day, next| day.0 + 1 == next.0) {
+            let first =
+                Header::read_file(&self.archive, days[0]).map_or(days[0].span(), |it| it.span);
+            filed.insert(Span { from: first.from, ..days[days.len() - 1].span() });
+        }
+        let unread = filed.without(&Spans::new(vec![read]));
+        Ok(Spans::new(vec![deleted]).without(archived).without(&unread))
     }
 }

@@ -1,9 +1,16 @@
-//! The timelines and statistics of all targets over a time window, per agent and overall, built
-//! from the archive and the records.
+//! The one reader of the past: the timelines and statistics of all targets and sites in a period.
 //!
-//! The `report` command builds a [`HistoryWindow`] once for its window. The status page keeps one
+//! The archive answers for the days that it has, and the records for the rest. The older formats fill in
+//! what neither has. Callers see none of that, only which time is no longer known.
+//!
+//! The `report` command builds a [`HistoryWindow`] once for its period. The status page keeps one
 //! and updates it with each new record. Both give the same answers, because both apply the same
 //! records in the same order.
+
+mod agent_rows;
+mod charts;
+mod older_formats;
+pub(super) mod reading;
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
@@ -12,15 +19,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::agent_rows::{AgentReplay, HistoricalRow};
-use super::archive::figures::Statistics;
+use self::agent_rows::{AgentReplay, HistoricalRow};
+use self::reading::{StoredHistory, histories};
 use super::archive::site::ArchivedSite;
 use super::line_stats::{ChartSize, LineSamples};
-use super::older_formats::days::{DailyStats, Days};
-use super::older_formats::sites::SavedSites;
-use super::reading::{StoredHistory, histories};
 use super::scope::Scope;
 use super::sites::{LostTargets, SiteReport, clip, write_trace};
+use super::statistics::Statistics;
 use super::uptime::{DownSpan, Uptime};
 use crate::base::error::Result;
 use crate::base::json::Object;
@@ -37,14 +42,18 @@ use crate::manager::evaluate::timeline::{self, StateChange, Timeline, periods_in
 use crate::manager::store::agent_state::history_dir;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::tail::RunId;
-use crate::model::config::{AgentNames, CatalogueTarget, Fleet, Matcher, Selection};
+use crate::model::config::{AgentNames, Catalogue, CatalogueTarget, Fleet, Matcher, Selection};
 use crate::model::heartbeat::JobRun;
 use crate::model::line::Hop;
 use crate::model::maintenance::Span;
 use crate::model::record::Record;
 use crate::model::stats::{ResultAccumulator, Spans};
 use crate::model::{Epoch, Failure, Id, Name, Versioned, Wall};
-use crate::sys::log;
+use crate::sys::{cancellation, log};
+
+pub use charts::Bar;
+pub(super) use older_formats::OlderFiles;
+pub(crate) use reading::has_deleted_records;
 
 /// The maximum number of outages that pages and the API list. The oldest ones are dropped.
 pub const OUTAGES_MAX: usize = 1_000;
@@ -111,7 +120,6 @@ struct RowName {
 ///
 /// Targets are identified by their unique names in the catalogue. A query that takes a
 /// [`Selection`] covers only the time that the target spent in the selected groups.
-
 #[derive(Default)]
 pub struct HistoryWindow<C> {
     pub scope: Scope,
@@ -136,11 +144,8 @@ pub struct HistoryWindow<C> {
     timelines: FleetTimelines,
     /// The time up to which `timelines` have been evaluated.
     pub(super) updated_at: Wall,
-    /// Saved daily statistics, which cover the period whose records have been deleted.
-    pub saved: DailyStats,
-    saved_sites: SavedSites,
-    /// Whether `saved` or `saved_sites` is empty only because its file was unusable.
-    pub(super) lacks_saved: bool,
+    /// The older formats, which cover the time in `deleted`.
+    pub saved: OlderFiles,
     /// The connection status and past disconnections of each agent, as the manager observed them.
     pub(super) connections: HashMap<Name, SiteContext>,
     /// The latest verdict on each agent's doubts that `timelines` reflects.
@@ -166,52 +171,55 @@ impl<C: Statistics> HistoryWindow<C> {
             ..HistoryWindow::default()
         };
         if history.scope.archiving.is_none() {
-            history.read_saved().unwrap_or_else(log::line);
+            history.saved.read(data, &history.scope.catalogue).unwrap_or_else(log::line);
         }
-        for (agent, id) in histories(data, &history.scope.catalogue)? {
-            if !history.scope.has_agent(&agent) {
-                continue;
+        for machines in histories(data, &history.scope.catalogue)?.chunk_by(|a, b| a.0 == b.0) {
+            if history.scope.has_agent(&machines[0].0) {
+                history.read_agent(machines, now, &mut on_record)?;
             }
-            let stored = StoredHistory::open(data, &agent, id)?;
-            history
-                .connections
-                .insert(agent.clone(), stored.state.site_context(stored.state.saved));
-            let agent_replay =
-                stored.read(&history.scope, now, &mut |matcher, epoch, record| {
-                    on_record(matcher, &agent, (id, epoch), record);
-                })?;
-
-            // Look up the oldest retained record only after the replay, because the manager may
-            // delete old records at any time. Any record that still exists now is certain to have
-            // been replayed.
-            history.add_deleted(&stored, &agent_replay.archived)?;
-            for (span, name) in
-                agent_replay.matcher.agent_names().iter().filter(|(_, name)| **name != agent)
-            {
-                history.renamed_agents.entry(name.clone()).or_default().push(span);
-            }
-            history.replays.entry(agent).or_default().insert(id, agent_replay);
         }
         Ok(history)
     }
 
-    /// Adds the time that an agent's next machine has lost to retention, apart from what is `archived`.
-    fn add_deleted(&mut self, stored: &StoredHistory<'_>, archived: &Spans) -> Result<()> {
-        let mut deleted = Vec::from(self.deleted_time(stored.agent));
-        // A machine without any records left was in use at most until the next one began.
-        if let Some(last) = deleted.last_mut().filter(|span| span.until == Wall::LAST) {
-            let first_day = stored.days.first().map(|day| day.span().from);
-            last.until = first_day.or(stored.oldest_record()?).unwrap_or(Wall::LAST);
+    /// Reads the histories of the `machines` that have used one agent's name, oldest first. If that fails,
+    /// nothing is added.
+    fn read_agent(
+        &mut self,
+        machines: &[(Name, Id)],
+        now: Wall,
+        on_record: &mut dyn FnMut(&Matcher, &Name, RunId, &Record),
+    ) -> Result<()> {
+        let agent = &machines[0].0;
+        let mut replays = BTreeMap::new();
+        let mut deleted: Vec<Span> = Vec::new();
+        for &(_, id) in machines {
+            cancellation::check()?;
+            let stored = StoredHistory::open(&self.data, agent, id)?;
+            self.connections.insert(agent.clone(), stored.state.site_context(stored.state.saved));
+            let replay = stored.read(&self.scope, now, &mut |matcher, epoch, record| {
+                on_record(matcher, agent, (id, epoch), record);
+            })?;
+
+            // A machine without any records left was in use at most until the next one began.
+            if let Some(last) = deleted.last_mut().filter(|span| span.until == Wall::LAST) {
+                last.until = stored.oldest()?;
+            }
+            // Look this up only after the replay, because the manager may delete old records at any
+            // time. Any record that still exists now is certain to have been replayed.
+            deleted.extend(stored.deleted_time(self.scope.read, &replay.archived)?.iter());
+            replays.insert(id, replay);
         }
-        deleted
-            .extend(Spans::new(Vec::from_iter(stored.deleted_period()?)).without(archived).iter());
-        // Later days weren't looked for in the archive.
-        deleted.retain(|span| span.from < self.scope.read.until);
-        self.deleted.insert(stored.agent.clone(), Spans::new(deleted));
+
+        let names = replays.values().flat_map(|replay| replay.matcher.agent_names().iter());
+        for (span, name) in names.filter(|(_, name)| *name != agent) {
+            self.renamed_agents.entry(name.clone()).or_default().push(span);
+        }
+        self.deleted.insert(agent.clone(), Spans::new(deleted));
+        self.replays.insert(agent.clone(), replays);
         Ok(())
     }
 
-    /// Replays the stored histories, and evaluates them as of the end of the period that is read.
+    /// Reads the period of `scope`, and evaluates it as of its end.
     pub(super) fn evaluate(
         data: &Path,
         fleet: &Arc<Fleet>,
@@ -219,38 +227,44 @@ impl<C: Statistics> HistoryWindow<C> {
     ) -> Result<HistoryWindow<C>> {
         let now = scope.read.until;
         let mut history = HistoryWindow::read(data, fleet, scope, now, |_, _, _, _| {})?;
-        history.update_timelines(now);
+        history.add_witnesses()?;
         Ok(history)
     }
 
-    /// Like [`HistoryWindow::evaluate`], but widens the scope if only other agents can tell whether a
-    /// site has lost a target.
-    pub(super) fn evaluate_sites(
-        data: &Path,
-        fleet: &Arc<Fleet>,
-        scope: Scope,
-    ) -> Result<HistoryWindow<C>> {
-        let mut history = HistoryWindow::evaluate(data, fleet, scope)?;
-        let witnesses = history.missing_witnesses();
-        if witnesses.is_empty() {
-            return Ok(history);
+    /// Widens an evaluated period to include `agents`, or all agents if that is `None`.
+    pub(super) fn add_agents(&mut self, agents: Option<BTreeSet<Name>>) -> Result<()> {
+        self.read_more(agents)?;
+        if self.listed_row_count.is_none() { self.add_witnesses() } else { Ok(()) }
+    }
+
+    /// Evaluates the period, and widens it if only other agents can tell whether a site has lost a target.
+    fn add_witnesses(&mut self) -> Result<()> {
+        self.update_timelines(self.scope.read.until);
+        self.read_more(Some(self.missing_witnesses().into_iter().collect()))?;
+        self.update_timelines(self.scope.read.until);
+        Ok(())
+    }
+
+    /// Reads those of `agents` that are not in the scope yet. After a failure, it has those that were read.
+    fn read_more(&mut self, agents: Option<BTreeSet<Name>>) -> Result<()> {
+        let Some(known) = &self.scope.agents else { return Ok(()) };
+        if agents.as_ref().is_some_and(|agents| agents.is_subset(known)) {
+            return Ok(());
         }
-        history.scope.agents.get_or_insert_default().extend(witnesses);
-        HistoryWindow::evaluate(data, fleet, history.scope)
+        self.listed_row_count = None;
+        for machines in histories(&self.data, &self.scope.catalogue)?.chunk_by(|a, b| a.0 == b.0) {
+            let agent = &machines[0].0;
+            if !self.scope.has_agent(agent) && agents.as_ref().is_none_or(|it| it.contains(agent)) {
+                self.read_agent(machines, self.scope.read.until, &mut |_, _, _, _| {})?;
+                self.scope.agents.get_or_insert_default().insert(agent.clone());
+            }
+        }
+        self.scope.agents = self.scope.agents.take().zip(agents).map(|(old, new)| &old | &new);
+        Ok(())
     }
 }
 
 impl<C: ResultAccumulator> HistoryWindow<C> {
-    /// Reads the saved timelines of targets and sites. If one file is unusable, the other still
-    /// counts.
-    pub(super) fn read_saved(&mut self) -> Result<()> {
-        let days =
-            DailyStats::read(&self.data, &self.scope.catalogue).map(|days| self.saved = days);
-        let sites = SavedSites::read_files(&self.data).map(|sites| self.saved_sites = sites);
-        self.lacks_saved = days.is_err() || sites.is_err();
-        days.and(sites)
-    }
-
     /// Switches to an edited `fleet`. Returns false if the history has to be read again for that.
     pub(super) fn follow_edit(&mut self, fleet: &Arc<Fleet>) -> bool {
         if Arc::ptr_eq(&self.fleet, fleet) {
@@ -369,11 +383,6 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         archived.chain(site.running.last().map(|span| span.until)).max()
     }
 
-    /// Returns the IDs of the machines that have used an agent's name.
-    pub(crate) fn machines(&self, agent: &Name) -> Vec<Id> {
-        self.replays.get(agent).into_iter().flat_map(BTreeMap::keys).copied().collect()
-    }
-
     pub(super) fn take_replay(&mut self, agent: &Name, id: Id) -> Option<AgentReplay<C>> {
         self.replays.get_mut(agent)?.remove(&id)
     }
@@ -461,15 +470,22 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         self.scope.catalogue.get(target).map(CatalogueTarget::paused).unwrap_or_default()
     }
 
-    /// Returns the periods whose records `agent` wrote, but that were dropped or damaged.
+    /// Returns the periods whose records `agent` wrote, but that were dropped, damaged or deleted too early.
     pub(super) fn lost_records(&self, agent: &Name) -> Vec<Span> {
         let recorded = self.replays_of(agent).flat_map(|replay| replay.site.lost_periods());
-        self.with_archived(agent, recorded.collect(), |site| &site.lost)
+        let mut lost = self.with_archived(agent, recorded.collect(), |site| &site.lost);
+        lost.extend(self.replays_of(agent).flat_map(|replay| replay.never_archived.iter()));
+        Spans::new(lost).into()
     }
 
     /// Returns the time whose measurements by `agent` were deleted to stay within the history's limit.
     pub(super) fn deleted_time(&self, agent: &Name) -> Spans {
         self.deleted.get(agent).cloned().unwrap_or_default()
+    }
+
+    /// Returns the time for which the state of `target` stays known even if its results are deleted.
+    pub(super) fn known_without_results(&self, target: &Name) -> Spans {
+        Spans::new(self.saved.days.saved_period(target).into_iter().collect())
     }
 
     /// Returns whether anything that `agent` measured for `selection` within the window is no longer known.
@@ -623,11 +639,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let removed = self.scope.catalogue.get(target).and_then(CatalogueTarget::removed);
         let end = removed.map(|at| changes.last().map_or(at, |(last, _)| at.max(*last)));
         let lifetime = end.map_or(Span::ALL, |until| Span { until, ..Span::ALL });
-        let spliced = timeline::overlay(
-            changes,
-            &self.saved.timeline(target, changes, complete_from),
-            &lacking,
-        );
+        let spliced = self.saved.days.timeline(target, changes, &lacking);
         restrict(Cow::Owned(spliced), &Spans::new(selected.within(lifetime).collect()))
     }
 
@@ -733,29 +745,43 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         selection: &Selection,
         is_shown: impl Fn(&Name) -> bool,
     ) -> Vec<Outage> {
-        self.newest_outages(OUTAGES_MAX, None, window, selection, is_shown)
+        self.newest_outages(OUTAGES_MAX, window, selection, &is_shown, &|_, _| true)
     }
 
-    /// Like [`HistoryWindow::outages`], but returns up to `limit` outages. If `after` is the start
-    /// and the target of an outage, the list begins with the one that follows it.
-    pub(crate) fn newest_outages(
+    /// Like [`HistoryWindow::outages`], but an outage that began before `window` keeps its start and length.
+    pub(crate) fn whole_outages(
         &self,
-        limit: usize,
-        after: Option<(Wall, &Name)>,
         window: Span,
         selection: &Selection,
         is_shown: impl Fn(&Name) -> bool,
+    ) -> Vec<Outage> {
+        let reaches_window = |until: Option<Wall>| until.is_none_or(|until| until > window.from);
+        let always = Span { from: Wall(0), ..window };
+        let mut outages =
+            self.newest_outages(OUTAGES_MAX, always, selection, &is_shown, &|it, _| {
+                reaches_window(it.until)
+            });
+        // A pause or a removal ends an outage too.
+        outages.retain(|outage| reaches_window(outage.until));
+        outages
+    }
+
+    /// Like [`HistoryWindow::outages`], but returns up to `limit` of the outages that `is_listed` accepts.
+    pub(crate) fn newest_outages(
+        &self,
+        limit: usize,
+        window: Span,
+        selection: &Selection,
+        is_shown: &dyn Fn(&Name) -> bool,
+        is_listed: &dyn Fn(&DownSpan, &Name) -> bool,
     ) -> Vec<Outage> {
         let mut down_spans: Vec<(DownSpan, &Name)> = Vec::new();
         for name in self.scope.targets.keys().filter(|name| is_shown(name)) {
             let outages = self.uptime(name, None, window, selection).outages;
             down_spans.extend(outages.into_iter().map(|outage| (outage, name)));
         }
+        down_spans.retain(|(outage, target)| is_listed(outage, target));
         down_spans.compact_sort_by_key(|(outage, target)| (Reverse(outage.from), *target));
-        if let Some((from, name)) = after {
-            down_spans
-                .retain(|(outage, target)| (Reverse(outage.from), *target) > (Reverse(from), name));
-        }
         down_spans.truncate(limit);
         let describe = |(outage, target)| self.describe_outage(outage, target, window, selection);
         down_spans.into_iter().map(describe).collect()
@@ -950,7 +976,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let Some(replays) = self.replays.get(agent) else { return SiteTimeline::default() };
         let histories = self.site_records(agent);
         let mut timeline = SiteTimeline::new(&histories, &self.site_context(agent, now), now);
-        if let Some((saved, period)) = self.saved_sites.timeline(&self.machines(agent)) {
+        if let Some((saved, period)) = self.saved.sites.timeline(&|id| replays.contains_key(id)) {
             let lacking = self.lacking_time([agent].into_iter());
             timeline = timeline.overlaid(&saved, &Spans::new(lacking.within(period).collect()));
         }
@@ -991,30 +1017,17 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         }
         context
     }
+}
 
-    /// Returns the timeline of each target, converted for saving to disk, with the daily probe
-    /// counts that `days` returns for it.
-    pub(super) fn days_to_save(
-        &self,
-        now: Wall,
-        days: impl Fn(&Self, &Name) -> Days,
-    ) -> DailyStats {
-        let all = Selection::default();
-        let targets = self.scope.known_targets().map(|target| {
-            let changes = self.changes(&target.label, None, Span::ALL.from, &all).into_owned();
-            (target, days(self, &target.label), changes)
-        });
-        self.saved.updated(now, targets)
+/// Returns the earliest time of which anything is stored, or [`Wall::LAST`] if nothing is.
+pub(super) fn oldest(data: &Path, catalogue: &Catalogue) -> Result<Wall> {
+    let mut saved = OlderFiles::default();
+    saved.read(data, catalogue)?;
+    let mut oldest = saved.oldest();
+    for (agent, id) in histories(data, catalogue)? {
+        oldest = oldest.min(StoredHistory::open(data, &agent, id)?.oldest()?);
     }
-
-    /// Returns the availability timeline of each agent's site, converted for saving to disk.
-    pub(super) fn sites_to_save(&self, now: Wall) -> SavedSites {
-        let timelines = self
-            .replays
-            .iter()
-            .filter_map(|(agent, replays)| Some((*replays.keys().next()?, self.site(agent, now))));
-        SavedSites::new(timelines, now)
-    }
+    Ok(oldest)
 }
 
 /// Merges the timelines of two machines that have used the same agent name.

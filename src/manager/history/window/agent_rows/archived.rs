@@ -8,9 +8,10 @@ use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::row::RowTimeline;
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::manager::history::archive::day::ArchivedDay;
-use crate::manager::history::archive::figures::{Figures, Statistics};
+use crate::manager::history::archive::figures::Figures;
 use crate::manager::history::archive::row::{CheckIn, DayRow, PackedChanges};
 use crate::manager::history::scope::Scope;
+use crate::manager::history::statistics::Statistics;
 use crate::model::config::CatalogueTarget;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
@@ -172,10 +173,10 @@ impl<C: Statistics> HistoricalRow<C> {
         for (era, group) in target.groups() {
             let periods = Spans::new(counted.within(era).collect());
             if !C::IS_HOURLY && periods.covers(total.span) {
-                self.counts_mut(group).add_slice(&total, now);
+                self.counts_mut(group).add_sum(total.span, &total.counts, now);
             } else if !periods.is_empty() {
                 figures.visit_slices(&periods, &mut |slice| {
-                    self.counts_mut(group).add_slice(slice, now)
+                    self.counts_mut(group).add_sum(slice.span, &slice.counts, now)
                 });
             }
         }

@@ -7,23 +7,26 @@
 use std::collections::{BTreeMap, HashSet};
 use std::path::Path;
 
+use super::first_copied_day;
 use crate::base::error::Result;
 use crate::base::json::object_fields;
 use crate::base::sort::CompactSort;
 use crate::manager::evaluate::health::State;
-use crate::manager::evaluate::timeline::{StateChange, merge_old_slow_periods, restrict};
+use crate::manager::evaluate::timeline::{
+    StateChange, keep_latest, merge_old_slow_periods, overlay, restrict,
+};
 use crate::manager::store::archive::Day;
 use crate::model::config::{Catalogue, CatalogueTarget, TargetId};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
-use crate::model::stats::charts::{Probes, Series};
+use crate::model::stats::charts::Probes;
 use crate::model::{Name, Wall};
 use crate::sys::files::StateFile;
 
 /// The maximum number of days of statistics kept per target. The latest days with data are kept,
 /// however old they are.
 const DAYS_MAX: usize = 366;
-/// The maximum number of state changes kept per target.
+/// The maximum number of state changes kept per target, and again of those that the archive lacks.
 const CHANGES_MAX: usize = 1_000;
 /// The letter that encodes each state in the file.
 const LETTERS: [(char, State); 4] =
@@ -114,29 +117,34 @@ impl DailyStats {
     /// up to `until`.
     ///
     /// The statistics of targets that have left the fleet are kept for a year, in case those
-    /// targets are added again.
+    /// targets are added again, and for as long as they have any from the `unarchived` time.
     pub fn updated<'n>(
         &self,
         until: Wall,
         targets: impl Iterator<Item = (&'n CatalogueTarget, Days, Vec<StateChange>)>,
+        unarchived: &Spans,
     ) -> DailyStats {
         let mut saved = Vec::new();
         let mut current = HashSet::new();
         for (target, days, mut changes) in targets {
-            merge_old_slow_periods(&mut changes, CHANGES_MAX);
-            let latest = &changes[changes.len().saturating_sub(CHANGES_MAX)..];
+            if changes.len() > CHANGES_MAX {
+                let only_here = latest(restrict(changes.as_slice().into(), unarchived).into());
+                changes = overlay(&latest(changes), &only_here, unarchived);
+            }
             saved.push(SavedTarget {
                 name: target.label.clone(),
                 id: Some(target.id),
                 days: encode_days(&days),
-                changes: Some(encode_changes(latest)),
+                changes: Some(encode_changes(&changes)),
             });
             current.insert(&target.label);
         }
 
-        let cutoff_day = (until.0 / Series::Days.size().0).saturating_sub(DAYS_MAX as u64);
-        let former = self.targets.iter().filter(|old| !current.contains(&old.name));
-        saved.extend(former.filter(|old| old.last_day() > cutoff_day).cloned());
+        for former in self.targets.iter().filter(|old| !current.contains(&old.name)) {
+            if former.last_day() > first_copied_day(until) || former.has_changes_in(unarchived) {
+                saved.push(former.clone());
+            }
+        }
         DailyStats { targets: saved, until: Some(until) }
     }
 
@@ -150,28 +158,17 @@ impl DailyStats {
         Some(Span { from: self.target(target)?.changes().first()?.0, until: self.until? })
     }
 
-    /// Returns a target's state changes, taken from the saved statistics before `from` and from
-    /// `replayed` afterwards. `replayed` is computed from the stored records, which may be
-    /// incomplete before `from`.
+    /// Returns a target's `replayed` state changes, with the saved ones in the `lacking` time.
     pub fn timeline(
         &self,
         target: &Name,
         replayed: &[StateChange],
-        from: Wall,
+        lacking: &Spans,
     ) -> Vec<StateChange> {
         let saved = self.target(target).and_then(|target| target.changes.as_deref());
         let Some((saved, until)) = saved.zip(self.until) else { return replayed.to_vec() };
-        let splice_at = from.min(until);
-
-        let mut changes = decode_changes(saved);
-        changes.retain(|(at, _)| *at < splice_at);
-
-        let next = replayed.partition_point(|(at, _)| *at <= splice_at);
-        let state_at_splice = next.checked_sub(1).map_or(State::Stale, |last| replayed[last].1);
-        changes.push((splice_at, state_at_splice));
-        changes.extend(&replayed[next..]);
-        changes.dedup_by_key(|(_, state)| *state);
-        changes
+        let covered = Spans::new(lacking.within(Span { until, ..Span::ALL }).collect());
+        overlay(replayed, &decode_changes(saved), &covered)
     }
 
     /// Merges a target's saved daily probe counts into `counted`, the counts that were computed
@@ -198,11 +195,15 @@ impl SavedTarget {
     }
 
     /// Returns the last day with probe counts or, if none were saved, with a state change.
-    fn last_day(&self) -> u64 {
-        if let Some((day, _)) = decode_days(&self.days).last_key_value() {
-            return *day;
+    fn last_day(&self) -> Day {
+        match decode_days(&self.days).last_key_value() {
+            Some((day, _)) => Day(*day),
+            None => Day::of(self.changes().last().map_or(Wall(0), |(at, _)| *at)),
         }
-        self.changes().last().map_or(0, |(at, _)| at.0 / Series::Days.size().0)
+    }
+
+    fn has_changes_in(&self, periods: &Spans) -> bool {
+        self.changes().iter().any(|(at, _)| periods.contains(*at))
     }
 
     /// Deletes the data for the periods in `forgotten`: all state changes within them, and the
@@ -235,6 +236,12 @@ impl SavedTarget {
         changes.extend(later);
         self.changes = Some(encode_changes(&changes));
     }
+}
+
+fn latest(mut changes: Vec<StateChange>) -> Vec<StateChange> {
+    merge_old_slow_periods(&mut changes, CHANGES_MAX);
+    keep_latest(&mut changes, CHANGES_MAX);
+    changes
 }
 
 /// Encodes `changes` as space-separated tokens. Each token is a letter for the state, followed by
@@ -315,6 +322,28 @@ mod tests {
         Probes { probes, lost }
     }
 
+    fn before(second: u64) -> Spans {
+        Spans::new(vec![Span { until: Wall(second * 1_000), ..Span::ALL }])
+    }
+
+    #[test]
+    fn changes_that_the_archive_lacks_outlast_newer_ones_and_the_target() {
+        let web: Name = "web".parse().unwrap();
+        let names =
+            parse_fleet(br#"{"targets":["web h:1"]}"#, KeyRule::Waived).unwrap().catalogue();
+        let states = [State::Up, State::Down].into_iter().cycle();
+        let changes = Vec::from_iter((1..=3_000).map(|second| Wall(second * 1_000)).zip(states));
+        let now = Wall(TODAY * 86_400_000);
+        for (unarchived, first, count, is_kept) in [(0, 2_000, 1_000, false), (5, 0, 1_005, true)] {
+            let all = [(names.get(&web).unwrap(), Days::new(), changes.clone())].into_iter();
+            let saved = DailyStats::default().updated(now, all, &before(unarchived));
+            let kept = saved.targets[0].changes();
+            assert_eq!((kept[0], kept.len()), (changes[first], count));
+            let removed = saved.updated(now, std::iter::empty(), &before(unarchived));
+            assert_eq!(removed.target(&web).is_some(), is_kept);
+        }
+    }
+
     #[test]
     fn days_are_kept_longer_than_records_and_never_count_twice() {
         let dir = tempfile::tempdir().unwrap();
@@ -326,7 +355,7 @@ mod tests {
         let days = [(first, probes(24, 1)), (second, probes(24, 0)), (today, probes(10, 3))];
         let all = [(names.get(&web).unwrap(), Days::from(days), Vec::new())].into_iter();
         let now = Wall(TODAY * 86_400_000);
-        DailyStats::default().updated(now, all).save(dir.path()).unwrap();
+        DailyStats::default().updated(now, all, &Spans::default()).save(dir.path()).unwrap();
         let saved = DailyStats::read(dir.path(), &names).unwrap();
         assert_eq!(saved.days(&web, Days::new()), Days::from(days));
         // Some records are gone, and there are new ones.
@@ -336,7 +365,8 @@ mod tests {
         // A target that has left may come back, within a year.
         for (later, is_kept) in [(365, true), (366, false)] {
             let now = Wall((TODAY + later) * 86_400_000);
-            let known = saved.updated(now, std::iter::empty()).days(&web, Days::new());
+            let known =
+                saved.updated(now, std::iter::empty(), &Spans::default()).days(&web, Days::new());
             assert_eq!(!known.is_empty(), is_kept, "{later}");
         }
     }
@@ -369,14 +399,10 @@ mod tests {
             let file = DailyStats { targets: vec![target], until: Some(Wall(until * 1_000)) };
             let mut expected = changes(expected);
             expected.dedup_by_key(|(_, state)| *state);
-            assert_eq!(
-                file.timeline(&web, &changes(known), Wall(from * 1_000)),
-                expected,
-                "{saved}"
-            );
+            assert_eq!(file.timeline(&web, &changes(known), &before(from)), expected, "{saved}");
         }
         let known = changes("u d");
-        assert_eq!(DailyStats::default().timeline(&web, &known, Wall(2_000)), known);
+        assert_eq!(DailyStats::default().timeline(&web, &known, &before(2)), known);
         assert_eq!(decode_changes("u5 q7 d é x1"), [(Wall(5), State::Up), (Wall(6), State::Stale)]);
     }
 

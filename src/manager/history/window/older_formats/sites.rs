@@ -1,16 +1,15 @@
 //! A year of each site's outages in `sites.json`, and of its other incidents in `lines.json`.
 
 use std::path::Path;
-use std::time::Duration;
 
+use super::first_copied_day;
 use crate::base::error::Result;
 use crate::base::json::object_fields;
 use crate::base::sort::CompactSort;
 use crate::manager::evaluate::site::{DatedTrace, DegradedPeriod, SiteOutage, SiteTimeline};
-use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
-use crate::model::stats::Ratio;
+use crate::model::stats::{Ratio, Spans};
 use crate::model::{Id, Wall};
 use crate::sys::files::StateFile;
 
@@ -19,8 +18,6 @@ use crate::sys::files::StateFile;
 const SAVED_MAX: usize = 1_000;
 /// The maximum number of traces that are saved for each site. One is as large as several outages.
 const SAVED_TRACES_MAX: usize = 200;
-/// How long the availability history of each agent's location is kept.
-const SAVED_FOR: Duration = Duration::from_secs(366 * 86_400);
 
 /// The contents of `sites.json` and `lines.json`. A missing file has no entries.
 #[derive(Debug, Default)]
@@ -68,28 +65,23 @@ struct SavedLoss {
 }
 
 impl SavedLine {
-    /// Returns a line that has only the parts of the degraded `periods` within `kept`.
-    fn of_periods(periods: &[DegradedPeriod], kept: Span) -> SavedLine {
-        let mut line = SavedLine::default();
-        for period in periods.iter().filter_map(|period| period.within(kept)) {
-            if period.is_heavy_loss() {
-                let DegradedPeriod { from, until, condition, .. } = period;
-                let Ratio(lost_ms, measured_ms) = period.loss();
-                line.degraded.push((from, until));
-                line.losses.push(SavedLoss {
-                    from,
-                    until,
-                    place: condition.place,
-                    measured_ms,
-                    lost_ms,
-                });
-            } else {
-                line.symptoms.push(period);
-            }
+    /// Returns a line that has only these degraded `periods`.
+    fn of_periods(periods: Vec<DegradedPeriod>, unarchived: &Spans) -> SavedLine {
+        let (heavy, others) = periods.into_iter().partition(|period| period.is_heavy_loss());
+        let symptoms = latest(others, SAVED_MAX, unarchived, |period| period.from);
+        let mut line = SavedLine { symptoms, ..SavedLine::default() };
+        for period in latest(heavy, SAVED_MAX, unarchived, |period| period.from) {
+            let DegradedPeriod { from, until, condition, .. } = period;
+            let Ratio(lost_ms, measured_ms) = period.loss();
+            line.degraded.push((from, until));
+            line.losses.push(SavedLoss {
+                from,
+                until,
+                place: condition.place,
+                measured_ms,
+                lost_ms,
+            });
         }
-        keep_latest(&mut line.degraded, SAVED_MAX);
-        keep_latest(&mut line.losses, SAVED_MAX);
-        keep_latest(&mut line.symptoms, SAVED_MAX);
         line
     }
 
@@ -123,31 +115,32 @@ fn lines_file(data: &Path) -> StateFile {
 }
 
 impl SavedSites {
-    /// Collects the last year of outages for each site (an agent's host and network). Each site is
-    /// keyed by one of the IDs that its agent has used rather than by name, so that renaming an
-    /// agent doesn't lose its outages.
-    pub fn new(timelines: impl Iterator<Item = (Id, SiteTimeline)>, until: Wall) -> SavedSites {
-        let kept = Span { from: until.before(SAVED_FOR), until };
-        let mut sites = Vec::new();
-        let mut lines = Vec::new();
-        for (id, timeline) in timelines {
-            let mut outages = timeline.outages_within(kept);
-            keep_latest(&mut outages, SAVED_MAX);
-            let mut traces = timeline.traces;
-            traces.retain(|trace| kept.contains(trace.at));
-            keep_latest(&mut traces, SAVED_TRACES_MAX);
-            sites.push(SavedSite { id, running: to_saved(&timeline.running, kept), outages });
-            lines.push(SavedLine {
-                id,
-                backup: to_saved(&timeline.backup, kept),
-                unresolved: to_saved(&timeline.unresolved, kept),
-                unmeasured: to_saved(&timeline.unmeasured, kept),
-                unanswered: to_saved(&timeline.unanswered, kept),
-                traces,
-                ..SavedLine::of_periods(&timeline.degraded, kept)
-            });
-        }
-        SavedSites { sites, until, lines }
+    pub fn complete_until(until: Wall) -> SavedSites {
+        SavedSites { until, ..SavedSites::default() }
+    }
+
+    /// Adds the last year of a site's `timeline`, and its `unarchived` time.
+    pub fn add(&mut self, id: Id, timeline: SiteTimeline, unarchived: &Spans) {
+        let mut kept =
+            Spans::new(unarchived.within(Span { until: self.until, ..Span::ALL }).collect());
+        kept.insert(Span { from: first_copied_day(self.until).span().from, until: self.until });
+        let timeline = timeline.restricted(&kept);
+        let outages = latest(timeline.outages, SAVED_MAX, unarchived, |outage| outage.from);
+        self.sites.push(SavedSite { id, running: to_saved(timeline.running, unarchived), outages });
+        self.lines.push(SavedLine {
+            id,
+            backup: to_saved(timeline.backup, unarchived),
+            unresolved: to_saved(timeline.unresolved, unarchived),
+            unmeasured: to_saved(timeline.unmeasured, unarchived),
+            unanswered: to_saved(timeline.unanswered, unarchived),
+            traces: latest(timeline.traces, SAVED_TRACES_MAX, unarchived, |trace| trace.at),
+            ..SavedLine::of_periods(timeline.degraded, unarchived)
+        });
+    }
+
+    pub fn oldest(&self) -> Wall {
+        let running = self.sites.iter().filter_map(|site| site.running.first());
+        running.fold(Wall::LAST, |oldest, (from, _)| oldest.min(*from))
     }
 
     pub fn read_files(data: &Path) -> Result<SavedSites> {
@@ -165,10 +158,10 @@ impl SavedSites {
         lines_file(data).save(&self.lines).and(sites_file(data).save(self))
     }
 
-    /// Returns the timeline of the site whose agent has used these `ids`, and the period that it answers for.
-    pub fn timeline(&self, ids: &[Id]) -> Option<(SiteTimeline, Span)> {
-        let site = self.sites.iter().find(|site| ids.contains(&site.id))?;
-        let line = self.lines.iter().find(|line| ids.contains(&line.id));
+    /// Returns the timeline of the site whose agent `has_used` its ID, and the period that it answers for.
+    pub fn timeline(&self, has_used: &dyn Fn(&Id) -> bool) -> Option<(SiteTimeline, Span)> {
+        let site = self.sites.iter().find(|site| has_used(&site.id))?;
+        let line = self.lines.iter().find(|line| has_used(&line.id));
         let line = line.cloned().unwrap_or_default();
         let saved = SiteTimeline {
             running: from_saved(&site.running),
@@ -184,13 +177,53 @@ impl SavedSites {
     }
 }
 
-fn to_saved(spans: &[Span], kept: Span) -> Vec<(Wall, Wall)> {
-    let parts = spans.iter().filter_map(|span| span.overlap(kept));
-    let mut pairs: Vec<_> = parts.map(|span| (span.from, span.until)).collect();
-    keep_latest(&mut pairs, SAVED_MAX);
-    pairs
+/// Returns the last `limit` of the `items` that begin in the `unarchived` time, and as many of the others.
+fn latest<T>(items: Vec<T>, limit: usize, unarchived: &Spans, start: fn(&T) -> Wall) -> Vec<T> {
+    let mut counts = [0; 2];
+    let mut kept = Vec::new();
+    for item in items.into_iter().rev() {
+        let count = &mut counts[usize::from(unarchived.contains(start(&item)))];
+        *count += 1;
+        kept.extend((*count <= limit).then_some(item));
+    }
+    kept.reverse();
+    kept
+}
+
+fn to_saved(spans: Vec<Span>, unarchived: &Spans) -> Vec<(Wall, Wall)> {
+    let kept = latest(spans, SAVED_MAX, unarchived, |span| span.from);
+    kept.into_iter().map(|span| (span.from, span.until)).collect()
 }
 
 fn from_saved(pairs: &[(Wall, Wall)]) -> Vec<Span> {
     pairs.iter().map(|&(from, until)| Span { from, until }).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manager::evaluate::site::SiteCause;
+
+    const HOUR_MS: u64 = 3_600_000;
+
+    fn hours(from: u64, until: u64) -> Span {
+        Span { from: Wall(from * HOUR_MS), until: Wall(until * HOUR_MS) }
+    }
+
+    #[test]
+    fn outages_that_the_archive_lacks_outlast_a_year_and_any_number_of_newer_ones() {
+        let outage = |hour| SiteOutage::new(hours(hour, hour + 1), SiteCause::Line);
+        let timeline = SiteTimeline {
+            outages: (2..30_000).step_by(2).map(outage).collect(),
+            ..SiteTimeline::default()
+        };
+        for (now, unarchived, first, count) in
+            [(30_000, 0, 28_000, 1_000), (30_000, 10, 2, 1_004), (90_000, 10, 2, 4)]
+        {
+            let mut saved = SavedSites::complete_until(hours(0, now).until);
+            saved.add(Id(1), timeline.clone(), &Spans::new(vec![hours(0, unarchived)]));
+            let outages = &saved.sites[0].outages;
+            assert_eq!((outages[0], outages.len()), (outage(first), count));
+        }
+    }
 }

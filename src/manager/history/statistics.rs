@@ -1,7 +1,46 @@
-//! The statistics of probes that reports show and the archive stores.
+//! The statistics of probes that a query can collect for each row.
 
 use crate::model::Wall;
+use crate::model::maintenance::Span;
+use crate::model::stats::charts::{Charts, Probes};
+use crate::model::stats::year::DailyMedians;
 use crate::model::stats::{Histogram, Ratio, ResultAccumulator};
+
+const QUARTER_HOUR_MS: usize = 900_000;
+
+/// Statistics that can be built from sums of results as well as from single ones.
+pub trait Statistics: ResultAccumulator {
+    /// Whether a sum may cover at most an hour. Otherwise it may cover a UTC day.
+    const IS_HOURLY: bool = false;
+
+    fn add_sum(&mut self, span: Span, counts: &ProbeCounts, now: Wall);
+}
+
+impl Statistics for ProbeCounts {
+    fn add_sum(&mut self, _span: Span, counts: &ProbeCounts, _now: Wall) {
+        self.merge(counts);
+    }
+}
+
+impl Statistics for DailyMedians {
+    fn add_sum(&mut self, span: Span, counts: &ProbeCounts, _now: Wall) {
+        self.add_latencies(span.from, &counts.latencies);
+    }
+}
+
+impl Statistics for Charts {
+    const IS_HOURLY: bool = true;
+
+    fn add_sum(&mut self, span: Span, counts: &ProbeCounts, now: Wall) {
+        let probes = Probes { probes: counts.probes as u32, lost: counts.failed() as u32 };
+        self.add_probes(span.from, now, probes);
+        let Some(us) = counts.latencies.quantile(0.5) else { return };
+        // One latency for each quarter of an hour, which is a bar in the chart of the last day.
+        for at in (span.from.0..span.until.0).step_by(QUARTER_HOUR_MS).take(4) {
+            self.add_latency(Wall(at), now, us);
+        }
+    }
+}
 
 /// Probe counts and latencies.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -6,13 +6,17 @@
 //! deleted instead. If other programs fill the disk, stored records are kept and new ones wait on
 //! the agents.
 //!
-//! An agent's archive counts as a part of its history. Its oldest day is deleted if it outweighs the
-//! records of the largest history, or if it is the largest of archives that exceed a quarter of the limit.
+//! The archives may take a quarter of the limit, beyond which the largest loses its oldest day. Below
+//! that, only records give way, and an agent's archive counts towards the size of its history. Records
+//! that aren't archived yet go last, and the time that is lost with them is saved for the reports.
 //!
 //! An agent that stays within its share (the limit divided by the number of agents) never loses
-//! records because of another agent. Space that one agent doesn't need is available to the others.
-//! Only one history is locked at a time.
+//! records because of another agent's records. Space that one agent doesn't need is available to the
+//! others. Only one history is locked at a time.
 
+mod forgotten;
+
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -25,10 +29,13 @@ use crate::manager::shared::{HistorySlot, Shared};
 use crate::manager::store::archive::{ArchiveDir, Day};
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::history::{History, SEGMENT_BYTES_MAX};
+use crate::manager::store::inventory::SegmentExtent;
 use crate::manager::store::tail::exported;
 use crate::manager::store::{replay, run_log};
+use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
 use crate::model::{Id, Name};
-use crate::sys::journal::{InFlight, compact};
+use crate::sys::journal::{InFlight, Segment, compact};
 use crate::sys::threads::lock;
 use crate::sys::{clock, files, log};
 
@@ -57,6 +64,20 @@ struct Usage {
     histories: Vec<Id>,
     archive_bytes: u64,
     archives: Vec<ArchiveDir>,
+}
+
+/// The next thing that an agent's records would lose.
+struct Cut {
+    history: Id,
+    action: Action,
+    /// The time of the affected records that the archive lacks.
+    unarchived: Spans,
+}
+
+enum Action {
+    /// Compacts a segment, with these boundaries between its summaries.
+    Compact(Segment, Vec<InFlight>),
+    DeleteOldest,
 }
 
 impl Shared {
@@ -104,9 +125,12 @@ impl Shared {
         loop {
             match self.shrink_largest(limit, waiting_limit) {
                 Ok(true) => {}
-                Ok(false) => return,
+                Ok(false) => break,
                 Err(error) => return self.report_failure(format!("history: {error}")),
             }
+        }
+        if let Err(error) = self.delete_forgotten_records() {
+            self.report_failure(format!("history: {error}"));
         }
     }
 
@@ -161,44 +185,130 @@ impl Shared {
         }
         let total = archived + usages.values().map(|usage| usage.bytes).sum::<u64>();
         let catch_up_limit = self.catch_up_limit(total);
-        let largest = usages.into_iter().max_by_key(|(_, usage)| usage.bytes + usage.archive_bytes);
-        let Some((owner, mut usage)) = largest.filter(|_| total > limit) else { return Ok(false) };
         let is_disk_full = limit == 0;
-        if !is_disk_full && catch_up_limit.is_some_and(|limit| total <= limit) {
+        if total <= limit || (!is_disk_full && catch_up_limit.is_some_and(|limit| total <= limit)) {
             return Ok(false);
         }
-        if usage.bytes == 0 || (usage.archive_bytes > usage.bytes && !is_disk_full) {
-            return self.expire_oldest_day(&owner, &usage);
-        }
 
-        if usage.histories.len() > 1 {
+        let share = limit / usages.len() as u64;
+        let mut largest_first = Vec::from_iter(&usages);
+        largest_first.compact_sort_by_key(|(_, usage)| Reverse(usage.bytes + usage.archive_bytes));
+        for &(owner, usage) in &largest_first {
+            let Some(cut) = self.next_cut(owner, usage)? else { continue };
+            if !cut.unarchived.is_empty() {
+                // This history is large only because of its archive, which needs the records that are left.
+                if usage.bytes <= share.min(usage.archive_bytes) {
+                    continue;
+                }
+                if self.is_backlog(&cut.unarchived) {
+                    self.archive.is_awaited.store(true, Ordering::Relaxed);
+                }
+                if total <= waiting_limit {
+                    return Ok(false);
+                }
+            }
+            match cut.action {
+                Action::Compact(segment, boundaries) => {
+                    self.compact(cut.history, &segment, boundaries)?
+                }
+                Action::DeleteOldest => {
+                    let records = format_count(self.delete_oldest(cut.history, &cut.unarchived)?);
+                    let total = format_size(total);
+                    log::line(format_args!(
+                        "history of {owner}: {records} records deleted, because all histories together reached {total}, and this one is the largest"
+                    ));
+                }
+            }
+            return Ok(true);
+        }
+        largest_first
+            .first()
+            .map_or(Ok(false), |(owner, usage)| self.expire_oldest_day(owner, usage))
+    }
+
+    /// Chooses what an agent's records lose next. Returns `None` if it has none.
+    fn next_cut(&self, owner: &str, usage: &Usage) -> Result<Option<Cut>> {
+        let mut ids = usage.histories.clone();
+        if ids.len() > 1 {
             // Shrink the oldest history first. An agent has several histories if its machine was
             // replaced.
             let oldest_first = replay::histories(self.data())?;
-            usage.histories.compact_sort_by_key(|id| {
-                oldest_first.iter().position(|(_, other_id, _)| other_id == id)
-            });
+            ids.compact_sort_by_key(|id| oldest_first.iter().position(|(_, other, _)| other == id));
         }
-        if total <= waiting_limit
-            && usage.histories.iter().any(|id| self.awaits_archive(&owner, *id))
-        {
-            return Ok(false);
+        let Some(&oldest) = ids.first() else { return Ok(None) };
+        let compaction = |next: fn(&History) -> Option<(Segment, Vec<InFlight>)>| {
+            ids.iter().find_map(|&id| {
+                let (segment, boundaries) = lock(&self.history(id)).as_ref().and_then(next)?;
+                let unarchived = self.unarchived_time(owner, id, &segment);
+                Some(Cut { history: id, action: Action::Compact(segment, boundaries), unarchived })
+            })
+        };
+
+        let mut usual = compaction(History::next_to_compact);
+        if let Some(cut) = usual.take_if(|cut| cut.unarchived.is_empty()) {
+            return Ok(Some(cut));
         }
-        for id in &usage.histories {
-            if self.compact_oldest(*id)? {
-                return Ok(true);
-            }
+        let unarchived = self.unarchived_time_of_oldest(owner, oldest);
+        let deletion = Cut { history: oldest, action: Action::DeleteOldest, unarchived };
+        if deletion.unarchived.is_empty() {
+            return Ok(Some(deletion));
         }
-        let Some(id) = usage.histories.first() else { return Ok(false) };
-        let slot = self.history(*id);
-        let mut history = lock(&slot);
-        let deleted = history.as_mut().map(History::delete_oldest).transpose()?;
-        let records = format_count(deleted.unwrap_or(0));
-        let total = format_size(total);
-        log::line(format_args!(
-            "history of {owner}: {records} records deleted, because all histories together reached {total}, and this one is the largest"
-        ));
-        Ok(true)
+        // Summaries keep the outages of a backlog for the archive, so all of it is compacted first.
+        let of_backlog = || {
+            compaction(History::oldest_uncompacted).filter(|cut| self.is_backlog(&cut.unarchived))
+        };
+        Ok(Some(usual.or_else(of_backlog).unwrap_or(deletion)))
+    }
+
+    /// Returns whether the `unarchived` time begins on a day that is over.
+    fn is_backlog(&self, unarchived: &Spans) -> bool {
+        unarchived.iter().next().is_some_and(|span| Day::of(span.from) < Day::of(self.now()))
+    }
+
+    fn extent(&self, owner: &str, id: Id, segment: &Segment) -> Option<SegmentExtent> {
+        let clocks =
+            owner.parse().ok().and_then(|agent| Clocks::load(self.data(), &agent, id).ok());
+        SegmentExtent::of(segment, &clocks.unwrap_or_default())
+    }
+
+    fn unarchived_time(&self, owner: &str, id: Id, segment: &Segment) -> Spans {
+        let extent = self.extent(owner, id, segment);
+        let dir = ArchiveDir::new(self.data(), id);
+        extent.map(|extent| dir.lacking(&extent, self.now())).unwrap_or_default()
+    }
+
+    /// Returns the unarchived time of a history's oldest segment, and of the pause after it.
+    fn unarchived_time_of_oldest(&self, owner: &str, id: Id) -> Spans {
+        let [oldest, next] = self.oldest_segments(id);
+        let mut unarchived =
+            oldest.map(|it| self.unarchived_time(owner, id, &it)).unwrap_or_default();
+        let last = unarchived.iter().next_back();
+        if let Some(last) = last {
+            let next_start = next.and_then(|next| self.extent(owner, id, &next)?.times);
+            let until = next_start.map_or(last.until, |(first, _)| first.min(self.now()));
+            unarchived.insert(Span { until: until.max(last.until), ..last });
+        }
+        unarchived
+    }
+
+    /// Returns the oldest segment of a history, and the next one of the same run.
+    fn oldest_segments(&self, id: Id) -> [Option<Segment>; 2] {
+        let slot = self.history(id);
+        let history = lock(&slot);
+        [0, 1].map(|index| history.as_ref()?.oldest_run().get(index).cloned())
+    }
+
+    /// Deletes the oldest segment of a history, and returns the number of its records. `unarchived` is
+    /// the time that is lost with them.
+    fn delete_oldest(&self, id: Id, unarchived: &Spans) -> Result<u64> {
+        let dir = ArchiveDir::new(self.data(), id);
+        // On a full disk, saving works only after the deletion.
+        let is_saved = unarchived.is_empty() || dir.add_never_archived(unarchived).is_ok();
+        let records = lock(&self.history(id)).as_mut().map(History::delete_oldest).transpose()?;
+        if !is_saved {
+            self.report_if_failed(dir.add_never_archived(unarchived));
+        }
+        Ok(records.unwrap_or(0))
     }
 
     /// Returns the size up to which all records are kept, while those found at the start are being
@@ -219,16 +329,6 @@ impl Shared {
         )
     }
 
-    /// Returns whether the next segment that a history would lose ends on a day that is not archived.
-    fn awaits_archive(&self, owner: &str, id: Id) -> bool {
-        let last = lock(&self.history(id)).as_ref().and_then(History::end_of_next_to_shrink);
-        let clocks =
-            owner.parse().ok().and_then(|agent| Clocks::load(self.data(), &agent, id).ok());
-        let Some(((epoch, record), clocks)) = last.zip(clocks) else { return false };
-        let day = Day::of(clocks.manager_time(epoch, record.seq, record.at));
-        !files::exists(ArchiveDir::new(self.data(), id).file(day).path())
-    }
-
     /// Deletes an agent's oldest archived day, and returns whether it had one.
     fn expire_oldest_day(&self, owner: &str, usage: &Usage) -> Result<bool> {
         let mut oldest = Vec::new();
@@ -247,13 +347,8 @@ impl Shared {
         Ok(true)
     }
 
-    /// Compacts the oldest uncompacted segment of a history into summaries. Returns false if there
-    /// is no such segment, or if compacted segments already account for at least half of the
-    /// history's size.
-    fn compact_oldest(&self, id: Id) -> Result<bool> {
-        let slot = self.history(id);
-        let candidate = lock(&slot).as_ref().and_then(History::next_to_compact);
-        let Some((segment, mut boundaries)) = candidate else { return Ok(false) };
+    /// Compacts a segment of a history into summaries, none of which crosses the `boundaries`.
+    fn compact(&self, id: Id, segment: &Segment, mut boundaries: Vec<InFlight>) -> Result<()> {
         let epoch = segment.base.epoch;
         let sequence_range = segment.base.last + 1..segment.last;
         for cursors in exported(self.data())? {
@@ -266,11 +361,11 @@ impl Shared {
         }
 
         // Compact without holding the lock, because compaction is slow.
-        let compacted = compact(&segment, &boundaries, SINGLES_MAX);
-        if let Some(history) = lock(&slot).as_mut() {
-            history.compact(&segment, compacted.as_deref())?;
+        let compacted = compact(segment, &boundaries, SINGLES_MAX);
+        if let Some(history) = lock(&self.history(id)).as_mut() {
+            history.compact(segment, compacted.as_deref())?;
         }
-        Ok(true)
+        Ok(())
     }
 
     fn usages(&self) -> Result<BTreeMap<Arc<str>, Usage>> {

@@ -7,12 +7,6 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::Path;
 
-use super::archive::row::{ArchivedTimeline, Circumstances, RowRecorder};
-use super::archive::site::ArchivedSite;
-use super::line_stats::{LineSamples, LineStats};
-use super::probe_counts::ProbeCounts;
-use super::runs::RUNS_MAX;
-use super::scope::{Scope, ScopeTarget};
 use crate::base::sort::CompactSort;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::record_router::RecordRouter;
@@ -20,6 +14,12 @@ use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
 use crate::manager::evaluate::row_driver::{self, RowRef, RowUpdate};
 use crate::manager::evaluate::site::{DatedTrace, SiteRecords};
 use crate::manager::evaluate::timeline::{Timeline, keep_latest};
+use crate::manager::history::archive::row::{ArchivedTimeline, Circumstances, RowRecorder};
+use crate::manager::history::archive::site::ArchivedSite;
+use crate::manager::history::line_stats::{LineSamples, LineStats};
+use crate::manager::history::runs::RUNS_MAX;
+use crate::manager::history::scope::{Scope, ScopeTarget};
+use crate::manager::history::statistics::ProbeCounts;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::matching::HistoryMatcher;
 use crate::model::config::{CatalogueTarget, Matcher, Selection};
@@ -68,7 +68,7 @@ pub struct HistoricalRow<C> {
 }
 
 /// The per-target state that is accumulated while one agent's history is replayed.
-pub(super) struct AgentReplay<C> {
+pub(crate) struct AgentReplay<C> {
     pub(super) matcher: HistoryMatcher,
     records: RecordRouter,
     /// The run and the sequence number of the latest record.
@@ -80,7 +80,7 @@ pub(super) struct AgentReplay<C> {
     pub(super) site: SiteRecords,
     /// Whether a record may have changed the outages of the LAN or the line.
     pub(super) has_new_faults: bool,
-    pub(super) line: LineStats,
+    pub(in crate::manager::history) line: LineStats,
     /// The time for which the archive counts instead of the records.
     pub(super) archived: Spans,
     pub(super) archived_site: ArchivedSite,
@@ -88,6 +88,8 @@ pub(super) struct AgentReplay<C> {
     pub(super) orphaned: BTreeSet<Option<Name>>,
     /// Whether the figures for a part of a day come from the archive's hours.
     pub(super) has_hourly_figures: bool,
+    /// The periods whose records retention deleted before they were archived.
+    pub(super) never_archived: Spans,
 }
 
 impl<C: ResultAccumulator> AgentReplay<C> {
@@ -110,6 +112,7 @@ impl<C: ResultAccumulator> AgentReplay<C> {
             archived_site: ArchivedSite::default(),
             orphaned: BTreeSet::new(),
             has_hourly_figures: false,
+            never_archived: Spans::default(),
         }
     }
 
@@ -399,7 +402,7 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
     }
 
     /// Returns when the latest probe started.
-    pub(super) fn last_probe(&self) -> Option<Wall> {
+    pub(crate) fn last_probe(&self) -> Option<Wall> {
         self.timeline.last
     }
 

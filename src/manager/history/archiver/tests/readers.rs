@@ -1,0 +1,233 @@
+//! Asks every reader of the past about random periods.
+
+use std::cell::Cell;
+use std::rc::Rc;
+
+use super::*;
+use crate::manager::history::past_outages;
+use crate::manager::history::sites::SiteReport;
+use crate::manager::history::window::HistoryWindow;
+use crate::manager::history::year::YearCache;
+use crate::model::Mono;
+use crate::model::stats::{ResultAccumulator, year};
+use crate::sys::cancellation;
+
+/// Three days after the last record.
+const NOW: Wall = Wall(END.0 + 3 * world::DAY);
+
+/// Returns the result of `work`, and how many histories, days and batches of records it has read.
+fn counting_reads<T>(work: impl FnOnce() -> T) -> (T, usize) {
+    let count = Rc::new(Cell::new(0));
+    let counter = Rc::clone(&count);
+    let is_cancelled = move || {
+        counter.set(counter.get() + 1);
+        false
+    };
+    (cancellation::run(Box::new(is_cancelled), work), count.get())
+}
+
+/// Returns periods before the history, across its start, within it, across its end, after it, and around it.
+fn random_periods(world: &mut World) -> [Span; 6] {
+    let before = Span { from: Wall(START - 9 * world::DAY), until: Wall(START - world::DAY) };
+    let within = Span { from: Wall(START), until: END };
+    let after = Span { from: END.offset_by(HOUR as i64), until: NOW };
+    let parts = [before, within, after];
+    [[0, 0], [0, 1], [1, 1], [1, 2], [2, 2], [0, 2]].map(|ends| {
+        let [a, b] = ends.map(|end| {
+            let Span { from, until } = parts[end];
+            from.0 + world.dice.below(until.0 - from.0)
+        });
+        Span { from: Wall(a.min(b)), until: Wall(a.max(b) + 1) }
+    })
+}
+
+fn describe_site(site: &SiteReport) -> String {
+    format!("{:?}", site.outages.iter().map(|it| (it.span(), it.cause)).collect::<Vec<_>>())
+}
+
+/// Checks that `past` has the downtime of the targets and the outages of the sites in `report`.
+#[track_caller]
+fn assert_agrees<C: ResultAccumulator>(report: &Report, past: &HistoryWindow<C>, what: &str) {
+    let period = report.request.period;
+    let all = Selection::default();
+    for target in &report.targets {
+        assert_eq!(
+            past.uptime(&target.label, None, period, &all),
+            target.all.uptime,
+            "{what}: {}",
+            target.name
+        );
+    }
+    for site in &report.sites {
+        let found = past.site_report(&site.name, period, &all, past.updated_at);
+        assert_eq!(describe_site(&found), describe_site(site), "{what}: {}", site.name);
+    }
+}
+
+fn report_at_now(data: &Data, period: Span) -> Report {
+    let request = ReportRequest { now: NOW, ..data.request(period) };
+    report::build(data.path(), &data.fleet, request, &Selection::default()).unwrap()
+}
+
+/// Compares the readers that take a period with the report that is `expected`.
+fn check_period(data: &Data, core: &Core, expected: &Report, what: &str) {
+    let period = expected.request.period;
+    let report = report_at_now(data, period);
+    assert_eq!(report.outages, expected.outages, "{what}");
+    assert_eq!(report.describe_finality(), expected.describe_finality(), "{what}");
+
+    let timelines = past_outages::timelines(core, period, &Selection::default(), NOW).unwrap();
+    match timelines {
+        Some(timelines) => assert_agrees(expected, &timelines, &format!("{what}, the API")),
+        None => assert!(period.until <= Wall(START), "{what}"),
+    }
+    let request = ReportRequest { now: NOW, ..data.request(period) };
+    let provider =
+        report::provider::build(data.path(), &data.fleet, request, &name("attic")).unwrap();
+    assert_eq!(describe_site(&provider.sites[0]), describe_site(&expected.sites[0]), "{what}");
+}
+
+/// Checks that the days outside of `period` make no difference to how much is read for it.
+fn check_reads(data: &Data, core: &Core, period: Span, what: &str) {
+    let reads = || {
+        let request = || ReportRequest { now: NOW, ..data.request(period) };
+        let attic = name("attic");
+        [
+            counting_reads(|| drop(report_at_now(data, period))).1,
+            counting_reads(|| {
+                drop(report::provider::build(data.path(), &data.fleet, request(), &attic))
+            })
+            .1,
+            counting_reads(|| {
+                drop(report::site_history(data.path(), &data.fleet, &attic, period, Vec::new()))
+            })
+            .1,
+            counting_reads(|| {
+                drop(past_outages::timelines(core, period, &Selection::default(), NOW))
+            })
+            .1,
+        ]
+    };
+    let with_all_days = reads();
+    let needed = Day::of(period.from.before(DAY / 12))..=Day::of(period.until.after(DAY / 12));
+    let mut hidden = Vec::new();
+    for dir in AGENTS.map(|(_, id)| ArchiveDir::new(data.path(), id)) {
+        for day in dir.days().unwrap().into_iter().filter(|day| !needed.contains(day)) {
+            let path = dir.file(day).path().to_path_buf();
+            fs::rename(&path, path.with_extension("hidden")).unwrap();
+            hidden.push(path);
+        }
+    }
+    assert_eq!(with_all_days, reads(), "{what}");
+    hidden.iter().for_each(|path| fs::rename(path.with_extension("hidden"), path).unwrap());
+}
+
+/// Compares the charts of the year with the reports on each day.
+fn check_charts(plain: &Data, core: &Core, cache: &YearCache, what: &str) {
+    let [web, attic] = ["web", "attic"].map(name);
+    let all = Selection::default();
+    let (latencies, line) = cache
+        .of_target(core, &web, |year| {
+            let latencies = year.counts(&web, &attic, &all).next().map(|it| it.latencies(NOW));
+            (latencies.unwrap(), year.line_chart(&attic, year::CHART, NOW))
+        })
+        .unwrap();
+    let first = ((START - year::begins(NOW).0) / world::DAY) as usize;
+    assert!(latencies[..first].iter().all(|us| *us == 0), "{what}");
+    for day in 0..=DAYS {
+        let report = report_at_now(plain, hours(24 * day, 24 * day + 24));
+        let target = report.targets.iter().find(|target| target.name == web).unwrap();
+        let expected_us = target.agents[0].1.counted.latencies.quantile(0.5).unwrap_or(0);
+        let index = first + day as usize;
+        assert!(latencies[index].abs_diff(expected_us) * 20 <= expected_us, "{what}, day {day}");
+        assert_eq!(
+            line[index].loss(),
+            report.sites[0].quality.unwrap_or_default().loss(),
+            "{what}, day {day}"
+        );
+    }
+}
+
+fn check_readers(seed: u64) {
+    let mut world = World::random(seed);
+    let periods = random_periods(&mut world);
+    let plain = Data::new(&world, None);
+    let data = Data::new(&world, None);
+    data.archive();
+    data.delete_records(Wall(START + world.dice.below(3 * world::DAY)));
+    let core = data.manager(1 << 30);
+    let trends = Trends::of(&core);
+
+    for period in periods {
+        let what = format!("seed {seed}, {period:?}");
+        let expected = report_at_now(&plain, period);
+        check_period(&data, &core, &expected, &what);
+        assert_agrees(&expected, &trends.lock_data().past, &format!("{what}, the trends"));
+        let check_year = |year: &_| assert_agrees(&expected, year, &format!("{what}, the year"));
+        trends.year.of_target(&core, &name("web"), check_year).unwrap();
+        check_reads(&data, &core, period, &what);
+    }
+    check_charts(&plain, &core, &trends.year, &format!("seed {seed}"));
+
+    let outages = report_at_now(&plain, hours(0, 102)).outages;
+    for outage in outages.iter().filter(|outage| outage.target == name("web")) {
+        let span = Span { from: outage.from, until: outage.until.unwrap_or(NOW) };
+        let causes = past_outages::causes(data.path(), &data.fleet, &outage.target, &[span], NOW);
+        assert_eq!(causes.unwrap()[0], outage.cause, "seed {seed}, {span:?}");
+    }
+}
+
+#[test]
+fn all_readers_agree_and_read_only_their_period() {
+    let _time = time::start(1);
+    time::set_wall_at_zero(NOW.0 as i64);
+    seeds().for_each(check_readers);
+}
+
+#[test]
+fn the_year_reads_each_history_once_until_the_past_changes_or_an_hour_is_over() {
+    let _time = time::start(1);
+    time::set_wall_at_zero(END.0 as i64);
+    // Without failures, no site needs another as a witness.
+    let mut world = World::calm();
+    world.runs.iter_mut().for_each(|run| run.records.retain(|(at, _)| !hours(5, 6).contains(*at)));
+    let data = Data::new(&world, None);
+    data.archive();
+    let core = data.manager(1 << 30);
+    let cache = YearCache::default();
+    let site = |agent| counting_reads(|| cache.of_site(&core, &name(agent), |_| ()).unwrap()).1;
+    let target =
+        |target| counting_reads(|| cache.of_target(&core, &name(target), |_| ()).unwrap()).1;
+
+    let [attic, cellar] = ["attic", "cellar"].map(site);
+    assert!(attic > 0 && cellar > 0);
+    assert_eq!([site("attic"), site("cellar"), target("web"), target("till")], [0; 4]);
+    for counter in [&core.retroactive_corrections, &core.archive.additions] {
+        counter.fetch_add(1, Ordering::Relaxed);
+        assert_eq!([target("web"), site("attic")], [attic + cellar, 0]);
+    }
+    time::set_mono(Mono(3_601_000_000));
+    assert_eq!(site("cellar"), cellar);
+}
+
+#[test]
+fn an_abandoned_request_stops_at_once_and_leaves_the_year_usable() {
+    let _time = time::start(1);
+    time::set_wall_at_zero(END.0 as i64);
+    let data = Data::new(&World::calm(), None);
+    data.archive();
+    let core = data.manager(1 << 30);
+    let ask = |cache: &YearCache| {
+        cache.of_target(&core, &name("web"), |year| {
+            year.outages(hours(0, 102), &Selection::default(), |_| true)
+        })
+    };
+    let (expected, reads) = counting_reads(|| ask(&YearCache::default()).unwrap());
+    for allowed in 0..reads {
+        let cache = YearCache::default();
+        let left = Cell::new(allowed);
+        let is_cancelled = move || left.replace(left.get().wrapping_sub(1)) == 0;
+        assert!(cancellation::run(Box::new(is_cancelled), || ask(&cache)).is_err());
+        assert_eq!(ask(&cache).unwrap(), expected, "after {allowed} reads");
+    }
+}
