@@ -540,6 +540,20 @@ impl crate::manager::evaluate::health::Health {
     }
 }
 
+impl crate::manager::display::locations::LocationMatrix<'_> {
+    /// Reduces the matrix to at most `max_columns` columns. The locations whose results differ most
+    /// from the rest keep their own columns, and the others are merged into one.
+    #[doc(hidden)]
+    pub fn narrowed(mut self, max_columns: usize) -> Self {
+        let mut cells = Vec::new();
+        for row in &mut self.rows {
+            let all = row.cells.drain(..).enumerate();
+            cells.push(all.filter_map(|(column, cell)| Some((column, cell?))).collect());
+        }
+        self.filled(cells, max_columns)
+    }
+}
+
 impl crate::probe::schedule::Schedule {
     /// Takes the pending events, such as skipped probes and the start or end of a target's probing.
     #[doc(hidden)]

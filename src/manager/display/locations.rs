@@ -152,8 +152,8 @@ impl<'s> LocationMatrix<'s> {
         LocationMatrix::within(targets, agents, usize::MAX)
     }
 
-    /// Like [`LocationMatrix::new`] followed by [`LocationMatrix::narrowed`], but never builds the
-    /// blank cells of the columns that are merged.
+    /// Like [`LocationMatrix::new`], with at most `max_columns` columns. The locations whose results
+    /// differ most from the rest keep their own, and the others are merged into one.
     pub(crate) fn within(
         targets: &[TargetStatus<'s>],
         agents: &[AgentStatus],
@@ -199,20 +199,13 @@ impl<'s> LocationMatrix<'s> {
         LocationMatrix { locations, rows }.filled(cells, max_columns)
     }
 
-    /// Reduces the matrix to at most `max_columns` columns. The locations whose results differ most
-    /// from the rest keep their own columns, and the others are merged into one.
-    pub fn narrowed(mut self, max_columns: usize) -> LocationMatrix<'s> {
-        let mut cells = Vec::new();
-        for row in &mut self.rows {
-            let all = row.cells.drain(..).enumerate();
-            cells.push(all.filter_map(|(column, cell)| Some((column, cell?))).collect());
-        }
-        self.filled(cells, max_columns)
-    }
-
     /// Gives the rows their `cells`, in at most `max_columns` columns. Locations without any cell
     /// are dropped.
-    fn filled(mut self, cells: Vec<SparseCells>, max_columns: usize) -> LocationMatrix<'s> {
+    pub(crate) fn filled(
+        mut self,
+        cells: Vec<SparseCells>,
+        max_columns: usize,
+    ) -> LocationMatrix<'s> {
         let mut kept = columns_by_rarity(&cells);
         let mut merged = Vec::new();
         if kept.len() > max_columns {
@@ -570,9 +563,7 @@ mod tests {
         let snapshot = board.snapshot(NOW);
         let mut wrong = snapshot.targets_by_severity();
         wrong.retain(|target| target.needs_attention());
-        let narrowed = LocationMatrix::new(&wrong, &snapshot.agents).narrowed(4);
         let wrong = LocationMatrix::within(&wrong, &snapshot.agents, 4);
-        assert_eq!(format!("{wrong:?}"), format!("{narrowed:?}"));
         let text = |cell: &Option<Cell>| match cell {
             None => ".".to_string(),
             Some(cell) => cell.us.map_or(cell.text.clone(), |us| format!("{}ms", us / 1000)),
