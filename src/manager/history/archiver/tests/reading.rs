@@ -3,6 +3,7 @@
 use super::*;
 use crate::manager::history::window::HistoryWindow;
 use crate::manager::store::tail::Positions;
+use crate::model::Epoch;
 use crate::model::config::{KeyRule, parse_fleet};
 use crate::model::stats::Spans;
 
@@ -52,6 +53,20 @@ fn records_are_replayed_from_just_before_the_first_time_without_a_day() {
     fs::remove_file(data.file(Id(2), 1)).unwrap();
     let times = replayed(&data, &exact(&data, hours(0, 90)), END).unwrap();
     assert!(hours(12, 24).contains(times.from) && hours(48, 66).contains(times.until), "{times:?}");
+}
+
+#[test]
+fn a_replay_begins_before_a_pause_that_lasts_beyond_the_last_day() {
+    let mut world = World::calm();
+    let mut later = world.runs[3].records.clone();
+    later.retain(|(at, _)| *at >= hours(0, 50).until);
+    world.runs[3].records.retain(|(at, _)| *at < hours(0, 10).until);
+    world.runs.push(world::Run { epoch: Epoch(9), records: later, ..world.runs[3] });
+    let data = Data::new(&world, None);
+    data.archive();
+    fs::remove_file(data.file(Id(2), 2)).unwrap();
+    let times = replayed(&data, &exact(&data, hours(30, 60)), END).unwrap();
+    assert!(hours(0, 10).contains(times.from), "{times:?}");
 }
 
 #[test]

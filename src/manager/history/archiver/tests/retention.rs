@@ -134,7 +134,12 @@ fn a_large_archive_below_its_quarter_costs_its_own_records_first_and_no_day() {
 fn a_backlog_is_summarised_before_any_of_it_is_deleted_and_the_report_says_if_some_was() {
     let _time = time::start(1);
     time::set_wall_at_zero(END.0 as i64);
-    let world = World::calm();
+    // A result every minute, which summaries shrink to a fraction.
+    let mut world = World::calm();
+    world.runs.drain(..3);
+    let times = (START..hours(0, 96).until.0).step_by(world::MINUTE as usize).map(Wall);
+    let results = times.map(|at| (at, made::result("web", at, !hours(5, 6).contains(at))));
+    world.runs[0].records = results.collect();
     let summarised = Data::new(&world, None);
     summarised.summarise();
     let fitting = limit_for(summarised.record_bytes() * 6 / 5);
@@ -146,14 +151,8 @@ fn a_backlog_is_summarised_before_any_of_it_is_deleted_and_the_report_says_if_so
         data.archive();
         OlderFiles::update(&core).unwrap();
         let report = data.report(hours(0, 48), &Selection::default());
-        let finality = report.describe_finality();
-        assert_eq!(finality.starts_with("Incomplete"), is_lost, "{finality}");
-        assert_eq!(report.outages.is_empty(), is_lost);
-        assert!(
-            data.report(hours(97, 100), &Selection::default())
-                .describe_finality()
-                .starts_with("Final")
-        );
+        assert_eq!((report.has_lost_results, report.outages.is_empty()), (is_lost, is_lost));
+        assert!(!data.report(hours(93, 95), &Selection::default()).has_lost_results);
     }
 }
 
