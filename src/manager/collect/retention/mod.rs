@@ -80,6 +80,9 @@ enum Action {
     DeleteOldest,
 }
 
+/// Chooses the segment of a history that is compacted next, as [`History::next_to_compact`] does.
+type NextSegment = fn(&History) -> Option<(Segment, Vec<InFlight>)>;
+
 impl Shared {
     pub fn history(&self, id: Id) -> HistorySlot {
         Arc::clone(lock(&self.histories).entry(id).or_default())
@@ -236,7 +239,7 @@ impl Shared {
             ids.compact_sort_by_key(|id| oldest_first.iter().position(|(_, other, _)| other == id));
         }
         let Some(&oldest) = ids.first() else { return Ok(None) };
-        let compaction = |next: fn(&History) -> Option<(Segment, Vec<InFlight>)>| {
+        let compaction = |next: NextSegment| {
             ids.iter().find_map(|&id| {
                 let (segment, boundaries) = lock(&self.history(id)).as_ref().and_then(next)?;
                 let unarchived = self.unarchived_time(owner, id, &segment);
