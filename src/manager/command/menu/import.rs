@@ -35,7 +35,7 @@ impl List {
             Ok(value) => has_fleet_keys(&value) && !is_list_under_targets(&value),
             Err(_) => text.trim_start().starts_with('{') || text.contains("\"targets\""),
         };
-        if is_fleet || fleet_file::read(path).is_ok() {
+        if is_fleet || text.trim().is_empty() || fleet_file::read(path).is_ok() {
             return None;
         }
         // Only the importer can tell whether any other JSON file is a list.
@@ -44,7 +44,9 @@ impl List {
             json::parse(text.as_bytes()).is_ok()
                 && parse_list(&text, &Fleet::default(), None).is_ok()
         };
-        let is_usable = || add::add_list(&mut Fleet::default(), &text, None).is_ok();
+        let is_usable = || {
+            add::add_list(&mut Fleet::default(), &text, None).is_ok_and(|it| !it.added.is_empty())
+        };
         let is_list = !is_json || has_entries() || is_usable();
         is_list.then(|| List { path: path.to_path_buf(), text })
     }

@@ -174,6 +174,8 @@ fn a_faulty_fleet_file_is_no_list() {
         (r#"{"targets": [{"name": "a", "host": "h"}], "alerts": []}"#, false),
         (r#"{"targets": [{"name": "a", "host": "h"}], "zone": "UTC"}"#, false),
         ("nonsense", false),
+        ("\n", false),
+        ("# to do", false),
         (r#"{"targets": [{"host": "h.lan", "port": 1}], "owner": "me"}"#, true),
         (r#"[{"targets": ["h:1"]}]"#, true),
         (r#"{"servers": [{"server": "h", "tcp": {"port": 1}}]}"#, true),
