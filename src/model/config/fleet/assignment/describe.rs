@@ -97,7 +97,8 @@ impl Fleet {
     }
 }
 
-/// Warns if an address in the manager's LAN that has never answered has been tried in vain.
+/// Warns if an address in the manager's LAN that has never answered has been tried in vain. A
+/// target without alerts is expected to be off at times.
 fn unanswered_warning(
     fleet: &Fleet,
     target: &FleetTarget,
@@ -109,7 +110,7 @@ fn unanswered_warning(
     let is_refused = unanswered.iter().any(|seen| seen.is_refused);
     let finding = if is_refused { "refuses connections" } else { "has never answered" };
     let has_other_sites = fleet.all_agents().any(|agent| !target.probed_by(&agent.name));
-    (has_other_sites && !unanswered.is_empty()).then(|| {
+    (has_other_sites && !unanswered.is_empty() && !target.has_alerts_off).then(|| {
         format!(
             "{name}: {} {finding} in the manager's network; if the device is at another site, add \
              it with --group SITE, or run: {}",

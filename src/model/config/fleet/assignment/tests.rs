@@ -224,6 +224,14 @@ fn a_refusal_is_not_called_a_missing_answer() {
 }
 
 #[test]
+fn a_device_without_alerts_may_be_off_without_a_warning() {
+    let mut play = Play::new(r#"{"name":"tv","address":"192.168.1.10:80","alerts":false}"#);
+    play.enter_lan();
+    play.see("x+++x");
+    assert_eq!(play.warnings(), "");
+}
+
+#[test]
 fn commands_learn_the_managers_lan_from_the_saved_list() {
     let mut play = Play::new(NAS);
     play.placements.adopt(&play.fleet);
