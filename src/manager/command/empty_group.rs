@@ -7,11 +7,11 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use crate::base::hint;
-use crate::manager::command::site_status::site_name;
+use crate::manager::command::site_status::status_command;
 use crate::manager::fleet_file;
 use crate::model::Name;
 use crate::model::config::Fleet;
-use crate::model::maintenance::{AGENT, GROUP};
+use crate::model::maintenance::GROUP;
 
 /// Returns a line for each of `words` that names a group without targets.
 pub(super) fn notes(words: &[String], fleet: &Fleet) -> String {
@@ -31,11 +31,10 @@ fn describe(group: &Name, site: Option<&Name>, fleet: &Fleet) -> String {
         let command = hint::manager(&format!("set TARGET group={group}"));
         return format!("{GROUP}{group} has no targets; to give it one, run: {command}\n");
     };
-    let site = site_name(fleet, agent).map_or(format!("{AGENT}{agent}"), Name::to_string);
     format!(
         "{GROUP}{group} has no targets, and only names a site. Its devices go by their own names; \
          to list them, run: {}\n",
-        hint::manager(&format!("status {site}"))
+        status_command(fleet, agent)
     )
 }
 

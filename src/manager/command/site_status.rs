@@ -14,6 +14,7 @@ use crate::manager::command::alert_status::alert_table;
 use crate::manager::display::line::{
     current_quality, describe_quality, is_lan_down, line_facts, line_hints,
 };
+use crate::manager::display::view::targets_table;
 use crate::manager::evaluate::site::LineState;
 use crate::manager::history::report::site_history;
 use crate::manager::history::site_incidents::{address_table, incident_table};
@@ -22,7 +23,7 @@ use crate::model::Name;
 use crate::model::alert::Subject;
 use crate::model::config::Fleet;
 use crate::model::line::LossPlace;
-use crate::model::maintenance::Span;
+use crate::model::maintenance::{AGENT, GROUP, Pattern, Span, selects_group};
 use crate::model::wording::{NOT_MEASURED, POOR, Status};
 
 /// How far back incidents are listed. They are read from the stored records on each request.
@@ -63,7 +64,9 @@ pub(super) fn site_status(
 
     let fleet = core.fleet();
     let devices = core.board().devices(&fleet);
-    let mut out = current_state(agent, snapshot, &devices, columns);
+    let silence = silence_end(core, agent, snapshot);
+    let mut out = current_state(agent, snapshot, &devices, silence, columns);
+    out += &failing_devices_table(snapshot, &devices, &agent.name, columns);
     let mut subjects = [Subject::Agent, Subject::Line, Subject::Backup, Subject::Coverage]
         .map(|subject| subject(agent.name.clone()))
         .to_vec();
@@ -119,6 +122,27 @@ pub(super) fn site_name<'f>(fleet: &'f Fleet, agent: &'f Name) -> Option<&'f Nam
     names.find(|name| fleet.target(name).is_none() && fleet.find_site(name.as_str()) == Some(agent))
 }
 
+/// Points to the site's status if `selector` is a site's group, and the site has devices outside it.
+pub(super) fn other_devices_note(core: &Core, selector: &str) -> Option<String> {
+    let fleet = core.fleet();
+    let group = selector.strip_prefix(GROUP)?;
+    let devices = core.board().devices(&fleet);
+    let ungrouped = fleet.targets.iter().filter(|target| target.group.is_none());
+    let agent = ungrouped
+        .filter_map(|target| devices.site_of(&target.name))
+        .find(|agent| fleet.own_group(agent).is_some_and(|own| own.as_str() == group))?;
+    Some(format!(
+        "The site has devices outside this group; to list them all, run: {}\n",
+        status_command(&fleet, agent)
+    ))
+}
+
+/// Returns the command that shows the site of `agent`.
+pub(super) fn status_command(fleet: &Fleet, agent: &Name) -> String {
+    let site = site_name(fleet, agent).map_or(format!("{AGENT}{agent}"), Name::to_string);
+    hint::manager(&format!("status {site}"))
+}
+
 /// Lists the devices of a site, and apart from them its other targets, as the site sees them.
 fn describe_targets(
     snapshot: &Snapshot,
@@ -153,10 +177,39 @@ fn list_by_status(targets: &[(Status, &str)]) -> String {
     parts.join("; ")
 }
 
+/// Shows why and since when devices of the site are down.
+fn failing_devices_table(
+    snapshot: &Snapshot,
+    devices: &Devices,
+    agent: &Name,
+    columns: usize,
+) -> String {
+    let mut failing = snapshot.targets_by_severity();
+    failing.retain(|it| it.status() == Status::Down && devices.site_of(it.name) == Some(agent));
+    failing.truncate(LISTED_MAX);
+    let separator = if failing.is_empty() { "" } else { "\n" };
+    format!("{separator}{}", targets_table(snapshot, &failing, columns))
+}
+
+/// Says until when the site of `agent` is muted, if it is.
+fn silence_end(core: &Core, agent: &AgentStatus, snapshot: &Snapshot) -> Option<String> {
+    let fleet = core.fleet();
+    let site = Pattern::of_site(agent.name.as_str());
+    let groups = fleet.groups_of(&agent.name);
+    let mut periods = core.silences().entries(&fleet, snapshot.now);
+    periods.retain(|period| {
+        let has_group = groups.iter().any(|group| selects_group(&period.targets, group));
+        period.from <= snapshot.now && (has_group || period.targets.contains(&site))
+    });
+    let last = periods.iter().max_by_key(|period| period.until).filter(|_| agent.is_muted)?;
+    Some(format!("until {}", last.until_text(&snapshot.zone)))
+}
+
 fn current_state(
     agent: &AgentStatus,
     snapshot: &Snapshot,
     devices: &Devices,
+    silence_end: Option<String>,
     columns: usize,
 ) -> String {
     let now = snapshot.now;
@@ -184,6 +237,7 @@ fn current_state(
     if agent.title != agent.name.as_str() {
         facts.insert(0, ("Site", agent.title.clone()));
     }
+    facts.extend(silence_end.map(|end| ("Silenced", end)));
     facts.extend(describe_targets(snapshot, devices, &agent.name));
     facts.extend(describe_quality(&current_quality(agent)).map(|quality| ("Quality", quality)));
     facts.extend(line_facts(agent));

@@ -15,7 +15,7 @@ use crate::base::units::{format_age, format_incident_length, pluralize};
 use crate::manager::board::{AgentStatus, Snapshot, State, TargetStatus};
 use crate::manager::command::alert_status::alert_table;
 use crate::manager::command::args::{self, DATA, JSON};
-use crate::manager::command::site_status::{site_status, unknown_agent};
+use crate::manager::command::site_status::{other_devices_note, site_status, unknown_agent};
 use crate::manager::command::zone::{ZONE, command_zone};
 use crate::manager::command::{control_client, empty_group, tokens};
 use crate::manager::display::json;
@@ -266,7 +266,10 @@ fn selected_status(
     }
 
     narrow(&mut snapshot, selector, &core.fleet())?;
-    let note = empty_group::notes(&[selector.to_string()], &core.fleet());
+    let mut note = empty_group::notes(&[selector.to_string()], &core.fleet());
+    if note.is_empty() {
+        note.extend(other_devices_note(core, selector));
+    }
     let separator = if note.is_empty() { "" } else { "\n" };
     Ok(tables(&snapshot, &[], &[], columns) + separator + &note)
 }

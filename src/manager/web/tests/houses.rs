@@ -4,11 +4,13 @@ use super::super::simulated::{ask, ask_with_token};
 use super::golden::OPERATOR_TOKEN;
 use super::*;
 use crate::manager::board::{AlertSource, BoardView, Origin};
+use crate::manager::command::status;
 use crate::manager::display::view::{BriefStatus, render_frame, tables};
 use crate::manager::history::report::Subject;
 use crate::manager::silences::{Cause, SilenceRequest, Silences};
 use crate::manager::store::replay::tests::made::name;
 use crate::model::maintenance::Pattern;
+use crate::sys::cli;
 
 /// The agent `local` dials in, so that the test probes nothing.
 const FLEET: &str = r#"{"defaults":{"interval":"10s"},
@@ -99,6 +101,11 @@ impl Houses {
             width: 200,
         }
         .short()
+    }
+
+    fn status_of(&self, selector: &str) -> String {
+        let args = cli::parse(&status::PROGRAM, vec![selector.into()]).unwrap();
+        status::handle_status(&self.core, &args).unwrap()
     }
 
     /// Applies the stored silences to the board, as the manager does every moment.
@@ -208,6 +215,34 @@ fn a_site_has_the_same_devices_everywhere_whether_or_not_it_is_named() {
         let counts = status.lines().filter(|line| line.contains("  2 up"));
         assert_eq!(counts.count(), 3, "both houses and the others: {status}");
     }
+}
+
+#[test]
+fn the_status_of_a_site_says_why_a_device_is_down_and_when_a_silence_ends() {
+    let _time = time::start(1);
+    let houses = Houses::new("nas");
+    let home = houses.status_of("home");
+    let row = home.lines().find(|line| line.starts_with("nas")).expect(&home);
+    assert!(row.contains("down") && row.contains("5m"), "{home}");
+    assert!(!home.contains("Silenced"), "{home}");
+    assert!(!houses.status_of("mum").contains("nas"));
+
+    houses.core.mute(&silence("group:home", false), "").unwrap();
+    houses.settle();
+    let home = houses.status_of("home");
+    let row = home.lines().find(|line| line.starts_with("Silenced")).expect(&home);
+    assert!(row.contains("until") && row.contains("21:01"), "{home}");
+    assert!(!houses.status_of("mum").contains("Silenced"));
+}
+
+#[test]
+fn the_status_of_a_group_points_to_the_other_devices_of_its_site() {
+    let _time = time::start(1);
+    let houses = Houses::new("");
+    assert!(houses.status_of("group:mum").ends_with("status mum\n"));
+    assert!(!houses.status_of("group:work").contains("run:"));
+    houses.load(&FLEET.replace(r#""agents":["mum-pi"]},"#, r#""group":"mum"},"#));
+    assert!(!houses.status_of("group:mum").contains("run:"));
 }
 
 #[test]
