@@ -59,8 +59,9 @@ rust:
 build: ## builds the three programs, optimised, in target/release
 	$(BUILD)
 
-programs: build ## builds them, and prints their directory
-	@echo "$(BUILT)"
+# The suites ask for their programs here, so TCPMON_BINS gives them other ones.
+programs: $(if $(TCPMON_BINS),,build) ## builds them, and prints their directory
+	@echo "$(or $(abspath $(TCPMON_BINS)),$(BUILT))"
 
 # Without these variables, the run-* commands are a tryout. It must not touch the fleet file or data of a real setup, and
 # shouldn't wait minutes for the optimiser.
@@ -139,7 +140,7 @@ crypto:
 	target/crypto --list | sh tests/filters.sh check $(ARGS)
 	target/crypto --quiet $(ARGS)
 
-stale: ## checks that the test filters and paths in all suites still match
+stale: ## checks that the test filters in all suites still match
 	@mkdir -p target
 	$(LIBRARY_TESTS) -- --list >target/library-tests.txt
 	$(PROGRAM_TESTS) -- --list >target/program-tests.txt
@@ -155,10 +156,9 @@ suite: ## runs a test that needs more than Rust: NAME=; without NAME, lists them
 	@$(if $(NAME),sh tests/suites/$(NAME).sh $(ARGS),$(MAKE) --no-print-directory suites)
 
 suites:
-	@awk -v called=" $$(sh tests/called.sh | xargs) " 'FNR == 1 { name = FILENAME; gsub(/.*\/|\.sh/, "", name) } \
-	    FNR == 2 { printf "%s %-13s %s\n", index(called, " " name " ") ? "*" : " ", name, substr($$0, 3) } \
-	    /^# Needs: / { printf "%-15s   needs %s\n", "", substr($$0, 10) }' tests/suites/*.sh
-	@echo "* These cover code that has changed since the last release."
+	@awk 'FNR == 1 { name = FILENAME; gsub(/.*\/|\.sh/, "", name) } \
+	    FNR == 2 { printf "%-13s %s\n", name, substr($$0, 3) } \
+	    /^# Needs: / { printf "%-13s   needs %s\n", "", substr($$0, 10) }' tests/suites/*.sh
 
 bench: ## measures speed and memory, and shows the goals; ARGS= selects parts
 	$(CARGO) bench --bench figures -- $(ARGS)

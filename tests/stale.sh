@@ -1,5 +1,5 @@
 #!/bin/sh
-# Finds test filters and "# For:" paths that no longer match anything, in all suites and in .ci/run, without running them:
+# Finds test filters that no longer match anything, in all suites and in .ci/run, without running them:
 #   sh tests/stale.sh LIBRARY_TESTS PROGRAM_TESTS
 # The arguments are files with the output of --list for `cargo test --lib` and `cargo test --test it`. To be found,
 # filters must be written literally, after the `--` of a `tests/filters.sh run` command.
@@ -23,15 +23,13 @@ check() {
 # Prints the problems of one script.
 problems() (
     set -f
-    for path in $(sed -n 's/^# For: //p' "$1"); do
-        [ -e "$path" ] || echo "$path does not exist"
-    done
     # Without -r, `read` joins continued lines.
     # shellcheck disable=SC2086,SC2162
     grep -v '^ *#' "$1" | while read line; do
         case $line in
         *'filters.sh run '*' --lib -- '*) check "$library" ${line#* --lib -- } ;;
         *'filters.sh run '*' --test it -- '*) check "$programs" ${line#* --test it -- } ;;
+        *'cargo test '*' --no-run '*) ;;
         *'make crypto ARGS='*) check "$crypto" ${line#*ARGS=} ;;
         *'filters.sh run '* | *'cargo test'* | *' test --'*) echo "can't check the filters of: $line" ;;
         esac
@@ -46,4 +44,4 @@ found=$(
     check "$library" $(sed -n 's/.*("\([a-z_]*\)", "TCPMON_.*/\1/p' tests/suites/bugs.py) | sed 's|^|tests/suites/bugs.py: |'
 )
 [ -z "$found" ] || { printf '%s\n' "$found" >&2; exit 1; }
-echo "all filters and paths of the suites match"
+echo "all filters of the suites match"

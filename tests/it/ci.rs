@@ -33,31 +33,65 @@ fn sh(dir: &TempDir, args: &[&str]) -> Command {
 
 /// Runs `.ci/run` on a machine that can't run the suite `arm`. If `failing` names a suite, it can't
 /// run that either. Otherwise, `make` fails if those are its arguments.
+///
+/// If nothing fails, `alertmanager` and `uplink` wait for each other in their namespaces, so a release
+/// check that ran them one after the other would never end.
 fn run_ci(args: &[&str], failing: &str) -> Finished {
+    let isolate = r#"
+        [ "$FAILING" != isolation ] || { echo 'not permitted'; exit 1; }
+        case $3 in
+        NAME=alertmanager) [ -n "$FAILING" ] || read -r _ <meeting ;;
+        NAME=uplink) [ -n "$FAILING" ] || echo >meeting ;;
+        esac
+        echo "isolated: $*"
+        shift
+        [ -z "$FAILING" ] || [ "$*" != "$FAILING" ]"#;
     let files = [
         ("tests/needs.sh", r#"case $1 in arm | "$FAILING") echo "$1: not root"; exit 1; esac"#),
-        ("tests/called.sh", ""),
         ("tests/filters.sh", ""),
-        ("tests/suites/page.sh", ""),
+        ("tests/isolate.sh", isolate),
         ("tests/suites/new.sh", ""),
+        ("Cargo.toml", "[package]\nversion = \"1.9.2\"\nrust-version = \"1.85\"\n"),
     ];
     let dir = checkout(&[".ci/run"], &files);
+    for suite in suites() {
+        fs::write(dir.path().join(format!("tests/suites/{suite}.sh")), "").unwrap();
+    }
     let script = r#"
         make() { echo "test result: make $*${TCPMON_BINS:+ with other programs}"; [ "$*" != "$FAILING" ]; }
-        cargo() { :; }
+        cargo() { echo "cargo $*"; }
         rustup() { :; }
+        nice() { "$@"; }
+        mkfifo meeting
         . .ci/run"#;
     let mut ci = sh(&dir, &["-c", script, ".ci/run"]);
     run(ci.args(args).env("FAILING", failing).env_remove("TCPMON_BINS"))
 }
 
+/// Returns the names of the repository's suites.
+fn suites() -> Vec<String> {
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/suites");
+    let names = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().file_name());
+    names.filter_map(|name| Some(name.to_str()?.strip_suffix(".sh")?.to_string())).collect()
+}
+
+/// Returns how often a run of CI has started `suite`.
+fn count_runs(done: &Finished, suite: &str) -> usize {
+    let name = format!("NAME={suite}");
+    done.stdout.split_whitespace().filter(|word| *word == name).count()
+}
+
+fn last_line(done: &Finished) -> &str {
+    done.stdout.lines().last().unwrap_or_default()
+}
+
 #[test]
 fn the_last_line_of_ci_accounts_for_every_step() {
     for (args, failing, code, expected) in [
-        (&[][..], "", 0, "steps passed: 20; failed: none; skipped: none"),
-        (&[], "test", 1, "steps passed: 19; failed: test; skipped: none"),
-        (&[], "suite NAME=tls", 1, "steps passed: 19; failed: tls; skipped: none"),
-        (&[], "loss", 1, "steps passed: 19; failed: loss; skipped: none"),
+        (&[][..], "", 0, "steps passed: 21; failed: none; skipped: none"),
+        (&[], "test", 1, "steps passed: 20; failed: test; skipped: none"),
+        (&[], "suite NAME=tls", 1, "steps passed: 20; failed: tls; skipped: none"),
+        (&[], "loss", 1, "steps passed: 20; failed: loss; skipped: none"),
         (
             &["dist", "arm", "soak-2"],
             "",
@@ -81,8 +115,82 @@ fn ci_runs_make_test_as_the_readme_gives_it() {
 fn a_full_ci_run_includes_each_suite_once() {
     let done = run_ci(&["all"], "");
     for suite in ["page", "new"] {
-        assert_eq!(done.stdout.matches(&format!("NAME={suite}\n")).count(), 1, "{done}");
+        assert_eq!(count_runs(&done, suite), 1, "{done}");
     }
+    done.stdout_has("NAME=torture ARGS=library topology\n")
+        .stdout_has("NAME=torture ARGS=fleets SEEDS=2500 SEED=7501\n")
+        .stdout_has("NAME=soak SOAK_S=3000 SEED=3\n");
+}
+
+#[test]
+fn the_release_check_runs_every_suite_that_needs_only_this_machine() {
+    let left_out = "arm containers deb dist guests install portable static paths recordings";
+    let done = run_ci(&["release"], "");
+    for suite in suites().iter().map(String::as_str).chain(["new"]) {
+        let expected = match suite {
+            "torture" => 5,
+            _ => usize::from(!left_out.split(' ').any(|name| name == suite)),
+        };
+        assert_eq!(count_runs(&done, suite), expected, "{suite}: {done}");
+    }
+    let reason = "(needs a file that you have to fetch)";
+    let ending = format!("; failed: none; skipped: paths {reason}, recordings {reason}");
+    assert!(last_line(done.code(0)).ends_with(&ending), "{done}");
+}
+
+#[test]
+fn the_release_check_builds_three_profiles_before_it_tests() {
+    let done = run_ci(&["release"], "");
+    let steps = done.stdout.lines().filter_map(|line| line.strip_prefix("== ")?.split(' ').nth(1));
+    let first: Vec<&str> = steps.take(5).collect();
+    assert_eq!(first, ["install", "build", "build-quick", "build-unit", "check"]);
+    for line in done.stdout.lines() {
+        let is_long = line.contains("NAME=torture") || line.contains("NAME=soak");
+        assert!(!is_long || line.ends_with(" TEST_PROFILE=unit"), "{line}");
+    }
+}
+
+#[test]
+fn the_release_check_isolates_waiting_suites_and_adds_the_seeds_of_its_version() {
+    run_ci(&["release"], "")
+        .stdout_has("isolated: make suite NAME=netns\n")
+        .stdout_has("isolated: make suite NAME=soak SOAK_S=3000 SEED=109020000 ")
+        .stdout_has("NAME=torture ARGS=fleets SEED=109020000 ")
+        .stdout_has("NAME=torture ARGS=topology SEED=109020000 ")
+        .stdout_has("NAME=torture ARGS=topology TEST_PROFILE");
+}
+
+#[test]
+fn a_failed_or_skipped_suite_fails_the_release_check() {
+    for (args, failing, expected) in [
+        ("release", "suite NAME=netns", "; failed: netns; "),
+        ("release", "suite NAME=zones", "; failed: zones; "),
+        ("release", "mail", " mail (not root)"),
+        ("release mail", "mail", "; failed: none; skipped: mail (not root)"),
+        ("release cron", "cron", "; failed: none; skipped: cron (not root)"),
+        ("release soak", "isolation", "; skipped: soak (cannot isolate it: not permitted)"),
+    ] {
+        let done = run_ci(&args.split(' ').collect::<Vec<_>>(), failing);
+        assert!(last_line(done.code(1)).contains(expected), "{done}");
+    }
+}
+
+#[test]
+fn a_step_of_the_release_check_can_be_repeated_alone() {
+    let done = run_ci(&["release", "netns", "topology-new"], "");
+    assert_eq!(done.code(0).stdout.matches("make ").count(), 2, "{done}");
+    done.stdout_has("isolated: make suite NAME=netns\n");
+
+    let (_, summary) = done.stdout.split_once(" summary\n").unwrap();
+    let without_digits = summary.replace(|c: char| c.is_ascii_digit(), "");
+    let mut lines: Vec<String> = without_digits
+        .lines()
+        .map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "))
+        .collect();
+    lines.pop();
+    assert_eq!(lines, ["netns min s passed", "topology-new min s passed", "in total min s"]);
+
+    run_ci(&["release", "arm"], "").code(2).stderr_has("unknown step 'arm'").stderr_has(" netns ");
 }
 
 #[test]
@@ -109,15 +217,15 @@ fn each_test_filter_must_match_on_its_own() {
 }
 
 #[test]
-fn stale_filters_and_paths_are_found_without_running_the_suite() {
+fn stale_filters_are_found_without_running_the_suite() {
     let filtered = "sh tests/filters.sh run cargo test";
     for (suite, problem) in [
-        (format!("# For: tests\n{filtered} --lib -- tls:: \\\n  sim:: \"$@\"\n"), None),
+        (format!("{filtered} --lib -- tls:: \\\n  sim:: \"$@\"\n"), None),
         (format!("{filtered} --lib -- tls:: \\\n  --skip gone\n"), Some("'gone'")),
         (format!("{filtered} --test it -- tls::\n"), Some("'tls::'")),
         ("make crypto ARGS=sim\n".to_string(), Some("'sim'")),
         ("cargo test --lib -- tls::\n".to_string(), Some("can't check the filters")),
-        ("# For: tests src/gone\n".to_string(), Some("src/gone does not exist")),
+        ("cargo test --no-run --lib\n".to_string(), None),
     ] {
         let files = [
             ("tests/suites/one.sh", suite.as_str()),
@@ -181,6 +289,7 @@ fn make_after(setup: &str, args: &[&str], failing: &str) -> (TempDir, Finished) 
         "DATA",
         "ARGS",
         "PROFILE",
+        "TCPMON_BINS",
     ] {
         make.env_remove(name);
     }
@@ -205,6 +314,7 @@ fn a_first_try_uses_the_quick_build_and_prints_no_commands() {
         assert_eq!(make(args, "").code(0).stdout, format!("{profile}\n"), "{args:?}");
     }
     assert!(make(&["programs"], "").code(0).stdout.ends_with("/target/release\n"));
+    assert_eq!(make(&["programs", "TCPMON_BINS=/other"], "").code(0).stdout, "/other\n");
 }
 
 #[cfg(target_os = "linux")]

@@ -1,6 +1,5 @@
 #!/bin/sh
 # Checks that the simulations find deliberate bugs; ARGS= selects bugs by name
-# For: src/sim
 # Needs: python3
 set -eu
 

@@ -1,13 +1,12 @@
 #!/bin/sh
 # Compares tcpmon's verdicts with OpenSSL's on certificates that each have one anomaly
 # Needs: openssl
-# For: src/net/tls
 set -eu
 
 cd "$(dirname "$0")/../.."
 dir=$(mktemp -d) wrong=0 count=0
 trap 'rm -rf "$dir"' EXIT
-TCPMON_CERTIFICATES=$dir sh tests/filters.sh run cargo test --quiet --lib -- tls::path_rules
+TCPMON_CERTIFICATES=$dir sh tests/filters.sh run cargo test --profile unit --quiet --lib -- tls::path_rules
 while IFS='|' read -r case host verdict what; do
     count=$((count + 1))
     case $host in *[a-z]*) name="-verify_hostname $host" ;; *) name="-verify_ip $host" ;; esac

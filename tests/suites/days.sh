@@ -1,6 +1,5 @@
 #!/bin/sh
 # Simulates days on a poor line: congested evenings, a slower provider, and a backup line.
-# For: src/probe/quality src/manager/gate
 set -eu
 
 cd "$(dirname "$0")/../.."

@@ -1,7 +1,6 @@
 #!/bin/sh
 # Runs `make dist` twice, in two directories, and compares the bytes
 # Needs: git zip unzip gcc-mingw-w64-x86-64 gcc-aarch64-linux-gnu gcc-arm-linux-gnueabihf libc6-dev-arm64-cross libc6-dev-armhf-cross
-# For: Cargo.toml Makefile docs/packaging
 # It builds the last commit, and takes two to three hours on two cores.
 set -eu
 

@@ -1,7 +1,6 @@
 #!/bin/sh
 # Checks that the library still exports every name of the previous release; the quick part of the suite semver
 # Needs: git python3
-# For: src Cargo.toml
 # ARGS=VERSION selects an earlier release.
 set -eu
 

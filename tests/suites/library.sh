@@ -1,6 +1,5 @@
 #!/bin/sh
 # Runs the library's tests optimised, with the long ones and the seeds that make test leaves out; ARGS= selects some
-# For: src
 set -eu
 
 cd "$(dirname "$0")/../.."

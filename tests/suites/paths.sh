@@ -1,7 +1,6 @@
 #!/bin/sh
 # Validates third-party certificate chains: ARGS=limbo.json, a file from C2SP's x509-limbo
 # Needs: python3
-# For: src/net/tls
 set -eu
 
 cd "$(dirname "$0")/../.."
@@ -51,5 +50,5 @@ for case in json.load(open(sys.argv[1]))["testcases"]:
     lists = [",".join(map(der, certificates)) for certificates in (chain, case["trusted_certs"])]
     print(name, "good" if is_good else "bad", case["expected_peer_name"]["value"], at, *lists)
 PYTHON
-TCPMON_PATHS=$cases sh tests/filters.sh run cargo test --lib -- tls::path
+TCPMON_PATHS=$cases sh tests/filters.sh run cargo test --profile unit --lib -- tls::path
 echo "paths: $(wc -l <"$cases") cases judged"

@@ -1,7 +1,6 @@
 #!/bin/sh
 # Replays recordings of pings on real lines through an agent and a manager: ARGS=FOLDER
 # Needs: python3
-# For: src/probe/quality src/manager/gate
 set -eu
 
 [ -d "${1:-}" ] || { echo "recordings: say which folder: make suite NAME=recordings ARGS=FOLDER"; exit 1; }

@@ -1,7 +1,6 @@
 #!/bin/sh
 # Compares the library's interface with that of the previous release, using cargo-semver-checks
 # Needs: git
-# For: src Cargo.toml
 # ARGS=VERSION selects an earlier release. Unless the tool is on PATH, the first run builds it in target/tools.
 set -eu
 

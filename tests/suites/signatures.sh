@@ -1,7 +1,6 @@
 #!/bin/sh
 # Verifies thousands of random valid and corrupted signatures, and compares each result with OpenSSL's
 # Needs: python3-cryptography
-# For: src/base/crypto
 set -eu
 
 cd "$(dirname "$0")/../.."

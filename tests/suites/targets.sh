@@ -1,6 +1,5 @@
 #!/bin/sh
 # Type-checks the source for Windows, macOS and FreeBSD, and with its tests for the oldest supported Rust
-# For: src tests/it Cargo.toml
 # It uses rustup where that can install the target or toolchain, and otherwise Debian's Rust, which is the oldest
 # supported version and includes the source of std. It fails if neither is available.
 set -eu

@@ -1,7 +1,6 @@
 #!/bin/sh
 # Compares the conversions of every time zone from 2020 to 2030 with zdump's
 # Needs: zdump tzdata
-# For: src/base/time_zone src/sys/files/zoneinfo
 set -eu
 
 cd "$(dirname "$0")/../.."
@@ -13,5 +12,5 @@ awk '$1 == "Z" { print $2 } $1 == "L" { print $3 }' /usr/share/zoneinfo/tzdata.z
     [ ! -f "/usr/share/zoneinfo/$zone" ] || zdump -i -c 2020,2031 "$zone"
 done >"$listing"
 zones=$(grep -c '^TZ=' "$listing")
-TCPMON_ZDUMP=$listing sh tests/filters.sh run cargo test --quiet --lib -- conversions_agree_with_zdump
+TCPMON_ZDUMP=$listing sh tests/filters.sh run cargo test --profile unit --quiet --lib -- conversions_agree_with_zdump
 echo "zones: $zones agree with zdump"
