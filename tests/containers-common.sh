@@ -7,7 +7,9 @@
 #
 # The home's router forwards port 65434, and is called home.example.org. This namespace has the name server, Debian's
 # mirror, and a server for HTTPS that the images trust. That one stands in for ntfy.sh and the other names below
-# example.org, and appends what is posted to $dir/posted.
+# example.org, and appends what is posted to $dir/posted.jsonl.
+#
+# Podman needs a mount namespace that outlasts each command, so `on` and `connect` replace those of tests/rig.sh.
 internet=198.51.100.1
 
 # stand_ins DIR: creates the file systems of the base images in DIR, unless they exist. This needs Debian's mirror.
@@ -110,26 +112,7 @@ start_web_server() {
         openssl req "$@" -subj /CN=ntfy.sh -CA "$ca" -CAkey "$dir/ca.key" -keyout "$dir/web.key" -out "$dir/web.crt" \
             -addext basicConstraints=CA:FALSE -addext 'subjectAltName=DNS:ntfy.sh,DNS:*.example.org'
     fi 2>/dev/null
-    python3 - "$dir" "$internet" <<'END' 2>/dev/null &
-import http.server, ssl, sys
-
-class Handler(http.server.BaseHTTPRequestHandler):
-    def do_GET(self):
-        self.send_response(200)
-        self.end_headers()
-
-    def do_POST(self):
-        body = self.rfile.read(int(self.headers["Content-Length"])).decode()
-        with open(sys.argv[1] + "/posted", "a") as file:
-            print(self.path, self.headers["Title"], self.headers["Click"], body, file=file)
-        self.do_GET()
-
-server = http.server.ThreadingHTTPServer((sys.argv[2], 443), Handler)
-tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-tls.load_cert_chain(sys.argv[1] + "/web.crt", sys.argv[1] + "/web.key")
-server.socket = tls.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
-server.serve_forever()
-END
+    start_webhook posted "$internet:443" "$dir/web.crt" "$dir/web.key"
 }
 
 build_network() {

@@ -1,92 +1,70 @@
 #!/bin/sh
 # Runs the archives for ARM in Debian 12 and 13, programs for ARMv6 and MIPS, and on 32-bit ARM the tests and the year 2038
-# Needs: root namespaces mounts debootstrap dnsmasq-base avahi-daemon iproute2 openssl qemu-user-static qemu-user gcc-arm-linux-gnueabihf libc6-dev-armhf-cross libfaketime
-# For: src/sys/clock src/sys/files src/base/crypto src/sys/journal src/net/resolve docs/packaging/static.sh
+# Needs: root namespaces mounts debootstrap dnsmasq-base avahi-daemon iproute2 openssl qemu-user-static qemu-user gcc-arm-linux-gnueabihf libc6-dev-armhf-cross libfaketime jq
 # ARGS selects some of the parts armv7, arm64, armv6, mips, 2038 and library. DEBIAN=DIR keeps the systems for the next time.
 set -eu
 
 cd "$(dirname "$0")/../.."
 end_ms=2147483648000
-dir= pids= systems=$(mktemp -d)
-finish() {
-    status=$?
-    trap - EXIT INT TERM HUP
-    for pid in $pids; do kill "$pid" 2>/dev/null || :; done
-    [ -z "$dir" ] || rm -rf "$dir"
-    rm -rf "$systems"
-    exit "$status"
-}
-trap finish EXIT
-trap 'exit 1' INT TERM HUP
+. tests/rig.sh
+begin arm root jq
+systems=$dir/systems
+mkdir "$systems"
 
-# start NAME COMMAND...: starts a program in the background, waits until it listens, and sets $address.
-start() {
-    name=$1 tries=0
-    shift
-    "$@" >"$dir/$name.out" 2>&1 &
-    pids="$pids $!"
-    until address=$(sed -n 's/^listening on //p' "$dir/$name.out") && [ -n "$address" ]; do
-        tries=$((tries + 1))
-        [ "$tries" -lt 200 ] || { echo "arm: $name does not listen"; cat "$dir/$name.out"; exit 1; }
-        sleep 0.1
-    done
+# listen NAME COMMAND...: starts a program in the background, waits until it listens, and sets $address.
+listen() {
+    start "$@"
+    wait_for 2 "$1 to listen" is_listening "$1"
+    address=$(address_of "$1")
 }
 
-stop_all() {
-    for pid in $pids; do kill "$pid"; done
-    rm -rf "$dir"
-    dir= pids=
+end_part() {
+    stop_all
+    rm -rf "$data" "$dir/agent"
 }
 
-# results CONDITION: counts the stored successful probes of `web` whose time ($1) satisfies the condition.
-results() { cat "$dir/manager/history"/*/*.jsonl 2>/dev/null | sed -n 's/.*"at":\([0-9]*\),"target":"web","ok":true.*/\1/p' | awk "$1 { n++ } END { print n + 0 }"; }
+# results CONDITION: counts the stored successful probes of `web` that meet jq's condition.
+results() { records "map(select(.target == \"web\" and .ok and ($1))) | length"; }
+has_results() { [ "$(results "$1")" -ge "$2" ]; }
+
+# has_fetched DIR EMULATOR: whether the manager has 20 records of the agent, and none is missing.
+has_fetched() {
+    "$2" "$1/tcpmon-manager" audit --json --data "$data" >"$dir/audit.log" &&
+        holds jq 'any(.agents[]; .name == "attic" and .stored >= 20)' "$dir/audit.log"
+}
 
 # joined DIR EMULATOR: an agent joins a manager, which gets the agent's results over an encrypted connection.
 joined() {
-    dir=$(mktemp -d)
-    start server "$2" "$1/tcpmon-server" --quiet --listen 127.0.0.1:0
+    listen server "$2" "$1/tcpmon-server" --quiet --listen 127.0.0.1:0
     echo "{ \"defaults\": { \"interval\": \"500ms\" }, \"targets\": [ { \"name\": \"web\", \"address\": \"$address\" } ] }" >"$dir/fleet.json"
-    start manager "$2" "$1/tcpmon-manager" serve --listen 127.0.0.1:0 --config "$dir/fleet.json" --data "$dir/manager"
-    invitation=$("$2" "$1/tcpmon-manager" invite attic --data "$dir/manager" | cut -d "'" -f 2)
-    "$2" "$1/tcpmon-agent" join "$invitation" --data "$dir/agent" >"$dir/agent.out" 2>&1 &
-    pids="$pids $!" tries=0
-    until "$2" "$1/tcpmon-manager" audit --data "$dir/manager" >"$dir/audit" && awk '$1 == "attic" && $4 >= 20 { n++ } END { exit !n }' "$dir/audit"; do
-        tries=$((tries + 1))
-        [ "$tries" -lt 90 ] || { echo "arm: $2: too few results"; tail "$dir"/*.out "$dir/audit"; exit 1; }
-        sleep 1
-    done
-    echo "arm: $2: $(results 1) results of an agent that has joined and the manager's own, none missing"
-    stop_all
+    listen manager "$2" "$1/tcpmon-manager" serve --listen 127.0.0.1:0 --config "$dir/fleet.json" --data "$data"
+    invitation=$("$2" "$1/tcpmon-manager" invite attic --json --data "$data" | jq -r .invitation)
+    start agent "$2" "$1/tcpmon-agent" join "$invitation" --data "$dir/agent"
+    wait_for 9 "the agent's results with $2" has_fetched "$1" "$2"
+    echo "arm: $2: $(results true) results of an agent that has joined and the manager's own, none missing"
+    end_part
 }
 
 # past_2038 DIR: runs the agent and manager in DIR from half a minute before the end of 32-bit time. libfaketime
 # changes their clock. It works only with a dynamic program, so they run under qemu-arm, not qemu-arm-static.
 past_2038() {
     export QEMU_LD_PREFIX=/usr/arm-linux-gnueabihf
-    dir=$(mktemp -d)
     faketime="env LD_PRELOAD=$(dpkg -L libfaketime | grep 'libfaketimeMT.so.1$') FAKETIME_DONT_FAKE_MONOTONIC=1"
-    start server qemu-arm "$1/tcpmon-server" --quiet --listen 127.0.0.1:0
+    listen server qemu-arm "$1/tcpmon-server" --quiet --listen 127.0.0.1:0
     web=$address
-    start agent $faketime FAKETIME="@2038-01-19 03:13:38" qemu-arm \
+    listen agent $faketime FAKETIME="@2038-01-19 03:13:38" qemu-arm \
         "$1/tcpmon-agent" --listen 127.0.0.1:0 --data "$dir/agent"
     cat >"$dir/fleet.json" <<END
 { "agents": [ { "name": "attic", "address": "$address" } ], "defaults": { "interval": "500ms" },
   "targets": [ { "name": "web", "address": "$web" } ] }
 END
-    $faketime FAKETIME="@2038-01-19 03:13:38" qemu-arm \
-        "$1/tcpmon-manager" serve --config "$dir/fleet.json" --data "$dir/manager" >"$dir/manager.out" 2>&1 &
-    pids="$pids $!"
-    tries=0
-    until [ "$(results "\$1 > $end_ms")" -ge 20 ]; do
-        tries=$((tries + 1))
-        [ "$tries" -lt 90 ] || { echo "arm: too few results after 2038-01-19T03:14:08Z"; tail "$dir"/*.out; exit 1; }
-        sleep 1
-    done
-    before=$(results "\$1 < $end_ms") others=$(results "\$1 < $end_ms - 60000 || \$1 > $end_ms + 120000")
-    [ "$before" -ge 5 ] && [ "$others" = 0 ] || { echo "arm: $before results before 2038-01-19T03:14:08Z, $others at wrong times"; exit 1; }
-    qemu-arm "$1/tcpmon-manager" audit --data "$dir/manager" >"$dir/audit" || { cat "$dir/audit"; exit 1; }
-    echo "arm: armhf: $before results before 2038-01-19T03:14:08Z and $(results "\$1 > $end_ms") after it, none missing"
-    stop_all
+    start manager $faketime FAKETIME="@2038-01-19 03:13:38" qemu-arm \
+        "$1/tcpmon-manager" serve --config "$dir/fleet.json" --data "$data"
+    wait_for 9 "results after 2038-01-19T03:14:08Z" has_results ".at > $end_ms" 20
+    check_at_least "armhf: results before 2038-01-19T03:14:08Z" "$(results ".at < $end_ms")" 5
+    check_equal "armhf: results at wrong times" "$(results ".at < $end_ms - 60000 or .at > $end_ms + 120000")" 0
+    check "armhf: none is missing" qemu-arm "$1/tcpmon-manager" audit --data "$data"
+    end_part
 }
 
 # unpack_debian RELEASE ARCH DIR: creates a system with libnss-mdns. The packages are only unpacked, because their
@@ -110,8 +88,7 @@ archive_in_debian() {
     for release in bookworm trixie; do
         root=${DEBIAN:-$systems}/$release-$2
         [ -d "$root" ] || unpack_debian "$release" "$2" "$root"
-        unshare --mount --net --pid --fork --kill-child --mount-proc \
-            sh tests/suites/arm/by-name.sh "$root" target/dist/tcpmon-*-"$1".tar.gz "$3"
+        sh tests/isolate.sh sh tests/suites/arm/by-name.sh "$root" target/dist/tcpmon-*-"$1".tar.gz "$3"
         echo "arm: $1 in $release: joined by name, and probed names over TCP and HTTPS"
     done
 }
@@ -146,3 +123,4 @@ for part in ${*:-armv7 arm64 armv6 mips 2038 library}; do
     *) echo "arm: unknown part $part" >&2; exit 2 ;;
     esac
 done
+summary

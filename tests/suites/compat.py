@@ -9,15 +9,14 @@ import re
 import socket
 import subprocess
 import sys
-import tempfile
-import threading
 import time
 import urllib.request
 from collections.abc import Callable
 from datetime import datetime, timezone
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
+
+import rig
 
 PREVIOUS, CURRENT = (Path(argument).resolve() for argument in sys.argv[1:])
 # The versions of the manager and of the agents: an upgrade, a rollback, and an upgrade in the other order.
@@ -31,11 +30,7 @@ PATIENCE_S = 120
 
 
 def wait_for(what: str, found: Callable[[], Any]) -> Any:
-    deadline = time.monotonic() + PATIENCE_S
-    while not (value := found()):
-        assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(0.1)
-    return value
+    return rig.wait_for(PATIENCE_S, what, found, pause=0.1)
 
 
 def expect(what: str, found: Any, expected: Any) -> None:
@@ -43,9 +38,7 @@ def expect(what: str, found: Any, expected: Any) -> None:
 
 
 def run(*command: str | Path) -> str:
-    done = subprocess.run(command, capture_output=True, text=True, stdin=subprocess.DEVNULL, timeout=PATIENCE_S)
-    assert done.returncode == 0, f"{command} exited with {done.returncode}: {done.stdout}{done.stderr}"
-    return done.stdout
+    return rig.run(*command, timeout=PATIENCE_S)
 
 
 def key_paths(value: Any, path: str = "") -> set[str]:
@@ -61,23 +54,9 @@ def free_address() -> str:
         return f"127.0.0.2:{listener.getsockname()[1]}"
 
 
-class Receiver(BaseHTTPRequestHandler):
-    """Accepts webhooks, and keeps the events of each message by its ID, which a retry repeats."""
-
-    messages: dict[str, list[dict[str, Any]]] = {}
-
-    def do_POST(self) -> None:
-        message = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        self.messages[message["id"]] = message["events"]
-        self.send_response(204)
-        self.end_headers()
-
-    def log_message(self, *_: Any) -> None:
-        pass
-
-    @classmethod
-    def states(cls, target: str) -> list[str]:
-        return [event["state"] for events in list(cls.messages.values()) for event in events if event.get("target") == target]
+def announced(webhook: rig.Webhook, target: str) -> list[str]:
+    """Returns the states of a target that the webhook has been told."""
+    return [event["state"] for event in webhook.events() if event.get("target") == target]
 
 
 class Fleet:
@@ -91,13 +70,10 @@ class Fleet:
 
     def start(self, name: str, *command: str | Path) -> None:
         self.stop(name)
-        with open(self.directory / f"{name}.log", "a") as log:
-            self.processes[name] = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        self.processes[name] = rig.start(name, *command)
 
     def stop(self, *names: str) -> None:
-        for process in [self.processes.pop(name) for name in names if name in self.processes]:
-            process.kill()
-            process.wait()
+        rig.stop(*[self.processes.pop(name) for name in names if name in self.processes])
 
     def start_service(self, name: str) -> None:
         self.start(name, PREVIOUS / "tcpmon-server", "--quiet", "--listen", self.addresses[name])
@@ -187,7 +163,7 @@ def now() -> str:
     return datetime.fromtimestamp(second, timezone.utc).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
-def set_up(fleet: Fleet, webhook: str) -> None:
+def set_up(fleet: Fleet, webhook: rig.Webhook) -> None:
     web = fleet.addresses["web"]
     (fleet.directory / "fleet.json").write_text(json.dumps({
         "local": True,
@@ -201,7 +177,7 @@ def set_up(fleet: Fleet, webhook: str) -> None:
             {"name": "echo", "address": web, "script": [{"send": "hello"}, {"expect": "hello"}]},
             {"name": "backup", "cron": "30 2 * * *"},
         ],
-        "alerts": [{"name": "ops", "webhook": webhook, "body": "json", "on": ["down", "up"], "group_wait": "0s"}],
+        "alerts": [{"name": "ops", "webhook": f"http://{webhook.address}/", "body": "json", "on": ["down", "up"], "group_wait": "0s"}],
     }))
     fleet.start_service("web")
     fleet.start_service("db")
@@ -212,13 +188,13 @@ def set_up(fleet: Fleet, webhook: str) -> None:
     fleet.wait_for_state("database", "up")
 
 
-def record_history(fleet: Fleet) -> list[str]:
+def record_history(fleet: Fleet, webhook: rig.Webhook) -> list[str]:
     """Records an outage, a rename and a pause. Returns the options that select their period."""
     since = now()
     fleet.stop("web")
-    wait_for("the alert", lambda: Receiver.states("web") == ["down"])
+    wait_for("the alert", lambda: announced(webhook, "web") == ["down"])
     fleet.start_service("web")
-    wait_for("the recovery", lambda: Receiver.states("web") == ["down", "up"])
+    wait_for("the recovery", lambda: announced(webhook, "web") == ["down", "up"])
     fleet.wait_for_state("echo", "up")
     fleet.ask("set", "database", "name=db")
     fleet.ask("pause", "echo")
@@ -232,21 +208,21 @@ def record_history(fleet: Fleet) -> list[str]:
     return ["--since", since, "--until", until]
 
 
-def check(fleet: Fleet, webhook: str) -> None:
+def check(fleet: Fleet, webhook: rig.Webhook) -> None:
     expect("commands and options that are gone", options(PREVIOUS) - options(CURRENT), set())
     print("ok: every command and option is still there")
 
     set_up(fleet, webhook)
     check_in = re.findall(r"/beat/\w+", fleet.ask("status", "backup"))[0]
     fleet.get(check_in)
-    period = record_history(fleet)
+    period = record_history(fleet, webhook)
     past = fleet.past(period, PREVIOUS)
     assert all(past.values()), f"the history is incomplete: {past}"
     expect("the history", fleet.past(period, CURRENT), past)
     print("ok: both versions read the same history")
 
     fleet.stop("db")
-    wait_for("the alert", lambda: Receiver.states("db") == ["down"])
+    wait_for("the alert", lambda: announced(webhook, "db") == ["down"])
     fleet.wait_for_state("db", "down")
     interfaces = fleet.interfaces()
     agents_version = PREVIOUS
@@ -264,17 +240,17 @@ def check(fleet: Fleet, webhook: str) -> None:
         assert "kept by every version" in fleet.ask("silence"), "the silence is gone"
         fleet.check_records()
         expect("the history", fleet.past(period, manager), past)
-        expect("the alerts", Receiver.states("db"), ["down"])
+        expect("the alerts", announced(webhook, "db"), ["down"])
         names = ["current" if version == CURRENT else "previous" for version in (manager, agents)]
         print("ok: the {} manager with the {} agents".format(*names))
     expect("keys, metrics and columns that are gone", interfaces - fleet.interfaces(), set())
     print("ok: every JSON key, metric and CSV column is still there")
 
     fleet.start_service("db")
-    wait_for("the recovery", lambda: Receiver.states("db")[1:])
+    wait_for("the recovery", lambda: announced(webhook, "db")[1:])
     fleet.wait_for_state("db", "up")
     fleet.check_records()
-    expect("the alerts", [Receiver.states(name) for name in ["web", "db", "backup"]], [["down", "up"], ["down", "up"], []])
+    expect("the alerts", [announced(webhook, name) for name in ["web", "db", "backup"]], [["down", "up"], ["down", "up"], []])
     report = json.loads(fleet.ask("report", "--json"))
     expect("the outages of db", [outage["until"] is None for outage in report["outages"] if outage["target"] == "db"], [False])
     added = [target["name"] for target in report["targets"] if target["name"].startswith("new") and target["ok"]]
@@ -282,20 +258,6 @@ def check(fleet: Fleet, webhook: str) -> None:
     print("ok: the outage is announced once and reported once")
 
 
-def main() -> None:
-    receiver = ThreadingHTTPServer(("127.0.0.1", 0), Receiver)
-    threading.Thread(target=receiver.serve_forever, daemon=True).start()
-    with tempfile.TemporaryDirectory() as directory:
-        fleet = Fleet(Path(directory))
-        try:
-            check(fleet, f"http://127.0.0.1:{receiver.server_port}/")
-        except BaseException:
-            for log in sorted(fleet.directory.glob("*.log")):
-                print(f"--- {log.name}\n{log.read_text()}", file=sys.stderr)
-            raise
-        finally:
-            fleet.stop(*fleet.processes)
-
-
 if __name__ == "__main__":
-    main()
+    check(Fleet(rig.begin("compat")), rig.Webhook().start())
+    rig.finish()

@@ -1,7 +1,6 @@
 #!/bin/sh
 # Builds the previous release from git, and tests its inputs, its data, mixed versions, an upgrade and a rollback
-# Needs: root namespaces iproute2 git python3
-# For: src tests/data/compat
+# Needs: root namespaces mounts iproute2 git python3
 # ARGS=VERSION tests only the inputs, with that release.
 set -eu
 
@@ -18,7 +17,7 @@ if [ ! -x "$source/target/debug/tcpmon-manager" ]; then
 fi
 
 compare() {
-    unshare --net sh -ec 'ip link set lo up && exec python3 -B "$@"' compat "tests/suites/$1" "$source/target/debug" "$current"
+    sh tests/isolate.sh python3 -B "tests/suites/$1" "$source/target/debug" "$current"
 }
 compare compat_inputs.py
 [ $# -gt 0 ] || compare compat.py

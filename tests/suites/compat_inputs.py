@@ -8,16 +8,16 @@ import shlex
 import subprocess
 import sys
 import tempfile
-import threading
 import time
 import urllib.error
 from concurrent.futures import ThreadPoolExecutor
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
+import rig
 from compat import CURRENT, PATIENCE_S, PREVIOUS, Fleet, free_address, run, wait_for
 
+DIR = rig.begin("compat-inputs")
 DATA = Path(__file__).resolve().parent.parent / "data" / "compat"
 # Each way of escaping gives this title another form.
 TITLE = 'BEGIN "a" <b> & c+d \\ é END'
@@ -84,29 +84,15 @@ def entries(fleet: str) -> list[Any]:
     return [{key: item} for key, value in parts for item in (value if isinstance(value, list) else [value])]
 
 
-class Receiver(BaseHTTPRequestHandler):
-    """Accepts webhooks, and keeps the effect of the first message to each path."""
-
-    effects: dict[str, Effect] = {}
-
-    def do_POST(self) -> None:
-        body = self.rfile.read(int(self.headers["Content-Length"])).decode()
-        titles = sorted(set(re.findall("BEGIN.*?END", body)))
-        assert titles, f"the template has no placeholder that contains the title: {body}"
-        self.effects.setdefault(self.path, {"type": self.headers["Content-Type"], "titles": titles, "is JSON": is_json(body)})
-        self.send_response(204)
-        self.end_headers()
-
-    def log_message(self, *_: Any) -> None:
-        pass
+def first_posts(webhook: rig.Webhook) -> dict[str, rig.Request]:
+    """Returns the first request to each path."""
+    return {request.path: request for request in reversed(list(webhook.requests))}
 
 
-def is_json(text: str) -> bool:
-    try:
-        json.loads(text)
-    except ValueError:
-        return False
-    return True
+def effect_of(request: rig.Request) -> Effect:
+    titles = sorted(set(re.findall("BEGIN.*?END", request.body)))
+    assert titles, f"the template has no placeholder that contains the title: {request.body}"
+    return {"type": request.headers["Content-Type"], "titles": titles, "is JSON": request.message() is not None}
 
 
 def receiver(name: str, webhook: str, line: str) -> dict[str, Any]:
@@ -126,16 +112,16 @@ def check_in(fleet: Fleet, job: str, line: str) -> bool:
     return True
 
 
-def serve(fleet: Fleet, version: Path, webhook: str, lines: list[str]) -> dict[str, Effect]:
+def serve(fleet: Fleet, version: Path, lines: list[str]) -> dict[str, Effect]:
     """Runs a manager with a job for each check-in, and a receiver for each template."""
+    webhook = rig.Webhook().start()
     jobs = {f"job{index}": line for index, line in enumerate(lines) if line.startswith("check-in ")}
     templates = {f"hook{index}": line for index, line in enumerate(lines) if line.startswith("template ")}
     shop = {"name": "shop", "title": TITLE, "address": free_address(), "interval": "1s", "timeout": "900ms", "down_after": 1}
     (fleet.directory / "fleet.json").write_text(json.dumps({
         "targets": [shop, *({"name": job, "heartbeat": "1d"} for job in jobs)],
-        "alerts": [{**receiver(name, webhook, line), "on": ["down"]} for name, line in templates.items()],
+        "alerts": [{**receiver(name, f"http://{webhook.address}", line), "on": ["down"]} for name, line in templates.items()],
     }))
-    Receiver.effects.clear()
     fleet.start_manager(version)
 
     def states(since_ms: float) -> dict[str, str]:
@@ -148,21 +134,15 @@ def serve(fleet: Fleet, version: Path, webhook: str, lines: list[str]) -> dict[s
     accepted = [job for job, line in jobs.items() if check_in(fleet, job, line)]
     checked_in_ms = time.time() * 1000
     found = wait_for("the states of the jobs", lambda: states(checked_in_ms))
-    wait_for("the alerts", lambda: len(Receiver.effects) == len(templates))
-    effects = {line: Receiver.effects[f"/{name}"] for name, line in templates.items()}
+    wait_for("the alerts", lambda: len(first_posts(webhook)) == len(templates))
+    effects = {line: effect_of(first_posts(webhook)[f"/{name}"]) for name, line in templates.items()}
     return effects | {line: {"state": found[job]} if job in accepted else None for job, line in jobs.items()}
 
 
-def effects_in(version: Path, webhook: str, lines: list[str]) -> dict[str, Effect]:
-    with tempfile.TemporaryDirectory() as directory:
-        fleet = Fleet(Path(directory))
-        try:
-            effects = serve(fleet, version, webhook, lines)
-        except BaseException:
-            print((fleet.directory / "manager.log").read_text(), file=sys.stderr)
-            raise
-        finally:
-            fleet.stop("manager")
+def effects_in(version: Path, lines: list[str]) -> dict[str, Effect]:
+    fleet = Fleet(Path(tempfile.mkdtemp(dir=DIR)))
+    effects = serve(fleet, version, lines)
+    fleet.stop("manager")
     edits = [line for line in lines if line not in effects]
     with ThreadPoolExecutor(PARALLEL_EDITS) as pool:
         return effects | dict(zip(edits, pool.map(lambda line: edit(version, line), edits)))
@@ -173,9 +153,7 @@ def main() -> None:
     corrections = read_corrections()
     lines = [*read_lines("inputs.txt"), *corrections]
     assert len(set(lines)) == len(lines), f"listed twice: {[line for line in set(lines) if lines.count(line) > 1]}"
-    server = ThreadingHTTPServer(("127.0.0.1", 0), Receiver)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    previous, current = (effects_in(version, f"http://127.0.0.1:{server.server_port}", lines) for version in (PREVIOUS, CURRENT))
+    previous, current = (effects_in(version, lines) for version in (PREVIOUS, CURRENT))
 
     accepted = [line for line in lines if previous[line]]
     # Otherwise, a mistake in this script or its fleet file would leave nothing to compare.
@@ -190,3 +168,4 @@ def main() -> None:
 
 
 main()
+rig.finish()

@@ -1,13 +1,13 @@
 #!/bin/sh
 # Runs the README's compose commands with Podman on two emulated hosts, then a rebuild and the recipe for archives
 # Needs: root namespaces mounts podman podman-compose runc netavark aardvark-dns debootstrap dpkg-dev dnsmasq-base iproute2 iptables openssl curl git python3
-# For: .dockerignore docs/packaging/Containerfile docs/packaging/compose.yaml src/sys/container.rs src/manager/command/up
 # The base images are stand-ins, made with debootstrap and this machine's Rust. IMAGES=DIR keeps them for the next time.
 # PREVIOUS=DIR names the programs of the previous release, which are otherwise built from git. STORAGE=overlay is much
 # faster than the default, vfs, where it works.
 set -eu
 
 cd "$(dirname "$0")/../.."
+. tests/rig.sh
 . tests/containers-common.sh
 
 if [ "${1:-}" != inside ]; then
@@ -20,7 +20,7 @@ if [ "${1:-}" != inside ]; then
     wait $! || { tail "$dir/log"; exit 1; }
     if [ -z "${PREVIOUS:-}" ]; then
         mkdir "$dir/previous"
-        git archive "$(sed -n 's/^| [0-9.]* | `\([0-9a-f]*\)` |$/\1/p' docs/CONTRIBUTING.md | head -n 1)" | tar -x -C "$dir/previous"
+        git archive "$(sh tests/release.sh)" | tar -x -C "$dir/previous"
         (cd "$dir/previous" && CARGO_PROFILE_DEV_DEBUG=0 cargo build --quiet --bins --target-dir target)
     fi
     unshare --mount --net --pid --fork --kill-child --mount-proc sh tests/suites/containers.sh inside "$dir" "$images" \
@@ -44,15 +44,7 @@ expect() {
     "$@" >>"$log" 2>&1 || die "$what"
     echo "ok: $what"
 }
-# eventually COMMAND...: waits for up to two minutes until the command succeeds.
-eventually() {
-    give_up=$(($(date +%s) + 120))
-    until "$@"; do
-        [ "$(date +%s)" -lt "$give_up" ] || return 1
-        sleep 1
-    done
-}
-fails() { ! "$@"; }
+soon() { eventually 120 "$@"; }
 prints() {
     pattern=$1
     shift
@@ -87,9 +79,9 @@ import_images home >>"$log"
 
 # Versions of podman-compose before 1.1 start the agent too, which then waits for an invitation.
 expect "one command builds and starts a manager" run_documented home README.md 'compose.yaml up -d$'
-expect "the page opens on the host" eventually on home curl -fsS http://127.0.0.1:65430/
+expect "the page opens on the host" soon on home curl -fsS http://127.0.0.1:65430/
 for port in 65430 65431; do
-    expect "port $port is closed to the LAN" fails on phone curl -sS --max-time 5 "http://192.168.1.5:$port/"
+    expect "port $port is closed to the LAN" not on phone curl -sS --max-time 5 "http://192.168.1.5:$port/"
 done
 expect "it runs without root" prints '^65532$' on home podman exec tcpmon id -u
 expect "invite warns without the host's address" prints TCPMON_HOST manager invite early
@@ -98,19 +90,19 @@ manager revoke early >>"$log"
 
 expect "up prints the page's address in the LAN" prints http://192.168.1.5:65431/ run_documented home README.md 'manager up '
 token=$(on home podman exec tcpmon cat manager/page.token)
-expect "the test message arrives over HTTPS" grep my-topic "$dir/posted"
+expect "the test message arrives over HTTPS" grep my-topic "$dir/posted.jsonl"
 expect "the page needs a login" prints '^401$' on phone curl -s -o /dev/null -w '%{http_code}' http://192.168.1.5:65431/
 expect "the phone logs in" prints 192.168.1.7 page phone http://192.168.1.5:65431/target/nas
-expect "the manager pings" eventually has_state router up
+expect "the manager pings" soon has_state router up
 expect "up can be repeated" prints "$token" run_documented home README.md 'manager up '
 
 expect "a check-in URL has the host's address" prints http://192.168.1.5:65431/beat/ manager add backup=heartbeat:1d
 check_in=$(grep -o 'curl -fsS .*' "$dir/output")
 expect "a job checks in from outside" on phone sh -c "$check_in"
-expect "the heartbeat is up" eventually has_state backup up
+expect "the heartbeat is up" soon has_state backup up
 
 on phone iptables -A INPUT -p tcp --dport 445 -j REJECT
-expect "an alert arrives, with a link to the page" eventually grep 'http://192.168.1.5:65431/target/nas' "$dir/posted"
+expect "an alert arrives, with a link to the page" soon grep 'http://192.168.1.5:65431/target/nas' "$dir/posted.jsonl"
 on phone iptables -F INPUT
 
 expect "invite prints the command for a container" prints 'TCPMON_INVITATION=' run_documented home README.md 'manager invite '
@@ -118,26 +110,26 @@ invitation=$(grep -o "tcpmon:[^']*" "$dir/output" | head -n 1)
 # The other host gets the build cache, instead of compiling the same source again.
 printf '[storage.options]\nadditionalimagestores = ["%s"]\n' "$dir/home/storage/storage" >>"$dir/mum/etc/storage.conf"
 expect "one command starts an agent" run_documented mum README.md 'up -d agent'
-expect "it starts no manager" fails on mum podman container exists tcpmon
-expect "the agent connects" eventually is_connected
+expect "it starts no manager" not on mum podman container exists tcpmon
+expect "the agent connects" soon is_connected
 manager add mum-router=192.168.2.1 shop=https://shop.example.org --group mum >>"$log"
 manager set shop cert=trusted >>"$log"
-expect "the agent pings" eventually has_state mum-router up
-expect "the agent verifies a certificate" eventually has_state shop up
+expect "the agent pings" soon has_state mum-router up
+expect "the agent verifies a certificate" soon has_state shop up
 expect "the agent is on its image's PATH" on mum podman exec tcpmon-agent tcpmon-agent --status
 
 on home podman stop tcpmon >>"$log"
 on mum podman restart tcpmon-agent >>"$log" 2>&1
-expect "the agent restarts with a spent invitation and no manager" eventually on mum podman exec tcpmon-agent tcpmon-agent --status
+expect "the agent restarts with a spent invitation and no manager" soon on mum podman exec tcpmon-agent tcpmon-agent --status
 
 old_image=$(on home podman inspect --format '{{.Image}}' tcpmon)
 echo 'LABEL rebuilt=yes' >>docs/packaging/Containerfile
 expect "the manager is rebuilt" run_documented home $packaging force-recreate
 expect "it has a new image" [ "$(on home podman inspect --format '{{.Image}}' tcpmon)" != "$old_image" ]
-expect "it keeps its login" eventually prints 192.168.1.7 page phone http://192.168.1.5:65431/target/nas
+expect "it keeps its login" soon prints 192.168.1.7 page phone http://192.168.1.5:65431/target/nas
 expect "it keeps the host's address" prints "${check_in%/*}" manager status backup
 expect "it keeps its history" prints '"outages":1' manager report nas --json
-expect "it keeps its agent" eventually is_connected
+expect "it keeps its agent" soon is_connected
 expect "no record is missing" manager audit
 for host in home mum; do
     expect "the container on $host restarts at boot" prints tcpmon on $host podman ps --filter restart-policy=always
@@ -154,10 +146,10 @@ cd "$dir/archive"
 expect "an archive of the previous release builds" run_documented home "$dir/clone/$packaging" 'build .*manager'
 expect "its manager starts" run_documented home "$dir/clone/$packaging" 'run .*tcpmon-manager'
 expect "it has curl" on home podman exec tcpmon curl --version
-eventually manager add old=192.168.1.1 >>"$log" 2>&1
-expect "it pings" eventually has_state old up
+soon manager add old=192.168.1.1 >>"$log" 2>&1
+expect "it pings" soon has_state old up
 on home podman rm --force tcpmon >>"$log" 2>&1
 cd "$dir/clone"
 expect "compose takes over its volume" run_documented home README.md 'compose.yaml up -d$'
-expect "its target is still monitored" eventually has_state old up
+expect "its target is still monitored" soon has_state old up
 expect "its history is complete" manager audit

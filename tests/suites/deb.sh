@@ -1,38 +1,18 @@
 #!/bin/sh
 # Installs, uses, upgrades and removes the Debian package on this machine
-# Needs: root lintian man-db systemd
-# For: Makefile docs/packaging
+# Needs: root lintian man-db systemd jq
 # Stops if tcpmon is already installed.
 set -eu
 
 cd "$(dirname "$0")/../.."
-package=$(make -s deb) failed=0 pids=
+package=$(make -s deb)
 if dpkg-query -W -f '${Status}' tcpmon 2>/dev/null | grep -q installed; then
     echo "deb: tcpmon is already installed"
     exit 1
 fi
-dir=$(mktemp -d)
-
-finish() {
-    status=$?
-    trap - EXIT INT TERM HUP
-    for pid in $pids; do kill "$pid" 2>/dev/null || :; done
-    dpkg --purge tcpmon >/dev/null 2>&1 || :
-    rm -rf "$dir"
-    exit "$status"
-}
-trap finish EXIT
-trap 'exit 1' INT TERM HUP
-
-check() {
-    what=$1
-    shift
-    if "$@" >"$dir/said" 2>&1; then echo "ok: $what"; else
-        echo "FAILED: $what"
-        sed 's/^/    /' "$dir/said" | tail -n 20
-        failed=1
-    fi
-}
+. tests/rig.sh
+begin deb root jq
+clean_up() { dpkg --purge tcpmon >/dev/null 2>&1; }
 
 check "lintian finds no error" lintian --fail-on error "$package"
 check "the package installs" dpkg -i "$package"
@@ -49,35 +29,23 @@ for unit in tcpmon-agent tcpmon-manager; do
 done
 
 # Start the programs as the units do, but without systemd. They keep their data in STATE_DIRECTORY.
-STATE_DIRECTORY=$dir/agent tcpmon-agent --listen 127.0.0.1:0 >"$dir/agent.out" 2>&1 &
-pids="$pids $!"
-tries=0
-until address=$(sed -n 's/^listening on //p' "$dir/agent.out") && [ -n "$address" ]; do
-    tries=$((tries + 1))
-    [ "$tries" -lt 100 ] || { echo "FAILED: the agent does not listen"; exit 1; }
-    sleep 0.1
-done
-sed "s/127.0.0.1:65432/$address/" /etc/tcpmon/fleet.json >"$dir/fleet.json"
+start agent env STATE_DIRECTORY="$dir/agent" tcpmon-agent --listen 127.0.0.1:0
+require "the agent listens" eventually 10 is_listening agent
+sed "s/127.0.0.1:65432/$(address_of agent)/" /etc/tcpmon/fleet.json >"$dir/fleet.json"
 cp "$dir/fleet.json" /etc/tcpmon/fleet.json
-STATE_DIRECTORY=$dir/manager tcpmon-manager serve --config /etc/tcpmon/fleet.json >"$dir/manager.out" 2>&1 &
-manager=$!
-pids="$pids $manager"
-stored() { STATE_DIRECTORY=$dir/manager tcpmon-manager export | grep -c '"target":"ssh"'; }
-tries=0
-until [ "$(stored)" -ge 2 ]; do
-    tries=$((tries + 1))
-    [ "$tries" -lt 300 ] || { echo "FAILED: no results are stored"; exit 1; }
-    sleep 0.1
-done
-echo "ok: results are stored"
+start manager env STATE_DIRECTORY="$dir/manager" tcpmon-manager serve --config /etc/tcpmon/fleet.json
+manager=$pid
+stored() { STATE_DIRECTORY=$dir/manager tcpmon-manager export | jq -n '[inputs | select(.target == "ssh")] | length'; }
+has_stored() { [ "$(stored)" -ge 2 ]; }
+require "results are stored" eventually 30 has_stored
 before=$(stored)
 check "the package is upgraded" dpkg --force-confdef --force-confold -i "$package"
 check "the upgrade keeps the configuration" cmp "$dir/fleet.json" /etc/tcpmon/fleet.json
 check "the upgrade keeps the results" [ "$(stored)" -ge "$before" ]
-kill "$manager"
+stop "$manager"
 check "the package is removed" dpkg -r tcpmon
 check "its programs are deleted" sh -c '! command -v tcpmon-agent'
 check "the configuration is kept" test -f /etc/tcpmon/fleet.json
 check "the package is purged" dpkg --purge tcpmon
 check "nothing is left in /etc" test ! -e /etc/tcpmon
-exit "$failed"
+summary

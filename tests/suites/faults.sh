@@ -1,49 +1,20 @@
 #!/bin/sh
 # Runs the programs with full and read-only disks, few file descriptors and few threads
-# Needs: root mounts util-linux mount
-# For: src/agent src/sys/files src/sys/journal src/sys/threads.rs
+# Needs: root mounts util-linux mount jq
 set -eu
 
 cd "$(dirname "$0")/../.."
 release=$(make -s programs)
-scenario=faults
-tools="mount setpriv prlimit"
-. tests/netns-common.sh
+. tests/rig.sh
+begin faults root mount setpriv prlimit jq
 mounted=
 
-# Like `finish`, but also unmounts the disk.
-unmount() {
-    status=$?
-    for pid in $pids; do kill -9 "$pid" 2>/dev/null || :; done
-    for pid in $pids; do wait "$pid" 2>/dev/null || :; done
-    pids=
-    [ -z "$mounted" ] || umount "$mounted" || :
-    trap - EXIT INT TERM HUP
-    [ -z "$dir" ] || rm -rf "$dir"
-    exit "$status"
-}
+clean_up() { [ -z "$mounted" ] || umount "$mounted"; }
 
-trap unmount EXIT
-
-# run NAME PROGRAM ARG...: starts a program in the background. $last is its process.
-run() {
-    name=$1
-    shift
-    : >"$dir/$name.out"
-    "$@" >"$dir/$name.out" 2>"$dir/$name.log" &
-    last=$!
-    pids="$pids $last"
-}
-
-listening() { sed -n 's/^listening on //p' "$dir/$1.out"; }
-is_listening() { [ -n "$(listening "$1")" ]; }
 logged() { grep -q "$2" "$dir/$1.log"; }
-probes() { "$release/tcpmon-agent" --status --json --data "$1" | sed 's/.*"probes":\([0-9]*\).*/\1/'; }
-probes_above() { [ "$(probes "$1")" -gt "$2" ]; }
-all_fetched() {
-    "$release/tcpmon-manager" audit --json --data "$dir/manager" >"$dir/audit" || return 1
-    grep -q '"ok":true' "$dir/audit" && ! grep -q '"to_fetch":[1-9]' "$dir/audit" && grep -q '"stored":[1-9]' "$dir/audit"
-}
+probes() { agent_status "$1" .probes; }
+probes_above() { holds agent_status "$1" ".probes > $2"; }
+all_fetched() { holds audit '.ok and all(.agents[]; .to_fetch == 0) and any(.agents[]; .stored > 0)'; }
 
 # fleet AGENT SERVER COUNT [KEYS]: KEYS are added to each target, and start with a comma.
 fleet() {
@@ -54,21 +25,21 @@ fleet() {
     }' >"$dir/fleet.json"
 }
 
-run server "$release/tcpmon-server" --listen 127.0.0.1:0 --quiet
+start server "$release/tcpmon-server" --listen 127.0.0.1:0 --quiet
 wait_for 10 "the server" is_listening server
 
 say "a full disk, and then free space again"
 mkdir "$dir/data"
 mount -t tmpfs -o size=512k tcpmon-faults "$dir/data"
 mounted=$dir/data
-run agent "$release/tcpmon-agent" --listen 127.0.0.1:0 --name a --data "$dir/data"
-agent=$last
+start agent "$release/tcpmon-agent" --listen 127.0.0.1:0 --name a --data "$dir/data"
+agent=$pid
 wait_for 10 "the agent" is_listening agent
-fleet "$(listening agent)" "$(listening server)" 100
-run manager "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$dir/manager"
-manager=$last
+fleet "$(address_of agent)" "$(address_of server)" 100
+start manager "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$data"
+manager=$pid
 wait_for 20 "probes" probes_above "$dir/data" 100
-kill -9 "$manager"
+stop "$manager"
 # Another process takes all free space, so compaction does not help.
 cat /dev/zero >"$dir/data/filler" 2>/dev/null || :
 wait_for 60 "the agent to report a full disk" logged agent "records are queued in memory"
@@ -77,21 +48,20 @@ wait_for 20 "probes on a full disk" probes_above "$dir/data" $((full_at + 1000))
 mount -o remount,size=64m "$dir/data"
 wait_for 20 "the agent to write again" logged agent "spool: writing again"
 
-run manager "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$dir/manager"
-manager=$last
+start manager "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$data"
+manager=$pid
 wait_for 30 "everything to be fetched" all_fetched
-grep -q '"dropped":0' "$dir/audit" && ! grep -q '"dropped":[1-9]' "$dir/audit" || die "records were dropped"
-kill -9 "$agent" "$manager"
+[ "$(audited dropped)" = 0 ] || die "records were dropped"
+stop "$agent" "$manager"
 
 say "a read-only disk"
-wait "$agent" "$manager" 2>/dev/null || :
 mount -o remount,ro "$dir/data"
-run readonly "$release/tcpmon-agent" --listen 127.0.0.1:0 --name a --data "$dir/data"
+start readonly "$release/tcpmon-agent" --listen 127.0.0.1:0 --name a --data "$dir/data"
 wait_for 20 "the agent to report a read-only disk" \
     logged readonly 'spool: .*: read-only file system; records are queued in memory'
 mount -o remount,rw "$dir/data"
 wait_for 20 "the agent to write again" logged readonly "spool: writing again"
-kill -9 "$last"
+stop "$pid"
 
 say "a restart after a full or read-only disk"
 TCPMON_BINS=$release sh tests/filters.sh run cargo test --profile quick --test it -- --ignored account::disks
@@ -113,20 +83,20 @@ fi
 logged other "[Pp]ermission denied" || die "the agent does not log the reason"
 
 say "few file descriptors"
-run small prlimit --nofile=16 "$release/tcpmon-agent" --listen 127.0.0.1:0 --name a --data "$dir/small"
-small=$last
+start small prlimit --nofile=16 "$release/tcpmon-agent" --listen 127.0.0.1:0 --name a --data "$dir/small"
+small=$pid
 wait_for 10 "the agent" is_listening small
-rm -rf "$dir/manager"
-fleet "$(listening small)" "$(listening server)" 300
-run manager "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$dir/manager"
+rm -rf "$data"
+fleet "$(address_of small)" "$(address_of server)" 300
+start manager "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$data"
 wait_for 20 "probes" probes_above "$dir/small" 3000
 wait_for 20 "the agent to report too many open files" logged small "too many open files: not probed"
 wait_for 30 "everything to be fetched" all_fetched
 # A target that could not be probed is not down. The skipped probe is counted.
-! logged manager " down from" || die "a target is reported as down"
-cat "$dir"/manager/history/*/*.jsonl | grep -q '"event":"skip".*"why":"host"' || die "no skipped probe is recorded"
+holds report '.outages == []' || die "a target is reported as down"
+holds records 'any(.event == "skip" and .why == "host")' || die "no skipped probe is recorded"
 
-kill -9 "$last" "$small"
+stop "$pid" "$small"
 
 say "few threads, then more"
 # The limit applies to all threads of a user, so the agent gets its own user, and three other processes of that user
@@ -134,25 +104,23 @@ say "few threads, then more"
 user="setpriv --reuid 65533 --regid 65533 --clear-groups"
 others=
 for n in 1 2 3; do
-    $user sleep 120 &
-    pids="$pids $!" others="$others $!"
+    start "other-$n" $user sleep 120
+    others="$others $pid"
 done
 mkdir "$dir/crowded"
 chown 65533:65533 "$dir/crowded"
-run crowded $user prlimit --nproc=13 "$dir/tcpmon-agent" --listen 127.0.0.1:0 --name a --data "$dir/crowded/a"
+start crowded $user prlimit --nproc=13 "$dir/tcpmon-agent" --listen 127.0.0.1:0 --name a --data "$dir/crowded/a"
 wait_for 10 "the agent" is_listening crowded
-rm -rf "$dir/manager"
+rm -rf "$data"
 # Slow responses keep several threads busy. A single thread could keep up with a fast server, and the pool wouldn't grow.
-run slow "$release/tcpmon-server" --listen 127.0.0.1:0 --quiet --mode banner --delay 20ms
+start slow "$release/tcpmon-server" --listen 127.0.0.1:0 --quiet --mode banner --delay 20ms
 wait_for 10 "the slow server" is_listening slow
-fleet "$(listening crowded)" "$(listening slow)" 50 ',"script":[{"expect":"ready"}]'
-run manager "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$dir/manager"
+fleet "$(address_of crowded)" "$(address_of slow)" 50 ',"script":[{"expect":"ready"}]'
+start manager "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$data"
 wait_for 20 "the agent to report that it cannot start a thread" \
     logged crowded 'start the thread probe: resource temporarily unavailable'
 wait_for 20 "probes with few threads" probes_above "$dir/crowded/a" 200
-workers_above() { [ "$("$release/tcpmon-agent" --status --json --data "$1" | sed 's/.*"workers":\([0-9]*\).*/\1/')" -gt "$2" ]; }
-for pid in $others; do kill -9 "$pid"; done
-wait_for 20 "the agent to start more threads" workers_above "$dir/crowded/a" 2
+stop $others
+wait_for 20 "the agent to start more threads" holds agent_status "$dir/crowded/a" '.workers > 2'
 wait_for 30 "everything to be fetched" all_fetched
-
-say "$scenario: ok"
+summary

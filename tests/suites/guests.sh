@@ -1,17 +1,16 @@
 #!/bin/sh
 # Probes real servers and reports the side effects: error counters, bans and log messages
 # Needs: root namespaces mounts openssh-server mariadb-server postgresql postfix dovecot-imapd dovecot-pop3d vsftpd redis-server nginx-light apache2 haproxy memcached mosquitto slapd samba smbclient cups-daemon cups-server-common fail2ban busybox curl openssl iproute2 debootstrap
-# For: src/probe src/model/script src/net/tls
 # By default each target is probed 300 times, which takes 15 minutes; ARGS=PROBES sets a smaller count. The servers use
 # Debian's default settings and log levels, in namespaces with disposable copies of /etc and /var. MySQL 9 and OpenSSH
 # 10 come from Debian unstable and are cached next to the programs.
 set -eu
 
-say() { printf '%s\n' "$*" >&2; }
+cd "$(dirname "$0")/../.."
+. tests/rig.sh
 
 # outside PROBES: prepares what needs the network, and runs this script again in its own namespaces.
 outside() {
-    cd "$(dirname "$0")/../.."
     release=$(make -s programs | tail -n 1)
     sid=${release%/*}/sid
     if [ ! -e "$sid" ]; then
@@ -27,7 +26,7 @@ outside() {
     trap 'kill -9 $room 2>/dev/null || :; wait; rmdir "$dir"' EXIT
     trap 'exit 1' INT TERM HUP
     # All processes inside exit together with `unshare`.
-    unshare --mount --net --pid --fork --kill-child --mount-proc sh "$0" inside "$dir" "$release" "$sid" "$1" &
+    unshare --mount --net --pid --fork --kill-child --mount-proc sh tests/suites/guests.sh inside "$dir" "$release" "$sid" "$1" &
     room=$!
     wait "$room"
 }
@@ -282,16 +281,13 @@ accounts() {
     setpriv --reuid=postgres --regid=postgres --clear-groups psql -qc "create user guest password 'welcome'"
 }
 
-# until_ok SECONDS COMMAND...: repeats a command until it succeeds.
+# until_ok SECONDS COMMAND...: repeats a command until it succeeds, and keeps the output of its last attempt.
 until_ok() {
-    seconds=$1 waited=0
+    seconds=$1
     shift
-    until "$@" >"$dir/last" 2>&1; do
-        [ "$waited" -lt "$seconds" ] || return 1
-        sleep 1
-        waited=$((waited + 1))
-    done
+    eventually "$seconds" attempt "$@"
 }
+attempt() { "$@" >"$dir/last" 2>&1; }
 
 results() { grep -h '"ok":' "$dir"/manager/history/*/*.jsonl || :; }
 # Whether each target has enough successful probes. Targets with a 10 s interval need a tenth as many.

@@ -5,13 +5,14 @@ import json
 import os
 import subprocess
 import sys
-import tempfile
-import time
 from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import urlsplit
 
-MANAGER = os.path.abspath(os.path.join(sys.argv[1], "tcpmon-manager"))
+import rig
+from rig import run
+
+MANAGER = rig.Manager(os.path.abspath(sys.argv[1]), "data")
 TOKEN = "token-from-the-environment"
 PASSWORD = "p@ss:word"
 WAIT_SECONDS = 120
@@ -250,10 +251,6 @@ CASES = [
 ]
 
 
-def run(*command):
-    return subprocess.run(command, check=True, capture_output=True, text=True).stdout
-
-
 def prepare_files():
     for directory in "www/dir", "www/private", "tmp":
         os.makedirs(directory)
@@ -329,21 +326,10 @@ def curl_state(case):
     return "up" if is_up else "down"
 
 
-def wait_for(what, find):
-    deadline = time.monotonic() + WAIT_SECONDS
-    while time.monotonic() < deadline:
-        if found := find():
-            return found
-        time.sleep(0.5)
-    sys.exit(f"timed out waiting for {what}")
-
-
 def settled_states():
     """Returns each target's state once all have a result."""
-    result = subprocess.run([MANAGER, "status", "--json", "--data", "data"], capture_output=True, text=True)
-    targets = json.loads(result.stdout)["targets"] if result.stdout else []
     states = {}
-    for target in targets:
+    for target in MANAGER.targets().values():
         if target["state"] in ("up", "down") or target["why"] in ("local", "unsupported"):
             states[target["name"]] = target["state"]
     return states if len(states) == len(CASES) else None
@@ -351,47 +337,36 @@ def settled_states():
 
 def main():
     prepare_files()
-    run("ip", "link", "set", "lo", "up")
     run("mount", "--bind", "hosts", "/etc/hosts")
-    servers = [
-        subprocess.Popen(["nginx", "-p", os.getcwd(), "-c", "nginx.conf", "-e", "nginx.log"]),
-        subprocess.Popen(["apache2", "-d", os.getcwd(), "-f", "apache.conf", "-DFOREGROUND"], start_new_session=True),
-    ]
+    rig.start("nginx", "nginx", "-p", os.getcwd(), "-c", "nginx.conf", "-e", "nginx.log")
+    rig.start("apache", "apache2", "-d", os.getcwd(), "-f", "apache.conf", "-DFOREGROUND", start_new_session=True)
     for url in N, A:
-        wait_for(url, lambda: curl_state(Case(url, "up")) == "up")
+        rig.wait_for(WAIT_SECONDS, url, lambda: curl_state(Case(url, "up")) == "up")
 
     defaults = {"interval": "1m", "timeout": "1m", "down_after": 1, "up_after": 1, "cert_days": 14}
     targets = [target_of(number, case) for number, case in enumerate(CASES)]
     Path("fleet.json").write_text(json.dumps({"defaults": defaults, "targets": targets}))
     environment = {**os.environ, "TOKEN": TOKEN, "PASSWORD": PASSWORD, "SSL_CERT_FILE": os.path.abspath("trusted.crt")}
-    with open("manager.log", "w") as log:
-        command = [MANAGER, "serve", "--config", "fleet.json", "--data", "data"]
-        servers.append(subprocess.Popen(command, env=environment, stdout=log, stderr=log))
-    states = wait_for("a result for every target", settled_states)
+    rig.start("manager", *MANAGER.command, "serve", "--config", "fleet.json", "--data", MANAGER.data, env=environment)
+    states = rig.wait_for(WAIT_SECONDS, "a result for every target", settled_states, pause=0.5)
 
-    agreed = failed = 0
+    agreed = 0
     for number, case in enumerate(CASES):
         state = states[f"t{number}"]
         curl = curl_state(case)
-        shown = run(MANAGER, "status", f"t{number}", "--data", "data", "--columns", "400")
+        shown = MANAGER.run("status", f"t{number}", "--columns", "400")
         is_right = state == case.state and (state == curl) != bool(case.difference)
         is_right = is_right and case.shows in shown and TOKEN not in shown
         agreed += state == curl
-        failed += not is_right
         options = json.dumps(case.options, ensure_ascii=False) if case.options else ""
-        print(f"{'ok  ' if is_right else 'FAIL'} {state:7} curl {curl:4} {case.url} {options} {case.difference}")
-        if not is_right:
-            print(shown)
-    for server in servers:
-        server.terminate()
-        server.wait()
-    print(f"{len(CASES)} situations: {agreed} agree with curl, {failed} failed")
-    return 1 if failed else 0
+        rig.check(f"{state:7} curl {curl:4} {case.url} {options} {case.difference}", is_right, shown)
+    print(f"{len(CASES)} situations: {agreed} agree with curl, {len(rig.failed_checks)} failed")
 
 
-with tempfile.TemporaryDirectory() as directory:
-    # Apache serves the files as another user.
-    os.umask(0o022)
-    os.chmod(directory, 0o755)
-    os.chdir(directory)
-    sys.exit(main())
+directory = rig.begin("http")
+# Apache serves the files as another user.
+os.umask(0o022)
+os.chmod(directory, 0o755)
+os.chdir(directory)
+main()
+rig.finish()

@@ -1,7 +1,6 @@
 #!/bin/sh
 # Installs tcpmon in every way and follows the guide, under systemd and OpenRC, in containers
 # Needs: root mounts debootstrap systemd-container
-# For: Makefile docs/packaging src/sys/service src/net/service_plan.rs src/agent/up.rs src/manager/command/up
 # The containers run Debian 12 and 13, which take a minute each to download. DEBIAN=DIR keeps them for the next time.
 # BINS=DIR tests those programs instead of building the package's and the archive's.
 set -eu
@@ -13,7 +12,7 @@ trap 'rm -rf "$dir"' EXIT
 # In the containers, this directory is /opt/test.
 test=$dir/test
 mkdir -p "$test/source/target"
-cp tests/suites/install/*.sh "$test"
+cp tests/rig.sh tests/suites/install/*.sh "$test"
 if [ -n "${BINS-}" ]; then
     package=$(DPKG_DEB_COMPRESSOR_LEVEL=0 sh docs/packaging/deb.sh "$(dpkg --print-architecture)" "$BINS" "$dir")
     make -s install DESTDIR="$dir/installed"

@@ -1,7 +1,6 @@
 #!/bin/sh
 # Tests metrics, probes and exports with Prometheus, blackbox_exporter, check_tcp and two databases
-# Needs: curl openssl python3 prometheus prometheus-blackbox-exporter monitoring-plugins-basic influxdb victoria-metrics
-# For: src/agent/plugin src/agent/http.rs src/net/delivery src/manager/exporter.rs src/model/metrics docs/integrations
+# Needs: curl openssl python3 prometheus prometheus-blackbox-exporter monitoring-plugins-basic influxdb victoria-metrics jq
 # All programs run on loopback with private files. promtool checks the metrics, rules and example configuration, and
 # Prometheus uses them. The agent must produce the same probe metrics as blackbox_exporter and the same results as
 # check_tcp. prometheus.py runs a fleet with failures. Each database is stopped temporarily and must still receive all
@@ -11,36 +10,13 @@ set -eu
 cd "$(dirname "$0")/../.."
 release=${1:-$(make -s programs)}
 docs=$PWD/docs/integrations
-dir=$(mktemp -d) pids= missing= failed=0
+missing=
+. tests/rig.sh
+begin integrations curl openssl python3 jq
 chmod 755 "$dir"
 # Ports that only this script uses.
 http=28080 agent=28432 probe=28115 up=28433 nobody=28434 prometheus=28090 blackbox=28116
 influx=28086 victoria=28428 tls=28435
-
-finish() {
-    status=$?
-    trap - EXIT INT TERM HUP
-    for pid in $pids; do kill "$pid" 2>/dev/null || :; done
-    for pid in $pids; do wait "$pid" 2>/dev/null || :; done
-    rm -rf "$dir"
-    exit "$status"
-}
-trap finish EXIT
-trap 'exit 1' INT TERM HUP
-
-# start NAME COMMAND...: starts a program in the background. $pid is its process, and NAME.log its output.
-start() {
-    name=$1
-    shift
-    "$@" >>"$dir/$name.log" 2>&1 &
-    pid=$!
-    pids="$pids $pid"
-}
-
-stop() {
-    kill "$1" 2>/dev/null || :
-    wait "$1" 2>/dev/null || :
-}
 
 # has PROGRAM PACKAGE: whether the program is installed. If not, it adds the package to $missing.
 has() {
@@ -49,30 +25,11 @@ has() {
     return 1
 }
 
-# within SECONDS WHAT COMMAND...: waits until the command succeeds, on a busy machine for ten times as long.
+# within SECONDS WHAT COMMAND...: checks that the command succeeds in time, which on a busy machine is ten times as long.
 within() {
-    left=$(($1 * 50)) what=$2
+    patience=$(($1 * 10)) what=$2
     shift 2
-    until "$@" >/dev/null 2>&1; do
-        left=$((left - 1))
-        if [ "$left" -le 0 ]; then
-            echo "FAILED: $what: timed out"
-            failed=1
-            return 0
-        fi
-        sleep 0.2
-    done
-    echo "ok: $what"
-}
-
-# same WHAT A B: checks that both texts are the same.
-same() {
-    if [ "$2" = "$3" ]; then
-        echo "ok: $1 ($2)"
-    else
-        echo "FAILED: $1: \"$2\" is not \"$3\""
-        failed=1
-    fi
+    check "$what" eventually "$patience" "$@"
 }
 
 get() { curl -fsS --max-time 10 "http://127.0.0.1:$1"; }
@@ -93,23 +50,24 @@ cat >"$dir/fleet.json" <<END
   "export": [ { "name": "influx", "influx": "http://127.0.0.1:$influx/write?db=tcpmon" },
               { "name": "victoria", "influx": "http://127.0.0.1:$victoria/write" } ] }
 END
-start manager "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$dir/manager" --http 127.0.0.1:$http
+start manager "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$data" --http 127.0.0.1:$http
 within 20 "the manager is ready" answers "$http/readyz"
-within 20 "the target db is down" \
-    sh -c "curl -fsS http://127.0.0.1:$http/api/v1/targets/db | grep -q '\"state\":\"down\"'"
-url=$("$release/tcpmon-manager" status job --data "$dir/manager" | grep -o '/beat/[^/ ]*')
+state_of() { get "$http/api/v1/targets/$1" | jq -r .state; }
+is_down() { [ "$(state_of "$1")" = down ]; }
+within 20 "the target db is down" is_down db
+url=$(manager status job | grep -o '/beat/[^/ ]*')
 within 20 "the heartbeat checks in" answers "$http$url"
 
 if has promtool prometheus; then
     for page in "$http/metrics" "$http/metrics/short" "$probe/metrics" "$probe/probe?target=127.0.0.1:$up"; do
         get "$page" >"$dir/page"
         said=$(promtool check metrics <"$dir/page" 2>&1) || said="$said (exit code $?)"
-        same "promtool has no complaints about $page" "$said" ""
+        check_equal "promtool has no complaints about $page" "$said" ""
     done
     sed -e "s/127.0.0.1:8080/127.0.0.1:$http/; s/127.0.0.1:9115/127.0.0.1:$probe/; s/127.0.0.1:65433/127.0.0.1:$up/" \
         -e "s/: 15s/: 1s/" "$docs/prometheus.yml" >"$dir/prometheus.yml"
     cp "$docs/alerts.yml" "$dir/"
-    promtool check config "$dir/prometheus.yml" >"$dir/config" || { cat "$dir/config"; failed=1; }
+    check "promtool accepts the example configuration" promtool check config "$dir/prometheus.yml"
     start prometheus prometheus --config.file "$dir/prometheus.yml" --storage.tsdb.path "$dir/tsdb" \
         --web.listen-address 127.0.0.1:$prometheus
     query() { curl -fsS "http://127.0.0.1:$prometheus/api/v1/query" --data-urlencode "query=$1" | grep -q '"value":\[[0-9.]*,"'"$2"'"'; }
@@ -123,7 +81,7 @@ if has promtool prometheus; then
     within 30 "Prometheus has the last check-in" \
         query 'time() - tcpmon_heartbeat_last_check_in_timestamp_seconds{target="job"} < bool 600' 1
     # Run every query of the dashboard. Some panels may be empty, such as those that need a line to measure.
-    start dashboard python3 - "$docs/grafana.json" "http://127.0.0.1:$prometheus" <<'END'
+    check "the dashboard has data" python3 - "$docs/grafana.json" "http://127.0.0.1:$prometheus" <<'END'
 import json, sys, urllib.parse, urllib.request
 MAY_BE_EMPTY = ["Clocks ahead of the manager's", "Backup lines", "Latency of lines", "Jitter of lines", "Packet loss of lines"]
 bad = 0
@@ -144,9 +102,6 @@ for panel in json.load(open(sys.argv[1]))["panels"]:
             bad = 1
 sys.exit(bad)
 END
-    if wait "$pid"; then echo "ok: the dashboard has data"; else
-        echo "FAILED: the dashboard"; cat "$dir/dashboard.log"; failed=1
-    fi
 fi
 
 if has prometheus-blackbox-exporter prometheus-blackbox-exporter; then
@@ -159,26 +114,26 @@ if has prometheus-blackbox-exporter prometheus-blackbox-exporter; then
     probe_metrics() { get "$1/probe?module=${3:-tcp_connect}&target=$2" | sed -n 's/^\(probe_[a-z_]*\) \(.*\)/\1 \2/p' |
         awk '/_hash / { next } /_seconds / { print $1; next } { printf "%s %.0f\n", $1, $2 }' | sort; }
     for target in 127.0.0.1:$up 127.0.0.1:$nobody localhost:$up '[::1]:'$nobody; do
-        same "the metrics of a probe of $target" "$(probe_metrics $probe "$target" | tr '\n' ' ')" \
+        check_equal "the metrics of a probe of $target" "$(probe_metrics $probe "$target" | tr '\n' ' ')" \
             "$(probe_metrics $blackbox "$target" | tr '\n' ' ')"
     done
-    same "the metrics of a probe with TLS" "$(probe_metrics $probe localhost:$tls tls | tr '\n' ' ')" \
+    check_equal "the metrics of a probe with TLS" "$(probe_metrics $probe localhost:$tls tls | tr '\n' ' ')" \
         "$(probe_metrics $blackbox localhost:$tls tls | tr '\n' ' ')"
     chain() { get "$1/probe?module=tls&target=localhost:$tls" | grep '^probe_ssl_last_chain_info'; }
-    same "what a probe tells of the certificate" "$(chain $probe)" "$(chain $blackbox)"
+    check_equal "what a probe tells of the certificate" "$(chain $probe)" "$(chain $blackbox)"
 fi
 
 if has prometheus prometheus && has prometheus-blackbox-exporter prometheus-blackbox-exporter; then
-    python3 tests/suites/prometheus.py "$release" || failed=1
+    python3 -B tests/suites/prometheus.py "$release" || check "the scenarios of prometheus.py" false
 fi
 
 plugins=/usr/lib/nagios/plugins
 if has $plugins/check_tcp monitoring-plugins-basic; then
-    python3 tests/suites/check_tcp.py "$release/tcpmon-agent" $plugins || failed=1
+    python3 tests/suites/check_tcp.py "$release/tcpmon-agent" $plugins || check "the comparison of check_tcp.py" false
 fi
 
 # stored MS: how many results of the target web the manager has from before this time.
-stored() { "$release/tcpmon-manager" export --data "$dir/manager" | sed -n 's/.*"at":\([0-9]*\),"target":"web","ok".*/\1/p' | awk -v until="$1" '$1 < until' | wc -l; }
+stored() { manager export | jq -n "[inputs | select(.target == \"web\" and has(\"ok\") and .at < $1)] | length"; }
 
 # away NAME COUNT COMMAND...: starts a database with COMMAND, stops it for 5 s, and starts it again. Then it has to
 # get all results. The command COUNT prints how many results it has from before a time in ms.
@@ -196,7 +151,7 @@ away() {
     moment=$(($(date +%s) * 1000 - 4000))
     has_all() { [ "$($count "$moment")" -ge 15 ] && [ "$($count "$moment")" -ge "$(stored "$moment")" ]; }
     within 30 "$name has all earlier results" has_all
-    same "results in $name and in the history" "$($count "$moment")" "$(stored "$moment")"
+    check_equal "results in $name and in the history" "$($count "$moment")" "$(stored "$moment")"
 }
 
 if has influxd influxdb; then
@@ -235,14 +190,5 @@ END
         -search.latencyOffset 0s
 fi
 
-if [ -n "$missing" ]; then
-    echo "not installed:$missing"
-    failed=1
-fi
-if [ "$failed" != 0 ]; then
-    for log in "$dir"/*.log; do
-        echo "== $log"
-        tail -n 5 "$log"
-    done
-fi
-exit "$failed"
+[ -z "$missing" ] || die "not installed:$missing"
+summary

@@ -1,28 +1,25 @@
 #!/bin/sh
 # Checks ping targets with iputils, BusyBox, inetutils and toybox, DNS targets with dnsmasq, and heartbeats with curl and wget
-# Needs: root namespaces mounts curl wget tzdata iproute2 nftables iputils-ping dnsmasq-base python3
-# For: src/net/ping src/net/dns src/probe/ping.rs src/probe/dns.rs src/probe/datagram.rs src/probe/heartbeat src/agent/heartbeat_route.rs
+# Needs: root namespaces mounts curl wget tzdata iproute2 nftables iputils-ping dnsmasq-base python3 jq unpacked:busybox unpacked:inetutils-ping unpacked:toybox
 # The optional argument is the directory of the programs.
 set -eu
 
 cd "$(dirname "$0")/../.."
 release=${1:-$(make -s programs)}
-near=tcpmon-near-$$ far=tcpmon-far-$$
-tools="ip nft ping apt-get dpkg dnsmasq setpriv sysctl python3 curl wget unshare"
-scenario=kinds
-. tests/netns-common.sh
+. tests/rig.sh
+begin kinds root ip nft ping dpkg dnsmasq setpriv sysctl python3 curl wget unshare jq
 
-manager=$release/tcpmon-manager
-two_spaces "$near" 10.97.0.1 "$far" 10.97.0.2
-ip -n "$near" addr add fd97::1/64 dev cable nodad
-ip -n "$far" addr add fd97::2/64 dev cable nodad
-ip -n "$far" addr add 10.97.0.3/24 dev cable
-for host in 4 5 6; do ip -n "$far" addr add 10.97.0.$host/24 dev cable; done
+add_hosts near far
+connect near cable 10.97.0.1 far cable 10.97.0.2
+on near ip addr add fd97::1/64 dev cable nodad
+on far ip addr add fd97::2/64 dev cable nodad
+on far ip addr add 10.97.0.3/24 dev cable
+for host in 4 5 6; do on far ip addr add 10.97.0.$host/24 dev cable; done
 # The far host answers pings to the broadcast address from its own address.
-ip netns exec "$far" sysctl -q net.ipv4.icmp_echo_ignore_broadcasts=0
-ip -n "$far" addr add 10.96.0.1/24 dev cable
-ip -n "$near" route add 10.96.0.0/24 via 10.97.0.2
-ip netns exec "$far" nft -f - <<'RULES'
+on far sysctl -q net.ipv4.icmp_echo_ignore_broadcasts=0
+on far ip addr add 10.96.0.1/24 dev cable
+on near ip route add 10.96.0.0/24 via 10.97.0.2
+on far nft -f - <<'RULES'
 table inet kinds {
     chain in {
         type filter hook input priority 0; policy accept;
@@ -33,8 +30,8 @@ table inet kinds {
 RULES
 # Requests to 10.97.0.5 and 10.97.0.6 get an ICMP redirect, and the former answers 20 ms later. This is a script, because Linux
 # sends only a few redirects to a host that ignores them, whereas other routers keep sending them.
-ip netns exec "$near" sysctl -q net.ipv4.conf.all.accept_redirects=0 net.ipv4.conf.cable.accept_redirects=0
-start "$far" detour python3 -c '
+on near sysctl -q net.ipv4.conf.all.accept_redirects=0 net.ipv4.conf.cable.accept_redirects=0
+start_on far detour python3 -c '
 import socket, struct, threading
 def send(source, destination, kind, rest):
     total = sum(struct.unpack(f"!{len(rest) // 2 + 1}H", kind + rest))
@@ -54,20 +51,15 @@ while packet := cable.recv(2000):
 serve() {
     data=$dir/$1 label=$1
     shift
-    start "$near" "$label" "$@" "$manager" serve --config "$dir/fleet.json" --data "$data"
-    served=$!
+    start_on near "$label" "$@" "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$data"
+    served=$pid
 }
-stop() { kill -9 "$served" && wait "$served" 2>/dev/null || :; }
-status() { ip netns exec "$near" "$manager" status --data "$data" "$@" 2>/dev/null; }
-# value TARGET KEY: prints the first value of this key in the target's JSON status.
-value() { status --json | sed "s/.*{\"name\":\"$1\",\"address\"//" | grep -o "\"$2\":[^,]*" | head -n 1 | cut -d : -f 2 | tr -d '"'; }
-is() { [ "$(value "$1" state)" = "$2" ] && status "$1" | grep -qF -e "${3-}"; }
+# value TARGET FILTER: applies jq's filter to the target's status.
+value() { status ".targets[] | select(.name == \"$1\") | $2"; }
+is() { [ "$(value "$1" .state)" = "$2" ] && manager status "$1" | grep -qF -e "${3-}"; }
 # expect TARGET STATE [TEXT]: waits until the target has this state, and its status contains the text.
-expect() {
-    wait_for 10 "$label: $1 to be $2 ${3-}" is "$@"
-    check "$label: $1" "$2" "$2" true
-}
-has_replies() { [ "$(cat "$data"/history/*/*.jsonl | grep -c "\"target\":\"$1\",\"ok\":true")" -ge "$2" ]; }
+expect() { require "$label: $1 is $2${3:+: $3}" eventually 100 is "$@"; }
+has_replies() { holds records "map(select(.target == \"$1\" and .ok)) | length >= $2"; }
 zombies() { cat /proc/[0-9]*/stat 2>/dev/null | awk -v parent="$served" '$3 == "Z" && $4 == parent { print $1 }'; }
 
 cat >"$dir/fleet.json" <<'END'
@@ -78,17 +70,15 @@ cat >"$dir/fleet.json" <<'END'
                { "name": "lossy", "address": "ping://10.97.0.4", "interval": "1s", "timeout": "900ms" } ] }
 END
 # The other implementations are only unpacked, because inetutils-ping would replace the system's ping.
-(cd "$dir" && apt-get -qq download busybox inetutils-ping toybox 2>download.log) || die "cannot download the packages"
-for package in "$dir"/*.deb; do dpkg -x "$package" "$dir/unpacked"; done
-chmod -R u-s "$dir/unpacked"
-unpacked() { find "$dir/unpacked" -path "*/bin/$1"; }
+# unpacked PACKAGE PROGRAM
+unpacked() { find "$(sh tests/unpack.sh "$1")" -path "*/bin/$2"; }
 mkdir "$dir/iputils.bin" "$dir/busybox.bin" "$dir/inetutils.bin" "$dir/toybox.bin"
 # A copy has no file capabilities, so it also starts without CAP_NET_RAW.
 cp "$(command -v ping)" "$dir/iputils.bin/ping"
-ln -s "$(unpacked busybox)" "$dir/busybox.bin/ping"
-ln -s "$(unpacked ping)" "$(unpacked ping6)" "$dir/inetutils.bin"
-ln -s "$(unpacked toybox)" "$dir/toybox.bin/ping"
-ping_groups() { ip netns exec "$near" sysctl -q net.ipv4.ping_group_range="$1"; }
+ln -s "$(unpacked busybox busybox)" "$dir/busybox.bin/ping"
+ln -s "$(unpacked inetutils-ping ping)" "$(unpacked inetutils-ping ping6)" "$dir/inetutils.bin"
+ln -s "$(unpacked toybox toybox)" "$dir/toybox.bin/ping"
+ping_groups() { on near sysctl -q net.ipv4.ping_group_range="$1"; }
 
 for variant in iputils busybox inetutils toybox; do
     # toybox has no raw sockets.
@@ -103,20 +93,20 @@ for variant in iputils busybox inetutils toybox; do
     expect unrouted down "network is unreachable"
     expect foreign down "the reply came from another address, 10.97.0.2"
     wait_for 40 "20 replies from the lossy host" has_replies lossy 20
-    loss=$(value lossy loss)
-    check "$variant: loss of every fourth echo" "$loss" "0.15 to 0.4" awk "BEGIN { exit !($loss >= 0.15 && $loss <= 0.4) }"
+    loss=$(value lossy '.agents[0].loss')
+    check "$variant: loss of every fourth echo: $loss, from 0.15 to 0.4" holds jq -n "$loss >= 0.15 and $loss <= 0.4"
     # A process is a zombie for a moment after it has exited, so only those that stay count.
     zombies >"$dir/zombies"
     sleep 3
     left=$(zombies | sort - "$dir/zombies" | uniq -d | wc -l)
-    check "$variant: zombies" "$left" 0 [ "$left" = 0 ]
-    stop
+    check_equal "$variant: zombies" "$left" 0
+    stop "$served"
 
     # If no group may use ping sockets, ping needs the capability.
     ping_groups "1 0"
     serve "$variant-forbidden" env PATH="$dir/$variant.bin:$PATH" setpriv --bounding-set -net_raw
     for target in four dead; do expect $target unknown $remedy; done
-    stop
+    stop "$served"
 done
 
 # Without privileges iputils exits after a redirect, and with them inetutils does.
@@ -128,19 +118,18 @@ for variant in iputils inetutils; do
     expect detour up
     expect dead-detour down "no answer within"
     wait_for 20 "5 replies after redirects" has_replies detour 5
-    loss=$(value detour loss)
-    check "$variant: loss after redirects" "$loss" 0 awk "BEGIN { exit !($loss == 0) }"
-    stop
+    check_equal "$variant: loss after redirects" "$(value detour '.agents[0].loss')" 0
+    stop "$served"
 done
 
 # The long TXT record doesn't fit into a datagram, so it is only found over TCP.
 part=$(printf '%0200d' 7)
-start "$far" dnsmasq dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --no-hosts \
+start_on far dnsmasq dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --no-hosts \
     --auth-server=ns.example.org,cable --auth-zone=example.org --auth-soa=7,admin.example.org \
     --host-record=web.example.org,192.0.2.7,2001:db8::7 --host-record=old.example.org,192.0.2.8 \
     --cname=www.example.org,web.example.org --cname=shop.example.org,edge.example.net --mx-host=example.org,mx.example.org,10 \
     --txt-record="example.org,v=spf1 -all" --txt-record="long.example.org,$part,$part,$part"
-dnsmasq=$!
+dnsmasq=$pid
 at=dns://10.97.0.2
 cat >"$dir/fleet.json" <<END
 { "defaults": { "interval": "1s", "timeout": "900ms" },
@@ -172,10 +161,10 @@ kill -STOP "$dnsmasq"
 expect a down "no answer within"
 kill -CONT "$dnsmasq"
 expect a up
-stop
+stop "$served"
 
 # The agent has no time zone files. Two jobs start at the same minute in Nepal, while the manager is stopped.
-start "$near" agent unshare --mount sh -c 'mount -t tmpfs none /usr/share/zoneinfo && exec "$@"' - \
+start_on near agent unshare --mount sh -c 'mount -t tmpfs none /usr/share/zoneinfo && exec "$@"' - \
     "$release/tcpmon-agent" --name site --listen 127.0.0.1:7000 --http 127.0.0.1:8080 --data "$dir/agent"
 starts_at=$((($(date +%s) + 100) / 60 * 60))
 cron="\"cron\": \"$(TZ=Asia/Kathmandu date -d "@$starts_at" '+%M %H * * %a')\", \"zone\": \"Asia/Kathmandu\", \"grace\": \"10s\""
@@ -186,9 +175,9 @@ cat >"$dir/fleet.json" <<END
 END
 serve heartbeats
 expect job unknown "curl -fsS --retry 5 --retry-connrefused http://127.0.0.1:8080"
-url_of() { status "$1" | grep -o 'http://[^ ]*/beat/[0-9a-f]*'; }
+url_of() { manager status "$1" | grep -o 'http://[^ ]*/beat/[0-9a-f]*'; }
 job=$(url_of job) punctual=$(url_of punctual)
-call() { ip netns exec "$near" "$@" >/dev/null || die "refused: $*"; }
+call() { on near "$@" >/dev/null || die "refused: $*"; }
 call curl -fsS "$job?status=up&msg=disk+93%&ping="
 expect job up
 call curl -fsS -X POST "$job?success=false&error=$(printf '%040000d' 0)"
@@ -198,12 +187,12 @@ expect job up
 call curl -fsS "$job/2"
 call curl -fsS -A 'Slackbot-LinkExpanding 1.0 (+https://api.slack.com/robots)' "$job"
 call curl -fsS -H 'Sec-Purpose: prefetch' "$job"
-stop
+stop "$served"
 
-has_passed() { [ "$(date +%s)" -gt "$1" ]; }
-wait_for 100 "the start of the jobs" has_passed "$starts_at"
+sleep_until $(((starts_at + 1) * 1000))
 call curl -fsS "$punctual"
-wait_for 15 "the end of the grace" has_passed $((starts_at + 12))
+# The grace is over by then.
+sleep_until $(((starts_at + 13) * 1000))
 serve heartbeats
 expect forgotten down "within 10s of the job's start at $(TZ=Asia/Kathmandu date -d "@$starts_at" '+%F %H:%M')"
 expect punctual up

@@ -3,28 +3,26 @@
 Postfix stores mail for example.org in local maildirs. It has no SMTP client, so it can't relay anything.
 """
 
-import atexit
 import email
 import email.policy
 import glob
-import http.server
 import json
 import os
 import pwd
 import re
 import shutil
-import signal
 import socket
 import socketserver
-import ssl
 import subprocess
 import sys
-import tempfile
 import threading
-import time
 
-MANAGER = os.path.abspath(sys.argv[1]) + "/tcpmon-manager"
-DIR = tempfile.mkdtemp(prefix="tcpmon-mail-")
+import rig
+from rig import check
+
+PROGRAMS = os.path.abspath(sys.argv[1])
+MANAGER = f"{PROGRAMS}/tcpmon-manager"
+DIR = rig.begin("mail")
 # An address that does not count as loopback, although it is on that interface.
 HOST = "10.0.0.25"
 USER, PASSWORD = "alerts@example.org", "pass/w#rd 'é\""
@@ -33,40 +31,24 @@ LOGIN_ONLY_PORT, NO_TLS_PORT, UNTRUSTED_PORT, SMALL_PORT, POLICY_PORT, PROXY_POR
 PROXY = f"http://office:gatekeeper@127.0.0.1:{PROXY_PORT}"
 MAILBOXES = ["ops", "thread", "prompt", "grey", "grey-alone", "large", "locked", "other", "menu"]
 ENVIRONMENT = {"PATH": os.environ["PATH"] + ":/usr/sbin", "SSL_CERT_FILE": f"{DIR}/ca.crt"}
-children, failed, posts, greylisted = [], [], [], set()
+webhooks, greylisted = [], set()
 
 
-def clean():
-    for child in children:
-        child.terminate()
-        child.wait()
-    if failed:
-        subprocess.run(["tail", "-n", "30", *glob.glob(f"{DIR}/*.log")])
-    shutil.rmtree(DIR, ignore_errors=True)
-
-
-def check(words, is_right, why=""):
-    print(f"ok: {words}" if is_right else f"FAILED: {words}: {why}", flush=True)
-    if not is_right:
-        failed.append(words)
-
-
-def wait_for(condition, seconds=120):
-    end = time.monotonic() + seconds
-    while not condition() and time.monotonic() < end:
-        time.sleep(0.2)
-    return condition()
+def wait_for(condition):
+    return rig.eventually(120, condition)
 
 
 def run(*command, **options):
-    return subprocess.run(command, check=True, cwd=DIR, env=ENVIRONMENT, stdout=subprocess.PIPE, text=True, **options).stdout
+    return rig.run(*command, cwd=DIR, env=ENVIRONMENT, **options)
 
 
 def start(log, *command):
     """Starts a program in its own process group, which Postfix needs to stop its daemons."""
-    with open(f"{DIR}/{log}.log", "a") as out:
-        children.append(subprocess.Popen(command, cwd=DIR, env=ENVIRONMENT, stdout=out, stderr=out, start_new_session=True))
-    return children[-1]
+    return rig.start(log, *command, cwd=DIR, env=ENVIRONMENT, start_new_session=True)
+
+
+def posts():
+    return [request for webhook in webhooks for request in webhook.requests]
 
 
 def write(name, text, mode=0o644):
@@ -106,16 +88,6 @@ class Greylist(socketserver.StreamRequestHandler):
                 self.wfile.write(b"action=DEFER_IF_PERMIT Greylisted\n\n" if is_new else b"action=DUNNO\n\n")
 
 
-class Webhook(http.server.BaseHTTPRequestHandler):
-    def do_POST(self):
-        posts.append((self.path, self.headers, self.rfile.read(int(self.headers["Content-Length"]))))
-        self.send_response(204)
-        self.end_headers()
-
-    def log_message(self, *_):
-        pass
-
-
 class Target(socketserver.BaseRequestHandler):
     greeting = "Grüße\r\n"
 
@@ -125,14 +97,13 @@ class Target(socketserver.BaseRequestHandler):
 
 def set_up_network():
     os.chmod(DIR, 0o755)
-    run("ip", "link", "set", "lo", "up")
     run("ip", "address", "add", f"{HOST}/32", "dev", "lo")
     write("hosts", f"127.0.0.1 localhost {socket.gethostname()}\n{HOST} mail.example.org hooks.example.org alias.example.org\n")
     run("mount", "--bind", f"{DIR}/hosts", "/etc/hosts")
     new = "openssl req -x509 -nodes -days 2 -newkey rsa:2048".split()
     names = ["-addext", "subjectAltName=DNS:mail.example.org,DNS:hooks.example.org", "-addext", "basicConstraints=CA:FALSE"]
     for name, options in ("ca", []), ("trusted", [*names, "-CA", "ca.crt", "-CAkey", "ca.key"]), ("untrusted", names):
-        run(*new, "-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.crt", *options, stderr=subprocess.DEVNULL)
+        run(*new, "-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.crt", *options)
 
 
 def start_postfix():
@@ -140,7 +111,7 @@ def start_postfix():
     for name, owner in ("queue", "root"), ("postfix-data", "postfix"), ("mail", "nobody"):
         os.mkdir(f"{DIR}/{name}")
         shutil.chown(f"{DIR}/{name}", owner)
-    run("saslpasswd2", "-p", "-c", "-f", f"{DIR}/sasldb", "-u", "example.org", "alerts", input=PASSWORD, encoding="utf-8")
+    run("saslpasswd2", "-p", "-c", "-f", f"{DIR}/sasldb", "-u", "example.org", "alerts", input=PASSWORD)
     shutil.chown(f"{DIR}/sasldb", "postfix")
     write("postfix/sasl/smtpd.conf", f"pwcheck_method: auxprop\nauxprop_plugin: sasldb\nsasldb_path: {DIR}/sasldb\nmech_list: PLAIN LOGIN\n")
     mailboxes = ", ".join(f"{name}@example.org={name}/" for name in MAILBOXES)
@@ -201,12 +172,8 @@ cyrus_sasl_config_path = {DIR}/postfix/sasl
 def start_proxy_and_webhooks():
     write("tinyproxy.conf", f"Port {PROXY_PORT}\nListen 127.0.0.1\nTimeout 60\nBasicAuth office gatekeeper\nConnectPort 443\nConnectPort 587\n")
     start("tinyproxy", "tinyproxy", "-d", "-c", f"{DIR}/tinyproxy.conf")
-    serve(http.server.ThreadingHTTPServer((HOST, 80), Webhook))
-    secure = http.server.ThreadingHTTPServer((HOST, 443), Webhook)
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(f"{DIR}/trusted.crt", f"{DIR}/trusted.key")
-    secure.socket = context.wrap_socket(secure.socket, server_side=True)
-    serve(secure)
+    webhooks.append(rig.Webhook(HOST, 80).start())
+    webhooks.append(rig.Webhook(HOST, 443, f"{DIR}/trusted.crt", f"{DIR}/trusted.key").start())
     serve(socketserver.ThreadingTCPServer(("127.0.0.1", TARGET_PORT), Target))
     check("tinyproxy listens", wait_for(lambda: is_listening(PROXY_PORT)))
 
@@ -290,7 +257,7 @@ def test_proxy():
     for scheme in "http", "https":
         hook = {"name": "hook", "webhook": f"{scheme}://me:mine@hooks.example.org/{scheme}", "proxy": PROXY}
         done = send_test(hook)
-        headers = next((headers for path, headers, _ in posts if path == f"/{scheme}"), {})
+        headers = next((post.headers for post in posts() if post.path == f"/{scheme}"), {})
         is_right = headers.get("Authorization") == "Basic bWU6bWluZQ==" and "Proxy-Authorization" not in headers
         check(f"an {scheme} webhook gets its own login through the proxy", done.returncode == 0 and is_right, done.stdout)
         check_refused(f"{scheme} without the proxy's login", {**hook, "proxy": f"http://127.0.0.1:{PROXY_PORT}"}, "407.*user:password@")
@@ -316,7 +283,7 @@ def test_outage():
     target = {"name": ".shop", "address": f"127.0.0.1:{TARGET_PORT}", "script": [{"expect": "Grüße"}], "interval": "2s"}
     write("fleet.json", json.dumps({"targets": [target], "alerts": alerts, "export": exports}))
     running = start("manager", MANAGER, "serve", "--config", "fleet.json", "--data", f"{DIR}/data", "--name", "hq")
-    check("the target is up", wait_for(lambda: re.search(r"\.shop +\S+ +up", manager("status").stdout)), manager("status").stdout)
+    check("the target is up", wait_for(lambda: rig.Manager(PROGRAMS, DIR / "data").states() == {".shop": "up"}), manager("status").stdout)
 
     def rejected_logins():
         return len(re.findall(f"port-{LOGIN_ONLY_PORT}/.*authentication failed", read("postfix.log")))
@@ -346,9 +313,8 @@ def test_outage():
     check("the subjects have the states", [outage["Subject"], recovery["Subject"]] == [".shop down", ".shop up"])
     check("the recovery replies to the outage", recovery["In-Reply-To"] == recovery["References"] == outage["Message-ID"])
     check("the text is intact", outage.get_content().startswith(".shop down") and "Grüße" in outage.get_content(), outage.get_content())
-    check("the export goes through the proxy", wait_for(lambda: any(path == "/write" and "Via" in headers for path, headers, _ in posts)))
-    running.terminate()
-    running.wait()
+    check("the export goes through the proxy", wait_for(lambda: any(post.path == "/write" and "Via" in post.headers for post in posts())))
+    rig.stop(running)
 
 
 def test_large_outage():
@@ -357,8 +323,7 @@ def test_large_outage():
     write("large.json", json.dumps({"defaults": {"interval": "3s"}, "targets": targets, "alerts": [alert]}))
     running = start("large", MANAGER, "serve", "--config", "large.json", "--data", f"{DIR}/large")
     check("a message that is too large arrives", wait_for(lambda: mails("large")))
-    running.terminate()
-    running.wait()
+    rig.stop(running)
     message = mails("large")[0]
     *lines, last, _signature = message.get_content().splitlines()
     total = 5 + int(re.search(r"machine-\d+ and (\d+) more down", message["Subject"])[1])
@@ -388,11 +353,9 @@ def test_all_messages():
     check(f"all {len(messages)} messages parse without defects", messages and not problems, problems)
 
 
-atexit.register(clean)
-signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
 set_up_network()
 start_postfix()
 start_proxy_and_webhooks()
 for test in test_logins_and_tls, test_proxy, test_outage, test_large_outage, test_menu, test_all_messages:
     test()
-sys.exit(1 if failed else 0)
+rig.finish()

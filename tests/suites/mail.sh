@@ -1,10 +1,9 @@
 #!/bin/sh
 # Sends alerts through Postfix and tinyproxy, and parses each e-mail with Python's email package
-# Needs: root namespaces iproute2 openssl python3 postfix sasl2-bin libsasl2-modules tinyproxy-bin
-# For: src/net/delivery src/net/http/proxy.rs src/model/alert src/manager/alerts
+# Needs: root namespaces mounts iproute2 openssl python3 postfix sasl2-bin libsasl2-modules tinyproxy-bin
 # Everything runs from a temporary directory, in a network namespace that has only a loopback interface.
 set -eu
 
 cd "$(dirname "$0")/../.."
 release=${1:-$(make -s programs)}
-exec unshare --net --mount python3 tests/suites/mail.py "$release"
+exec sh tests/isolate.sh python3 -B tests/suites/mail.py "$release"

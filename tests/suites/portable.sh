@@ -1,7 +1,6 @@
 #!/bin/sh
 # Tests a Windows build under Wine, without access to this machine's files
 # Needs: gcc-mingw-w64-x86-64 wine wine64 openssl python3
-# For: src/sys src/net
 # It uses rustup's Windows target, or else builds std with Debian's Rust. ARGS= selects tests, as for `cargo test`.
 # Without ARGS, it runs those that differ most from Linux.
 set -eu
@@ -26,9 +25,14 @@ else
     RUSTC=$cache/rustc RUSTC_BOOTSTRAP=1 CARGO_TARGET_DIR=$out cargo build -q -Z build-std --bins --target $target
 fi
 
-WINEPREFIX=$(mktemp -d) server=
-export WINEPREFIX WINEDEBUG=-all
-trap '[ -z "$server" ] || kill "$server"; wineserver -k || :; wineserver -w; rm -rf "$WINEPREFIX"' EXIT
+. tests/rig.sh
+begin portable
+export WINEPREFIX="$dir/wine" WINEDEBUG=-all
+mkdir "$WINEPREFIX"
+clean_up() {
+    wineserver -k || :
+    wineserver -w
+}
 # By default, wineserver exits three seconds after the last program and resets any client connecting at that moment.
 wineserver -p
 wine wineboot >/dev/null 2>&1
@@ -60,27 +64,11 @@ cd "$TMPDIR"
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=root -keyout ca.key -out ca.pem 2>/dev/null
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=hook -keyout hook.key -out hook.pem \
     -CA ca.pem -CAkey ca.key -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE 2>/dev/null
-mkfifo port
-python3 - >port 2>/dev/null <<'END' &
-import http.server, ssl
-
-class Hook(http.server.BaseHTTPRequestHandler):
-    def do_POST(self):
-        self.rfile.read(int(self.headers["Content-Length"]))
-        self.send_response(204)
-        self.end_headers()
-
-server = http.server.HTTPServer(("127.0.0.1", 0), Hook)
-context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-context.load_cert_chain("hook.pem", "hook.key")
-server.socket = context.wrap_socket(server.socket, server_side=True)
-print(server.server_port, flush=True)
-server.serve_forever()
-END
-server=$!
-read -r port <port
+cd "$project"
+start_webhook hook 127.0.0.1:0 "$TMPDIR/hook.pem" "$TMPDIR/hook.key"
+cd "$TMPDIR"
 cat >fleet.json <<END
-{ "zone": "Europe/Berlin", "targets": [], "alerts": [{ "name": "hook", "webhook": "https://127.0.0.1:$port/" }] }
+{ "zone": "Europe/Berlin", "targets": [], "alerts": [{ "name": "hook", "webhook": "https://$(address_of hook)/" }] }
 END
 "$bins/tcpmon-manager" validate fleet.json
 echo "ok: a time zone is known by its name"
@@ -101,4 +89,4 @@ echo "ok: a CA in the machine's root store is trusted"
 cd "$project"
 # The skipped tests need file modes, which only Unix has, or change the clock of Linux programs.
 TCPMON_BINS=$bins RUST_TEST_THREADS=1 \
-    sh tests/filters.sh run cargo test --test it -- --skip silence::a_manager_is_asked --skip account::clocks "$@"
+    sh tests/filters.sh run cargo test --profile quick --test it -- --skip silence::a_manager_is_asked --skip account::clocks "$@"

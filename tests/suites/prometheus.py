@@ -5,36 +5,19 @@ away: each causes one alert, which fires once and ends. The panels agree with `t
 600 services probed on demand, of which 500 say nothing, by an agent and by blackbox_exporter: each has a result.
 All programs run on loopback. Times of the rules are cut to a fifteenth, as Prometheus scrapes every second.
 """
-import atexit, json, os, re, shutil, socket, subprocess, sys, tempfile, threading, time, urllib.parse, urllib.request
+import json, os, re, sys, time, urllib.parse, urllib.request
+
+import rig
+from rig import check, stop
 
 BIN, DOCS = os.path.abspath(sys.argv[1]), "docs/integrations/"
-DIR = tempfile.mkdtemp(prefix="tcpmon-prometheus-")
+DIR = rig.begin("prometheus")
 # Ports that only this script uses.
 HTTP, PROMETHEUS, PROBES, BLACKBOX, AGENTS, SERVERS = 28600, 28601, 28602, 28603, 28610, 28620
-running, failed = [], []
-
-
-def clean():
-    for child in running:
-        child.kill()
-        child.wait()
-    shutil.rmtree(DIR, ignore_errors=True)
-
-
-atexit.register(clean)
 
 
 def start(*command):
-    out = open(f"{DIR}/log", "a")
-    child = subprocess.Popen(command, stdout=out, stderr=out, stdin=subprocess.DEVNULL, cwd=DIR)
-    running.append(child)
-    return child
-
-
-def stop(child):
-    child.terminate()
-    child.wait()
-    running.remove(child)
+    return rig.start("programs", *command, cwd=DIR)
 
 
 def write(name, text):
@@ -42,22 +25,15 @@ def write(name, text):
         file.write(text)
 
 
-def check(what, is_right, found=""):
-    print(("ok: " if is_right else "FAILED: ") + what + (f" ({found})" if found != "" else ""), flush=True)
-    if not is_right:
-        failed.append(what)
-
-
 def within(seconds, what, look):
-    end = time.monotonic() + seconds
-    while time.monotonic() < end:
+    def try_to_look():
         try:
-            if look():
-                return check(what, True)
+            return look()
         except (OSError, ValueError):
-            pass
-        time.sleep(0.2)
-    check(what, False)
+            # Prometheus is still starting.
+            return False
+
+    check(what, rig.eventually(seconds, try_to_look), "timed out")
 
 
 def query(text, **span):
@@ -152,8 +128,7 @@ scrape_configs:
 
 def compare():
     """The panels show what the report says."""
-    done = subprocess.run([BIN + "/tcpmon-manager", "report", "--json", "--data", DIR + "/manager"], capture_output=True, text=True)
-    report = {target["name"]: target for target in json.loads(done.stdout)["targets"]}
+    report = rig.Manager(BIN, DIR / "manager").targets("report")
     shown = {title: query(text) for title, text in panels()}
     for title, key in [("Median, by target", "p50_us"), ("95th percentile, by target", "p95_us"), ("Median, by target and agent", "p50_us")]:
         value = next(float(row["value"][1]) for row in shown[title] if row["metric"]["target"] == "web")
@@ -197,7 +172,4 @@ def probes():
 
 fleet()
 probes()
-if failed:
-    with open(DIR + "/log") as log:
-        print("".join(log.readlines()[-30:]))
-sys.exit(bool(failed))
+rig.finish()

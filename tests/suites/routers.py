@@ -10,33 +10,25 @@ manager probes too. With BusyBox, it takes its host for a container.
 
 import json
 import os
-import re
 import shutil
-import subprocess
 import sys
-import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import rig
+from rig import Failure
+
 PROGRAMS = os.path.abspath(sys.argv[1])
-DIR = tempfile.mkdtemp(prefix="tcpmon-routers-")
+DIR = rig.begin("routers")
 NAS, PROVIDER, WEB, MANAGER = "192.168.1.10", "198.51.100.1", "192.0.2.10", "203.0.113.99"
 FAULT_S = 45
 # How long to wait for further messages, which would be wrong, once the right ones have come.
 QUIET_S = 20
-children = []
-
-
-class Failure(Exception):
-    pass
 
 
 def wait_for(seconds, what, is_done):
-    end = time.monotonic() + seconds
-    while not is_done():
-        if time.monotonic() > end:
-            raise Failure(f"timed out waiting for {what}")
-        time.sleep(2)
+    # Six sites wait at the same time, so each asks rarely.
+    rig.wait_for(seconds, what, is_done, pause=2)
 
 
 def with_tools(tools):
@@ -53,29 +45,28 @@ class Site:
         self.dir = f"{DIR}/{self.name}"
         self.read_count = 0
         os.mkdir(self.dir)
-
-    def on(self, machine):
-        return ["ip", "netns", "exec", f"{self.name}-{machine}"]
+        machines = "nas", "pi", "router", "provider", "backbone", "web", "manager"
+        self.hosts = {machine: rig.Host(f"{self.name}-{machine}") for machine in machines}
+        self.manager = rig.Manager(PROGRAMS, f"{self.dir}/manager", self.hosts["manager"].prefix)
 
     def sh(self, machine, *commands):
-        return subprocess.run([*self.on(machine), "sh", "-ec", "\n".join(commands)], check=True, stdout=subprocess.PIPE, text=True).stdout
+        self.hosts[machine].sh(*commands)
 
     def start(self, machine, *command):
-        with open(f"{self.dir}/{machine}.log", "a") as log:
-            children.append(subprocess.Popen([*self.on(machine), *command], stdout=log, stderr=log))
+        rig.start(f"{self.name}-{machine}", *self.hosts[machine].prefix, *command)
 
     def connect(self, near, address, far, gateway=None):
         """Lays a cable, each end of which is named after the other machine. Without a gateway's address, it goes to the LAN."""
-        self.sh(near, f"ip link add {far} type veth peer name {near} netns {self.name}-{far}")
-        self.sh(far, f"ip addr add {gateway}/24 dev {near}" if gateway else f"ip link set {near} master br-lan", f"ip link set {near} up")
-        self.sh(near, f"ip addr add {address}/24 dev {far}", f"ip link set {far} up", f"ip route add default via {gateway or '192.168.1.1'}")
+        self.hosts[near].connect(far, address, self.hosts[far], near, gateway)
+        if not gateway:
+            self.sh(far, f"ip link set {near} master br-lan")
+        self.sh(near, f"ip route add default via {gateway or '192.168.1.1'}")
 
     def build(self):
         """The routers keep the kernel's default rate limit for ICMP errors."""
-        for machine in "nas", "pi", "router", "provider", "backbone", "web", "manager":
-            subprocess.run(["ip", "netns", "add", f"{self.name}-{machine}"], check=True)
+        for machine in self.hosts:
             forwards = int(machine in ("router", "provider", "backbone"))
-            self.sh(machine, "ip link set lo up", f"echo {forwards} >/proc/sys/net/ipv4/ip_forward")
+            self.sh(machine, f"echo {forwards} >/proc/sys/net/ipv4/ip_forward")
         self.sh("router", "ip link add br-lan address 02:00:00:00:00:01 type bridge", "ip addr add 192.168.1.1/24 dev br-lan", "ip link set br-lan up",
                 "nft 'table ip nat { chain out { type nat hook postrouting priority 100; oifname provider masquerade; }; }'")
         self.connect("nas", NAS, "router")
@@ -101,35 +92,28 @@ class Site:
         time.sleep(FAULT_S)
         self.sh(machine, "nft delete table ip fault")
 
-    def manager(self, *args):
-        command = [*self.on("manager"), f"{PROGRAMS}/tcpmon-manager", *args, "--data", f"{self.dir}/manager"]
-        return subprocess.run(command, capture_output=True, text=True).stdout
-
-    def json(self, command):
-        return json.loads(self.manager(command, "--json") or '{"targets": [], "agents": [], "sites": []}')
-
     def is_healthy(self):
-        rows = {(target["name"], agent["name"], agent["state"]) for target in self.json("status")["targets"] for agent in target["agents"]}
+        rows = {(name, agent["name"], agent["state"]) for name, target in self.manager.targets().items() for agent in target["agents"]}
         return rows == {("nas", "branch", "up"), ("web", "branch", "up"), ("web", "local", "up")}
 
     def line(self, key="state"):
-        return next((agent["line"][key] for agent in self.json("status")["agents"] if agent["name"] == "branch"), None)
+        branch = self.manager.agents().get("branch")
+        return branch and branch["line"][key]
 
     def outages(self):
         """Returns the number of each target's outages, and the causes of the site's."""
-        report = self.json("report")
-        found = {target["name"]: target["outages"] for target in report["targets"]}
-        return found | {site["name"]: [outage["cause"] for outage in site["outages"]] for site in report["sites"] if site["outages"]}
+        report = self.manager.json("report")
+        found = {target["name"]: target["outages"] for target in report.get("targets", [])}
+        return found | {site["name"]: [outage["cause"] for outage in site["outages"]] for site in report.get("sites", []) if site["outages"]}
 
     def new_events(self):
-        with open(f"{self.dir}/alerts", "a+") as file:
-            file.seek(0)
-            return [event for line in file if line.endswith("\n") for event in json.loads(line)["events"]][self.read_count:]
+        return rig.read_events(f"{self.dir}/alerts")[self.read_count:]
 
-    def expect(self, fault, subject, words, outages):
-        """Checks that a message with these words announces the fault, and that no message is about anything else."""
+    def expect(self, fault, subject, fields, outages):
+        """Checks that an event with these fields announces the fault, and that no event is about anything else."""
         # Without ping, loss has to show in a connection to the manager every 8 seconds.
-        wait_for(600 if self.tools == "none" else 300, f"{fault} to be announced", lambda: any(words in event["text"] for event in self.new_events()))
+        seconds = 600 if self.tools == "none" else 300
+        wait_for(seconds, f"{fault} to be announced", lambda: any(fields.items() <= event.items() for event in self.new_events()))
         time.sleep(QUIET_S)
         events = self.new_events()
         if {event.get("target") or event.get("agent") for event in events} != {subject}:
@@ -141,18 +125,18 @@ class Site:
 
     def monitor(self):
         fleet = {"local": True, "defaults": {"interval": "2s", "timeout": "2s", "retry_interval": "1s"},
-                 "alerts": [{"name": "file", "run": ["sh", "-c", f"cat >>{self.dir}/alerts"], "group_wait": "0s"}]}
+                 "alerts": [rig.file_receiver("file", f"{self.dir}/alerts")]}
         with open(f"{self.dir}/fleet.json", "w") as file:
             json.dump(fleet, file)
         self.start("manager", f"{PROGRAMS}/tcpmon-manager", "serve", "--config", f"{self.dir}/fleet.json", "--data", f"{self.dir}/manager",
                    "--flush", "1s", "--listen", f"{MANAGER}:65434")
-        wait_for(60, "the manager", lambda: self.manager("status", "--json"))
-        invitation = re.search(r"tcpmon:[^'\s]+", self.manager("invite", "branch", "--public-address", f"{MANAGER}:65434"))[0]
+        wait_for(60, "the manager", lambda: self.manager.json("status"))
+        invitation = self.manager.invite("branch", "--public-address", f"{MANAGER}:65434")
         kind = "container" if self.tools == "busybox" else "machine"
         self.start(self.host, "sh", "tests/host-kind.sh", kind, *with_tools(self.tools), f"{PROGRAMS}/tcpmon-agent", "join", invitation, "--data", f"{self.dir}/agent")
         wait_for(60, "the agent to join", self.line)
-        self.manager("add", f"nas={NAS}:80", f"web={WEB}:80")
-        self.manager("set", "nas", "agents=branch")
+        self.manager.run("add", f"nas={NAS}:80", f"web={WEB}:80")
+        self.manager.run("set", "nas", "agents=branch")
         wait_for(60, "the targets to be up", self.is_healthy)
         if self.tools != "none":
             wait_for(60, f"the provider's router to be {PROVIDER}", lambda: self.line("provider") == PROVIDER)
@@ -166,34 +150,25 @@ class Site:
 
             self.interrupt("web", "backbone")
             wait_for(120, "the server to be back", self.is_healthy)
-            self.expect("a dead server", "web", "web down", {"nas": 0, "web": 1})
+            self.expect("a dead server", "web", {"target": "web", "kind": "down"}, {"nas": 0, "web": 1})
 
             self.interrupt("provider", "router")
             wait_for(180, "the site to be back", self.is_healthy)
-            self.expect("a cut", "branch", "Internet at branch was down", {"nas": 0, "web": 1, "branch": ["line"]})
+            self.expect("a cut", "branch", {"agent": "branch", "cause": "line"}, {"nas": 0, "web": 1, "branch": ["line"]})
 
             # The loss comes last, because a line stays degraded for five minutes after it.
             self.drop("provider", "router", percent=20)
-            self.expect("20 % loss", "branch", "is poor", {"nas": 0, "web": 1, "branch": ["line"]})
-            return True
+            self.expect("20 % loss", "branch", {"line": "branch", "state": "degraded"}, {"nas": 0, "web": 1, "branch": ["line"]})
         except Failure as failure:
-            told = [event["text"] for event in self.new_events()]
-            print(f"FAILED: {self.name}: {failure}; messages {told}; outages {self.outages()}; the line is {self.line()}", flush=True)
-            return False
+            details = f"{failure}; events {self.new_events()}; outages {self.outages()}; the line is {self.line()}"
+            rig.check(self.name, False, details)
 
 
-try:
-    subprocess.run("mkdir -p /run/netns && mount -t tmpfs none /run/netns", shell=True, check=True)
-    shutil.copy(shutil.which("busybox"), DIR)
-    os.mkdir(f"{DIR}/with-busybox")
-    for applet in "ping", "traceroute":
-        os.symlink(f"{DIR}/busybox", f"{DIR}/with-busybox/{applet}")
-    sites = [Site(tools, host) for tools in ("iputils", "busybox", "none") for host in ("pi", "router")]
-    with ThreadPoolExecutor(len(sites)) as pool:
-        has_passed = all(list(pool.map(Site.run, sites)))
-finally:
-    for child in children:
-        child.kill()
-        child.wait()
-    shutil.rmtree(DIR, ignore_errors=True)
-sys.exit(0 if has_passed else 1)
+shutil.copy(shutil.which("busybox"), DIR)
+os.mkdir(f"{DIR}/with-busybox")
+for applet in "ping", "traceroute":
+    os.symlink(f"{DIR}/busybox", f"{DIR}/with-busybox/{applet}")
+sites = [Site(tools, host) for tools in ("iputils", "busybox", "none") for host in ("pi", "router")]
+with ThreadPoolExecutor(len(sites)) as pool:
+    list(pool.map(Site.run, sites))
+rig.finish()

@@ -13,15 +13,17 @@ import socket
 import stat
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 import urllib.request
 import zlib
 
+import rig
+from rig import check, eventually, run, stop
+
 PROGRAMS = os.path.abspath(sys.argv[1])
-DIR = tempfile.mkdtemp(prefix="tcpmon-small-")
-running, mounted, failed = [], [], []
+DIR = rig.begin("small")
+mounted = []
 host = []  # The command that runs programs on a smaller host
 
 
@@ -49,39 +51,23 @@ class Target:
         self.socket.close()
 
 
-def check(words, is_right, why=""):
-    print(f"ok: {words}" if is_right else f"FAILED: {words}: {why}", flush=True)
-    if not is_right:
-        failed.append(words)
-
-
-def within(seconds, what):
-    end = time.monotonic() + seconds
-    while time.monotonic() < end:
-        if what():
-            return True
-        time.sleep(0.1)
-    return False
-
-
 def start(program, *args):
-    log = open(f"{DIR}/log", "a")
-    child = subprocess.Popen([*host, f"{PROGRAMS}/{program}", *args], stdout=log, stderr=log, cwd=DIR)
-    running.append(child)
-    return child
+    return rig.start("programs", *host, f"{PROGRAMS}/{program}", *args, cwd=DIR)
 
 
-def stop(child):
-    child.kill()
-    child.wait()
+def manager_of(data):
+    return rig.Manager(PROGRAMS, data, host)
 
 
-def ask(program, *args):
-    return subprocess.run([*host, f"{PROGRAMS}/{program}", *args], capture_output=True, text=True, cwd=DIR).stdout
+def agent_status(data):
+    """Returns an agent's status, which is empty if it isn't running."""
+    command = [*host, f"{PROGRAMS}/tcpmon-agent", "--status", "--json", "--data", data]
+    return json.loads(subprocess.run(command, capture_output=True, text=True).stdout or "{}")
 
 
-def run(*command):
-    return subprocess.run(command, check=True, capture_output=True, text=True).stdout
+def check_audit(what, data, details=""):
+    audit = manager_of(data).json("audit")
+    check(what, audit.get("ok"), f"{audit} {details}")
 
 
 def mount(at, *args):
@@ -107,15 +93,11 @@ def fleet(data, targets, *options, **more):
 
 
 def states(data):
-    try:
-        return {t["name"]: t["state"] for t in json.loads(ask("tcpmon-manager", "status", "--json", "--data", data))["targets"]}
-    except ValueError:
-        return {}
+    return manager_of(data).states()
 
 
 def join(manager_data, name, data):
-    invitation = re.search(r"tcpmon:[^' ]+", ask("tcpmon-manager", "invite", name, "--data", manager_data)).group(0)
-    return start("tcpmon-agent", "join", invitation, "--data", data)
+    return start("tcpmon-agent", "join", manager_of(manager_data).invite(name), "--data", data)
 
 
 def fill(path):
@@ -128,8 +110,7 @@ def fill(path):
 
 
 def report(data, name):
-    found = json.loads(ask("tcpmon-manager", "report", "--json", "--since", "4d", "--data", data) or "{}")
-    return next((t for t in found.get("targets", []) if t["name"] == name), {})
+    return manager_of(data).targets("report", "--since", "4d").get(name, {})
 
 
 def small_agent(size, others_fill):
@@ -139,9 +120,9 @@ def small_agent(size, others_fill):
     mount(flash, "-t", "tmpfs", "-o", f"size={size}", "tmpfs")
     targets = [f"web 127.0.0.1:{web.port}"] + [f"t{n} 127.0.0.1:{others.port}" for n in range(60)]
     manager = fleet(data, targets)
-    within(10, lambda: states(data))
+    eventually(10, lambda: states(data))
     agent = join(data, "pi", f"{flash}/agent")
-    within(20, lambda: "probes 61 targets" in ask("tcpmon-agent", "--status", "--data", f"{flash}/agent"))
+    eventually(20, lambda: agent_status(f"{flash}/agent").get("rows") == 61)
     stop(manager)
     outages = 8
     for n in range(outages):
@@ -156,20 +137,14 @@ def small_agent(size, others_fill):
                 fill(f"{flash}/filler")
     time.sleep(3)
     manager_at = open(f"{flash}/agent/manager.address").read().strip()
-    connections = lambda: open(f"{DIR}/log").read().count("agent pi connected")
-    before = connections()
     manager = serve(data, listen=manager_at)
-    def left():
-        agents = json.loads(ask("tcpmon-manager", "audit", "--json", "--data", data) or "{}").get("agents", [])
-        return next((a for a in agents if a["name"] == "pi"), None)
     # The agent reconnects within 30 seconds and then reports which records it holds.
-    within(40, lambda: connections() > before)
-    within(40, lambda: (left() or {}).get("to_fetch") == 0)
-    audit = ask("tcpmon-manager", "audit", "--data", data)
+    eventually(40, lambda: manager_of(data).is_connected("pi"))
+    eventually(40, lambda: manager_of(data).agents("audit").get("pi", {}).get("to_fetch") == 0)
     found = report(data, "web")
     what = f"an agent keeps every outage on {size}, {'which others fill' if others_fill else 'all its own'}"
-    check(what, found["outages"] == outages, f"{found['outages']} of {outages}\n{audit}")
-    check("an audit finds nothing missing", "ok: no records are missing" in audit, audit)
+    check(what, found["outages"] == outages, f"{found['outages']} of {outages}")
+    check_audit("an audit finds nothing missing", data)
     stop(agent)
     stop(manager)
     umount(flash)
@@ -180,17 +155,16 @@ def small_manager():
     web, data = Target(), f"{DIR}/full/data"
     mount(f"{DIR}/full", "-t", "tmpfs", "-o", "size=2m", "tmpfs")
     manager = fleet(data, [f"web 127.0.0.1:{web.port}"])
-    within(10, lambda: states(data) == {"web": "up"})
+    eventually(10, lambda: states(data) == {"web": "up"})
     fill(f"{DIR}/full/filler")
     time.sleep(3)
     web.stop()
-    check("a manager with a full disk sees an outage", within(10, lambda: states(data) == {"web": "down"}), states(data))
+    check("a manager with a full disk sees an outage", eventually(10, lambda: states(data) == {"web": "down"}), states(data))
     web.start()
-    check("and its end", within(10, lambda: states(data) == {"web": "up"}), states(data))
+    check("and its end", eventually(10, lambda: states(data) == {"web": "up"}), states(data))
     os.remove(f"{DIR}/full/filler")
     time.sleep(8)
-    audit = ask("tcpmon-manager", "audit", "--data", data)
-    check("with free space again, nothing is missing", "ok: no records are missing" in audit, audit)
+    check_audit("with free space again, nothing is missing", data)
     stop(manager)
     umount(f"{DIR}/full")
 
@@ -202,23 +176,22 @@ def late_disk():
     mount(disk, "-t", "tmpfs", "-o", "size=16m", "tmpfs")
     mount(stick, "--bind", disk)
     manager = fleet(data, [f"web 127.0.0.1:{web.port}"])
-    within(10, lambda: states(data))
+    eventually(10, lambda: states(data))
     agent = join(data, "usb", f"{stick}/agent")
-    status = lambda: ask("tcpmon-agent", "--status", "--data", f"{stick}/agent")
-    is_connected = lambda: "probes 1 target" in status() and ": connected" in status()
-    within(20, is_connected)
+    status = lambda: agent_status(f"{stick}/agent")
+    is_connected = lambda: (now := status()).get("rows") == 1 and any(it["connected"] for it in now["managers"])
+    eventually(20, is_connected)
     stop(agent)
     umount(stick)
     agent = start("tcpmon-agent", "--data", f"{stick}/agent", "--listen", "127.0.0.1:0")
-    within(5, lambda: "probes 0 targets" in status())
+    eventually(5, lambda: status().get("rows") == 0)
     mount(stick, "--bind", disk)
-    check("an agent notices that its disk was mounted", within(20, is_connected), status())
+    check("an agent notices that its disk was mounted", eventually(20, is_connected), status())
     umount(stick)
     time.sleep(3)
     mount(stick, "--bind", disk)
-    check("and that it came back", within(20, is_connected), status())
-    audit = ask("tcpmon-manager", "audit", "--data", data)
-    check("nothing is missing", "ok: no records are missing" in audit, audit)
+    check("and that it came back", eventually(20, is_connected), status())
+    check_audit("nothing is missing", data)
     stop(agent)
     stop(manager)
     umount(stick)
@@ -227,8 +200,7 @@ def late_disk():
 
 def bare_host():
     """A host has busybox, no /proc, only /dev/null, a read-only root and a small writable partition. A target fails."""
-    web, receiver = Target(), socket.create_server(("127.0.0.1", 0))
-    receiver.settimeout(30)
+    web, receiver = Target(), rig.Webhook().start()
     root, flash, busybox = f"{DIR}/bare", f"{DIR}/flash", shutil.which("busybox")
     mount(root, "-t", "tmpfs", "-o", "size=32m", "tmpfs")
     programs = [busybox, f"{PROGRAMS}/tcpmon-agent", f"{PROGRAMS}/tcpmon-manager"]
@@ -243,21 +215,19 @@ def bare_host():
     mount(root + flash, "--bind", flash)
     run("mount", "-o", "remount,ro", root)
     host[:] = ["chroot", root]
-    data, url = f"{flash}/manager", f"http://127.0.0.1:{receiver.getsockname()[1]}"
-    alert = [busybox, "sh", "-c", f'{busybox} wget -q -O /dev/null --post-data "$TCPMON_TEXT" {url}']
+    data, url = f"{flash}/manager", f"http://{receiver.address}"
+    alert = [busybox, "sh", "-c", f'{busybox} wget -q -O /dev/null --post-data "$TCPMON_TARGET $TCPMON_STATE: $TCPMON_TEXT" {url}']
     alerts = [{"name": "phone", "run": alert, "group_wait": "0s", "on": ["down"]}]
     manager = fleet(data, [f"web 127.0.0.1:{web.port}"], alerts=alerts)
-    within(10, lambda: states(data))
+    eventually(10, lambda: states(data))
     agent = join(data, "pi", f"{flash}/agent")
-    status = lambda: ask("tcpmon-agent", "--status", "--data", f"{flash}/agent")
-    check("agent and manager run on a bare host", within(20, lambda: "probes 1 target" in status()), status())
+    status = lambda: agent_status(f"{flash}/agent")
+    check("agent and manager run on a bare host", eventually(20, lambda: status().get("rows") == 1), status())
     web.stop()
-    with receiver.accept()[0] as connection:
-        posted = connection.recv(4096).decode()
-        connection.sendall(b"HTTP/1.0 200 OK\r\n\r\n")
-    check("busybox posts an alert", "web down" in posted, posted)
+    posted = [request.body for request in eventually(30, lambda: receiver.requests)]
+    check("busybox posts an alert", any(re.match("web down: .*web", body) for body in posted), posted)
     web.start()
-    within(10, lambda: states(data) == {"web": "up"})
+    eventually(10, lambda: states(data) == {"web": "up"})
     check("the outage is in the report", report(data, "web").get("outages") == 1, report(data, "web"))
     stop(agent)
     stop(manager)
@@ -269,7 +239,9 @@ def cut_power(child, disk):
     with open(f"{disk}.image", "rb") as image, open(f"{disk}.left", "wb") as left:
         child.send_signal(signal.SIGSTOP)
         fcntl.ioctl(left, 0x40049409, image.fileno())  # FICLONE of linux/fs.h
-    stop(child)
+    # `stop` would let it continue first.
+    child.kill()
+    child.wait()
     umount(disk)
     os.rename(f"{disk}.left", f"{disk}.image")
     mount(disk, "-o", "loop", f"{disk}.image")
@@ -287,15 +259,15 @@ def power_cuts():
         mount(disk, "-o", "loop", f"{disk}.image")
     data, agent_data = f"{disks}/manager/data", f"{disks}/agent/data"
     manager = fleet(data, [f"web 127.0.0.1:{web.port}"])
-    within(10, lambda: states(data))
+    eventually(10, lambda: states(data))
     agent = join(data, "pi", agent_data)
     def is_complete():
-        status = json.loads(ask("tcpmon-manager", "status", "--json", "--data", data) or "{}")
+        status = manager_of(data).json("status")
         agents = [a["connected"] and a["to_fetch"] == 0 for a in status.get("agents", [])]
         return agents == [True, True] and status["targets"][0]["state"] == "up"
     cuts, flush_ms = [], {"pi": 50, "local": 50}
     for whose in ["agent", "agent without manager", "manager"] * 3:
-        within(40, is_complete)
+        eventually(40, is_complete)
         manager_at = open(f"{agent_data}/manager.address").read().strip()
         if whose == "agent without manager":
             stop(manager)
@@ -313,8 +285,8 @@ def power_cuts():
         if whose != "agent":
             manager = serve(data, "--flush", random.choice(["1s", "15s"]), listen=manager_at)
         web.start()
-    check("after power cuts, the manager gets all that is left", within(40, is_complete), f"seed {seed}")
-    records = [json.loads(line) for line in ask("tcpmon-manager", "export", "--data", data).splitlines()]
+    check("after power cuts, the manager gets all that is left", eventually(40, is_complete), f"seed {seed}")
+    records = [json.loads(line) for line in manager_of(data).ask("export").splitlines()]
     failures = [(r["at"], r["agent"]) for r in records if r.get("ok") is False]
     kept_until = lambda name, began, at: max([began] + [f for f, by in failures if by == name and f < at])
     lost = [at - kept_until(name, began, at) - flush for name, began, at, flush in cuts]
@@ -325,8 +297,8 @@ def power_cuts():
     for r in records:
         runs[r["epoch"]] += range(r.get("first", r["seq"]), r["seq"] + 1)
     is_whole = all(sorted(numbers) == list(range(1, len(numbers) + 1)) for numbers in runs.values())
-    audit = ask("tcpmon-manager", "audit", "--data", data)
-    check("each record is there once, or in a gap", is_whole and "ok: no records" in audit, f"{audit}seed {seed}")
+    check("each record is there once, or in a gap", is_whole, f"seed {seed}")
+    check_audit("the audit agrees", data, f"seed {seed}")
     stop(agent)
     stop(manager)
 
@@ -366,11 +338,11 @@ def little_memory():
     targets = [f"t{n} 127.0.0.1:{web.port}" for n in range(20)]
     manager = fleet(data, targets, "--http", "127.0.0.1:0", defaults={"interval": "10s"})
     are_up = lambda: list(states(data).values()) == ["up"] * 20
-    check("a manager with 16 MB of memory starts", within(30, are_up), states(data))
-    address = re.search("http on (.*)", open(f"{DIR}/log").read()).group(1)
+    check("a manager with 16 MB of memory starts", eventually(30, are_up), states(data))
+    address = re.search("http on (.*)", open(f"{DIR}/programs.log").read()).group(1)
     get = lambda path: urllib.request.urlopen(f"http://{address}{path}").read().decode()
     check("it shows its page", "t19" in get("/"), get("/"))
-    reports = [get("/api/v1/report?since=4d"), ask("tcpmon-manager", "report", "--json", "--since", "4d", "--data", data)]
+    reports = [get("/api/v1/report?since=4d"), manager_of(data).ask("report", "--json", "--since", "4d")]
     # There are 25,920 results of each target, and a few new ones.
     check("it reports on three days", all('"name":"t7","probes":259' in text for text in reports), reports)
     peak = re.search(r"VmHWM:\s+(\d+)", open(f"/proc/{manager.pid}/status").read())
@@ -388,10 +360,7 @@ try:
     power_cuts()
     little_memory()
 finally:
-    for child in running:
-        if child.poll() is None:
-            stop(child)
+    rig.stop_all()
     for at in mounted[::-1]:
         umount(at)
-    shutil.rmtree(DIR, ignore_errors=True)
-sys.exit(1 if failed else 0)
+rig.finish()

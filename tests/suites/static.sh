@@ -1,15 +1,17 @@
 #!/bin/sh
 # Checks the static programs of the archives: size, contents, and how they look up names
 # Needs: namespaces dnsmasq-base iproute2 binutils qemu-user-static avahi-daemon
-# For: Cargo.toml docs/packaging src/net/resolve src/net/dns
 # Programs for other machines run under qemu-user. A network namespace has its own hosts file and DNS server, and Avahi runs
 # in a second one. BINS=DIR only tests how those programs look up names.
 set -eu
 
 cd "$(dirname "$0")/../.."
-home=tcpmon-static-$$ printer=tcpmon-printer-$$ port=19300
-scenario=static tools="ip dnsmasq avahi-daemon readelf qemu-aarch64-static"
-. tests/netns-common.sh
+port=19300
+. tests/rig.sh
+begin static root ip dnsmasq avahi-daemon readelf qemu-aarch64-static
+# `ip netns exec` shows the files in this directory to the programs of that host, in /etc.
+etc=/etc/netns/$(namespace_of home)
+clean_up() { rm -rf "$etc"; }
 
 # documented TARGET PROGRAM: the program's size in the table of docs/packaging/README.md, in KiB. The real size may
 # be 6 % more, because compilers differ.
@@ -22,20 +24,21 @@ is_static() { ! readelf -lW "$1" | grep -q INTERP; }
 # A static glibc would still load the modules that the host's nsswitch.conf names.
 loads_no_modules() { ! grep -qa libnss_ "$1"; }
 # probed HOST: the result of a probe from the namespace.
-probed() { ip netns exec "$home" $emulator "$bins/tcpmon-agent" check -H "$1" -p "$port" 2>&1 | sed 's/|.*//'; }
+probed() { on home $emulator "$bins/tcpmon-agent" check -H "$1" -p "$port" 2>&1 | sed 's/|.*//'; }
 is_ok() { case $1 in "TCP OK"*) ;; *) return 1 ;; esac; }
 is_unknown_name() { case $1 in "TCP CRITICAL - resolve nowhere."*"no such name"*) ;; *) return 1 ;; esac; }
 
 names() {
-    two_spaces "$printer" 192.168.77.9 "$home" 192.168.77.5
-    mkdir -p "/etc/netns/$home"
-    echo "nameserver 127.0.0.53" >"/etc/netns/$home/resolv.conf"
-    printf '127.0.0.1 localhost\n127.0.0.5 of-hosts.test\n' >"/etc/netns/$home/hosts"
-    start "$home" dnsmasq dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --no-hosts --listen-address=127.0.0.53 --bind-interfaces \
+    add_hosts printer home
+    connect printer cable 192.168.77.9 home cable 192.168.77.5
+    mkdir -p "$etc"
+    echo "nameserver 127.0.0.53" >"$etc/resolv.conf"
+    printf '127.0.0.1 localhost\n127.0.0.5 of-hosts.test\n' >"$etc/hosts"
+    start_on home dnsmasq dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --no-hosts --listen-address=127.0.0.53 --bind-interfaces \
         --local=/of-dns.test/ --address=/of-dns.test/127.0.0.6 --address=/nowhere.test/ --user=root \
         --local=/local/ --host-record=of-office.local,127.0.0.7
     printf '[server]\nhost-name=of-avahi\nenable-dbus=no\n' >"$dir/avahi.conf"
-    start "$printer" avahi sh -c 'mount -t tmpfs tmpfs /run && exec avahi-daemon --no-chroot --no-drop-root --no-rlimits -f "$0"' "$dir/avahi.conf"
+    start_on printer avahi sh -c 'mount -t tmpfs tmpfs /run && exec avahi-daemon --no-chroot --no-drop-root --no-rlimits -f "$0"' "$dir/avahi.conf"
     wait_for 10 Avahi grep -qs 'startup complete' "$dir/avahi.log"
 }
 
@@ -45,44 +48,41 @@ check_programs() {
     for program in server agent manager; do
         file=$bins/tcpmon-$program
         kib=$((($(wc -c <"$file") + 1023) / 1024)) expected=$(documented "$target" $program)
-        check "$target: tcpmon-$program" "$kib KiB" "${expected:-none} KiB" is_small_enough "$kib" "$expected"
-        check "  it is static" "" "" is_static "$file"
-        check "  it loads no modules of its host" "" "" loads_no_modules "$file"
-        check "  it has no paths of this machine" "" "" has_no_local_paths "$file"
-        check "  it starts" "$($emulator "$file" --version)" "" $emulator "$file" --help >/dev/null
+        check "$target: tcpmon-$program has $kib KiB; documented: ${expected:-none}" is_small_enough "$kib" "$expected"
+        check "  it is static" is_static "$file"
+        check "  it loads no modules of its host" loads_no_modules "$file"
+        check "  it has no paths of this machine" has_no_local_paths "$file"
+        check "  it starts: $($emulator "$file" --version)" $emulator "$file" --help
     done
     began=$(now_ms)
-    start "$home" "agent-$target" $emulator "$bins/tcpmon-agent" --listen 127.0.0.1:0 --data "$dir/$target"
-    agent=${pids##* }
-    until is_listening "agent-$target" || [ $(($(now_ms) - began)) -gt 20000 ]; do :; done
+    start_on home "agent-$target" $emulator "$bins/tcpmon-agent" --listen 127.0.0.1:0 --data "$dir/$target"
+    agent=$pid
+    eventually 20 is_listening "agent-$target" || :
     took=$(($(now_ms) - began))
-    note "  agent: time to start, memory${emulator:+, with emulator}" \
+    note "  agent: time to start (to within 0.2 s), memory${emulator:+, with emulator}" \
         "$took ms, $(awk '/^VmRSS/ { printf "%.1f MiB", $2 / 1024 }' "/proc/$agent/status")"
-    kill "$agent"
-    wait "$agent" 2>/dev/null || :
+    stop "$agent"
     check_names
 }
 
 check_names() {
     servers=
-    for host in "$home" "$printer"; do
-        start "$host" "server-$host" $emulator "$bins/tcpmon-server" --quiet --listen "0.0.0.0:$port"
-        servers="$servers ${pids##* }"
+    for host in home printer; do
+        start_on "$host" "server-$host" $emulator "$bins/tcpmon-server" --quiet --listen "0.0.0.0:$port"
+        servers="$servers $pid"
         wait_for 20 "tcpmon-server in $bins" is_listening "server-$host"
     done
     for name in of-hosts.test of-dns.test of-office.local of-avahi.local OF-AVAHI.local.; do
         said=$(probed "$name")
-        check "  the name $name" "${said%% -*}" "TCP OK" is_ok "$said"
+        check "  the name $name: ${said%% -*}" is_ok "$said"
     done
     for name in nowhere.test nowhere.local; do
         said=$(probed "$name")
-        check "  an unknown name" "${said#*- }" "" is_unknown_name "$said"
+        check "  an unknown name: ${said#*- }" is_unknown_name "$said"
     done
-    kill $servers
-    wait $servers 2>/dev/null || :
+    stop $servers
 }
 
-trap 'ended=$?; rm -rf "/etc/netns/$home"; finish "$ended"' EXIT
 names
 if [ -n "${BINS-}" ]; then
     bins=$BINS emulator=

@@ -1,23 +1,13 @@
 #!/bin/sh
 # Probes TLS servers of OpenSSL and nginx, and sends alerts to four that differ in their certificates
-# Needs: openssl nginx-light python3
-# For: src/net/delivery src/probe src/net/tls
+# Needs: openssl nginx-light python3 jq
 set -eu
 
 cd "$(dirname "$0")/../.."
 release=$(make -s programs)
-dir=$(mktemp -d) pids= port=22000 targets= failed=0
-
-finish() {
-    status=$?
-    trap - EXIT INT TERM HUP
-    for pid in $pids; do kill "$pid" 2>/dev/null || :; done
-    for pid in $pids; do wait "$pid" 2>/dev/null || :; done
-    rm -rf "$dir"
-    exit "$status"
-}
-trap finish EXIT
-trap 'exit 1' INT TERM HUP
+port=22000 targets=
+. tests/rig.sh
+begin tls openssl nginx python3 jq
 
 # certificate NAME ISSUER DAYS HOST KEY...: makes a certificate that ISSUER signs. If ISSUER is NAME, it signs
 # itself.
@@ -36,8 +26,7 @@ certificate() {
 server() {
     words=$1 expected=$2
     shift 2
-    openssl s_server -quiet -www -accept "127.0.0.1:$port" "$@" >"$dir/$port.log" 2>&1 &
-    pids="$pids $!"
+    start "$port" openssl s_server -quiet -www -accept "127.0.0.1:$port" "$@"
     target "$words" "$expected"
 }
 
@@ -123,81 +112,39 @@ events {}
 http { access_log off; client_body_temp_path $dir/b; proxy_temp_path $dir/p; fastcgi_temp_path $dir/f; uwsgi_temp_path $dir/u; scgi_temp_path $dir/s;
   server { listen 127.0.0.1:$port ssl; ssl_certificate $dir/rsa.crt; ssl_certificate_key $dir/rsa.key; ssl_protocols TLSv1.2 TLSv1.3; location / { return 200 "all is well\n"; } } }
 CONF
-nginx -c "$dir/nginx.conf" -e "$dir/nginx.err" &
-pids="$pids $!"
+start nginx nginx -c "$dir/nginx.conf" -e "$dir/nginx.err"
 target nginx 'yes|yes|yes|yes'
 
 echo "{\"defaults\":{\"interval\":\"1s\"},\"targets\":[$targets
 ]}" >"$dir/fleet.json"
-SSL_CERT_FILE=$dir/root.crt "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$dir/manager" >"$dir/manager.log" 2>&1 &
-pids="$pids $!"
+start manager env SSL_CERT_FILE="$dir/root.crt" "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$data"
 
-records() { cat "$dir"/manager/history/*/*.jsonl 2>/dev/null || :; }
-waited=0
-until [ "$(records | grep -o '"target":"[^"]*"' | sort -u | wc -l)" -ge $(((port - 22000) * 3)) ] || [ "$waited" -ge 300 ]; do
-    sleep 1
-    waited=$((waited + 1))
-done
+wait_for 30 "a result of each target" holds records "map(select(has(\"ok\")) | .target) | unique | length >= $(((port - 22000) * 3))"
 sleep 2
-records >"$dir/records"
-yes() { if grep -q "$1" "$dir/record"; then echo yes; else echo no; fi; }
-echo '| server | certificate read | name checked | script inside | trusted |'
-echo '|---|---|---|---|---|'
+records '.[]' >"$dir/records"
+# has TARGET CONDITION: prints whether a record of the target meets jq's condition.
+has() { query_lines "if any(.target == \"$1\" and ($2)) then \"yes\" else \"no\" end" "$dir/records"; }
+echo 'certificate read|name checked|script inside|trusted'
 while IFS='|' read -r port words expected; do
-    grep "\"target\":\"plain-$port\"" "$dir/records" >"$dir/record" || :
-    read=$(yes until)
-    grep "\"target\":\"script-$port\"" "$dir/records" >"$dir/record" || :
-    script=$(yes '"ok":true')
-    grep "\"target\":\"trusted-$port\"" "$dir/records" >"$dir/record" || :
-    trusted=$(yes '"ok":true')
-    found="$read|$read|$script|$trusted"
-    echo "| $words | $read | $read | $script | $trusted |"
-    if [ "$found" != "$expected" ]; then
-        failed=1
-        echo "tls: $words: expected $expected, found $found" >&2
-        tail -n 2 "$dir/record" "$dir/$port.log" >&2 || :
-    fi
+    read=$(has "plain-$port" 'any(.. | objects; has("until"))')
+    check_equal "$words" "$read|$read|$(has "script-$port" .ok)|$(has "trusted-$port" .ok)" "$expected"
 done <"$dir/expected"
 
-# Application data is written to NAME.got. Only the first server may receive any.
-python3 - "$dir" <<'PYTHON' &
-import socket, ssl, sys, threading
-
-def serve(port, name):
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(f"{sys.argv[1]}/{name}.crt", f"{sys.argv[1]}/{name}.key")
-    listener = socket.create_server(("127.0.0.1", port))
-    while True:
-        connection, _ = listener.accept()
-        try:
-            with context.wrap_socket(connection, server_side=True) as stream:
-                if got := stream.recv(65536):
-                    open(f"{sys.argv[1]}/{name}.got", "ab").write(got)
-                stream.sendall(b"HTTP/1.1 204 No Content\r\n\r\n")
-        except OSError:
-            pass
-
-for at, name in enumerate(["hook-good", "hook-old", "hook-self", "hook-foreign"]):
-    threading.Thread(target=serve, args=(22900 + at, name)).start()
-PYTHON
-pids="$pids $!"
-# hook NAME PORT EXPECTED: sends a test alert and checks the reported outcome.
+# hook NAME MESSAGES TEXT: sends a test alert to a server with this certificate. Checks how many messages it gets, and
+# that the command prints the text.
 hook() {
-    echo "{\"targets\":[],\"alerts\":[{\"name\":\"$1\",\"webhook\":\"https://localhost:$2/x\"}]}" >"$dir/$1.json"
-    waited=0
-    while said=$(SSL_CERT_DIR= SSL_CERT_FILE=$dir/root.crt "$release/tcpmon-manager" alert test "$1" --config "$dir/$1.json" 2>&1) || :
-        [ "$waited" -lt 30 ] && case $said in *refused*) true ;; *) false ;; esac; do
-        sleep 1
-        waited=$((waited + 1))
-    done
-    echo "$said"
-    case $said in *"$3"*) ;; *) failed=1 && echo "tls: expected: $3" >&2 ;; esac
+    start_webhook "$1" 127.0.0.1:0 "$dir/$1.crt" "$dir/$1.key"
+    address=$(address_of "$1")
+    echo "{\"targets\":[],\"alerts\":[{\"name\":\"$1\",\"webhook\":\"https://localhost:${address#*:}/x\"}]}" >"$dir/$1.json"
+    SSL_CERT_DIR= SSL_CERT_FILE=$dir/root.crt "$release/tcpmon-manager" alert test "$1" --config "$dir/$1.json" >"$dir/said" 2>&1 || :
+    cat "$dir/said"
+    check "$1: $3" grep -F "$3" "$dir/said"
+    check_equal "$1: messages" "$(messages "$1" length)" "$2"
 }
-hook hook-good 22900 'delivered in'
-hook hook-old 22901 'its certificate has expired'
-hook hook-self 22902 'its certificate is self-signed'
-hook hook-foreign 22903 'does not know the CA; SSL_CERT_FILE replaces'
-[ "$(cd "$dir" && echo *.got)" = hook-good.got ] || { failed=1 && echo "tls: a message has left too early" >&2; }
+hook hook-good 1 'delivered in'
+hook hook-old 0 'its certificate has expired'
+hook hook-self 0 'its certificate is self-signed'
+hook hook-foreign 0 'does not know the CA; SSL_CERT_FILE replaces'
 # KEEP=DIR keeps the files of this run there.
 [ -z "${KEEP:-}" ] || cp -r "$dir" "$KEEP"
-exit "$failed"
+summary

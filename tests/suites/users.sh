@@ -1,33 +1,16 @@
 #!/bin/sh
 # Uses one manager as root, the service user and an unrelated user, and checks that none gains another's rights
 # Needs: root python3
-# For: src/sys/files src/manager/command
 # The service's user owns a data directory that only root can enter from outside, as with DynamicUser= of systemd.
 set -eu
 
 cd "$(dirname "$0")/../.."
 release=$(make -s programs)
-dir=$(mktemp -d) pids= failed=0 service=61001 stranger=61002
+service=61001 stranger=61002
+. tests/rig.sh
+begin users root python3 setpriv
 chmod 755 "$dir"
 
-finish() {
-    status=$?
-    trap - EXIT INT TERM HUP
-    for pid in $pids; do kill "$pid" 2>/dev/null || :; done
-    for pid in $pids; do wait "$pid" 2>/dev/null || :; done
-    rm -rf "$dir"
-    exit "$status"
-}
-trap finish EXIT
-trap 'exit 1' INT TERM HUP
-
-# check WORDS COMMAND...: writes a line "ok" or "FAILED".
-check() {
-    words=$1
-    shift
-    if "$@" >"$dir/said" 2>&1; then echo "ok: $words"; else echo "FAILED: $words" && cat "$dir/said" && failed=1; fi
-}
-not() { ! "$@"; }
 # says TEXT COMMAND...: whether the command prints this text.
 says() {
     text=$1
@@ -36,14 +19,7 @@ says() {
     echo "$said"
     case $said in *"$text"*) ;; *) return 1 ;; esac
 }
-within() {
-    tries=0
-    until "$@"; do
-        tries=$((tries + 1))
-        [ "$tries" -lt 100 ] || return 1
-        sleep 0.1
-    done
-}
+within() { eventually 10 "$@"; }
 as() {
     user=$1
     shift
@@ -55,14 +31,9 @@ agent() { (cd "$dir/here" && "$release/tcpmon-agent" "$@" --data "$dir/agent"); 
 # Whether everything in a directory belongs to the service's user.
 is_services() { [ -z "$(find "$1/" ! -uid $service)" ]; }
 serve() {
-    (cd "$dir/here" && exec "$release/tcpmon-manager" serve --config ../etc/fleet.json --data "$dir/data" "$@") >"$dir/serve.log" 2>&1 &
-    serving=$!
-    pids="$pids $serving"
+    start serve env -C "$dir/here" "$release/tcpmon-manager" serve --config ../etc/fleet.json --data "$dir/data" "$@"
+    serving=$pid
     within manager status --check
-}
-stop() {
-    kill "$serving"
-    wait "$serving" 2>/dev/null || :
 }
 
 cat >"$dir/terminal.py" <<'PY'
@@ -111,7 +82,7 @@ check "root invites an agent" says "tcpmon-agent join" manager invite attic --pu
 check "root revokes it" manager revoke attic
 check "the menu of root shows the manager" says "A manager is already running" sh -c "echo 4 | '$release/tcpmon-manager' --data '$dir/data'"
 check "all data is the service's" is_services "$dir/data"
-stop
+stop "$serving"
 check "without the manager, root's menu starts none" says "no manager is running" sh -c "echo 4 | '$release/tcpmon-manager' --data '$dir/data'"
 check "without the manager, root adds a target" manager add more=127.0.0.1:23
 chown root:root "$dir/etc/fleet.json"
@@ -152,14 +123,13 @@ SECRET=hidden manager alert test x >/dev/null 2>&1 || :
 check "root runs no program of the service's user" [ "$(stat -c %u "$dir/private/data/ran")" = $service ]
 check "that user sees nothing of root's environment" not grep -q hidden "$dir/private/data/ran"
 echo '{ "alerts": [ { "name": "x", "run": ["sh", "-c", "(: </dev/tty) 2>/dev/null && echo got a terminal >&2; id -u >ran"] } ] }' >"$dir/private/data/own.json"
-keeps_terminal() { rm -f "$dir/private/data/ran" && (on_terminal alert test x) >"$dir/shown" && [ "$(cat "$dir/private/data/ran")" = $service ] && ! grep "got a terminal" "$dir/shown" "$dir/serve.log"; }
+keeps_terminal() { rm -f "$dir/private/data/ran" && (on_terminal alert test x) >"$dir/shown" && [ "$(cat "$dir/private/data/ran")" = $service ] && ! grep "got a terminal" "$dir/shown" "$dir/serve.out" "$dir/serve.log"; }
 check "nor does a program of that user get root's terminal" keeps_terminal
-(on_terminal serve) >"$dir/serve.log" 2>&1 &
-serving=$!
-pids="$pids $serving"
+start serve on_terminal serve
+serving=$pid
 within manager status --check
 check "nor if root starts the manager on one" keeps_terminal
-stop
+stop "$serving"
 check "that manager ends with its terminal" within not manager status --check
 rm -f "$dir/private/data/own.json" "$dir/private/data/fleet" "$dir/private/data/ran"
 
@@ -223,18 +193,16 @@ while True:
     peer.close()
 PY
 rm -f "$dir/private/data/control"
-python3 "$dir/control.py" "$dir/private/data" $service >"$dir/ready" &
-hostile=$!
-pids="$pids $hostile"
-within [ -s "$dir/ready" ]
+start control python3 "$dir/control.py" "$dir/private/data" $service
+hostile=$pid
+within [ -s "$dir/control.out" ]
 check "a planted socket can't write to root's terminal" sh -c "'$release/tcpmon-manager' status --data '$dir/data' >'$dir/shown'; grep -q owned '$dir/shown' && ! grep -q \"\$(printf '\\033')\" '$dir/shown'"
-kill "$hostile"
-wait "$hostile" 2>/dev/null || :
+stop "$hostile"
 
 # An agent joins as root.
 check "the manager starts again" serve --listen 127.0.0.1:0
-within grep -q "^listening on" "$dir/serve.log"
-port=$(sed -n 's/listening on .*:\([0-9]*\)$/\1/p' "$dir/serve.log")
+within is_listening serve
+port=$(address_of serve | sed 's/.*://')
 line=$(manager invite attic --public-address "127.0.0.1:$port" | cut -d "'" -f 2)
 echo safe >"$dir/etc/victim"
 ln -s "$dir/etc/victim" "$dir/private/agent/manager.key"
@@ -245,7 +213,7 @@ rm "$dir/private/agent/manager.key" "$dir/private/agent/manager.address"
 line=$(manager revoke attic >/dev/null && manager invite attic --public-address "127.0.0.1:$port" | cut -d "'" -f 2)
 check "root's join works" agent join "$line" --no-run
 check "what it leaves is the service's" is_services "$dir/agent"
-stop
+stop "$serving"
 
 # Directories owned by other users.
 mkdir "$dir/theirs/etc"
@@ -293,4 +261,4 @@ check "none of its programs ran" [ ! -e "$dir/theirs/ran" ]
 check "who has called sudo owns it" sh -c "cd '$dir/theirs' && SUDO_UID=$stranger '$release/tcpmon-manager' add a=127.0.0.1:1"
 check "it stays theirs" [ "$(stat -c %u "$dir/theirs/fleet.json")" = $stranger ]
 check "a new one in their directory is theirs" sh -c "rm '$dir/theirs/fleet.json' && cd '$dir/theirs' && SUDO_UID=$stranger '$release/tcpmon-manager' add a=127.0.0.1:1 && [ \$(stat -c %u fleet.json) = $stranger ]"
-exit "$failed"
+summary

@@ -4,6 +4,7 @@
 # The caller must give this script its own mount, network and PID namespaces.
 set -eu
 
+. tests/rig.sh
 root=$1 archive=$2 emulator=$3
 dir=$root/tmp
 mount -t tmpfs tmpfs "$dir"
@@ -15,16 +16,9 @@ cp "$(command -v "$emulator")" "$dir/emulator"
 
 emulated() { TMPDIR=/tmp chroot "$root" /tmp/emulator "$@"; }
 manager() { emulated /tmp/bin/tcpmon-manager "$@" --data /tmp/manager; }
-# eventually COMMAND...
-eventually() {
-    give_up=$(($(date +%s) + 120))
-    until "$@" >"$dir/last.log" 2>&1; do
-        [ "$(date +%s)" -lt "$give_up" ] || { echo "arm: FAILED in $root: $*"; tail "$dir"/*.log; exit 1; }
-        sleep 1
-    done
-}
+# soon COMMAND...
+soon() { eventually 120 "$@" >"$dir/last.log" 2>&1 || { show_logs; die "in $root: $*"; }; }
 
-ip link set lo up
 ip link add lan type veth peer name switch
 ip address add 192.168.77.5/24 dev lan
 ip link set lan up
@@ -42,18 +36,18 @@ emulated /tmp/bin/tcpmon-server --quiet --listen 0.0.0.0:631 >"$dir/server.log" 
 
 # Any program with this system's glibc loads the module, whichever name it looks up.
 loads_module() { emulated -E LD_DEBUG=files /usr/bin/getent hosts nas.lan 2>&1 | grep 'calling init.*libnss_mdns4_minimal'; }
-eventually loads_module
+soon loads_module
 
 cat >"$dir/fleet.json" <<'END'
 { "defaults": { "interval": "3s" },
   "targets": [ "nas nas.lan:631", "printer printer.local:631", "shop https://shop.home.test/" ] }
 END
 manager serve --listen 0.0.0.0:65434 --config /tmp/fleet.json >"$dir/manager.log" 2>&1 &
-eventually manager status --check
-invitation=$(manager invite pi --public-address manager.home.test:65434 | cut -d "'" -f 2)
+soon manager status --check
+invitation=$(invite pi --public-address manager.home.test:65434)
 emulated /tmp/bin/tcpmon-agent join "$invitation" --data /tmp/agent >"$dir/agent.log" 2>&1 &
 manager set printer agents=local,pi >"$dir/set.log"
 
-is_up_from_both() { manager status | tee "$dir/status.log" | grep "^$1 .* up .* 2/2"; }
-for target in nas shop printer; do eventually is_up_from_both "$target"; done
-eventually manager audit
+is_up_from_both() { holds status ".targets[] | select(.name == \"$1\") | [.state, .agents[].state] == [\"up\", \"up\", \"up\"]"; }
+for target in nas shop printer; do soon is_up_from_both "$target"; done
+soon manager audit

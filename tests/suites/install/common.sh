@@ -1,19 +1,14 @@
 # Sourced by the scripts that run in the containers. They write a line "ok" or "FAILED" for each check.
 exec >>/opt/test/said 2>>/opt/test/log
+. /opt/test/rig.sh
 set -x
+# Unlike that of the rig, this leaves the trace and the command's output in the log.
 check() {
     what=$1
     shift
     if "$@" >&2; then echo "ok: $what"; else echo "FAILED: $what"; fi
 }
-within() {
-    tries=0
-    until "$@"; do
-        tries=$((tries + 1))
-        [ "$tries" -lt 60 ] || return 1
-        sleep 1
-    done
-}
+within() { eventually 60 "$@"; }
 # says WORDS COMMAND...: whether the command fails and prints these words.
 says() {
     words=$1
@@ -42,7 +37,6 @@ types() {
     done
     echo 4 | timeout 20 tcpmon-manager || :
 }
-not() { ! "$@"; }
 # prints WORDS COMMAND...: whether the command succeeds and prints these words.
 prints() {
     words=$1
