@@ -29,7 +29,7 @@ problems() (
         case $line in
         *'filters.sh run '*' --lib -- '*) check "$library" ${line#* --lib -- } ;;
         *'filters.sh run '*' --test it -- '*) check "$programs" ${line#* --test it -- } ;;
-        *'cargo test '*' --no-run '*) ;;
+        *'cargo test'*' --no-run '*) ;;
         *'make crypto ARGS='*) check "$crypto" ${line#*ARGS=} ;;
         *'filters.sh run '* | *'cargo test'* | *' test --'*) echo "can't check the filters of: $line" ;;
         esac
