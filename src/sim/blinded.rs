@@ -162,7 +162,7 @@ fn a_run_without_faults_sends_no_message() {
     for seed in seeds(2) {
         let (_time, _disk) = (time::start(seed), disk::start());
         let mut fleet = new_fleet(seed);
-        pass(&mut fleet, Duration::from_secs(600));
+        pass(&mut fleet, Duration::from_secs(super::brief_or(150, 600)));
         assert!(fleet.delivered.iter().all(Vec::is_empty), "seed {seed}: {}", log(&fleet));
     }
 }

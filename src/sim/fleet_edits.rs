@@ -79,7 +79,7 @@ fn run_seed(seed: u64) -> CheckResult {
 
 impl Run {
     fn play(&mut self) -> Result<(), Violation> {
-        let end = clock::mono().after(LASTS);
+        let end = clock::mono().after(super::brief_or(LASTS / 3, LASTS));
         while clock::mono() < end {
             self.rest(60_000)?;
             self.remember_reports();

@@ -105,11 +105,25 @@ pub fn scaled(short: u64, long: u64) -> u64 {
     runs(short).max(long * setting("TCPMON_SCALE", 0) / 100)
 }
 
-/// Returns how many of a test's `count` runs to make. An unoptimised build only has time for a tenth,
-/// unless `TCPMON_SCALE` is set.
+/// Returns how many of a test's `count` runs to make. An unoptimised build only has time for a tenth.
 pub fn runs(count: u64) -> u64 {
+    brief_or(count.div_ceil(10), count)
+}
+
+/// Returns as many of a slow test's `cases` as [`runs`] allows, beginning with the first.
+pub fn sample<I>(cases: I) -> impl Iterator<Item = I::Item>
+where
+    I: IntoIterator<IntoIter: ExactSizeIterator>,
+{
+    let cases = cases.into_iter();
+    let count = runs(cases.len() as u64);
+    cases.take(count as usize)
+}
+
+/// Returns `brief` in an unoptimised build, and `full` in any other or if `TCPMON_SCALE` is set.
+pub fn brief_or<T>(brief: T, full: T) -> T {
     let is_brief = cfg!(debug_assertions) && std::env::var_os("TCPMON_SCALE").is_none();
-    if is_brief { count.div_ceil(10) } else { count }
+    if is_brief { brief } else { full }
 }
 
 /// Runs `count` seeds on all processors, and prints each violation as it is found.
@@ -171,7 +185,7 @@ impl Outcome {
 fn whatever_fails_records_are_kept_and_alerts_are_right() {
     let from = setting("TCPMON_SEED", 1);
     let count = setting("TCPMON_SEEDS", scaled(10, 3000));
-    let minutes = setting("TCPMON_MINUTES", 10);
+    let minutes = setting("TCPMON_MINUTES", brief_or(3, 10));
     let outcome = seeds(from, count, Duration::from_secs(60 * minutes));
     println!(
         "{} runs of {minutes} simulated minutes: {} records, {} faults",

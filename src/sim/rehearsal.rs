@@ -59,6 +59,7 @@ fn changes(messages: &[Notification]) -> Vec<(Subject, EventKind, Wall)> {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_rehearsal_reproduces_what_was_sent() {
     for seed in 1..=super::scaled(2, 20) {
         let [sent, rehearsed] = sent_and_rehearsed(seed, Duration::from_secs(1_000));

@@ -834,12 +834,12 @@ fn a_shared_site_has_only_the_title_of_the_receivers_own_group() {
 #[test]
 fn other_sites_are_listed_only_if_that_is_news() {
     let own_line = "no other site is reachable either (shop), so check the manager's own line";
-    for (agents, shop_earlier_s, expected) in [
+    for (agents, shop_earlier_s, expected) in crate::sim::sample([
         (&["branch", "shop", "farm"][..], 600, "198.51.100.1; 1 other site is fine; since"),
         (&["branch", "shop", "local"], 600, "198.51.100.1; since"),
         (&["branch", "shop"], 600, "198.51.100.1; since"),
         (&["branch", "shop"], 0, own_line),
-    ] {
+    ]) {
         let mut world = World::new(agents, "");
         world.sites[1].is_running = false;
         world.run(shop_earlier_s);

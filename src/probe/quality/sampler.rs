@@ -201,7 +201,7 @@ mod tests {
 
     #[test]
     fn a_month_of_sampling_stays_within_the_budget_and_leaves_enough_to_prove_heavy_loss() {
-        for (address, bytes) in [("192.0.2.1", 116), ("2001:db8::1", 156)] {
+        for (address, bytes) in crate::sim::sample([("192.0.2.1", 116), ("2001:db8::1", 156)]) {
             let ip = address.parse().unwrap();
             let mut now = Mono(0);
             let mut hosts = Hosts::default();

@@ -83,7 +83,7 @@ fn a_point_of_view_a_chosen_quorum_and_a_site_that_never_got_through_cause_no_me
 
 #[test]
 fn a_server_that_fails_and_returns_is_not_lost_by_each_site_in_turn() {
-    for interval in ["10s", "10m"] {
+    for interval in crate::sim::sample(["10s", "10m"]) {
         let keys = format!(r#", "interval": "{interval}", "down_after": 1, "up_after": 1"#);
         let mut chain = Chain::new(&sales(&keys));
         chain.run(600);
@@ -328,7 +328,7 @@ fn failed_lookups_become_urgent_when_nothing_resolves() {
 #[test]
 fn each_recovery_rests_on_a_successful_result() {
     let first = setting("TCPMON_SEED", 1);
-    for seed in first..first + setting("TCPMON_SEEDS", scaled(16, 2000)) {
+    for seed in first..first + setting("TCPMON_SEEDS", scaled(super::brief_or(1, 16), 2000)) {
         let mut dice = SeededRng::new(seed);
         let quorum = [r#""any""#, r#""majority""#, "2", r#""all""#][seed as usize % 4];
         let mut chain = Chain::new(&sales(&format!(r#", "down_when": {quorum}"#)));

@@ -209,9 +209,11 @@ fn an_explicit_latency_limit_pages_and_recovers_every_time() {
 #[test]
 fn a_new_latency_limit_is_no_recovery() {
     let limit = r#","line_latency":"100ms""#;
-    for (new, is_closed) in
-        [("", true), (r#","line_latency":"1s""#, true), (r#","line_latency":"200ms""#, false)]
-    {
+    for (new, is_closed) in crate::sim::sample([
+        ("", true),
+        (r#","line_latency":"1s""#, true),
+        (r#","line_latency":"200ms""#, false),
+    ]) {
         simulate(limit, "", |site| {
             site.run(8 * MINUTE, &slow);
             site.edit(limit, new);

@@ -25,7 +25,7 @@ mod world;
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::{scaled, setting};
+use super::{brief_or, scaled, setting};
 use crate::base::sort::CompactSort;
 use crate::sys::clock::simulated::{self as time, SeededRng};
 use crate::sys::files::simulated as disk;
@@ -242,7 +242,7 @@ fn only_a_broken_promise_or_a_risen_count_fails_a_run() {
 #[test]
 fn every_fault_is_reported_at_the_right_object() {
     let first = setting("TCPMON_SEED", 1);
-    let seeds = first..first + setting("TCPMON_SEEDS", scaled(12, 3000).min(1000));
+    let seeds = first..first + setting("TCPMON_SEEDS", scaled(brief_or(1, 12), 3000).min(1000));
     let failures = run_all(&seeds);
     if is_looking_for_bug() {
         assert!(failures.is_empty());

@@ -9,7 +9,7 @@ use super::restarts::outages;
 use super::site::Site;
 use super::world::Object::{self, Device, Hoster, Line, Manager, Power, Router, Switch};
 use super::world::{Fault, World, second};
-use crate::sim::scaled;
+use crate::sim::{sample, scaled};
 use crate::sys::clock::simulated::{self as time, SeededRng};
 use crate::sys::files::simulated as disk;
 
@@ -46,6 +46,7 @@ fn check(faults: &[(Object, Range<u64>)], incidents: &[(&str, u64)], messages: u
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_reboot_of_the_router_includes_the_return_of_the_line() {
     check(&[(Switch, 0..45), (Line, 0..100)], &[("lan", 100)], 2);
     check(&[(Router, 0..45), (Line, 0..100)], &[("line", 100)], 2);
@@ -57,27 +58,32 @@ fn a_power_cut_includes_the_start_of_the_network() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_line_that_stays_dead_after_a_reboot_has_its_own_outage() {
     check(&[(Switch, 0..45), (Line, 0..300)], &[("lan", 45), ("line", 255)], 2);
     check(&[(Power, 0..120), (Line, 0..360)], &[("host", 120), ("line", 240)], 2);
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_line_that_failed_before_a_reboot_keeps_its_outage() {
     check(&[(Line, 0..240), (Switch, 120..180)], &[("line", 120), ("lan", 60), ("line", 60)], 2);
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_lan_that_failed_before_a_reboot_keeps_its_outage() {
     check(&[(Switch, 0..240), (Power, 90..150)], &[("lan", 90), ("host", 60), ("lan", 90)], 2);
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_cut_while_the_manager_is_stopped_blames_no_website() {
     check(&[(Manager, 0..240), (Line, 30..180)], &[("line", 150)], 1);
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_device_is_announced_only_if_it_fails_to_start_after_a_power_cut() {
     let with_till = |until| [(Power, 0..120), (Switch, 0..150), (Line, 0..200), (TILL, 0..until)];
     check(&with_till(280), &[("host", 200), ("till", 130)], 2);
@@ -86,7 +92,7 @@ fn a_device_is_announced_only_if_it_fails_to_start_after_a_power_cut() {
 
 #[test]
 fn a_report_says_which_devices_were_only_starting() {
-    for (seconds, is_starting) in [(60..240, true), (60..480, false), (400..480, false)] {
+    for (seconds, is_starting) in sample([(60..240, true), (60..480, false), (400..480, false)]) {
         let (_time, _disk) = (time::start(1), disk::start());
         let faults = [(Power, 60..180), (TILL, seconds)].map(|(object, seconds)| Fault {
             object,
@@ -99,6 +105,7 @@ fn a_report_says_which_devices_were_only_starting() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_target_that_is_down_throughout_a_cut_has_one_outage() {
     check(&[(Hoster(0), 0..400), (Line, 120..220)], &[("line", 100), ("shop", 400)], 4);
     check(&[(PRINTER, 0..400), (Switch, 120..220)], &[("lan", 100), ("printer", 400)], 4);

@@ -320,7 +320,7 @@ fn durable_records_survive_a_power_cut() {
 /// The same while a sync takes so long that more records, segments and failures come meanwhile.
 #[test]
 fn records_written_during_a_sync_are_kept_once() {
-    for seed in 0..2000 {
+    for seed in 0..crate::sim::runs(2000) {
         let mut dice = SeededRng::new(seed);
         let (_disk, dir) = failing(dice.below(30));
         let index = empty_index(&dir);

@@ -269,6 +269,7 @@ fn a_slow_sync_delays_no_write() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn while_the_disk_hangs_the_memory_that_is_used_has_a_limit() {
     let rig = Rig::new(64 << 20);
     rig.push(1);
@@ -640,7 +641,7 @@ fn whatever_the_disk_does_a_manager_gets_each_number_once() {
 fn runs_whose_records_are_deleted_are_still_listed() {
     let mut rig = Rig::new(64 << 20);
     let mut epochs = Vec::new();
-    for _ in 0..300 {
+    for _ in 0..crate::sim::runs(300) {
         rig.push(2);
         rig.pass(50 * MS + SYNC_EVERY);
         let epoch = rig.spool.epoch;

@@ -35,7 +35,7 @@ fn a_frequent_job_gets_one_more_turn_after_maintenance() {
     const NEVER: u64 = u64::MAX;
     let frequent = r#""heartbeat":"10m","grace":"1m""#;
     let cron = r#""cron":"*/20 * * * *","zone":"UTC","grace":"5m""#;
-    for (timing, times, expected) in [
+    for (timing, times, expected) in crate::sim::sample([
         (frequent, [1_000, NEVER, 3_000], None),
         (frequent, [1_000, NEVER, NEVER], Some(3_260)),
         // Its turn was within the window, and only its grace ends later.
@@ -48,7 +48,7 @@ fn a_frequent_job_gets_one_more_turn_after_maintenance() {
         (cron, [1_100, NEVER, 3_250], None),
         (cron, [1_100, NEVER, NEVER], Some(3_500)),
         (r#""cron":"0 14 * * *","zone":"UTC","grace":"5m""#, [1_100, NEVER, NEVER], Some(2_600)),
-    ] {
+    ]) {
         assert_eq!(first_alert(timing, times), expected, "{timing} {times:?}");
     }
 }

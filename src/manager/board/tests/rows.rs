@@ -172,6 +172,7 @@ fn a_row_shows_the_latest_state_while_older_records_arrive() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn endless_outages_use_a_limited_amount_of_memory() {
     let mut play = web();
     let mut kept = |hours: std::ops::Range<u64>| {

@@ -536,7 +536,9 @@ fn a_narrow_frame_has_a_column_for_a_place_that_differs() {
 
 #[test]
 fn frames_fit_any_terminal_size() {
-    for board in [home(), troubled(), long_names(), many(), doubts(), Board::default()] {
+    for board in
+        crate::sim::sample([home(), troubled(), long_names(), many(), doubts(), Board::default()])
+    {
         for columns in [0, 1, 2, 7, 16, 39, 40, 61, 79, 80, 99, 100, 121, 250] {
             for rows in [0, 1, 2, 3, 4, 5, 7, 10, 17, 24, 60] {
                 let size = Size { columns, rows };

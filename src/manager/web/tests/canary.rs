@@ -681,7 +681,7 @@ fn no_marker_reaches_another_audience() {
         let _time = time::start(seed);
         let dir = tempfile::tempdir().unwrap();
         let mut world = World::new(dir.path(), &extras, &echoes);
-        for step in 1..=24 {
+        for step in 1..=crate::sim::brief_or(8, 24) {
             world.break_or_repair();
             (0..5).for_each(|_| world.probe());
             world.edit();

@@ -558,7 +558,7 @@ fn assert_transcripts(file: &str, scripts: &[&str]) {
         return std::fs::write(&path, texts.collect::<String>()).unwrap();
     }
     let expected = std::fs::read_to_string(&path).unwrap();
-    for text in texts {
+    for text in crate::sim::sample(texts) {
         assert!(expected.contains(&text), "{file} differs; it should now have:\n{text}");
     }
 }

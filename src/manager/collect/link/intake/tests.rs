@@ -286,6 +286,7 @@ fn every_remembered_run_gets_a_gap_when_the_agent_loses_it() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn at_the_limit_only_the_largest_history_loses_records() {
     let (_time, _disk) = (time::start(1), disk::start());
     let bytes = 1024 * 1024;
@@ -316,6 +317,7 @@ fn at_the_limit_only_the_largest_history_loses_records() {
 
 /// Results by the second, of which some failed, and an export that has stopped at one of them.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn at_the_limit_good_results_are_summarised_first() {
     let (_time, _disk) = (time::start(1), disk::start());
     let bytes = 4 * 1024 * 1024;

@@ -62,7 +62,7 @@ fn each_list_keeps_the_targets_of_the_latest_release() {
 
 #[test]
 fn an_import_after_an_upgrade_renames_and_duplicates_nothing() {
-    for Recording { list, today, releases, .. } in recordings() {
+    for Recording { list, today, releases, .. } in crate::sim::sample(recordings()) {
         for (version, fleet) in releases {
             let targets = import(&fleet, &list);
             let (old, new) = targets.split_at(fleet.targets.len());

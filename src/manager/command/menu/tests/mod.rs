@@ -139,7 +139,7 @@ fn a_new_fleet_keeps_what_was_typed_when_the_input_ends() {
     let answers = fs::read_to_string(data().join("create.in")).unwrap();
     let lines: Vec<&str> = answers.split_inclusive('\n').collect();
     let first = lines.iter().position(|line| line.ends_with(":445\n")).unwrap() + 1;
-    for count in 0..lines.len() {
+    for count in (0..lines.len()).step_by(crate::sim::brief_or(5, 1)) {
         let (got, written) = transcript(&lines[..count].concat(), "");
         assert_eq!(written.len(), usize::from(count >= first), "after {count} lines:\n{got}");
         assert_eq!(

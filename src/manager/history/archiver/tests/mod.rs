@@ -236,7 +236,7 @@ fn a_backlog_only_fills_the_gaps_of_a_day_whose_results_are_gone() {
         Vec::from_iter(report.targets.into_iter().map(|target| target.all.counted.latencies))
     };
     let expected = latencies(&Data::new(&world, None));
-    for is_deleted in [false, true] {
+    for is_deleted in crate::sim::sample([false, true]) {
         let data = Data::new(&world, Some(1));
         data.archive();
         if is_deleted {
@@ -424,7 +424,7 @@ fn forgetting_a_group_erases_its_part_of_a_day_and_leaves_the_next_groups_report
 
 #[test]
 fn reports_stay_the_same_after_a_rollback_has_pruned_the_catalogue() {
-    for seed in 1..=3 {
+    for seed in 1..=crate::sim::runs(3) {
         let mut world = World::random(seed);
         world.edit(END, &["remove", "move"]);
         let mut data = Data::new(&world, None);

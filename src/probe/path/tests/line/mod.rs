@@ -814,7 +814,9 @@ fn a_line_recovers_five_minutes_after_the_loss_and_the_onset_is_found() {
 
 #[test]
 fn the_threshold_can_be_changed_or_turned_off() {
-    for (per_mille, percent, changes) in [(0, 30, 0), (400, 20, 0), (40, 9, 1), (100, 5, 0)] {
+    for (per_mille, percent, changes) in
+        crate::sim::sample([(0, 30, 0), (400, 20, 0), (40, 9, 1), (100, 5, 0)])
+    {
         let [line, ..] = Line::sites();
         let threshold = LossThreshold { per_mille };
         let symptoms =
