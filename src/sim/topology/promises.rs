@@ -12,6 +12,7 @@ use super::alerts::{
 use super::check::{self, Checked, EDGE, wall};
 use super::site::Outcome;
 use super::world::{Fault, LASTING, Server, World};
+use crate::manager::evaluate::site::SiteCause;
 use crate::manager::history::window::Outage;
 use crate::model::alert::{AlertEvent, Condition, EventKind, Subject};
 use crate::model::maintenance::Span;
@@ -48,7 +49,12 @@ fn check_outages_are_reported(world: &World, run: &Outcome) -> Checked {
         if outages.any(|outage| outage.span().overlap(check::span_of(fault)).is_some()) {
             continue;
         }
-        if check::expected_cause(world, fault).is_some() {
+        let is_due = match check::expected_cause(world, fault) {
+            // The only evidence is the loss of contact, which a manager that stops can't blame on the site.
+            Some(SiteCause::Unknown) => !is_manager_restarted_during(world, fault),
+            cause => cause.is_some(),
+        };
+        if is_due {
             return Err(format!("{:?} is missing for the site", fault.object));
         }
         check::check_fault_appears(world, &run.report, fault)?;
@@ -56,14 +62,29 @@ fn check_outages_are_reported(world: &World, run: &Outcome) -> Checked {
     Ok(())
 }
 
+fn is_manager_restarted_during(world: &World, fault: &Fault) -> bool {
+    let mut restarts = world.restarts.iter().filter(|restart| restart.is_manager);
+    restarts.any(|restart| restart.from < fault.until && restart.until > fault.from)
+}
+
+/// Checks that each incident with a lasting outage has a message, or an open warning that covers it.
 fn check_site_is_announced(world: &World, run: &Outcome) -> Checked {
     for incident in alerts::incidents(world) {
         let is_due = incident.faults.iter().any(|fault| must_be_announced(world, fault));
-        if is_due && incident.announcements(run).is_empty() {
+        if is_due && incident.announcements(run).is_empty() && !is_known_unstable(&incident, run) {
             return Err(format!("{incident} was not announced"));
         }
     }
     Ok(())
+}
+
+/// Returns whether the receiver's last news before `incident` was that the site is unstable. That warning
+/// stands for further outages of a few minutes.
+fn is_known_unstable(incident: &Incident, run: &Outcome) -> bool {
+    let earlier = run.all_alerts().filter(|(at, event)| {
+        *at < incident.faults[0].from && matches!(event.subject, Subject::Agent(_))
+    });
+    earlier.last().is_some_and(|(_, event)| event.is.condition == Condition::Flapping)
 }
 
 /// Checks the report's lasting outages. Together with [`check_outages_are_reported`], that covers every
