@@ -1,7 +1,6 @@
 #!/bin/sh
 # Lints the style and script of the pages, and tests them in a real browser and with axe
 # Needs: chromium chromium-driver python3 npm nginx-light
-# For: src/net/http src/manager/web src/manager/display/style src/manager/history/report/html/style
 # With ARGS=DIR, it saves screenshots there. With ARGS=--format, it only reformats the style and script.
 set -eu
 
