@@ -158,7 +158,7 @@ fn assert_same(expected: &str, found: &str, percent: u64, ignored: &[&str], what
 fn seeds() -> std::ops::Range<u64> {
     let number = |name, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
     let first: u64 = number("TCPMON_SEED", 1);
-    first..first + number("TCPMON_SEEDS", crate::sim::runs(30))
+    first..first + number("TCPMON_SEEDS", crate::sim::brief_or(1, 30))
 }
 
 fn check_seed(seed: u64) {

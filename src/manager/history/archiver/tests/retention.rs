@@ -69,7 +69,7 @@ fn records_wait_for_the_archive_unless_the_limit_forbids_that() {
 fn a_full_history_or_a_lower_limit_loses_no_day_at_the_first_start() {
     let _time = time::start(1);
     time::set_wall_at_zero(END.0 as i64);
-    for limit_percent in [104, 30] {
+    for limit_percent in crate::sim::sample([104, 30]) {
         let data = Data::new(&World::calm(), None);
         let expected = data.json(hours(0, 72));
         let before = data.record_bytes();
