@@ -88,10 +88,10 @@ fn last_line(done: &Finished) -> &str {
 #[test]
 fn the_last_line_of_ci_accounts_for_every_step() {
     for (args, failing, code, expected) in [
-        (&[][..], "", 0, "steps passed: 21; failed: none; skipped: none"),
-        (&[], "test", 1, "steps passed: 20; failed: test; skipped: none"),
-        (&[], "suite NAME=tls", 1, "steps passed: 20; failed: tls; skipped: none"),
-        (&[], "loss", 1, "steps passed: 20; failed: loss; skipped: none"),
+        (&[][..], "", 0, "steps passed: 22; failed: none; skipped: none"),
+        (&[], "test", 1, "steps passed: 21; failed: test; skipped: none"),
+        (&[], "suite NAME=tls", 1, "steps passed: 21; failed: tls; skipped: none"),
+        (&[], "loss", 1, "steps passed: 21; failed: loss; skipped: none"),
         (
             &["dist", "arm", "soak-2"],
             "",
