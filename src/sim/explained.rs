@@ -3,7 +3,6 @@
 
 use crate::manager::alerts::receiver::{Obstacle, Receiver};
 use crate::manager::board::{BoardView, State};
-use crate::manager::gate::Hold;
 use crate::model::alert::{Condition, Subject};
 
 /// Panics if a problem is neither. Call this right after the `receivers` have observed `view`.
@@ -16,9 +15,9 @@ pub fn check(view: &BoardView<'_>, receivers: &[Receiver]) {
             }
             let obstacle = receiver.obstacle(view, &subject, view.now);
             let is_explained = match obstacle {
-                Some(
-                    Obstacle::Gate(Hold { until: Some(until), .. }) | Obstacle::GroupWait { until },
-                ) => until >= view.now,
+                Some(Obstacle::Gate { until: Some(until), .. } | Obstacle::GroupWait { until }) => {
+                    until >= view.now
+                }
                 Some(_) => true,
                 None => false,
             };

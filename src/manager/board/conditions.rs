@@ -14,7 +14,7 @@ use super::subject::SubjectIndex;
 use crate::base::sort::CompactSort;
 use crate::manager::evaluate::blindness::Blindness;
 use crate::manager::evaluate::layout::AgentNo;
-use crate::manager::gate::{self, Facts, Rule, Verdict};
+use crate::manager::gate::{self, Facts, Verdict};
 use crate::model::alert::{AlertEvent, Change, Condition, Subject, TimedCondition};
 use crate::model::config::{Catalogue, Selection};
 use crate::model::maintenance::{Pattern, Span};
@@ -27,10 +27,10 @@ pub trait AlertSource {
         let mut facts = Facts { condition: self.fact(subject), ..Facts::default() };
         if facts.condition.is_none() {
             facts.condition = self.withheld_fact(subject);
-            facts.hold = Some(Rule::Unconfirmed.for_now());
+            facts.is_unconfirmed = true;
         }
         facts.stakes.is_like_outage = self.is_urgent(subject, audience);
-        gate::decide(subject, facts)
+        gate::decide(subject, facts, Wall(0))
     }
     /// Returns the current condition of `subject`, such as a target or an agent. Returns `None` if
     /// the subject is muted or its condition is unknown. A paused target is [`Condition::Gone`], like
@@ -162,7 +162,7 @@ impl Board {
 
 impl AlertSource for BoardView<'_> {
     fn verdict(&self, subject: &Subject, audience: &Selection) -> Verdict {
-        gate::decide(subject, self.board.facts(subject, audience, self.now))
+        gate::decide(subject, self.board.facts(subject, audience, self.now), self.now)
     }
 
     fn fact(&self, subject: &Subject) -> Option<TimedCondition> {
@@ -186,7 +186,7 @@ impl AlertSource for BoardView<'_> {
         let target = board.find_target(name).filter(|target| !board.sends_no_alerts(*target))?;
         let facts = board.lost_target_facts(target, audience, self.now);
         Some(SiteReach {
-            verdict: gate::decide(&Subject::Locations(name.clone()), facts),
+            verdict: gate::decide(&Subject::Locations(name.clone()), facts, self.now),
             changed_at: board.targets[target].partial_outage.sites.changed_at(audience),
         })
     }
@@ -196,7 +196,7 @@ impl AlertSource for BoardView<'_> {
             return false;
         };
         self.board.rows.is_responding(target) == Some(true)
-            && !self.board.targets[target].awaits_witness
+            && self.board.targets[target].vote_expires_at.is_none()
     }
 
     fn has_target(&self, name: &Name) -> bool {

@@ -6,7 +6,7 @@ use super::subject::SubjectIndex;
 use super::targets::Evidence;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
-use crate::manager::gate::{Facts, Hold, Rule};
+use crate::manager::gate::Facts;
 use crate::model::alert::{Condition, Subject};
 use crate::model::config::Selection;
 use crate::model::wording::Problem;
@@ -82,16 +82,15 @@ impl Board {
         let timelines = self.rows.timelines();
         let timeline = timelines.target(target);
         let mut rows = self.rows.layout().rows_of(target);
-        let rule = match timeline.state() {
-            State::Unreachable => Some(Rule::Dependency),
-            State::Unknown if rows.any(|row| timelines.is_excused(row)) => Some(Rule::Grace),
-            State::Up | State::Slow if timeline.flapping(now).is_some() => Some(Rule::Damping),
-            _ => None,
-        };
+        let state = timeline.state();
         Facts {
             condition: self.rows.is_responding(target).and(live.announced.0),
-            hold: live.hold.or(rule.map(Rule::for_now)),
+            holds: Vec::from_iter(live.hold),
             muted: live.muted,
+            has_failed_dependency: state == State::Unreachable,
+            is_excused: state == State::Unknown && rows.any(|row| timelines.is_excused(row)),
+            is_flapping: state.is_responding() == Some(true) && timeline.flapping(now).is_some(),
+            vote_expires_at: live.vote_expires_at,
             ..Facts::default()
         }
     }
@@ -110,7 +109,7 @@ impl Board {
         {
             // The target works without TLS, which is enough to resolve an incident.
             facts.condition = Some(Condition::Fine.since(now));
-            facts.hold = Some(Rule::Unconfirmed.for_now());
+            facts.is_unconfirmed = true;
         }
         facts
     }
@@ -118,11 +117,12 @@ impl Board {
     fn partial_outage_facts(&self, target: TargetNo, audience: &Selection) -> Facts {
         let live = &self.targets[target];
         let partial = &live.partial_outage;
-        let of_site = partial.sites.hold(audience).filter(|hold| !hold.rule.mutes());
-        let due_at = partial.due_at.filter(|_| partial.announced.problem().is_none());
+        let holds = partial.sites.holds(audience);
+        let is_new = holds.is_empty() && partial.announced.problem().is_none();
         Facts {
             condition: partial.confirmed(&self.rows, target),
-            hold: of_site.or(due_at.map(|at| Rule::Partial.until(at))),
+            holds,
+            disagreed_since: partial.disagreed_since.filter(|_| is_new),
             muted: live.muted,
             ..Facts::default()
         }
@@ -136,19 +136,23 @@ impl Board {
         now: Wall,
     ) -> Facts {
         let agent = &self.agents[index];
-        let (condition, hold) = match subject {
-            Subject::Line(_) => (agent.site.line.0, agent.site.line_hold),
-            Subject::Backup(_) => (agent.site.backup.0, None),
-            _ => (agent.alert_condition(), agent.alert_hold(now)),
+        let mut facts = match subject {
+            Subject::Line(_) => Facts {
+                condition: agent.site.line.0,
+                holds: Vec::from_iter(agent.site.line_hold(now)),
+                ..Facts::default()
+            },
+            Subject::Backup(_) => Facts { condition: agent.site.backup.0, ..Facts::default() },
+            _ => agent.facts(now),
         };
-        let mut facts = Facts { condition, hold, muted: agent.muted, ..Facts::default() };
-        let (Subject::Agent(_), Some(is), None) = (subject, condition, agent.muted) else {
+        facts.muted = agent.muted;
+        let (Subject::Agent(_), Some(is), None) = (subject, facts.condition, agent.muted) else {
             return facts;
         };
-        if let Some(hold) = self.hold_for_anchors(index, is.condition) {
-            return Facts { hold: Some(hold), ..Facts::default() };
+        if let Some(facts) = self.facts_without_anchors(index, is.condition) {
+            return facts;
         }
-        facts.stakes.is_minor = agent.may_await_dns(now);
+        facts.stakes.is_minor = facts.awaits_dns_since.is_some();
         let line = agent.connected_link().and_then(|link| link.line);
         facts.stakes.is_like_outage = is.condition == Condition::Trouble
             && line.is_some_and(|line| line.resolves_nothing)
@@ -157,21 +161,21 @@ impl Board {
     }
 
     /// If an agent has anchors, the state of its uplink needs a result from one of them, and an outage
-    /// needs one that is not muted.
-    fn hold_for_anchors(&self, agent: AgentNo, condition: Condition) -> Option<Hold> {
+    /// needs one that is not muted. Returns the facts that remain if that is lacking.
+    fn facts_without_anchors(&self, agent: AgentNo, condition: Condition) -> Option<Facts> {
         let layout = self.rows.layout();
         let anchors = &layout.anchors[agent];
         if anchors.is_empty() || !matches!(condition, Condition::Fine | Condition::UplinkDown) {
             return None;
         }
         if !anchors.iter().any(|row| self.rows[*row].reported) {
-            return Some(Rule::Unconfirmed.for_now());
+            return Some(Facts::default());
         }
-        let mut hold = None;
+        let mut muted = None;
         for anchor in anchors.iter().map(|row| layout.target_of(*row)) {
             let cause = self.targets[anchor].muted.filter(|_| !self.rows.has_alerts_off(anchor))?;
-            hold = Some(Hold::muted(cause));
+            muted = Some(cause);
         }
-        hold.filter(|_| condition == Condition::UplinkDown)
+        (condition == Condition::UplinkDown).then(|| Facts { muted, ..Facts::default() })
     }
 }

@@ -7,7 +7,7 @@ use crate::base::text::table::fitted_table;
 use crate::base::units::format_age;
 use crate::manager::alerts::receiver::{Notified, Obstacle, Receiver};
 use crate::manager::board::{AlertSource, Board, BoardView};
-use crate::manager::gate::{Hold, Rule};
+use crate::manager::gate::Rule;
 use crate::manager::runtime::Core;
 use crate::manager::silences::MutePeriod;
 use crate::model::Wall;
@@ -130,7 +130,7 @@ fn describe_obstacle(
     now: Wall,
 ) -> String {
     match obstacle {
-        Obstacle::Gate(Hold { rule, until }) => {
+        Obstacle::Gate { rule, until } => {
             let reason = describe_rule(rule, subject, fleet);
             match (rule, muted_until, until) {
                 (Rule::Silence | Rule::Maintenance, Some(until), _) => {

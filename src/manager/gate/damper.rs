@@ -6,7 +6,6 @@
 use std::time::Duration;
 
 use super::delays::{Damping, POOR_LINE};
-use super::{Hold, Rule};
 use crate::base::json::object_fields;
 use crate::model::Wall;
 
@@ -60,18 +59,17 @@ impl Damper {
         }
     }
 
-    /// Returns the hold on the all-clear. The line must also have been measured for a while since the
+    /// Returns when the all-clear is due. The line must also have been measured for a while since the
     /// site last `recovered_at`, because an outage is not quiet.
-    pub fn lull(&self, recovered_at: Option<Wall>, now: Wall) -> Option<Hold> {
+    pub(super) fn quiet_at(&self, recovered_at: Option<Wall>) -> Option<Wall> {
         let wait = POOR_LINE.recovery_wait(1 + u64::from(self.is_chronic));
         let quiet_at = self.seen_at.map(|at| at.after(wait));
-        let until = quiet_at.max(recovered_at.map(|at| at.after(POOR_LINE.first_wait)))?;
-        (now < until).then_some(Rule::Lull.until(until))
+        quiet_at.max(recovered_at.map(|at| at.after(POOR_LINE.first_wait)))
     }
 
-    /// Closes the alert if its [`Damper::lull`] is over.
+    /// Closes the alert if its all-clear is due.
     pub fn close_if_quiet(&mut self, recovered_at: Option<Wall>, now: Wall) {
-        if self.lull(recovered_at, now).is_none() {
+        if self.quiet_at(recovered_at) <= Some(now) {
             self.open_since = None;
         }
     }

@@ -72,8 +72,7 @@ pub(crate) const REPEATED_DOWNTIME: Duration = minutes(3).saturating_sub(AWAY_WA
 /// `damping`: how long a site must work for its repeats to be over.
 pub(crate) const SITE_RECOVERY: Duration = seconds(90);
 /// `damping`: a slow target. The time is extended to [`SLOW_TARGET_PROBES`] intervals.
-pub(crate) const SLOW_TARGET: Damping =
-    Damping { first_wait: Duration::ZERO, chronic_from: 2, within: minutes(5) };
+pub(crate) const SLOW_TARGET: Duration = minutes(5);
 pub(crate) const SLOW_TARGET_PROBES: u32 = 6;
 /// `damping`: a site's lost target.
 pub(crate) const REPEATED_LOSS: Damping =

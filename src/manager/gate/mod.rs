@@ -4,9 +4,12 @@
 //! receiver then compares that with what it was last told. The gate knows neither the board nor the
 //! receivers, and all its functions are pure.
 //!
+//! Only the gate can make a [`Hold`], or choose between several. The event log waits for some rules too, so
+//! the board asks about those as soon as it has their facts, and passes the answers on to [`decide`].
+//!
 //! | module | contents |
 //! |---|---|
-//! | [`rules`] | the names of all reasons to hold a message |
+//! | [`rules`] | all reasons to hold a message, and their precedence |
 //! | [`delays`] | how long they hold it |
 //! | [`target`], [`site`] | which rule applies to a target, to a site, or to a site's lost target |
 //! | [`unsteady`] | which of a site's repeated outages are announced |
@@ -21,6 +24,7 @@ pub(crate) mod target;
 pub(crate) mod unsteady;
 pub(crate) mod urgency;
 
+use rules::Holds;
 pub(crate) use rules::{Hold, Rule};
 
 use crate::manager::silences::Cause;
@@ -30,13 +34,30 @@ use crate::model::wording::Closure;
 use urgency::Stakes;
 
 /// What is known about one subject.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Facts {
     /// The latest condition that no rule holds back, if current results confirm it.
     pub condition: Option<TimedCondition>,
-    /// The rule that holds back a change.
-    pub hold: Option<Hold>,
+    /// What the rules for its kind of subject have found.
+    pub holds: Vec<Hold>,
     pub muted: Option<Cause>,
+    /// Why a site is muted whose loss of the target is not announced yet. News about others still passes.
+    pub muted_site: Option<Cause>,
+    /// Whether no current result confirms `condition`, which may then only resolve an incident.
+    pub is_unconfirmed: bool,
+    /// Whether results that are about to arrive may change it.
+    pub awaits_results: bool,
+    pub has_failed_dependency: bool,
+    /// Whether it is a target that is excused while it returns after its site's line.
+    pub is_excused: bool,
+    /// Whether it is a target that responds, but is in the state `flapping`.
+    pub is_flapping: bool,
+    /// When the vote of an absent agent expires, if only that prolongs its problem.
+    pub vote_expires_at: Option<Wall>,
+    /// Since when its agents have disagreed, if that is not announced yet.
+    pub disagreed_since: Option<Wall>,
+    /// When a site stopped responding that [may be waiting for DNS](site::may_await_dns).
+    pub awaits_dns_since: Option<Wall>,
     /// Why the condition is [`Condition::Gone`], unless the subject was removed.
     pub closure: Option<Closure>,
     pub stakes: Stakes,
@@ -48,7 +69,7 @@ pub(crate) struct Facts {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
     Tell(Announcement),
-    /// A change has to wait. The `known` condition stands meanwhile, unless the rule [mutes](Rule::mutes).
+    /// A change has to wait. The `known` condition stands meanwhile, unless the hold [mutes](Hold::mutes).
     Hold {
         hold: Hold,
         known: Option<Announcement>,
@@ -66,19 +87,34 @@ pub struct Announcement {
     pub(crate) urgency: Urgency,
 }
 
-/// Returns the verdict on `subject`. Muting goes before every other rule.
-pub(crate) fn decide(subject: &Subject, facts: Facts) -> Verdict {
+/// Returns the verdict on `subject`.
+pub(crate) fn decide(subject: &Subject, facts: Facts, now: Wall) -> Verdict {
     let known = facts
         .condition
         .map(|is| Announcement { is, urgency: urgency::of(subject, is.condition, facts.stakes) });
-    match (facts.muted.map(Hold::muted).or(facts.hold), known) {
-        (Some(hold), _) => Verdict::Hold { hold, known },
-        (None, None) => Verdict::Hold { hold: Rule::Unconfirmed.for_now(), known },
+    match (hold(&facts, now), known) {
         (None, Some(Announcement { is, .. })) if is.condition == Condition::Gone => {
             Verdict::Close { since: is.since, reason: facts.closure }
         }
         (None, Some(announcement)) => Verdict::Tell(announcement),
+        (hold, _) => Verdict::Hold { hold: hold.unwrap_or(Hold::UNCONFIRMED), known },
     }
+}
+
+/// Returns the hold that decides, if any rule applies.
+pub(crate) fn hold(facts: &Facts, now: Wall) -> Option<Hold> {
+    Holds::at(now)
+        .and(facts.holds.iter().copied())
+        .muted(facts.muted, facts.muted_site)
+        .when(Rule::Unconfirmed, facts.is_unconfirmed)
+        .when(Rule::Uncertain, facts.awaits_results)
+        .when(Rule::Dependency, facts.has_failed_dependency)
+        .when(Rule::Grace, facts.is_excused)
+        .when(Rule::Damping, facts.is_flapping)
+        .until(Rule::AbsentVote, facts.vote_expires_at)
+        .after(Rule::Partial, facts.disagreed_since, delays::PARTIAL)
+        .after(Rule::NewAddress, facts.awaits_dns_since, delays::NEW_ADDRESS)
+        .decisive
 }
 
 impl Verdict {
@@ -86,7 +122,7 @@ impl Verdict {
     pub(crate) fn announcement(self) -> Option<Announcement> {
         match self {
             Verdict::Tell(announcement) => Some(announcement),
-            Verdict::Hold { hold, known } => known.filter(|_| !hold.rule.mutes()),
+            Verdict::Hold { hold, known } => known.filter(|_| !hold.mutes()),
             Verdict::Close { since, .. } => {
                 Some(Announcement { is: Condition::Gone.since(since), urgency: Urgency::Info })
             }
@@ -111,10 +147,10 @@ impl Verdict {
     /// Returns whether the subject has a problem, which may be held or muted.
     pub(crate) fn has_problem(self) -> bool {
         self.known().is_some_and(|is| is.condition.urgency() > Urgency::Info)
-            || self.hold().is_some_and(|hold| !hold.rule.mutes())
+            || self.hold().is_some_and(|hold| !hold.mutes())
     }
 
     pub(crate) fn is_held_by(self, rule: Rule) -> bool {
-        self.hold().is_some_and(|hold| hold.rule == rule)
+        self.hold().is_some_and(|hold| hold.rule() == rule)
     }
 }

@@ -1,5 +1,8 @@
 //! The reasons to hold a message. The reference lists them under these names.
 
+use std::cmp::Reverse;
+use std::time::Duration;
+
 use crate::base::keyword::words;
 use crate::manager::silences::Cause;
 use crate::model::Wall;
@@ -36,43 +39,79 @@ words! {
     }
 }
 
-/// A rule that holds a message, and when it will stop doing so, if that is known.
+/// A rule that holds a message, and when it will stop doing so, if that is known. Only the gate can make one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Hold {
-    pub(crate) rule: Rule,
-    pub(crate) until: Option<Wall>,
+    rule: Rule,
+    until: Option<Wall>,
+    mutes: bool,
 }
 
-times!(Hold: until; rule);
-
-impl Rule {
-    pub fn until(self, until: Wall) -> Hold {
-        Hold { rule: self, until: (until < Wall::LAST).then_some(until) }
-    }
-
-    pub fn for_now(self) -> Hold {
-        Hold { rule: self, until: None }
-    }
-
-    /// Returns whether the rule stops all messages about its subject, including reminders.
-    pub fn mutes(self) -> bool {
-        matches!(self, Rule::Silence | Rule::Maintenance | Rule::Unconfirmed | Rule::Lull)
-    }
-}
+times!(Hold: until; rule, mutes);
 
 impl Hold {
-    pub(crate) fn muted(cause: Cause) -> Hold {
-        if cause == Cause::Maintenance {
-            Rule::Maintenance.for_now()
-        } else {
-            Rule::Silence.for_now()
-        }
+    pub(super) const UNCONFIRMED: Hold = Hold { rule: Rule::Unconfirmed, until: None, mutes: true };
+
+    pub(crate) fn rule(self) -> Rule {
+        self.rule
     }
 
-    /// Returns the one of `holds` that lasts longest, unless all are over at `now`.
-    pub(crate) fn longest(holds: &[Hold], now: Wall) -> Option<Hold> {
-        let longest = holds.iter().max_by_key(|hold| hold.until.unwrap_or(Wall::LAST))?;
-        longest.until.is_none_or(|until| until > now).then_some(*longest)
+    pub(crate) fn until(self) -> Option<Wall> {
+        self.until
+    }
+
+    /// Returns whether it stops all messages about its subject, including reminders.
+    pub(crate) fn mutes(self) -> bool {
+        self.mutes
+    }
+}
+
+/// Collects the rules that apply to a subject, and finds the one that decides.
+///
+/// They all run at the same time. A rule that mutes goes before one that doesn't, then the longest,
+/// and then the first in [`Rule`].
+pub(super) struct Holds {
+    now: Wall,
+    pub decisive: Option<Hold>,
+}
+
+impl Holds {
+    pub fn at(now: Wall) -> Holds {
+        Holds { now, decisive: None }
+    }
+
+    /// Adds the holds that another function of the gate has found.
+    pub fn and(self, holds: impl IntoIterator<Item = Hold>) -> Holds {
+        let rank = |hold: &Hold| (hold.mutes, hold.until.unwrap_or(Wall::LAST), Reverse(hold.rule));
+        Holds { decisive: holds.into_iter().chain(self.decisive).max_by_key(rank), ..self }
+    }
+
+    /// Adds a `rule` that applies until `end`, if there is one and it hasn't passed.
+    pub fn until(self, rule: Rule, end: Option<Wall>) -> Holds {
+        let mutes =
+            matches!(rule, Rule::Silence | Rule::Maintenance | Rule::Unconfirmed | Rule::Lull);
+        let until = end.filter(|end| *end < Wall::LAST);
+        let applies = end > Some(self.now);
+        self.and(applies.then_some(Hold { rule, until, mutes }))
+    }
+
+    /// Adds a `rule` that applies for `delay` after `start`, if there is one.
+    pub fn after(self, rule: Rule, start: Option<Wall>, delay: Duration) -> Holds {
+        self.until(rule, start.map(|start| start.after(delay)))
+    }
+
+    /// Adds a `rule` whose end is not known, if it `applies`.
+    pub fn when(self, rule: Rule, applies: bool) -> Holds {
+        self.until(rule, applies.then_some(Wall::LAST))
+    }
+
+    /// Adds the silence or maintenance window that covers the `whole` subject, or else a `part` of it.
+    pub fn muted(self, whole: Option<Cause>, part: Option<Cause>) -> Holds {
+        self.and(whole.or(part).map(|cause| Hold {
+            rule: if cause == Cause::Maintenance { Rule::Maintenance } else { Rule::Silence },
+            until: None,
+            mutes: whole.is_some(),
+        }))
     }
 }
 
@@ -89,11 +128,24 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_hold_applies_until_it_is_over() {
-        let holds =
-            [Rule::Grace.until(Wall(20)), Rule::Uncertain.until(Wall(10)), Rule::OwnLine.for_now()];
-        assert_eq!(Hold::longest(&holds[..2], Wall(19)), Some(holds[0]));
-        assert_eq!(Hold::longest(&holds[..2], Wall(20)), None);
-        assert_eq!(Hold::longest(&holds, Wall(5)), Some(holds[2]));
+    fn a_mute_goes_first_and_then_the_longest_hold_that_is_not_over() {
+        let timed = |now| {
+            Holds::at(Wall(now))
+                .until(Rule::Uncertain, Some(Wall(10)))
+                .until(Rule::Grace, Some(Wall(20)))
+        };
+        for (holds, expected) in [
+            (timed(5), Some(Rule::Grace)),
+            (timed(19), Some(Rule::Grace)),
+            (timed(20), None),
+            (timed(5).when(Rule::OwnLine, true), Some(Rule::OwnLine)),
+            (timed(5).until(Rule::Lull, Some(Wall(6))), Some(Rule::Lull)),
+            (
+                timed(5).when(Rule::Unconfirmed, true).muted(Some(Cause::Maintenance), None),
+                Some(Rule::Maintenance),
+            ),
+        ] {
+            assert_eq!(holds.decisive.map(Hold::rule), expected);
+        }
     }
 }

@@ -4,8 +4,9 @@
 
 use std::time::Duration;
 
+use super::damper::Damper;
 use super::unsteady::Steadiness;
-use super::{Hold, Rule, delays};
+use super::{Hold, Holds, Rule, delays};
 use crate::manager::evaluate::site::{Away, OwnSite};
 use crate::model::Wall;
 use crate::model::alert::{Condition, TimedCondition};
@@ -29,34 +30,58 @@ pub(crate) struct Problem {
 }
 
 pub(crate) fn hold(site: &Problem, steadiness: &Steadiness, now: Wall) -> Option<Hold> {
-    let mut holds = Vec::from_iter(hold_for_manager(site, now));
+    let mut holds = Holds::at(now).and(hold_for_manager(site, now)).after(
+        Rule::Grace,
+        site.site_back_at,
+        delays::GRACE,
+    );
     if site.is.condition.is_site_outage() {
-        holds.extend(
-            site.outage_after.map(|after| Rule::OutageAfter.until(site.is.since.after(after))),
-        );
-        holds.extend(steadiness.hold_outage(site.down_since, site.outage_after));
+        holds = holds
+            .until(Rule::OutageAfter, site.outage_after.map(|after| site.is.since.after(after)))
+            .until(Rule::Unsteady, steadiness.due_at(site.down_since, site.outage_after));
     }
-    holds.extend(site.site_back_at.map(|at| Rule::Grace.until(at.after(delays::GRACE))));
-    Hold::longest(&holds, now)
+    holds.decisive
 }
 
 /// Returns the rule under which the problem may be the manager's own, if any.
 pub(crate) fn hold_for_manager(site: &Problem, now: Wall) -> Option<Hold> {
     let TimedCondition { condition, since } = site.is;
-    let mut holds = Vec::new();
-    if condition.is_site_outage() && since < site.resumed_at {
-        holds.push(Rule::Reconnect.until(site.resumed_at.after(delays::RECONNECT)));
-    }
+    let resumed_at = Some(site.resumed_at).filter(|at| condition.is_site_outage() && since < *at);
+    let mut holds = Holds::at(now).after(Rule::Reconnect, resumed_at, delays::RECONNECT);
     if condition == Condition::Away {
-        if site.own_site.explains(site.away) {
-            holds.push(Rule::OwnLine.for_now());
-        }
-        holds.extend(site.own_site.may_explain_until(site.away).map(|at| Rule::OwnLine.until(at)));
-        holds.extend(
-            site.new_address_at.map(|at| Rule::NewAddress.until(at.after(delays::NEW_ADDRESS))),
-        );
+        holds = holds
+            .when(Rule::OwnLine, site.own_site.explains(site.away))
+            .until(Rule::OwnLine, site.own_site.may_explain_until(site.away))
+            .after(Rule::NewAddress, site.new_address_at, delays::NEW_ADDRESS);
     }
-    Hold::longest(&holds, now)
+    holds.decisive
+}
+
+/// What is known about the symptoms of a line. Nothing is, while its site is out of contact.
+#[derive(Debug, Default)]
+pub(crate) struct Symptoms {
+    pub is_any_present: bool,
+    /// When severe loss began on the path to the manager, whose own line may share it.
+    pub shared_loss_since: Option<Wall>,
+    /// Whether the manager's own line may yet turn out to explain a mild symptom.
+    pub awaits_own_line: bool,
+}
+
+/// Returns the hold on news about a line, whose alert about `mild` symptoms may be open. Its site last
+/// `recovered_at` that time.
+pub(crate) fn hold_line(
+    line: &Symptoms,
+    mild: &Damper,
+    recovered_at: Option<Wall>,
+    now: Wall,
+) -> Option<Hold> {
+    let has_paused = mild.open_since.is_some() && !line.is_any_present;
+    let quiet_at = mild.quiet_at(recovered_at).filter(|at| now < *at).unwrap_or(Wall::LAST);
+    Holds::at(now)
+        .until(Rule::Lull, has_paused.then_some(quiet_at))
+        .after(Rule::OwnLine, line.shared_loss_since, delays::OWN_SYMPTOM)
+        .when(Rule::OwnLine, line.awaits_own_line)
+        .decisive
 }
 
 /// Returns whether a site that stopped responding at `since` may only be waiting for dynamic DNS. Ask this

@@ -2,32 +2,29 @@
 
 use std::time::Duration;
 
-use super::delays::{self, Damping};
-use super::{Hold, Rule};
+use super::{Hold, Holds, Rule, delays};
 use crate::model::Wall;
 use crate::model::maintenance::Span;
 
-/// An outage that has not been announced yet.
-pub(crate) struct NewOutage {
-    pub noticed_at: Wall,
-    /// Whether an agent has yet to send its first report on the target, a dependency or an anchor.
-    pub awaits_first_report: bool,
-    /// Whether a quorum remains without the failures that a dependency or a line may yet explain.
-    pub is_certain: bool,
+/// What is known about a change of a target that has not been announced yet.
+#[derive(Default)]
+pub(crate) struct NewState {
+    /// Whether a result that is about to arrive may undo it, such as an agent's first report.
+    pub awaits_results: bool,
+    /// When an outage was noticed, if a dependency or a line may yet explain it.
+    pub uncertain_since: Option<Wall>,
     /// If an outage of a site took the target with it, the time at which that site was back.
     pub site_back_at: Option<Wall>,
+    pub fast_again: Option<FastAgain>,
 }
 
-pub(crate) fn hold_outage(outage: &NewOutage, now: Wall) -> Option<Hold> {
-    let mut holds = Vec::new();
-    if outage.awaits_first_report {
-        holds.push(Rule::Uncertain.for_now());
-    }
-    if !outage.is_certain {
-        holds.push(Rule::Uncertain.until(outage.noticed_at.after(delays::UNCERTAIN)));
-    }
-    holds.extend(outage.site_back_at.map(|at| Rule::Grace.until(at.after(delays::GRACE))));
-    Hold::longest(&holds, now)
+pub(crate) fn hold_change(target: &NewState, now: Wall) -> Option<Hold> {
+    Holds::at(now)
+        .when(Rule::Uncertain, target.awaits_results)
+        .after(Rule::Uncertain, target.uncertain_since, delays::UNCERTAIN)
+        .after(Rule::Grace, target.site_back_at, delays::GRACE)
+        .until(Rule::Damping, target.fast_again.as_ref().and_then(FastAgain::steady_at))
+        .decisive
 }
 
 /// A target that was announced as slow, and is fast again.
@@ -40,25 +37,26 @@ pub(crate) struct FastAgain {
     pub is_near_limit: bool,
 }
 
-pub(crate) fn hold_end_of_slowness(target: &FastAgain, now: Wall) -> Option<Hold> {
-    let within = delays::SLOW_TARGET.within.max(target.interval * delays::SLOW_TARGET_PROBES);
-    let damping = Damping { within, ..delays::SLOW_TARGET };
-    let is_wavering = target.is_near_limit
-        || target
-            .previous_gap
-            .is_some_and(|(ended_at, from)| damping.is_relapse(Some(ended_at), from));
-    hold_recovery(damping, 1 + u64::from(is_wavering), target.since, now)
+impl FastAgain {
+    /// Returns when the target will have been fast for long enough, if it may well be slow again.
+    fn steady_at(&self) -> Option<Wall> {
+        let wait = delays::SLOW_TARGET.max(self.interval * delays::SLOW_TARGET_PROBES);
+        let has_relapsed = self.previous_gap.is_some_and(|(end, start)| start.since(end) < wait);
+        (self.is_near_limit || has_relapsed).then(|| self.since.after(wait))
+    }
 }
 
-/// Holds the recovery from the last of so many `episodes` in a row, which `ended_at` that time.
+/// Holds the recovery from the last of so many `losses` in a row, which `ended_at` that time.
 pub(crate) fn hold_recovery(
-    damping: Damping,
-    episodes: u64,
+    losses: u64,
     ended_at: Wall,
+    is_flapping: bool,
     now: Wall,
 ) -> Option<Hold> {
-    let wait = damping.recovery_wait(episodes);
-    (now.since(ended_at) < wait).then_some(Rule::Damping.until(ended_at.after(wait)))
+    Holds::at(now)
+        .when(Rule::Damping, is_flapping)
+        .after(Rule::Damping, Some(ended_at), delays::REPEATED_LOSS.recovery_wait(losses))
+        .decisive
 }
 
 /// A site's failure to reach a target that is up overall, which has not been announced yet.
@@ -80,10 +78,6 @@ pub(crate) struct NewLoss {
 /// Agents notice at different times that a server has failed or returned. A site's failure is therefore
 /// its own only if it has lasted, and the target has answered somebody else in the meantime.
 pub(crate) fn hold_loss(loss: &NewLoss, now: Wall) -> Option<Hold> {
-    let Some(connected_at) = loss.connected_at else { return Some(Rule::Uncertain.for_now()) };
-    if loss.has_lost_dependency {
-        return Some(Rule::Dependency.for_now());
-    }
     // A line that keeps dropping must not put the loss off for ever.
     let explains_until = loss.from.after(delays::GRACE + delays::LOST_TARGET);
     let outages = loss.site_outages.iter().filter(|outage| outage.from < explains_until);
@@ -91,13 +85,14 @@ pub(crate) fn hold_loss(loss: &NewLoss, now: Wall) -> Option<Hold> {
         outages.map(|outage| outage.until.after(delays::GRACE)).max().unwrap_or_default();
     let unexplained_from = loss.from.max(grace_end);
     let due = unexplained_from.after(delays::LOST_TARGET);
-    if now < due {
-        let rule = if now < grace_end { Rule::Grace } else { Rule::Partial };
-        return Some(rule.until(due));
-    }
-
     let halfway = unexplained_from.after(delays::LOST_TARGET / 2);
-    let must_fail_at = halfway.max(connected_at.after(delays::GRACE_AFTER_RECONNECT));
-    let is_proven = loss.failed_at >= Some(must_fail_at) && loss.reached_at >= Some(halfway);
-    (!is_proven).then_some(Rule::Uncertain.for_now())
+    let is_proven = loss.connected_at.is_some_and(|at| {
+        let must_fail_at = halfway.max(at.after(delays::GRACE_AFTER_RECONNECT));
+        now < due || (loss.failed_at >= Some(must_fail_at) && loss.reached_at >= Some(halfway))
+    });
+    Holds::at(now)
+        .when(Rule::Dependency, loss.has_lost_dependency)
+        .when(Rule::Uncertain, !is_proven)
+        .until(if now < grace_end { Rule::Grace } else { Rule::Partial }, Some(due))
+        .decisive
 }

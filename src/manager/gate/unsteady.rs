@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use super::damper::Damper;
-use super::{Hold, Rule, delays};
+use super::{Hold, Holds, Rule, delays};
 use crate::base::json::object_fields;
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::Wall;
@@ -35,12 +35,12 @@ times!(Steadiness: unsteady, repeats, announced, blinks, notice);
 object_fields!(Steadiness: unsteady, repeats or Vec::new(), announced, blinks or Vec::new(), notice or Damper::default());
 
 impl Steadiness {
-    /// Returns the hold on an outage that has lasted `since` that time, which may be over already.
-    pub fn hold_outage(&self, since: Wall, outage_after: Option<Duration>) -> Option<Hold> {
+    /// Returns until when an outage is held that has lasted `since` that time.
+    pub fn due_at(&self, since: Wall, outage_after: Option<Duration>) -> Option<Wall> {
         if outage_after.is_some() || !self.is_repeat(since) {
             // The notice has said that there are blinks, and a lost connection outlasts its cause.
             let blink_end = since.after(delays::BLINK + delays::AWAY_WAIT);
-            return self.notice.open_since.map(|_| Rule::Unsteady.until(blink_end));
+            return self.notice.open_since.map(|_| blink_end);
         }
         if self.announced_with(since).is_some() {
             return None;
@@ -48,13 +48,20 @@ impl Steadiness {
         let earlier =
             self.repeats_before(since).iter().map(|span| span.until.min(since).since(span.from));
         let remaining = delays::REPEATED_DOWNTIME.saturating_sub(earlier.sum());
-        Some(Rule::Unsteady.until(since.after(remaining)))
+        Some(since.after(remaining))
     }
 
     /// Returns the hold on the news that a site is back from its announced repeats.
     pub fn hold_recovery(&self, now: Wall) -> Option<Hold> {
-        let until = self.announced?.until.after(delays::SITE_RECOVERY);
-        (now < until).then_some(Rule::Damping.until(until))
+        Holds::at(now)
+            .after(Rule::Damping, Some(self.announced?.until), delays::SITE_RECOVERY)
+            .decisive
+    }
+
+    /// Returns the hold on the all-clear of a site that is up, and last `recovered_at` that time.
+    pub fn hold_all_clear(&self, recovered_at: Option<Wall>, now: Wall) -> Option<Hold> {
+        self.notice.open_since.filter(|_| !self.is_flapping(now))?;
+        Holds::at(now).until(Rule::Lull, self.notice.quiet_at(recovered_at)).decisive
     }
 
     /// Returns when the repeats began that are now announced as one ongoing outage.
@@ -202,12 +209,8 @@ mod tests {
             ("ninety earlier ones", &[(0, 60), (200, 250), (340, 360)], 400, Some(149)),
             ("after a series of blinks", &[(0, 9), (50, 59), (100, 109)], 150, Some(41)),
         ] {
-            let hold = after(outages, None).0.hold_outage(Wall(since * 1000), None);
-            assert_eq!(
-                hold,
-                wait_s.map(|wait| Rule::Unsteady.until(Wall((since + wait) * 1000))),
-                "{what}"
-            );
+            let hold = after(outages, None).0.due_at(Wall(since * 1000), None);
+            assert_eq!(hold, wait_s.map(|wait| Wall((since + wait) * 1000)), "{what}");
         }
     }
 

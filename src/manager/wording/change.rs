@@ -283,7 +283,7 @@ fn describe_target(
     names: Names<'_>,
 ) -> String {
     let mut rows = board.rows.agreeing(target, change.is.condition);
-    if change.is.condition == Condition::Down && board.targets[target].awaits_witness {
+    if change.is.condition == Condition::Down && board.targets[target].vote_expires_at.is_some() {
         rows.extend(board.rows.absent_after(target, State::Down));
     }
     let agents = names.sites(rows.iter().map(|row| &row.agent));

@@ -180,8 +180,14 @@ fn a_lost_target_is_a_problem_of_its_site_and_is_told_after_quiet_hours() {
 fn each_receiver_has_its_reason_and_the_promised_time_holds() {
     let mut chain = failing_chain(&sales(""));
     chain.run(60);
-    assert_eq!(chain.obstacle("ops"), Some(Obstacle::Gate(Rule::Partial.until(at(460)))));
-    assert_eq!(chain.obstacle("sleeper"), Some(Obstacle::Gate(Rule::Partial.until(at(800)))));
+    assert_eq!(
+        chain.obstacle("ops"),
+        Some(Obstacle::Gate { rule: Rule::Partial, until: Some(at(460)) })
+    );
+    assert_eq!(
+        chain.obstacle("sleeper"),
+        Some(Obstacle::Gate { rule: Rule::Partial, until: Some(at(800)) })
+    );
     assert_eq!(chain.obstacle("listed"), Some(Obstacle::Unsubscribed(EventKind::Partly)));
     chain.run(80);
     assert_eq!(chain.obstacle("ops"), Some(Obstacle::GroupWait { until: at(460) }));
@@ -190,7 +196,10 @@ fn each_receiver_has_its_reason_and_the_promised_time_holds() {
     assert_eq!(chain.obstacle("sleeper"), Some(Obstacle::QuietHours { until: at(800) }));
     chain.silenced.push("sales".parse().unwrap());
     chain.run(2);
-    assert_eq!(chain.obstacle("sleeper"), Some(Obstacle::Gate(Rule::Silence.for_now())));
+    assert_eq!(
+        chain.obstacle("sleeper"),
+        Some(Obstacle::Gate { rule: Rule::Silence, until: None })
+    );
 }
 
 #[test]
@@ -203,7 +212,10 @@ fn repeated_losses_are_damped() {
         chain.run(100);
     }
     assert_eq!(chain.told("ops").len(), 5);
-    assert_eq!(chain.obstacle("ops"), Some(Obstacle::Gate(Rule::Damping.until(at(3240)))));
+    assert_eq!(
+        chain.obstacle("ops"),
+        Some(Obstacle::Gate { rule: Rule::Damping, until: Some(at(3240)) })
+    );
     assert_eq!(chain.subjects_within(600), [REGAINED]);
 }
 

@@ -12,7 +12,7 @@ use crate::manager::alerts::coverage::{AgentReview, Observer, Review};
 use crate::manager::board::{AlertSource, BlindSpot, SiteReach, Visibility, VisibleTrouble};
 use crate::manager::evaluate::blindness::Blindness;
 use crate::manager::gate::urgency::{self, Stakes};
-use crate::manager::gate::{Rule, Verdict};
+use crate::manager::gate::{Hold, Rule, Verdict};
 use crate::model::alert::{
     AlertEvent, Change, Condition, EventKind, Notification, PayloadFormat, Subject, TimedCondition,
     Urgency,
@@ -251,7 +251,7 @@ impl Receiver {
         let notice =
             verdict.known().filter(|is| subject.is_site() && is.condition == Condition::Flapping);
         if let Some(notice) = notice.filter(|_| self.concerns(subject)) {
-            return self.as_notice(subject, notice, verdict.hold().map(|hold| hold.rule), now);
+            return self.as_notice(subject, notice, verdict.hold().map(Hold::rule), now);
         }
         if let Some(current) = verdict.announcement() {
             return self.as_reported(source, subject, current.is);

@@ -2,7 +2,7 @@
 
 use super::{Notified, Receiver};
 use crate::manager::board::AlertSource;
-use crate::manager::gate::{Hold, Rule, Verdict, delays};
+use crate::manager::gate::{Rule, Verdict, delays};
 use crate::model::Wall;
 use crate::model::alert::{Condition, EventKind, Subject};
 use crate::model::symptom::Grade;
@@ -12,7 +12,10 @@ use crate::model::wording::Closure;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Obstacle {
     /// A rule of the gate. Its end includes the receiver's own wait.
-    Gate(Hold),
+    Gate {
+        rule: Rule,
+        until: Option<Wall>,
+    },
     Paused,
     AlertsOff,
     /// The receiver's `on` lacks this kind of event.
@@ -77,9 +80,10 @@ impl Receiver {
             return Some(obstacle);
         }
         let has_news = self.has_news(source, subject, now);
-        if let Some(Hold { rule, until }) = verdict.hold().filter(|_| !has_news) {
-            let until = until.map(|until| self.sends_at(subject, rule, until));
-            return Some(Obstacle::Gate(Hold { rule, until }));
+        if let Some(hold) = verdict.hold().filter(|_| !has_news) {
+            let rule = hold.rule();
+            let until = hold.until().map(|until| self.sends_at(subject, rule, until));
+            return Some(Obstacle::Gate { rule, until });
         }
 
         if let Some(until) = self.quiet_until(now) {
@@ -102,6 +106,7 @@ impl Receiver {
     ) -> Option<Obstacle> {
         // Without `partly` in its `on`, a receiver only hears of the targets that its sites have lost.
         let is_of_others = matches!(subject, Subject::Locations(_))
+            && verdict.hold().is_none()
             && !verdict.has_problem()
             && source.verdict(subject, &self.part).has_problem();
         if !self.concerns(subject) || is_of_others {

@@ -14,7 +14,7 @@ use crate::manager::evaluate::blindness::Blindness;
 use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::manager::evaluate::record_router::RecordRouter;
 use crate::manager::evaluate::site::{Anchors, Away, Connectivity, Guess, offline_since};
-use crate::manager::gate::{self, Hold, Rule, delays};
+use crate::manager::gate::{self, Facts, Hold};
 use crate::manager::silences::Cause;
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::config::{AgentNames, BUILT_IN, Catalogue, FleetAgent, Matcher};
@@ -259,10 +259,13 @@ impl LiveAgent {
     pub fn alert_condition(&self) -> Option<TimedCondition> {
         let announced = self.announced.0?;
         let notice = self.site.flapping_since().map(|since| Condition::Flapping.since(since));
-        match self.hold.or(self.site.recovery_hold) {
-            Some(hold) => notice.filter(|_| hold.rule != Rule::Damping && self.muted.is_none()),
-            None if announced.is_fine() => notice.or(Some(self.site.stable(announced))),
-            None => Some(
+        match self.hold {
+            _ if self.site.recovery_hold.is_some() => None,
+            _ if self.hold.is_some() || self.site.is_overdue => {
+                notice.filter(|_| self.muted.is_none())
+            }
+            _ if announced.is_fine() => notice.or(Some(self.site.stable(announced))),
+            _ => Some(
                 announced
                     .condition
                     .since(self.site.steadiness.announced_since().unwrap_or(announced.since)),
@@ -270,23 +273,19 @@ impl LiveAgent {
         }
     }
 
-    /// Returns the rule that keeps a change in the agent's condition from the alert receivers.
-    pub fn alert_hold(&self, now: Wall) -> Option<Hold> {
-        let announced = self.announced.0?;
+    /// Collects the facts about the agent for the gate.
+    pub fn facts(&self, now: Wall) -> Facts {
+        let mut facts = Facts { condition: self.alert_condition(), ..Facts::default() };
+        let Some(announced) = self.announced.0 else { return facts };
         let is_out = self.uplink_down.is_some() || self.connected_link().is_none();
-        if let Some(hold) = self.hold.or(self.site.recovery_hold) {
-            Some(hold)
-        } else if announced.condition.is_site_outage() != is_out {
-            Some(Rule::Uncertain.for_now())
-        } else if self.may_await_dns(now) {
-            Some(Rule::NewAddress.until(announced.since.after(delays::NEW_ADDRESS)))
-        } else if announced.is_fine() && !self.site.steadiness.is_flapping(now) {
-            self.site
-                .flapping_since()
-                .and(self.site.steadiness.notice.lull(self.site.recovered_at, now))
-        } else {
-            None
+        facts.awaits_results =
+            announced.condition.is_site_outage() != is_out || self.site.is_overdue;
+        facts.awaits_dns_since = self.may_await_dns(now).then_some(announced.since);
+        facts.holds.extend(self.hold.into_iter().chain(self.site.recovery_hold));
+        if announced.is_fine() && !facts.awaits_results && facts.holds.is_empty() {
+            facts.holds.extend(self.site.steadiness.hold_all_clear(self.site.recovered_at, now));
         }
+        facts
     }
 
     /// See [`gate::site::may_await_dns`].

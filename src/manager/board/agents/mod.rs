@@ -371,12 +371,10 @@ impl Agents {
         {
             return None;
         }
-        Some(
-            self.active()
-                .filter_map(|agent| self[agent].alert_hold(self.stops().running_at)?.until)
-                .min()
-                .unwrap_or(Wall::LAST),
-        )
+        let now = self.stops().running_at;
+        let ends =
+            self.active().filter_map(|agent| gate::hold(&self[agent].facts(now), now)?.until());
+        Some(ends.min().unwrap_or(Wall::LAST))
     }
 
     /// Returns the recent history of an agent's site, as of the last evaluation.
@@ -634,7 +632,7 @@ mod tests {
             let own = holds::own_site(&agents.agents, &rows, home, at(second));
             let problem = holds::problem(&agents[shop], &own, None, at(0), at(second)).unwrap();
             let hold = gate::site::hold_for_manager(&problem, at(second));
-            assert_eq!(hold.and_then(|hold| hold.until), expected, "{address} {results} {second}");
+            assert_eq!(hold.and_then(gate::Hold::until), expected, "{address} {results} {second}");
         }
     }
 

@@ -13,8 +13,9 @@ use crate::manager::evaluate::site::{
     CurrentLine, DegradedPeriod, ONGOING, SIGNIFICANT, SiteCause, SiteOutage, SiteTimeline,
 };
 use crate::manager::gate::damper::Damper;
+use crate::manager::gate::site::{Symptoms, hold_line};
 use crate::manager::gate::unsteady::Steadiness;
-use crate::manager::gate::{Hold, Rule, delays};
+use crate::manager::gate::{Hold, delays};
 use crate::model::alert::{Change, Condition, LineAlert, Subject, TimedCondition};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
@@ -117,7 +118,7 @@ pub(crate) struct SiteAlerts {
     muted_at: Option<Wall>,
     pub line: Announced,
     pub mild: Damper,
-    pub line_hold: Option<Hold>,
+    symptoms: Symptoms,
     pub backup: Announced,
     /// The end of the site's latest outage.
     pub recovered_at: Option<Wall>,
@@ -129,15 +130,17 @@ pub(crate) struct SiteAlerts {
     pub vanished_at: Option<Wall>,
     /// The same for a disconnection of the only remote place.
     pub vanished_alone_at: Option<Wall>,
-    /// The rule under which it is too early to tell receivers that the site is back.
+    /// The gate's hold on the news that the site is back.
     pub recovery_hold: Option<Hold>,
+    /// Whether the agent seems fine, but has missed a keepalive.
+    pub is_overdue: bool,
     /// Whether a finished outage is waiting to see if another one continues it, or a loss to see if
     /// the manager's line shares it.
     has_pending: bool,
 }
 
 times!(SiteAlerts: known_from, reviewed_until, finished, logged, ongoing, steadiness, muted_at, line, mild, backup,
-    recovered_at, online_since, restarts, vanished_at, vanished_alone_at, line_hold, recovery_hold; has_pending);
+    recovered_at, online_since, restarts, vanished_at, vanished_alone_at, recovery_hold; symptoms, is_overdue, has_pending);
 
 impl SiteAlerts {
     /// Compares the site with what has been announced, and returns the changes for the event log.
@@ -164,8 +167,7 @@ impl SiteAlerts {
 
         let mut changes = Vec::new();
         self.has_pending = false;
-        // Nothing is known to be present at a site that is out of contact.
-        self.line_hold = self.lull(now);
+        self.symptoms = Symptoms::default();
         if site.is_current {
             // The agent may confirm a short cut only after its reconnection was logged without a cause.
             self.logged.take_if(|logged| incidents.iter().all(|it| logged.overlap(*it).is_none()));
@@ -176,12 +178,9 @@ impl SiteAlerts {
                 self.reviewed_until = self.reviewed_until.max(site.recorded_until);
             }
         }
-        let overdue = site.is_overdue.then_some(Rule::Uncertain.for_now());
-        self.recovery_hold = self
-            .steadiness
-            .hold_recovery(now)
-            .or(overdue)
-            .filter(|_| site.announced.is(Condition::Fine));
+        let is_fine = site.announced.is(Condition::Fine);
+        self.is_overdue = site.is_overdue && is_fine;
+        self.recovery_hold = self.steadiness.hold_recovery(now).filter(|_| is_fine);
         changes.extend(self.change_in_flapping(site, flapping_since));
         changes
     }
@@ -270,13 +269,13 @@ impl SiteAlerts {
     ) -> Option<TimedCondition> {
         let degraded = LineAlert::Degraded(Grade::Severe).condition();
         let latest = latest_condition(severe, degraded, now);
-        self.line_hold = None;
+        self.symptoms.is_any_present = true;
         if !latest.is_fine() {
             let last_loss = site.timeline.degraded.iter().rfind(|period| period.is_heavy_loss());
             let may_be_own_line = site.own_line.is_some()
                 && last_loss.is_some_and(|loss| loss.condition.place == LossPlace::ManagerPath);
-            if may_be_own_line && now.since(latest.since) < delays::OWN_SYMPTOM {
-                self.line_hold = Some(Rule::OwnLine.until(latest.since.after(delays::OWN_SYMPTOM)));
+            self.symptoms.shared_loss_since = may_be_own_line.then_some(latest.since);
+            if self.line_hold(now).is_some() {
                 self.has_pending = true;
                 return None;
             }
@@ -300,7 +299,7 @@ impl SiteAlerts {
 
     /// Passes the mild symptoms to the damper. Its alert begins no earlier than `severe_until`.
     fn follow_mild_symptoms(&mut self, site: &SiteNow<'_>, severe_until: Option<Wall>, now: Wall) {
-        let mut is_any_present = false;
+        self.symptoms.is_any_present = false;
         for period in site.symptoms(Grade::Mild, now) {
             // The notice about flapping has said that already.
             if period.condition.symptom == Symptom::DropOuts
@@ -310,7 +309,7 @@ impl SiteAlerts {
                 continue;
             }
             if period.is_present(now) {
-                is_any_present = true;
+                self.symptoms.is_any_present = true;
                 self.mild.open(period.from.max(severe_until.unwrap_or_default()));
             }
             self.mild.prolong(period.seen_at);
@@ -318,10 +317,8 @@ impl SiteAlerts {
         if site.timeline.degraded.iter().all(|period| period.until < ONGOING) {
             self.mild.close_if_quiet(self.recovered_at, now);
         }
-        self.line_hold = self.lull(now).filter(|_| !is_any_present);
-        if site.timeline.degraded.iter().any(|period| site.awaits_own_line(period, now)) {
-            self.line_hold.get_or_insert(Rule::OwnLine.for_now());
-        }
+        self.symptoms.awaits_own_line =
+            site.timeline.degraded.iter().any(|period| site.awaits_own_line(period, now));
     }
 
     /// Follows the outage that the manager sees, and passes it to the [`Steadiness`] when it ends. That
@@ -414,15 +411,17 @@ impl SiteAlerts {
         Some(restart.until)
     }
 
-    /// Returns the hold on the all-clear, if the alert about mild symptoms is open.
-    fn lull(&self, now: Wall) -> Option<Hold> {
-        self.mild.open_since?;
-        Some(self.mild.lull(self.recovered_at, now).unwrap_or(Rule::Lull.for_now()))
+    /// Returns the gate's hold on news about the line.
+    pub fn line_hold(&self, now: Wall) -> Option<Hold> {
+        hold_line(&self.symptoms, &self.mild, self.recovered_at, now)
     }
 
     /// Returns whether the site's announcements can change without any new input.
     pub(super) fn is_unsettled(&self) -> bool {
-        self.known_from.is_none() || self.has_pending || self.recovery_hold.is_some()
+        self.known_from.is_none()
+            || self.has_pending
+            || self.recovery_hold.is_some()
+            || self.is_overdue
     }
 
     /// Returns the highest sequence number of a finished period, or 0 if there is none.
@@ -470,7 +469,6 @@ impl SiteAlerts {
         let severe = saved.degraded_since.map(|at| LineAlert::Degraded(Grade::Severe).since(at));
         let mild = saved.mild.open_since.map(|at| LineAlert::Degraded(Grade::Mild).since(at));
         self.line = Announced(severe.or(mild));
-        self.line_hold = mild.map(|_| Rule::Lull.for_now());
         self.backup = Announced(saved.backup_since.map(|since| Condition::Partly.since(since)));
         let lists = [&saved.outages, &saved.degraded, &saved.backup];
         for (finished, list) in self.finished.iter_mut().zip(lists) {
@@ -606,6 +604,6 @@ mod tests {
         after.restore(&saved);
         assert_eq!(after.save(&name("attic"), None), saved);
         assert_eq!(after.line.0, Some(LineAlert::Degraded(Grade::Mild).since(at(3))));
-        assert_eq!(after.line_hold, Some(Rule::Lull.for_now()));
+        assert!(after.line_hold(at(6)).is_some_and(Hold::mutes));
     }
 }

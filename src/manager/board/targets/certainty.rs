@@ -12,7 +12,7 @@ use crate::manager::evaluate::layout::{RowNo, TargetNo};
 use crate::manager::evaluate::quorum::target_state;
 use crate::manager::evaluate::site::SIGNIFICANT;
 use crate::manager::gate::delays;
-use crate::manager::gate::target::NewOutage;
+use crate::manager::gate::target::NewState;
 use crate::manager::silences::Muted;
 use crate::model::Wall;
 use crate::model::alert::Condition;
@@ -35,15 +35,15 @@ pub(crate) struct Round<'a> {
 
 impl Evidence<'_> {
     /// Collects the facts about the target's ongoing outage for the gate.
-    pub(super) fn new_outage(&self, target: TargetNo, noticed_at: Wall, now: Wall) -> NewOutage {
+    pub(super) fn new_outage(&self, target: TargetNo, noticed_at: Wall, now: Wall) -> NewState {
         let latest = self.rows.timelines().target(target).latest();
-        NewOutage {
-            noticed_at,
-            awaits_first_report: self.waits_for_report(target, now),
-            is_certain: self.certain_state(target) == State::Down,
+        NewState {
+            awaits_results: self.waits_for_report(target, now),
+            uncertain_since: (self.certain_state(target) != State::Down).then_some(noticed_at),
             site_back_at: latest
                 .and_then(|(_, from)| self.power_cut_end(target, Span { from, until: now }))
                 .max(self.own_cut_end(target)),
+            fast_again: None,
         }
     }
 

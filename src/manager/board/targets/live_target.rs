@@ -11,7 +11,7 @@ use super::absent_votes::{AlertTimeline, has_improved};
 use super::certainty::{Evidence, Round};
 use super::gaps::Gaps;
 use super::missed_turn::is_excused;
-use super::partial_outage::PartialOutage;
+use super::partial_outage::{PARTIAL_OUTAGE_DELAY, PartialOutage};
 use crate::manager::board::announced::Announced;
 use crate::manager::board::outages::FinishedOutages;
 use crate::manager::board::rows::{Rows, latest_result};
@@ -20,8 +20,8 @@ use crate::manager::evaluate::certificate::{latest_warning, next_warning};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::timeline::Timeline;
-use crate::manager::gate::target::{FastAgain, hold_end_of_slowness, hold_outage};
-use crate::manager::gate::{Hold, Rule};
+use crate::manager::gate::Hold;
+use crate::manager::gate::target::{FastAgain, NewState, hold_change};
 use crate::manager::silences::{Cause, Muted};
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::maintenance::Span;
@@ -33,8 +33,8 @@ pub(crate) struct LiveTarget {
     pub name: Name,
     /// This is [`Condition::Gone`] after a problem whose end nobody has measured.
     pub announced: Announced,
-    /// Whether only the vote of an absent agent keeps the announced problem open.
-    pub awaits_witness: bool,
+    /// When the vote of an absent agent expires, if only that keeps the announced problem open.
+    pub vote_expires_at: Option<Wall>,
     /// Whether the fleet was edited during the announced problem.
     pub(super) is_edited: bool,
     pub certificate: Announced,
@@ -67,7 +67,7 @@ pub(crate) struct LiveTarget {
 }
 
 times!(LiveTarget: announced, certificate, partial_outage, unmuted_at, lost_at, visible_at,
-    held_since, hold, outages, gaps, before_edit; name, muted, timer_at, awaits_witness, is_edited,
+    held_since, hold, outages, gaps, before_edit, vote_expires_at; name, muted, timer_at, is_edited,
     has_lapsed_certificate);
 
 /// The outcome of evaluating a target.
@@ -111,7 +111,7 @@ impl LiveTarget {
         let AlertTimeline { timeline, held_until, expired_at } =
             AlertTimeline::new(rows, target, now);
         let timeline = &*timeline;
-        self.awaits_witness = held_until.is_some();
+        self.vote_expires_at = held_until;
         let mut changes = Vec::new();
 
         self.update_visibility(rows, target, now);
@@ -138,31 +138,17 @@ impl LiveTarget {
         let condition = self.condition(timeline, now).filter(|_| unfinished.is_none());
         let condition =
             condition.map(|is| self.unless_unconfirmed(rows, target, is, expired_at, now));
-        let recovery_hold = condition.and_then(|is| self.hold_recovery(evidence, target, is, now));
-        let is_premature = recovery_hold.is_some();
-        let condition = condition.filter(|_| !is_premature);
         let is_new_outage = condition.is_some_and(|current| current.condition == Condition::Down)
             && !self.announced.is(Condition::Down);
         let held_since = self.held_since.take().unwrap_or(now).min(now);
-        // The first result after a cut decides alone, although it may only have waited for the line.
-        let is_slow_start = self.announced.is(Condition::Fine)
-            && condition.is_some_and(|current| {
-                current.condition == Condition::Slow
-                    && now.since(current.since) < rows.rules(target).interval
-                    && matches!(timeline.changes[..], [.., (_, State::Unknown), _])
-            });
-        let problem_hold = if is_new_outage {
-            hold_outage(&evidence.new_outage(target, held_since, now), now)
-        } else {
-            is_slow_start.then_some(Rule::Uncertain.for_now())
+        let facts = match condition {
+            Some(_) if is_new_outage => evidence.new_outage(target, held_since, now),
+            Some(is) => self.new_response(timeline, target, is, round),
+            None => NewState { awaits_results: unfinished.is_some(), ..NewState::default() },
         };
-        self.hold =
-            problem_hold.or(recovery_hold).or(held_until.map(|at| Rule::AbsentVote.until(at)));
-        if unfinished.is_some() {
-            self.hold.get_or_insert(Rule::Uncertain.for_now());
-        }
-        if problem_hold.is_some() {
-            self.held_since = Some(held_since);
+        self.hold = hold_change(&facts, now);
+        if self.hold.is_some() {
+            self.held_since = is_new_outage.then_some(held_since);
         } else {
             if let Some(next) = condition.filter(|next| next.condition != Condition::Down) {
                 self.record_announced_outage(next.since);
@@ -183,8 +169,9 @@ impl LiveTarget {
             *last_outage_no += 1;
             Some(*last_outage_no)
         });
-        let (partial_outage, partial_outage_at) = self.partial_outage.evaluate(rows, target, now);
-        self.partial_outage.due_at = partial_outage_at;
+        let partial_outage = self.partial_outage.evaluate(rows, target, now);
+        let partial_outage_at =
+            self.partial_outage.disagreed_since.map(|since| since.after(PARTIAL_OUTAGE_DELAY));
         let subject = Subject::Locations(self.name.clone());
         changes.extend(self.partial_outage.announced.update(subject, partial_outage));
 
@@ -196,9 +183,9 @@ impl LiveTarget {
             is_unsaved: has_new_gaps || has_new_losses,
             is_unsettled: !pending.is_empty()
                 || !self.partial_outage.sites.holds.is_empty()
+                || !self.partial_outage.sites.muted.is_empty()
                 || awaits_turn
-                || is_premature
-                || self.held_since.is_some()
+                || self.hold.is_some()
                 || timeline.flapping(now).is_some(),
             timer_at: warning_at.into_iter().chain(partial_outage_at).chain(held_until).min(),
         }
@@ -368,23 +355,29 @@ impl LiveTarget {
         })
     }
 
-    /// Returns whether the target `is` in a condition that denies its announced outage altogether.
-    fn is_retraction(&self, is: TimedCondition) -> bool {
-        is.is_fine() && Some(is.since) < self.announced.since(Condition::Down)
-    }
-
-    /// Returns the rule that holds the news that the target `is` fine again, if any.
-    fn hold_recovery(
+    /// Collects the facts about a condition that the target `is` in, other than a new outage.
+    fn new_response(
         &self,
-        evidence: Evidence<'_>,
+        timeline: &Timeline,
         target: TargetNo,
         is: TimedCondition,
-        now: Wall,
-    ) -> Option<Hold> {
-        if self.is_retraction(is) && evidence.may_be_confirming(target) {
-            return Some(Rule::Uncertain.for_now());
+        Round { evidence, now, .. }: Round<'_>,
+    ) -> NewState {
+        let denies_outage = is.is_fine() && Some(is.since) < self.announced.since(Condition::Down);
+        // The first result after a cut decides alone, although it may only have waited for the line.
+        let is_slow_start = self.announced.is(Condition::Fine)
+            && is.condition == Condition::Slow
+            && now.since(is.since) < evidence.rows.rules(target).interval
+            && matches!(timeline.changes[..], [.., (_, State::Unknown), _]);
+        NewState {
+            awaits_results: is_slow_start || (denies_outage && evidence.may_be_confirming(target)),
+            fast_again: self.fast_again(evidence.rows, target, is),
+            ..NewState::default()
         }
-        let rows = evidence.rows;
+    }
+
+    /// Returns the facts about the end of the announced slow period, if the target `is` fine again.
+    fn fast_again(&self, rows: &Rows, target: TargetNo, is: TimedCondition) -> Option<FastAgain> {
         let rules = rows.rules(target);
         let limit = rules.slow.filter(|_| self.announced.is(Condition::Slow) && is.is_fine())?;
         let previous_gap = match rows.timelines().target(target).changes[..] {
@@ -395,9 +388,7 @@ impl LiveTarget {
         };
         let latest = latest_result(&rows.agreeing(target, Condition::Fine));
         let is_near_limit = latest.is_some_and(|last| Duration::from_micros(last.us) > limit / 2);
-        let facts =
-            FastAgain { since: is.since, interval: rules.interval, previous_gap, is_near_limit };
-        hold_end_of_slowness(&facts, now)
+        Some(FastAgain { since: is.since, interval: rules.interval, previous_gap, is_near_limit })
     }
 
     /// Updates [`LiveTarget::has_lapsed_certificate`]. Call this before announcing the expiry.

@@ -16,6 +16,7 @@ use crate::manager::evaluate::timeline::Timeline;
 use crate::manager::gate::delays::{GRACE, REPEATED_LOSS};
 use crate::manager::gate::target::{NewLoss, hold_loss, hold_recovery};
 use crate::manager::gate::{Facts, Hold, Rule};
+use crate::manager::silences::Cause;
 use crate::model::alert::Condition;
 use crate::model::config::Selection;
 use crate::model::maintenance::Span;
@@ -33,9 +34,11 @@ pub(crate) struct LostSites {
     finished: BTreeMap<Name, FinishedOutages>,
     /// The agents whose loss or recovery is not announced yet, with the reasons.
     pub(super) holds: Vec<(Name, Hold)>,
+    /// The muted agents whose loss is not announced yet.
+    pub(super) muted: Vec<(Name, Cause)>,
 }
 
-times!(LostSites: latest, finished, holds);
+times!(LostSites: latest, finished, holds; muted);
 
 impl SiteLoss {
     pub(crate) fn is_flapping(&self) -> bool {
@@ -66,6 +69,7 @@ impl LostSites {
         });
         self.finished.retain(|agent, _| site_row(rows, target, agent).is_some());
         self.holds.clear();
+        self.muted.clear();
 
         let mut has_changed = false;
         for row in rows.layout().rows_of(target).filter(|row| rows[*row].role != Role::Viewpoint) {
@@ -82,6 +86,10 @@ impl LostSites {
             let reached = lost_target::reached(&rows.timelines().target(target).changes);
             for span in lost_target::losses(lost_target::failures(&timeline.changes), &reached) {
                 if span.until == Span::ALL.until {
+                    if let Some(cause) = evidence.agents[rows.layout().agents[row]].muted {
+                        self.muted.push((agent.clone(), cause));
+                        continue;
+                    }
                     let hold = hold(evidence, row, span.from, now);
                     self.holds.extend(hold.map(|hold| (agent.clone(), hold)));
                     if hold.is_none() {
@@ -107,8 +115,8 @@ impl LostSites {
             return None;
         }
         let until = recovered_at(timeline).unwrap_or(loss.from);
-        let flapping = timeline.flapping(now).map(|_| Rule::Damping.for_now());
-        if let Some(hold) = flapping.or(hold_recovery(REPEATED_LOSS, loss.count, until, now)) {
+        let is_flapping = timeline.flapping(now).is_some();
+        if let Some(hold) = hold_recovery(loss.count, until, is_flapping, now) {
             self.holds.push((agent.clone(), hold));
             return None;
         }
@@ -157,10 +165,10 @@ impl LostSites {
             .max()
     }
 
-    /// Returns the hold on news about the sites in `audience` that ends first.
-    pub fn hold(&self, audience: &Selection) -> Option<Hold> {
+    /// Returns the gate's holds on news about the sites in `audience`.
+    pub fn holds(&self, audience: &Selection) -> Vec<Hold> {
         let holds = self.holds.iter().filter(|(agent, _)| audience.has_agent(agent));
-        holds.map(|(_, hold)| *hold).min_by_key(|hold| hold.until.unwrap_or(Wall::LAST))
+        holds.map(|(_, hold)| *hold).collect()
     }
 
     /// Summarises the losses of the sites in `audience` for the gate.
@@ -187,17 +195,18 @@ impl LostSites {
             });
         let is_confirmed = condition.condition != Condition::Partly
             || (is_up(rows, target) && failing.clone().next().is_some());
-        // The silence of one site must not mute the news about another.
-        let pending = self.hold(audience).filter(|hold| !hold.rule.mutes() || latest.is_none());
+        let muted_site = self.muted.iter().find(|(agent, _)| audience.has_agent(agent));
         let mut facts = Facts {
             condition: Some(condition),
-            hold: if is_confirmed { pending } else { Some(Rule::Unconfirmed.for_now()) },
+            holds: self.holds(audience),
             // This is `None` unless all of them are muted.
             muted: concerned.map(|agent| agents[agent].muted).min().flatten(),
+            muted_site: muted_site.map(|(_, cause)| *cause),
+            is_unconfirmed: !is_confirmed,
             ..Facts::default()
         };
-        if !is_confirmed && pending.is_some_and(|hold| hold.rule == Rule::Damping) {
-            return Facts { condition: None, hold: pending, ..facts };
+        if !is_confirmed && facts.holds.iter().any(|hold| hold.rule() == Rule::Damping) {
+            return Facts { condition: None, is_unconfirmed: false, ..facts };
         }
         facts.stakes.is_like_outage = failing.any(|row| {
             is_needed(rows, row) && agents[rows.layout().agents[row]].urgent != Some(false)
@@ -295,7 +304,7 @@ fn hold(
         let returned_at = recovered_at(rows.timelines().row(parent)).filter(|at| *at <= now);
         loss.from = loss.from.max(returned_at.unwrap_or_default());
     }
-    agent.muted.map(Hold::muted).or(hold_loss(&loss, now))
+    hold_loss(&loss, now)
 }
 
 #[cfg(test)]
@@ -408,16 +417,15 @@ mod tests {
 
     #[test]
     fn a_loss_that_results_no_longer_confirm_is_held_but_still_known() {
-        let unconfirmed = Some(Rule::Unconfirmed.for_now());
-        for (then, expected) in [("x++", None), (".++", unconfirmed), ("xxx", unconfirmed)] {
+        for (then, expected) in [("x++", false), (".++", true), ("xxx", true)] {
             let mut sites = Sites::new();
             for letters in ["x++", then] {
                 sites.probe(letters, 200);
                 sites.update();
             }
-            let Facts { condition, hold, .. } = sites.facts();
+            let Facts { condition, is_unconfirmed, .. } = sites.facts();
             assert_eq!(
-                (condition, hold),
+                (condition, is_unconfirmed),
                 (Some(Condition::Partly.since(at(70))), expected),
                 "{then}"
             );

@@ -25,30 +25,29 @@ pub const PARTIAL_OUTAGE_DELAY: Duration = delays::PARTIAL;
 pub(crate) struct PartialOutage {
     pub announced: Announced,
     pub sites: LostSites,
-    /// When a disagreement between the agents will have lasted for long enough to be announced.
-    pub due_at: Option<Wall>,
+    /// When a disagreement between the agents began that is still too short to be announced.
+    pub disagreed_since: Option<Wall>,
     /// When the target's agents started seeing different certificates.
     pub(super) differs_since: Option<Wall>,
 }
 
-times!(PartialOutage: announced, sites, due_at, differs_since);
+times!(PartialOutage: announced, sites, disagreed_since, differs_since);
 
 impl PartialOutage {
     /// Evaluates whether a target has a partial outage, and tracks how long its agents have been
     /// seeing different certificates.
     ///
-    /// Returns `(condition, delay_end)`. `condition` says whether there is a partial outage, or is
-    /// `None` if that is unknown. A disagreement between agents only counts once it has lasted for
-    /// [`PARTIAL_OUTAGE_DELAY`]. Until then, `delay_end` is the time at which it will start to
-    /// count.
+    /// Returns `None` if that is unknown. A disagreement between agents only counts once it has lasted
+    /// for [`PARTIAL_OUTAGE_DELAY`].
     pub(super) fn evaluate(
         &mut self,
         rows: &Rows,
         target: TargetNo,
         now: Wall,
-    ) -> (Option<TimedCondition>, Option<Wall>) {
+    ) -> Option<TimedCondition> {
+        self.disagreed_since = None;
         if rows.timelines().target(target).state().is_responding() != Some(true) {
-            return (None, None);
+            return None;
         }
         if rows_with_other_certificate(rows, target).is_empty() {
             self.differs_since = None;
@@ -57,7 +56,7 @@ impl PartialOutage {
         }
 
         if let Some(since) = self.sites.ongoing().map(|loss| loss.from).min() {
-            return (Some(Condition::Partly.since(since)), None);
+            return Some(Condition::Partly.since(since));
         }
         let was_partial = self.announced.problem().is_some();
         let timelines = rows.layout().rows_of(target).map(|row| rows.timelines().row(row));
@@ -70,16 +69,17 @@ impl PartialOutage {
             .min();
         let Some(since) = disagree_since else {
             if was_partial && timelines.clone().any(may_still_be_down) {
-                return (None, None);
+                return None;
             }
             let just_ended = self.sites.latest.iter().filter(|loss| loss.announced_at == now);
             let ended_at = just_ended.filter_map(|loss| loss.until).max();
-            return (Some(Condition::Fine.since(ended_at.unwrap_or(now))), None);
+            return Some(Condition::Fine.since(ended_at.unwrap_or(now)));
         };
 
-        let due = since.after(PARTIAL_OUTAGE_DELAY);
-        let condition = if due <= now || was_partial { Condition::Partly } else { Condition::Fine };
-        (Some(condition.since(since)), (due > now).then_some(due))
+        let is_due = now.since(since) >= PARTIAL_OUTAGE_DELAY;
+        self.disagreed_since = (!is_due).then_some(since);
+        let condition = if is_due || was_partial { Condition::Partly } else { Condition::Fine };
+        Some(condition.since(since))
     }
 
     /// Returns the target's last announced partial-outage status. In a partial outage, the target
