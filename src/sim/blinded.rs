@@ -24,6 +24,8 @@ use crate::sys::files::simulated as disk;
 const NOTIFIED_WITHIN: Duration = Duration::from_secs(180);
 /// How long the faults continue after that, to see that no more messages come.
 const QUIET_FOR: Duration = Duration::from_secs(90);
+/// How long the recovery has to last if the same subject failed in the previous round too.
+const RELAPSE_OVER_AFTER: Duration = Duration::from_secs(600);
 const ROUNDS: usize = 3;
 
 /// A fault that keeps a running agent from checking its targets.
@@ -140,7 +142,7 @@ fn every_target_is_known_to_be_up_or_its_receiver_was_told_why_not() {
         let (_time, _disk) = (time::start(seed), disk::start());
         let mut fleet = new_fleet(seed);
         pass(&mut fleet, Duration::from_secs(60));
-        for _ in 0..ROUNDS {
+        for round in 0..ROUNDS {
             blind(&mut fleet, clock::mono().after(NOTIFIED_WITHIN + QUIET_FOR));
             pass(&mut fleet, NOTIFIED_WITHIN);
             assert_all_explained(&fleet, seed);
@@ -149,6 +151,9 @@ fn every_target_is_known_to_be_up_or_its_receiver_was_told_why_not() {
             assert_eq!(fleet.delivered[0].len(), count, "seed {seed}: noise\n{}", log(&fleet));
             repair(&mut fleet);
             pass(&mut fleet, NOTIFIED_WITHIN);
+            if round > 0 && !open_problems(&fleet.delivered[0]).is_empty() {
+                pass(&mut fleet, RELAPSE_OVER_AFTER);
+            }
             let mut open = open_problems(&fleet.delivered[0]);
             // A target that has failed in every round counts as flapping until it is steady.
             open.retain(|_, condition| *condition != Condition::Flapping);

@@ -21,7 +21,7 @@
 //!   only overlap. Result counts are not compared for withdrawn targets, or once maintenance is
 //!   excluded. Devices are muted, and edited only while all managers run.
 //! - `blinded`: Intervals are at most 20 s, and `group_wait` is 10 s. A flapping target need not be
-//!   reported as recovered.
+//!   reported as recovered, and other recoveries may take ten more minutes after the first round.
 //! - `topology`: Only its promises hold for every seed, and its other checks are counted. A
 //!   target's outage need not be announced if it is shorter than `group_wait`, or the target was
 //!   starting after a power cut. A fault may be reported at the nearer object that hid it. Its
@@ -45,6 +45,7 @@ pub mod fuzz;
 mod host;
 mod operator;
 mod poor_line;
+pub mod promise;
 mod rehearsal;
 mod resolver;
 mod rollback;

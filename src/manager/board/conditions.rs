@@ -29,6 +29,7 @@ pub trait AlertSource {
             facts.condition = self.withheld_fact(subject);
             facts.is_unconfirmed = true;
         }
+        facts.is_notice = subject.is_site();
         facts.stakes.is_like_outage = self.is_urgent(subject, audience);
         gate::decide(subject, facts, Wall(0))
     }
@@ -219,13 +220,15 @@ impl AlertSource for BoardView<'_> {
         let mut partial_outages = Vec::new();
         for &target in board.targets.failing() {
             let target = &board.targets[target];
-            if target.announced.problem().is_some() {
+            if target.announced.problem().is_some() || target.steadiness.has_problem() {
                 targets.push(Subject::Target(target.name.clone()));
             }
             if target.certificate.problem().is_some() {
                 certificates.push(Subject::Certificate(target.name.clone()));
             }
-            if target.partial_outage.announced.problem().is_some() {
+            if target.partial_outage.announced.problem().is_some()
+                || target.partial_outage.sites.has_problem()
+            {
                 partial_outages.push(Subject::Locations(target.name.clone()));
             }
         }
@@ -234,7 +237,7 @@ impl AlertSource for BoardView<'_> {
         subjects.extend(certificates);
         subjects.extend(partial_outages);
         for agent in board.agents.active().map(|agent| &board.agents[agent]) {
-            if agent.announced.problem().is_some() || agent.site.flapping_since().is_some() {
+            if agent.announced.problem().is_some() || agent.site.steadiness.has_problem() {
                 subjects.push(Subject::Agent(agent.name.clone()));
             }
             if agent.site.line.problem().is_some() {

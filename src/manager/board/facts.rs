@@ -22,7 +22,7 @@ impl Board {
             Some(SubjectIndex::Target(target)) => self.target_facts(target, now),
             Some(SubjectIndex::Certificate(target)) => self.certificate_facts(target, now),
             Some(SubjectIndex::PartialOutage(target)) => {
-                self.partial_outage_facts(target, audience)
+                self.partial_outage_facts(target, audience, now)
             }
             Some(SubjectIndex::Agent(agent)) => self.site_facts(subject, agent, audience, now),
             None => {
@@ -78,20 +78,17 @@ impl Board {
     }
 
     fn target_facts(&self, target: TargetNo, now: Wall) -> Facts {
-        let live = &self.targets[target];
         let timelines = self.rows.timelines();
         let timeline = timelines.target(target);
         let mut rows = self.rows.layout().rows_of(target);
         let state = timeline.state();
+        let facts = self.targets[target].facts(timeline, now);
         Facts {
-            condition: self.rows.is_responding(target).and(live.announced.0),
-            holds: Vec::from_iter(live.hold),
-            muted: live.muted,
+            condition: self.rows.is_responding(target).and(facts.condition),
             has_failed_dependency: state == State::Unreachable,
             is_excused: state == State::Unknown && rows.any(|row| timelines.is_excused(row)),
             is_flapping: state.is_responding() == Some(true) && timeline.flapping(now).is_some(),
-            vote_expires_at: live.vote_expires_at,
-            ..Facts::default()
+            ..facts
         }
     }
 
@@ -114,10 +111,14 @@ impl Board {
         facts
     }
 
-    fn partial_outage_facts(&self, target: TargetNo, audience: &Selection) -> Facts {
+    fn partial_outage_facts(&self, target: TargetNo, audience: &Selection, now: Wall) -> Facts {
         let live = &self.targets[target];
         let partial = &live.partial_outage;
-        let holds = partial.sites.holds(audience);
+        let of_sites = self.lost_target_facts(target, audience, now);
+        if of_sites.is_notice && partial.announced.problem().is_none() {
+            return of_sites;
+        }
+        let holds = of_sites.holds;
         let is_new = holds.is_empty() && partial.announced.problem().is_none();
         Facts {
             condition: partial.confirmed(&self.rows, target),

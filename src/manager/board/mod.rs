@@ -625,6 +625,10 @@ impl Board {
         let mut ended: Vec<FinishedOutage> = Vec::new();
         for outage in target.finished_outages() {
             let from = target.start_before_pauses(outage.from);
+            // The alert about a series has an entry too, which follows those of its outages.
+            if ended.iter().any(|part| from < part.from && part.until <= outage.until) {
+                continue;
+            }
             ended.retain(|earlier| earlier.from != from);
             ended.push(FinishedOutage { from, ..*outage });
         }

@@ -37,6 +37,11 @@ pub struct SavedAnnouncements {
     pub(crate) site_losses: Vec<(Name, SiteLoss)>,
     /// The recent losses that have ended, as `(target, (agent, loss))`.
     pub(crate) finished_losses: Vec<(Name, (Name, FinishedOutage))>,
+    /// What the rule for repeats knows of each target that has had an outage.
+    pub(crate) target_repeats: Vec<(Name, Steadiness)>,
+    /// The same for lost targets, as `(target, (agent, state))`. An entry also shows that the site
+    /// used to reach the target, which the replayed history may be too short for.
+    pub(crate) loss_repeats: Vec<(Name, (Name, Steadiness))>,
 }
 
 /// An announced period in which a site couldn't reach a target that others could.
@@ -47,7 +52,7 @@ pub(crate) struct SiteLoss {
     pub until: Option<Wall>,
     /// When the start was announced, or the end if there is one.
     pub announced_at: Wall,
-    /// The number of losses in quick succession, including this one.
+    /// Unused, but 0.8 can't read a loss without it.
     pub count: u64,
 }
 
@@ -111,7 +116,8 @@ impl FinishedOutage {
 times!(FinishedOutage: from, until; no);
 
 object_fields!(SavedAnnouncements: events, targets, outages, ended, uplink_down, named_at, gaps, sites,
-    stops, site_losses or Vec::new(), finished_losses or Vec::new());
+    stops, site_losses or Vec::new(), finished_losses or Vec::new(),
+    target_repeats or Vec::new(), loss_repeats or Vec::new());
 object_fields!(SavedSite: agent, evaluated, reviewed_until, flapping_since, vanished_at, degraded_since,
     steadiness or Steadiness::default(), vanished_alone_at,
     mild or Damper::default(), backup_since, outages or Vec::new(),

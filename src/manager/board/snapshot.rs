@@ -377,7 +377,7 @@ pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
             note: agent.note.clone(),
             is_muted: agent.muted.is_some(),
             lost_target_since: lost_target_since(board, index),
-            is_alert_held: agent.hold.is_some(),
+            is_alert_held: agent.is_alert_held(now),
             is_flapping: agent.site.steadiness.is_flapping(now),
             line_alert: agent
                 .site

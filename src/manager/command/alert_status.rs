@@ -78,7 +78,7 @@ fn describe_unsent_outage(board: &Board, receiver: &Receiver, subject: &Subject)
     } else if subject.is_site() {
         "was silenced, or too short for this site"
     } else {
-        "was silenced, or part of other trouble"
+        "was silenced, too short, or part of other trouble"
     };
     Some(format!("its last outage {reason}"))
 }
@@ -167,9 +167,9 @@ fn describe_rule(rule: Rule, subject: &Subject, fleet: &Fleet) -> String {
         Rule::AbsentVote => "the agents that saw it fail have no results",
         Rule::Partial => "only some agents fail, which has to last",
         Rule::Damping => "the trouble keeps returning, so the recovery has to last",
-        Rule::Lull => "the all-clear waits until the line has stayed good",
+        Rule::Lull => "the all-clear waits until the trouble has stayed away",
         Rule::OutageAfter => "the outage is shorter than outage_after",
-        Rule::Unsteady => "the site keeps failing, so only a longer outage is sent",
+        Rule::Unsteady => "it keeps failing, so only a longer outage is sent",
         Rule::OwnLine => "the manager's own line may be the cause",
         Rule::Reconnect => "the manager was not running, and agents get time to reconnect",
         Rule::NewAddress => "nothing is urgent while the manager may have a new address",

@@ -11,6 +11,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use super::downtime::grace_end;
 use super::health::State;
 use super::suppression::Suppression;
 use super::timeline::{StateChange, Timeline};
@@ -19,7 +20,8 @@ use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{Rules, Versioned, Wall};
 
-/// How long a target may take to return after the line, for example while a tunnel reconnects.
+/// How long the line must have worked in total before a target has to be back. A tunnel needs time
+/// to reconnect, for example.
 pub(crate) const RETURNS_WITHIN: Duration = Duration::from_secs(120);
 /// The agent pings its routers at least this often, and as often as it probes any target.
 const PING_INTERVAL_MAX: Duration = Duration::from_secs(10);
@@ -52,6 +54,8 @@ pub(crate) struct Cut {
     /// If the first outage is not the line's, the line may have failed up to this much earlier, before
     /// the agent could confirm it.
     pub hidden_max: Duration,
+    /// Whether the agent's host was off during a part of it.
+    pub is_power_cut: bool,
 }
 
 /// The networks that an agent reaches without its line.
@@ -169,7 +173,8 @@ pub(super) fn excuse(
         let Some(first) = last_cut else { continue };
         // The return is noticed only by the next probe.
         let grace = RETURNS_WITHIN + target.rules.at(outage.from).interval;
-        let deadline = return_deadline(&cuts[first..], grace);
+        let later = cuts[first + 1..].iter().map(|cut| (cut.span, cut.is_power_cut));
+        let deadline = grace_end(cuts[first].span.until, later, grace);
         if outage.until == Span::ALL.until && now < deadline {
             until = Some(deadline);
         } else if outage.until > deadline {
@@ -225,19 +230,6 @@ fn up_until(timeline: &Timeline, at: Wall) -> Wall {
     responding.last().map_or(Wall(0), |(span, _)| span.until)
 }
 
-/// Returns the time by which a target that stopped with the first of `cuts` must be back. A further
-/// cut within `grace` extends that time.
-fn return_deadline(cuts: &[Cut], grace: Duration) -> Wall {
-    let mut deadline = Span::ALL.until;
-    for cut in cuts {
-        if cut.span.from > deadline {
-            break;
-        }
-        deadline = cut.span.until.after(grace);
-    }
-    deadline
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -266,6 +258,7 @@ mod tests {
             span: Span { from: at(from), until: at(until) },
             lans: "192.168.1.5".parse().ok().map(Lans::Around),
             hidden_max: Duration::ZERO,
+            is_power_cut: false,
         };
         let excused =
             excuse(&timeline, &target, &cuts.iter().map(cut).collect::<Vec<_>>(), at(1000))?;
@@ -319,7 +312,8 @@ mod tests {
             ("a slow tunnel", (105, 320), &[(100, 200)], Some(None)),
             ("stayed down", (105, 340), &[(100, 200)], None),
             ("is still down", (105, NEVER), &[(100, 200)], None),
-            ("a flapping line", (105, 500), &[(100, 200), (300, 400)], Some(None)),
+            ("a flapping line", (105, 420), &[(100, 200), (300, 400)], Some(None)),
+            ("dead behind a flapping line", (105, 440), &[(100, 200), (300, 400)], None),
             ("a later cut", (105, 500), &[(100, 200), (350, 450)], None),
             ("may still return", (805, NEVER), &[(800, 900)], Some(Some(at(1030)))),
             ("the line is down", (805, NEVER), &[(800, NEVER)], Some(Some(at(NEVER)))),
@@ -357,6 +351,7 @@ mod tests {
             for run in site.as_bytes().chunk_by(|a, b| (*a == b'.') == (*b == b'.')) {
                 let until = from + 10 * run.len() as u64;
                 cuts.extend((run[0] != b'.').then_some(Cut {
+                    is_power_cut: false,
                     span: Span { from: at(from), until: at(until) },
                     lans: "192.168.1.5".parse().ok().map(Lans::Around),
                     hidden_max: if run[0] == b'N' { Duration::MAX } else { Duration::ZERO },

@@ -17,6 +17,7 @@
 pub(crate) mod behind_line;
 pub(crate) mod blindness;
 pub mod certificate;
+pub(crate) mod downtime;
 pub mod fleet_timelines;
 pub mod health;
 pub mod layout;

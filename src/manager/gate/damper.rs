@@ -3,25 +3,11 @@
 //! Such trouble is chronic, and its recovery waits until it has really stopped. A line that is poor
 //! every evening therefore causes three messages, and a fourth once that is over.
 
-use std::time::Duration;
-
-use super::delays::{Damping, POOR_LINE};
+use super::delays::{CHRONIC, POOR_LINE};
 use crate::base::json::object_fields;
 use crate::model::Wall;
 
-impl Damping {
-    /// Returns whether an episode that began at `from` is in a row with one that `ended_at` that time.
-    pub fn is_relapse(self, ended_at: Option<Wall>, from: Wall) -> bool {
-        ended_at.is_some_and(|at| from.since(at) < self.within)
-    }
-
-    /// Returns how long the recovery from the last of so many `episodes` in a row has to last.
-    pub fn recovery_wait(self, episodes: u64) -> Duration {
-        if episodes >= self.chronic_from { self.within } else { self.first_wait }
-    }
-}
-
-/// An alert about a poor line, which stays open between episodes.
+/// An alert about a poor line or an unstable subject, which stays open between episodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Damper {
     /// When the trouble began, while its alert is open.
@@ -40,7 +26,7 @@ impl Damper {
     pub fn open(&mut self, since: Wall) {
         if self.open_since.is_none() {
             self.open_since = Some(since);
-            self.is_chronic = POOR_LINE.is_relapse(self.seen_at, since);
+            self.is_chronic = self.seen_at.is_some_and(|at| since.since(at) < CHRONIC);
         }
     }
 
@@ -62,9 +48,9 @@ impl Damper {
     /// Returns when the all-clear is due. The line must also have been measured for a while since the
     /// site last `recovered_at`, because an outage is not quiet.
     pub(super) fn quiet_at(&self, recovered_at: Option<Wall>) -> Option<Wall> {
-        let wait = POOR_LINE.recovery_wait(1 + u64::from(self.is_chronic));
+        let wait = if self.is_chronic { CHRONIC } else { POOR_LINE };
         let quiet_at = self.seen_at.map(|at| at.after(wait));
-        quiet_at.max(recovered_at.map(|at| at.after(POOR_LINE.first_wait)))
+        quiet_at.max(recovered_at.map(|at| at.after(POOR_LINE)))
     }
 
     /// Closes the alert if its all-clear is due.

@@ -4,20 +4,10 @@
 
 use std::time::Duration;
 
+use crate::manager::evaluate::downtime;
 use crate::manager::evaluate::lost_target::SITE_LOSS_MIN;
 use crate::manager::evaluate::site::{SIGNIFICANT, STARTS_WITHIN};
 use crate::net::link::protocol::KEEPALIVE_INTERVAL_S;
-
-/// How long the recovery from one kind of trouble waits. [`super::damper`] applies these times.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Damping {
-    /// The wait while the trouble is not chronic.
-    pub first_wait: Duration,
-    /// The trouble is chronic from this many episodes in a row.
-    pub chronic_from: u64,
-    /// Episodes are in a row if they are less than this apart. Chronic trouble must be absent for as long.
-    pub within: Duration,
-}
 
 const fn seconds(count: u64) -> Duration {
     Duration::from_secs(count)
@@ -39,7 +29,7 @@ pub(crate) const FIRST_REPORT: Duration = seconds(15);
 pub(crate) const UNCERTAIN: Duration = minutes(1);
 /// `uncertain`: how long a past outage waits for the target's other agents after one has connected.
 pub(crate) const OTHER_BACKLOGS: Duration = minutes(1);
-/// `grace`: how long things may take to return after an outage of a site.
+/// `grace`: how long things may take to return after an outage of a site, in time with a working line.
 pub(crate) const GRACE: Duration = STARTS_WITHIN;
 /// `grace`: how long a site's lost target may take to return after the agent's connection.
 pub(crate) const GRACE_AFTER_RECONNECT: Duration = seconds(30);
@@ -60,28 +50,35 @@ pub(crate) const RECONNECT_AFTER_RESTART: Duration = seconds(20);
 /// `new-address`: how long the sites may take to find the manager, less the receiver's wait.
 pub(crate) const NEW_ADDRESS: Duration = minutes(3).saturating_sub(AWAY_WAIT);
 
-/// `unsteady`: a shorter outage is a blink, and a shorter return doesn't end a first outage.
+/// `unsteady`: a shorter outage is a blink, and a shorter return doesn't make the next outage a repeat.
 pub(crate) const BLINK: Duration = SIGNIFICANT;
-/// `unsteady`: this many blinks within [`BLINKS_WITHIN`] are a series.
+/// `unsteady`: the same as the manager sees it, because a lost connection outlasts its cause.
+pub(crate) const SEEN_BLINK: Duration = BLINK.saturating_add(AWAY_WAIT);
+/// `unsteady`: this many blinks within [`WINDOW`] make their subject unstable.
 pub(crate) const BLINKS: usize = 3;
-pub(crate) const BLINKS_WITHIN: Duration = minutes(10);
-/// `unsteady`: how long after an outage the next one is a repeat.
-pub(crate) const UNSTEADY: Duration = hours(12);
-/// `unsteady`: the downtime at which repeats are announced, less the receiver's wait.
-pub(crate) const REPEATED_DOWNTIME: Duration = minutes(3).saturating_sub(AWAY_WAIT);
-/// `damping`: how long a site must work for its repeats to be over.
-pub(crate) const SITE_RECOVERY: Duration = seconds(90);
+/// `unsteady`: how long after an outage of a site the next one is a repeat. That spans a nightly
+/// reconnection, even if its time varies or the clocks change.
+pub(crate) const SITE_REPEATS_WITHIN: Duration = hours(26);
+/// `unsteady`: other subjects have repeats after this many outages, each within [`REPEATS_WITHIN`] of the last.
+pub(crate) const REPEATS_AFTER: usize = 3;
+/// `lull` too: how long such a subject must work for its notice to end.
+pub(crate) const REPEATS_WITHIN: Duration = hours(1);
+/// `unsteady`: this much downtime within [`WINDOW`] is an outage.
+pub(crate) const DOWNTIME: Duration = downtime::OUTAGE_MIN;
+/// `damping` too: how long a recovery must last if its outage came as soon after another.
+pub(crate) const WINDOW: Duration = downtime::WINDOW;
+/// `damping`: how long the recovery from any other repeat must last.
+pub(crate) const RECOVERY: Duration = seconds(90);
 /// `damping`: a slow target. The time is extended to [`SLOW_TARGET_PROBES`] intervals.
 pub(crate) const SLOW_TARGET: Duration = minutes(5);
 pub(crate) const SLOW_TARGET_PROBES: u32 = 6;
-/// `damping`: a site's lost target.
-pub(crate) const REPEATED_LOSS: Damping =
-    Damping { first_wait: Duration::ZERO, chronic_from: 3, within: minutes(10) };
 /// `damping`: how long a bad certificate that has come back must be absent.
 pub(crate) const RETURNED_CERTIFICATE: Duration = hours(1);
-/// `lull`: a poor line. Three days span the weekend of a line that is only busy on working days.
-pub(crate) const POOR_LINE: Damping =
-    Damping { first_wait: minutes(30), chronic_from: 2, within: hours(72) };
+/// `lull`: how long a poor line must be good again.
+pub(crate) const POOR_LINE: Duration = minutes(30);
+/// `lull`: the same if the trouble has returned within this time. Three days span the weekend of a line
+/// that is only busy on working days.
+pub(crate) const CHRONIC: Duration = hours(72);
 
 /// A site's problem is noticed late, so its `group_wait` counts from its start. At least this much
 /// remains, which is enough for other sites that fail with it to be noticed.

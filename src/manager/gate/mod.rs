@@ -12,8 +12,8 @@
 //! | [`rules`] | all reasons to hold a message, and their precedence |
 //! | [`delays`] | how long they hold it |
 //! | [`target`], [`site`] | which rule applies to a target, to a site, or to a site's lost target |
-//! | [`unsteady`] | which of a site's repeated outages are announced |
-//! | [`damper`] | how long a recovery waits if the trouble keeps coming back |
+//! | [`unsteady`] | which repeated outages are announced, and how long their recovery waits |
+//! | [`damper`] | how long a warning stays open if its trouble keeps coming back |
 //! | [`urgency`] | which messages wake people |
 
 pub(crate) mod damper;
@@ -38,6 +38,8 @@ use urgency::Stakes;
 pub(crate) struct Facts {
     /// The latest condition that no rule holds back, if current results confirm it.
     pub condition: Option<TimedCondition>,
+    /// Whether `condition` is the notice of an [unstable](unsteady) subject, and not the state `flapping`.
+    pub is_notice: bool,
     /// What the rules for its kind of subject have found.
     pub holds: Vec<Hold>,
     pub muted: Option<Cause>,
@@ -85,13 +87,17 @@ pub enum Verdict {
 pub struct Announcement {
     pub(crate) is: TimedCondition,
     pub(crate) urgency: Urgency,
+    /// Whether it is the warning that stands for the short outages of an unstable subject.
+    pub(crate) is_notice: bool,
 }
 
 /// Returns the verdict on `subject`.
 pub(crate) fn decide(subject: &Subject, facts: Facts, now: Wall) -> Verdict {
-    let known = facts
-        .condition
-        .map(|is| Announcement { is, urgency: urgency::of(subject, is.condition, facts.stakes) });
+    let known = facts.condition.map(|is| {
+        let is_notice = facts.is_notice && is.condition == Condition::Flapping;
+        let stakes = Stakes { is_minor: facts.stakes.is_minor || is_notice, ..facts.stakes };
+        Announcement { is, urgency: urgency::of(subject, is.condition, stakes), is_notice }
+    });
     match (hold(&facts, now), known) {
         (None, Some(Announcement { is, .. })) if is.condition == Condition::Gone => {
             Verdict::Close { since: is.since, reason: facts.closure }
@@ -123,17 +129,28 @@ impl Verdict {
         match self {
             Verdict::Tell(announcement) => Some(announcement),
             Verdict::Hold { hold, known } => known.filter(|_| !hold.mutes()),
-            Verdict::Close { since, .. } => {
-                Some(Announcement { is: Condition::Gone.since(since), urgency: Urgency::Info })
-            }
+            Verdict::Close { since, .. } => Some(Announcement {
+                is: Condition::Gone.since(since),
+                urgency: Urgency::Info,
+                is_notice: false,
+            }),
         }
     }
 
     /// Returns the latest condition. One that is muted may still resolve an incident.
     pub(crate) fn known(self) -> Option<TimedCondition> {
+        Some(self.latest()?.is)
+    }
+
+    /// Returns the warning that the subject is unstable, if that is its latest condition.
+    pub(crate) fn notice(self) -> Option<Announcement> {
+        self.latest().filter(|latest| latest.is_notice)
+    }
+
+    fn latest(self) -> Option<Announcement> {
         match self {
-            Verdict::Hold { known, .. } => Some(known?.is),
-            _ => Some(self.announcement()?.is),
+            Verdict::Hold { known, .. } => known,
+            _ => self.announcement(),
         }
     }
 

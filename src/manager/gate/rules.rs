@@ -25,10 +25,10 @@ words! {
         Partial = "partial",
         /// The trouble has stopped, but may well come back.
         Damping = "damping",
-        /// A site's mild symptoms or short outages have paused, but not for long enough to give the all-clear.
+        /// Mild symptoms or short outages have paused, but not for long enough to give the all-clear.
         Lull = "lull",
         OutageAfter = "outage-after",
-        /// The site has had an outage lately, so a short one is no news.
+        /// There have been outages lately, so a short one is no news.
         Unsteady = "unsteady",
         /// The manager's own line is, or may be, the cause of a site's problem.
         OwnLine = "own-line",

@@ -2,10 +2,7 @@
 //!
 //! The event log has a problem even while it is held, and it still explains the agent's unchecked targets.
 
-use std::time::Duration;
-
 use super::damper::Damper;
-use super::unsteady::Steadiness;
 use super::{Hold, Holds, Rule, delays};
 use crate::manager::evaluate::site::{Away, OwnSite};
 use crate::model::Wall;
@@ -14,11 +11,8 @@ use crate::model::alert::{Condition, TimedCondition};
 /// A site that has no contact, has lost its network, or has an agent in trouble.
 pub(crate) struct Problem {
     pub is: TimedCondition,
-    /// When the outage began, which may have had another condition at first.
-    pub down_since: Wall,
-    pub outage_after: Option<Duration>,
-    /// If the problem may be part of the site's return from an outage, the end of that outage.
-    pub site_back_at: Option<Wall>,
+    /// If the problem may be part of the site's return from an outage, the end of the time for that.
+    pub grace_end: Option<Wall>,
     pub own_site: OwnSite,
     /// When the manager's host last woke up or regained its network.
     pub resumed_at: Wall,
@@ -29,18 +23,9 @@ pub(crate) struct Problem {
     pub new_address_at: Option<Wall>,
 }
 
-pub(crate) fn hold(site: &Problem, steadiness: &Steadiness, now: Wall) -> Option<Hold> {
-    let mut holds = Holds::at(now).and(hold_for_manager(site, now)).after(
-        Rule::Grace,
-        site.site_back_at,
-        delays::GRACE,
-    );
-    if site.is.condition.is_site_outage() {
-        holds = holds
-            .until(Rule::OutageAfter, site.outage_after.map(|after| site.is.since.after(after)))
-            .until(Rule::Unsteady, steadiness.due_at(site.down_since, site.outage_after));
-    }
-    holds.decisive
+/// Returns the rule under which the problem may have a cause elsewhere, if any.
+pub(crate) fn hold(site: &Problem, now: Wall) -> Option<Hold> {
+    Holds::at(now).and(hold_for_manager(site, now)).until(Rule::Grace, site.grace_end).decisive
 }
 
 /// Returns the rule under which the problem may be the manager's own, if any.

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use super::unsteady::Steadiness;
 use super::{Hold, Holds, Rule, delays};
 use crate::model::Wall;
-use crate::model::maintenance::Span;
 
 /// What is known about a change of a target that has not been announced yet.
 #[derive(Default)]
@@ -46,29 +46,14 @@ impl FastAgain {
     }
 }
 
-/// Holds the recovery from the last of so many `losses` in a row, which `ended_at` that time.
-pub(crate) fn hold_recovery(
-    losses: u64,
-    ended_at: Wall,
-    is_flapping: bool,
-    now: Wall,
-) -> Option<Hold> {
-    Holds::at(now)
-        .when(Rule::Damping, is_flapping)
-        .after(Rule::Damping, Some(ended_at), delays::REPEATED_LOSS.recovery_wait(losses))
-        .decisive
-}
-
 /// A site's failure to reach a target that is up overall, which has not been announced yet.
 pub(crate) struct NewLoss {
-    /// When the failure began, or when the site regained the target's dependencies if that is later.
-    pub from: Wall,
-    /// Whether the site has lost one of those too, or resolves no name while this is a DNS check.
+    /// When the failure began, without the time that has another cause. `None` while it has one.
+    pub from: Option<Wall>,
+    /// Whether the site has lost a dependency too, or resolves no name while this is a DNS check.
     pub has_lost_dependency: bool,
     /// When the agent connected, or `None` unless it is online and its results are current.
     pub connected_at: Option<Wall>,
-    /// The finished outages of the site, and of the manager's, where shared targets often are.
-    pub site_outages: Vec<Span>,
     /// The time of the site's latest probe, if that failed.
     pub failed_at: Option<Wall>,
     /// The latest time at which another agent reached the target.
@@ -77,22 +62,16 @@ pub(crate) struct NewLoss {
 
 /// Agents notice at different times that a server has failed or returned. A site's failure is therefore
 /// its own only if it has lasted, and the target has answered somebody else in the meantime.
-pub(crate) fn hold_loss(loss: &NewLoss, now: Wall) -> Option<Hold> {
-    // A line that keeps dropping must not put the loss off for ever.
-    let explains_until = loss.from.after(delays::GRACE + delays::LOST_TARGET);
-    let outages = loss.site_outages.iter().filter(|outage| outage.from < explains_until);
-    let grace_end =
-        outages.map(|outage| outage.until.after(delays::GRACE)).max().unwrap_or_default();
-    let unexplained_from = loss.from.max(grace_end);
-    let due = unexplained_from.after(delays::LOST_TARGET);
-    let halfway = unexplained_from.after(delays::LOST_TARGET / 2);
-    let is_proven = loss.connected_at.is_some_and(|at| {
-        let must_fail_at = halfway.max(at.after(delays::GRACE_AFTER_RECONNECT));
-        now < due || (loss.failed_at >= Some(must_fail_at) && loss.reached_at >= Some(halfway))
+pub(crate) fn hold_loss(loss: &NewLoss, steadiness: &Steadiness, now: Wall) -> Option<Hold> {
+    let wait = loss.from.and_then(|from| steadiness.hold(Some(from), now));
+    let is_proven = loss.from.zip(loss.connected_at).is_some_and(|(from, connected_at)| {
+        let halfway = from.after(now.since(from).min(delays::LOST_TARGET) / 2);
+        let must_fail_at = halfway.max(connected_at.after(delays::GRACE_AFTER_RECONNECT));
+        wait.is_some() || (loss.failed_at >= Some(must_fail_at) && loss.reached_at >= Some(halfway))
     });
     Holds::at(now)
+        .and(wait)
         .when(Rule::Dependency, loss.has_lost_dependency)
         .when(Rule::Uncertain, !is_proven)
-        .until(if now < grace_end { Rule::Grace } else { Rule::Partial }, Some(due))
         .decisive
 }

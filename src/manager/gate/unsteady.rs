@@ -1,72 +1,298 @@
-//! The rule for a site's repeated outages, which wakes people only for what is still broken.
+//! The rule for the repeated outages of a site, a target or a lost target, which wakes people only for
+//! what is still broken.
 //!
-//! A first outage is announced at once, and makes the site *unsteady*. Further outages are *repeats*.
-//! They are announced once their downtime adds up, and their recovery has to last. Shorter repeats and
-//! series of *blinks* share one notice that the site is flapping, which is damped like a poor line.
+//! The first outages are announced at once. Further ones are *repeats*, which have to last. Whatever
+//! adds up to three minutes of downtime within ten is announced too, as a *series*, so no pattern of
+//! failures slips through. The recovery from either has to last. Shorter repeats and frequent *blinks*
+//! share one *notice* that the subject is unstable, which is only a warning.
+//!
+//! For example, a camera drops out for a minute every five. Three outages are announced, and the fourth
+//! opens the notice. If it then stays down, that is urgent after at most three minutes.
+//!
+//! The board reports an outage with [`Steadiness::announce`] while it lasts and no other rule holds it,
+//! with [`Steadiness::record`] once its times are known, and with [`Steadiness::recover`] afterwards.
 
 use std::time::Duration;
 
 use super::damper::Damper;
-use super::{Hold, Holds, Rule, delays};
+use super::{Facts, Hold, Holds, Rule, delays};
 use crate::base::json::object_fields;
+use crate::manager::evaluate::downtime::leading_up_to;
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::Wall;
+use crate::model::alert::{Condition, TimedCondition};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 
-/// Maximum number of repeats whose downtime is added up. Fewer are enough to be announced.
-const REPEATS_MAX: usize = 64;
+/// Maximum number of outages that are remembered to recognise repeats.
+const COUNTED_MAX: usize = 8;
+/// Maximum number of outages whose downtime is added up. That is enough for outages of a second.
+const RECENT_MAX: usize = 256;
 
-/// What the rule remembers of one site's outages.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Site,
+    #[default]
+    Target,
+    LostTarget,
+}
+
+/// What the rule remembers of one subject's outages.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Steadiness {
-    /// An outage that begins within this period is a repeat.
-    unsteady: Option<Span>,
-    /// The latest finished repeats that no lasting recovery separates, oldest first.
-    repeats: Vec<Span>,
-    /// The latest repeats that were announced as one outage. It has no end while the site is down.
-    announced: Option<Span>,
-    /// The latest outages that were too short to count by themselves.
+    /// These two aren't saved, because they follow from the fleet.
+    pub kind: Kind,
+    pub outage_after: Option<Duration>,
+    /// The latest outages that were no blinks, oldest first.
+    counted: Vec<Span>,
+    /// The outages since the last announced recovery that may still add up, oldest first.
+    recent: Vec<Span>,
+    /// The latest blinks, even from before that recovery.
     blinks: Vec<Span>,
+    /// The end of the latest finished outage.
+    pub recorded_until: Option<Wall>,
+    /// The period of the latest alert, which has no end while the subject is down.
+    alert: Option<Span>,
+    /// Whether the recovery from that alert is still to come.
+    is_open: bool,
+    /// Whether it covers several outages.
+    is_series: bool,
     pub notice: Damper,
 }
 
-times!(Steadiness: unsteady, repeats, announced, blinks, notice);
-object_fields!(Steadiness: unsteady, repeats or Vec::new(), announced, blinks or Vec::new(), notice or Damper::default());
+times!(Steadiness: counted, recent, blinks, recorded_until, alert, notice; kind, outage_after, is_open, is_series);
+object_fields!(Steadiness: counted or Vec::new(), recent or Vec::new(), blinks or Vec::new(), recorded_until,
+    alert, is_open or false, is_series or false, notice or Damper::default(); kind, outage_after);
 
+/// Inputs.
 impl Steadiness {
-    /// Returns until when an outage is held that has lasted `since` that time.
-    pub fn due_at(&self, since: Wall, outage_after: Option<Duration>) -> Option<Wall> {
-        if outage_after.is_some() || !self.is_repeat(since) {
-            // The notice has said that there are blinks, and a lost connection outlasts its cause.
-            let blink_end = since.after(delays::BLINK + delays::AWAY_WAIT);
-            return self.notice.open_since.map(|_| blink_end);
+    /// Opens the alert for an outage that has lasted `since` that time if it is due, or continues it.
+    pub fn announce(&mut self, since: Wall, now: Wall) {
+        self.close_if_over(since);
+        if self.is_open {
+            self.continue_alert(Span { from: since, until: Wall::LAST });
+        } else if self.hold(Some(since), now).is_none() {
+            let is_long_enough = now.since(since) >= self.wait(self.is_repeat(since));
+            let earlier = leading_up_to(&self.recent, since, self.threshold());
+            let from = if is_long_enough { since } else { earlier.from };
+            self.open(Span { from, until: Wall::LAST }, from < since);
         }
-        if self.announced_with(since).is_some() {
-            return None;
+    }
+
+    /// Records that the subject has been working `since` that time. Returns the period of the alert if
+    /// that ends it, and its recovery had to wait.
+    pub fn recover(&mut self, since: Wall, now: Wall) -> Option<Span> {
+        if let Some(alert) = self.alert.as_mut().filter(|alert| alert.until == Wall::LAST) {
+            alert.until = since.max(alert.from);
         }
-        let earlier =
-            self.repeats_before(since).iter().map(|span| span.until.min(since).since(span.from));
-        let remaining = delays::REPEATED_DOWNTIME.saturating_sub(earlier.sum());
-        Some(since.after(remaining))
+        let damped = self.alert.filter(|_| self.is_damped());
+        self.close_if_over(now);
+        damped.filter(|_| !self.is_open)
     }
 
-    /// Returns the hold on the news that a site is back from its announced repeats.
-    pub fn hold_recovery(&self, now: Wall) -> Option<Hold> {
-        Holds::at(now)
-            .after(Rule::Damping, Some(self.announced?.until), delays::SITE_RECOVERY)
-            .decisive
+    /// Counts an `outage` that was no blink towards repeats.
+    pub fn count(&mut self, outage: Span) {
+        self.counted = merged(&self.counted, outage, COUNTED_MAX);
     }
 
-    /// Returns the hold on the all-clear of a site that is up, and last `recovered_at` that time.
-    pub fn hold_all_clear(&self, recovered_at: Option<Wall>, now: Wall) -> Option<Hold> {
-        self.notice.open_since.filter(|_| !self.is_flapping(now))?;
-        Holds::at(now).until(Rule::Lull, self.notice.quiet_at(recovered_at)).decisive
+    /// Records a finished `outage` that was not silenced, and returns whether it deserves a message of
+    /// its own. Recording it again changes nothing.
+    pub fn record(&mut self, outage: Span, now: Wall) -> bool {
+        let length = outage.until.since(outage.from);
+        let is_blink = length < delays::BLINK;
+        // The notice is about the present, so it can't stand for an outage in an old backlog.
+        let is_repeat = self.is_repeat(outage.from) && now.since(outage.until) < delays::WINDOW;
+        self.close_if_over(outage.from);
+        self.recorded_until = self.recorded_until.max(Some(outage.until));
+        if is_blink {
+            self.blinks = merged(&self.blinks, outage, delays::BLINKS);
+        } else {
+            self.count(outage);
+        }
+        if is_repeat && !is_blink {
+            self.notice.prolong(outage.until);
+        }
+        // A site's records may arrive after its recovery. A blink counts even if it caused a loss of contact.
+        let is_announced =
+            !self.is_open && self.alert.is_some_and(|it| it.overlap(outage).is_some());
+        if is_announced && (!is_blink || self.is_series) {
+            return !is_blink;
+        }
+
+        self.recent = merged(&self.recent, outage, RECENT_MAX);
+        self.recent.retain(|earlier| outage.from.since(earlier.until) < delays::WINDOW);
+        if self.open_alert().is_some_and(|alert| alert.from < outage.until) {
+            self.continue_alert(outage);
+            return !(is_blink && self.is_series);
+        }
+        let is_long_enough = length >= self.wait(is_repeat);
+        let earlier = leading_up_to(&self.recent, outage.from, self.threshold());
+        if is_long_enough && !is_blink {
+            self.recent.retain(|later| later.from > outage.until);
+        } else if earlier.downtime + length >= self.threshold()
+            && now.since(outage.until) < delays::RECOVERY
+            && earlier.from < outage.from
+        {
+            // Short outages are often over by the time that they are known.
+            self.open(Span { from: earlier.from, until: outage.until }, true);
+            return false;
+        } else if let Some(since) =
+            if is_blink { self.blinking_since() } else { is_repeat.then_some(outage.from) }
+        {
+            self.notice.open(since);
+            self.notice.prolong(outage.until);
+        }
+        is_long_enough && !(is_blink && self.notice.open_since.is_some())
     }
 
-    /// Returns when the repeats began that are now announced as one ongoing outage.
-    pub fn announced_since(&self) -> Option<Wall> {
-        self.announced.filter(|span| span.until == Wall::LAST).map(|span| span.from)
+    /// Closes the notice of a subject that works, if it has done so for long enough.
+    pub fn close_notice_if_quiet(&mut self, now: Wall) {
+        if self.quiet_at() <= Some(now) {
+            self.notice.open_since = None;
+        }
+    }
+
+    fn open(&mut self, alert: Span, is_series: bool) {
+        self.alert = Some(alert);
+        self.is_open = true;
+        self.is_series = is_series;
+    }
+
+    /// Makes `outage` part of the open alert.
+    fn continue_alert(&mut self, outage: Span) {
+        let Some(alert) = &mut self.alert else { return };
+        self.is_series |= alert.until <= outage.from;
+        if alert.until < outage.until || alert.until == Wall::LAST {
+            alert.until = outage.until;
+        }
+    }
+
+    /// Closes the alert if its recovery has lasted for long enough by the time `at`.
+    fn close_if_over(&mut self, at: Wall) {
+        let Some(alert) = self.open_alert() else { return };
+        if at < alert.until.after(self.recovery_wait(alert)) {
+            return;
+        }
+        self.is_open = false;
+        if !self.is_series && self.counted.last().is_none_or(|last| last.until <= alert.from) {
+            // Receivers leave out a blink, so its downtime still counts.
+            self.alert = None;
+            return;
+        }
+        self.recent.retain(|later| later.from >= alert.until);
+        // Only a site can be back but unstable. Scripts rely on a target's outage ending with `up`.
+        if self.kind != Kind::Site {
+            self.notice.open_since = None;
+        }
+    }
+}
+
+/// Queries.
+impl Steadiness {
+    /// Returns the facts about a site or target that `is` in this condition, and has been `down_since`
+    /// that time if it is down. `is_held` is whether another rule holds that news.
+    pub fn facts(
+        &self,
+        is: TimedCondition,
+        down_since: Option<Wall>,
+        is_held: bool,
+        now: Wall,
+    ) -> Facts {
+        let hold = self.hold(down_since, now);
+        let mut facts = Facts { holds: Vec::from_iter(hold), ..Facts::default() };
+        let is_due = !is_held && down_since.is_some() && hold.is_none();
+        facts.condition = if is_due {
+            Some(is.condition.since(self.series_since().unwrap_or(is.since)))
+        } else if self.keeps_failing() {
+            let outage =
+                if self.kind == Kind::Site { Condition::UplinkDown } else { Condition::Down };
+            self.series_since().map(|since| outage.since(since))
+        } else if is.condition == Condition::Trouble && !is_held {
+            Some(is)
+        } else if self.is_open {
+            None
+        } else if self.notice.open_since.is_some() {
+            self.add_notice(&mut facts, is_held, now);
+            facts.condition
+        } else {
+            (!is_held && hold.is_none()).then_some(is)
+        };
+        facts
+    }
+
+    /// Makes the open notice the condition in `facts`. Its all-clear waits, unless anything else `is_held`.
+    pub fn add_notice(&self, facts: &mut Facts, is_held: bool, now: Wall) {
+        facts.condition = self.notice.open_since.map(|since| Condition::Flapping.since(since));
+        facts.is_notice = true;
+        if !is_held && facts.holds.is_empty() && !self.is_flapping(now) {
+            facts.holds.extend(Holds::at(now).until(Rule::Lull, self.quiet_at()).decisive);
+        }
+    }
+
+    /// Returns the hold on the outage if the subject has been `down_since` some time, or else on its recovery.
+    pub fn hold(&self, down_since: Option<Wall>, now: Wall) -> Option<Hold> {
+        let holds = Holds::at(now);
+        match (self.open_alert(), down_since) {
+            (Some(alert), None) => {
+                holds.after(Rule::Damping, Some(alert.until), self.recovery_wait(alert))
+            }
+            (None, Some(since)) => {
+                let is_repeat = self.is_repeat(since);
+                let earlier = leading_up_to(&self.recent, since, self.threshold());
+                let mut wait = self.wait(is_repeat);
+                let mut rule = if is_repeat { Rule::Unsteady } else { Rule::Partial };
+                if self.notice.open_since.is_some()
+                    && wait < delays::SEEN_BLINK
+                    && self.kind == Kind::Site
+                {
+                    // The notice has said that there are blinks.
+                    wait = delays::SEEN_BLINK;
+                    rule = Rule::Unsteady;
+                } else if self.outage_after == Some(wait) {
+                    rule = Rule::OutageAfter;
+                }
+                let remaining =
+                    self.threshold().saturating_sub(earlier.downtime + self.head_start());
+                holds.after(rule, Some(since), wait.min(remaining))
+            }
+            _ => holds,
+        }
+        .decisive
+    }
+
+    /// Returns when the alert or the notice may next change without any new input.
+    pub fn next_change_at(&self, down_since: Option<Wall>, now: Wall) -> Option<Wall> {
+        let quiet_at = self.notice.open_since.and(self.quiet_at()).filter(|at| now < *at);
+        self.hold(down_since, now).and_then(Hold::until).or(quiet_at)
+    }
+
+    /// Returns the period of the alert, unless its recovery has been announced.
+    pub fn open_alert(&self) -> Option<Span> {
+        self.alert.filter(|_| self.is_open)
+    }
+
+    /// Returns whether the alert or the notice is open.
+    pub fn has_problem(&self) -> bool {
+        self.is_open || self.notice.open_since.is_some()
+    }
+
+    /// Returns whether the subject is back from its open alert, but that recovery has to last.
+    pub fn is_damped(&self) -> bool {
+        let ended = self.open_alert().filter(|alert| alert.until < Wall::LAST);
+        ended.is_some_and(|alert| !self.recovery_wait(alert).is_zero())
+    }
+
+    /// Returns when the open alert began, if it is about a series.
+    pub fn series_since(&self) -> Option<Wall> {
+        self.open_alert().filter(|_| self.is_series).map(|alert| alert.from)
+    }
+
+    /// Returns whether a series has so much downtime that receivers must hear of it even between its
+    /// outages, each of which may be shorter than their `group_wait`.
+    pub fn keeps_failing(&self) -> bool {
+        let downtime: Duration =
+            self.recent.iter().map(|outage| outage.until.since(outage.from)).sum();
+        self.series_since().is_some() && downtime >= self.threshold()
     }
 
     /// Returns whether the notice is open, and its latest outage is recent.
@@ -74,94 +300,75 @@ impl Steadiness {
         self.notice
             .open_since
             .and(self.notice.seen_at)
-            .is_some_and(|at| now.since(at) < delays::BLINKS_WITHIN)
-    }
-
-    /// Records that no rule holds the outage that has lasted `since` that time.
-    pub fn announce(&mut self, since: Wall) {
-        if self.is_repeat(since) {
-            let first = self.announced_with(since).or(self.repeats_before(since).first().copied());
-            self.announced =
-                Some(Span { from: first.map_or(since, |span| span.from), until: Wall::LAST });
-        }
-    }
-
-    /// Records that the site has been working `since` that time.
-    pub fn recover(&mut self, since: Wall) {
-        if let Some(span) = self.announced.as_mut().filter(|span| span.until == Wall::LAST) {
-            span.until = since.max(span.from);
-        }
-    }
-
-    /// Makes the site unsteady because of a finished `outage`, or keeps it so.
-    pub fn unsettle(&mut self, outage: Span) {
-        let until = outage.until.after(delays::UNSTEADY);
-        self.unsteady = Some(match self.unsteady.filter(|known| outage.from < known.until) {
-            Some(known) => Span { until: known.until.max(until), ..known },
-            None => Span { from: outage.until.after(delays::BLINK), until },
-        });
-    }
-
-    /// Records a finished `outage` that was not silenced, and returns whether it deserves a message of
-    /// its own. Recording it again changes nothing.
-    pub fn record(&mut self, outage: Span, outage_after: Option<Duration>) -> bool {
-        let length = outage.until.since(outage.from);
-        let is_repeat = self.is_repeat(outage.from);
-        let is_blink = length < delays::BLINK.max(outage_after.unwrap_or_default());
-        if is_repeat {
-            self.repeats = merged(self.repeats_before(outage.from), outage, REPEATS_MAX);
-        }
-        if is_blink {
-            self.blinks = merged(&self.blinks, outage, delays::BLINKS);
-        } else {
-            self.unsettle(outage);
-        }
-        if is_repeat && !is_blink {
-            self.notice.prolong(outage.until);
-        }
-        if let Some(known) =
-            self.announced_with(outage.from).filter(|known| known.from < outage.until)
-        {
-            self.announced = Some(Span { until: known.until.max(outage.until), ..known });
-            return !is_blink;
-        }
-
-        let default = if is_repeat { delays::REPEATED_DOWNTIME } else { Duration::ZERO };
-        let is_long_enough = length >= outage_after.unwrap_or(default);
-        let flapping_since = if is_blink {
-            self.series_of_blinks()
-        } else {
-            (!is_long_enough).then_some(outage.from)
-        };
-        if let Some(since) = flapping_since {
-            self.notice.open(since);
-            self.notice.prolong(outage.until);
-        }
-        is_long_enough && !(is_blink && self.notice.open_since.is_some())
+            .is_some_and(|at| now.since(at) < delays::WINDOW)
     }
 
     fn is_repeat(&self, from: Wall) -> bool {
-        self.unsteady.is_some_and(|span| span.contains(from))
+        let (needed, within) = match self.kind {
+            Kind::Site => (1, delays::SITE_REPEATS_WITHIN),
+            Kind::Target | Kind::LostTarget => (delays::REPEATS_AFTER, delays::REPEATS_WITHIN),
+        };
+        let mut next = from;
+        let earlier = self.counted.iter().rev().filter(|it| from.since(it.until) >= delays::BLINK);
+        let in_a_row = earlier.take_while(|outage| {
+            std::mem::replace(&mut next, outage.from).since(outage.until) < within
+        });
+        in_a_row.count() >= needed
     }
 
-    /// Returns the repeats whose downtime counts towards an outage that began at `from`.
-    fn repeats_before(&self, from: Wall) -> &[Span] {
-        match self.repeats.last() {
-            Some(last) if from.since(last.until) < delays::SITE_RECOVERY => &self.repeats,
-            _ => &[],
+    /// Returns how long a first outage has to last if the user has chosen nothing.
+    fn first_wait(&self) -> Duration {
+        if self.kind == Kind::LostTarget { delays::LOST_TARGET } else { Duration::ZERO }
+    }
+
+    /// Returns how long an outage has to last by itself.
+    fn wait(&self, is_repeat: bool) -> Duration {
+        match self.outage_after {
+            None if is_repeat => delays::DOWNTIME - self.head_start(),
+            chosen => chosen.unwrap_or_default().max(self.first_wait()),
         }
     }
 
-    /// Returns the announced outage that one which began at `from` continues.
-    fn announced_with(&self, from: Wall) -> Option<Span> {
-        self.announced.filter(|span| from.since(span.until) < delays::SITE_RECOVERY)
+    /// Returns the downtime to which several outages have to add up.
+    fn threshold(&self) -> Duration {
+        self.outage_after.filter(|after| *after > self.first_wait()).unwrap_or(delays::DOWNTIME)
     }
 
-    /// Returns when the latest blinks began, if they are a series.
-    fn series_of_blinks(&self) -> Option<Wall> {
+    /// Returns how much earlier an outage is due. A site's three minutes include the receiver's wait.
+    fn head_start(&self) -> Duration {
+        let has_one = self.kind == Kind::Site && self.outage_after.is_none();
+        if has_one { delays::AWAY_WAIT } else { Duration::ZERO }
+    }
+
+    /// Returns how long the recovery from `alert` has to last.
+    fn recovery_wait(&self, alert: Span) -> Duration {
+        let is_repeat = self.is_series || self.is_repeat(alert.from);
+        let is_long = alert.until.since(alert.from) >= delays::DOWNTIME;
+        let previous = self.counted.iter().rfind(|outage| outage.until <= alert.from);
+        let is_relapse = self.is_series
+            || previous.is_some_and(|outage| alert.from.since(outage.until) < delays::WINDOW);
+        if is_relapse && (is_repeat || is_long) && self.outage_after != Some(Duration::ZERO) {
+            delays::WINDOW
+        } else if is_repeat {
+            delays::RECOVERY
+        } else {
+            Duration::ZERO
+        }
+    }
+
+    /// Returns when the notice ends. A site's is damped like a poor line.
+    fn quiet_at(&self) -> Option<Wall> {
+        match self.kind {
+            Kind::Site => self.notice.quiet_at(self.recorded_until),
+            _ => self.recorded_until.map(|at| at.after(delays::REPEATS_WITHIN)),
+        }
+    }
+
+    /// Returns when the latest blinks began, if they are frequent enough for the notice.
+    fn blinking_since(&self) -> Option<Wall> {
         let from = self.blinks.first()?.from;
         let until = self.blinks.get(delays::BLINKS - 1)?.until;
-        (until.since(from) <= delays::BLINKS_WITHIN).then_some(from)
+        (until.since(from) <= delays::WINDOW).then_some(from)
     }
 }
 
@@ -175,67 +382,151 @@ fn merged(spans: &[Span], span: Span, limit: usize) -> Vec<Span> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use Kind::{LostTarget, Site, Target};
 
     const HOUR: u64 = 3600;
+    /// Three outages, after which a target has repeats.
+    const THREE: [(u64, u64); 3] = [(0, 60), (1000, 1060), (2000, 2060)];
 
-    /// Returns the state after these outages, and whether the last one deserves its own message.
-    fn after(outages: &[(u64, u64)], outage_after_s: Option<u64>) -> (Steadiness, bool) {
-        let mut site = Steadiness::default();
-        let mut is_told = false;
-        for (from, until) in outages {
-            let span = Span { from: Wall(from * 1000), until: Wall(until * 1000) };
-            is_told = site.record(span, outage_after_s.map(Duration::from_secs));
-            let once = site.clone();
-            site.record(span, outage_after_s.map(Duration::from_secs));
-            assert_eq!(site, once);
+    fn at(second: u64) -> Wall {
+        Wall(second * 1000)
+    }
+
+    /// Returns the state after the `outages`, each of which the manager has watched.
+    fn after(kind: Kind, outage_after_s: Option<u64>, outages: &[(u64, u64)]) -> Steadiness {
+        let outage_after = outage_after_s.map(Duration::from_secs);
+        let mut subject = Steadiness { kind, outage_after, ..Steadiness::default() };
+        for &(from, until) in outages {
+            subject.close_notice_if_quiet(at(from));
+            (from..until).for_each(|second| subject.announce(at(from), at(second)));
+            let outage = Span { from: at(from), until: at(until) };
+            // A site's records arrive after its recovery.
+            if kind == Site && until - from < 30 {
+                subject.recover(at(until), at(until));
+            }
+            subject.record(outage, at(until));
+            subject.recover(at(until), at(until));
+            let once = subject.clone();
+            subject.record(outage, at(until));
+            assert_eq!(subject, once, "{outages:?}");
         }
-        (site, is_told)
+        subject
+    }
+
+    fn seconds_held(hold: Option<Hold>, from: u64) -> u64 {
+        hold.map_or(0, |hold| hold.until().unwrap().since(at(from)).as_secs())
     }
 
     #[test]
-    fn only_a_repeat_waits_for_its_downtime_to_add_up() {
-        for (what, outages, since, wait_s) in [
-            ("a first outage", &[][..], 500, None),
-            ("after a blink", &[(0, 29)], 500, None),
-            ("after an outage", &[(0, 30)], 500, Some(169)),
-            ("the first outage continues", &[(0, 60)], 89, None),
-            ("the first outage doesn't count", &[(0, 600)], 640, Some(169)),
-            ("within twelve hours", &[(0, 60)], 12 * HOUR + 59, Some(169)),
-            ("after twelve hours", &[(0, 60)], 12 * HOUR + 60, None),
-            ("a repeat restarts them", &[(0, 60), (HOUR, 2 * HOUR)], 13 * HOUR, Some(169)),
-            ("a blink doesn't", &[(0, 60), (HOUR, HOUR + 20)], 13 * HOUR, None),
-            ("repeats add up", &[(0, 60), (200, 250), (300, 320)], 409, Some(99)),
-            ("ninety good seconds", &[(0, 60), (200, 250), (300, 320)], 410, Some(169)),
-            ("ninety earlier ones", &[(0, 60), (200, 250), (340, 360)], 400, Some(149)),
-            ("after a series of blinks", &[(0, 9), (50, 59), (100, 109)], 150, Some(41)),
-        ] {
-            let hold = after(outages, None).0.due_at(Wall(since * 1000), None);
-            assert_eq!(hold, wait_s.map(|wait| Wall((since + wait) * 1000)), "{what}");
-        }
-    }
-
-    #[test]
-    fn an_outage_gets_a_message_or_the_notice_unless_it_is_a_single_blink() {
-        for (what, outages, outage_after_s, is_told, has_notice) in [
-            ("a first outage", &[(0, 60)][..], None, true, false),
-            ("a short repeat", &[(0, 60), (500, 668)], None, false, true),
-            ("a long repeat", &[(0, 60), (500, 669)], None, true, false),
-            ("a long one after a short one", &[(0, 60), (200, 250), (500, 800)], None, true, true),
-            ("a blink after an outage", &[(0, 60), (500, 520)], None, false, false),
-            ("a series of blinks", &[(0, 9), (300, 309), (590, 600)], None, false, true),
+    fn an_outage_waits_if_it_is_a_repeat_until_its_downtime_adds_up() {
+        let short = [(0, 60), (200, 250), (300, 320)];
+        for (what, kind, outage_after_s, outages, since, wait_s) in [
+            ("a first outage", Site, None, &[][..], 500, 0),
+            ("after a blink", Site, None, &[(0, 29)], 500, 0),
+            ("after an outage", Site, None, &[(0, 30)], 500, 169),
+            ("the first outage continues", Site, None, &[(0, 60)], 89, 0),
+            ("announced downtime doesn't count again", Site, None, &[(0, 600)], 640, 169),
+            ("the next night", Site, None, &[(0, 60)], 26 * HOUR + 59, 169),
+            ("after 26 hours", Site, None, &[(0, 60)], 26 * HOUR + 60, 0),
             (
-                "rare blinks, which group_wait leaves out",
-                &[(0, 9), (300, 309), (590, 601)],
+                "a blink doesn't extend them",
+                Site,
                 None,
-                true,
-                false,
+                &[(0, 60), (HOUR, HOUR + 20)],
+                27 * HOUR,
+                0,
             ),
-            ("a threshold of zero", &[(0, 60), (200, 250), (400, 450)], Some(0), true, false),
-            ("below a threshold", &[(0, 400), (600, 800)], Some(300), false, false),
-            ("often below it", &[(0, 60), (200, 250), (400, 450)], Some(300), false, true),
+            ("repeats add up", Site, None, &short, 690, 99),
+            ("but only within ten minutes", Site, None, &short, 691, 149),
+            ("after frequent blinks", Site, None, &[(0, 9), (50, 59), (100, 109)], 150, 41),
+            ("a third outage", Target, None, &THREE[..2], 2000, 0),
+            ("a fourth", Target, None, &THREE, 2060 + HOUR - 1, 180),
+            ("an hour later", Target, None, &THREE, 2060 + HOUR, 0),
+            ("a good hour before", Target, None, &[(0, 60), (3660, 3720), (4000, 4060)], 5000, 0),
+            ("a first loss", LostTarget, None, &[], 500, 120),
+            ("first losses add up too", LostTarget, None, &[(0, 95)], 120, 85),
+            ("a fourth loss", LostTarget, None, &THREE, 3000, 180),
+            ("a threshold of zero", Site, Some(0), &[(0, 60)], 500, 0),
+            ("the same for a target", Target, Some(0), &THREE, 3000, 0),
+            ("a threshold for first outages", Target, Some(300), &[], 500, 300),
+            ("and for repeats", Target, Some(60), &THREE, 3000, 60),
+            ("downtime adds up towards it", Target, Some(300), &[(0, 200)], 400, 100),
+            ("one above ten minutes", Target, Some(900), &[(0, 800)], 810, 900),
+            ("a loss with a shorter one", LostTarget, Some(0), &THREE, 3000, 120),
+            ("a loss with a longer one", LostTarget, Some(300), &[], 500, 300),
         ] {
-            let (site, told) = after(outages, outage_after_s);
-            assert_eq!((told, site.notice.open_since.is_some()), (is_told, has_notice), "{what}");
+            let hold = after(kind, outage_after_s, outages).hold(Some(at(since)), at(since));
+            assert_eq!(seconds_held(hold, since), wait_s, "{what}");
+        }
+    }
+
+    #[test]
+    fn a_recovery_has_to_last_if_its_outage_was_a_repeat_or_a_long_relapse() {
+        for (what, kind, outage_after_s, outages, wait_s) in [
+            ("a first outage", Site, None, &[(0, 900)][..], 0),
+            ("a repeat", Site, None, &[(0, 60), (660, 900)], 90),
+            ("within ten minutes of another", Site, None, &[(0, 60), (659, 900)], 600),
+            ("a further one during the wait", Site, None, &[(0, 60), (700, 900), (980, 990)], 600),
+            ("with a threshold of zero", Site, Some(0), &[(0, 60), (200, 260)], 90),
+            ("a target's second outage", Target, None, &[(0, 60), (200, 379)], 0),
+            ("one of three minutes", Target, None, &[(0, 60), (200, 380)], 600),
+            ("a later one", Target, None, &[(0, 60), (660, 900)], 0),
+            ("a long one after a blink", Target, None, &[(0, 20), (200, 900)], 0),
+            ("losses that add up", LostTarget, None, &[(0, 95), (120, 215)], 600),
+        ] {
+            let until = outages[outages.len() - 1].1;
+            let hold = after(kind, outage_after_s, outages).hold(None, at(until));
+            assert_eq!(seconds_held(hold, until), wait_s, "{what}");
+        }
+    }
+
+    #[test]
+    fn short_repeats_and_frequent_blinks_share_a_notice() {
+        let fourth = [&THREE[..], &[(3000, 3060)]].concat();
+        for (what, kind, outages, ends_after_s) in [
+            ("a first outage", Site, &[(0, 60)][..], None),
+            ("a short repeat", Site, &[(0, 60), (500, 668)], Some(1800)),
+            ("a long repeat", Site, &[(0, 60), (500, 670)], None),
+            (
+                "every night",
+                Site,
+                &[(0, 60), (86_400, 86_460), (172_800, 172_860)],
+                Some(72 * HOUR),
+            ),
+            ("a blink after an outage", Site, &[(0, 60), (500, 520)], None),
+            ("frequent blinks", LostTarget, &[(0, 9), (300, 309), (590, 600)], Some(HOUR)),
+            ("rare blinks", Site, &[(0, 9), (300, 309), (590, 601)], None),
+            ("three outages", Target, &THREE, None),
+            ("a fourth", Target, &fourth, Some(HOUR)),
+        ] {
+            let subject = after(kind, None, outages);
+            let until = outages[outages.len() - 1].1;
+            let found = subject.notice.open_since.and(subject.quiet_at());
+            assert_eq!(found, ends_after_s.map(|wait| at(until + wait)), "{what}");
+        }
+    }
+
+    #[test]
+    fn outages_that_are_only_known_afterwards_open_an_alert_unless_they_are_long_past() {
+        for (delay_s, is_open) in [(5, true), (90, false)] {
+            let mut site = after(Site, None, &[]);
+            for from in (0..8).map(|count| count * 50) {
+                assert!(site.open_alert().is_none());
+                site.record(Span { from: at(from), until: at(from + 25) }, at(from + 25 + delay_s));
+            }
+            assert_eq!(site.keeps_failing(), is_open, "{delay_s}");
+        }
+    }
+
+    #[test]
+    fn a_repeat_in_an_old_backlog_gets_a_message_of_its_own() {
+        for (now, has_message) in [(3659, false), (3660, true)] {
+            let mut target = after(Target, None, &THREE);
+            assert_eq!(
+                target.record(Span { from: at(3000), until: at(3060) }, at(now)),
+                has_message
+            );
+            assert_eq!(target.has_problem(), !has_message);
         }
     }
 }

@@ -31,8 +31,8 @@ pub(crate) fn of(subject: &Subject, condition: Condition, stakes: Stakes) -> Urg
 pub(crate) struct MinorSubjects(HashSet<Subject>);
 
 impl MinorSubjects {
-    /// A failure that hides an urgent target is urgent too: that of its dependency, or of the only
-    /// site that probes it, unless that site's agent has `urgent=false` itself.
+    /// A failure that hides an urgent target is urgent too: that of its dependency, of the only
+    /// site that probes it, or of the manager's site, unless that site's agent has `urgent=false` itself.
     pub fn new(fleet: &Fleet) -> MinorSubjects {
         let default = fleet.is_urgent_by_default();
         let (mut urgent, others): (Vec<&FleetTarget>, Vec<&FleetTarget>) =
@@ -49,8 +49,12 @@ impl MinorSubjects {
         }
         let sole_probers: HashSet<&Name> =
             urgent.iter().filter_map(|target| sole_prober(target, fleet)).collect();
+        let is_anything_urgent =
+            !urgent.is_empty() || fleet.agents.iter().any(|agent| agent.urgent == Some(true));
         for agent in &fleet.agents {
-            if !agent.urgent.unwrap_or(default || sole_probers.contains(&agent.name)) {
+            let hides_urgent =
+                sole_probers.contains(&agent.name) || (agent.is_built_in() && is_anything_urgent);
+            if !agent.urgent.unwrap_or(default || hides_urgent) {
                 minor.insert(Subject::Agent(agent.name.clone()));
             }
         }
@@ -89,6 +93,26 @@ fn sole_prober<'f>(target: &'f FleetTarget, fleet: &'f Fleet) -> Option<&'f Name
 mod tests {
     use super::*;
     use crate::model::config::{KeyRule, parse_fleet};
+
+    #[test]
+    fn the_managers_site_is_urgent_if_it_hides_anything_urgent() {
+        for (local, shop, till, is_urgent) in [
+            ("", "", "", false),
+            ("", "", r#", "urgent": true"#, true),
+            ("", "", r#", "urgent": true, "paused": true"#, false),
+            ("", r#", "urgent": true"#, "", true),
+            (r#", "urgent": false"#, "", r#", "urgent": true"#, false),
+        ] {
+            let text = format!(
+                r#"{{"defaults": {{"urgent": false}}, "local": true,
+                "agents": [{{"name": "local"{local}}}, {{"name": "shop", "dials_in": true{shop}}}],
+                "targets": [{{"name": "till", "address": "a:1", "agents": ["shop"]{till}}}]}}"#
+            );
+            let minor = MinorSubjects::new(&parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap());
+            let own_site = Subject::Agent("local".parse().unwrap());
+            assert_eq!(minor.contains(&own_site), !is_urgent, "{text}");
+        }
+    }
 
     #[test]
     fn a_failure_that_hides_an_urgent_target_is_urgent_too() {

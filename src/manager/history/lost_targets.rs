@@ -8,6 +8,7 @@ use crate::manager::evaluate::lost_target;
 use crate::manager::evaluate::timeline::periods_in;
 use crate::model::Name;
 use crate::model::config::{CatalogueTarget, Selection};
+use crate::model::maintenance::Span;
 use crate::model::stats::{ResultAccumulator, Spans};
 
 /// The number of other sites whose records are read to find out whether a target worked.
@@ -24,11 +25,12 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     ) -> Vec<LostTargets> {
         let mut all = Vec::new();
         for (target, failures) in self.site_failures(agent) {
-            let lost =
-                lost_target::losses(failures.iter(), &self.reached(target).intersection(periods));
-            for span in
-                lost.into_iter().filter(|span| lost_target::is_incident(*span, self.updated_at))
-            {
+            let losses = lost_target::losses(failures.into_iter(), &self.reached(target));
+            let incidents = lost_target::incidents(&losses, self.updated_at).intersection(periods);
+            for span in incidents.iter() {
+                if span.until.min(self.updated_at).since(span.from) < lost_target::SITE_LOSS_MIN {
+                    continue;
+                }
                 let (name, group) = target.name_and_group_at(span.from);
                 let may_name = group.is_none() || selection.spans_of(target).contains(span.from);
                 all.push(LostTargets {
@@ -46,7 +48,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let mut witnesses = Vec::new();
         for agent in self.scope.agents.iter().flatten() {
             for (target, failures) in self.site_failures(agent) {
-                if !self.unwitnessed(agent, target, &failures).is_empty() {
+                if !self.unwitnessed(agent, target, &Spans::new(failures)).is_empty() {
                     witnesses.extend(self.unread_agents(target).take(WITNESSES_MAX).cloned());
                 }
             }
@@ -54,18 +56,19 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         witnesses
     }
 
-    /// Returns the lasting failures of the targets that `agent` used to reach on behalf of a site.
-    fn site_failures(&self, agent: &Name) -> Vec<(&CatalogueTarget, Spans)> {
+    /// Returns the lasting or repeated failures of the targets that `agent` used to reach on behalf of a site.
+    fn site_failures(&self, agent: &Name) -> Vec<(&CatalogueTarget, Vec<Span>)> {
         let mut all = Vec::new();
         for (target, changes) in self.changes_seen_by(agent) {
             let mut failures: Vec<_> = lost_target::failures(changes).collect();
+            let incidents = lost_target::incidents(&failures, self.updated_at);
             failures.retain(|span| {
-                lost_target::is_incident(*span, self.updated_at)
+                incidents.covers(*span)
                     && lost_target::applies_to(target.rules.at(span.from).down_when)
                     && lost_target::is_site(agent, self.scope.catalogue.grouped_agents(span.from))
             });
             if !failures.is_empty() {
-                all.push((target, Spans::new(failures)));
+                all.push((target, failures));
             }
         }
         all

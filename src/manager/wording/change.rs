@@ -29,6 +29,8 @@ use crate::model::stats::Ratio;
 use crate::model::wording::{Closure, MANAGERS_SITE, NOT_MEASURED};
 use crate::model::{Rules, Wall};
 
+const SHORT_ONES_OMITTED: &str = "further short outages are not reported";
+
 /// Returns the one-line description of a change.
 pub(super) fn describe_change(
     board: &Board,
@@ -88,6 +90,17 @@ pub(super) fn describe_change(
             let status =
                 board.rows.certificate(target).map(|certificate| describe(certificate, now, zone));
             format!("certificate of {name} {}", status.as_deref().unwrap_or("is no longer used"))
+        }
+        Some(SubjectIndex::PartialOutage(target)) if is_about_notice(change) => {
+            let sites =
+                format_list(&unstable_sites(board, target, change, names), MAX_LISTED_NAMES);
+            if change.is.is_fine() {
+                format!("{name} is stable again from {sites}{}", duration_suffix(change, names))
+            } else {
+                format!(
+                    "{name} keeps dropping out from {sites}, although others reach it; {SHORT_ONES_OMITTED}"
+                )
+            }
         }
         Some(SubjectIndex::PartialOutage(target))
             if !lost_sites(board, target, change, audience).is_empty() =>
@@ -155,8 +168,7 @@ pub(super) fn lost_sites<'b>(
     change: &Change,
     audience: &Selection,
 ) -> Vec<&'b SiteLoss> {
-    let mut losses: Vec<&SiteLoss> =
-        board.targets[target].partial_outage.sites.latest.iter().collect();
+    let mut losses: Vec<&SiteLoss> = board.targets[target].partial_outage.sites.latest().collect();
     losses.retain(|loss| {
         audience.has_agent(&loss.agent)
             && loss.until.is_none_or(|until| !change.was.is_fine() && until >= change.was.since)
@@ -166,6 +178,48 @@ pub(super) fn lost_sites<'b>(
         losses.clear();
     }
     losses
+}
+
+/// Returns whether a change in a partial outage begins, repeats or ends the notice that sites keep losing
+/// the target.
+pub(super) fn is_about_notice(change: &Change) -> bool {
+    let Change { was, is, .. } = change;
+    is.condition == Condition::Flapping || (is.is_fine() && was.condition == Condition::Flapping)
+}
+
+/// Returns the sites in the audience that such a `change` is about.
+pub(super) fn unstable_sites<'b>(
+    board: &'b Board,
+    target: TargetNo,
+    change: &Change,
+    names: Names<'b>,
+) -> Vec<&'b str> {
+    let mut sites = Vec::new();
+    for (agent, site) in &board.targets[target].partial_outage.sites.by_agent {
+        let notice = site.steadiness.notice;
+        let has_ended = change.is.is_fine() && notice.seen_at > Some(change.was.since);
+        if (notice.open_since.is_some() || has_ended) && names.audience.has_agent(agent) {
+            sites.push(names.site(agent.as_str()));
+        }
+    }
+    sites
+}
+
+/// Returns whether `change` announces several outages as one.
+fn is_series(board: &Board, change: &Change, audience: &Selection) -> bool {
+    let since = match board.find_subject(&change.subject) {
+        Some(SubjectIndex::Agent(agent)) if change.is.condition.is_site_outage() => {
+            board.agents[agent].site.steadiness.series_since()
+        }
+        Some(SubjectIndex::Target(target)) => board.targets[target].steadiness.series_since(),
+        Some(SubjectIndex::PartialOutage(target)) => {
+            let sites = board.targets[target].partial_outage.sites.by_agent.iter();
+            let mut visible = sites.filter(|(agent, _)| audience.has_agent(agent));
+            visible.find_map(|(_, site)| site.steadiness.series_since())
+        }
+        _ => None,
+    };
+    since.is_some() && !change.is_recovery()
 }
 
 /// Returns the sites in the audience whose finished loss of `target` is the subject of `change`.
@@ -209,8 +263,8 @@ fn describe_lost_sites(
     if !ended.is_empty() {
         text += &format!("; it is reachable again from {}", list_sites(&ended, names));
     }
-    if ongoing.iter().any(|loss| loss.is_flapping()) {
-        text += "; this keeps happening, so the recovery waits for ten good minutes";
+    if is_series(board, change, names.audience) {
+        text += "; this keeps happening, so the recovery has to last";
     }
     text
 }
@@ -234,13 +288,9 @@ pub(super) fn describe_time(
         return None;
     }
     let zone = zone_of(board, subject, audience);
-    let down_since =
-        board.agents.find(subject.name()).and_then(|agent| board.agents[agent].site.down_since());
     let (words, problem) = match is.condition {
         Condition::Flapping if change.ends_site_outage() => ("it failed at", was),
-        _ if is.condition.is_site_outage() && down_since > Some(is.since) => {
-            ("down repeatedly since", is)
-        }
+        _ if is_series(board, change, audience) => ("down repeatedly since", is),
         _ if !change.is_recovery() => ("since", is),
         Condition::Fine if was.since >= is.since => return None,
         Condition::Fine if was.condition.urgency() == Urgency::Outage => ("it failed at", was),
@@ -307,6 +357,12 @@ fn describe_target(
         Condition::Down => {
             let cause = latest_failure(&rows).map_or("", |last| &last.text);
             with_cause(&format!("{name} down{observers}"), cause)
+        }
+        Condition::Flapping
+            if !names.is_log() && board.targets[target].steadiness.notice.open_since.is_some() =>
+        {
+            let word = names.word(Condition::Flapping);
+            format!("{name} {word}{observers}: it keeps dropping out; {SHORT_ONES_OMITTED}")
         }
         Condition::Flapping => {
             format!(

@@ -18,7 +18,9 @@ use crate::model::alert::{AgentView, AlertEvent, Change, Condition, LineAlert, S
 use crate::model::config::Selection;
 use crate::model::symptom::{LineCondition, LossPlace};
 use crate::model::wording::{FailedPart, Problem};
-use change::{describe_change, describe_time, lost_sites, sites_of_past_loss};
+use change::{
+    describe_change, describe_time, is_about_notice, lost_sites, sites_of_past_loss, unstable_sites,
+};
 use site::{SiteText, line_conditions};
 
 impl Wording for BoardView<'_> {
@@ -70,6 +72,9 @@ impl Wording for BoardView<'_> {
             }
             SubjectIndex::PartialOutage(_) if event.is_past() => {
                 sites_of_past_loss(board, target, &event.change, names)
+            }
+            SubjectIndex::PartialOutage(_) if is_about_notice(&event.change) => {
+                unstable_sites(board, target, &event.change, names)
             }
             SubjectIndex::PartialOutage(_) => {
                 let losses = lost_sites(board, target, &event.change, audience).into_iter();

@@ -68,6 +68,11 @@ impl SiteText<'_> {
         self.board.agents.site_timeline(self.agent)
     }
 
+    /// Returns whether the site works at the moment, although a series of its outages is announced.
+    pub fn is_between_outages(&self) -> bool {
+        self.live().uplink_down.is_none() && self.live().site.steadiness.keeps_failing()
+    }
+
     /// If the change ends a failure of the name servers, returns a suffix with the report's length.
     fn describe_lookups(&self) -> Option<String> {
         let trouble = self.change.previous_span();
@@ -321,7 +326,7 @@ impl SiteText<'_> {
         }
         // A site that receivers can already see failing has an event of its own.
         let unreported = list(&|other| {
-            other.muted.is_none() && other.alert_condition().is_none_or(TimedCondition::is_fine)
+            other.muted.is_none() && other.facts(now).condition.is_none_or(TimedCondition::is_fine)
         });
         let mut texts = Vec::from_iter(unreported.map(|sites| format!("also down: {sites}")));
         match (down.len(), fine.len()) {

@@ -69,6 +69,10 @@ impl SiteText<'_> {
             return self.agent_clauses(text);
         }
         match (self.change.is.condition, self.change.was.condition) {
+            (Condition::UplinkDown, _) if self.is_between_outages() => {
+                let outages = self.outages_since(self.change.is.since);
+                self.with_causes(format!("{} keeps failing", self.culprit(&outages)), &outages)
+            }
             (Condition::UplinkDown, _) => self.down_clauses(),
             (Condition::Flapping, _) => self.unstable_clauses(),
             (_, Condition::Flapping) => {

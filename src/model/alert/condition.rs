@@ -148,8 +148,11 @@ impl Condition {
 impl Change {
     /// Returns whether a lesser problem has turned into an outage.
     pub(crate) fn is_escalation(&self) -> bool {
-        self.is.condition.urgency() == Urgency::Outage
-            && !matches!(self.was.condition.urgency(), Urgency::Info | Urgency::Outage)
+        let is_lasting_loss =
+            (self.was.condition, self.is.condition) == (Condition::Flapping, Condition::Partly);
+        is_lasting_loss
+            || (self.is.condition.urgency() == Urgency::Outage
+                && !matches!(self.was.condition.urgency(), Urgency::Info | Urgency::Outage))
     }
 
     /// Returns whether a site is back from an outage, although it may still be flapping.

@@ -42,6 +42,10 @@ impl AlertEvent {
         match self.subject {
             _ if self.is.condition == Condition::Gone => "no longer watched",
             Subject::Locations(_) if self.is_past() => "was unreachable",
+            Subject::Locations(_) if self.is.condition == Condition::Flapping => "unstable",
+            Subject::Locations(_) if is_fine && self.was.condition == Condition::Flapping => {
+                "stable again"
+            }
             Subject::Locations(_) if is_fine && !self.sites.is_empty() => "reachable again",
             Subject::Locations(_) if !self.sites.is_empty() => "unreachable",
             Subject::Line(_) if is_fine => "no longer poor",

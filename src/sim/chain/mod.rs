@@ -140,7 +140,9 @@ fn silences_and_dependencies_apply_to_a_lost_target() {
 
 #[test]
 fn a_failure_must_outlast_a_reconnection() {
-    for (lasts_s, expected) in [(24, &[][..]), (90, &[LOST, REGAINED])] {
+    for (lasts_s, expected) in
+        [(24, &["sales was unreachable from North Street"][..]), (90, &[LOST, REGAINED])]
+    {
         let mut chain = failing_chain(&sales(""));
         chain.run(120);
         chain.status.since = at(chain.second);
@@ -211,7 +213,7 @@ fn repeated_losses_are_damped() {
         chain.failing.clear();
         chain.run(100);
     }
-    assert_eq!(chain.told("ops").len(), 5);
+    assert_eq!(chain.told("ops").len(), 3);
     assert_eq!(
         chain.obstacle("ops"),
         Some(Obstacle::Gate { rule: Rule::Damping, until: Some(at(3240)) })

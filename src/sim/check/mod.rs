@@ -22,6 +22,7 @@
 //! - After a delivery gets no response, or a manager stops: whether the next alert on the subjects
 //!   of that message repeats it. Without a response, also their reported state until then, if they
 //!   were ever paused or removed.
+//! - After a target has failed repeatedly: whether its recovery is announced, for up to ten minutes.
 //! - After a delivery fails: whether the next alert on its subjects starts from the last confirmed
 //!   state or from that of a failed message.
 //! - After an agent loses its network before anything has answered it, or for under 10 s without
@@ -840,7 +841,7 @@ impl Fleet {
                     }
                     continue;
                 }
-                // A flapping target is reported once, until it is steady.
+                // A target that keeps failing is reported once, until it is steady.
                 let is_flapping = is_flapping || reported == "flapping";
                 let is_right = is_flapping || is_unknown || (reported == "up") == due;
                 if (state == State::Up) != due || !is_right {

@@ -11,12 +11,13 @@ use std::time::Duration;
 pub use crate::manager::collect::link::simulated::SimLink;
 
 use crate::base::error::{Error, Result};
-use crate::manager::board::BoardView;
 use crate::manager::board::rounds::{self, Rounds};
+use crate::manager::board::{AlertSource, BoardView};
 use crate::manager::command::{audit, export};
 use crate::manager::display::json;
 use crate::manager::display::view::tables;
 use crate::manager::evaluate::health::State;
+use crate::manager::gate::Rule;
 use crate::manager::history::report::{self, Report};
 use crate::manager::history::trends::Trends;
 use crate::manager::history::window::Outage;
@@ -26,8 +27,8 @@ use crate::manager::silences::SilenceRequest;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
 use crate::manager::web;
-use crate::model::alert::Notification;
-use crate::model::config::KeyRule;
+use crate::model::alert::{Notification, Subject};
+use crate::model::config::{KeyRule, Selection};
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record};
 use crate::model::{Epoch, Id, Mono, Name, Wall};
@@ -298,13 +299,21 @@ impl SimManager {
         rows.filter_map(|row| Some((row.target, row.at?, row.us.unwrap_or(0)))).collect()
     }
 
-    /// Returns each target's combined state across agents, and whether it is flapping.
+    /// Returns each target's combined state across agents, and whether it is flapping or its recovery
+    /// from repeated outages has to last.
     pub fn verdicts(&self) -> Vec<(Name, State, bool)> {
         let board = self.core.board();
         // That a target flaps no more is announced a moment later.
         let snapshot = board.snapshot(self.core.now().before(Duration::from_secs(2)));
-        let targets = snapshot.targets().into_iter();
-        targets.map(|t| (t.name.clone(), t.state, t.flapping)).collect()
+        let view = BoardView { board: &board, now: snapshot.now };
+        let mut verdicts = Vec::new();
+        for target in snapshot.targets() {
+            let verdict =
+                view.verdict(&Subject::Target(target.name.clone()), &Selection::default());
+            let is_damped = target.flapping || verdict.is_held_by(Rule::Damping);
+            verdicts.push((target.name.clone(), target.state, is_damped));
+        }
+        verdicts
     }
 
     /// Returns the estimate of how far the named agent's clock is ahead of the manager's, in ms.

@@ -11,20 +11,23 @@ use super::alerts::{
 };
 use super::check::{self, Checked, EDGE, wall};
 use super::site::Outcome;
-use super::world::{Fault, LASTING, Server, World};
+use super::world::{Fault, LASTING, ManagerAt, Object, Server, World};
 use crate::manager::evaluate::site::SiteCause;
 use crate::manager::history::window::Outage;
 use crate::model::alert::{AlertEvent, Condition, EventKind, Subject};
 use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
 use crate::model::{Mono, Wall};
 use crate::sim::announced::{check_announced, span_of};
+use crate::sim::promise::{self, Watched};
 
 type Promise = fn(&World, &Outcome) -> Checked;
 
-const PROMISES: [(&str, Promise); 7] = [
+const PROMISES: [(&str, Promise); 8] = [
     ("a lasting outage is in the report", check_outages_are_reported),
     ("a lasting outage of the site is announced", check_site_is_announced),
     ("a lasting outage of a target is announced", check_targets_are_announced),
+    ("all waiting has a limit", check_waiting_is_limited),
     ("every alert ends", check_alerts_end),
     ("no healthy target is announced", check_no_healthy_target),
     ("no healthy site is announced", check_no_healthy_site),
@@ -104,6 +107,31 @@ fn has_own_alert(outage: &Outage, run: &Outcome) -> bool {
     events_about(outage.target.as_str(), run).any(|(_, event)| {
         event.is.condition == Condition::Down && span_of(outage).contains(event.is.since)
     })
+}
+
+/// Checks the [`promise`] for the report's outages, unless a fault keeps the manager from sending anything.
+fn check_waiting_is_limited(world: &World, run: &Outcome) -> Checked {
+    let is_manager_stopped = world.faults.iter().any(|fault| {
+        fault.object == Object::Manager
+            || (fault.object == Object::Power && world.manager == ManagerAt::Home)
+    });
+    if is_manager_stopped {
+        return Ok(());
+    }
+    let events: Vec<_> = run.all_alerts().map(|(at, event)| (wall(*at), event)).collect();
+    let check = |outages: Vec<Span>, subject: &Subject, causes: &[Subject]| {
+        let reported = Span { from: Wall(0), until: run.report.until };
+        let outages = Spans::new(outages.iter().filter_map(|it| it.overlap(reported)).collect());
+        let subjects = std::slice::from_ref(subject);
+        promise::check(&Watched { outages: &outages, subjects, causes }, &events)
+    };
+    let site = [Subject::Agent(run.report.sites[0].name.clone())];
+    check(run.report.sites[0].outages.iter().map(|it| it.span()).collect(), &site[0], &[])?;
+    for target in &run.report.targets {
+        let outages = run.report.outages.iter().filter(|outage| outage.target == target.name);
+        check(outages.map(span_of).collect(), &Subject::Target(target.name.clone()), &site)?;
+    }
+    Ok(())
 }
 
 fn check_alerts_end(_world: &World, run: &Outcome) -> Checked {

@@ -164,12 +164,11 @@ impl Receiver {
             return false;
         };
         let current = self.verdict(source, subject).announcement();
-        let is_urgent = current
-            .is_some_and(|it| it.is.condition == known.condition && it.urgency == Urgency::Outage);
-        (is_urgent && known.urgency() < Urgency::Outage)
-            || self
-                .site_reach(source, subject)
-                .is_some_and(|reach| reach.changed_at > Some(known.at))
+        current.is_some_and(|it| {
+            it.is.condition == known.condition && known.is_exceeded_by(it.urgency)
+        }) || self
+            .site_reach(source, subject)
+            .is_some_and(|reach| reach.changed_at > Some(known.at))
     }
 
     /// Returns the gate's urgency for a `change`. A known problem stays as urgent as it was while the gate
@@ -178,9 +177,10 @@ impl Receiver {
         let Change { subject, is, .. } = change;
         let stakes = Stakes { is_minor: source.is_minor(subject), ..Stakes::default() };
         let plain = urgency::of(subject, is.condition, stakes);
-        let current = self
-            .verdict(source, subject)
+        let verdict = self.verdict(source, subject);
+        let current = verdict
             .announcement()
+            .or(verdict.notice())
             .filter(|it| it.is.condition == is.condition);
         let known = self
             .state
@@ -190,7 +190,7 @@ impl Receiver {
         current.map(|it| it.urgency).max(known.map(Notified::urgency)).unwrap_or(plain)
     }
 
-    /// Returns how to report the `notice` that a site is flapping, which the gate may `hold`.
+    /// Returns how to report the `notice` that a subject is unstable, which the gate may `hold`.
     fn as_notice(
         &self,
         subject: &Subject,
@@ -201,9 +201,13 @@ impl Receiver {
         let known = self.state.reported_condition(subject);
         let has_incidents = self.rule.has_incidents();
         let is_muted = matches!(hold, Some(Rule::Silence | Rule::Maintenance));
-        if known.is_site_outage() || known == Condition::Trouble {
-            // The worse incident is resolved first, so that the next outage pages again.
-            let condition = if has_incidents { Condition::Fine } else { Condition::Flapping };
+        let was_urgent =
+            self.state.notified.get(subject).is_some_and(|known| known.urgency().wakes());
+        if known < Condition::Flapping || known == Condition::Partly || was_urgent {
+            // The worse incident is resolved first, so that the next outage pages again. A target's
+            // outage always ends with its recovery.
+            let is_merged = subject.is_site() && !has_incidents;
+            let condition = if is_merged { Condition::Flapping } else { Condition::Fine };
             let is_over = matches!(hold, None | Some(Rule::Lull)) || (is_muted && has_incidents);
             return is_over.then_some(condition.since(now));
         }
@@ -240,7 +244,7 @@ impl Receiver {
     ///
     /// A flapping target can have the condition `Down` even while it is responding, because its
     /// outage lasts until the flapping ends. Such a target is reported as flapping, unless the
-    /// receiver was already told that it is down. In that case, the result is `None`.
+    /// receiver has only had the warning, or was told that it is down. In that case, the result is `None`.
     pub(super) fn wanted_condition(
         &self,
         source: &impl AlertSource,
@@ -248,12 +252,19 @@ impl Receiver {
         now: Wall,
     ) -> Option<TimedCondition> {
         let verdict = self.verdict(source, subject);
-        let notice =
-            verdict.known().filter(|is| subject.is_site() && is.condition == Condition::Flapping);
-        if let Some(notice) = notice.filter(|_| self.concerns(subject)) {
-            return self.as_notice(subject, notice, verdict.hold().map(Hold::rule), now);
+        if let Some(notice) = verdict.notice().filter(|_| self.concerns(subject)) {
+            return self.as_notice(subject, notice.is, verdict.hold().map(Hold::rule), now);
         }
         if let Some(current) = verdict.announcement() {
+            // A site's series of outages is one problem, however each of them shows.
+            let series = self.state.notified.get(subject).filter(|known| {
+                [known.timed(), current.is]
+                    .iter()
+                    .all(|it| it.condition.is_site_outage() && it.since == known.since)
+            });
+            if let Some(known) = series.filter(|_| self.concerns(subject)) {
+                return (!verdict.is_held_by(Rule::Damping)).then_some(known.timed());
+            }
             return self.as_reported(source, subject, current.is);
         }
         // One site has regained a target, while nothing is known of another that had lost it.
@@ -278,6 +289,9 @@ impl Receiver {
         subject: &Subject,
         current: TimedCondition,
     ) -> Option<TimedCondition> {
+        let known = self.state.notified.get(subject);
+        let knows_notice =
+            known.is_some_and(|it| it.condition == Condition::Flapping && it.is_lowered);
         let condition = match current.condition {
             _ if !self.concerns(subject) => Condition::Gone,
             Condition::Trouble if self.is_unaffected(source, subject) => Condition::Fine,
@@ -287,7 +301,7 @@ impl Receiver {
             mild if subject.grade(mild) == Some(Grade::Mild) && self.rule.has_incidents() => {
                 Condition::Fine
             }
-            Condition::Down if !source.is_responding(subject) => Condition::Down,
+            Condition::Down if !source.is_responding(subject) || knows_notice => Condition::Down,
             Condition::Down if self.state.reported_condition(subject) == Condition::Down => {
                 return None;
             }

@@ -8,9 +8,9 @@
 
 use std::collections::HashMap;
 
-use super::state::{Notified, Opened, ReceiverState};
+use super::state::{Opened, ReceiverState};
 use crate::model::Name;
-use crate::model::alert::{AlertEvent, AlertRule, Labels, Notification, Subject, Urgency};
+use crate::model::alert::{AlertEvent, AlertRule, Labels, Notification, Subject};
 use crate::model::config::Fleet;
 
 /// The groups and tags that a new incident gets.
@@ -56,11 +56,6 @@ impl Routing {
     }
 }
 
-/// Returns whether `event` makes a `known` lesser problem as urgent as an outage.
-fn escalates(known: &Notified, event: &AlertEvent) -> bool {
-    known.urgency() < Urgency::Outage && event.urgency() == Urgency::Outage
-}
-
 impl ReceiverState {
     /// Forgets the incidents that are over, and records those that an earlier release opened, which
     /// have neither a group nor tags. No message may be in flight.
@@ -96,7 +91,7 @@ impl ReceiverState {
             let labels = match opened.get(subject) {
                 Some(incident) if open.is_some() || event.is_recovery() => {
                     let escalated = incident.labels.escalated
-                        || open.is_some_and(|known| escalates(known, event));
+                        || open.is_some_and(|known| known.is_exceeded_by(event.urgency()));
                     Labels { escalated, ..incident.labels.clone() }
                 }
                 _ => {

@@ -490,11 +490,13 @@ impl Receiver {
             let is_late = if subject.is_site() {
                 is_site_problem(is.condition)
             } else {
-                is.condition == Condition::Down && restarted_at.is_some_and(|at| is.since < at)
+                matches!(is.condition, Condition::Down | Condition::Partly)
+                    && restarted_at.is_some_and(|at| is.since < at)
             };
             let was_warning =
                 self.state.notified.get(subject).is_some_and(|known| known.is_lowered);
-            if is_late && (was.is_fine() || (was_warning && is.condition.is_site_outage())) {
+            let is_outage = is.condition.is_site_outage() || !subject.is_site();
+            if is_late && (was.is_fine() || (was_warning && is_outage)) {
                 let outlasted_at = is.since.after(self.rule.group_wait);
                 let wait = if is.condition == Condition::Away {
                     delays::AWAY_WAIT

@@ -147,6 +147,12 @@ impl Notified {
         }
     }
 
+    /// Returns whether the same problem has to wake people anew now that it has this `urgency`.
+    pub(super) fn is_exceeded_by(&self, urgency: Urgency) -> bool {
+        self.urgency() < urgency
+            && (urgency == Urgency::Outage || (self.is_lowered && urgency.wakes()))
+    }
+
     pub(super) fn timed(self) -> TimedCondition {
         self.condition.since(self.since)
     }

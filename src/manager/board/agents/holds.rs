@@ -90,6 +90,7 @@ pub(super) fn vanished(
 /// woke up or regained its network, and `own_timeline` is that of its site.
 pub(super) fn problem(
     agent: &LiveAgent,
+    timeline: &SiteTimeline,
     own: &OwnSite,
     own_timeline: Option<&SiteTimeline>,
     resumed_at: Wall,
@@ -102,19 +103,20 @@ pub(super) fn problem(
     // The manager's own sleep loses all places too, but leaves its address alone.
     let vanished_at =
         agent.site.vanished_at.filter(|at| *at >= resumed_at && away.coincides_with(*at));
-    let site_back_at = match is.condition {
-        Condition::UplinkDown => {
-            agent.site.restart_explaining(Span { from: is.since, until: now }, true)
-        }
+    let grace_end = match is.condition {
+        Condition::UplinkDown => agent
+            .site
+            .restart_explaining(Span { from: is.since, until: now }, true)
+            .map(|at| timeline.grace_end(at)),
         // Name servers often return later than the line.
-        Condition::Trouble if agent.has_only_unresolved_names() => agent.site.recovered_at,
+        Condition::Trouble if agent.has_only_unresolved_names() => {
+            timeline.lookups_due_at(is.since)
+        }
         _ => None,
     };
     Some(Problem {
-        down_since: agent.site.down_since().unwrap_or(is.since),
         is,
-        outage_after: agent.outage_after,
-        site_back_at,
+        grace_end,
         own_site: *own,
         resumed_at,
         away,

@@ -64,7 +64,7 @@ pub(crate) struct LiveAgent {
     /// The most recent time at which the agent reconnected, its uplink recovered, or the manager
     /// woke from sleep.
     pub resumed_at: Wall,
-    /// The shortest outage that is announced, if the user has chosen one.
+    /// The downtime from which an outage is announced, if the user has chosen one.
     pub outage_after: Option<Duration>,
     /// The agent's own `urgent` key.
     pub urgent: Option<bool>,
@@ -73,7 +73,7 @@ pub(crate) struct LiveAgent {
     pub symptoms: SymptomSettings,
     pub note: Option<String>,
     pub site: SiteAlerts,
-    /// The rule that keeps the announced problem from the alert receivers.
+    /// The gate's hold on the announced problem, if that may have a cause elsewhere.
     pub hold: Option<Hold>,
 }
 
@@ -90,7 +90,6 @@ impl LiveAgent {
         groups: Vec<Name>,
         catalogue: &Arc<Catalogue>,
     ) {
-        self.outage_after = entry.outage_after;
         self.urgent = entry.urgent;
         self.main_line = catalogue.main_line(&self.name);
         self.symptoms = entry.line_settings().symptoms;
@@ -253,39 +252,27 @@ impl LiveAgent {
         })
     }
 
-    /// Returns the condition that alert receivers see, or `None` while it is unknown or held back.
-    ///
-    /// The notice about flapping stands in for the outages that are too short to be announced.
-    pub fn alert_condition(&self) -> Option<TimedCondition> {
-        let announced = self.announced.0?;
-        let notice = self.site.flapping_since().map(|since| Condition::Flapping.since(since));
-        match self.hold {
-            _ if self.site.recovery_hold.is_some() => None,
-            _ if self.hold.is_some() || self.site.is_overdue => {
-                notice.filter(|_| self.muted.is_none())
-            }
-            _ if announced.is_fine() => notice.or(Some(self.site.stable(announced))),
-            _ => Some(
-                announced
-                    .condition
-                    .since(self.site.steadiness.announced_since().unwrap_or(announced.since)),
-            ),
-        }
-    }
-
     /// Collects the facts about the agent for the gate.
     pub fn facts(&self, now: Wall) -> Facts {
-        let mut facts = Facts { condition: self.alert_condition(), ..Facts::default() };
-        let Some(announced) = self.announced.0 else { return facts };
+        let Some(announced) = self.announced.0 else { return Facts::default() };
+        let is_down = announced.condition.is_site_outage();
         let is_out = self.uplink_down.is_some() || self.connected_link().is_none();
-        facts.awaits_results =
-            announced.condition.is_site_outage() != is_out || self.site.is_overdue;
-        facts.awaits_dns_since = self.may_await_dns(now).then_some(announced.since);
-        facts.holds.extend(self.hold.into_iter().chain(self.site.recovery_hold));
-        if announced.is_fine() && !facts.awaits_results && facts.holds.is_empty() {
-            facts.holds.extend(self.site.steadiness.hold_all_clear(self.site.recovered_at, now));
-        }
+        let is_doubtful = announced.is_fine() && (is_out || self.site.is_overdue);
+        let is = if announced.is_fine() { self.site.stable(announced) } else { announced };
+        let down_since = is_down.then(|| self.site.down_since().unwrap_or(is.since));
+        let mut facts =
+            self.site.steadiness.facts(is, down_since, self.hold.is_some() || is_doubtful, now);
+        facts.holds.extend(self.hold);
+        facts.awaits_results = is_doubtful || is_down != is_out;
+        facts.awaits_dns_since = self.may_await_dns(now).then_some(is.since);
         facts
+    }
+
+    /// Returns whether the gate keeps the announced problem from the alert receivers.
+    pub fn is_alert_held(&self, now: Wall) -> bool {
+        let down_since = self.site.down_since();
+        self.hold.is_some()
+            || (down_since.is_some() && self.site.steadiness.hold(down_since, now).is_some())
     }
 
     /// See [`gate::site::may_await_dns`].
@@ -293,7 +280,7 @@ impl LiveAgent {
         let Some(since) = self.announced.since(Condition::Away) else { return false };
         self.link.as_ref().is_some_and(|link| link.dials_name)
             && self.site.vanished_alone_at.is_some_and(|at| self.away(since).coincides_with(at))
-            && self.site.steadiness.announced_since().is_none_or(|first| first == since)
+            && self.site.steadiness.series_since().is_none()
             && gate::site::may_await_dns(since, now)
     }
 

@@ -23,6 +23,7 @@ use crate::manager::evaluate::site::{
     Connectivity, CurrentLine, Guess, SIGNIFICANT, SiteTimeline, Verdict, is_guess,
 };
 use crate::manager::gate;
+use crate::manager::gate::unsteady::Kind;
 use crate::manager::silences::Muted;
 use crate::model::alert::{Change, Condition, TimedCondition};
 use crate::model::config::{BUILT_IN, Catalogue, Fleet};
@@ -81,6 +82,7 @@ impl Agents {
         for (no, entry) in (0..).map(AgentNo).zip(&fleet.agents) {
             let name = &entry.name;
             let mut agent = old.remove(name).unwrap_or_else(|| LiveAgent::new(name.clone()));
+            agent.outage_after = fleet.outage_after(entry.outage_after);
             agent.reconfigure(no, entry, fleet.groups_of(name), catalogue);
             self.agents.push(agent);
             self.indexes.insert(name.clone(), no);
@@ -167,7 +169,7 @@ impl Agents {
             && agent.site.line.problem().is_none()
             && agent.site.backup.problem().is_none()
             && agent.hold.is_none()
-            && agent.site.flapping_since().is_none()
+            && !agent.site.steadiness.has_problem()
             && rows.timelines().uplink_down(index).is_none()
     }
 
@@ -333,7 +335,6 @@ impl Agents {
         let own = built_in.map(|own| holds::own_site(&self.agents, rows, own, now));
         self.sites.own = own.unwrap_or_default();
         let reconnected_at = built_in.map(|own| self[own].resumed_at);
-        let resumed_at = self.sites.woke_at.max(reconnected_at).unwrap_or_default();
         let own_timeline = built_in.map(|own| self.sites.timeline(own));
         let mut changes = Vec::new();
         let own_line = built_in.filter(|_| !self.active.is_empty()).map(|own| self.line(own, now));
@@ -341,6 +342,8 @@ impl Agents {
             let is_complete = !self.sites.view(&self.agents, rows).awaits_held_results(index, now);
             let agent = &mut self.agents[index];
             let mut alerts = std::mem::take(&mut agent.site);
+            alerts.steadiness.kind = Kind::Site;
+            alerts.steadiness.outage_after = agent.outage_after;
             let steadiness = alerts.steadiness.clone();
             let mut site = self.sites.current(agent, index, now);
             site.is_current &= is_complete;
@@ -349,15 +352,20 @@ impl Agents {
             self.last_period_nos[index] = alerts.last_period_no();
             agent.site = alerts;
             agent.hold = None;
+            // A line that keeps dropping at the manager's site must not hide another's outage for ever.
+            let is_spent = own_timeline
+                .zip(agent.site.down_since())
+                .is_some_and(|(own, since)| own.grace_end(since) <= now);
+            let resumed_at =
+                reconnected_at.filter(|_| !is_spent).max(self.sites.woke_at).unwrap_or_default();
+            let timeline = self.sites.timeline(index);
             if let Some(problem) =
-                holds::problem(agent, &self.sites.own, own_timeline, resumed_at, now)
+                holds::problem(agent, timeline, &self.sites.own, own_timeline, resumed_at, now)
             {
-                agent.hold = gate::site::hold(&problem, &agent.site.steadiness, now);
+                agent.hold = gate::site::hold(&problem, now);
                 let is_of_site = gate::site::hold_for_manager(&problem, now).is_none()
                     && !agent.may_await_dns(now);
-                agent
-                    .site
-                    .follow_verdict(is_of_site, agent.hold.is_none() && agent.muted.is_none());
+                agent.site.follow_verdict(is_of_site, agent.hold.is_some(), now);
             }
             self.is_unsaved |= agent.site.steadiness != steadiness;
         }
@@ -630,7 +638,15 @@ mod tests {
             agents.set_link(&rows, shop, LinkState { last_seen: Some(at(10)), ..link(false, 40) });
             agents.announce(&rows, shop, at(40));
             let own = holds::own_site(&agents.agents, &rows, home, at(second));
-            let problem = holds::problem(&agents[shop], &own, None, at(0), at(second)).unwrap();
+            let problem = holds::problem(
+                &agents[shop],
+                agents.site_timeline(shop),
+                &own,
+                None,
+                at(0),
+                at(second),
+            )
+            .unwrap();
             let hold = gate::site::hold_for_manager(&problem, at(second));
             assert_eq!(hold.and_then(gate::Hold::until), expected, "{address} {results} {second}");
         }

@@ -247,7 +247,6 @@ impl Sites {
             is_on_main_line: agent.main_line.now.is_empty() || line.is_backup == Some(false),
             is_overdue: agent.is_overdue(now),
             is_muted: agent.muted.is_some(),
-            outage_after: agent.outage_after,
         }
     }
 

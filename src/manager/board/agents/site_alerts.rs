@@ -53,7 +53,6 @@ pub(super) struct SiteNow<'a> {
     /// Whether the agent counts as connected, but has missed a keepalive.
     pub is_overdue: bool,
     pub is_muted: bool,
-    pub outage_after: Option<Duration>,
 }
 
 impl SiteNow<'_> {
@@ -130,9 +129,7 @@ pub(crate) struct SiteAlerts {
     pub vanished_at: Option<Wall>,
     /// The same for a disconnection of the only remote place.
     pub vanished_alone_at: Option<Wall>,
-    /// The gate's hold on the news that the site is back.
-    pub recovery_hold: Option<Hold>,
-    /// Whether the agent seems fine, but has missed a keepalive.
+    /// Whether the agent counts as connected, but has missed a keepalive.
     pub is_overdue: bool,
     /// Whether a finished outage is waiting to see if another one continues it, or a loss to see if
     /// the manager's line shares it.
@@ -140,7 +137,7 @@ pub(crate) struct SiteAlerts {
 }
 
 times!(SiteAlerts: known_from, reviewed_until, finished, logged, ongoing, steadiness, muted_at, line, mild, backup,
-    recovered_at, online_since, restarts, vanished_at, vanished_alone_at, recovery_hold; symptoms, is_overdue, has_pending);
+    recovered_at, online_since, restarts, vanished_at, vanished_alone_at; symptoms, is_overdue, has_pending);
 
 impl SiteAlerts {
     /// Compares the site with what has been announced, and returns the changes for the event log.
@@ -172,15 +169,13 @@ impl SiteAlerts {
             // The agent may confirm a short cut only after its reconnection was logged without a cause.
             self.logged.take_if(|logged| incidents.iter().all(|it| logged.overlap(*it).is_none()));
             self.record_outages(site, &incidents, next_no, now, &mut changes);
-            self.steadiness.notice.close_if_quiet(self.recovered_at, now);
+            self.steadiness.close_notice_if_quiet(now);
             self.announce_line(site, next_no, now, &mut changes);
             if !self.has_pending {
                 self.reviewed_until = self.reviewed_until.max(site.recorded_until);
             }
         }
-        let is_fine = site.announced.is(Condition::Fine);
-        self.is_overdue = site.is_overdue && is_fine;
-        self.recovery_hold = self.steadiness.hold_recovery(now).filter(|_| is_fine);
+        self.is_overdue = site.is_overdue;
         changes.extend(self.change_in_flapping(site, flapping_since));
         changes
     }
@@ -219,7 +214,7 @@ impl SiteAlerts {
                 self.has_pending = true;
                 continue;
             }
-            let is_quiet = self.was_muted(span) || !self.steadiness.record(span, site.outage_after);
+            let is_quiet = self.was_muted(span) || !self.steadiness.record(span, now);
             let no = (!is_quiet).then(&mut *next_no);
             self.finished[0].push(FinishedOutage::new(no, span));
             if !is_quiet && !is_logged {
@@ -329,17 +324,16 @@ impl SiteAlerts {
             self.ongoing.get_or_insert(Ongoing { since, is_of_site: false });
             return;
         }
-        self.steadiness.recover(since);
-        let Some(ongoing) = self.ongoing.take().filter(|ongoing| ongoing.is_of_site) else {
-            return;
-        };
-        let span = Span { from: ongoing.since, until: since };
-        let was_long = now.since(span.from)
-            >= site.outage_after.unwrap_or_default().max(delays::BLINK + delays::AWAY_WAIT);
-        if !was_long || self.was_muted(span) {
-            return;
+        let ended = self.ongoing.take().filter(|ongoing| ongoing.is_of_site);
+        let outage = ended
+            .map(|ongoing| Span { from: ongoing.since, until: since })
+            .filter(|span| now.since(span.from) >= delays::SEEN_BLINK && !self.was_muted(*span));
+        if let Some(span) = outage {
+            self.steadiness.count(span);
         }
-        self.steadiness.unsettle(span);
+        // A missed keepalive may be the start of the next outage.
+        self.steadiness.recover(since, if site.is_overdue { since } else { now });
+        let Some(span) = outage else { return };
         // The records have the exact times, unless only the contact was lost.
         let mut parts: Vec<Span> =
             incidents.iter().filter_map(|incident| incident.overlap(span)).collect();
@@ -347,16 +341,16 @@ impl SiteAlerts {
             parts.push(span);
         }
         for part in parts {
-            self.steadiness.record(part, site.outage_after);
+            self.steadiness.record(part, now);
         }
     }
 
     /// Records what the gate has made of the ongoing outage, if there is one.
-    pub(super) fn follow_verdict(&mut self, is_of_site: bool, is_announced: bool) {
+    pub(super) fn follow_verdict(&mut self, is_of_site: bool, is_held: bool, now: Wall) {
         let Some(ongoing) = &mut self.ongoing else { return };
         ongoing.is_of_site = is_of_site;
-        if is_announced {
-            self.steadiness.announce(ongoing.since);
+        if !is_held {
+            self.steadiness.announce(ongoing.since, now);
         }
     }
 
@@ -420,7 +414,7 @@ impl SiteAlerts {
     pub(super) fn is_unsettled(&self) -> bool {
         self.known_from.is_none()
             || self.has_pending
-            || self.recovery_hold.is_some()
+            || self.steadiness.open_alert().is_some_and(|alert| alert.until < Wall::LAST)
             || self.is_overdue
     }
 
@@ -512,7 +506,6 @@ mod tests {
             is_on_main_line: true,
             is_overdue: false,
             is_muted: false,
-            outage_after: None,
         }
     }
 

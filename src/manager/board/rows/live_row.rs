@@ -121,6 +121,7 @@ pub struct LiveRow {
     /// to another group and a new address counts as the end of a pause.
     pub resumed_at: Wall,
     pub has_alerts_off: bool,
+    pub outage_after: Option<Duration>,
     pub role: Role,
 }
 
@@ -138,7 +139,7 @@ pub enum Role {
 
 times!(LiveRow: timeline, present, backlog_from, last_run, last_seen, last_success_at, created_at,
     started_at, usable_at, resumed_at; agent, target, last, earlier_failure, certificate, rotation,
-    resolved, note, reported, is_skipped, is_dirty, stale_timer_at, recent, has_alerts_off, role);
+    resolved, note, reported, is_skipped, is_dirty, stale_timer_at, recent, has_alerts_off, outage_after, role);
 
 impl LiveRow {
     pub fn new(agent: Name, watched: MonitoredTarget, now: Wall) -> LiveRow {

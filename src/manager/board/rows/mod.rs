@@ -96,6 +96,7 @@ impl Rows {
                 };
                 row.role = role;
                 row.has_alerts_off = entry.has_alerts_off;
+                row.outage_after = fleet.outage_after(entry.outage_after);
                 self.rows.push(row);
             }
         }

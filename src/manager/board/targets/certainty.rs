@@ -265,3 +265,9 @@ impl Evidence<'_> {
         is_probed && !rows.clone().any(|row| self.rows[row].last_success_at >= since)
     }
 }
+
+/// Returns whether `outage` lies outside the periods in which its target had, or could still turn out to
+/// have, an outage `before_edit`. An edit or a restart has then only revealed it.
+pub(super) fn is_revealed(before_edit: Option<&[Span]>, outage: Span) -> bool {
+    before_edit.is_some_and(|periods| periods.iter().all(|period| period.overlap(outage).is_none()))
+}

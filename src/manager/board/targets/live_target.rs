@@ -4,11 +4,13 @@
 //! prevent false or excessive alarms. A new outage is held back briefly while the evidence is
 //! [uncertain](super::certainty). And once a target is flapping, only one more outage is announced; the
 //! target then counts as down until it is stable again.
+//!
+//! The event log has all of those changes. Receivers get fewer, because the [`Steadiness`] holds repeats.
 
 use std::time::Duration;
 
 use super::absent_votes::{AlertTimeline, has_improved};
-use super::certainty::{Evidence, Round};
+use super::certainty::{Round, is_revealed};
 use super::gaps::Gaps;
 use super::missed_turn::is_excused;
 use super::partial_outage::{PARTIAL_OUTAGE_DELAY, PartialOutage};
@@ -20,8 +22,9 @@ use crate::manager::evaluate::certificate::{latest_warning, next_warning};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::timeline::Timeline;
-use crate::manager::gate::Hold;
 use crate::manager::gate::target::{FastAgain, NewState, hold_change};
+use crate::manager::gate::unsteady::Steadiness;
+use crate::manager::gate::{Facts, Hold};
 use crate::manager::silences::{Cause, Muted};
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::maintenance::Span;
@@ -53,6 +56,9 @@ pub(crate) struct LiveTarget {
     pub(super) held_since: Option<Wall>,
     /// The rule that keeps a change from being announced.
     pub hold: Option<Hold>,
+    pub steadiness: Steadiness,
+    /// Whether the announced problem is, or has followed, the state `flapping`.
+    is_flapping: bool,
     pub(super) outages: FinishedOutages,
     pub(super) gaps: Gaps,
     /// The periods in which the target had, or could still turn out to have, an outage before the
@@ -67,8 +73,8 @@ pub(crate) struct LiveTarget {
 }
 
 times!(LiveTarget: announced, certificate, partial_outage, unmuted_at, lost_at, visible_at,
-    held_since, hold, outages, gaps, before_edit, vote_expires_at; name, muted, timer_at, is_edited,
-    has_lapsed_certificate);
+    held_since, hold, steadiness, outages, gaps, before_edit, vote_expires_at; name, muted, timer_at, is_edited,
+    has_lapsed_certificate, is_flapping);
 
 /// The outcome of evaluating a target.
 #[derive(Debug, Default)]
@@ -113,6 +119,9 @@ impl LiveTarget {
         let timeline = &*timeline;
         self.vote_expires_at = held_until;
         let mut changes = Vec::new();
+        self.steadiness.outage_after =
+            rows.layout().rows_of(target).find_map(|row| rows[row].outage_after);
+        let steadiness = self.steadiness.clone();
 
         self.update_visibility(rows, target, now);
         let excluded = |span| muted.excluded(rows.name_and_group(target), span);
@@ -155,6 +164,7 @@ impl LiveTarget {
             }
             changes.extend(self.announced.update(Subject::Target(self.name.clone()), condition));
         }
+        self.follow_repeats(timeline, last_outage_no, now);
         self.is_edited &= changes.is_empty();
         changes.iter_mut().for_each(|change| self.extend_across_pauses(change));
 
@@ -162,13 +172,8 @@ impl LiveTarget {
         let certificate = self.certificate_condition(rows, target, now);
         let subject = Subject::Certificate(self.name.clone());
         changes.extend(self.certificate.update(subject, certificate));
-        let has_new_losses = self.partial_outage.sites.update(target, round, &mut |loss| {
-            if is_revealed(before_edit.as_deref(), loss) {
-                return None;
-            }
-            *last_outage_no += 1;
-            Some(*last_outage_no)
-        });
+        let has_new_losses =
+            self.partial_outage.sites.update(target, round, before_edit.as_deref(), last_outage_no);
         let partial_outage = self.partial_outage.evaluate(rows, target, now);
         let partial_outage_at =
             self.partial_outage.disagreed_since.map(|since| since.after(PARTIAL_OUTAGE_DELAY));
@@ -178,17 +183,70 @@ impl LiveTarget {
         let warning_days = rows.rules(target).cert_days;
         let warning_at =
             rows.certificate(target).and_then(|cert| next_warning(cert, warning_days, now));
+        let repeat_at = self.steadiness.next_change_at(self.down_since(timeline), now);
         Evaluation {
             changes,
-            is_unsaved: has_new_gaps || has_new_losses,
+            is_unsaved: has_new_gaps || has_new_losses || self.steadiness != steadiness,
             is_unsettled: !pending.is_empty()
-                || !self.partial_outage.sites.holds.is_empty()
-                || !self.partial_outage.sites.muted.is_empty()
+                || self.partial_outage.sites.is_unsettled()
                 || awaits_turn
                 || self.hold.is_some()
                 || timeline.flapping(now).is_some(),
-            timer_at: warning_at.into_iter().chain(partial_outage_at).chain(held_until).min(),
+            timer_at: [warning_at, partial_outage_at, held_until, repeat_at]
+                .into_iter()
+                .flatten()
+                .min(),
         }
+    }
+
+    /// Passes the target's state on to the [`Steadiness`], unless a rule holds it.
+    fn follow_repeats(&mut self, timeline: &Timeline, last_outage_no: &mut u64, now: Wall) {
+        self.is_flapping = self.announced.is(Condition::Flapping)
+            || self.announced.since(Condition::Down).is_some_and(|at| timeline.flapped_before(at));
+        if self.is_flapping {
+            self.steadiness.notice.open_since = None;
+        }
+        if self.announced.is(Condition::Gone) {
+            self.steadiness = Steadiness::default();
+        }
+        let Some((state, since)) = timeline
+            .latest()
+            .filter(|(state, _)| *state == timeline.state() && self.hold.is_none())
+        else {
+            return;
+        };
+        if state == State::Down {
+            return self.steadiness.announce(since, now);
+        }
+        self.steadiness.close_notice_if_quiet(now);
+        let ended = self.steadiness.recover(since, now);
+        if let Some(alert) = ended.filter(|_| self.muted.is_none() && !self.is_flapping) {
+            // This is for the receivers that have missed the alert. Its outages have no numbers.
+            *last_outage_no += 1;
+            self.outages.push(FinishedOutage::new(Some(*last_outage_no), alert));
+        }
+    }
+
+    /// Returns when the announced outage began, unless the target has responded since.
+    fn down_since(&self, timeline: &Timeline) -> Option<Wall> {
+        let announced = self.announced.since(Condition::Down)?;
+        match timeline.latest() {
+            Some((State::Down, since)) => Some(since),
+            _ => (!self.is_flapping).then_some(announced),
+        }
+    }
+
+    /// Collects what the gate needs to know of the announced condition.
+    pub fn facts(&self, timeline: &Timeline, now: Wall) -> Facts {
+        let mut facts = Facts { condition: self.announced.0, ..Facts::default() };
+        if let Some(is) = self.announced.0 {
+            // The state `flapping` has a damping of its own.
+            if !self.is_flapping || self.steadiness.keeps_failing() {
+                facts = self.steadiness.facts(is, self.down_since(timeline), false, now);
+            }
+        }
+        facts.holds.extend(self.hold);
+        Facts { muted: self.muted, vote_expires_at: self.vote_expires_at, ..facts }
     }
 
     /// Returns [`Condition::Gone`] if the target `is` better than was announced, but no result shows that.
@@ -234,6 +292,8 @@ impl LiveTarget {
         self.partial_outage = PartialOutage::default();
         self.held_since = None;
         self.hold = None;
+        self.steadiness = Steadiness::default();
+        self.is_flapping = false;
         self.lost_at = None;
     }
 
@@ -469,8 +529,8 @@ impl LiveTarget {
         is_revealed(self.before_edit.as_deref(), *outage) || timeline.flapped_before(outage.from)
     }
 
-    /// Records a finished outage, and returns a change for it if it was never announced. A muted or
-    /// suppressed outage gets no sequence number, so that no receiver is notified of it.
+    /// Records a finished outage, and returns a change for it if it was never announced. It gets a
+    /// sequence number only if receivers are to hear of it by itself.
     fn record_outage(
         &mut self,
         target: TargetNo,
@@ -489,16 +549,16 @@ impl LiveTarget {
         let was_announced =
             self.announced.since(Condition::Down).is_some_and(|since| since < until);
         let is_power_cut = !was_announced && round.evidence.power_cut_end(target, outage).is_some();
-        if is_muted || is_power_cut || self.is_suppressed(rows.timelines().target(target), &outage)
-        {
-            self.outages.push(FinishedOutage::new(None, outage));
-            return None;
-        }
-
-        *last_outage_no += 1;
-        let finished = FinishedOutage::new(Some(*last_outage_no), outage);
+        let counts =
+            !is_muted && !is_power_cut && !is_revealed(self.before_edit.as_deref(), outage);
+        let is_news =
+            counts && self.steadiness.record(outage, round.now) && !self.steadiness.is_damped();
+        let is_logged = counts && !rows.timelines().target(target).flapped_before(outage.from);
+        *last_outage_no += u64::from(is_news && is_logged);
+        let finished =
+            FinishedOutage::new((is_news && is_logged).then_some(*last_outage_no), outage);
         self.outages.push(finished);
-        if was_announced { None } else { Some(self.outage_change(&finished)) }
+        (is_logged && !was_announced).then(|| self.outage_change(&finished))
     }
 
     /// If the target has recovered from its last announced outage and has already gone down again,
@@ -515,9 +575,4 @@ impl LiveTarget {
         self.announced = Announced(Some(Condition::Fine.since(outage.until)));
         Some(self.outage_change(outage))
     }
-}
-
-/// Returns whether `outage` lies outside the periods of [`LiveTarget::before_edit`].
-fn is_revealed(before_edit: Option<&[Span]>, outage: Span) -> bool {
-    before_edit.is_some_and(|periods| periods.iter().all(|period| period.overlap(outage).is_none()))
 }

@@ -3,172 +3,126 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::certainty::{Evidence, Round};
+use super::certainty::{Evidence, Round, is_revealed};
 use crate::base::units::AddressScope;
-use crate::manager::board::agents::Agents;
 use crate::manager::board::outages::FinishedOutages;
 use crate::manager::board::rows::{Role, Rows};
 use crate::manager::board::saved::{FinishedOutage, SiteLoss};
 use crate::manager::evaluate::health::State;
-use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
-use crate::manager::evaluate::lost_target;
-use crate::manager::evaluate::timeline::Timeline;
-use crate::manager::gate::delays::{GRACE, REPEATED_LOSS};
-use crate::manager::gate::target::{NewLoss, hold_loss, hold_recovery};
-use crate::manager::gate::{Facts, Hold, Rule};
-use crate::manager::silences::Cause;
+use crate::manager::evaluate::layout::{RowNo, TargetNo};
+use crate::manager::evaluate::lost_target::{self, OwnOutage, SiteRow};
+use crate::manager::evaluate::site::ONGOING;
+use crate::manager::gate::target::{NewLoss, hold_loss};
+use crate::manager::gate::unsteady::{Kind, Steadiness};
+use crate::manager::gate::{Facts, Hold};
 use crate::model::alert::Condition;
 use crate::model::config::Selection;
 use crate::model::maintenance::Span;
-use crate::model::stats::Spans;
 use crate::model::{CheckKind, Name, Wall};
 
 /// How long the end of a loss is remembered for receivers that can't be told at once.
 const REMEMBERED_FOR: Duration = Duration::from_secs(7 * 86_400);
 
-/// The latest loss of one target by each of its sites.
+/// The sites that used to reach one target, and fail to or have lately.
 #[derive(Debug, Default)]
 pub(crate) struct LostSites {
-    pub latest: Vec<SiteLoss>,
-    /// The recent losses of each agent that have ended, for the receivers that missed them.
-    finished: BTreeMap<Name, FinishedOutages>,
-    /// The agents whose loss or recovery is not announced yet, with the reasons.
-    pub(super) holds: Vec<(Name, Hold)>,
-    /// The muted agents whose loss is not announced yet.
-    pub(super) muted: Vec<(Name, Cause)>,
+    pub by_agent: BTreeMap<Name, LostSite>,
 }
 
-times!(LostSites: latest, finished, holds; muted);
-
-impl SiteLoss {
-    pub(crate) fn is_flapping(&self) -> bool {
-        self.count >= REPEATED_LOSS.chronic_from
-    }
+#[derive(Debug, Default)]
+pub(crate) struct LostSite {
+    /// The latest announced loss.
+    pub latest: Option<SiteLoss>,
+    /// The recent ones that have ended, for the receivers that missed them.
+    pub(super) finished: FinishedOutages,
+    pub steadiness: Steadiness,
+    /// The gate's hold on a loss or recovery that is not announced yet.
+    hold: Option<Hold>,
+    /// Whether the site fails to reach the target, and that is not announced yet.
+    is_pending: bool,
 }
+
+times!(LostSites: by_agent);
+times!(LostSite: latest, finished, steadiness, hold; is_pending);
 
 impl LostSites {
-    /// Iterates over the losses that have not ended.
-    pub fn ongoing(&self) -> impl Iterator<Item = &SiteLoss> {
-        self.latest.iter().filter(|loss| loss.until.is_none())
+    pub fn latest(&self) -> impl Iterator<Item = &SiteLoss> {
+        self.by_agent.values().flat_map(|site| &site.latest)
     }
 
-    /// Starts and ends losses according to the latest results, and returns whether there were any.
+    /// Iterates over the losses that have not ended.
+    pub fn ongoing(&self) -> impl Iterator<Item = &SiteLoss> {
+        self.latest().filter(|loss| loss.until.is_none())
+    }
+
+    /// Iterates over the finished losses, each with its agent.
+    pub fn all_finished(&self) -> impl Iterator<Item = (&Name, &FinishedOutage)> {
+        self.by_agent
+            .iter()
+            .flat_map(|(agent, site)| site.finished.all().iter().map(move |loss| (agent, loss)))
+    }
+
+    pub(super) fn site_mut(&mut self, agent: &Name) -> &mut LostSite {
+        self.by_agent.entry(agent.clone()).or_default()
+    }
+
+    pub fn has_problem(&self) -> bool {
+        self.by_agent.values().any(|site| site.steadiness.has_problem())
+    }
+
+    /// Returns whether anything can change without new results.
+    pub(super) fn is_unsettled(&self) -> bool {
+        self.by_agent.values().any(|site| {
+            site.is_pending || site.hold.is_some() || site.steadiness.notice.open_since.is_some()
+        })
+    }
+
+    /// Starts and ends losses according to the latest results, and returns whether there is anything to save.
     ///
-    /// `next_no` numbers a finished loss, unless an edit or a restart has only revealed it.
+    /// `last_no` is advanced for each finished loss that receivers are to hear of. That excludes those
+    /// outside the periods `before_edit`, which an edit or a restart has only revealed.
     pub(super) fn update(
         &mut self,
         target: TargetNo,
         round: Round<'_>,
-        next_no: &mut dyn FnMut(Span) -> Option<u64>,
+        before_edit: Option<&[Span]>,
+        last_no: &mut u64,
     ) -> bool {
-        let Round { evidence, now, .. } = round;
-        let rows = evidence.rows;
-        self.latest.retain(|loss| {
-            site_row(rows, target, &loss.agent).is_some()
-                && loss.until.is_none_or(|until| now.since(until) < REMEMBERED_FOR)
-        });
-        self.finished.retain(|agent, _| site_row(rows, target, agent).is_some());
-        self.holds.clear();
-        self.muted.clear();
-
+        let rows = round.evidence.rows;
+        let mut known = std::mem::take(&mut self.by_agent);
         let mut has_changed = false;
         for row in rows.layout().rows_of(target).filter(|row| rows[*row].role != Role::Viewpoint) {
-            let agent = &rows[row].agent;
             let timeline = rows.timelines().row(row);
-            if let Some(span) = self.end_if_regained(agent, timeline, now) {
-                let no = if is_muted(round, row, span) { None } else { next_no(span) };
-                self.finish(agent, FinishedOutage::new(no, span));
-                has_changed = true;
-            }
-            if !timeline.has_failed() || self.ongoing().any(|loss| loss.agent == *agent) {
+            let site = known.remove(&rows[row].agent);
+            let was_known = site.is_some();
+            if !was_known && lost_target::failures(&timeline.changes).next().is_none() {
                 continue;
             }
-            let reached = lost_target::reached(&rows.timelines().target(target).changes);
-            for span in lost_target::losses(lost_target::failures(&timeline.changes), &reached) {
-                if span.until == Span::ALL.until {
-                    if let Some(cause) = evidence.agents[rows.layout().agents[row]].muted {
-                        self.muted.push((agent.clone(), cause));
-                        continue;
-                    }
-                    let hold = hold(evidence, row, span.from, now);
-                    self.holds.extend(hold.map(|hold| (agent.clone(), hold)));
-                    if hold.is_none() {
-                        self.begin(agent, span.from, now);
-                        has_changed = true;
-                    }
-                } else if lost_target::is_incident(span, now) && !self.has_finished(agent, span) {
-                    let is_news = was_missed(evidence, row, span) && !is_muted(round, row, span);
-                    let no = if is_news { next_no(span) } else { None };
-                    self.finish(agent, FinishedOutage::new(no, span));
-                    has_changed = true;
-                }
+            let mut site = site.unwrap_or_default();
+            site.steadiness.kind = Kind::LostTarget;
+            site.steadiness.outage_after = rows[row].outage_after;
+            let before = (site.steadiness.clone(), site.latest.clone());
+            site.update(row, round, before_edit, last_no);
+
+            let ended_at =
+                site.steadiness.recorded_until.max(site.latest.as_ref().map(|it| it.announced_at));
+            if timeline.state().is_responding() != Some(true)
+                || ended_at.is_some_and(|at| round.now.since(at) < REMEMBERED_FOR)
+            {
+                has_changed |=
+                    !was_known || before != (site.steadiness.clone(), site.latest.clone());
+                self.by_agent.insert(rows[row].agent.clone(), site);
             }
         }
         has_changed
     }
 
-    /// Ends the announced loss of `agent` and returns it, if its `timeline` shows a recovery that no rule holds.
-    fn end_if_regained(&mut self, agent: &Name, timeline: &Timeline, now: Wall) -> Option<Span> {
-        let loss =
-            self.latest.iter_mut().find(|loss| loss.agent == *agent && loss.until.is_none())?;
-        if timeline.state().is_responding() != Some(true) {
-            return None;
-        }
-        let until = recovered_at(timeline).unwrap_or(loss.from);
-        let is_flapping = timeline.flapping(now).is_some();
-        if let Some(hold) = hold_recovery(loss.count, until, is_flapping, now) {
-            self.holds.push((agent.clone(), hold));
-            return None;
-        }
-        loss.until = Some(until);
-        loss.announced_at = now;
-        Some(Span { from: loss.from, until })
-    }
-
-    pub(super) fn finish(&mut self, agent: &Name, loss: FinishedOutage) {
-        self.finished.entry(agent.clone()).or_default().push(loss);
-    }
-
-    fn has_finished(&self, agent: &Name, span: Span) -> bool {
-        self.finished.get(agent).is_some_and(|finished| finished.contains(&span))
-    }
-
-    /// Iterates over the finished losses, each with its agent.
-    pub fn all_finished(&self) -> impl Iterator<Item = (&Name, &FinishedOutage)> {
-        self.finished
-            .iter()
-            .flat_map(|(agent, list)| list.all().iter().map(move |loss| (agent, loss)))
-    }
-
-    fn begin(&mut self, agent: &Name, from: Wall, now: Wall) {
-        let previous = self
-            .latest
-            .iter()
-            .find(|loss| loss.agent == *agent && REPEATED_LOSS.is_relapse(loss.until, from));
-        let count = previous.map_or(1, |loss| loss.count.saturating_add(1));
-        self.latest.retain(|loss| loss.agent != *agent);
-        self.latest.push(SiteLoss {
-            agent: agent.clone(),
-            from,
-            until: None,
-            announced_at: now,
-            count,
-        });
-    }
-
     /// Returns when one of the sites in `audience` was last found to have lost or regained the target.
     pub fn changed_at(&self, audience: &Selection) -> Option<Wall> {
-        self.latest
-            .iter()
+        self.latest()
             .filter(|loss| audience.has_agent(&loss.agent))
             .map(|loss| loss.announced_at)
             .max()
-    }
-
-    /// Returns the gate's holds on news about the sites in `audience`.
-    pub fn holds(&self, audience: &Selection) -> Vec<Hold> {
-        let holds = self.holds.iter().filter(|(agent, _)| audience.has_agent(agent));
-        holds.map(|(_, hold)| *hold).collect()
     }
 
     /// Summarises the losses of the sites in `audience` for the gate.
@@ -179,39 +133,144 @@ impl LostSites {
         audience: &Selection,
         now: Wall,
     ) -> Facts {
-        let visible = self.latest.iter().filter(|loss| audience.has_agent(&loss.agent));
-        let ongoing = visible.clone().filter(|loss| loss.until.is_none());
-        let latest = visible.clone().max_by_key(|loss| loss.announced_at);
-        let condition = match (ongoing.clone().map(|loss| loss.from).min(), latest) {
-            (Some(from), _) => Condition::Partly.since(from),
-            (None, Some(SiteLoss { until: Some(until), .. })) => Condition::Fine.since(*until),
-            (None, _) => Condition::Gone.since(now),
-        };
-        let concerned = ongoing.clone().chain(latest).filter_map(|loss| agents.find(&loss.agent));
-        let mut failing =
-            ongoing.filter_map(|loss| site_row(rows, target, &loss.agent)).filter(|row| {
-                rows.timelines().row(*row).state() == State::Down
-                    && agents[rows.layout().agents[*row]].muted.is_none()
-            });
-        let is_confirmed = condition.condition != Condition::Partly
-            || (is_up(rows, target) && failing.clone().next().is_some());
-        let muted_site = self.muted.iter().find(|(agent, _)| audience.has_agent(agent));
-        let mut facts = Facts {
-            condition: Some(condition),
-            holds: self.holds(audience),
-            // This is `None` unless all of them are muted.
-            muted: concerned.map(|agent| agents[agent].muted).min().flatten(),
-            muted_site: muted_site.map(|(_, cause)| *cause),
-            is_unconfirmed: !is_confirmed,
-            ..Facts::default()
-        };
-        if !is_confirmed && facts.holds.iter().any(|hold| hold.rule() == Rule::Damping) {
-            return Facts { condition: None, is_unconfirmed: false, ..facts };
+        let mut facts = Facts::default();
+        let mut is_confirmed = false;
+        let mut is_any_damped = false;
+        let mut sites = Vec::new();
+        for (name, site) in self.by_agent.iter().filter(|(name, _)| audience.has_agent(name)) {
+            let Some(row) = site_row(rows, target, name) else { continue };
+            let agent = &agents[rows.layout().agents[row]];
+            facts.holds.extend(site.hold);
+            facts.muted_site = facts.muted_site.or(agent.muted.filter(|_| site.is_pending));
+            let is_down = rows.timelines().row(row).state() == State::Down;
+            if site.lost_since().is_some() && agent.muted.is_none() {
+                let is_failing = is_down || site.steadiness.keeps_failing();
+                is_confirmed |= is_failing && is_up(rows, target);
+                is_any_damped |= !is_down && site.hold.is_some();
+                facts.stakes.is_like_outage |=
+                    is_failing && is_needed(rows, row) && agent.urgent != Some(false);
+            }
+            sites.push((site, agent.muted));
         }
-        facts.stakes.is_like_outage = failing.any(|row| {
-            is_needed(rows, row) && agents[rows.layout().agents[row]].urgent != Some(false)
-        });
+
+        let lost_since = sites.iter().filter_map(|(site, _)| site.lost_since()).min();
+        let latest = sites.iter().max_by_key(|(site, _)| site.changed_at());
+        let unstable = sites.iter().map(|(site, _)| &site.steadiness).filter(|it| it.has_problem());
+        if let Some(since) = lost_since {
+            facts.is_unconfirmed = !is_confirmed && !is_any_damped;
+            facts.condition =
+                (is_confirmed || !is_any_damped).then_some(Condition::Partly.since(since));
+        } else if let Some(steadiness) = unstable.max_by_key(|it| it.recorded_until) {
+            steadiness.add_notice(&mut facts, false, now);
+        } else {
+            let ended_at = latest.and_then(|(site, _)| site.ended_at());
+            facts.condition =
+                Some(ended_at.map_or(Condition::Gone.since(now), |at| Condition::Fine.since(at)));
+        }
+        let open = sites
+            .iter()
+            .filter(|(site, _)| site.lost_since().is_some() || site.steadiness.has_problem());
+        let concerned = open.chain(latest.filter(|(site, _)| site.changed_at().is_some()));
+        // This is `None` unless all of them are muted.
+        facts.muted = concerned.map(|(_, muted)| *muted).min().flatten();
         facts
+    }
+}
+
+impl LostSite {
+    fn lost_since(&self) -> Option<Wall> {
+        self.latest.as_ref().filter(|loss| loss.until.is_none()).map(|loss| loss.from)
+    }
+
+    /// Returns when the latest announced loss or notice ended.
+    fn ended_at(&self) -> Option<Wall> {
+        self.latest.as_ref().and_then(|loss| loss.until).max(self.steadiness.notice.seen_at)
+    }
+
+    fn changed_at(&self) -> Option<Wall> {
+        self.latest.as_ref().map(|loss| loss.announced_at).max(self.steadiness.notice.seen_at)
+    }
+
+    /// Follows the results in the site's `row`. See [`LostSites::update`].
+    fn update(
+        &mut self,
+        row: RowNo,
+        round: Round<'_>,
+        before_edit: Option<&[Span]>,
+        last_no: &mut u64,
+    ) {
+        let Round { evidence, now, .. } = round;
+        let Evidence { rows, agents } = evidence;
+        let timeline = rows.timelines().row(row);
+        let site_row = collect_timelines(evidence, row);
+        let mut outages = site_row.own_outages();
+        let ongoing = outages.last().copied().filter(|it| it.span.until == ONGOING);
+        outages.retain(|it| {
+            it.span.until < ONGOING && Some(it.span.until) > self.steadiness.recorded_until
+        });
+        for OwnOutage { span, downtime, is_regained } in outages {
+            // One failed probe doesn't show that the target answered others at the same time.
+            let counts = downtime.until.since(downtime.from) > rows[row].target.interval * 3 / 2
+                && !is_revealed(before_edit, span)
+                && !is_muted(round, row, span)
+                && now.since(span.until) < REMEMBERED_FOR;
+            let is_news = counts && self.steadiness.record(downtime, now);
+            if is_news
+                && is_regained
+                && self.lost_since().is_none()
+                && !self.finished.contains(&span)
+            {
+                self.finish(span, true, last_no);
+            }
+            self.steadiness.recorded_until = Some(span.until);
+        }
+
+        let is_regained = timeline.state().is_responding() == Some(true);
+        let regained_at = timeline.outages().last().map(|outage| outage.until);
+        let is_failing =
+            timeline.state() == State::Down && is_up(rows, rows.layout().target_of(row));
+        self.hold = None;
+        if is_regained {
+            self.steadiness.recover(regained_at.unwrap_or_default(), now);
+            self.steadiness.close_notice_if_quiet(now);
+            self.hold = self.steadiness.hold(None, now);
+        } else if is_failing {
+            let from = ongoing.map(|outage| outage.downtime.from);
+            if self.lost_since().is_none() {
+                let facts = new_loss(evidence, row, from, site_row.has_lost_dependency());
+                self.hold = hold_loss(&facts, &self.steadiness, now);
+            }
+            let is_held = self.hold.is_some() || agents[rows.layout().agents[row]].muted.is_some();
+            if let Some(from) = from.filter(|_| !is_held) {
+                self.steadiness.announce(from, now);
+            }
+        }
+
+        match (self.lost_since(), self.steadiness.open_alert()) {
+            (None, Some(alert)) => {
+                let from = ongoing.map_or(alert.from, |outage| outage.span.from.min(alert.from));
+                let agent = rows[row].agent.clone();
+                self.latest =
+                    Some(SiteLoss { agent, from, until: None, announced_at: now, count: 1 });
+            }
+            (Some(from), None) if is_regained => {
+                let span = Span { from, until: regained_at.unwrap_or(from) };
+                self.finish(
+                    span,
+                    !is_muted(round, row, span) && !is_revealed(before_edit, span),
+                    last_no,
+                );
+                let ended = |loss| SiteLoss { until: Some(span.until), announced_at: now, ..loss };
+                self.latest = self.latest.take().map(ended);
+            }
+            _ => {}
+        }
+        self.is_pending = is_failing && self.lost_since().is_none();
+    }
+
+    fn finish(&mut self, loss: Span, is_news: bool, last_no: &mut u64) {
+        *last_no += u64::from(is_news);
+        self.finished.push(FinishedOutage::new(is_news.then_some(*last_no), loss));
     }
 }
 
@@ -223,14 +282,6 @@ fn is_up(rows: &Rows, target: TargetNo) -> bool {
 fn site_row(rows: &Rows, target: TargetNo, agent: &Name) -> Option<RowNo> {
     let mut all = rows.layout().rows_of(target);
     all.find(|row| rows[*row].agent == *agent && rows[*row].role != Role::Viewpoint)
-}
-
-/// Iterates over the finished outages of an agent's site, and of the manager's.
-fn site_outages(agents: &Agents, agent: AgentNo) -> impl Iterator<Item = Span> {
-    let sites = agents.built_in().into_iter().chain([agent]);
-    sites
-        .flat_map(|site| agents.site_timeline(site).incidents())
-        .filter(|outage| outage.until < Span::ALL.until)
 }
 
 /// Returns whether a site needs the target of `row`, or one that depends on it directly. It needs those
@@ -251,60 +302,44 @@ fn is_muted(round: Round<'_>, row: RowNo, loss: Span) -> bool {
         || round.muted.cause(rows.name_and_group(target), loss.until.offset_by(-1)).is_some()
 }
 
-/// Returns whether a finished `loss` went unannounced only because its results arrived in a backlog.
-fn was_missed(Evidence { rows, agents }: Evidence<'_>, row: RowNo, loss: Span) -> bool {
-    let agent = rows.layout().agents[row];
-    let is_late = agents[agent].connected_link().is_some_and(|link| loss.until <= link.since);
-    let is_regained =
-        rows.timelines().row(row).outages().iter().any(|outage| outage.until == loss.until);
-    let outages = site_outages(agents, agent);
-    let explained = Spans::new(
-        outages.map(|outage| Span { until: outage.until.after(GRACE), ..outage }).collect(),
-    );
-    let unexplained = Spans::new(vec![loss]).without(&explained);
-    is_late
-        && is_regained
-        && unexplained.iter().any(|part| lost_target::is_incident(part, loss.until))
+/// Collects the timelines that show when the failures in `row` were the site's own.
+fn collect_timelines(Evidence { rows, agents }: Evidence<'_>, row: RowNo) -> SiteRow<'_> {
+    let target = rows.layout().target_of(row);
+    let parents =
+        rows.layout().parents(target).filter_map(|parent| site_row(rows, parent, &rows[row].agent));
+    SiteRow {
+        row: rows.timelines().row(row),
+        target: rows.timelines().target(target),
+        parents: parents.map(|parent| rows.timelines().row(parent)).collect(),
+        site: agents.site_timeline(rows.layout().agents[row]),
+        managers_site: agents.built_in().map(|own| agents.site_timeline(own)),
+    }
 }
 
-/// Returns the end of the latest outage, which is [`Wall::LAST`] while it lasts.
-fn recovered_at(timeline: &Timeline) -> Option<Wall> {
-    timeline.outages().last().map(|outage| outage.until)
-}
-
-/// Returns the rule that holds the news of the failure of `row`, which began at `from`.
-fn hold(
+/// Collects the facts about the failure of `row` for the gate.
+fn new_loss(
     Evidence { rows, agents }: Evidence<'_>,
     row: RowNo,
-    from: Wall,
-    now: Wall,
-) -> Option<Hold> {
-    let target = rows.layout().target_of(row);
+    from: Option<Wall>,
+    has_lost_dependency: bool,
+) -> NewLoss {
     let agent = &agents[rows.layout().agents[row]];
     let is_current = agent.uplink_down.is_none() && agent.awaited_record.is_none();
     let link = agent.connected_link().filter(|_| is_current);
     let resolves_nothing =
         link.and_then(|link| link.line).is_some_and(|line| line.resolves_nothing);
-    let others = rows.layout().rows_of(target).map(|other| &rows[other]);
-    let mut loss = NewLoss {
+    let others = rows.layout().rows_of(rows.layout().target_of(row)).map(|other| &rows[other]);
+    NewLoss {
         from,
-        has_lost_dependency: resolves_nothing && matches!(rows[row].target.kind, CheckKind::Dns(_)),
+        has_lost_dependency: has_lost_dependency
+            || (resolves_nothing && matches!(rows[row].target.kind, CheckKind::Dns(_))),
         connected_at: link.map(|link| link.since),
-        site_outages: site_outages(agents, rows.layout().agents[row]).collect(),
         failed_at: rows[row].last_seen.filter(|_| rows[row].last_probe_failed()),
         reached_at: others
             .filter(|other| other.last_probe_succeeded())
             .filter_map(|other| other.last_success_at)
             .max(),
-    };
-    for parent in rows.layout().parents(target) {
-        let Some(parent) = site_row(rows, parent, &agent.name) else { continue };
-        let mut failures = lost_target::failures(&rows.timelines().row(parent).changes);
-        loss.has_lost_dependency |= failures.any(|failure| failure.until == Span::ALL.until);
-        let returned_at = recovered_at(rows.timelines().row(parent)).filter(|at| *at <= now);
-        loss.from = loss.from.max(returned_at.unwrap_or_default());
     }
-    hold_loss(&loss, now)
 }
 
 #[cfg(test)]
@@ -359,7 +394,7 @@ mod tests {
             let all = [Pattern::any()];
             let muted = Muted::always(self.play.muted, &all);
             let round = Round { evidence, muted: &muted, now: at(self.second) };
-            self.lost.update(TargetNo(0), round, &mut |_| Some(1))
+            self.lost.update(TargetNo(0), round, None, &mut 0)
         }
 
         fn facts(&self) -> Facts {
@@ -379,7 +414,7 @@ mod tests {
         for muted in [None, Some(Cause::Silence)] {
             let mut sites = Sites::new();
             sites.probe("x++", 100);
-            assert!(!sites.update());
+            assert_eq!([sites.update(), sites.update()], [true, false]);
             sites.probe("x++", 100);
             assert_eq!([sites.update(), sites.update()], [true, false]);
             sites.probe("+++", 60);
@@ -390,27 +425,23 @@ mod tests {
 
             sites.second += 7 * 86_400;
             sites.update();
-            assert_eq!(sites.lost.latest, []);
+            assert_eq!(sites.lost.latest().count(), 0);
         }
     }
 
     #[test]
-    fn a_finished_loss_is_news_only_if_a_backlog_has_hidden_it() {
-        for (what, seconds, then, is_backlog, muted, expected) in [
-            ("missed", 200, "+++", true, None, &[true][..]),
-            ("too short", 100, "+++", true, None, &[]),
-            ("seen at the time", 200, "+++", false, None, &[false]),
-            ("silenced", 200, "+++", true, Some(Cause::Silence), &[false]),
-            ("now down everywhere", 200, "xxx", true, None, &[false]),
+    fn a_loss_that_was_over_when_it_became_known_is_news_if_it_has_lasted() {
+        for (what, seconds, then, muted, expected) in [
+            ("missed", 200, "+++", None, &[true][..]),
+            ("too short", 100, "+++", None, &[]),
+            ("silenced", 200, "+++", Some(Cause::Silence), &[]),
+            ("now down everywhere", 200, "xxx", None, &[]),
         ] {
             let mut sites = Sites::new();
             sites.probe("x++", seconds);
             sites.probe(then, 60);
-            if is_backlog {
-                sites.play.link("a", sites.second, true);
-            }
             sites.play.muted = muted;
-            assert_eq!([sites.update(), sites.update()], [!expected.is_empty(), false], "{what}");
+            assert_eq!([sites.update(), sites.update()], [true, false], "{what}");
             assert_eq!(sites.news(), expected, "{what}");
         }
     }

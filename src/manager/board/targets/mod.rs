@@ -131,14 +131,27 @@ impl Targets {
         for (name, (from, until)) in saved.gaps.iter().flatten() {
             self.restore_gap(rows, rename(name), Span { from: *from, until: *until });
         }
+        let find = |name| rows.layout().target_index(&rename(name));
+        for (name, steadiness) in &saved.target_repeats {
+            if let Some(target) = find(name) {
+                self.targets[target].steadiness.clone_from(steadiness);
+            }
+        }
         for (name, loss) in &saved.site_losses {
-            if let Some(target) = rows.layout().target_index(&rename(name)) {
-                self.targets[target].partial_outage.sites.latest.push(loss.clone());
+            if let Some(target) = find(name) {
+                let lost = &mut self.targets[target].partial_outage.sites;
+                lost.site_mut(&loss.agent).latest = Some(loss.clone());
             }
         }
         for (name, (agent, loss)) in &saved.finished_losses {
-            if let Some(target) = rows.layout().target_index(&rename(name)) {
-                self.targets[target].partial_outage.sites.finish(agent, *loss);
+            if let Some(target) = find(name) {
+                self.targets[target].partial_outage.sites.site_mut(agent).finished.push(*loss);
+            }
+        }
+        for (name, (agent, steadiness)) in &saved.loss_repeats {
+            if let Some(target) = find(name) {
+                let lost = &mut self.targets[target].partial_outage.sites;
+                lost.site_mut(agent).steadiness.clone_from(steadiness);
             }
         }
         for (name, outage) in &saved.outages {
@@ -200,8 +213,12 @@ impl Targets {
         }
         for target in &self.targets {
             let name = &target.name;
-            for loss in &target.partial_outage.sites.latest {
-                saved.site_losses.push((name.clone(), loss.clone()));
+            if target.steadiness.recorded_until.is_some() || target.steadiness.has_problem() {
+                saved.target_repeats.push((name.clone(), target.steadiness.clone()));
+            }
+            for (agent, site) in &target.partial_outage.sites.by_agent {
+                saved.site_losses.extend(site.latest.clone().map(|loss| (name.clone(), loss)));
+                saved.loss_repeats.push((name.clone(), (agent.clone(), site.steadiness.clone())));
             }
             for (agent, loss) in target.partial_outage.sites.all_finished() {
                 saved.finished_losses.push((name.clone(), (agent.clone(), *loss)));
@@ -246,7 +263,10 @@ impl Targets {
         let target = &mut self.targets[index];
         let evaluation = target.evaluate(index, round, &mut self.last_outage_no);
         self.last_outage_nos[index] = self.last_outage_no;
-        set_member(&mut self.failing, index, target.problems().next().is_some());
+        let has_problem = target.problems().next().is_some()
+            || target.steadiness.has_problem()
+            || target.partial_outage.sites.has_problem();
+        set_member(&mut self.failing, index, has_problem);
         set_member(&mut self.lost, index, target.lost_at.is_some());
         set_member(&mut self.unsettled, index, evaluation.is_unsettled);
         if let Some(previous) = std::mem::replace(&mut target.timer_at, evaluation.timer_at) {

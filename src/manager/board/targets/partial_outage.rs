@@ -71,7 +71,7 @@ impl PartialOutage {
             if was_partial && timelines.clone().any(may_still_be_down) {
                 return None;
             }
-            let just_ended = self.sites.latest.iter().filter(|loss| loss.announced_at == now);
+            let just_ended = self.sites.latest().filter(|loss| loss.announced_at == now);
             let ended_at = just_ended.filter_map(|loss| loss.until).max();
             return Some(Condition::Fine.since(ended_at.unwrap_or(now)));
         };

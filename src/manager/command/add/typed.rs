@@ -74,8 +74,9 @@ fn is_table_row(text: &str) -> bool {
 /// that pings the host `30s`.
 pub(in crate::manager::command) fn is_setting(text: &str) -> bool {
     match split_name(text) {
-        // `urgent=nas` was a target before this key existed.
+        // `urgent=nas` and `outage_after=nas` were targets before these keys existed.
         Some(("urgent", value)) => matches!(value, "true" | "false" | ""),
+        Some(("outage_after", value)) if value.starts_with(char::is_alphabetic) => false,
         Some((key, value)) => is_target_key(key) && !value.contains([':', '.']),
         None => false,
     }

@@ -398,6 +398,21 @@ impl SiteTimeline {
         series.map(|all| Span { from: all[0].from, until: all[all.len() - 1].until }).collect()
     }
 
+    /// Returns when the site will have worked for [`STARTS_WITHIN`] in total since the time `from`.
+    pub(crate) fn grace_end(&self, from: Wall) -> Wall {
+        let cuts = self.outages.iter().map(|it| (it.span(), it.cause == SiteCause::Host));
+        super::downtime::grace_end(from, cuts, STARTS_WITHIN)
+    }
+
+    /// If an outage preceded the failure of the name servers that was noticed `at` that time, returns
+    /// until when they may take to return.
+    pub(crate) fn lookups_due_at(&self, at: Wall) -> Option<Wall> {
+        let failed_at = self.unresolved_at(at).map_or(at, |failure| failure.from);
+        let outage =
+            self.incidents().into_iter().rfind(|it| it.from <= failed_at.after(SIGNIFICANT))?;
+        Some(self.grace_end(outage.until))
+    }
+
     /// Returns when the line returned from the interruption that can have ended a connection which
     /// last worked at `away_since`. This timeline must be that of the built-in agent.
     pub fn line_returned_at(&self, away_since: Wall) -> Option<Wall> {

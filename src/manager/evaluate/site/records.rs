@@ -574,7 +574,7 @@ pub(crate) fn network_faults(
             } else {
                 hidden_max(histories, span.from)
             };
-            faults.cuts.push(Cut { span, lans, hidden_max });
+            faults.cuts.push(Cut { span, lans, hidden_max, is_power_cut: includes(&host) });
         }
     }
     // Agents that don't record their router's state keep their verdicts here too.

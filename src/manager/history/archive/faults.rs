@@ -18,7 +18,10 @@ impl Field for Cut {
     fn read(value: &Value<'_>) -> Result<Cut, String> {
         let hidden_max_ms: Option<u64> = value.field("hidden_max_ms")?;
         let hidden_max = hidden_max_ms.map_or(Duration::MAX, Duration::from_millis);
-        Ok(Cut { span: value.field("span")?, lans: value.field("lans")?, hidden_max })
+        // Days that 0.8 archived only show whether a cut began with the LAN or the host.
+        let is_power_cut: Option<bool> = value.field("is_power_cut")?;
+        let is_power_cut = is_power_cut.unwrap_or(!hidden_max.is_zero());
+        Ok(Cut { span: value.field("span")?, lans: value.field("lans")?, hidden_max, is_power_cut })
     }
 
     fn write(&self, out: &mut String) {
@@ -26,7 +29,8 @@ impl Field for Cut {
         json::object(out, |o| {
             o.field("span", &self.span)
                 .field("lans", &self.lans)
-                .field("hidden_max_ms", &hidden_max_ms);
+                .field("hidden_max_ms", &hidden_max_ms)
+                .field("is_power_cut", &self.is_power_cut);
         });
     }
 }
@@ -62,6 +66,7 @@ impl NetworkFaults {
         self.cuts.dedup_by(|next, previous| {
             let is_joined = absorb(&mut previous.span, next.span);
             if is_joined {
+                previous.is_power_cut |= next.is_power_cut;
                 previous.lans = next.lans.take().or(previous.lans.take());
             }
             is_joined
@@ -109,7 +114,12 @@ mod tests {
         let fault = Suppression { last_answer: span.from, span };
         let lans = Some(Lans::Around([10, 0, 0, host].into()));
         NetworkFaults {
-            cuts: vec![Cut { span, lans: lans.clone(), hidden_max: Duration::MAX }],
+            cuts: vec![Cut {
+                span,
+                lans: lans.clone(),
+                hidden_max: Duration::MAX,
+                is_power_cut: false,
+            }],
             lan: vec![fault],
             interruptions: Spans::new(vec![span]),
             doubts: vec![(family, fault)],

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use super::settings::urgent_key;
+use super::settings::{outage_after_key, urgent_key};
 use super::{Fleet, FleetTarget};
 use crate::base::units::{AddressScope, Cidr, HostPort};
 use crate::model::config::NAMES_MAX;
@@ -16,7 +16,6 @@ use crate::model::{Name, micros};
 
 /// The name of the agent that is built into the manager.
 pub const BUILT_IN: &str = "local";
-const OUTAGE_AFTER_MAX: Duration = Duration::from_secs(7 * 86_400);
 /// A later reply is not waited for.
 const LINE_LATENCY_MAX: Duration = Duration::from_secs(5);
 /// Maximum number of networks in `main_line`. A large provider assigns addresses from dozens.
@@ -52,7 +51,7 @@ pub struct FleetAgent {
     /// fleet file. An implicitly added agent by default handles only the targets that must not be
     /// sent to all agents: heartbeats and targets with credentials.
     pub(crate) is_implied: bool,
-    /// The shortest outage of the site that is announced.
+    /// The downtime from which an outage of the site is announced. If `None`, `defaults` decides.
     pub(crate) outage_after: Option<Duration>,
     /// The percentage of lost packets at which the line is degraded.
     pub(crate) line_loss: Option<u32>,
@@ -150,8 +149,7 @@ impl Entry for FleetAgent {
         keys.path("key_file", &mut self.key_file);
         keys.describe("targets that should always respond; while all are down, the site's internet counts as down");
         keys.string_list("anchors", &mut self.anchors, NAMES_MAX, "a name in quotes");
-        keys.describe("the shortest outage of the site that is announced");
-        keys.duration("outage_after", &mut self.outage_after, Duration::ZERO..=OUTAGE_AFTER_MAX);
+        outage_after_key(keys, &mut self.outage_after);
         keys.describe("the percentage of lost packets at which the internet is poor, instead of 3 (mild) and 10 (severe); 0 turns off the default rules for loss, drop-outs and latency");
         keys.number("line_loss", &mut self.line_loss, 0..=100);
         keys.describe(

@@ -54,6 +54,7 @@ fn as_settings(probe: &Target, rules: Rules) -> Settings {
         cert_days: rules.cert_days.or(Some(CERT_DAYS_DEFAULT)),
         needs_line: rules.needs_line,
         urgent_by_default: None,
+        outage_after_by_default: None,
     }
 }
 
@@ -68,15 +69,22 @@ impl Fleet {
         self.defaults.settings.urgent_by_default.unwrap_or(true)
     }
 
+    /// Returns the `outage_after` of a target or agent whose entry has this `own` value.
+    pub(crate) fn outage_after(&self, own: Option<Duration>) -> Option<Duration> {
+        own.or(self.defaults.settings.outage_after_by_default)
+    }
+
     /// Returns a copy of `target` in which every default is written out, for display.
     pub fn in_force(&self, target: &FleetTarget) -> FleetTarget {
         let mut shown = target.clone();
         shown.urgent.get_or_insert(self.is_urgent_by_default());
+        shown.outage_after = self.outage_after(target.outage_after);
         let Some(timing) = target.kind.timing() else {
             // `slow` is shown as it is configured, even for a closed port that ignores it.
             let rules = rules(self.settings_of(target), Want::Open);
             shown.settings = as_settings(&self.resolved(target), rules);
             shown.settings.urgent_by_default = Some(self.is_urgent_by_default());
+            shown.settings.outage_after_by_default = self.outage_after(None);
             return shown;
         };
         if let Some(check_in) = shown.kind.check_in_settings() {

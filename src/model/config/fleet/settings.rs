@@ -34,6 +34,8 @@ pub struct Settings {
     /// The `urgent` of [`Defaults`], whose released shape can't gain a field. Targets and agents
     /// have fields of their own.
     pub(crate) urgent_by_default: Option<bool>,
+    /// The same for `outage_after`.
+    pub(crate) outage_after_by_default: Option<Duration>,
 }
 
 impl Settings {
@@ -84,6 +86,9 @@ impl Settings {
             cert_days: self.cert_days.or(fallback.cert_days),
             needs_line: self.needs_line.or(fallback.needs_line),
             urgent_by_default: self.urgent_by_default.or(fallback.urgent_by_default),
+            outage_after_by_default: self
+                .outage_after_by_default
+                .or(fallback.outage_after_by_default),
         }
     }
 }
@@ -103,6 +108,7 @@ impl Entry for Defaults {
         keys.describe("the key file for agents without their own");
         keys.path("key_file", &mut self.key_file);
         urgent_key(keys, &mut self.settings.urgent_by_default);
+        outage_after_key(keys, &mut self.settings.outage_after_by_default);
         keys.comment(&mut self.comment);
     }
 }
@@ -111,6 +117,14 @@ impl Entry for Defaults {
 pub(super) fn urgent_key(keys: &mut Keys<'_, '_>, slot: &mut Option<bool>) {
     keys.describe("whether outages are urgent; `false` sends them with a warning's priority");
     keys.flag("urgent", slot);
+}
+
+const OUTAGE_AFTER_MAX: Duration = Duration::from_secs(7 * 86_400);
+
+/// Parses or serializes the `outage_after` of a target, an agent or `defaults`.
+pub(super) fn outage_after_key(keys: &mut Keys<'_, '_>, slot: &mut Option<Duration>) {
+    keys.describe("the downtime from which an outage is announced");
+    keys.duration("outage_after", slot, Duration::ZERO..=OUTAGE_AFTER_MAX);
 }
 
 /// Maximum length of the status page's title, in bytes.

@@ -1,9 +1,10 @@
 //! The `targets` section of a fleet file: what is probed, how, and by which agents.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::assignment::Assignment;
-use super::settings::{Settings, title_key, urgent_key};
+use super::settings::{Settings, outage_after_key, title_key, urgent_key};
 use super::target_address::default_name_for;
 use crate::base::units::{Family, HostPort};
 use crate::model::config::kind_keys::{address_key, answer_key, check_kind};
@@ -56,6 +57,8 @@ pub struct FleetTarget {
     pub(crate) has_alerts_off: bool,
     /// Whether the target's outages are urgent. If `None`, `defaults` decides.
     pub(crate) urgent: Option<bool>,
+    /// The downtime from which an outage is announced. If `None`, `defaults` decides.
+    pub(crate) outage_after: Option<Duration>,
 }
 
 impl FleetTarget {
@@ -138,6 +141,7 @@ impl Entry for FleetTarget {
         keys.flag("alerts", &mut has_alerts);
         self.has_alerts_off = !has_alerts;
         urgent_key(keys, &mut self.urgent);
+        outage_after_key(keys, &mut self.outage_after);
         keys.comment(&mut self.comment);
     }
 

@@ -1,7 +1,8 @@
 //! Plays scripted trouble on a manager with three remote sites, and compares what people are told with
 //! the transcripts in `tests/data/board`. `TCPMON_BLESS=1` rewrites the files.
 //!
-//! A script is a list of steps such as `cabin cut 100-400`, with times in seconds.
+//! A script is a list of steps such as `cabin cut 100-400`, with times in seconds. `100-130/90` recurs
+//! every 90 s.
 //!
 //! | subject | trouble |
 //! |---|---|
@@ -13,7 +14,6 @@
 //! `set SUBJECT KEY=VALUE SECOND` edits the fleet, and `end SECOND` extends the run. In a transcript,
 //! a line of the event log ends with the seconds in which the old and the new condition began.
 
-use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
@@ -23,8 +23,9 @@ use crate::base::units::Family;
 use crate::manager::alerts::receiver::{Receiver, ReceiverState};
 use crate::manager::evaluate::site::LineState;
 use crate::model::alert::Notification;
-use crate::model::config::edit::Setting;
+use crate::model::config::edit::{Selector, Setting};
 use crate::model::line::{LineAddresses, LineEvidence, LineQuality, LineStatus, LossPlace};
+use crate::model::stats::Spans;
 use crate::model::symptom::{Grade, LineCondition, Symptom, SymptomRecord};
 use crate::model::wording::Status;
 use crate::model::wording::assert_plain;
@@ -51,9 +52,25 @@ const DETECTION_S: u64 = 10;
 /// How long the manager takes to give up on a silent connection.
 const LINK_TIMEOUT_S: u64 = 30;
 
+/// When a subject has some trouble.
+struct Seconds {
+    from: u64,
+    until: u64,
+    period: Option<u64>,
+}
+
+impl Seconds {
+    /// Returns when the trouble last began, if it is present in `second`.
+    fn began(&self, second: u64) -> Option<u64> {
+        let elapsed = second.checked_sub(self.from)?;
+        let lasted = self.period.map_or(elapsed, |period| elapsed % period);
+        (lasted < self.until - self.from).then_some(second - lasted)
+    }
+}
+
 struct Script {
     /// Each subject with its trouble, and when it has that.
-    troubles: Vec<(String, Range<u64>)>,
+    troubles: Vec<(String, Seconds)>,
     edits: Vec<(u64, Vec<String>)>,
     end: u64,
 }
@@ -63,6 +80,9 @@ impl Script {
         let mut script = Script { troubles: Vec::new(), edits: Vec::new(), end: 0 };
         for step in text.split(", ") {
             let (what, seconds) = step.rsplit_once(' ').unwrap();
+            let mut parts = seconds.split('/');
+            let seconds = parts.next().unwrap();
+            let period = parts.next().map(|period| period.parse().unwrap());
             let (from, until) = seconds.split_once('-').unwrap_or((seconds, seconds));
             let [from, until]: [u64; 2] = [from, until].map(|second| second.parse().unwrap());
             script.end = script.end.max(until + 130);
@@ -70,7 +90,7 @@ impl Script {
                 Some(edit) => {
                     script.edits.push((from, edit.split(' ').map(String::from).collect()))
                 }
-                None => script.troubles.push((what.to_string(), from..until)),
+                None => script.troubles.push((what.to_string(), Seconds { from, until, period })),
             }
         }
         script
@@ -78,12 +98,11 @@ impl Script {
 
     /// Returns since when `subject` has had one of `troubles`, if it has in `second`.
     fn since(&self, subject: &str, troubles: &[&str], second: u64) -> Option<u64> {
-        let mut current = self.troubles.iter().filter(|(_, seconds)| seconds.contains(&second));
-        let found = current.find(|(what, _)| {
-            what.split_once(' ')
-                .is_some_and(|(who, word)| who == subject && troubles.contains(&word))
-        });
-        found.map(|(_, seconds)| seconds.start)
+        self.troubles.iter().find_map(|(what, seconds)| {
+            let began = seconds.began(second)?;
+            let (who, word) = what.split_once(' ')?;
+            (who == subject && troubles.contains(&word)).then_some(began)
+        })
     }
 
     fn has(&self, subject: &str, troubles: &[&str], second: u64) -> bool {
@@ -367,7 +386,7 @@ pub(super) struct Estate {
     receivers: Vec<Receiver>,
     last_event: u64,
     status: String,
-    transcript: String,
+    pub transcript: String,
     pub messages: Vec<Notification>,
 }
 
@@ -408,11 +427,23 @@ impl Estate {
         estate
     }
 
+    /// Returns the periods in which `subject` had one of `troubles`.
+    pub fn periods(&self, subject: &str, troubles: &[&str]) -> Spans {
+        let seconds =
+            (0..self.script.end).filter(|second| self.script.has(subject, troubles, *second));
+        Spans::new(seconds.map(|second| Span { from: at(second), until: at(second + 1) }).collect())
+    }
+
     fn edit_fleet(&mut self, second: u64) {
         let mut is_new = second == 0;
         for (_, words) in self.script.edits.iter().filter(|(due, _)| *due == second) {
             let settings = Setting::parse_all(&[words[1].as_str()]).unwrap();
-            self.fleet.set(&self.fleet.selector(&words[0]), &settings, None).unwrap();
+            let selector = if words[0] == "--fleet" {
+                Selector::fleet()
+            } else {
+                self.fleet.selector(&words[0])
+            };
+            self.fleet.set(&selector, &settings, None).unwrap();
             is_new = true;
         }
         if is_new {
@@ -458,7 +489,9 @@ impl Estate {
             site.serve(&mut self.board, &self.script, second);
         }
         let mut patterns: Vec<Pattern> = Vec::new();
-        for (what, _) in self.script.troubles.iter().filter(|(_, when)| when.contains(&second)) {
+        for (what, _) in
+            self.script.troubles.iter().filter(|(_, when)| when.began(second).is_some())
+        {
             patterns.extend(
                 what.strip_suffix(" muted").map(|pattern| pattern.parse::<Pattern>().unwrap()),
             );
@@ -580,7 +613,7 @@ fn outages_of_a_site_are_told_once_with_their_cause() {
             "cabin cut 100-300, cabin trickle 300-400",
             "cabin cut 100-300, cam down 150-250",
             "cabin cut 100-300, depot off 114-200",
-            "set agent:cabin outage_after=2m 0, cabin cut 100-180, cabin cut 300-500",
+            "set agent:cabin outage_after=2m 0, cabin cut 100-180, cabin cut 800-1000",
             "group:acme muted 50-250, shop off 100-200",
             "group:acme muted 50-200, shop off 100-300",
         ],
@@ -620,13 +653,13 @@ fn a_site_that_keeps_failing_is_flapping() {
         "flapping.txt",
         &[
             &format!("{cuts}, shop full 500-560, manager stopped 600-620, end 2200"),
-            &format!("{cuts}, shop cut 500-1300"),
+            &format!("{cuts}, shop cut 500-1300, end 1800"),
             "shop cut 100-150, shop cut 300-350",
             "shop cut 100-150, shop cut 760-810",
             "shop cut 100-124, shop cut 300-350",
-            "shop cut 100-150, shop cut 300-370, shop cut 420-490, shop cut 540-610, shop cut 660-710",
-            "shop unlinked 100-150, shop unlinked 300-350, shop unlinked 500-800",
-            "local cut 100-150, local cut 300-350, local cut 500-800",
+            "shop cut 100-150, shop cut 300-370, shop cut 420-490, shop cut 540-610, shop cut 660-710, end 1200",
+            "shop unlinked 100-150, shop unlinked 300-350, shop unlinked 500-800, end 1300",
+            "local cut 100-150, local cut 300-350, local cut 500-800, end 1300",
             "group:acme muted 50-200, shop cut 100-150, shop cut 300-350",
             "set agent:shop outage_after=0s 0, shop cut 100-150, shop cut 300-350, shop cut 500-550",
             "local cut 100-200, shop cut 400-450",
@@ -740,6 +773,35 @@ fn a_lost_target_follows_silences_and_is_damped() {
     ];
     let scripts = scripts.map(|script| format!("set till agents=shop,depot,local 0, {script}"));
     assert_transcripts("lost.txt", &scripts.each_ref().map(String::as_str));
+}
+
+#[test]
+fn targets_and_lost_targets_have_the_rule_for_repeats_too() {
+    let shared = "set till agents=shop,depot,local 0";
+    let short = "cam down 100-160, cam down 430-490, cam down 760-820, cam down 1090-1150";
+    assert_transcripts(
+        "repeats.txt",
+        &[
+            &format!("{short}, cam down 1420-1480, manager stopped 1600-1604, end 5100"),
+            &format!("{short}, cam down 1900-2200, end 2300"),
+            &format!("{short}, cam down 1300-1600, cam down 1800-1860, end 2500"),
+            &format!("set cam outage_after=0s 0, {short}, end 1300"),
+            "set --fleet defaults.outage_after=3m 0, cam down 100-220, shop off 100-220, www down 100-400",
+            "set cam outage_after=3m 0, cam down 100-200, cam down 300-500, end 1100",
+            "cam down 100-140/80, end 700",
+            "shop cut 100-124/50, end 700",
+            &format!("{shared}, till@shop down 100-196/120, end 700"),
+            &format!("{shared}, {}, end 4800", short.replace("cam", "till@shop")),
+            &format!(
+                "{shared}, set till outage_after=5m 0, till@shop down 100-360, till@shop down 1000-1400"
+            ),
+            &format!(
+                "{shared}, shop tunnelled 0-900, till@shop down 100-600, shop cut 100-114/100"
+            ),
+            "cabin nodns 120-600, cabin cut 100-114/100",
+            "shop off 130-600, local cut 100-114/60",
+        ],
+    );
 }
 
 #[test]

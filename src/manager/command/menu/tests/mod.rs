@@ -315,7 +315,7 @@ const EDITS: &[(&str, &str)] = &[
       | want=closed | tls=true | script=ssh | slow=1s | loss=5 | down_after=7 | up_after=7 \
       | retry_interval=2s | down_when=any | cert_days=3 | needs_line=true | agents=pi | depends_on=web,ns \
       | group=shop | tags=a,b | title=Küche | paused=true | goal=99.9 | was=old | comment=7 \
-      | alerts=false | urgent=false | name=disk>name=nas",
+      | alerts=false | urgent=false | outage_after=3m | name=disk>name=nas",
     ),
     (
         "web",
@@ -365,7 +365,8 @@ const EDITS: &[(&str, &str)] = &[
       | page.url=http://h.example/ | page.comment=a | defaults.interval=1m | defaults.timeout=1s \
       | defaults.retries=3 | defaults.slow=1s | defaults.loss=5 | defaults.down_after=7 \
       | defaults.up_after=7 | defaults.retry_interval=2s | defaults.down_when=1 | defaults.cert_days=3 \
-      | defaults.key_file=a.key | defaults.comment=a | defaults.urgent=false",
+      | defaults.key_file=a.key | defaults.comment=a | defaults.urgent=false \
+      | defaults.outage_after=3m",
     ),
 ];
 

@@ -320,6 +320,7 @@ pub(super) fn rule_settings(settings: Settings) -> Settings {
         retries: None,
         retry_interval: None,
         urgent_by_default: None,
+        outage_after_by_default: None,
         ..settings
     }
 }

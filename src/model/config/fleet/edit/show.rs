@@ -24,7 +24,8 @@ const LISTS: [(&str, Section); 6] = [
 
 /// The keys that are listed after all others, in the order in which they were introduced. The menu
 /// numbers the keys, and scripts may rely on those numbers.
-const LATER_KEYS: [&str; 3] = ["alerts", "urgent", "defaults.urgent"];
+const LATER_KEYS: [&str; 5] =
+    ["alerts", "urgent", "defaults.urgent", "outage_after", "defaults.outage_after"];
 
 /// Entries of the fleet file, each with the settings that are written in it.
 type Listing = Vec<(Selector, Vec<Setting>)>;
@@ -103,6 +104,7 @@ impl Fleet {
             Section::Agent => {
                 let mut agent = self.agents[index].clone();
                 agent.urgent.get_or_insert(self.is_urgent_by_default());
+                agent.outage_after = self.outage_after(agent.outage_after);
                 table_rows("", &agent)
             }
             Section::Alert => table_rows("", &self.alerts[index]),
@@ -118,7 +120,11 @@ impl Fleet {
                 rows
             }
         };
-        rows.compact_sort_by_key(|row| LATER_KEYS.iter().position(|key| *key == row.key));
+        // Agents have always had `outage_after`.
+        let is_later = |key: &str| section != Section::Agent || key != "outage_after";
+        rows.compact_sort_by_key(|row| {
+            LATER_KEYS.iter().position(|key| *key == row.key && is_later(key))
+        });
 
         for Setting { key, value } in self.written_settings(section, index) {
             match rows.iter_mut().find(|row| row.key == key) {

@@ -413,18 +413,45 @@ fn urgent_is_inherited_from_the_defaults_and_listed_last() {
         ("--fleet~defaults.urgent=", "true true true false true"),
     ] {
         set(&mut fleet, command, None).unwrap();
-        let rows =
-            entries.map(|(section, index)| fleet.setting_rows(section, index).pop().unwrap());
+        let rows = entries.map(|(section, index)| {
+            let mut rows = fleet.setting_rows(section, index).into_iter();
+            rows.rfind(|row| !row.key.ends_with("outage_after")).unwrap()
+        });
         assert!(rows.iter().all(|row| row.key.ends_with("urgent")), "{rows:?}");
         assert_eq!(rows.map(|row| row.value).join(" "), expected, "{command}");
     }
 }
 
 #[test]
-fn urgent_changes_neither_the_catalogue_nor_what_agents_are_sent() {
+fn outage_after_is_inherited_from_the_defaults() {
+    let mut fleet = fleet(SITE_WITH_JOB);
+    for (command, expected) in [
+        ("web~outage_after=1m", "1m - -"),
+        ("--fleet~defaults.outage_after=3m", "1m 3m 3m"),
+        ("agent:pi~outage_after=0s", "1m 3m 0s"),
+        ("web~outage_after=", "3m 3m 0s"),
+    ] {
+        set(&mut fleet, command, None).unwrap();
+        let entries = [(Section::Target, 0), (Section::Target, 1), (Section::Agent, 0)];
+        let values = entries.map(|(section, index)| {
+            let mut rows = fleet.setting_rows(section, index).into_iter();
+            rows.find(|row| row.key == "outage_after").unwrap().value
+        });
+        assert_eq!(values.join(" "), expected, "{command}");
+    }
+}
+
+#[test]
+fn urgent_and_outage_after_change_neither_the_catalogue_nor_what_agents_are_sent() {
     let mut before = fleet(SITE_WITH_JOB);
     before.update_catalogue(Wall(1));
-    for command in ["*~urgent=false", "agent:*~urgent=false", "--fleet~defaults.urgent=false"] {
+    for command in [
+        "*~urgent=false",
+        "agent:*~urgent=false",
+        "--fleet~defaults.urgent=false",
+        "*~outage_after=3m",
+        "--fleet~defaults.outage_after=3m",
+    ] {
         let mut after = before.clone();
         set(&mut after, command, None).unwrap();
         let catalogue = before.catalogue.updated(&after, Wall(1_000));

@@ -1,0 +1,123 @@
+//! Gives a site, a target and a lost target repeated outages, checks the [promise] and counts the messages.
+
+use super::transcripts::Estate;
+use super::*;
+use crate::base::sort::CompactSort;
+use crate::model::alert::AlertEvent;
+use crate::sim::promise::{self, Watched};
+use crate::sim::runs;
+use crate::sys::clock::simulated::SeededRng;
+
+const FLEET: &str = r#"{"local":true,"defaults":{"interval":"10s"},
+    "agents":[{"name":"cabin","dials_in":true},{"name":"shop","dials_in":true}],
+    "groups":[{"name":"acme","agents":["shop"]}],
+    "targets":[{"name":"cam","address":"10.3.0.7:80","agents":["local"]},
+               {"name":"pump","address":"10.4.0.7:80","agents":["cabin"]},
+               {"name":"hub","address":"10.9.0.1:80","agents":["local","shop"]}],
+    "alerts":[{"name":"phone","run":["a"]},
+              {"name":"pager","body":"pagerduty","webhook":"http://pager/v2/enqueue?routing_key=k"}]}"#;
+const DAY: u64 = 86_400;
+
+fn site(agent: &str) -> Subject {
+    Subject::Agent(name(agent))
+}
+
+fn hub() -> [Subject; 2] {
+    [Subject::Locations(name("hub")), Subject::Target(name("hub"))]
+}
+
+fn events<'e>(estate: &'e Estate, receiver: &str) -> Vec<(Wall, &'e AlertEvent)> {
+    let messages = estate.messages.iter().filter(|message| message.alert.as_str() == receiver);
+    messages.flat_map(|message| message.events.iter().map(|event| (message.at, event))).collect()
+}
+
+/// Checks the promise for the `subjects` of something that was down while `who` had one of `troubles`.
+fn check_promise(
+    estate: &Estate,
+    (who, troubles): (&str, &[&str]),
+    subjects: &[Subject],
+    causes: &[Subject],
+) {
+    let watched = Watched { outages: &estate.periods(who, troubles), subjects, causes };
+    for receiver in ["phone", "pager"] {
+        // A pager is not sent the outages that were over within its `group_wait`, but they are announced.
+        let mut told = events(estate, receiver);
+        told.extend(events(estate, "phone").into_iter().filter(|(_, event)| event.is_past()));
+        told.compact_sort_by_key(|(at, _)| *at);
+        if let Err(error) = promise::check(&watched, &told) {
+            panic!("{receiver}: {error}\n{}", estate.transcript);
+        }
+    }
+}
+
+/// Plays outages of `down_s` in every `period_s` on all three, and returns the number of events that a
+/// phone gets about each.
+fn play_periodic(down_s: u64, period_s: u64, lasts_s: u64) -> [usize; 3] {
+    let when = format!("100-{}/{period_s}", 100 + down_s);
+    let restarts = format!("manager stopped 900-904/{}", lasts_s / 8 * 2 + 2);
+    let script = format!(
+        "cabin cut {when}, cam down {when}, hub@shop down {when}, {restarts}, end {lasts_s}"
+    );
+    let estate = Estate::play(FLEET, &script);
+    let cam = Subject::Target(name("cam"));
+    check_promise(&estate, ("cabin", &["cut"]), &[site("cabin")], &[]);
+    check_promise(&estate, ("cam", &["down"]), std::slice::from_ref(&cam), &[]);
+    check_promise(&estate, ("hub@shop", &["down"]), &hub(), &[]);
+    let events = events(&estate, "phone");
+    [site("cabin"), cam, hub()[0].clone()]
+        .map(|subject| events.iter().filter(|(_, event)| event.subject == subject).count())
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn a_day_of_periodic_outages_keeps_the_promise_with_few_messages() {
+    let mut wrong = Vec::new();
+    // The counts are those of the site, the target and the lost target.
+    for (down_s, period_s, expected) in [
+        (14, 100, [1, 0, 0]),
+        (26, 50, [2, 5, 2]),
+        (36, 60, [6, 7, 1]),
+        (40, 250, [3, 6, 1]),
+        (60, 330, [3, 7, 1]),
+        (96, 120, [6, 7, 1]),
+        (100, 330, [4, 8, 1]),
+        (160, 700, [3, 7, 7]),
+        (200, 260, [3, 3, 3]),
+        (400, 900, [3, 3, 3]),
+    ] {
+        let counts = play_periodic(down_s, period_s, DAY);
+        if counts != expected || counts.iter().any(|count| *count > 10) {
+            wrong.push(format!("{down_s} s of {period_s}: {counts:?}"));
+        }
+    }
+    assert_eq!(wrong, [""; 0]);
+}
+
+/// A site dies or loses its tunnel in some rhythm, while lines blink and the manager restarts in others.
+#[test]
+fn no_combination_of_holds_breaks_the_promise() {
+    for seed in 1..=runs(40) {
+        let mut dice = SeededRng::new(seed);
+        let mut rhythm = |lasts_s: (u64, u64), pause_s: (u64, u64)| {
+            let [from, lasts, pause] = [(100, 400), lasts_s, pause_s]
+                .map(|(least, most)| (least + dice.below(most - least)) / 2 * 2);
+            format!("{from}-{}/{}", from + lasts, lasts + pause)
+        };
+        let outage_s = [(40, 170), (170, 900)][seed as usize % 2];
+        let mut script =
+            format!("shop tunnelled 0-2000, hub@shop down {}", rhythm(outage_s, (20, 120)));
+        script += &format!(", cabin cut {}", rhythm(outage_s, (20, 120)));
+        script += &format!(", manager stopped {}", rhythm((2, 8), (300, 900)));
+        if seed % 2 == 1 {
+            script += &format!(
+                ", {} cut {}",
+                ["shop", "local"][seed as usize / 2 % 2],
+                rhythm((12, 26), (50, 200))
+            );
+        }
+        println!("seed {seed}: {script}");
+        let estate = Estate::play(FLEET, &script);
+        check_promise(&estate, ("cabin", &["cut"]), &[site("cabin")], &[site("local")]);
+        check_promise(&estate, ("hub@shop", &["down"]), &hub(), &[site("shop"), site("local")]);
+    }
+}

@@ -1,0 +1,102 @@
+//! Adds up time across interruptions: the downtime of something that keeps failing, and the time that it
+//! has had to return while its line keeps failing. Alerts and reports share these sums.
+
+use std::time::Duration;
+
+use crate::model::Wall;
+use crate::model::maintenance::Span;
+
+/// Separate outages are one if they add up to this much downtime within [`WINDOW`].
+pub(crate) const OUTAGE_MIN: Duration = Duration::from_secs(180);
+pub(crate) const WINDOW: Duration = Duration::from_secs(600);
+
+/// The earlier outages that count towards a later one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Earlier {
+    /// The start of the first of them, or of the later outage if there are none.
+    pub from: Wall,
+    pub downtime: Duration,
+}
+
+/// Returns those of the sorted `outages` that can add up to `threshold` within [`WINDOW`], together with
+/// one that began at `since`. The time between them must fit into the rest of the window.
+pub(crate) fn leading_up_to(outages: &[Span], since: Wall, threshold: Duration) -> Earlier {
+    let mut earlier = Earlier { from: since, downtime: Duration::ZERO };
+    let mut uptime = Duration::ZERO;
+    for outage in outages.iter().rev().filter(|outage| outage.from < since) {
+        uptime += earlier.from.since(outage.until);
+        if uptime + threshold > WINDOW {
+            break;
+        }
+        earlier.downtime += outage.until.min(since).since(outage.from);
+        earlier.from = outage.from;
+    }
+    earlier
+}
+
+/// Returns when a line will have worked for `grace` in total since the time `from`.
+///
+/// Each of its sorted `cuts` comes with whether it was a power cut. That restarts the grace, because
+/// everything has to boot again.
+pub(crate) fn grace_end(
+    from: Wall,
+    cuts: impl Iterator<Item = (Span, bool)>,
+    grace: Duration,
+) -> Wall {
+    let mut end = from.after(grace);
+    for (cut, is_power_cut) in cuts.filter(|(cut, _)| from < cut.until) {
+        if cut.from > end {
+            break;
+        }
+        let remaining = if is_power_cut { grace } else { end.since(cut.from.max(from)) };
+        end = cut.until.after(remaining);
+    }
+    end
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn span(from: u64, until: u64) -> Span {
+        Span { from: Wall(from * 1000), until: Wall(until.saturating_mul(1000)) }
+    }
+
+    #[test]
+    fn downtime_adds_up_while_the_rest_of_ten_minutes_has_room_for_the_uptime() {
+        let outages = [span(0, 60), span(200, 250), span(300, 320)];
+        for (since, threshold_s, from, downtime_s) in [
+            (550, 180, 0, 130),
+            (551, 180, 200, 70),
+            (691, 180, 300, 20),
+            (741, 180, 741, 0),
+            (200, 180, 0, 60),
+            (330, 590, 300, 20),
+            (330, 900, 330, 0),
+        ] {
+            let found =
+                leading_up_to(&outages, Wall(since * 1000), Duration::from_secs(threshold_s));
+            let expected =
+                Earlier { from: Wall(from * 1000), downtime: Duration::from_secs(downtime_s) };
+            assert_eq!(found, expected, "{since} {threshold_s}");
+        }
+    }
+
+    #[test]
+    fn a_cut_suspends_the_grace_and_only_a_power_cut_restarts_it() {
+        for (cuts, end) in [
+            (&[][..], 220u64),
+            (&[(50, 90, true)], 220),
+            (&[(50, 130, false)], 250),
+            (&[(200, 210, false)], 230),
+            (&[(200, 210, false), (300, 310, false)], 230),
+            (&[(200, 210, true)], 330),
+            (&[(221, 230, true)], 220),
+            (&[(200, u64::MAX, false)], u64::MAX),
+        ] {
+            let spans = cuts.iter().map(|&(from, until, is_power)| (span(from, until), is_power));
+            let found = grace_end(Wall(100_000), spans, Duration::from_secs(120));
+            assert_eq!(found, Wall(end.saturating_mul(1000)), "{cuts:?}");
+        }
+    }
+}
