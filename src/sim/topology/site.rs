@@ -109,12 +109,23 @@ impl<'w> Site<'w> {
         self.run_until(second(END_S));
         let mut outcome = self.outcome();
         let mut overtime_s = 0;
-        while overtime_s < OVERTIME_MAX_S && !open_alerts(outcome.all_alerts()).is_empty() {
+        let mut is_damped = self.has_damped_target();
+        while overtime_s < OVERTIME_MAX_S
+            && (is_damped || !open_alerts(outcome.all_alerts()).is_empty())
+        {
+            // A receiver that has missed such an outage hears of it a step after the damping at most.
+            is_damped = self.has_damped_target();
             overtime_s += OVERTIME_STEP_S;
             self.run_until(second(END_S + overtime_s));
             outcome.later_alerts.append(&mut self.alerts);
         }
         outcome
+    }
+
+    fn has_damped_target(&self) -> bool {
+        self.manager.enter();
+        let verdicts = self.manager.program.as_ref().unwrap().verdicts();
+        verdicts.iter().any(|(_, _, is_damped)| *is_damped)
     }
 
     fn outcome(&mut self) -> Outcome {
