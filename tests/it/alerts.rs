@@ -130,6 +130,22 @@ fn the_status_of_a_target_says_who_heard_what_last() {
 
 #[cfg(unix)]
 #[test]
+fn the_status_of_a_target_names_the_threshold_that_an_outage_stayed_below() {
+    let site = Site::new(1);
+    let mut db = Service::start();
+    let (_agent, at) = site.agent("a", "127.0.0.1:0");
+    let patient = format!(r#"{{"name":"db","address":"{}","outage_after":"10m"}}"#, db.addr);
+    fleet(&site, &[("a", at)], &[patient, target("web", site.ports[0])].join(","), &ops(""));
+    let mut manager = site.serve(&[]);
+    site.grows("a", 4);
+    db.stop();
+    manager.stderr.line("db down");
+    db.back();
+    site.reading_until(&["status", "db"], "its last outage was shorter than outage_after");
+}
+
+#[cfg(unix)]
+#[test]
 fn an_outage_is_notified_once_when_the_manager_restarts() {
     let site = Site::new(1);
     let mut db = Service::start();

@@ -43,7 +43,8 @@ pub(super) fn alert_table(core: &Core, subjects: &[Subject], columns: usize) -> 
             let obstacle = receiver.obstacle(&view, subject, now);
             let reason =
                 obstacle.map(|it| describe_obstacle(it, subject, &fleet, muted_until, now));
-            let reason = reason.or_else(|| describe_unsent_outage(&board, receiver, subject));
+            let reason =
+                reason.or_else(|| describe_unsent_outage(&board, &fleet, receiver, subject));
             let label = format!("{}{}", receiver.rule.name, qualifier(subject, &subjects[0]));
             rows.push([label, told.unwrap_or("-".to_string()), reason.unwrap_or_default()]);
         }
@@ -66,21 +67,39 @@ fn qualifier(subject: &Subject, main: &Subject) -> String {
 }
 
 /// Says why `receiver` hasn't heard of the latest finished outage of `subject`, if it hasn't.
-fn describe_unsent_outage(board: &Board, receiver: &Receiver, subject: &Subject) -> Option<String> {
+fn describe_unsent_outage(
+    board: &Board,
+    fleet: &Fleet,
+    receiver: &Receiver,
+    subject: &Subject,
+) -> Option<String> {
     let outage = board.last_finished_outage(subject)?;
     if receiver.last_told(subject).is_some_and(|told| told.at >= outage.from) {
         return None;
     }
-    let reason = if outage.until.since(outage.from) < receiver.rule.group_wait {
+    let length = outage.until.since(outage.from);
+    let reason = if length < receiver.rule.group_wait {
         "was shorter than group_wait"
     } else if outage.no != 0 {
         return None;
+    } else if outage_after(subject, fleet).is_some_and(|after| length < after) {
+        "was shorter than outage_after"
     } else if subject.is_site() {
         "was silenced, or too short for this site"
     } else {
         "was silenced, too short, or part of other trouble"
     };
     Some(format!("its last outage {reason}"))
+}
+
+/// Returns the threshold that the user has chosen for `subject`.
+fn outage_after(subject: &Subject, fleet: &Fleet) -> Option<Duration> {
+    let own = if subject.names_target() {
+        fleet.target(subject.name())?.outage_after
+    } else {
+        fleet.agents.iter().find(|agent| agent.name == *subject.name())?.outage_after
+    };
+    fleet.outage_after(own)
 }
 
 /// Returns the end of the longest of `periods` that mutes `subject` now.
@@ -166,7 +185,7 @@ fn describe_rule(rule: Rule, subject: &Subject, fleet: &Fleet) -> String {
         Rule::Grace => "it gets time to return after a site's outage",
         Rule::AbsentVote => "the agents that saw it fail have no results",
         Rule::Partial => "only some agents fail, which has to last",
-        Rule::Damping => "the trouble keeps returning, so the recovery has to last",
+        Rule::Damping => "the trouble keeps returning, so the all-clear waits",
         Rule::Lull => "the all-clear waits until the trouble has stayed away",
         Rule::OutageAfter => "the outage is shorter than outage_after",
         Rule::Unsteady => "it keeps failing, so only a longer outage is sent",

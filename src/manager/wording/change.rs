@@ -264,7 +264,7 @@ fn describe_lost_sites(
         text += &format!("; it is reachable again from {}", list_sites(&ended, names));
     }
     if is_series(board, change, names.audience) {
-        text += "; this keeps happening, so the recovery has to last";
+        text += "; this keeps happening, so the all-clear will wait until it stays reachable";
     }
     text
 }
