@@ -59,7 +59,7 @@ fn an_agent_that_dials_in_is_monitored_like_any_other() {
     // The same when the agent restarts.
     attic.kill();
     let mut attic = start_dialling(&site, "attic", "attic.key", &link);
-    attic.stderr.line("configuration 1 of manager main loaded");
+    attic.stderr.line("of manager main loaded: 2 targets");
     manager.stderr.line("agent attic connected after");
     site.grows("attic", 5);
     site.audited();
