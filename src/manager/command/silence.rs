@@ -92,6 +92,7 @@ pub fn silence(core: &Core, args: &Args) -> Result<String> {
     let request = SilenceRequest::Silence { targets, from, until, until_up, note };
     let before = core.silences().entries(&core.fleet(), now);
     let confirmation = core.mute_with(&request, "", Some(zone), &whole_sites)?;
+    core.apply_silences();
     Ok(render_change(core, args, &before, confirmation + &hint))
 }
 
@@ -229,6 +230,7 @@ pub fn unsilence(core: &Core, args: &Args) -> Result<String> {
         _ => return Err(Error::new("expected PATTERN or --all")),
     };
     let confirmation = core.mute(&SilenceRequest::Unsilence(selection), "")?;
+    core.apply_silences();
     Ok(render_change(core, args, &before, confirmation))
 }
 

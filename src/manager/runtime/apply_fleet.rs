@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use super::{Core, lock};
@@ -29,7 +29,7 @@ impl Core {
         let links = self.links_for(&fleet)?;
 
         // Nothing can fail from here on.
-        let _evaluation = lock(&self.evaluation);
+        let evaluation = lock(&self.evaluation);
         self.board().set_fleet(&fleet, self.now());
         self.replace_links(&fleet, &links);
         self.apply_renames(&fleet.catalogue);
@@ -39,13 +39,22 @@ impl Core {
         self.set_fleet(fleet);
         let fleet = self.fleet();
         self.configure_workers(&fleet, &links);
+        self.evaluate_now(&evaluation);
+        Ok(())
+    }
 
-        // Evaluate the targets now, so that the next query already sees their states.
+    /// Applies a change of the silences at once, instead of in the next round.
+    pub(crate) fn apply_silences(&self) {
+        self.evaluate_now(&lock(&self.evaluation));
+    }
+
+    /// Evaluates the targets, so that the next query already sees their states.
+    fn evaluate_now(&self, _evaluation: &MutexGuard<'_, ()>) {
+        let fleet = self.fleet();
         let silences = self.silences();
         let now = self.now();
         self.board().settle(now, &silences.muted(&fleet, now));
         self.notifier.notify();
-        Ok(())
     }
 
     /// Configures the agents, the exports and the receivers.

@@ -4,7 +4,7 @@ use super::super::simulated::{ask, ask_with_token};
 use super::golden::OPERATOR_TOKEN;
 use super::*;
 use crate::manager::board::{AlertSource, BoardView, Origin};
-use crate::manager::command::status;
+use crate::manager::command::{silence, status};
 use crate::manager::display::view::{BriefStatus, render_frame, tables};
 use crate::manager::history::report::Subject;
 use crate::manager::silences::{Cause, SilenceRequest, Silences};
@@ -233,6 +233,15 @@ fn the_status_of_a_site_says_why_a_device_is_down_and_when_a_silence_ends() {
     let row = home.lines().find(|line| line.starts_with("Silenced")).expect(&home);
     assert!(row.contains("until") && row.contains("21:01"), "{home}");
     assert!(!houses.status_of("mum").contains("Silenced"));
+}
+
+#[test]
+fn a_silence_shows_as_soon_as_its_command_returns() {
+    let _time = time::start(1);
+    let houses = Houses::new("nas");
+    let args = cli::parse(&silence::SILENCE, vec!["home".into()]).unwrap();
+    silence::silence(&houses.core, &args).unwrap();
+    assert!(houses.status_of("home").contains("Silenced"));
 }
 
 #[test]
