@@ -5,7 +5,7 @@ mod world;
 use super::{scaled, setting};
 use crate::manager::alerts::receiver::Obstacle;
 use crate::manager::gate::Rule;
-use crate::model::alert::{EventKind, Notification, Urgency};
+use crate::model::alert::{Condition, EventKind, Notification, Subject, Urgency};
 use crate::model::line::LineStatus;
 use crate::model::{Certificate, Tls, Trust};
 use crate::sys::clock::simulated::SeededRng;
@@ -337,6 +337,19 @@ fn failed_lookups_become_urgent_when_nothing_resolves() {
     assert_eq!(urgencies, [Urgency::Trouble, Urgency::Outage]);
 }
 
+fn open_alerts(chain: &Chain) -> Vec<(Subject, Condition)> {
+    let mut open: Vec<(Subject, Condition)> = Vec::new();
+    for message in chain.told("ops") {
+        for event in message.events.iter().filter(|event| !event.is_past()) {
+            open.retain(|(subject, _)| *subject != event.subject);
+            open.extend(
+                (!event.is_recovery()).then(|| (event.subject.clone(), event.is.condition)),
+            );
+        }
+    }
+    open
+}
+
 /// Paths fail and agents disappear at random. Each recovery needs an agent that had failed and then
 /// succeeded, or that has returned with a success. In the end, no alert may be left open.
 #[test]
@@ -368,18 +381,21 @@ fn each_recovery_rests_on_a_successful_result() {
         chain.failing.clear();
         chain.absent.clear();
         chain.run(900);
+        let open = open_alerts(&chain);
+        // Only the warning that a target is unstable waits for a good hour.
+        if !open.is_empty() {
+            assert!(open.iter().all(|(_, is)| *is == Condition::Flapping), "seed {seed}: {open:?}");
+            chain.run(3_600);
+        }
+        assert_eq!(open_alerts(&chain), [], "seed {seed}");
 
-        let mut open = Vec::new();
         for message in chain.told("ops") {
             for event in message.events.iter().filter(|event| !event.is_past()) {
                 let period = event.was.since..=message.at;
                 let is_founded =
                     !event.is.is_fine() || good_news.iter().any(|at| period.contains(at));
                 assert!(is_founded, "seed {seed}: {}", event.text);
-                open.retain(|subject| *subject != event.subject);
-                open.extend((!event.is_recovery()).then(|| event.subject.clone()));
             }
         }
-        assert_eq!(open, [], "seed {seed}");
     }
 }
