@@ -94,7 +94,7 @@ pub struct LineQuality {
     pub latency: Option<LineLatency>,
     /// When the loss began, if it is above its threshold at the end of the period.
     pub degraded: Option<Wall>,
-    /// The loss for which the line is degraded. Unlike `lost`, it covers up to five minutes, without
+    /// The loss for which the line is degraded. Unlike `lost`, it covers up to ten minutes, without
     /// the time before the loss began or after it ended.
     pub degraded_per_mille: Option<u64>,
     /// Where the packets are lost, while the line is degraded.
@@ -108,7 +108,7 @@ pub struct LineQuality {
     /// could be taken for a retransmission.
     pub(crate) slow_us: Option<u64>,
 
-    // Keepalives leave out the remaining fields.
+    // Keepalives leave out the remaining fields, apart from `unanswered_ms`.
     /// The other symptoms at the end of the period. Managers before 0.7 would take them for loss if they
     /// set `degraded`.
     pub(crate) symptoms: BySymptom<SymptomRecord>,
