@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::str::FromStr;
+use std::time::Duration;
 
 use crate::base::json::text_fields;
 use crate::base::json::{Field, Value};
@@ -172,6 +173,10 @@ impl Span {
     /// Returns the shortest span that contains both.
     pub(crate) fn hull(self, other: Span) -> Span {
         Span { from: self.from.min(other.from), until: self.until.max(other.until) }
+    }
+
+    pub(crate) fn length(self) -> Duration {
+        self.until.since(self.from)
     }
 
     pub(crate) fn middle(self) -> Wall {

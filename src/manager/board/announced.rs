@@ -25,6 +25,10 @@ impl Announced {
         self.0.filter(|timed| !timed.is_fine())
     }
 
+    pub fn has_problem(self) -> bool {
+        self.problem().is_some()
+    }
+
     /// Records the `current` condition of `subject`, and returns the change to announce, if any.
     ///
     /// An unknown condition changes nothing. A first condition that is healthy is announced only

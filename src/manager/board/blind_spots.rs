@@ -9,13 +9,11 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use super::agents::Agents;
-use super::rows::Rows;
-use super::targets::Targets;
-use super::unassigned::{Unassigned, UnassignedTarget};
+use super::Board;
+use super::unassigned::UnassignedTarget;
 use crate::base::units::pluralize;
 use crate::manager::evaluate::blindness::{Blindness, Diagnosis, Evidence, diagnose};
-use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
+use crate::manager::evaluate::layout::RowNo;
 use crate::manager::silences::Cause;
 use crate::model::alert::Condition;
 use crate::model::{Name, Wall};
@@ -65,26 +63,16 @@ pub enum Visibility {
     Removed,
 }
 
-/// The parts of the board that tell which targets can't be checked, and why.
-pub(crate) struct BlindSpots<'a> {
-    pub rows: &'a Rows,
-    pub agents: &'a Agents,
-    pub targets: &'a Targets,
-    pub unassigned: &'a Unassigned,
-    /// Whether the records come from a replay of stored history instead of from live agents.
-    pub is_rehearsal: bool,
-}
-
-impl<'a> BlindSpots<'a> {
+impl Board {
     /// Returns the reasons why agents can't check targets, for all unmuted targets whose state is
     /// stale or unknown. This includes problems that are too recent to be reported yet.
-    pub fn all(&self) -> Vec<BlindSpot<'a>> {
+    pub(super) fn blind_spots(&self) -> Vec<BlindSpot<'_>> {
         let mut spots = Vec::new();
-        let layout = self.rows.layout();
-        let has_records = |row: RowNo| self.agents[layout.agents[row]].newest.is_some();
+        let is_rehearsal = self.agents.is_rehearsal;
+        let has_records = |row: RowNo| self.agent_of(row).newest.is_some();
         for &target in self.targets.lost() {
             // Everything is inconclusive before an agent's first record, so skip the diagnosis.
-            if self.is_rehearsal && !layout.rows_of(target).any(has_records) {
+            if is_rehearsal && !self.rows.of_target(target).any(has_records) {
                 continue;
             }
             let target_state = &self.targets[target];
@@ -92,12 +80,12 @@ impl<'a> BlindSpots<'a> {
 
             let first_spot = spots.len();
             let mut due = since;
-            for row in layout.rows_of(target) {
-                let Some(diagnosis) = diagnose(&self.evidence(target, row, since)) else {
+            for row in self.rows.of_target(target) {
+                let Some(diagnosis) = diagnose(&self.blindness_evidence(row, since)) else {
                     continue;
                 };
                 // A target may take a while to return after its line or its power.
-                let agent = &self.agents[self.rows.layout().agents[row]];
+                let agent = self.agent_of(row);
                 if diagnosis.cause == Blindness::Undecided && self.rows.timelines().is_excused(row)
                 {
                     continue;
@@ -106,7 +94,7 @@ impl<'a> BlindSpots<'a> {
                 // When replaying stored history, don't report the target as uncheckable if the
                 // evidence is inconclusive. A gap in its results may only mean that the manager was
                 // not running.
-                if !(self.is_rehearsal && self.is_inconclusive(row, diagnosis.cause)) {
+                if !(is_rehearsal && self.is_inconclusive(row, diagnosis.cause)) {
                     spots.push(self.blind_spot(row, diagnosis, since));
                 }
             }
@@ -116,7 +104,7 @@ impl<'a> BlindSpots<'a> {
         }
         // Report targets that no agent probes, except when replaying stored history, which doesn't
         // record when a target was unassigned.
-        if !self.is_rehearsal {
+        if !is_rehearsal {
             let unmuted = self.unassigned.all().iter().filter(|target| !target.is_muted);
             spots.extend(unmuted.map(unassigned_blind_spot));
         }
@@ -134,12 +122,12 @@ impl<'a> BlindSpots<'a> {
 
     /// Builds a `BlindSpot` for the agent-target pair `index`, describing why the agent can't check
     /// the target. `since` is when the target's state became stale or unknown.
-    fn blind_spot(&self, index: RowNo, diagnosis: Diagnosis, since: Wall) -> BlindSpot<'a> {
+    fn blind_spot(&self, index: RowNo, diagnosis: Diagnosis, since: Wall) -> BlindSpot<'_> {
         let Diagnosis { cause, due } = diagnosis;
         let row = &self.rows[index];
         let own_error = if cause == Blindness::CannotProbe { row.own_error() } else { None };
-        let target = self.rows.layout().target_of(index);
-        let agent = &self.agents[self.rows.layout().agents[index]];
+        let target = self.rows.target_of(index);
+        let agent = self.agent_of(index);
         let unmuted_at = self.targets[target].unmuted_at;
         BlindSpot {
             target: &row.target.name,
@@ -157,10 +145,10 @@ impl<'a> BlindSpots<'a> {
 
     /// Collects the facts needed to diagnose why an agent can't tell a target's state. `index`
     /// identifies the agent-target pair, and `lost_at` is when its state became stale or unknown.
-    fn evidence(&self, target: TargetNo, index: RowNo, lost_at: Wall) -> Evidence {
+    fn blindness_evidence(&self, index: RowNo, lost_at: Wall) -> Evidence {
         let row = &self.rows[index];
-        let agent = &self.agents[self.rows.layout().agents[index]];
-        let state = self.rows.timelines().row(index).state();
+        let agent = self.agent_of(index);
+        let state = self.rows.timeline(index).state();
         let interval = row.current().interval.max(row.target.interval);
         let first_within = if row.target.kind.is_heartbeat() {
             Duration::ZERO
@@ -181,13 +169,13 @@ impl<'a> BlindSpots<'a> {
             interval,
             timeout: row.target.timeout,
             first_within,
-            down_after: self.rows.rules(target).down_after,
+            down_after: self.rows.rules(self.rows.target_of(index)).down_after,
         }
     }
 
     /// Returns whether the manager can tell what state the target `name` is in.
-    pub fn visibility(&self, name: &Name) -> Visibility {
-        let Some(index) = self.rows.layout().target_index(name) else {
+    pub(super) fn visibility(&self, name: &Name) -> Visibility {
+        let Some(index) = self.rows.find_target(name) else {
             return match self.unassigned.get(name) {
                 Some(target) if target.has_alerts_off => Visibility::Removed,
                 Some(target) if target.is_muted => Visibility::Muted,
@@ -196,7 +184,7 @@ impl<'a> BlindSpots<'a> {
             };
         };
         let target = &self.targets[index];
-        if self.rows.is_paused(index) || self.rows.has_alerts_off(index) {
+        if self.sends_no_alerts(index) {
             Visibility::Removed
         } else if target.muted.is_some() {
             Visibility::Muted
@@ -208,9 +196,8 @@ impl<'a> BlindSpots<'a> {
 
     /// Returns the unmuted targets whose state is stale or unknown because `agent` can't check
     /// them.
-    pub fn lost_targets_of(&self, agent: AgentNo) -> Vec<&'a Name> {
-        let name = &self.agents[agent].name;
-        let spots = self.all().into_iter().filter(|spot| spot.agent == name);
+    pub(crate) fn lost_targets_of(&self, agent: &Name) -> Vec<&Name> {
+        let spots = self.blind_spots().into_iter().filter(|spot| spot.agent == agent);
         spots.map(|spot| spot.target).collect()
     }
 
@@ -218,17 +205,16 @@ impl<'a> BlindSpots<'a> {
     /// reported as a problem of the agent itself are omitted. So are problems that are still within
     /// their grace period. An agent that has reconnected but delivers no results gets a note that
     /// says so.
-    pub fn notes(&self, now: Wall) -> HashMap<&'a Name, Vec<String>> {
+    pub(super) fn blindness_notes(&self, now: Wall) -> HashMap<&Name, Vec<String>> {
         let mut counts: BTreeMap<(&Name, &str), usize> = BTreeMap::new();
-        for spot in self.all() {
+        for spot in self.blind_spots() {
             if spot.due <= now && !spot.is_explained && spot.cause != Blindness::Away {
                 *counts.entry((spot.agent, spot.reason)).or_default() += 1;
             }
         }
         let mut notes: HashMap<&Name, Vec<String>> = HashMap::new();
         for agent in self.agents.iter() {
-            let is_connected = agent.connected_link().is_some();
-            if is_connected && agent.announced.is(Condition::Away) && !agent.has_delivered {
+            if agent.is_connected() && agent.announced.is(Condition::Away) && !agent.has_delivered {
                 notes.insert(&agent.name, vec![NOT_DELIVERING.to_string()]);
             }
         }

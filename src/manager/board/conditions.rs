@@ -7,17 +7,17 @@
 
 use std::collections::BTreeSet;
 
-use super::Board;
 use super::blind_spots::{BlindSpot, Visibility};
 use super::shared_agent::{VisibleTrouble, visible_trouble};
 use super::subject::SubjectIndex;
+use super::targets::LiveTarget;
+use super::{Board, LiveAgent};
 use crate::base::sort::CompactSort;
 use crate::manager::evaluate::blindness::Blindness;
-use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::gate::{self, Facts, Verdict};
 use crate::model::alert::{AlertEvent, Change, Condition, Subject, TimedCondition};
 use crate::model::config::{Catalogue, Selection};
-use crate::model::maintenance::{Pattern, Span};
+use crate::model::maintenance::Pattern;
 use crate::model::{Name, Wall};
 
 /// The monitoring state that alert receivers can query. Tests provide a fake implementation.
@@ -143,17 +143,12 @@ impl Board {
     /// Returns whether a target or a site is down or can't be observed. A target fails with its
     /// sites, whatever its last result was. Returns `None` while it is paused or has yet to check in.
     pub(crate) fn is_failing(&self, subject: &Subject) -> Option<bool> {
-        let Board { rows, agents, .. } = self;
-        let is_site_down = |agent: AgentNo| {
-            let announced = agents[agent].announced.0;
-            announced.is_none_or(|announced| announced.condition.is_site_outage())
-        };
+        let rows = &self.rows;
         match self.find_subject(subject) {
-            Some(SubjectIndex::Agent(agent)) => Some(is_site_down(agent)),
+            Some(SubjectIndex::Agent(agent)) => Some(self.agents[agent].is_down()),
             Some(SubjectIndex::Target(target)) => {
-                let mut sites = rows.layout().rows_of(target).map(|row| rows.layout().agents[row]);
-                let is_failing =
-                    rows.is_responding(target) != Some(true) || sites.all(is_site_down);
+                let is_failing = rows.is_responding(target) != Some(true)
+                    || rows.of_target(target).all(|row| self.agent_of(row).is_down());
                 (!rows.is_paused(target) && !rows.is_waiting(target)).then_some(is_failing)
             }
             _ => Some(self.unassigned.get(subject.name()).is_some()),
@@ -184,7 +179,8 @@ impl AlertSource for BoardView<'_> {
 
     fn site_reach(&self, name: &Name, audience: &Selection) -> Option<SiteReach> {
         let board = self.board;
-        let target = board.find_target(name).filter(|target| !board.sends_no_alerts(*target))?;
+        let target =
+            board.rows.find_target(name).filter(|target| !board.sends_no_alerts(*target))?;
         let facts = board.lost_target_facts(target, audience, self.now);
         Some(SiteReach {
             verdict: gate::decide(&Subject::Locations(name.clone()), facts, self.now),
@@ -201,7 +197,7 @@ impl AlertSource for BoardView<'_> {
     }
 
     fn has_target(&self, name: &Name) -> bool {
-        self.board.find_target(name).is_some()
+        self.board.rows.find_target(name).is_some()
     }
 
     fn has_agent(&self, name: &Name) -> bool {
@@ -209,44 +205,15 @@ impl AlertSource for BoardView<'_> {
     }
 
     fn is_offline(&self, agent: &Name) -> bool {
-        let agents = &self.board.agents;
-        agents.find(agent).is_some_and(|agent| agents[agent].announced.is(Condition::UplinkDown))
+        self.board.agents.get(agent).is_some_and(|agent| agent.announced.is(Condition::UplinkDown))
     }
 
     fn failing(&self) -> Vec<Subject> {
         let board = self.board;
-        let mut targets = Vec::new();
-        let mut certificates = Vec::new();
-        let mut partial_outages = Vec::new();
-        for &target in board.targets.failing() {
-            let target = &board.targets[target];
-            if target.announced.problem().is_some() || target.steadiness.has_problem() {
-                targets.push(Subject::Target(target.name.clone()));
-            }
-            if target.certificate.problem().is_some() {
-                certificates.push(Subject::Certificate(target.name.clone()));
-            }
-            if target.partial_outage.announced.problem().is_some()
-                || target.partial_outage.sites.has_problem()
-            {
-                partial_outages.push(Subject::Locations(target.name.clone()));
-            }
-        }
-
-        let mut subjects = targets;
-        subjects.extend(certificates);
-        subjects.extend(partial_outages);
-        for agent in board.agents.active().map(|agent| &board.agents[agent]) {
-            if agent.announced.problem().is_some() || agent.site.steadiness.has_problem() {
-                subjects.push(Subject::Agent(agent.name.clone()));
-            }
-            if agent.site.line.problem().is_some() {
-                subjects.push(Subject::Line(agent.name.clone()));
-            }
-            if agent.site.backup.problem().is_some() {
-                subjects.push(Subject::Backup(agent.name.clone()));
-            }
-        }
+        let targets = board.targets.failing().iter().map(|target| &board.targets[*target]);
+        let mut subjects: Vec<Subject> = targets.flat_map(LiveTarget::failing).collect();
+        subjects.compact_sort();
+        subjects.extend(board.agents.active().flat_map(LiveAgent::problems));
         for (subject, (condition, _)) in &board.receivers {
             if condition.is_some_and(|condition| !condition.is_fine()) {
                 subjects.push(subject.clone());
@@ -262,31 +229,27 @@ impl AlertSource for BoardView<'_> {
         if no >= self.last_outage_no() {
             return Vec::new();
         }
-        let mut events = Vec::new();
-        for index in self.board.targets.recovered_after(no) {
-            let target = &self.board.targets[index];
-            let outages = target.finished_outages().iter();
-            for outage in outages.filter(|it| it.no > no && !self.board.sends_no_alerts(index)) {
-                events.push(self.event(target.outage_change(outage)));
+        let Board { targets, agents, .. } = self.board;
+        let mut changes = Vec::new();
+        for index in targets.recovered_after(no) {
+            let target = &targets[index];
+            if !self.board.sends_no_alerts(index) {
+                changes.extend(target.outages.after(no).map(|span| target.outage_change(span)));
             }
-            let losses =
-                target.partial_outage.sites.all_finished().filter(|(_, loss)| loss.no > no);
             // Sites that lost the target for the same period share an event.
-            let spans: BTreeSet<Span> =
-                losses.map(|(_, loss)| Span { from: loss.from, until: loss.until }).collect();
-            for span in spans {
-                events.push(
-                    self.event(Change::past_period(Subject::Locations(target.name.clone()), span)),
-                );
+            let sites = target.partial_outage.sites.by_agent.values();
+            for span in BTreeSet::from_iter(sites.flat_map(|site| site.finished.after(no))) {
+                changes.push(Change::past_period(Subject::Locations(target.name.clone()), span));
             }
         }
-        events.extend(self.board.agents.finished_after(no).map(|change| self.event(change)));
+        changes.extend(agents.iter().flat_map(|agent| agent.site.finished_after(&agent.name, no)));
+        let mut events = Vec::from_iter(changes.into_iter().map(|change| self.event(change)));
         events.compact_sort_by_key(|event| event.began());
         events
     }
 
     fn last_outage_no(&self) -> u64 {
-        self.board.targets.last_outage_no()
+        self.board.targets.last_outage_no
     }
 
     fn catalogue(&self) -> &Catalogue {
@@ -298,7 +261,7 @@ impl AlertSource for BoardView<'_> {
         // in this way. That of a group leaves the targets of other groups alone.
         let patterns = self.board.active_mutes.iter().flatten().flat_map(|(_, patterns)| patterns);
         let silenced: Vec<Name> = patterns.filter_map(Pattern::site).collect();
-        let mut spots = self.board.blind_spots().all();
+        let mut spots = self.board.blind_spots();
         spots.retain(|spot| {
             let is_of_site = matches!(
                 spot.cause,
@@ -310,7 +273,7 @@ impl AlertSource for BoardView<'_> {
     }
 
     fn visibility(&self, target: &Name) -> Visibility {
-        self.board.blind_spots().visibility(target)
+        self.board.visibility(target)
     }
 
     fn title_of(&self, target: &Name) -> String {

@@ -3,7 +3,6 @@
 use super::Board;
 use super::shared_agent::visible_problem;
 use super::subject::SubjectIndex;
-use super::targets::Evidence;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
 use crate::manager::gate::Facts;
@@ -59,8 +58,7 @@ impl Board {
     ) -> Facts {
         let live = &self.targets[target];
         let subject = Subject::Locations(live.name.clone());
-        let evidence = Evidence { rows: &self.rows, agents: &self.agents };
-        let mut facts = live.partial_outage.sites.facts(evidence, target, audience, now);
+        let mut facts = live.partial_outage.sites.facts(self.evidence(), target, audience, now);
         facts.condition = facts.condition.map(|is| self.unwatched.correct(&subject, is));
         facts.muted = live.muted.or(facts.muted);
         facts.stakes.is_minor = self.minor.contains(&subject);
@@ -80,14 +78,14 @@ impl Board {
     fn target_facts(&self, target: TargetNo, now: Wall) -> Facts {
         let timelines = self.rows.timelines();
         let timeline = timelines.target(target);
-        let mut rows = self.rows.layout().rows_of(target);
+        let mut rows = self.rows.of_target(target);
         let state = timeline.state();
         let facts = self.targets[target].facts(timeline, now);
         Facts {
             condition: self.rows.is_responding(target).and(facts.condition),
             has_failed_dependency: state == State::Unreachable,
             is_excused: state == State::Unknown && rows.any(|row| timelines.is_excused(row)),
-            is_flapping: state.is_responding() == Some(true) && timeline.flapping(now).is_some(),
+            is_flapping: state.responds() && timeline.flapping(now).is_some(),
             ..facts
         }
     }
@@ -115,11 +113,11 @@ impl Board {
         let live = &self.targets[target];
         let partial = &live.partial_outage;
         let of_sites = self.lost_target_facts(target, audience, now);
-        if of_sites.is_notice && partial.announced.problem().is_none() {
+        if of_sites.is_notice && !partial.announced.has_problem() {
             return of_sites;
         }
         let holds = of_sites.holds;
-        let is_new = holds.is_empty() && partial.announced.problem().is_none();
+        let is_new = holds.is_empty() && !partial.announced.has_problem();
         Facts {
             condition: partial.confirmed(&self.rows, target),
             holds,
@@ -164,8 +162,7 @@ impl Board {
     /// If an agent has anchors, the state of its uplink needs a result from one of them, and an outage
     /// needs one that is not muted. Returns the facts that remain if that is lacking.
     fn facts_without_anchors(&self, agent: AgentNo, condition: Condition) -> Option<Facts> {
-        let layout = self.rows.layout();
-        let anchors = &layout.anchors[agent];
+        let anchors = self.rows.anchors(agent);
         if anchors.is_empty() || !matches!(condition, Condition::Fine | Condition::UplinkDown) {
             return None;
         }
@@ -173,7 +170,7 @@ impl Board {
             return Some(Facts::default());
         }
         let mut muted = None;
-        for anchor in anchors.iter().map(|row| layout.target_of(*row)) {
+        for anchor in anchors.iter().map(|row| self.rows.target_of(*row)) {
             let cause = self.targets[anchor].muted.filter(|_| !self.rows.has_alerts_off(anchor))?;
             muted = Some(cause);
         }

@@ -48,7 +48,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::manager::clock_step::{ClockStep, Times};
-use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
+use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::manager::evaluate::site::{SiteTimeline, Verdict};
 use crate::manager::gate::urgency::MinorSubjects;
 use crate::manager::silences::{Cause, Muted};
@@ -63,9 +63,8 @@ use crate::net::link::protocol::TargetNow;
 pub use crate::manager::evaluate::health::State;
 pub use crate::model::alert::{Condition, TimedCondition};
 pub(crate) use agents::{AWAY_AFTER, LiveAgent, Origin};
-use agents::{Agents, has_caught_up};
+use agents::{Agents, Stops};
 pub use agents::{LinkState, MAX_CLOCK_SKEW_MS, MAX_LISTED_NAMES};
-use blind_spots::BlindSpots;
 pub(crate) use blind_spots::{BlindSpot, NOT_DELIVERING, Visibility};
 pub use conditions::{AlertSource, BoardView};
 pub(crate) use conditions::{SiteReach, Wording};
@@ -124,8 +123,6 @@ pub struct Board {
     muted_sites: Vec<Pattern>,
     /// When the first fleet was applied, or zero if none has been applied yet.
     pub(crate) started_at: Wall,
-    /// Whether the records come from a replay of stored history instead of from live agents.
-    is_rehearsal: bool,
     /// Pauses evaluation, so that nothing is decided from a partly replayed history.
     pub is_loading_history: bool,
     /// The condition of each alert receiver and export, or `None` if it is unknown. The string
@@ -140,20 +137,23 @@ pub struct Board {
 }
 
 times!(Board: rows, agents, targets, unassigned, unwatched, results, started_at; events, minor, zones, titles,
-    page_url, catalogue, saved_state, is_resuming, active_mutes, muted_sites, is_rehearsal,
+    page_url, catalogue, saved_state, is_resuming, active_mutes, muted_sites,
     is_loading_history, receivers, storing_manager, has_unsaved_times);
 
 /// Setup, saving and restoring.
 impl Board {
     /// Creates a board for a replay of stored history.
     pub(crate) fn for_rehearsal() -> Board {
-        Board { agents: Agents::for_rehearsal(), is_rehearsal: true, ..Board::default() }
+        let mut board = Board::default();
+        board.agents.is_rehearsal = true;
+        board
     }
 
     /// Creates a `Board` from the state that was saved before a restart. It has no fleet yet.
     pub fn from_saved(mut saved: SavedAnnouncements) -> Board {
         let events = EventLog::from_saved(std::mem::take(&mut saved.events));
-        let targets = Targets::after_outage(saved.ended);
+        let mut targets = Targets::default();
+        targets.last_outage_no = saved.ended;
         Board { events, targets, saved_state: Some(saved), ..Board::default() }
     }
 
@@ -167,19 +167,15 @@ impl Board {
             saved.named_at = Some(self.catalogue.stamp());
         }
         self.targets.save(&mut saved);
-        saved.uplink_down.extend(self.agents.uplink_outages());
-        if self.saved_state.is_none() {
-            saved.sites = Some(self.agents.saved_sites()).filter(|sites| !sites.is_empty());
-            saved.stops = saved.sites.as_ref().map(|_| self.agents.stops().save());
-        }
+        self.agents.save(&mut saved);
         saved
     }
 
     /// Marks the records so far as evaluated, unless an outage in them may be unrecorded yet. Call
     /// this before [`Board::saved_announcements`].
     pub(crate) fn mark_evaluated(&mut self, now: Wall) {
-        let evidence = Evidence { rows: &self.rows, agents: &self.agents };
-        if !self.is_resuming && !self.has_changes() && !self.targets.awaits_backlog(evidence, now) {
+        let is_pending = self.is_resuming || self.has_changes();
+        if !is_pending && !self.targets.awaits_backlog(self.evidence(), now) {
             self.agents.mark_evaluated();
         }
     }
@@ -191,7 +187,7 @@ impl Board {
         if self.started_at == Wall(0) {
             self.started_at = now;
             let stops = self.saved_state.as_mut().and_then(|saved| saved.stops.take());
-            self.agents.start(stops.unwrap_or_default(), now);
+            self.agents.stops = Stops::start(stops.unwrap_or_default(), now);
         }
         let catalogue = fleet.catalogue();
         let named_at = std::mem::replace(&mut self.catalogue, Arc::clone(&catalogue)).stamp();
@@ -212,7 +208,7 @@ impl Board {
         self.targets.set_fleet(&self.rows, rename, now);
         let remaining = checks_with_problems(&self.rows, &self.agents, &self.targets);
         self.unwatched.record_edit(checks, &remaining, rename, now);
-        for target in relocated.iter().filter_map(|name| self.rows.layout().target_index(name)) {
+        for target in relocated.iter().filter_map(|name| self.rows.find_target(name)) {
             self.targets.close_problems(target, now);
         }
         self.unassigned.set_fleet(fleet, self.rows.layout(), now);
@@ -221,8 +217,7 @@ impl Board {
             let named_at = saved.named_at.unwrap_or_default();
             self.targets.restore(&self.rows, &saved, |name| catalogue.current_name(name, named_at));
             self.is_resuming = true;
-            self.agents.restore_uplink_outages(&saved.uplink_down);
-            self.agents.restore_sites(saved.sites.as_deref().unwrap_or_default());
+            self.agents.restore(&saved);
         }
     }
 
@@ -245,22 +240,16 @@ impl Board {
     /// Returns whether older results of `agent` may have yet to arrive or to be searched for outages,
     /// so that a restart must replay them. Returns `None` while the agent is disconnected.
     pub(crate) fn has_backlog(&self, agent: &Name, now: Wall) -> Option<bool> {
-        let Board { rows, agents, targets, .. } = self;
-        let agent = agents.find(agent)?;
-        let link = agents[agent].connected_link()?;
-        let is_waiting = targets.awaits_backlog(Evidence { rows, agents }, now);
-        Some(
-            is_waiting
-                || agents.has_open_absence(agent)
-                || !has_caught_up(&agents[agent], link, now),
-        )
+        let agent = self.agents.get(agent).filter(|agent| agent.is_connected())?;
+        let is_waiting = self.targets.awaits_backlog(self.evidence(), now);
+        Some(is_waiting || agent.history.has_open_absence() || !agent.has_caught_up(now))
     }
 
     /// Returns the state of each of `agent`'s targets, as that agent sees it. The states are saved
     /// so that [`Board::restore_row`] can restore them after a restart.
     pub fn row_states(&self, agent: &Name) -> Vec<RowState> {
         let Some(agent) = self.agents.find(agent) else { return Vec::new() };
-        self.rows.of_agent(agent).filter_map(|row| self.rows[row].saved_state()).collect()
+        self.rows.probed_by(agent).filter_map(LiveRow::saved_state).collect()
     }
 }
 
@@ -279,8 +268,8 @@ impl Board {
         entries: &[TargetNow],
         now: Wall,
     ) {
-        if let Some(agent) = self.agents.find(name) {
-            self.agents.apply_latest_results(&mut self.rows, agent, (epoch, seq), entries, now);
+        if let Some(agent) = self.agents.get_mut(name) {
+            agent.apply_latest_results(&mut self.rows, epoch, seq, entries, now);
         }
     }
 
@@ -288,8 +277,12 @@ impl Board {
     /// an agent is restored from a snapshot, because its new results would otherwise be ignored as
     /// outdated.
     pub(crate) fn rewind(&mut self, name: &Name, epoch: Epoch, seq: u64) {
-        if let Some(agent) = self.agents.find(name) {
-            self.agents.rewind(agent, epoch, seq);
+        let Some(LiveAgent { newest: Some((known, newest)), .. }) = self.agents.get_mut(name)
+        else {
+            return;
+        };
+        if *known == epoch {
+            *newest = seq.min(*newest);
         }
     }
 
@@ -307,10 +300,9 @@ impl Board {
         let agent = self.agents.find(name);
         let mut row = None;
         if let Some(agent) = agent {
-            // With `dyn`, the path of a record is compiled once instead of once for each caller.
-            let manager_time: &mut dyn FnMut(Wall) -> Wall = &mut |at| manager_time(at).min(now);
+            let manager_time = &mut |at| manager_time(at).min(now);
             row = self.agents.apply_record(&mut self.rows, agent, epoch, record, manager_time, now);
-            self.agents.record_arrival(&mut self.rows, agent, record, row, now);
+            self.agents[agent].record_arrival(&mut self.rows, &record.body, row, now);
         }
         if let Body::Result(sample) = &record.body {
             let has_uplink = agent.is_some_and(|agent| self.agents[agent].uplink_down.is_none());
@@ -336,8 +328,7 @@ impl Board {
     ) -> Option<RowNo> {
         let agent =
             self.agents.find(name).filter(|_| manager_time(record.at).since(now) < AHEAD_MAX)?;
-        let manager_time: &mut dyn FnMut(Wall) -> Wall = &mut manager_time;
-        self.agents.apply_record(&mut self.rows, agent, epoch, record, manager_time, now)
+        self.agents.apply_record(&mut self.rows, agent, epoch, record, &mut manager_time, now)
     }
 
     /// Updates the state of an agent's connection, and emits an event if its condition changed.
@@ -360,14 +351,6 @@ impl Board {
         self.rows.mark_all_dirty();
         self.agents.mark_all_dirty();
         self.targets.mark_all_dirty();
-    }
-
-    /// Tells the board that the manager's host has resumed after being suspended or paused. A
-    /// rehearsal ignores this, because it skips idle rounds.
-    fn wake(&mut self, now: Wall) {
-        if !self.is_rehearsal {
-            self.agents.wake(now);
-        }
     }
 
     /// Adds an informational event, which is not about a change in the state of a target or agent.
@@ -406,10 +389,10 @@ impl Board {
     /// Returns the time until which evaluation can be skipped, provided that no new input arrives.
     /// Returns `None` if an evaluation is needed now.
     pub fn idle_until(&mut self) -> Option<Wall> {
-        if self.has_changes() || self.agents.has_uplink_change(&self.rows) {
+        if self.has_changes() {
             return None;
         }
-        let next_timer = self.targets.idle_until()?.min(self.agents.idle_until()?);
+        let next_timer = self.targets.idle_until()?.min(self.agents.idle_until(&self.rows)?);
         Some(self.rows.next_stale_at().map_or(next_timer, |at| at.min(next_timer)))
     }
 
@@ -421,33 +404,34 @@ impl Board {
 
     /// Returns the agents whose next results an alert is waiting for: those that probe a failed
     /// target's dependencies, or the targets of an agent that doubts its line.
-    pub(crate) fn awaited_agents(&mut self) -> BTreeSet<Name> {
+    pub(crate) fn awaited_agents(&self) -> BTreeSet<Name> {
         /// A few results settle a question, and asking hundreds of sites would cost each of them traffic.
         const AGENTS_PER_TARGET_MAX: usize = 8;
-        let layout = self.rows.layout();
-        let parents = self.targets.uncertain().flat_map(|target| layout.parents(target));
-        let doubted =
-            self.agents.in_doubt().into_iter().flat_map(|agent| self.rows.of_agent(agent));
-        let targets = parents.chain(doubted.map(|row| layout.target_of(row)));
-        let rows = targets.flat_map(|target| layout.rows_of(target).take(AGENTS_PER_TARGET_MAX));
-        rows.map(|row| self.agents[layout.agents[row]].name.clone()).collect()
+        let rows = &self.rows;
+        let parents = self.targets.uncertain().flat_map(|target| rows.layout().parents(target));
+        let in_doubt = self.agents.iter().filter(|agent| agent.history.doubts.is_pending());
+        let doubted = in_doubt.flat_map(|agent| rows.of_agent(agent.no));
+        let targets = parents.chain(doubted.map(|row| rows.target_of(row)));
+        let views = targets.flat_map(|target| rows.views_of(target).take(AGENTS_PER_TARGET_MAX));
+        views.map(|row| row.agent.clone()).collect()
     }
 
     /// Returns the period of the agent's latest disconnection, if it is assumed to be an outage at
     /// the agent's location that no record explains. Each disconnection is returned only once.
     pub(crate) fn take_unexplained_absence(&mut self, agent: &Name) -> Option<Span> {
-        self.agents.take_unexplained_absence(self.agents.find(agent)?)
+        self.agents.get_mut(agent)?.history.unsaved.take()
     }
 
     /// Returns all verdicts on an agent's doubts, if they have changed since the last call.
     pub(crate) fn take_changed_verdicts(&mut self, agent: &Name) -> Option<Vec<Verdict>> {
-        self.agents.take_changed_verdicts(self.agents.find(agent)?)
+        self.agents.get_mut(agent)?.history.doubts.take_changed()
     }
 
     /// Restores the verdicts on an agent's doubts from before the manager restarted.
     pub(crate) fn restore_verdicts(&mut self, agent: &Name, verdicts: &[Verdict]) {
-        if let Some(agent) = self.agents.find(agent) {
-            self.agents.restore_verdicts(agent, verdicts);
+        if let Some(agent) = self.agents.get_mut(agent) {
+            agent.history.doubts.verdicts = verdicts.to_vec();
+            agent.history.mark_dirty();
         }
     }
 
@@ -479,15 +463,15 @@ impl Board {
             self.agents.update_faults(&mut self.rows, now);
             targets.append(&mut self.rows.update_timelines(now));
         }
-        for agent in self.agents.active().collect::<Vec<_>>() {
+        for agent in Vec::from_iter(self.agents.active().map(|agent| agent.no)) {
             if let Some(notice) = self.agents.evaluate(&self.rows, agent, now) {
                 self.log_event(notice, now);
             }
             self.announce_agent(agent, now);
         }
         self.update_mutes(now, muted);
-        let next_no = &mut || self.targets.next_outage_no();
-        for change in self.agents.evaluate_sites(&self.rows, next_no, now) {
+        for change in self.agents.evaluate_sites(&self.rows, &mut self.targets.last_outage_no, now)
+        {
             self.log_change(change, now);
         }
         self.has_unsaved_times |= std::mem::take(&mut self.agents.is_unsaved);
@@ -503,7 +487,7 @@ impl Board {
             }
         }
         // A rehearsal skips the time in which all agents are at rest, so it can skip single ones too.
-        if self.is_rehearsal {
+        if self.agents.is_rehearsal {
             self.agents.deactivate_resting(&self.rows);
         }
     }
@@ -547,7 +531,7 @@ impl Board {
             let agents = board.agents.iter().map(|agent| (agent.announced, agent.uplink_down));
             let targets = board.targets.all().map(|no| {
                 let target = &board.targets[no];
-                let changes = board.rows.timelines().target(no).changes.clone();
+                let changes = board.rows.target_timeline(no).changes.clone();
                 (target.announced, target.certificate, target.muted, changes)
             });
             (
@@ -596,7 +580,9 @@ impl Board {
         targets: impl Iterator<Item = &'n Name>,
         now: Wall,
     ) -> Vec<Option<OverallStatus>> {
-        targets.map(|name| Some(snapshot::overall(self, self.find_target(name)?, now))).collect()
+        targets
+            .map(|name| Some(snapshot::overall(self, self.rows.find_target(name)?, now)))
+            .collect()
     }
 
     /// Returns one status for each agent that probes `target`. Each includes a copy of `overall`,
@@ -620,7 +606,7 @@ impl Board {
     /// Returns a target's most recent finished outages, in the order in which the manager learned
     /// of them. The parts before and after a pause are one outage.
     pub fn ended(&self, target: &Name) -> Vec<FinishedOutage> {
-        let Some(target) = self.find_target(target) else { return Vec::new() };
+        let Some(target) = self.rows.find_target(target) else { return Vec::new() };
         let target = &self.targets[target];
         let mut ended: Vec<FinishedOutage> = Vec::new();
         for outage in target.finished_outages() {
@@ -639,7 +625,7 @@ impl Board {
     pub(crate) fn last_finished_outage(&self, subject: &Subject) -> Option<FinishedOutage> {
         match subject {
             Subject::Target(name) => self.ended(name).pop(),
-            Subject::Agent(name) => self.agents[self.agents.find(name)?].site.last_outage(),
+            Subject::Agent(name) => self.agents.get(name)?.site.last_outage(),
             _ => None,
         }
     }
@@ -647,25 +633,27 @@ impl Board {
     /// Returns how many milliseconds of `span` don't count as downtime for `target`, because its
     /// state was unknown or it was in a maintenance window that is excluded from uptime.
     pub(crate) fn uncounted_ms(&self, target: &Name, span: Span) -> u64 {
-        self.find_target(target).map_or(0, |target| self.targets[target].uncounted_ms(span))
+        self.rows
+            .find_target(target)
+            .map_or(0, |target| self.targets[target].gaps.uncounted_ms(span))
     }
 
     /// Returns the recent outages and other periods of an agent's site, or `None` if there is no such
     /// agent. An ongoing disconnection is not included, nor are the manager's own stops.
     pub(crate) fn site_timeline(&self, agent: &Name) -> Option<&SiteTimeline> {
-        Some(self.agents.site_timeline(self.agents.find(agent)?))
+        Some(&self.agents.get(agent)?.history.timeline)
     }
 
     /// Returns whether a target is currently known to be responding.
     pub fn is_up(&self, target: &Name) -> bool {
-        self.find_target(target).and_then(|target| self.rows.is_responding(target)) == Some(true)
+        self.rows.find_target(target).and_then(|target| self.rows.is_responding(target))
+            == Some(true)
     }
 
     /// Returns whether the manager started recently and is still waiting for some agent's first
     /// report on a target.
     pub fn has_just_started(&self, now: Wall) -> bool {
-        Evidence { rows: &self.rows, agents: &self.agents }
-            .awaits_first_reports(self.started_at, now)
+        self.evidence().awaits_first_reports(self.started_at, now)
     }
 
     /// Returns the number of targets that at least one agent probes.
@@ -678,7 +666,7 @@ impl Board {
     }
 
     pub(crate) fn has_connected_agent(&self) -> bool {
-        self.agents.iter().any(|agent| agent.connected_link().is_some())
+        self.agents.iter().any(LiveAgent::is_connected)
     }
 
     /// Returns the name of the agent that last connected with `id`.
@@ -693,7 +681,7 @@ impl Board {
     ///
     /// Both are needed to detect changes, because an outage can be recorded without an event.
     pub fn last_sequence_numbers(&self) -> (u64, u64) {
-        (self.last_event(), self.targets.last_outage_no())
+        (self.last_event(), self.targets.last_outage_no)
     }
 
     /// Returns the sequence number of the last event, or 0 if there is none.
@@ -706,13 +694,12 @@ impl Board {
         self.events.after(since_no)
     }
 
-    pub(super) fn blind_spots(&self) -> BlindSpots<'_> {
-        let Board { rows, agents, targets, unassigned, is_rehearsal, .. } = self;
-        BlindSpots { rows, agents, targets, unassigned, is_rehearsal: *is_rehearsal }
+    fn agent_of(&self, row: RowNo) -> &LiveAgent {
+        self.evidence().agent_of(row)
     }
 
-    fn find_target(&self, name: &Name) -> Option<TargetNo> {
-        self.rows.layout().target_index(name)
+    fn evidence(&self) -> Evidence<'_> {
+        Evidence { rows: &self.rows, agents: &self.agents }
     }
 
     /// Returns why `subject` is [`Condition::Gone`], unless it has left the fleet or `audience`.
@@ -730,12 +717,8 @@ impl Board {
         audience.has_target(subject.name()).then_some(closure)
     }
 
-    pub(super) fn find_subject(&self, subject: &Subject) -> Option<SubjectIndex> {
-        SubjectIndex::find(subject, &self.rows, &self.agents)
-    }
-
     pub(super) fn rows_named(&self, target: &Name) -> impl Iterator<Item = RowNo> {
-        self.find_target(target).into_iter().flat_map(|target| self.rows.layout().rows_of(target))
+        self.rows.find_target(target).into_iter().flat_map(|target| self.rows.of_target(target))
     }
 
     /// If `change` ends a down or slow period, sets its `uncounted_ms` to the part of that period
@@ -746,8 +729,7 @@ impl Board {
         let has_ended = matches!(change.was.condition, Condition::Down | Condition::Slow)
             && change.is.condition != change.was.condition;
         if has_ended {
-            let span = Span { from: change.was.since, until: change.is.since };
-            change.uncounted_ms = self.uncounted_ms(target, span);
+            change.uncounted_ms = self.uncounted_ms(target, change.previous_span());
         }
         change
     }
@@ -757,9 +739,8 @@ impl Board {
     /// of that period. Flapping ends with its last outage.
     fn with_site_outage(&self, mut change: Change) -> Change {
         if change.was.condition == Condition::Flapping && change.is.is_fine() {
-            let agent = self.agents.find(change.subject.name());
-            let last_outage =
-                agent.and_then(|agent| self.agents[agent].site.steadiness.notice.seen_at);
+            let agent = self.agents.get(change.subject.name());
+            let last_outage = agent.and_then(|agent| agent.site.steadiness.notice.seen_at);
             change.is.since = last_outage.unwrap_or(change.is.since).max(change.was.since);
         }
         let has_ended = change.ends_site_outage();

@@ -19,16 +19,15 @@ impl Board {
         agent: &Name,
         lans: Option<&[Cidr]>,
     ) -> Sighting {
-        let Some(index) = self.agents.find(agent) else { return Sighting::default() };
-        let live = &self.agents[index];
-        let is_connected = live.connected_link().is_some();
+        let Some(live) = self.agents.get(agent) else { return Sighting::default() };
         let location = match live.origin() {
             Some(origin) if target.is_on_loopback() => Some(origin.host()),
             _ => location(live, lans),
         };
         let mut seen = Sighting { location, is_revoked: is_revoked(live), ..Sighting::default() };
-        if let Some(row) = self.rows.layout().row(index, &target.name).map(|row| &self.rows[row]) {
-            seen.is_probing = is_connected && !target.paused;
+        if let Some(row) = self.rows.layout().row(live.no, &target.name).map(|row| &self.rows[row])
+        {
+            seen.is_probing = live.is_connected() && !target.paused;
             // An agent that has not applied an edit yet still reports on the previous address.
             if live.address_of(&target.name) == Some(&target.address) {
                 seen.outcome = latest_outcome(row);
@@ -49,11 +48,11 @@ impl Board {
     pub(crate) fn answers_digest(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
         for agent in self.agents.iter() {
-            (agent.origin(), agent.connected_link().is_some(), is_revoked(agent)).hash(&mut hasher);
+            (agent.origin(), agent.is_connected(), is_revoked(agent)).hash(&mut hasher);
         }
         for index in self.rows.all() {
             let row = &self.rows[index];
-            if row.scope() != Some(AddressScope::Public) {
+            if !row.is_public() {
                 (index.0, latest_outcome(row), row.scope()).hash(&mut hasher);
             }
         }
@@ -62,12 +61,12 @@ impl Board {
 
     /// Returns where `agent` is, if that is known. `lans` are the manager's LANs.
     pub(crate) fn location(&self, agent: &Name, lans: Option<&[Cidr]>) -> Option<Location> {
-        location(&self.agents[self.agents.find(agent)?], lans)
+        location(self.agents.get(agent)?, lans)
     }
 
     /// Returns whether `agent` connects from the manager's host, if that is known.
     pub(crate) fn is_on_own_host(&self, agent: &Name) -> Option<bool> {
-        Some(self.agents[self.agents.find(agent)?].origin()?.host() == Location::Home)
+        Some(self.agents.get(agent)?.origin()?.host() == Location::Home)
     }
 
     /// Returns each agent that has resolved the host name of `target`, with the address it probed.

@@ -3,6 +3,7 @@
 //! Each outage is recorded once, so that an alert receiver can be notified of those that it missed.
 
 use crate::manager::board::saved::FinishedOutage;
+use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::Wall;
 use crate::model::maintenance::Span;
 
@@ -15,9 +16,11 @@ pub(super) struct FinishedOutages {
     list: Vec<FinishedOutage>,
     /// The latest outage whose end was corrected, as it was first recorded.
     uncorrected: Option<Span>,
+    /// The highest sequence number so far, which spares [`FinishedOutages::after`] the search.
+    last_no: u64,
 }
 
-times!(FinishedOutages: list, uncorrected);
+times!(FinishedOutages: list, uncorrected; last_no);
 
 impl FinishedOutages {
     pub fn all(&self) -> &[FinishedOutage] {
@@ -25,8 +28,21 @@ impl FinishedOutages {
     }
 
     pub fn push(&mut self, outage: FinishedOutage) {
-        self.list.drain(..(self.list.len() + 1).saturating_sub(OUTAGES_MAX));
+        self.last_no = self.last_no.max(outage.no);
         self.list.push(outage);
+        keep_latest(&mut self.list, OUTAGES_MAX);
+    }
+
+    /// Adds an outage during `span`. If it `is_news` for the receivers, it gets the number after `last_no`.
+    pub fn record(&mut self, span: Span, is_news: bool, last_no: &mut u64) {
+        *last_no += u64::from(is_news);
+        self.push(FinishedOutage::new(if is_news { *last_no } else { 0 }, span));
+    }
+
+    /// Iterates over the outages that have a sequence number greater than `no`.
+    pub fn after(&self, no: u64) -> impl Iterator<Item = Span> {
+        let list = if self.last_no > no { self.all() } else { &[] };
+        list.iter().filter(move |outage| outage.no > no).map(FinishedOutage::span)
     }
 
     /// Returns whether `outage` overlaps one that is already recorded, or lies within the part that
@@ -58,7 +74,7 @@ impl FinishedOutages {
         if outage.until >= recorded.until || has_later_outage {
             return None;
         }
-        let span = Span { from: recorded.from, until: recorded.until };
+        let span = recorded.span();
         self.uncorrected = self.uncorrected.filter(|first| first.from == span.from).or(Some(span));
         Some((std::mem::replace(&mut recorded.until, outage.until), outage.until))
     }

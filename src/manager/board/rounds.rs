@@ -67,8 +67,10 @@ impl Rounds {
     /// Tells the board if the manager has been asleep since the previous round. Also call this for a
     /// round that is left out on purpose, so that the gap is not mistaken for sleep.
     pub(crate) fn detect_sleep(&mut self, board: &mut Board, now: Wall) {
-        if self.previous.replace(now).is_some_and(|at| now.since(at) >= PAUSE_MIN) {
-            board.wake(now);
+        let has_paused = self.previous.replace(now).is_some_and(|at| now.since(at) >= PAUSE_MIN);
+        // A rehearsal skips idle rounds.
+        if has_paused && !board.agents.is_rehearsal {
+            board.agents.wake(now);
         }
     }
 

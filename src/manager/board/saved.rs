@@ -107,9 +107,12 @@ pub struct FinishedOutage {
 }
 
 impl FinishedOutage {
-    /// Creates an entry for `span`. Without a sequence number, it triggers no notification.
-    pub(super) fn new(no: Option<u64>, Span { from, until }: Span) -> FinishedOutage {
-        FinishedOutage { no: no.unwrap_or(0), from, until }
+    pub(super) fn new(no: u64, Span { from, until }: Span) -> FinishedOutage {
+        FinishedOutage { no, from, until }
+    }
+
+    pub(crate) fn span(&self) -> Span {
+        Span { from: self.from, until: self.until }
     }
 }
 

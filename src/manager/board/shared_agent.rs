@@ -52,7 +52,7 @@ pub(crate) fn visible_problem(
 /// `selection`, or `None` if there is nothing to hide.
 fn restricted_link(board: &Board, agent: AgentNo, selection: &Selection) -> Option<LinkState> {
     let link = board.agents[agent].link.as_ref()?;
-    let targets = board.rows.of_agent(agent).map(|row| &board.rows[row].target);
+    let targets = board.rows.probed_by(agent).map(|row| &row.target);
     let (selected, others): (Vec<&Target>, Vec<&Target>) =
         targets.partition(|target| selection.has_target(&target.name));
     // The agent may still list a target that was taken away from it.

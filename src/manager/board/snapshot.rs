@@ -7,10 +7,9 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::Board;
-use super::agents::LinkState;
 use super::event::Event;
 use super::titles::Names;
+use super::{Board, LinkState, LiveAgent, Rows};
 use crate::base::sort::CompactSort;
 use crate::base::text::with_cause;
 use crate::base::time_zone::Zone;
@@ -317,9 +316,7 @@ pub(super) fn snapshot_page(board: &Board, now: Wall, first: usize, count: usize
 
     let mut rows = Vec::new();
     for &(target, overall) in targets.iter().skip(first).take(count) {
-        rows.extend(
-            board.rows.layout().rows_of(target).map(|row| row_status(board, row, overall, now)),
-        );
+        rows.extend(board.rows.of_target(target).map(|row| row_status(board, row, overall, now)));
     }
 
     let (agents, events) = board.agents_and_events(now);
@@ -342,20 +339,20 @@ pub(super) fn snapshot_page(board: &Board, now: Wall, first: usize, count: usize
 
 /// Returns the status of each agent, in fleet file order.
 pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
-    let mut blindness = board.blind_spots().notes(now);
+    let mut blindness = board.blindness_notes(now);
     let names = Names { audience: &Selection::default(), titles: Some(&board.titles) };
     let mut agents = Vec::with_capacity(board.agents.all().len());
 
     let mut losses = vec![Ratio::default(); board.agents.all().len()];
     for row in board.rows.all() {
-        let agent = board.rows.layout().agents[row];
+        let agent = board.rows.agent_of(row);
         losses[agent] = [losses[agent], board.rows[row].current().loss().share()].into_iter().sum();
     }
     for (index, loss) in board.agents.all().zip(losses) {
         let agent = &board.agents[index];
         let line = board.agents.line(index, now);
         let link = agent.link.as_ref();
-        let path = link.filter(|link| link.connected).and_then(|link| link.path);
+        let path = agent.path().filter(|_| agent.is_connected());
         let is_away = link
             .is_some_and(|link| !link.connected && now.since(link.since) >= MIN_DISCONNECTED_TIME);
         agents.push(AgentStatus {
@@ -369,10 +366,11 @@ pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
             is_lost: agent.uplink_down.is_some() || is_away,
             loss: if line.quality.loss().1 > 0 { line.quality.loss() } else { loss },
             blindness: blindness.remove(&agent.name).unwrap_or_default(),
-            is_guessing: path.is_some_and(|path| path.guessing) && needs_anchors(board, index),
+            is_guessing: path.is_some_and(|path| path.guessing)
+                && needs_anchors(&board.rows, agent),
             is_line_unmonitored: line.needs_public_target
-                && board.agents.lan_address(index).is_some()
-                && needs_anchors(board, index),
+                && agent.history.lan_address().is_some()
+                && needs_anchors(&board.rows, agent),
             line,
             note: agent.note.clone(),
             is_muted: agent.muted.is_some(),
@@ -398,11 +396,11 @@ pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
 /// Returns whether a row has no state because a site's internet or LAN is down, or was just now.
 fn is_excused(board: &Board, row: RowNo) -> bool {
     let rows = &board.rows;
-    let state = rows.timelines().row(row).state();
+    let state = rows.timeline(row).state();
     matches!(state, State::Stale | State::Unknown)
         && !rows[row].is_paused()
         && !rows[row].target.kind.is_heartbeat()
-        && (board.agents.is_in_outage(rows.layout().agents[row])
+        && (board.agents.is_in_outage(board.agent_of(row))
             || rows[row].latest_probe(state) == LatestProbe::NoNetwork
             || rows.timelines().is_excused(row))
 }
@@ -410,25 +408,20 @@ fn is_excused(board: &Board, row: RowNo) -> bool {
 /// Returns the start of the oldest announced loss of a target that `agent` still fails to reach.
 fn lost_target_since(board: &Board, agent: AgentNo) -> Option<Wall> {
     let rows = &board.rows;
-    let failing =
-        rows.of_agent(agent).filter(|row| rows.timelines().row(*row).state() == State::Down);
-    let losses = failing
-        .flat_map(|row| board.targets[rows.layout().target_of(row)].partial_outage.sites.ongoing());
+    let failing = rows.of_agent(agent).filter(|row| rows.timeline(*row).state() == State::Down);
+    let losses =
+        failing.flat_map(|row| board.targets[rows.target_of(row)].partial_outage.sites.ongoing());
     losses.filter(|loss| loss.agent == board.agents[agent].name).map(|loss| loss.from).min()
 }
 
 /// Returns whether anchors would help an agent that has no router to ping. They wouldn't help a
 /// manager that has no line to watch, because it has a public address or probes nothing itself.
-fn needs_anchors(board: &Board, agent: AgentNo) -> bool {
-    if !board.rows.layout().anchors[agent].is_empty() {
-        return false;
-    }
-    if board.agents[agent].name.as_str() != BUILT_IN {
-        return true;
-    }
-    let scope = board.agents.lan_address(agent).map(|ip| AddressScope::classify(ip, |_| false));
-    let mut rows = board.rows.of_agent(agent).map(|row| &board.rows[row]);
-    scope != Some(AddressScope::Public) && rows.any(|row| !row.target.kind.is_heartbeat())
+fn needs_anchors(rows: &Rows, agent: &LiveAgent) -> bool {
+    let has_line = || {
+        !agent.history.lan_address().is_some_and(AddressScope::is_public)
+            && rows.probed_by(agent.no).any(|row| !row.target.kind.is_heartbeat())
+    };
+    rows.anchors(agent.no).is_empty() && (!agent.is_built_in() || has_line())
 }
 
 /// Returns the status of the agent-target pair `row_no`, with a copy of `overall`, the target's
@@ -440,7 +433,7 @@ pub(super) fn row_status(
     now: Wall,
 ) -> RowStatus {
     let row = &board.rows[row_no];
-    let timeline = board.rows.timelines().row(row_no);
+    let timeline = board.rows.timeline(row_no);
     let state = timeline.state();
     let last = row.last.as_ref();
     RowStatus {
@@ -479,7 +472,7 @@ pub(super) fn overall(board: &Board, target: TargetNo, now: Wall) -> OverallStat
     let timeline = timelines.target(target);
     let state = timeline.state();
     let rows_in = |state: State| {
-        rows.layout().rows_of(target).filter(move |row| timelines.row(*row).state() == state)
+        rows.of_target(target).filter(move |row| timelines.row(*row).state() == state)
     };
     let since = match timeline.latest() {
         Some((latest, since)) if latest == state => Some(since),
@@ -496,10 +489,10 @@ pub(super) fn overall(board: &Board, target: TargetNo, now: Wall) -> OverallStat
         has_alerts_off: rows.has_alerts_off(target),
         is_waiting: rows.is_waiting(target),
         is_excused: matches!(state, State::Stale | State::Unknown)
-            && rows.layout().rows_of(target).any(|row| is_excused(board, row)),
+            && rows.of_target(target).any(|row| is_excused(board, row)),
         has_other_certificate: live.partial_outage.has_other_certificate(rows, target),
-        is_partly_down: state.is_responding() == Some(true) && has_down_row,
-        cert_due: live.certificate.problem().is_some(),
+        is_partly_down: state.responds() && has_down_row,
+        cert_due: live.certificate.has_problem(),
         partial_outage_since: partial_outage.filter(|it| !it.is_fine()).map(|it| it.since),
     }
 }

@@ -1,7 +1,6 @@
 //! Finds the target or agent that a [`Subject`] names.
 
-use super::agents::Agents;
-use super::rows::Rows;
+use super::Board;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
 use crate::model::alert::Subject;
 
@@ -16,20 +15,24 @@ pub(crate) enum SubjectIndex {
     PartialOutage(TargetNo),
 }
 
-impl SubjectIndex {
+impl Board {
     /// Resolves a subject's name to an index. Returns `None` if it is not a target or agent in the
     /// fleet.
-    pub fn find(subject: &Subject, rows: &Rows, agents: &Agents) -> Option<SubjectIndex> {
-        let target = || rows.layout().target_index(subject.name());
-        match subject {
-            Subject::Target(_) => target().map(SubjectIndex::Target),
-            Subject::Certificate(_) => target().map(SubjectIndex::Certificate),
-            Subject::Locations(_) => target().map(SubjectIndex::PartialOutage),
-            _ if subject.is_site() => agents.find(subject.name()).map(SubjectIndex::Agent),
-            _ => None,
-        }
+    pub(crate) fn find_subject(&self, subject: &Subject) -> Option<SubjectIndex> {
+        let index = match subject {
+            Subject::Target(_) => SubjectIndex::Target,
+            Subject::Certificate(_) => SubjectIndex::Certificate,
+            Subject::Locations(_) => SubjectIndex::PartialOutage,
+            _ if subject.is_site() => {
+                return self.agents.find(subject.name()).map(SubjectIndex::Agent);
+            }
+            _ => return None,
+        };
+        self.rows.find_target(subject.name()).map(index)
     }
+}
 
+impl SubjectIndex {
     /// Returns the target that this subject refers to, or `None` if the subject is an agent.
     pub fn target(self) -> Option<TargetNo> {
         match self {

@@ -75,38 +75,37 @@ pub(super) fn checks_with_problems(
     targets: &Targets,
 ) -> BTreeSet<(Subject, Check)> {
     let mut checks = BTreeSet::new();
-    for index in agents.all() {
-        let agent = &agents[index];
+    for agent in agents.iter() {
         let name = &agent.name;
-        if agent.announced.is(Condition::UplinkDown) && !rows.layout().anchors[index].is_empty() {
+        if agent.announced.is(Condition::UplinkDown) && !rows.anchors(agent.no).is_empty() {
             checks.insert((Subject::Agent(name.clone()), Check::Anchors));
         }
-        let mut hosts = rows.of_agent(index).map(|row| &rows[row].target.address.host);
+        let mut hosts = rows.probed_by(agent.no).map(|row| &row.target.address.host);
         let is_unresolved = agent.connected_link().is_some_and(|link| link.unresolved > 0);
         if is_unresolved && hosts.any(|host| matches!(host, Host::Name(_))) {
             checks.insert((Subject::Agent(name.clone()), Check::HostNames));
         }
         let has_limit = agent.symptoms.has_loss_limit;
         let limit_us = agent.symptoms.latency_limit_us;
-        if agent.site.line.problem().is_some() && agent.symptoms.has_defaults {
+        if agent.site.line.has_problem() && agent.symptoms.has_defaults {
             checks.insert((Subject::Line(name.clone()), Check::LineLoss { has_limit }));
         }
-        if agent.site.line.problem().is_some() && limit_us != Some(0) {
+        if agent.site.line.has_problem() && limit_us != Some(0) {
             checks.insert((Subject::Line(name.clone()), Check::LineLatency { limit_us }));
         }
-        if agent.site.backup.problem().is_some() && !agent.main_line.now.is_empty() {
+        if agent.site.backup.has_problem() && !agent.main_line.now.is_empty() {
             checks.insert((Subject::Backup(name.clone()), Check::MainLine));
         }
     }
     for index in targets.all() {
         let target = &targets[index];
-        if target.certificate.problem().is_some() && rows.rules(index).cert_days != Some(0) {
+        if target.certificate.has_problem() && rows.rules(index).cert_days != Some(0) {
             checks.insert((Subject::Certificate(target.name.clone()), Check::CertificateDays));
         }
-        if target.partial_outage.announced.problem().is_none() {
+        if !target.partial_outage.announced.has_problem() {
             continue;
         }
-        for row in rows.layout().rows_of(index).map(|row| &rows[row]) {
+        for row in rows.views_of(index) {
             if matches!(row.current().decided(), Some((State::Down, _)) | None) {
                 let check = Check::ProbesFrom(row.agent.clone());
                 checks.insert((Subject::Locations(target.name.clone()), check));

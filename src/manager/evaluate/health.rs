@@ -44,6 +44,11 @@ impl State {
         matches!(self, State::Down | State::Slow)
     }
 
+    /// Returns whether the target is known to respond in this state.
+    pub(crate) fn responds(self) -> bool {
+        self.is_responding() == Some(true)
+    }
+
     /// Returns whether the target responds in this state, or `None` if that is unknown.
     pub fn is_responding(self) -> Option<bool> {
         match self {

@@ -122,6 +122,11 @@ impl Timeline {
         self.changes.last().map_or(State::Unknown, |(_, state)| *state)
     }
 
+    /// Returns whether the most recent state is up or slow.
+    pub(crate) fn responds(&self) -> bool {
+        self.state().responds()
+    }
+
     /// Iterates over the periods of constant state. The last one ends at `Wall(u64::MAX)`.
     pub fn periods(&self) -> impl Iterator<Item = (Span, State)> + '_ {
         periods(&self.changes)

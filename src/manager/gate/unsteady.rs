@@ -98,7 +98,7 @@ impl Steadiness {
     /// Records a finished `outage` that was not silenced, and returns whether it deserves a message of
     /// its own. Recording it again changes nothing.
     pub fn record(&mut self, outage: Span, now: Wall) -> bool {
-        let length = outage.until.since(outage.from);
+        let length = outage.length();
         let is_blink = length < delays::BLINK;
         // The notice is about the present, so it can't stand for an outage in an old backlog.
         let is_repeat = self.is_repeat(outage.from) && now.since(outage.until) < delays::WINDOW;
@@ -290,8 +290,7 @@ impl Steadiness {
     /// Returns whether a series has so much downtime that receivers must hear of it even between its
     /// outages, each of which may be shorter than their `group_wait`.
     pub fn keeps_failing(&self) -> bool {
-        let downtime: Duration =
-            self.recent.iter().map(|outage| outage.until.since(outage.from)).sum();
+        let downtime: Duration = self.recent.iter().map(|outage| outage.length()).sum();
         self.series_since().is_some() && downtime >= self.threshold()
     }
 
@@ -343,7 +342,7 @@ impl Steadiness {
     /// Returns how long the recovery from `alert` has to last.
     fn recovery_wait(&self, alert: Span) -> Duration {
         let is_repeat = self.is_series || self.is_repeat(alert.from);
-        let is_long = alert.until.since(alert.from) >= delays::DOWNTIME;
+        let is_long = alert.length() >= delays::DOWNTIME;
         let previous = self.counted.iter().rfind(|outage| outage.until <= alert.from);
         let is_relapse = self.is_series
             || previous.is_some_and(|outage| alert.from.since(outage.until) < delays::WINDOW);

@@ -143,7 +143,7 @@ impl SiteText<'_> {
         let state = match (change.is.condition, change.was.condition) {
             // An agent that has reconnected keeps the `Away` condition until its results arrive.
             (Condition::Away, _) if link.is_some_and(|link| link.connected) => {
-                match names.targets(board.blind_spots().lost_targets_of(agent)).as_slice() {
+                match names.targets(board.lost_targets_of(&board.agents[agent].name)).as_slice() {
                     [] => NOT_DELIVERING.to_string(),
                     lost => {
                         format!("{NOT_DELIVERING}: cannot check {}", format_list(lost, LOST_MAX))

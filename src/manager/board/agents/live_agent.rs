@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::link_state::LinkState;
 use super::origin::Origin;
 use super::site_alerts::SiteAlerts;
+use super::site_history::SiteHistory;
 use super::stops::Stops;
 use crate::base::units::{Cidr, HostPort};
 use crate::manager::board::announced::Announced;
@@ -17,20 +18,23 @@ use crate::manager::evaluate::site::{Anchors, Away, Connectivity, Guess, offline
 use crate::manager::gate::{self, Facts, Hold};
 use crate::manager::silences::Cause;
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
-use crate::model::config::{AgentNames, BUILT_IN, Catalogue, FleetAgent, Matcher};
+use crate::model::config::{AgentNames, BUILT_IN, Catalogue, Fleet, FleetAgent, Matcher};
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record, SkipReason};
 use crate::model::symptom::SymptomSettings;
-use crate::model::{Epoch, Name, Versioned, Wall};
+use crate::model::{Epoch, Name, PathState, Versioned, Wall};
 use crate::net::link::protocol::{KEEPALIVE_INTERVAL_S, TargetNow};
 
 /// An agent that has sent nothing for this long has missed a keepalive.
 const OVERDUE_AFTER: Duration = Duration::from_secs(KEEPALIVE_INTERVAL_S + 3);
+/// The longest time to delay announcing a reconnection. The delay gives the agent's backlog of
+/// records a chance to reveal why it was disconnected.
+pub(super) const CAUSE_WITHIN: Duration = Duration::from_secs(15);
 
 /// The state of an agent, excluding its results for individual targets.
 #[derive(Debug, Default)]
 pub(crate) struct LiveAgent {
-    no: AgentNo,
+    pub no: AgentNo,
     pub name: Name,
     pub groups: Vec<Name>,
     /// The reason why one of the agent's groups is muted, or `None` if none of them is.
@@ -72,12 +76,13 @@ pub(crate) struct LiveAgent {
     pub main_line: Versioned<Vec<Cidr>>,
     pub symptoms: SymptomSettings,
     pub note: Option<String>,
+    pub history: SiteHistory,
     pub site: SiteAlerts,
     /// The gate's hold on the announced problem, if that may have a cause elsewhere.
     pub hold: Option<Hold>,
 }
 
-times!(LiveAgent: link, earlier_contact, announced, uplink_down, guess, result_at, resumed_at, site,
+times!(LiveAgent: link, earlier_contact, announced, uplink_down, guess, result_at, resumed_at, history, site,
     hold; no, name, groups, muted, matcher, router, newest, awaited_record, evaluated, unevaluated, has_anchors, has_delivered,
     outage_after, urgent, main_line, symptoms, note);
 
@@ -87,24 +92,24 @@ impl LiveAgent {
         &mut self,
         no: AgentNo,
         entry: &FleetAgent,
-        groups: Vec<Name>,
+        fleet: &Fleet,
         catalogue: &Arc<Catalogue>,
     ) {
+        self.name.clone_from(&entry.name);
         self.urgent = entry.urgent;
+        self.outage_after = fleet.outage_after(entry.outage_after);
         self.main_line = catalogue.main_line(&self.name);
         self.symptoms = entry.line_settings().symptoms;
         self.note.clone_from(&entry.note);
         self.no = no;
-        self.groups = groups;
+        self.groups = fleet.groups_of(&self.name);
+        self.history.mark_dirty();
         self.router.set_anchors(catalogue, &self.name);
         self.matcher.set_catalogue(catalogue, AgentNames::only(&self.name));
     }
 
-    pub(super) fn new(name: Name) -> LiveAgent {
-        LiveAgent { name, ..LiveAgent::default() }
-    }
-
-    pub(super) fn apply_latest_results(
+    /// Applies the agent's latest result for each target, as of its record `seq`.
+    pub fn apply_latest_results(
         &mut self,
         rows: &mut Rows,
         epoch: Epoch,
@@ -138,17 +143,18 @@ impl LiveAgent {
         }
     }
 
-    /// Applies one of the agent's records to its rows. Returns the row of a result, unless that is
+    /// Applies one of the agent's records to its site and rows. Returns the row of a result, unless that is
     /// part of a backlog and newer results have already arrived.
     pub(super) fn apply_record(
         &mut self,
         rows: &mut Rows,
         epoch: Epoch,
         record: &Record,
-        mut manager_time: impl FnMut(Wall) -> Wall,
+        manager_time: &mut dyn FnMut(Wall) -> Wall,
         now: Wall,
     ) -> Option<RowNo> {
         let at = manager_time(record.at);
+        self.history.apply_record(epoch, record, at);
         self.track_unevaluated(epoch, record.seq, at.min(now));
         self.newest = Some((epoch, record.seq));
         self.matcher.observe(epoch, record, at, &mut |_, _| None);
@@ -178,9 +184,15 @@ impl LiveAgent {
         }
     }
 
-    /// Records that the agent is delivering results, if `body` is a probe result or a notice that a
-    /// probe was skipped for lack of resources.
-    pub(super) fn record_delivery(&mut self, rows: &mut Rows, body: &Body, now: Wall) {
+    /// Records that a record with this `body` has just arrived. `row` is that of a current result.
+    ///
+    /// The agent is delivering results if that is one, or a notice that a probe was skipped for lack of resources.
+    pub fn record_arrival(&mut self, rows: &mut Rows, body: &Body, row: Option<RowNo>, now: Wall) {
+        if let Some(row) = row {
+            // A live record shows that the target is being probed right now, even if the agent's
+            // clock is wrong.
+            rows.mark_reported(row, self.is_connected().then_some(now));
+        }
         match body {
             Body::Result(_) => self.result_at = Some(now),
             Body::Skip { target, why: SkipReason::Host, .. } => {
@@ -199,12 +211,12 @@ impl LiveAgent {
     /// Updates the verdict on the agent's uplink from its anchors and what it has `reported`. See
     /// [`offline_since`].
     pub(super) fn refresh_uplink(&mut self, rows: &Rows, reported: Option<Connectivity>) {
-        let anchors = &rows.layout().anchors[self.no];
+        let anchors = rows.anchors(self.no);
         // Use the raw timelines, because `FleetTimelines::row` masks failures while the uplink is
         // down.
         let mut states = anchors.iter().map(|row| rows.timelines().measured[*row].state());
         let anchors = (!anchors.is_empty()).then(|| Anchors {
-            is_any_responding: states.any(|state| state.is_responding() == Some(true)),
+            is_any_responding: states.any(|state| state.responds()),
             down_since: rows.timelines().uplink_down(self.no),
         });
         // An outage that rested on anchors could never end once they are all paused or removed.
@@ -212,6 +224,64 @@ impl LiveAgent {
             self.uplink_down = None;
         }
         self.uplink_down = offline_since(self.uplink_down, anchors, reported);
+    }
+
+    /// Returns whether the agent has its network, or `None` if that is unknown.
+    /// A doubt counts once it is confirmed, and changes nothing while it is pending.
+    pub(super) fn connectivity(&self) -> Option<Connectivity> {
+        use Connectivity::{OfflineSince, Online};
+        let link = self.link.as_ref()?;
+        let reported = link.offline.map(Connectivity::from_wire);
+        let doubt = link.path.and_then(|path| path.doubt);
+        let (Some(doubt), None | Some(Online)) = (doubt, reported) else { return reported };
+        let period = self.history.records.doubts().find(|period| period.started_at(doubt.since))?;
+        let is_down = period.verdict(&self.history.doubts.verdicts)?;
+        Some(if is_down { OfflineSince(period.span.from) } else { Online })
+    }
+
+    /// Returns whether the timelines of the agent's anchors show a change that has not been evaluated yet.
+    pub(super) fn has_uplink_change(&self, rows: &Rows) -> bool {
+        let is_down = rows.timelines().uplink_down(self.no).is_some();
+        !rows.anchors(self.no).is_empty() && is_down != self.uplink_down.is_some()
+    }
+
+    /// Returns whether the agent is fine and has no new input, so that only time could change its state.
+    pub(super) fn is_at_rest(&self, rows: &Rows) -> bool {
+        self.history.is_settled()
+            && !self.site.is_unsettled()
+            && self.is_connected()
+            && self.announced.is(Condition::Fine)
+            && self.problems().next().is_none()
+            && self.hold.is_none()
+            && rows.timelines().uplink_down(self.no).is_none()
+    }
+
+    /// Iterates over the subjects of the agent's site that have an announced problem.
+    pub fn problems(&self) -> impl Iterator<Item = Subject> {
+        let subjects = [
+            (self.announced.has_problem() || self.site.steadiness.has_problem())
+                .then(|| Subject::Agent(self.name.clone())),
+            self.site.line.has_problem().then(|| Subject::Line(self.name.clone())),
+            self.site.backup.has_problem().then(|| Subject::Backup(self.name.clone())),
+        ];
+        subjects.into_iter().flatten()
+    }
+
+    /// Returns whether the agent is connected, and the manager has received all records that it wrote before.
+    pub fn has_caught_up(&self, now: Wall) -> bool {
+        let Some(link) = self.connected_link() else { return false };
+        let Some((epoch, seq)) = link.backlog_end else { return true };
+        match self.newest {
+            Some((current, newest)) if current == epoch => newest >= seq,
+            // The epoch can differ after its host is restored from a snapshot. Sequence numbers
+            // from different epochs can't be compared, so fall back to a timeout.
+            _ => link.to_fetch == 0 && now.since(link.since) >= CAUSE_WITHIN,
+        }
+    }
+
+    /// Returns whether an outage of the site has been announced, or nothing at all.
+    pub fn is_down(&self) -> bool {
+        self.announced.0.is_none_or(|announced| announced.condition.is_site_outage())
     }
 
     /// Describes the agent's disconnection, which began at `since`.
@@ -256,7 +326,7 @@ impl LiveAgent {
     pub fn facts(&self, now: Wall) -> Facts {
         let Some(announced) = self.announced.0 else { return Facts::default() };
         let is_down = announced.condition.is_site_outage();
-        let is_out = self.uplink_down.is_some() || self.connected_link().is_none();
+        let is_out = self.uplink_down.is_some() || !self.is_connected();
         let is_doubtful = announced.is_fine() && (is_out || self.site.is_overdue);
         let is = if announced.is_fine() { self.site.stable(announced) } else { announced };
         let down_since = is_down.then(|| self.site.down_since().unwrap_or(is.since));
@@ -301,14 +371,10 @@ impl LiveAgent {
     pub(super) fn awaits_results(&self, rows: &Rows, now: Wall) -> bool {
         // Don't wait for results from an agent that has rejected its configuration. It is more
         // useful to report the rejection, which explains why the results are missing.
-        let is_ready =
-            self.link.as_ref().is_some_and(|link| link.connected && link.rejected.is_none());
-        let is_back = self.announced.is(Condition::Away) && is_ready;
-        if !is_back || self.has_delivered {
-            return false;
-        }
-
-        rows.of_agent(self.no).any(|row| rows[row].stale_at() <= now)
+        self.connected_link().is_some_and(|link| link.rejected.is_none())
+            && self.announced.is(Condition::Away)
+            && !self.has_delivered
+            && rows.probed_by(self.no).any(|row| row.stale_at() <= now)
     }
 
     /// Returns whether the problem that was last announced for this agent, such as a disconnection,
@@ -352,6 +418,28 @@ impl LiveAgent {
         self.link.as_ref().filter(|link| link.connected)
     }
 
+    pub fn is_connected(&self) -> bool {
+        self.connected_link().is_some()
+    }
+
+    pub fn is_built_in(&self) -> bool {
+        self.name.as_str() == BUILT_IN
+    }
+
+    /// Returns whether the agent connects from outside the manager's network.
+    pub fn is_outside(&self) -> bool {
+        self.origin().is_some_and(Origin::is_outside)
+    }
+
+    /// Returns the state of its LAN and line that the agent last reported.
+    pub fn path(&self) -> Option<PathState> {
+        self.link.as_ref()?.path
+    }
+
+    pub(super) fn last_seen(&self) -> Option<Wall> {
+        self.link.as_ref()?.last_seen
+    }
+
     pub fn origin(&self) -> Option<Origin> {
         self.link.as_ref()?.origin
     }
@@ -369,9 +457,7 @@ impl LiveAgent {
         }
         match (self.origin(), other.origin()) {
             (Some(ours), Some(theirs)) => ours.is_apart_from(theirs),
-            (Some(remote), None) => {
-                other.name.as_str() == BUILT_IN && remote.is_apart_from_manager()
-            }
+            (Some(remote), None) => other.is_built_in() && remote.is_apart_from_manager(),
             (None, Some(_)) => other.is_apart_from(self),
             (None, None) => false,
         }

@@ -141,11 +141,11 @@ times!(SiteAlerts: known_from, reviewed_until, finished, logged, ongoing, steadi
 
 impl SiteAlerts {
     /// Compares the site with what has been announced, and returns the changes for the event log.
-    /// `next_no` numbers the finished periods that receivers are to be notified of.
+    /// `last_no` numbers the finished periods that receivers are to be notified of.
     pub(super) fn evaluate(
         &mut self,
         site: &SiteNow<'_>,
-        next_no: &mut dyn FnMut() -> u64,
+        last_no: &mut u64,
         now: Wall,
     ) -> Vec<Change> {
         self.known_from.get_or_insert(now);
@@ -168,9 +168,9 @@ impl SiteAlerts {
         if site.is_current {
             // The agent may confirm a short cut only after its reconnection was logged without a cause.
             self.logged.take_if(|logged| incidents.iter().all(|it| logged.overlap(*it).is_none()));
-            self.record_outages(site, &incidents, next_no, now, &mut changes);
+            self.record_outages(site, &incidents, last_no, now, &mut changes);
             self.steadiness.close_notice_if_quiet(now);
-            self.announce_line(site, next_no, now, &mut changes);
+            self.announce_line(site, last_no, now, &mut changes);
             if !self.has_pending {
                 self.reviewed_until = self.reviewed_until.max(site.recorded_until);
             }
@@ -190,7 +190,7 @@ impl SiteAlerts {
         &mut self,
         site: &SiteNow<'_>,
         incidents: &[Span],
-        next_no: &mut dyn FnMut() -> u64,
+        last_no: &mut u64,
         now: Wall,
         changes: &mut Vec<Change>,
     ) {
@@ -201,7 +201,7 @@ impl SiteAlerts {
             // The agent may be about to find that the line has yet to return from the power cut.
             // A cut that was too brief for a message would then hide the whole outage.
             let is_logged = self.logged.is_some_and(|logged| logged.overlap(span).is_some());
-            let is_brief = span.until.since(span.from) < SIGNIFICANT;
+            let is_brief = span.length() < SIGNIFICANT;
             let has_just_booted = self
                 .restarts
                 .last()
@@ -215,8 +215,7 @@ impl SiteAlerts {
                 continue;
             }
             let is_quiet = self.was_muted(span) || !self.steadiness.record(span, now);
-            let no = (!is_quiet).then(&mut *next_no);
-            self.finished[0].push(FinishedOutage::new(no, span));
+            self.finished[0].record(span, !is_quiet, last_no);
             if !is_quiet && !is_logged {
                 changes.push(Change::past_period(Subject::Agent(site.name.clone()), span));
             }
@@ -227,7 +226,7 @@ impl SiteAlerts {
     fn announce_line(
         &mut self,
         site: &SiteNow<'_>,
-        next_no: &mut dyn FnMut() -> u64,
+        last_no: &mut u64,
         now: Wall,
         changes: &mut Vec<Change>,
     ) {
@@ -239,8 +238,7 @@ impl SiteAlerts {
                 if !self.is_new(index, &span) {
                     continue;
                 }
-                let no = (!site.is_muted).then(&mut *next_no);
-                self.finished[index].push(FinishedOutage::new(no, span));
+                self.finished[index].record(span, !site.is_muted, last_no);
                 if announced.problem().is_none_or(|problem| problem.since >= span.until) {
                     changes.push(Change::past_period(SUBJECTS[index](site.name.clone()), span));
                 }
@@ -418,18 +416,13 @@ impl SiteAlerts {
             || self.is_overdue
     }
 
-    /// Returns the highest sequence number of a finished period, or 0 if there is none.
-    pub(super) fn last_period_no(&self) -> u64 {
-        self.finished.iter().flat_map(|list| list.all()).map(|period| period.no).max().unwrap_or(0)
-    }
-
     /// Returns the finished periods that have a sequence number greater than `no`.
     pub fn finished_after(&self, name: &Name, no: u64) -> Vec<Change> {
         let mut changes = Vec::new();
         for (subject, finished) in SUBJECTS.iter().zip(&self.finished) {
-            for &FinishedOutage { from, until, .. } in finished.all().iter().filter(|o| o.no > no) {
-                changes.push(Change::past_period(subject(name.clone()), Span { from, until }));
-            }
+            changes.extend(
+                finished.after(no).map(|span| Change::past_period(subject(name.clone()), span)),
+            );
         }
         changes
     }
@@ -524,7 +517,7 @@ mod tests {
         let mut alerts = SiteAlerts::default();
         assert!(alerts.is_unsettled());
         for is_overdue in [false, true, false] {
-            alerts.evaluate(&SiteNow { is_overdue, ..site(&attic, &timeline) }, &mut || 1, at(9));
+            alerts.evaluate(&SiteNow { is_overdue, ..site(&attic, &timeline) }, &mut 0, at(9));
             assert_eq!(alerts.is_unsettled(), is_overdue);
         }
     }
@@ -542,7 +535,7 @@ mod tests {
             let site = SiteNow { is_online, ..site(&attic, &timeline) };
             let mut alerts = watched_alerts();
             for second in 300..400 {
-                let changes = alerts.evaluate(&site, &mut || 1, at(second));
+                let changes = alerts.evaluate(&site, &mut 0, at(second));
                 let expected = (usize::from(second == told_at), second < told_at);
                 assert_eq!(
                     (changes.len(), alerts.is_unsettled()),
@@ -560,8 +553,8 @@ mod tests {
         for (muted_at, count) in [(299, 1), (300, 0)] {
             let mut alerts = watched_alerts();
             let muted = SiteNow { is_muted: true, is_current: false, ..site(&attic, &timeline) };
-            alerts.evaluate(&muted, &mut || 1, at(muted_at));
-            let changes = alerts.evaluate(&site(&attic, &timeline), &mut || 1, at(400));
+            alerts.evaluate(&muted, &mut 0, at(muted_at));
+            let changes = alerts.evaluate(&site(&attic, &timeline), &mut 0, at(400));
             assert_eq!([changes.len(), alerts.finished_after(&attic, 0).len()], [count; 2]);
         }
     }

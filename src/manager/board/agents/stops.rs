@@ -74,7 +74,7 @@ impl Stops {
     /// Returns for how long the manager was stopped during `span`.
     pub fn within(&self, span: Span) -> Duration {
         let periods = self.periods.iter().map(|&(from, until)| Span { from, until });
-        periods.filter_map(|stop| stop.overlap(span)).map(|stop| stop.until.since(stop.from)).sum()
+        periods.filter_map(|stop| stop.overlap(span)).map(|stop| stop.length()).sum()
     }
 
     /// Returns whether the manager was stopped for most of `span`, or of its part up to now.
@@ -85,8 +85,7 @@ impl Stops {
     /// Returns whether a stop explains a disconnection during `span`, given the time to reconnect.
     pub fn explain(&self, span: Span) -> bool {
         let stopped = self.within(span);
-        self.cover_most(span)
-            || (!stopped.is_zero() && span.until.since(span.from) < stopped + AWAY_AFTER)
+        self.cover_most(span) || (!stopped.is_zero() && span.length() < stopped + AWAY_AFTER)
     }
 
     /// Returns since when the disconnected agent of `link` counts as away, or `None` while it may

@@ -4,71 +4,68 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
+use super::Agents;
 use super::live_agent::LiveAgent;
-use super::site::SitesView;
-use crate::base::units::{AddressScope, Family};
-use crate::manager::board::rows::LiveRow;
+use super::origin::Origin;
+use crate::base::units::Family;
+use crate::manager::board::rows::{LiveRow, Rows};
+use crate::manager::evaluate::behind_line::Lans;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::manager::evaluate::site::{
     Comparison, DoubtedPeriod, LostTarget, ONGOING, Presence, SIGNIFICANT, Testimony,
 };
 use crate::manager::evaluate::timeline::Timeline;
-use crate::model::config::BUILT_IN;
 use crate::model::maintenance::Span;
 use crate::model::{Doubt, PathEvidence, Wall};
+use crate::net::listen;
 
 /// How long before a doubt a target may seem to have stopped, because clocks differ.
 const START_TOLERANCE: Duration = Duration::from_secs(3);
 
-/// Returns the agents that are connected, and at a different location than `agent`.
-pub(super) fn candidates(agents: &[LiveAgent], agent: &LiveAgent) -> impl Iterator<Item = AgentNo> {
-    AgentNo::all(agents).filter(move |other| {
-        let other = &agents[other.0];
-        other.connected_link().is_some() && agent.is_apart_from(other)
-    })
-}
-
 /// Collects the evidence from other places about a doubt of `agent`.
-pub(super) fn compare(view: &SitesView<'_>, agent: AgentNo, period: DoubtedPeriod) -> Comparison {
-    let mut others = AgentNo::all(view.agents).filter(|other| *other != agent);
-    let built_in = others.find(|other| view.agents[other.0].name.as_str() == BUILT_IN);
-    Inquiry { view, agent, period, built_in }.compare()
+pub(super) fn compare(
+    agents: &Agents,
+    rows: &Rows,
+    agent: AgentNo,
+    period: DoubtedPeriod,
+) -> Comparison {
+    let built_in = agents.built_in().filter(|own| own.no != agent);
+    Inquiry { agents, rows, agent: &agents[agent], period, built_in }.compare()
 }
 
 /// Returns whether other places disprove what an agent before 0.5 has guessed at `since`.
-pub(super) fn disproves_guess(view: &SitesView<'_>, agent: AgentNo, since: Wall) -> bool {
+pub(super) fn disproves_guess(agents: &Agents, rows: &Rows, agent: AgentNo, since: Wall) -> bool {
     let evidence = Some(PathEvidence::Guess);
     let doubt = Doubt { since, family: Family::Any, networks: 0, manager: false, evidence };
     let span = Span { from: since, until: ONGOING };
-    !compare(view, agent, DoubtedPeriod { doubt, span, recorded_at: since }).blames_line()
+    !compare(agents, rows, agent, DoubtedPeriod { doubt, span, recorded_at: since }).blames_line()
 }
 
 /// One doubt of one agent, and the places that may have something to say about it.
 struct Inquiry<'a> {
-    view: &'a SitesView<'a>,
-    agent: AgentNo,
+    agents: &'a Agents,
+    rows: &'a Rows,
+    agent: &'a LiveAgent,
     period: DoubtedPeriod,
     /// The manager's built-in agent, unless that is the one in doubt.
-    built_in: Option<AgentNo>,
+    built_in: Option<&'a LiveAgent>,
 }
 
 impl Inquiry<'_> {
     fn compare(&self) -> Comparison {
-        let SitesView { agents, rows, .. } = *self.view;
+        let rows = self.rows;
         let manager = self.presence();
         let mut lost = Vec::new();
-        for row in rows.of_agent(self.agent) {
+        for row in rows.of_agent(self.agent.no) {
             let Some(ip) = public_address(&rows[row]).filter(|ip| self.is_lost(row, *ip)) else {
                 continue;
             };
             let mut target =
                 LostTarget { ip, testimony: Testimony::Absent, is_at_home: self.is_at_home(ip) };
-            for other in rows.layout().rows_of(rows.layout().target_of(row)) {
-                let witness = rows.layout().agents[other];
-                if target.testimony == Testimony::Reached
-                    || !agents[self.agent.0].is_apart_from(&agents[witness.0])
-                {
+            for other in rows.of_target(rows.target_of(row)) {
+                let witness = &self.agents[rows.agent_of(other)];
+                if target.testimony == Testimony::Reached || !self.agent.is_apart_from(witness) {
                     continue;
                 }
                 let testimony = self.testimony(other, manager);
@@ -76,31 +73,29 @@ impl Inquiry<'_> {
                     target.testimony = target.testimony.max(testimony);
                 } else {
                     // What the manager reaches without its line is at its place.
-                    target.is_at_home |=
-                        Some(witness) == self.built_in && testimony == Testimony::Reached;
+                    target.is_at_home |= witness.is_built_in() && testimony == Testimony::Reached;
                 }
             }
             lost.push(target);
         }
-        let origin = agents[self.agent.0].origin();
-        let manager_ip = origin.map_or(Ipv4Addr::UNSPECIFIED.into(), |origin| origin.manager());
+        let manager_ip = self.agent.origin().map_or(Ipv4Addr::UNSPECIFIED.into(), Origin::manager);
         Comparison { doubt: self.period.doubt, lost, manager, manager_ip }
     }
 
     /// Returns whether the agent's target in `row`, whose address is `ip`, stopped with the doubt.
     fn is_lost(&self, row: RowNo, ip: IpAddr) -> bool {
         let span = self.period.span;
-        let timeline = &self.view.rows.timelines().measured[row];
+        let timeline = &self.rows.timelines().measured[row];
         let has_stopped = if span.until == ONGOING {
             // The agent doubts its line even while its ping and DNS targets answer.
-            let live = &self.view.rows[row];
+            let live = &self.rows[row];
             live.last_success_at < Some(self.period.recorded_at)
                 && (live.target.kind.uses_tcp() || !live.last_probe_succeeded())
         } else {
             timeline.outages().iter().any(|outage| outage.overlap(span).is_some())
         };
         // After a restart, a doubt may begin late, or be about targets that an earlier one has lost.
-        let calm_at = self.view.troubled_since(self.agent, span.from).before(SIGNIFICANT);
+        let calm_at = self.agent.history.troubled_since(span.from).before(SIGNIFICANT);
         let was_down = [span.from.before(START_TOLERANCE), calm_at]
             .into_iter()
             .all(|at| timeline.at(at) == Some(State::Down));
@@ -112,10 +107,10 @@ impl Inquiry<'_> {
     /// It is asked about the start of the doubt. If it wasn't probing then, for example because it
     /// was restarting, it is asked about the time when it resumed.
     fn testimony(&self, row: RowNo, manager: Presence) -> Testimony {
-        let rows = self.view.rows;
+        let rows = self.rows;
         let DoubtedPeriod { doubt, span, recorded_at } = self.period;
         // If only targets were lost, they may have failed too briefly for a witness to see them down.
-        let rules = rows.rules(rows.layout().target_of(row));
+        let rules = rows.rules(rows.target_of(row));
         let noticed_within =
             if doubt.manager { Duration::ZERO } else { rules.interval * rules.down_after };
         let until = recorded_at.max(span.from.after(noticed_within));
@@ -145,11 +140,11 @@ impl Inquiry<'_> {
         until: Wall,
         manager: Presence,
     ) -> Option<Testimony> {
-        let SitesView { agents, rows, .. } = *self.view;
+        let rows = self.rows;
         let DoubtedPeriod { doubt, span, .. } = self.period;
         let live = &rows[row];
-        let agent = &agents[rows.layout().agents[row].0];
-        let rules = rows.rules(rows.layout().target_of(row));
+        let agent = &self.agents[rows.agent_of(row)];
+        let rules = rows.rules(rows.target_of(row));
         let asked = Span { from, until: until.min(span.until).offset_by(1) };
 
         let timeline = &rows.timelines().measured[row];
@@ -173,11 +168,10 @@ impl Inquiry<'_> {
             // After an absence of the manager, the agent may be about to deliver its backlog.
             // That is no reason to delay the news of an ongoing outage that is presumed anyway.
             let is_urgent = span.until == ONGOING && doubt.evidence.is_some();
-            let may_deliver =
-                agent.connected_link().is_some() || (manager != Presence::Present && !is_urgent);
+            let may_deliver = agent.is_connected() || (manager != Presence::Present && !is_urgent);
             if may_deliver { Testimony::Awaited } else { Testimony::Absent }
         } else if timeline.at(from).and_then(State::is_responding).is_some()
-            && states().all(|(_, state)| state.is_responding() == Some(true))
+            && states().all(|(_, state)| state.responds())
         {
             Testimony::Reached
         } else {
@@ -188,37 +182,40 @@ impl Inquiry<'_> {
 
     /// Returns whether nothing suggests that the line of `witness` failed at the same time. Sites that
     /// only doubt their targets, and stay in contact with each other, do testify for each other.
-    fn had_line(&self, witness: AgentNo) -> bool {
+    fn had_line(&self, witness: &LiveAgent) -> bool {
         let span = Span { until: self.period.recorded_at.offset_by(1), ..self.period.span };
-        let remote = if Some(witness) == self.built_in { self.agent } else { witness };
-        let was_in_contact = self.stayed_connected(remote);
-        !self.view.was_cut_off(witness, span, was_in_contact)
+        let remote = if witness.is_built_in() { self.agent } else { witness };
+        !witness.history.was_cut_off(span, self.stayed_connected(remote))
     }
 
-    fn stayed_connected(&self, agent: AgentNo) -> bool {
-        self.view.agents[agent.0].connected_link().is_some_and(|link| {
+    fn stayed_connected(&self, agent: &LiveAgent) -> bool {
+        agent.connected_link().is_some_and(|link| {
             link.since <= self.period.span.from
                 && link.last_seen.is_none_or(|at| at >= self.period.recorded_at)
         })
     }
 
     fn presence(&self) -> Presence {
-        let SitesView { agents, rows, .. } = *self.view;
-        if self.view.was_stopped(self.agent, &self.period) {
+        let rows = self.rows;
+        // Even a brief stop explains why the agent lost the manager, if it had delivered that doubt before.
+        let stops = &self.agents.stops;
+        let span = self.period.span;
+        let was_settled = self.period.verdict(&self.agent.history.doubts.verdicts).is_some();
+        if stops.cover_most(span) || (was_settled && !stops.within(span).is_zero()) {
             return Presence::Stopped;
         }
-        let is_apart = |agent: &AgentNo| {
-            let origin = agents[agent.0].origin();
-            origin.is_some_and(|origin| origin.is_apart_from_manager())
-        };
-        if AgentNo::all(agents).filter(is_apart).any(|agent| self.stayed_connected(agent)) {
+        let mut remote = self
+            .agents
+            .iter()
+            .filter(|agent| agent.origin().is_some_and(Origin::is_apart_from_manager));
+        if remote.any(|agent| self.stayed_connected(agent)) {
             return Presence::Present;
         }
         if let Some(built_in) = self.built_in {
             if !self.had_line(built_in) {
                 return Presence::CutOff;
             }
-            let has_crossed_line = rows.of_agent(built_in).any(|row| {
+            let has_crossed_line = rows.of_agent(built_in.no).any(|row| {
                 public_address(&rows[row]).is_some_and(|ip| !self.is_at_home(ip))
                     && self.testimony(row, Presence::Unknown) == Testimony::Reached
             });
@@ -229,8 +226,11 @@ impl Inquiry<'_> {
         Presence::Unknown
     }
 
+    /// Returns whether `ip` belongs to the manager's host, or to a LAN of its built-in agent.
     fn is_at_home(&self, ip: IpAddr) -> bool {
-        self.view.is_at_home(ip, self.built_in)
+        let lans = self.built_in.and_then(|own| own.history.records.line.lans(ONGOING));
+        matches!(lans, Some(Lans::Attached(lans)) if lans.iter().any(|lan| lan.contains(ip)))
+            || listen::is_local_address(ip)
     }
 }
 
@@ -245,5 +245,5 @@ fn possible_resumptions(timeline: &Timeline, span: Span) -> Vec<Wall> {
 
 /// Returns the address of a row's target, if that is known to be public.
 fn public_address(row: &LiveRow) -> Option<IpAddr> {
-    row.address().filter(|_| row.scope() == Some(AddressScope::Public))
+    row.address().filter(|_| row.is_public())
 }

@@ -400,6 +400,11 @@ impl LiveRow {
         Some(AddressScope::classify(self.address()?, |_| false))
     }
 
+    /// Returns whether the target's address is known to be public.
+    pub(crate) fn is_public(&self) -> bool {
+        self.scope() == Some(AddressScope::Public)
+    }
+
     /// Returns the address at which the agent last probed the target, if that is known.
     pub(crate) fn address(&self) -> Option<IpAddr> {
         self.target.address.literal().map(|addr| addr.ip()).or(self.resolved)

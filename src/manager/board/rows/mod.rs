@@ -21,6 +21,7 @@ use crate::manager::evaluate::layout::{AgentNo, FleetLayout, IndexRange, RowNo, 
 use crate::manager::evaluate::lost_target;
 use crate::manager::evaluate::record_router::RecordRouter;
 use crate::manager::evaluate::row_driver::{self, RowRef, RowUpdate};
+use crate::manager::evaluate::timeline::Timeline;
 use crate::model::alert::Condition;
 use crate::model::config::{Catalogue, CatalogueTarget, Fleet, FleetTarget, Matcher};
 use crate::model::maintenance::{Span, TargetAndGroup};
@@ -254,10 +255,19 @@ impl Rows {
         &self.timelines
     }
 
+    /// Returns the timeline of a row, without the failures that something else explains.
+    pub fn timeline(&self, row: RowNo) -> &Timeline {
+        self.timelines.row(row)
+    }
+
+    pub fn target_timeline(&self, target: TargetNo) -> &Timeline {
+        self.timelines.target(target)
+    }
+
     /// Returns the period for which a target's timeline has all results: from the start of the
     /// replayed history to that of any backlog that is still arriving.
     pub fn delivered(&self, target: TargetNo) -> Span {
-        let backlogs = self.layout.rows_of(target).filter_map(|row| self.rows[row].backlog_from);
+        let backlogs = self.views_of(target).filter_map(|row| row.backlog_from);
         Span { from: self.replayed_from, until: backlogs.min().unwrap_or(Wall::LAST) }
     }
 
@@ -271,10 +281,45 @@ impl Rows {
         rows.filter(|row| !self.rows[*row].is_paused())
     }
 
+    /// Like [`Rows::of_agent`], but returns the rows themselves.
+    pub fn probed_by(&self, agent: AgentNo) -> impl Iterator<Item = &LiveRow> + Clone {
+        self.of_agent(agent).map(|row| &self.rows[row])
+    }
+
+    /// Returns the rows in which `agent` probes the targets that test its uplink.
+    pub fn anchors(&self, agent: AgentNo) -> &[RowNo] {
+        &self.layout.anchors[agent]
+    }
+
+    pub fn of_target(&self, target: TargetNo) -> IndexRange<RowNo> {
+        self.layout.rows_of(target)
+    }
+
+    /// Like [`Rows::of_target`], but returns the rows themselves.
+    pub fn views_of(&self, target: TargetNo) -> impl Iterator<Item = &LiveRow> + Clone {
+        self.of_target(target).map(|row| &self.rows[row])
+    }
+
+    pub fn find_target(&self, name: &Name) -> Option<TargetNo> {
+        self.layout.target_index(name)
+    }
+
+    pub fn target_of(&self, row: RowNo) -> TargetNo {
+        self.layout.target_of(row)
+    }
+
+    pub fn agent_of(&self, row: RowNo) -> AgentNo {
+        self.layout.agents[row]
+    }
+
+    /// Returns one of a target's rows, for the settings that they share.
+    pub fn any_row(&self, target: TargetNo) -> &LiveRow {
+        self.views_of(target).next().expect("every target has at least one row")
+    }
+
     /// Returns a target as configured in the fleet file.
     pub fn target_config(&self, target: TargetNo) -> &Target {
-        let mut rows = self.layout.rows_of(target);
-        &self.rows[rows.next().expect("every target has at least one row")].target
+        &self.any_row(target).target
     }
 
     /// Returns a target's name and group, which silences and maintenance windows match against.
@@ -290,7 +335,7 @@ impl Rows {
     /// Returns whether any agent has reported on a target since the manager started. Until then,
     /// its state is restored from the stored history and may be out of date.
     pub fn is_reported(&self, target: TargetNo) -> bool {
-        self.layout.rows_of(target).any(|row| self.rows[row].reported)
+        self.views_of(target).any(|row| row.reported)
     }
 
     /// Returns whether a target is responding, or `None` if that is unknown or unconfirmed.
@@ -299,29 +344,28 @@ impl Rows {
     }
 
     pub fn is_paused(&self, target: TargetNo) -> bool {
-        self.layout.rows_of(target).next().is_some_and(|row| self.rows[row].is_paused())
+        self.any_row(target).is_paused()
     }
 
     pub fn has_alerts_off(&self, target: TargetNo) -> bool {
-        self.layout.rows_of(target).next().is_some_and(|row| self.rows[row].has_alerts_off)
+        self.any_row(target).has_alerts_off
     }
 
     /// Returns whether a target is a heartbeat check that has had no check-in yet and has not
     /// missed a deadline.
     pub fn is_waiting(&self, target: TargetNo) -> bool {
         self.timelines.target(target).state() == State::Unknown
-            && self.layout.rows_of(target).any(|row| self.rows[row].is_waiting())
+            && self.views_of(target).any(LiveRow::is_waiting)
     }
 
     /// Returns a target's certificate, or the worst one if its agents see several.
     pub fn certificate(&self, target: TargetNo) -> Option<&Certificate> {
-        let rows = self.layout.rows_of(target).map(|row| &self.rows[row]);
-        worst(rows.filter_map(|row| row.certificate.as_deref()))
+        worst(self.views_of(target).filter_map(|row| row.certificate.as_deref()))
     }
 
     /// Returns the rows of `target` that have no current result, and whose last one was `state`.
     pub fn absent_after(&self, target: TargetNo, state: State) -> Vec<&LiveRow> {
-        let rows = self.layout.rows_of(target).filter(|row| {
+        let rows = self.of_target(target).filter(|row| {
             let timeline = self.timelines.row(*row);
             timeline.state() != state && timeline.latest().is_some_and(|(last, _)| last == state)
         });
@@ -336,10 +380,10 @@ impl Rows {
                 Condition::Flapping => timeline.changes.len() > 1,
                 Condition::Down => timeline.state() == State::Down,
                 Condition::Slow => timeline.state() == State::Slow,
-                _ => timeline.state().is_responding() == Some(true),
+                _ => timeline.responds(),
             }
         };
-        self.layout.rows_of(target).filter(agrees).map(|row| &self.rows[row]).collect()
+        self.of_target(target).filter(agrees).map(|row| &self.rows[row]).collect()
     }
 }
 

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use crate::manager::evaluate::certificate::worst;
+use crate::manager::evaluate::timeline::keep_latest;
 use crate::manager::gate::delays;
 use crate::model::{Certificate, Wall};
 
@@ -42,8 +43,8 @@ impl Rotation {
             has_returned |= is_remembered && seen.certificate == *new;
             is_remembered && seen.certificate != *new
         });
-        self.0.drain(..self.0.len().saturating_sub(CERTIFICATES_MAX - 1));
         self.0.push(Seen { certificate: new.clone(), replaced_at: None, has_returned });
+        keep_latest(&mut self.0, CERTIFICATES_MAX);
     }
 
     /// Returns the worst certificate that counts at `at`, or `None` if there has been only one.

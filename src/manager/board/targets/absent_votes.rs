@@ -25,8 +25,8 @@ pub(super) struct AlertTimeline<'r> {
 
 impl<'r> AlertTimeline<'r> {
     pub fn new(rows: &'r Rows, target: TargetNo, now: Wall) -> AlertTimeline<'r> {
-        let measured = rows.timelines().target(target);
-        let voters = rows.layout().rows_of(target).map(|row| rows.timelines().row(row));
+        let measured = rows.target_timeline(target);
+        let voters = rows.of_target(target).map(|row| rows.timeline(row));
         let mut expiries = Vec::new();
         if voters.len() > 1 && measured.changes.iter().any(|(_, state)| state.is_problem()) {
             expiries.extend(voters.clone().flat_map(vote_expiries));
@@ -74,8 +74,7 @@ impl<'r> AlertTimeline<'r> {
 
 /// Returns whether any agent has seen `target` get better than `problem` after the time `since`.
 pub(super) fn has_improved(rows: &Rows, target: TargetNo, problem: State, since: Wall) -> bool {
-    let mut latest =
-        rows.layout().rows_of(target).filter_map(|row| rows.timelines().row(row).latest());
+    let mut latest = rows.of_target(target).filter_map(|row| rows.timeline(row).latest());
     latest.any(|(state, at)| is_better(state, problem) && at > since)
 }
 

@@ -4,8 +4,7 @@
 //! or of the agent's uplink. Just after startup, an agent that can reach the target may not have
 //! reported yet. And an agent's backlog may show that a target was up after all.
 
-use crate::base::units::AddressScope;
-use crate::manager::board::agents::{Agents, Origin};
+use crate::manager::board::agents::{Agents, LiveAgent};
 use crate::manager::board::rows::Rows;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{RowNo, TargetNo};
@@ -33,10 +32,14 @@ pub(crate) struct Round<'a> {
     pub now: Wall,
 }
 
-impl Evidence<'_> {
+impl<'a> Evidence<'a> {
+    pub fn agent_of(&self, row: RowNo) -> &'a LiveAgent {
+        &self.agents[self.rows.agent_of(row)]
+    }
+
     /// Collects the facts about the target's ongoing outage for the gate.
     pub(super) fn new_outage(&self, target: TargetNo, noticed_at: Wall, now: Wall) -> NewState {
-        let latest = self.rows.timelines().target(target).latest();
+        let latest = self.rows.target_timeline(target).latest();
         NewState {
             awaits_results: self.waits_for_report(target, now),
             uncertain_since: (self.certain_state(target) != State::Down).then_some(noticed_at),
@@ -51,16 +54,16 @@ impl Evidence<'_> {
     /// lost the target with it. Their tunnels take time to return, as they do after their own outages.
     fn own_cut_end(&self, target: TargetNo) -> Option<Wall> {
         let own = self.agents.built_in()?;
-        let incidents = self.agents.site_timeline(own).incidents();
-        let layout = self.rows.layout();
+        let incidents = own.history.timeline.incidents();
         let tolerance = SIGNIFICANT + self.rows.rules(target).interval;
         let mut end = None;
         let mut states = Vec::new();
-        for row in layout.rows_of(target) {
-            let timeline = self.rows.timelines().row(row);
+        for row in self.rows.of_target(target) {
+            let timeline = self.rows.timeline(row);
             let cut = match timeline.latest() {
                 Some((State::Down, since))
-                    if layout.agents[row] != own && self.is_beyond_lan(row, since) =>
+                    if self.rows.agent_of(row) != own.no
+                        && (self.rows[row].is_public() || self.needs_line(row, since)) =>
                 {
                     incidents
                         .iter()
@@ -76,9 +79,8 @@ impl Evidence<'_> {
         })
     }
 
-    fn is_beyond_lan(&self, row: RowNo, at: Wall) -> bool {
-        self.rows[row].scope() == Some(AddressScope::Public)
-            || self.rows.timelines().needs_line(self.rows.layout(), row, at)
+    fn needs_line(&self, row: RowNo, at: Wall) -> bool {
+        self.rows.timelines().needs_line(self.rows.layout(), row, at)
     }
 
     /// Returns the end of the power cut or router's reboot that explains an outage during `span`, because it
@@ -88,13 +90,11 @@ impl Evidence<'_> {
         if self.rows.target_config(target).kind.is_heartbeat() {
             return None;
         }
-        let layout = self.rows.layout();
         let mut end = Wall::LAST;
-        for row in layout.rows_of(target) {
-            let before = self.rows.timelines().row(row).at(span.from.offset_by(-1));
+        for row in self.rows.of_target(target) {
+            let before = self.rows.timeline(row).at(span.from.offset_by(-1));
             let was_cut_off = before == Some(State::Unknown);
-            end = end
-                .min(self.agents[layout.agents[row]].site.restart_explaining(span, was_cut_off)?);
+            end = end.min(self.agent_of(row).site.restart_explaining(span, was_cut_off)?);
         }
         Some(end)
     }
@@ -110,11 +110,10 @@ impl Evidence<'_> {
     /// the case while one of their agents is delivering a backlog. It is also the case shortly after
     /// one connects, if another has delivered nothing yet and may be about to.
     pub(super) fn has_backlog(&self, target: TargetNo, now: Wall) -> bool {
-        let layout = self.rows.layout();
         let mut is_any_missing = false;
         let mut has_new_connection = false;
-        for row in layout.parents(target).chain([target]).flat_map(|of| layout.rows_of(of)) {
-            let agent = &self.agents[layout.agents[row]];
+        for row in self.rows_with_dependencies(target) {
+            let agent = self.agent_of(row);
             is_any_missing |= !agent.has_delivered;
             if let Some(link) = agent.connected_link() {
                 if agent.awaited_record.is_some() {
@@ -130,12 +129,12 @@ impl Evidence<'_> {
     /// target as up may yet confirm it. Such an agent has had no success since the outage began, or
     /// was failing when it ended.
     pub(super) fn may_continue(&self, target: TargetNo, outage: Span) -> bool {
-        self.rows.layout().rows_of(target).any(|no| {
+        self.rows.of_target(target).any(|no| {
             let row = &self.rows[no];
             let down_when = |at| row.timeline.rules.at(at).down_when;
             let since = if row.last_probe_failed() { outage.until } else { outage.from };
             down_when(outage.until) != down_when(outage.until.offset_by(-1))
-                && self.rows.timelines().row(no).state().is_responding() == Some(true)
+                && self.rows.timeline(no).responds()
                 && row.last_success_at < Some(since)
         })
     }
@@ -143,27 +142,25 @@ impl Evidence<'_> {
     /// Returns whether an agent that sees the target as up may be about to confirm an outage, because
     /// its latest probe failed, or its backlog is still arriving.
     pub(super) fn may_be_confirming(&self, target: TargetNo) -> bool {
-        let layout = self.rows.layout();
-        layout.rows_of(target).any(|row| {
-            let agent = &self.agents[layout.agents[row]];
-            self.rows.timelines().row(row).state().is_responding() == Some(true)
-                && agent.connected_link().is_some()
+        self.rows.of_target(target).any(|row| {
+            let agent = self.agent_of(row);
+            self.rows.timeline(row).responds()
+                && agent.is_connected()
                 && (agent.awaited_record.is_some() || self.rows[row].last_probe_failed())
         })
     }
 
     /// Returns the target's outages, and the period for which results are still to come.
     pub(super) fn possible_outages(&self, target: TargetNo) -> Vec<Span> {
-        let layout = self.rows.layout();
         let mut complete_until = Wall::LAST;
-        for row in layout.rows_of(target) {
+        for row in self.rows.of_target(target) {
             // The timeline doesn't show any part of a backlog until all of it has arrived.
-            if self.agents[layout.agents[row]].awaited_record.is_some() {
+            if self.agent_of(row).awaited_record.is_some() {
                 return vec![Span::ALL];
             }
             complete_until = complete_until.min(self.rows[row].usable_at.unwrap_or(Wall::LAST));
         }
-        let mut periods = self.rows.timelines().target(target).outages();
+        let mut periods = self.rows.target_timeline(target).outages();
         periods.push(Span { from: complete_until, until: Wall::LAST });
         periods
     }
@@ -171,23 +168,23 @@ impl Evidence<'_> {
     /// Returns whether an agent has yet to send its first report on the target, on one of its
     /// dependencies, or on a target that tests the agent's uplink.
     fn waits_for_report(&self, target: TargetNo, now: Wall) -> bool {
-        let layout = self.rows.layout();
-        let rows = layout.rows_of(target);
-        let parents = layout.parents(target).flat_map(|parent| layout.rows_of(parent));
-        let anchors = rows.clone().flat_map(|row| self.anchors_for(row));
-        rows.chain(parents).chain(anchors.copied()).any(|row| self.awaits_first_report(row, now))
+        let anchors = self.rows.of_target(target).flat_map(|row| self.anchors_for(row));
+        let mut rows = self.rows_with_dependencies(target).chain(anchors.copied());
+        rows.any(|row| self.awaits_first_report(row, now))
+    }
+
+    fn rows_with_dependencies(&self, target: TargetNo) -> impl Iterator<Item = RowNo> {
+        self.rows.layout().parents(target).chain([target]).flat_map(|of| self.rows.of_target(of))
     }
 
     /// Returns the target's state, based only on reliable evidence. An agent that reports the
     /// target as down is ignored if its latest probe succeeded. It is also ignored if the failures
     /// could be due to an outage of its uplink or of a dependency of the target.
     fn certain_state(&self, target: TargetNo) -> State {
-        let states = self.rows.layout().rows_of(target).map(|row| {
-            match self.rows.timelines().row(row).state() {
-                State::Down if self.rows[row].last_probe_succeeded() => State::Unknown,
-                State::Down if self.may_have_other_cause(target, row) => State::Unknown,
-                state => state,
-            }
+        let states = self.rows.of_target(target).map(|row| match self.rows.timeline(row).state() {
+            State::Down if self.rows[row].last_probe_succeeded() => State::Unknown,
+            State::Down if self.may_have_other_cause(target, row) => State::Unknown,
+            state => state,
         });
         target_state(self.rows.rules(target).down_when, states)
     }
@@ -195,8 +192,7 @@ impl Evidence<'_> {
     /// Returns whether the manager is still waiting for an agent's first report on a recently
     /// assigned target. `row` identifies the agent and the target.
     fn awaits_first_report(&self, row: RowNo, now: Wall) -> bool {
-        let announced = self.agents[self.rows.layout().agents[row]].announced;
-        let is_disconnected = announced.is(Condition::Away);
+        let is_disconnected = self.agent_of(row).announced.is(Condition::Away);
         let row = &self.rows[row];
         let is_expected = !is_disconnected && !row.is_paused();
         !row.reported && is_expected && now.since(row.created_at) < delays::FIRST_REPORT
@@ -206,37 +202,31 @@ impl Evidence<'_> {
     /// agent's uplink or of one of the target's dependencies. `row` identifies the agent-target
     /// pair.
     fn may_have_other_cause(&self, target: TargetNo, row: RowNo) -> bool {
-        let since = self.rows.timelines().row(row).latest().map(|(_, since)| since);
+        let since = self.rows.timeline(row).latest().map(|(_, since)| since);
         let anchors = self.anchors_for(row);
         let mut parents = self.rows.layout().parents(target);
         self.may_be_down(anchors.iter().copied(), since)
-            || parents.any(|parent| self.may_be_down(self.rows.layout().rows_of(parent), since))
+            || parents.any(|parent| self.may_be_down(self.rows.of_target(parent), since))
             || since.is_some_and(|since| self.may_be_the_site(row, since))
     }
 
     /// Returns whether an outage of the agent's site that is not known yet may explain the failures
     /// of `row` since the time `since`.
     fn may_be_the_site(&self, row: RowNo, since: Wall) -> bool {
-        let layout = self.rows.layout();
-        let index = layout.agents[row];
-        let agent = &self.agents[index];
+        let agent = self.agent_of(row);
         let is_behind = agent.awaited_record.is_some();
-        if is_behind && agent.announced.is(Condition::Away) && agent.connected_link().is_some() {
+        if is_behind && agent.announced.is(Condition::Away) && agent.is_connected() {
             return true;
         }
-        if !layout.anchors[index].is_empty()
-            || !self.rows.timelines().needs_line(layout, row, since)
-        {
+        if !self.rows.anchors(agent.no).is_empty() || !self.needs_line(row, since) {
             return false;
         }
         // Current results from beyond the manager's network show that the line works.
-        if is_behind || agent.origin().is_some_and(Origin::is_outside) {
+        if is_behind || agent.is_outside() {
             return is_behind;
         }
-        let rows = self.rows.of_agent(index);
-        let public = rows.filter(|other| {
-            *other != row && self.rows[*other].scope() == Some(AddressScope::Public)
-        });
+        let rows = self.rows.of_agent(agent.no);
+        let public = rows.filter(|other| *other != row && self.rows[*other].is_public());
         self.may_be_down(public, Some(since))
     }
 
@@ -248,13 +238,13 @@ impl Evidence<'_> {
         if self.rows[row].target.kind.is_heartbeat() {
             return &[];
         }
-        &self.rows.layout().anchors[self.rows.layout().agents[row]]
+        self.rows.anchors(self.rows.agent_of(row))
     }
 
     /// Returns whether the agent-target pairs in `rows` may all be down: at least one is being
     /// probed, and none has had a successful probe since the time `since`.
     fn may_be_down(&self, rows: impl Iterator<Item = RowNo> + Clone, since: Option<Wall>) -> bool {
-        let is_probed = rows.clone().any(|row| match self.rows.timelines().row(row).state() {
+        let is_probed = rows.clone().any(|row| match self.rows.timeline(row).state() {
             State::Stale => false,
             // If the state is still unknown, count this agent-target pair as being probed only if
             // its latest probe failed. In that case the target may be down, but has not yet failed

@@ -4,7 +4,7 @@
 //! maintenance windows that have `exclude` set. The in-memory timelines cover only the recent past,
 //! so these periods are tracked separately and saved across restarts.
 
-use crate::manager::evaluate::timeline::Timeline;
+use crate::manager::evaluate::timeline::{Timeline, keep_latest};
 use crate::model::Wall;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
@@ -14,7 +14,7 @@ const GAPS_MAX: usize = 256;
 
 /// The parts of a target's outages that don't count as downtime, oldest first.
 #[derive(Debug, Default)]
-pub(super) struct Gaps(Vec<Span>);
+pub(crate) struct Gaps(Vec<Span>);
 
 times!(Gaps: 0);
 
@@ -52,7 +52,7 @@ impl Gaps {
         }
 
         let mut gaps = Vec::from(Spans::new(gaps));
-        gaps.drain(..gaps.len().saturating_sub(GAPS_MAX));
+        keep_latest(&mut gaps, GAPS_MAX);
         let has_changed = gaps != self.0;
         self.0 = gaps;
         has_changed

@@ -12,6 +12,7 @@ use std::time::Duration;
 use super::absent_votes::{AlertTimeline, has_improved};
 use super::certainty::{Round, is_revealed};
 use super::gaps::Gaps;
+use super::lost_sites::LostSite;
 use super::missed_turn::is_excused;
 use super::partial_outage::{PARTIAL_OUTAGE_DELAY, PartialOutage};
 use crate::manager::board::announced::Announced;
@@ -58,9 +59,9 @@ pub(crate) struct LiveTarget {
     pub hold: Option<Hold>,
     pub steadiness: Steadiness,
     /// Whether the announced problem is, or has followed, the state `flapping`.
-    is_flapping: bool,
-    pub(super) outages: FinishedOutages,
-    pub(super) gaps: Gaps,
+    pub(super) is_flapping: bool,
+    pub(in crate::manager::board) outages: FinishedOutages,
+    pub(in crate::manager::board) gaps: Gaps,
     /// The periods in which the target had, or could still turn out to have, an outage before the
     /// latest edit or restart. `None` once it has been evaluated since.
     ///
@@ -92,9 +93,9 @@ pub(crate) struct Evaluation {
 }
 
 impl LiveTarget {
-    pub(super) fn new(name: Name, previous: Option<LiveTarget>) -> LiveTarget {
-        let added = || LiveTarget { before_edit: Some(Vec::new()), ..LiveTarget::default() };
-        LiveTarget { name, ..previous.unwrap_or_else(added) }
+    /// Creates a target that has just been added, so that its earlier outages are no news.
+    pub(super) fn added() -> LiveTarget {
+        LiveTarget { before_edit: Some(Vec::new()), ..LiveTarget::default() }
     }
 
     /// Compares the target's timeline with what has been announced. `last_outage_no` is advanced
@@ -119,8 +120,7 @@ impl LiveTarget {
         let timeline = &*timeline;
         self.vote_expires_at = held_until;
         let mut changes = Vec::new();
-        self.steadiness.outage_after =
-            rows.layout().rows_of(target).find_map(|row| rows[row].outage_after);
+        self.steadiness.outage_after = rows.any_row(target).outage_after;
         let steadiness = self.steadiness.clone();
 
         self.update_visibility(rows, target, now);
@@ -134,7 +134,7 @@ impl LiveTarget {
         let unfinished = unrecorded.filter(|last| evidence.may_continue(target, *last));
         let (certain, pending): (Vec<Span>, Vec<Span>) = outages
             .into_iter()
-            .filter(|outage| outage.until < Wall(u64::MAX) && !self.outages.contains(outage))
+            .filter(|outage| outage.until < Wall::LAST && !self.outages.contains(outage))
             .partition(|outage| {
                 Some(*outage) != unfinished && self.is_certain(target, outage, round)
             });
@@ -222,8 +222,7 @@ impl LiveTarget {
         let ended = self.steadiness.recover(since, now);
         if let Some(alert) = ended.filter(|_| self.muted.is_none() && !self.is_flapping) {
             // This is for the receivers that have missed the alert. Its outages have no numbers.
-            *last_outage_no += 1;
-            self.outages.push(FinishedOutage::new(Some(*last_outage_no), alert));
+            self.outages.record(alert, true, last_outage_no);
         }
     }
 
@@ -302,7 +301,7 @@ impl LiveTarget {
     fn record_announced_outage(&mut self, until: Wall) {
         let Some(from) = self.announced.since(Condition::Down) else { return };
         if from <= until && !self.outages.contains(&Span { from, until }) {
-            self.outages.push(FinishedOutage::new(None, Span { from, until }));
+            self.outages.push(FinishedOutage::new(0, Span { from, until }));
         }
     }
 
@@ -311,6 +310,19 @@ impl LiveTarget {
         [self.announced, self.certificate, self.partial_outage.announced]
             .into_iter()
             .filter_map(Announced::problem)
+    }
+
+    /// Iterates over the subjects of this target that have an open alert.
+    pub fn failing(&self) -> impl Iterator<Item = Subject> {
+        let partial = &self.partial_outage;
+        let subjects = [
+            (self.announced.has_problem() || self.steadiness.has_problem())
+                .then(|| Subject::Target(self.name.clone())),
+            self.certificate.has_problem().then(|| Subject::Certificate(self.name.clone())),
+            (partial.announced.has_problem() || partial.sites.has_problem())
+                .then(|| Subject::Locations(self.name.clone())),
+        ];
+        subjects.into_iter().flatten()
     }
 
     /// Restores one of the [`LiveTarget::problems`] after a restart.
@@ -323,14 +335,14 @@ impl LiveTarget {
         *announced = Announced(Some(problem));
     }
 
+    /// Returns what is known of the losses of this target by the site of `agent`.
+    pub(super) fn lost_site(&mut self, agent: &Name) -> &mut LostSite {
+        self.partial_outage.sites.by_agent.entry(agent.clone()).or_default()
+    }
+
     /// Returns the most recent finished outages, in the order in which the manager learned of them.
     pub fn finished_outages(&self) -> &[FinishedOutage] {
         self.outages.all()
-    }
-
-    /// Returns how many milliseconds of `span` don't count as downtime.
-    pub fn uncounted_ms(&self, span: Span) -> u64 {
-        self.gaps.uncounted_ms(span)
     }
 
     /// If `change` ends an outage that continues one from before a pause, moves its start back.
@@ -353,7 +365,7 @@ impl LiveTarget {
         from
     }
 
-    pub fn outage_change(&self, outage: &FinishedOutage) -> Change {
+    pub fn outage_change(&self, outage: Span) -> Change {
         Change::outage(self.name.clone(), outage.from, outage.until)
     }
 
@@ -373,7 +385,7 @@ impl LiveTarget {
         } else {
             muted.cause(rows.name_and_group(target), now)
         };
-        let awaits_turn = match (cause, rows.timelines().target(target).latest()) {
+        let awaits_turn = match (cause, rows.target_timeline(target).latest()) {
             (None, Some((State::Down, from))) => {
                 is_excused(rows, target, muted, Span { from, until: now })
             }
@@ -388,7 +400,7 @@ impl LiveTarget {
 
     /// Records when the target's state becomes stale or unknown, and when it becomes known again.
     fn update_visibility(&mut self, rows: &Rows, target: TargetNo, now: Wall) {
-        let state = rows.timelines().target(target).state();
+        let state = rows.target_timeline(target).state();
         if matches!(state, State::Stale | State::Unknown) && !rows.is_waiting(target) {
             self.lost_at.get_or_insert(now);
         } else if self.lost_at.take().is_some() || self.visible_at.is_none() {
@@ -440,7 +452,7 @@ impl LiveTarget {
     fn fast_again(&self, rows: &Rows, target: TargetNo, is: TimedCondition) -> Option<FastAgain> {
         let rules = rows.rules(target);
         let limit = rules.slow.filter(|_| self.announced.is(Condition::Slow) && is.is_fine())?;
-        let previous_gap = match rows.timelines().target(target).changes[..] {
+        let previous_gap = match rows.target_timeline(target).changes[..] {
             [.., (_, State::Slow), (up_at, State::Up), (slow_at, State::Slow), _] => {
                 Some((up_at, slow_at))
             }
@@ -512,7 +524,7 @@ impl LiveTarget {
     /// - The outage was already announced.
     /// - The outage triggers no notification.
     fn is_certain(&self, target: TargetNo, outage: &Span, round: Round<'_>) -> bool {
-        let timeline = round.evidence.rows.timelines().target(target);
+        let timeline = round.evidence.rows.target_timeline(target);
         // If the outage starts at the very beginning of the timeline, treat its start time as
         // unknown, because it may have begun earlier.
         let has_beginning = timeline.changes[0].0 < outage.from;
@@ -553,12 +565,9 @@ impl LiveTarget {
             !is_muted && !is_power_cut && !is_revealed(self.before_edit.as_deref(), outage);
         let is_news =
             counts && self.steadiness.record(outage, round.now) && !self.steadiness.is_damped();
-        let is_logged = counts && !rows.timelines().target(target).flapped_before(outage.from);
-        *last_outage_no += u64::from(is_news && is_logged);
-        let finished =
-            FinishedOutage::new((is_news && is_logged).then_some(*last_outage_no), outage);
-        self.outages.push(finished);
-        (is_logged && !was_announced).then(|| self.outage_change(&finished))
+        let is_logged = counts && !rows.target_timeline(target).flapped_before(outage.from);
+        self.outages.record(outage, is_news && is_logged, last_outage_no);
+        (is_logged && !was_announced).then(|| self.outage_change(outage))
     }
 
     /// If the target has recovered from its last announced outage and has already gone down again,
@@ -573,6 +582,6 @@ impl LiveTarget {
         let outage = outages
             .rfind(|outage| announced_start < outage.until && outage.until <= current_start)?;
         self.announced = Announced(Some(Condition::Fine.since(outage.until)));
-        Some(self.outage_change(outage))
+        Some(self.outage_change(outage.span()))
     }
 }

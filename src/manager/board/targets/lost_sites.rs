@@ -34,7 +34,7 @@ pub(crate) struct LostSite {
     /// The latest announced loss.
     pub latest: Option<SiteLoss>,
     /// The recent ones that have ended, for the receivers that missed them.
-    pub(super) finished: FinishedOutages,
+    pub(in crate::manager::board) finished: FinishedOutages,
     pub steadiness: Steadiness,
     /// The gate's hold on a loss or recovery that is not announced yet.
     hold: Option<Hold>,
@@ -62,10 +62,6 @@ impl LostSites {
             .flat_map(|(agent, site)| site.finished.all().iter().map(move |loss| (agent, loss)))
     }
 
-    pub(super) fn site_mut(&mut self, agent: &Name) -> &mut LostSite {
-        self.by_agent.entry(agent.clone()).or_default()
-    }
-
     pub fn has_problem(&self) -> bool {
         self.by_agent.values().any(|site| site.steadiness.has_problem())
     }
@@ -91,8 +87,8 @@ impl LostSites {
         let rows = round.evidence.rows;
         let mut known = std::mem::take(&mut self.by_agent);
         let mut has_changed = false;
-        for row in rows.layout().rows_of(target).filter(|row| rows[*row].role != Role::Viewpoint) {
-            let timeline = rows.timelines().row(row);
+        for row in rows.of_target(target).filter(|row| rows[*row].role != Role::Viewpoint) {
+            let timeline = rows.timeline(row);
             let site = known.remove(&rows[row].agent);
             let was_known = site.is_some();
             if !was_known && lost_target::failures(&timeline.changes).next().is_none() {
@@ -106,7 +102,7 @@ impl LostSites {
 
             let ended_at =
                 site.steadiness.recorded_until.max(site.latest.as_ref().map(|it| it.announced_at));
-            if timeline.state().is_responding() != Some(true)
+            if !timeline.responds()
                 || ended_at.is_some_and(|at| round.now.since(at) < REMEMBERED_FOR)
             {
                 has_changed |=
@@ -128,24 +124,25 @@ impl LostSites {
     /// Summarises the losses of the sites in `audience` for the gate.
     pub(in crate::manager::board) fn facts(
         &self,
-        Evidence { rows, agents }: Evidence<'_>,
+        evidence: Evidence<'_>,
         target: TargetNo,
         audience: &Selection,
         now: Wall,
     ) -> Facts {
+        let rows = evidence.rows;
         let mut facts = Facts::default();
         let mut is_confirmed = false;
         let mut is_any_damped = false;
         let mut sites = Vec::new();
         for (name, site) in self.by_agent.iter().filter(|(name, _)| audience.has_agent(name)) {
             let Some(row) = site_row(rows, target, name) else { continue };
-            let agent = &agents[rows.layout().agents[row]];
+            let agent = evidence.agent_of(row);
             facts.holds.extend(site.hold);
             facts.muted_site = facts.muted_site.or(agent.muted.filter(|_| site.is_pending));
-            let is_down = rows.timelines().row(row).state() == State::Down;
+            let is_down = rows.timeline(row).state() == State::Down;
             if site.lost_since().is_some() && agent.muted.is_none() {
                 let is_failing = is_down || site.steadiness.keeps_failing();
-                is_confirmed |= is_failing && is_up(rows, target);
+                is_confirmed |= is_failing && rows.target_timeline(target).responds();
                 is_any_damped |= !is_down && site.hold.is_some();
                 facts.stakes.is_like_outage |=
                     is_failing && is_needed(rows, row) && agent.urgent != Some(false);
@@ -200,8 +197,8 @@ impl LostSite {
         last_no: &mut u64,
     ) {
         let Round { evidence, now, .. } = round;
-        let Evidence { rows, agents } = evidence;
-        let timeline = rows.timelines().row(row);
+        let rows = evidence.rows;
+        let timeline = rows.timeline(row);
         let site_row = collect_timelines(evidence, row);
         let mut outages = site_row.own_outages();
         let ongoing = outages.last().copied().filter(|it| it.span.until == ONGOING);
@@ -210,7 +207,7 @@ impl LostSite {
         });
         for OwnOutage { span, downtime, is_regained } in outages {
             // One failed probe doesn't show that the target answered others at the same time.
-            let counts = downtime.until.since(downtime.from) > rows[row].target.interval * 3 / 2
+            let counts = downtime.length() > rows[row].target.interval * 3 / 2
                 && !is_revealed(before_edit, span)
                 && !is_muted(round, row, span)
                 && now.since(span.until) < REMEMBERED_FOR;
@@ -220,15 +217,15 @@ impl LostSite {
                 && self.lost_since().is_none()
                 && !self.finished.contains(&span)
             {
-                self.finish(span, true, last_no);
+                self.finished.record(span, true, last_no);
             }
             self.steadiness.recorded_until = Some(span.until);
         }
 
-        let is_regained = timeline.state().is_responding() == Some(true);
+        let is_regained = timeline.responds();
         let regained_at = timeline.outages().last().map(|outage| outage.until);
         let is_failing =
-            timeline.state() == State::Down && is_up(rows, rows.layout().target_of(row));
+            timeline.state() == State::Down && rows.target_timeline(rows.target_of(row)).responds();
         self.hold = None;
         if is_regained {
             self.steadiness.recover(regained_at.unwrap_or_default(), now);
@@ -240,7 +237,7 @@ impl LostSite {
                 let facts = new_loss(evidence, row, from, site_row.has_lost_dependency());
                 self.hold = hold_loss(&facts, &self.steadiness, now);
             }
-            let is_held = self.hold.is_some() || agents[rows.layout().agents[row]].muted.is_some();
+            let is_held = self.hold.is_some() || evidence.agent_of(row).muted.is_some();
             if let Some(from) = from.filter(|_| !is_held) {
                 self.steadiness.announce(from, now);
             }
@@ -255,11 +252,8 @@ impl LostSite {
             }
             (Some(from), None) if is_regained => {
                 let span = Span { from, until: regained_at.unwrap_or(from) };
-                self.finish(
-                    span,
-                    !is_muted(round, row, span) && !is_revealed(before_edit, span),
-                    last_no,
-                );
+                let is_news = !is_muted(round, row, span) && !is_revealed(before_edit, span);
+                self.finished.record(span, is_news, last_no);
                 let ended = |loss| SiteLoss { until: Some(span.until), announced_at: now, ..loss };
                 self.latest = self.latest.take().map(ended);
             }
@@ -267,27 +261,18 @@ impl LostSite {
         }
         self.is_pending = is_failing && self.lost_since().is_none();
     }
-
-    fn finish(&mut self, loss: Span, is_news: bool, last_no: &mut u64) {
-        *last_no += u64::from(is_news);
-        self.finished.push(FinishedOutage::new(is_news.then_some(*last_no), loss));
-    }
-}
-
-fn is_up(rows: &Rows, target: TargetNo) -> bool {
-    rows.timelines().target(target).state().is_responding() == Some(true)
 }
 
 /// Returns the row in which `agent` probes `target` on behalf of a site.
 fn site_row(rows: &Rows, target: TargetNo, agent: &Name) -> Option<RowNo> {
-    let mut all = rows.layout().rows_of(target);
+    let mut all = rows.of_target(target);
     all.find(|row| rows[*row].agent == *agent && rows[*row].role != Role::Viewpoint)
 }
 
 /// Returns whether a site needs the target of `row`, or one that depends on it directly. It needs those
 /// that are private, or that are assigned to it by name.
 fn is_needed(rows: &Rows, row: RowNo) -> bool {
-    let children = &rows.layout().targets[rows.layout().target_of(row)].children;
+    let children = &rows.layout().targets[rows.target_of(row)].children;
     let dependants = children.iter().filter_map(|child| site_row(rows, *child, &rows[row].agent));
     dependants.chain([row]).any(|row| {
         rows[row].role == Role::NamedSite || rows[row].scope() == Some(AddressScope::Private)
@@ -295,40 +280,41 @@ fn is_needed(rows: &Rows, row: RowNo) -> bool {
 }
 
 fn is_muted(round: Round<'_>, row: RowNo, loss: Span) -> bool {
-    let Evidence { rows, agents } = round.evidence;
-    let target = rows.layout().target_of(row);
+    let rows = round.evidence.rows;
+    let target = rows.target_of(row);
     rows.has_alerts_off(target)
-        || agents[rows.layout().agents[row]].muted.is_some()
+        || round.evidence.agent_of(row).muted.is_some()
         || round.muted.cause(rows.name_and_group(target), loss.until.offset_by(-1)).is_some()
 }
 
 /// Collects the timelines that show when the failures in `row` were the site's own.
 fn collect_timelines(Evidence { rows, agents }: Evidence<'_>, row: RowNo) -> SiteRow<'_> {
-    let target = rows.layout().target_of(row);
+    let target = rows.target_of(row);
     let parents =
         rows.layout().parents(target).filter_map(|parent| site_row(rows, parent, &rows[row].agent));
     SiteRow {
-        row: rows.timelines().row(row),
-        target: rows.timelines().target(target),
-        parents: parents.map(|parent| rows.timelines().row(parent)).collect(),
-        site: agents.site_timeline(rows.layout().agents[row]),
-        managers_site: agents.built_in().map(|own| agents.site_timeline(own)),
+        row: rows.timeline(row),
+        target: rows.target_timeline(target),
+        parents: parents.map(|parent| rows.timeline(parent)).collect(),
+        site: agents.site_timeline(rows.agent_of(row)),
+        managers_site: agents.built_in().map(|own| &own.history.timeline),
     }
 }
 
 /// Collects the facts about the failure of `row` for the gate.
 fn new_loss(
-    Evidence { rows, agents }: Evidence<'_>,
+    evidence: Evidence<'_>,
     row: RowNo,
     from: Option<Wall>,
     has_lost_dependency: bool,
 ) -> NewLoss {
-    let agent = &agents[rows.layout().agents[row]];
+    let rows = evidence.rows;
+    let agent = evidence.agent_of(row);
     let is_current = agent.uplink_down.is_none() && agent.awaited_record.is_none();
     let link = agent.connected_link().filter(|_| is_current);
     let resolves_nothing =
         link.and_then(|link| link.line).is_some_and(|line| line.resolves_nothing);
-    let others = rows.layout().rows_of(rows.layout().target_of(row)).map(|other| &rows[other]);
+    let others = rows.views_of(rows.target_of(row));
     NewLoss {
         from,
         has_lost_dependency: has_lost_dependency

@@ -17,7 +17,7 @@ use crate::model::{FailureKind, Wall, millis};
 /// before the job's next turn is over.
 pub(super) fn is_excused(rows: &Rows, target: TargetNo, muted: &Muted<'_>, outage: Span) -> bool {
     let Some(timing) = rows.target_config(target).kind.timing() else { return false };
-    let reporting: Vec<_> = rows.layout().rows_of(target).map(|row| &rows[row]).collect();
+    let reporting: Vec<_> = rows.views_of(target).collect();
     if latest_failure(&reporting).and_then(|failure| failure.why) != Some(FailureKind::Timeout) {
         return false;
     }

@@ -8,14 +8,13 @@ mod lost_sites;
 mod missed_turn;
 mod partial_outage;
 
-use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Index;
 
 use super::rows::Rows;
-use super::saved::{FinishedOutage, SavedAnnouncements, TargetState};
+use super::saved::{SavedAnnouncements, TargetState};
 use crate::manager::evaluate::fleet_timelines::take_due;
 use crate::manager::evaluate::layout::{IndexRange, TargetNo};
-use crate::manager::evaluate::timeline::keep_latest;
 use crate::manager::silences::Muted;
 use crate::model::alert::{Condition, TimedCondition};
 use crate::model::config::FORGOTTEN;
@@ -28,20 +27,19 @@ pub(super) use live_target::LiveTarget;
 pub use partial_outage::PARTIAL_OUTAGE_DELAY;
 pub(crate) use partial_outage::rows_with_other_certificate;
 
-/// Maximum number of finished outages kept in total for targets that have left the fleet.
-const REMOVED_OUTAGES_MAX: usize = 1_000;
+/// Maximum number of targets that have left the fleet, and whose outages are remembered.
+const REMOVED_MAX: usize = 1_000;
 
 /// The targets that at least one agent probes.
 #[derive(Debug, Default)]
 pub(crate) struct Targets {
     /// Sorted by name, like the targets of the layout.
     targets: Vec<LiveTarget>,
-    /// Finished outages of removed targets, kept so that they are not announced again if the target
-    /// is added back.
-    removed_outages: VecDeque<(Name, FinishedOutage)>,
-    /// The gaps in those outages, one of which lasts for as long as the target is absent.
-    removed_gaps: Vec<(Name, Span)>,
-    last_outage_no: u64,
+    /// The finished outages of removed targets, kept so that they are not announced again if the target
+    /// is added back. One of the gaps in an outage lasts for as long as its target is absent.
+    removed: BTreeMap<Name, LiveTarget>,
+    /// The sequence number that was last assigned to a finished outage of a target or site.
+    pub last_outage_no: u64,
     /// An upper bound on the numbers of each target's finished outages.
     last_outage_nos: Vec<u64>,
     /// The targets to evaluate in the next round, even if their timelines don't change.
@@ -51,7 +49,7 @@ pub(crate) struct Targets {
     lost: BTreeSet<TargetNo>,
 }
 
-times!(Targets: targets, removed_outages, removed_gaps; last_outage_no, last_outage_nos, unsettled, timers,
+times!(Targets: targets, removed; last_outage_no, last_outage_nos, unsettled, timers,
     failing, lost);
 
 impl Index<TargetNo> for Targets {
@@ -63,45 +61,36 @@ impl Index<TargetNo> for Targets {
 }
 
 impl Targets {
-    /// Creates an empty list whose next finished outage is numbered after `last_outage_no`.
-    pub fn after_outage(last_outage_no: u64) -> Targets {
-        Targets { last_outage_no, ..Targets::default() }
-    }
-
     /// Records which outages each target has before an edit, to tell them from those that the edit
     /// reveals. The timelines of `evidence` must be up to date.
     pub fn prepare_for_edit(&mut self, evidence: Evidence<'_>) {
         for (index, target) in self.all().zip(&mut self.targets) {
             target.before_edit.get_or_insert_with(|| evidence.possible_outages(index));
-            target.is_edited = target.announced.problem().is_some();
+            target.is_edited = target.announced.has_problem();
         }
     }
 
     /// Rebuilds the list for the targets of `rows`, keeping the state of those that remain. `rename`
     /// gives each target's name in the new fleet.
     pub fn set_fleet(&mut self, rows: &Rows, rename: impl Fn(&Name) -> Name, now: Wall) {
-        let mut old: HashMap<Name, LiveTarget> =
-            self.targets.drain(..).map(|target| (rename(&target.name), target)).collect();
+        let removed = std::mem::take(&mut self.removed).into_values();
+        let mut old: BTreeMap<Name, LiveTarget> = removed
+            .chain(self.targets.drain(..))
+            .map(|target| (rename(&target.name), target))
+            .collect();
         for target in TargetNo::all(&rows.layout().targets) {
-            let name = &rows.target_config(target).name;
-            self.targets.push(LiveTarget::new(name.clone(), old.remove(name)));
+            let name = rows.target_config(target).name.clone();
+            let previous = old.remove(&name).unwrap_or_else(LiveTarget::added);
+            self.targets.push(LiveTarget { name, ..previous });
         }
 
-        for (name, outage) in std::mem::take(&mut self.removed_outages) {
-            self.restore_outage(rows, rename(&name), outage);
+        for (name, mut target) in old {
+            target.suspend(now);
+            let LiveTarget { outages, gaps, .. } = target;
+            self.removed
+                .insert(name.clone(), LiveTarget { name, outages, gaps, ..LiveTarget::added() });
         }
-        for (name, gap) in std::mem::take(&mut self.removed_gaps) {
-            self.restore_gap(rows, rename(&name), gap);
-        }
-        for (name, mut removed) in old {
-            removed.suspend(now);
-            for gap in removed.gaps.spans() {
-                self.restore_gap(rows, name.clone(), *gap);
-            }
-            for outage in removed.finished_outages() {
-                self.restore_outage(rows, name.clone(), *outage);
-            }
-        }
+        self.limit_removed();
         self.last_outage_nos = vec![u64::MAX; self.targets.len()];
         self.mark_all_dirty();
     }
@@ -123,40 +112,34 @@ impl Targets {
         for target in &mut self.targets {
             target.before_edit = None;
         }
+        let find = |name| rows.find_target(&rename(name));
         for TargetState { target, condition, since } in &saved.targets {
-            if let Some(target) = rows.layout().target_index(&rename(target)) {
-                self.targets[target].restore_problem(condition.since(*since));
-            }
+            let Some(target) = find(target) else { continue };
+            self.targets[target].restore_problem(condition.since(*since));
         }
-        for (name, (from, until)) in saved.gaps.iter().flatten() {
-            self.restore_gap(rows, rename(name), Span { from: *from, until: *until });
-        }
-        let find = |name| rows.layout().target_index(&rename(name));
         for (name, steadiness) in &saved.target_repeats {
-            if let Some(target) = find(name) {
-                self.targets[target].steadiness.clone_from(steadiness);
-            }
+            let Some(target) = find(name) else { continue };
+            self.targets[target].steadiness.clone_from(steadiness);
         }
         for (name, loss) in &saved.site_losses {
-            if let Some(target) = find(name) {
-                let lost = &mut self.targets[target].partial_outage.sites;
-                lost.site_mut(&loss.agent).latest = Some(loss.clone());
-            }
+            let Some(target) = find(name) else { continue };
+            self.targets[target].lost_site(&loss.agent).latest = Some(loss.clone());
         }
         for (name, (agent, loss)) in &saved.finished_losses {
-            if let Some(target) = find(name) {
-                self.targets[target].partial_outage.sites.site_mut(agent).finished.push(*loss);
-            }
+            let Some(target) = find(name) else { continue };
+            self.targets[target].lost_site(agent).finished.push(*loss);
         }
         for (name, (agent, steadiness)) in &saved.loss_repeats {
-            if let Some(target) = find(name) {
-                let lost = &mut self.targets[target].partial_outage.sites;
-                lost.site_mut(agent).steadiness.clone_from(steadiness);
-            }
+            let Some(target) = find(name) else { continue };
+            self.targets[target].lost_site(agent).steadiness.clone_from(steadiness);
+        }
+        for &(ref name, (from, until)) in saved.gaps.iter().flatten() {
+            self.listed_or_removed(rows, rename(name)).gaps.push(Span { from, until });
         }
         for (name, outage) in &saved.outages {
-            self.restore_outage(rows, rename(name), *outage);
+            self.listed_or_removed(rows, rename(name)).outages.push(*outage);
         }
+        self.limit_removed();
     }
 
     /// Decides which outages in the replayed history the previous run may have missed. The timelines
@@ -165,16 +148,14 @@ impl Targets {
     /// The saved outages can't tell, because the history may have other times by now, for example
     /// after the clock was corrected. So an outage counts only if it reaches into records that were
     /// not evaluated yet, or if these may have confirmed its end.
-    pub fn resume(&mut self, Evidence { rows, agents }: Evidence<'_>) {
+    pub fn resume(&mut self, evidence: Evidence<'_>) {
+        let rows = evidence.rows;
         for (index, target) in self.all().zip(&mut self.targets) {
-            let layout = rows.layout();
             let mut periods = Vec::new();
-            for span in
-                layout.rows_of(index).filter_map(|row| agents[layout.agents[row]].unevaluated)
-            {
+            for span in rows.of_target(index).filter_map(|row| evidence.agent_of(row).unevaluated) {
                 periods.push(span);
                 if target.announced.is(Condition::Down) {
-                    let outages = rows.timelines().target(index).outages();
+                    let outages = rows.target_timeline(index).outages();
                     periods.extend(outages.into_iter().rfind(|outage| outage.from <= span.from));
                 }
             }
@@ -182,36 +163,31 @@ impl Targets {
         }
     }
 
-    /// Gives a finished outage back to its target, or keeps it in case the target returns.
-    fn restore_outage(&mut self, rows: &Rows, name: Name, outage: FinishedOutage) {
-        if let Some(target) = rows.layout().target_index(&name) {
-            self.targets[target].outages.push(outage);
-        } else if name.as_str() != FORGOTTEN {
-            if self.removed_outages.len() == REMOVED_OUTAGES_MAX {
-                self.removed_outages.pop_front();
-            }
-            self.removed_outages.push_back((name, outage));
+    fn listed_or_removed(&mut self, rows: &Rows, name: Name) -> &mut LiveTarget {
+        match rows.find_target(&name) {
+            Some(target) => &mut self.targets[target],
+            None => self
+                .removed
+                .entry(name.clone())
+                .or_insert(LiveTarget { name, ..LiveTarget::added() }),
         }
     }
 
-    /// Like [`Targets::restore_outage`], for a part of an outage that doesn't count.
-    fn restore_gap(&mut self, rows: &Rows, name: Name, gap: Span) {
-        if let Some(target) = rows.layout().target_index(&name) {
-            self.targets[target].gaps.push(gap);
-        } else if name.as_str() != FORGOTTEN {
-            self.removed_gaps.push((name, gap));
-            keep_latest(&mut self.removed_gaps, REMOVED_OUTAGES_MAX);
-        }
+    /// Forgets the removed targets that have no outage or were removed with their data, and any beyond the
+    /// limit whose last outage is oldest.
+    fn limit_removed(&mut self) {
+        let last_outage = |target: &LiveTarget| target.finished_outages().last().map(|it| it.until);
+        let mut ends: Vec<Wall> = self.removed.values().filter_map(last_outage).collect();
+        ends.sort_unstable();
+        let too_old = ends.iter().rev().nth(REMOVED_MAX).copied();
+        self.removed
+            .retain(|name, target| name.as_str() != FORGOTTEN && last_outage(target) > too_old);
     }
 
     /// Adds the targets' state to `saved`.
     pub fn save(&self, saved: &mut SavedAnnouncements) {
         saved.ended = self.last_outage_no;
-        saved.outages.extend(self.removed_outages.iter().cloned());
-        for (name, gap) in &self.removed_gaps {
-            saved.gaps.get_or_insert_default().push((name.clone(), (gap.from, gap.until)));
-        }
-        for target in &self.targets {
+        for target in self.removed.values().chain(&self.targets) {
             let name = &target.name;
             if target.steadiness.recorded_until.is_some() || target.steadiness.has_problem() {
                 saved.target_repeats.push((name.clone(), target.steadiness.clone()));
@@ -219,9 +195,9 @@ impl Targets {
             for (agent, site) in &target.partial_outage.sites.by_agent {
                 saved.site_losses.extend(site.latest.clone().map(|loss| (name.clone(), loss)));
                 saved.loss_repeats.push((name.clone(), (agent.clone(), site.steadiness.clone())));
-            }
-            for (agent, loss) in target.partial_outage.sites.all_finished() {
-                saved.finished_losses.push((name.clone(), (agent.clone(), *loss)));
+                for loss in site.finished.all() {
+                    saved.finished_losses.push((name.clone(), (agent.clone(), *loss)));
+                }
             }
             for TimedCondition { condition, since } in target.problems() {
                 saved.targets.push(TargetState { target: name.clone(), condition, since });
@@ -229,9 +205,9 @@ impl Targets {
             for gap in target.gaps.spans() {
                 saved.gaps.get_or_insert_default().push((name.clone(), (gap.from, gap.until)));
             }
-            saved
-                .outages
-                .extend(target.finished_outages().iter().map(|outage| (name.clone(), *outage)));
+            for outage in target.finished_outages() {
+                saved.outages.push((name.clone(), *outage));
+            }
         }
     }
 
@@ -263,10 +239,7 @@ impl Targets {
         let target = &mut self.targets[index];
         let evaluation = target.evaluate(index, round, &mut self.last_outage_no);
         self.last_outage_nos[index] = self.last_outage_no;
-        let has_problem = target.problems().next().is_some()
-            || target.steadiness.has_problem()
-            || target.partial_outage.sites.has_problem();
-        set_member(&mut self.failing, index, has_problem);
+        set_member(&mut self.failing, index, target.failing().next().is_some());
         set_member(&mut self.lost, index, target.lost_at.is_some());
         set_member(&mut self.unsettled, index, evaluation.is_unsettled);
         if let Some(previous) = std::mem::replace(&mut target.timer_at, evaluation.timer_at) {
@@ -310,17 +283,6 @@ impl Targets {
     pub fn lost(&self) -> &BTreeSet<TargetNo> {
         &self.lost
     }
-
-    /// Assigns the next sequence number to a finished outage that is not a target's.
-    pub fn next_outage_no(&mut self) -> u64 {
-        self.last_outage_no += 1;
-        self.last_outage_no
-    }
-
-    /// Returns the sequence number that was last assigned to a finished outage.
-    pub fn last_outage_no(&self) -> u64 {
-        self.last_outage_no
-    }
 }
 
 fn set_member(set: &mut BTreeSet<TargetNo>, target: TargetNo, is_member: bool) {
@@ -334,6 +296,7 @@ fn set_member(set: &mut BTreeSet<TargetNo>, target: TargetNo, is_member: bool) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::manager::board::saved::FinishedOutage;
     use crate::manager::board::tests::{agents_of, at, fleet, rows_of};
     use crate::model::alert::{Change, Condition};
 
@@ -372,7 +335,7 @@ mod tests {
         let mut after = Targets::default();
         let changes = evaluate(&mut after, "++xxx++", Some(&SavedAnnouncements::default()));
         assert!(matches!(&changes[..], [outage] if outage.is_past()), "{changes:?}");
-        assert_eq!(after.last_outage_no(), 1);
+        assert_eq!(after.last_outage_no, 1);
     }
 
     #[test]

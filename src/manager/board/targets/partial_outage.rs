@@ -46,7 +46,7 @@ impl PartialOutage {
         now: Wall,
     ) -> Option<TimedCondition> {
         self.disagreed_since = None;
-        if rows.timelines().target(target).state().is_responding() != Some(true) {
+        if !rows.target_timeline(target).responds() {
             return None;
         }
         if rows_with_other_certificate(rows, target).is_empty() {
@@ -58,8 +58,8 @@ impl PartialOutage {
         if let Some(since) = self.sites.ongoing().map(|loss| loss.from).min() {
             return Some(Condition::Partly.since(since));
         }
-        let was_partial = self.announced.problem().is_some();
-        let timelines = rows.layout().rows_of(target).map(|row| rows.timelines().row(row));
+        let was_partial = self.announced.has_problem();
+        let timelines = rows.of_target(target).map(|row| rows.timeline(row));
         let disagree_since = timelines
             .clone()
             .filter(|row| row.state() == State::Down)
@@ -89,7 +89,7 @@ impl PartialOutage {
     /// agent that could not reach the target has disconnected.
     pub fn confirmed(&self, rows: &Rows, target: TargetNo) -> Option<TimedCondition> {
         let timed = self.announced.0?;
-        if rows.timelines().target(target).state().is_responding() != Some(true) {
+        if !rows.target_timeline(target).responds() {
             return None;
         }
         let is_confirmed = timed.is_fine()
@@ -100,7 +100,7 @@ impl PartialOutage {
 
     /// Returns whether the announced partial outage includes agents that see different certificates.
     pub fn has_other_certificate(&self, rows: &Rows, target: TargetNo) -> bool {
-        self.announced.problem().is_some() && !rows_with_other_certificate(rows, target).is_empty()
+        self.announced.has_problem() && !rows_with_other_certificate(rows, target).is_empty()
     }
 }
 

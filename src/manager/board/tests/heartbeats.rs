@@ -22,7 +22,7 @@ impl Play {
     }
 
     fn blind_spot_of_heartbeat(&self) -> Option<(String, Wall)> {
-        let spots = self.board.blind_spots().all();
+        let spots = self.board.blind_spots();
         let spot = spots.iter().find(|spot| spot.target.as_str() == "backup")?;
         Some((spot.reason.to_string(), spot.since))
     }

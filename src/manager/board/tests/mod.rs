@@ -62,8 +62,8 @@ pub(super) fn rows_of(fleet: &Fleet, results: &[(&str, &str, &str)]) -> Rows {
             let record =
                 record(seq, 10 * seq, target, 1_000, (letter == 'x').then_some("timed out"));
             now = record.at;
-            let row = agents.apply_record(&mut rows, agent, E, &record, |at| at, now);
-            agents.record_arrival(&mut rows, agent, &record, row, now);
+            let row = agents.apply_record(&mut rows, agent, E, &record, &mut |at| at, now);
+            agents[agent].record_arrival(&mut rows, &record.body, row, now);
         }
     }
     rows.update_timelines(now);
@@ -202,7 +202,7 @@ impl Play {
 impl Board {
     /// The timeline of a target.
     pub fn timeline(&self, target: &Name) -> Option<&Timeline> {
-        self.find_target(target).map(|target| self.rows.timelines().target(target))
+        self.rows.find_target(target).map(|target| self.rows.target_timeline(target))
     }
 
     /// Puts a fleet in force in which each agent probes these targets.

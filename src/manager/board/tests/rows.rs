@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::*;
 use crate::manager::evaluate::health::State;
+use crate::manager::evaluate::layout::TargetNo;
 use crate::model::config::Settings;
 use crate::model::record::TargetSummary;
 use crate::model::stats::{Ratio, RecentStats};

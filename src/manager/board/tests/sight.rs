@@ -221,7 +221,7 @@ fn a_sleeping_manager_counts_the_gap_neither_as_an_outage_nor_as_an_incident() {
     let mut scene = one_agent(r#","group_wait":"0s""#);
     scene.run(100..130, &[("a", "x+")]);
     scene.told();
-    scene.play.board.wake(at(30_001));
+    scene.play.board.agents.wake(at(30_001));
     scene.run(30_001..30_020, &[("a", "x+")]);
     // After a restart, the timeline no longer shows the gap.
     let states = scene.play.board.row_states(&name("a"));

@@ -185,7 +185,7 @@ fn an_absence_without_a_recorded_cause_counts_only_if_the_site_is_the_sole_suspe
         ("an older agent", "10.0.0.7", None, nothing, true),
         ("it measured its line", "10.0.0.7", Some(PathState::default()), nothing, false),
         ("a public target answered", "203.0.113.7", None, nothing, false),
-        ("the manager slept", "10.0.0.7", GUESSING, |play| play.board.wake(at(200)), false),
+        ("the manager slept", "10.0.0.7", GUESSING, |play| play.board.agents.wake(at(200)), false),
         ("all agents were lost", "10.0.0.7", GUESSING, |play| play.lose("b"), false),
     ] {
         let mut play = lost_branch(&["a", "b"], host);
@@ -468,7 +468,7 @@ fn witnesses_are_awaited_only_until_a_doubt_is_settled() {
     for (rows, is_awaited) in
         [("++ ++ ++", false), ("++ ++ ++ ++ ++", true), (&"++ ".repeat(10), false)]
     {
-        let mut play = doubting_agent("10.2.0.2", rows.trim_end(), false, Family::Any);
+        let play = doubting_agent("10.2.0.2", rows.trim_end(), false, Family::Any);
         assert_eq!(play.board.awaited_agents().contains(&name("b")), is_awaited, "{rows}");
     }
 }

@@ -483,7 +483,7 @@ impl Estate {
         if self.script.has("manager", &["stopped"], before) {
             self.restart(now);
         } else if self.script.has("manager", &["asleep"], before) {
-            self.board.wake(now);
+            self.board.agents.wake(now);
         }
         for site in &mut self.sites {
             site.serve(&mut self.board, &self.script, second);
