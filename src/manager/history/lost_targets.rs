@@ -27,6 +27,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         for (target, failures) in self.site_failures(agent) {
             let losses = lost_target::losses(failures.into_iter(), &self.reached(target));
             let incidents = lost_target::incidents(&losses, self.updated_at).intersection(periods);
+            let losses = Spans::new(losses);
             for span in incidents.iter() {
                 if span.until.min(self.updated_at).since(span.from) < lost_target::SITE_LOSS_MIN {
                     continue;
@@ -36,6 +37,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
                 all.push(LostTargets {
                     span,
                     names: Vec::from_iter(may_name.then(|| name.clone())),
+                    losses: Spans::new(losses.within(span).collect()),
                 });
             }
         }
@@ -121,6 +123,7 @@ fn join_overlapping(mut losses: Vec<LostTargets>) -> Vec<LostTargets> {
             Some(last) => {
                 last.span.until = last.span.until.max(loss.span.until);
                 last.names.extend(loss.names);
+                loss.losses.iter().for_each(|span| last.losses.insert(span));
             }
             None => joined.push(loss),
         }

@@ -9,19 +9,19 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::sites::SiteReport;
+use super::sites::{LostTargets, SiteReport};
 use crate::base::sort::CompactSort;
 use crate::base::text::table::fitted_table;
 use crate::base::text::{format_list, with_cause};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_count, format_length, millis};
 use crate::manager::evaluate::site::{ONGOING, SiteCause, SiteOutage, describe_trace};
+use crate::model::Wall;
 use crate::model::line::Hop;
 use crate::model::maintenance::Span;
 use crate::model::stats::{Ratio, Spans};
 use crate::model::symptom::{Extent, LineCondition, Symptom};
 use crate::model::wording::{INTERNET_DOWN, LAN_DOWN, NO_CONTACT};
-use crate::model::{Name, Wall};
 
 /// The longest time between the changes of a site's two addresses that count as one change.
 const SECOND_STEP_WITHIN: Duration = Duration::from_secs(30);
@@ -70,8 +70,7 @@ pub(crate) struct SiteIncident<'s> {
     /// The length within the period.
     pub length: Duration,
     pub trace: &'s [Hop],
-    /// The lost targets that the reader may know of.
-    pub targets: &'s [Name],
+    lost: Option<&'s LostTargets>,
 }
 
 impl SiteIncident<'_> {
@@ -126,10 +125,20 @@ impl SiteIncident<'_> {
             }
             IncidentKind::Backup => {}
             IncidentKind::Unresolved => evidence.push("no name server responded".to_string()),
-            IncidentKind::LostTarget if self.targets.is_empty() => {}
-            IncidentKind::LostTarget => evidence.push(format_list(self.targets, NAMED_MAX)),
+            IncidentKind::LostTarget => {
+                let named = self.lost.filter(|lost| !lost.names.is_empty());
+                evidence.extend(named.map(|lost| format_list(&lost.names, NAMED_MAX)));
+                evidence.extend(self.describe_series());
+            }
         }
         with_cause(label, &evidence.join("; "))
+    }
+
+    /// Counts the losses of a target that make up the incident, as in `5 times, 6m40s in total`, if there are several.
+    fn describe_series(&self) -> Option<String> {
+        let losses = Spans::new(self.lost?.losses.within(self.span()).collect());
+        let count = losses.iter().count();
+        (count > 1).then(|| format!("{count} times, {} in total", format_length(losses.total_ms())))
     }
 
     /// Lists the hops that replied, as in `path: 1 192.168.1.1, 2 198.51.100.1`. Returns `None` if
@@ -179,7 +188,7 @@ impl SiteReport {
                 until: self.end_of(outage),
                 length: outage.length(),
                 trace: if was_off { &[] } else { self.trace(outage.span()) },
-                targets: &[],
+                lost: None,
             });
         }
         for degraded in &self.degraded {
@@ -195,7 +204,7 @@ impl SiteReport {
         incidents.extend(unresolved.map(|span| period(self, IncidentKind::Unresolved, *span, end)));
         for loss in &self.lost {
             let incident = period(self, IncidentKind::LostTarget, loss.span, end);
-            incidents.push(SiteIncident { targets: &loss.names, ..incident });
+            incidents.push(SiteIncident { lost: Some(loss), ..incident });
         }
         incidents.compact_sort_by_key(|incident| incident.from);
         incidents
@@ -231,7 +240,7 @@ fn period(site: &SiteReport, kind: IncidentKind, span: Span, end: Wall) -> SiteI
         until: (span.until < ONGOING).then_some(span.until),
         length: span.until.min(end).since(span.from),
         trace: &[],
-        targets: &[],
+        lost: None,
     }
 }
 

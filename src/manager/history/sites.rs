@@ -63,6 +63,8 @@ pub(crate) struct LostTargets {
     pub span: Span,
     /// The targets that the reader may know of, which may be none.
     pub names: Vec<Name>,
+    /// The parts of `span` in which a target was lost. There are several if short losses have added up.
+    pub losses: Spans,
 }
 
 impl SiteReport {

@@ -888,11 +888,14 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let periods = periods.without(&self.scope.catalogue.interruptions(agent));
         let timeline = self.site(agent, now).restricted(&periods);
         let mut report = SiteReport::new(agent.clone(), &timeline, window);
-        for LostTargets { span, names } in self.lost_targets(agent, &periods, selection) {
+        for mut loss in self.lost_targets(agent, &periods, selection) {
             // The timeline of a target's overall state ends with the period.
-            let span =
-                if span.until < window.until { span } else { Span { until: Wall::LAST, ..span } };
-            report.lost.extend(clip(&[span], window).pop().map(|span| LostTargets { span, names }));
+            if loss.span.until >= window.until {
+                loss.span.until = Wall::LAST;
+            }
+            report
+                .lost
+                .extend(clip(&[loss.span], window).pop().map(|span| LostTargets { span, ..loss }));
         }
         // The agent may have moved to another customer since.
         report.title = self.fleet.site_title(agent, &|group| {

@@ -456,6 +456,13 @@ fn a_site_lists_the_shared_targets_that_it_alone_lost() {
     for (groups, own, other, expected) in [
         (groups, "uuuddddduuuu", "uuuuuuuuuuuu", Some("shared service unreachable: nas")),
         (groups, "uuuuuudddddd", "uuuuuuuuuuuu", Some("shared service unreachable: nas")),
+        // Losses that add up are one incident, which says how much of it they took.
+        (
+            groups,
+            "uuddduuddduu",
+            "uuuuuuuuuuuu",
+            Some("shared service unreachable: nas; 2 times, 6m in total"),
+        ),
         // The server failed, the site never reached it, the line was cut, and the agent is no site.
         (groups, "uuudddddduuu", "uuuuddddduuu", None),
         (groups, "dddddddddddd", "uuuuuuuuuuuu", None),
@@ -487,7 +494,8 @@ fn a_site_lists_the_shared_targets_that_it_alone_lost() {
         let provider = super::super::provider::build(data, &fleet, request(), agent).unwrap();
         for report in [customer, provider] {
             let told: Vec<String> = report.sites.iter().flat_map(losses).collect();
-            assert_eq!(told, expected.and(Some("shared service unreachable")).as_slice(), "{own}");
+            let nameless = expected.map(|text| text.replace("nas; ", "").replace(": nas", ""));
+            assert_eq!(told, nameless.as_slice(), "{own}");
         }
     }
 }
