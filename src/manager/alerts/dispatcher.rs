@@ -60,14 +60,10 @@ impl Receivers {
         let mut notices = manager.forget_removed("alert", is_configured)?;
         for rule in &fleet.alerts {
             let selection = fleet.select(&rule.targets);
-            let problem = rule.check_environment(&environment::variable).err();
             if let Some(running) = previous.get(&rule.name) {
                 let mut receiver = lock(&running.receiver);
                 receiver.set_rule(rule, selection);
-                receiver.set_zone(fleet.zone_of(None));
-                receiver.set_routing(fleet);
-                notices.extend(receiver.set_problem(problem, manager.now()));
-                drop(receiver);
+                notices.extend(configure(&mut receiver, fleet, manager.now()));
                 running.notifier.notify();
                 continue;
             }
@@ -76,13 +72,10 @@ impl Receivers {
                 |old: &Receiver| old.rule.way == rule.way && old.rule.targets == rule.targets;
             if let Some(index) = former.iter().position(is_renamed) {
                 let state = former.remove(index).state;
-                *lock(&running.receiver) = Receiver::new(rule.clone(), selection, state.clone());
-                manager.save_announced();
                 running.save(manager, &state);
+                *lock(&running.receiver) = Receiver::new(rule.clone(), selection, state);
             }
-            lock(&running.receiver).set_zone(fleet.zone_of(None));
-            lock(&running.receiver).set_routing(fleet);
-            notices.extend(lock(&running.receiver).set_problem(problem, manager.now()));
+            notices.extend(configure(&mut lock(&running.receiver), fleet, manager.now()));
             running.start(manager, &rule.name)?;
             lock(&self.0).insert(rule.name.clone(), running);
         }
@@ -218,10 +211,6 @@ impl Running {
         let mut receiver = lock(&self.receiver);
         if let Some(state) = receiver.take_unsaved_state(now) {
             drop(receiver);
-            // Save the list of finished outages before the receiver's state, which refers to them
-            // by sequence number. Otherwise, a restart could reuse a number and report an outage
-            // twice.
-            manager.save_announced();
             self.save(manager, &state);
             return None;
         }
@@ -257,6 +246,9 @@ impl Running {
     /// Writes the receiver's state file, unless the receiver has been removed. If the write fails,
     /// or only the spare file could be written, records a storage error and schedules a retry.
     fn save(&self, manager: &Shared, state: &ReceiverState) {
+        // Save the list of finished outages before the receiver's state, which refers to them
+        // by sequence number. Otherwise, a restart could reuse a number and report an outage twice.
+        manager.save_announced();
         let stopped = lock(&self.stopped);
         if *stopped {
             return;
@@ -270,6 +262,14 @@ impl Running {
         }
         manager.report_if_failed(result.map(drop));
     }
+}
+
+/// Applies the settings that a receiver takes from the rest of the fleet file and from the environment.
+/// Returns a line to log if that disables it.
+fn configure(receiver: &mut Receiver, fleet: &Fleet, now: Wall) -> Option<String> {
+    receiver.set_zone(fleet.zone_of(None));
+    receiver.set_routing(fleet);
+    receiver.set_problem(receiver.rule.check_environment(&environment::variable).err(), now)
 }
 
 fn log_delivery(message: &Notification) {
