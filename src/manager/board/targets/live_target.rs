@@ -237,15 +237,23 @@ impl LiveTarget {
 
     /// Collects what the gate needs to know of the announced condition.
     pub fn facts(&self, timeline: &Timeline, now: Wall) -> Facts {
-        let mut facts = Facts { condition: self.announced.0, ..Facts::default() };
+        let mut facts = Facts::default();
         if let Some(is) = self.announced.0 {
             // The state `flapping` has a damping of its own.
             if !self.is_flapping || self.steadiness.keeps_failing() {
                 facts = self.steadiness.facts(is, self.down_since(timeline), false, now);
+            } else if !self.has_worked_since_unmuted(timeline) {
+                facts.condition = Some(is);
             }
         }
         facts.holds.extend(self.hold);
         Facts { muted: self.muted, vote_expires_at: self.vote_expires_at, ..facts }
+    }
+
+    /// Returns whether all outages so far had ended by the time that a silence or maintenance did. They are
+    /// no news then, even if the target still counts as flapping.
+    fn has_worked_since_unmuted(&self, timeline: &Timeline) -> bool {
+        timeline.outages().last().is_some_and(|outage| Some(outage.until) <= self.unmuted_at)
     }
 
     /// Returns [`Condition::Gone`] if the target `is` better than was announced, but no result shows that.
@@ -522,7 +530,7 @@ impl LiveTarget {
     ///
     /// - Results that arrive later can't change the outage.
     /// - The outage was already announced.
-    /// - The outage triggers no notification.
+    /// - The outage triggers no notification, because an edit has revealed it, or the target was flapping.
     fn is_certain(&self, target: TargetNo, outage: &Span, round: Round<'_>) -> bool {
         let timeline = round.evidence.rows.target_timeline(target);
         // If the outage starts at the very beginning of the timeline, treat its start time as
@@ -531,14 +539,8 @@ impl LiveTarget {
         let down_since = self.announced.since(Condition::Down);
         (has_beginning && !round.evidence.has_backlog(target, round.now))
             || down_since.is_some_and(|announced| announced < outage.until)
-            || self.is_suppressed(timeline, outage)
-    }
-
-    /// Returns whether notifications about `outage` should be suppressed. That is the case if the
-    /// target was flapping just before the outage, or if an edit has revealed the outage
-    /// ([`LiveTarget::before_edit`]).
-    fn is_suppressed(&self, timeline: &Timeline, outage: &Span) -> bool {
-        is_revealed(self.before_edit.as_deref(), *outage) || timeline.flapped_before(outage.from)
+            || is_revealed(self.before_edit.as_deref(), *outage)
+            || timeline.flapped_before(outage.from)
     }
 
     /// Records a finished outage, and returns a change for it if it was never announced. It gets a

@@ -121,3 +121,20 @@ fn no_combination_of_holds_breaks_the_promise() {
         check_promise(&estate, ("hub@shop", &["down"]), &hub(), &[site("shop"), site("local")]);
     }
 }
+
+#[test]
+fn flapping_during_a_silence_is_announced_only_if_it_goes_on() {
+    let reboots =
+        "cam muted 50-640, cam down 100-140, cam down 220-260, cam down 340-380, cam down 460-500";
+    for (afterwards, expected) in [
+        ("end 1500", &[][..]),
+        ("cam down 700-800, end 1800", &[Condition::Down, Condition::Fine]),
+        ("cam down 600-800, end 1800", &[Condition::Down, Condition::Fine]),
+    ] {
+        let estate = Estate::play(FLEET, &format!("{reboots}, {afterwards}"));
+        for receiver in ["phone", "pager"] {
+            let told = events(&estate, receiver).into_iter().map(|(_, event)| event.is.condition);
+            assert_eq!(Vec::from_iter(told), expected, "{afterwards}\n{}", estate.transcript);
+        }
+    }
+}
