@@ -7,7 +7,7 @@ use std::fmt;
 
 use super::heartbeat::JobRun;
 use super::line::LossPlace;
-use super::{CheckKind, FailureDetail, FailureKind};
+use super::{CheckKind, Failure, FailureDetail, FailureKind};
 use crate::base::keyword::words;
 use crate::base::text::{capitalise, format_list};
 
@@ -146,6 +146,11 @@ impl Reason {
             Reason::HttpStatus(status) => status.to_string(),
             _ => self.category().to_string(),
         }
+    }
+
+    /// Returns a failure of a probe without its agent's words, which may describe that agent's network.
+    pub fn without_details(why: FailureKind, text: &str) -> Failure {
+        Failure { why, text: Reason::of_probe(why, text).label() }
     }
 
     /// Returns the reason for a reader who doesn't run the network.

@@ -26,10 +26,44 @@ use crate::model::alert::{Change, Condition, Subject, Urgency};
 use crate::model::config::{BUILT_IN, Selection};
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
-use crate::model::wording::{Closure, MANAGERS_SITE, NOT_MEASURED};
-use crate::model::{Rules, Wall};
+use crate::model::wording::{Closure, MANAGERS_SITE, NOT_MEASURED, Reason};
+use crate::model::{Certificate, Failure, Rules, Wall};
 
 const SHORT_ONES_OMITTED: &str = "further short outages are not reported";
+
+/// Returns those of `rows` whose results `audience` may read. A job's message is the job's own,
+/// whichever agent has received it.
+fn readable<'r>(rows: &[&'r LiveRow], audience: &Selection) -> Vec<&'r LiveRow> {
+    let mut rows = rows.to_vec();
+    rows.retain(|row| audience.has_agent(&row.agent) || row.target.kind.is_heartbeat());
+    rows
+}
+
+/// Returns the latest failure of `rows` that `audience` may read, or else only the kind of the latest.
+pub(super) fn visible_failure(rows: &[&LiveRow], audience: &Selection) -> Option<Failure> {
+    if let Some(own) = latest_failure(&readable(rows, audience)) {
+        return Some(Failure { why: own.why?, text: own.text.to_string() });
+    }
+    let other = latest_failure(rows)?;
+    Some(Reason::without_details(other.why?, &other.text))
+}
+
+/// Appends the cause of the failures in `rows` to `news`.
+fn with_failure(news: &str, rows: &[&LiveRow], audience: &Selection) -> String {
+    with_cause(news, &visible_failure(rows, audience).map(|it| it.text).unwrap_or_default())
+}
+
+/// Returns the certificate of `target`. It names the server after a redirect only if that is where
+/// the agents of `audience` are led.
+fn visible_certificate(rows: &Rows, target: TargetNo, audience: &Selection) -> Option<Certificate> {
+    let mut certificate = rows.certificate(target)?.clone();
+    let all: Vec<&LiveRow> = rows.layout().rows_of(target).map(|row| &rows[row]).collect();
+    let mut seen = readable(&all, audience).into_iter().flat_map(|row| &row.certificate);
+    if !seen.any(|own| own.redirect == certificate.redirect) {
+        certificate.redirect = None;
+    }
+    Some(certificate)
+}
 
 /// Returns the one-line description of a change.
 pub(super) fn describe_change(
@@ -87,8 +121,8 @@ pub(super) fn describe_change(
             describe_past_outage(name, change, names, zone) + &site.unwrap_or_default()
         }
         Some(SubjectIndex::Certificate(target)) => {
-            let status =
-                board.rows.certificate(target).map(|certificate| describe(certificate, now, zone));
+            let certificate = visible_certificate(&board.rows, target, audience);
+            let status = certificate.map(|certificate| describe(&certificate, now, zone));
             format!("certificate of {name} {}", status.as_deref().unwrap_or("is no longer used"))
         }
         Some(SubjectIndex::PartialOutage(target)) if is_about_notice(change) => {
@@ -257,9 +291,8 @@ fn describe_lost_sites(
 
     let mut failing = board.rows.agreeing(target, Condition::Down);
     failing.retain(|row| ongoing.iter().any(|loss| loss.agent == row.agent));
-    let cause = latest_failure(&failing).map_or("", |last| &last.text);
-    let sites = list_sites(&ongoing, names);
-    let mut text = with_cause(&format!("{sites} cannot reach {name}, although others can"), cause);
+    let news = format!("{} cannot reach {name}, although others can", list_sites(&ongoing, names));
+    let mut text = with_failure(&news, &failing, names.audience);
     if !ended.is_empty() {
         text += &format!("; it is reachable again from {}", list_sites(&ended, names));
     }
@@ -354,10 +387,7 @@ fn describe_target(
         suffix.extend(describe_failing_sites(board, target, names));
     }
     match change.is.condition {
-        Condition::Down => {
-            let cause = latest_failure(&rows).map_or("", |last| &last.text);
-            with_cause(&format!("{name} down{observers}"), cause)
-        }
+        Condition::Down => with_failure(&format!("{name} down{observers}"), &rows, names.audience),
         Condition::Flapping
             if !names.is_log() && board.targets[target].steadiness.notice.open_since.is_some() =>
         {
@@ -371,6 +401,7 @@ fn describe_target(
             )
         }
         Condition::Slow => {
+            let rows = readable(&rows, names.audience);
             let loss = highest_loss(rows.iter().map(|row| row.current().loss().share()));
             // The target may be recovering, and its latest result then explains nothing.
             let limit = board.rows.rules(target).slow.unwrap_or_default();
@@ -401,8 +432,8 @@ fn describe_place(board: &Board, row: &LiveRow, site: &str) -> String {
 fn describe_partial_outage(rows: &Rows, target: TargetNo, names: Names<'_>) -> String {
     let failing = rows.agreeing(target, Condition::Down);
     if !failing.is_empty() {
-        let cause = latest_failure(&failing).map_or("", |last| &last.text);
-        return with_cause(&format!("not from {}", agent_names(&failing, names)), cause);
+        let news = format!("not from {}", agent_names(&failing, names));
+        return with_failure(&news, &failing, names.audience);
     }
     let differing = rows_with_other_certificate(rows, target);
     format!("with a different certificate from {}", agent_names(&differing, names))

@@ -9,7 +9,7 @@ mod style;
 pub use change::{describe_observers, describe_slow_criteria};
 
 use crate::manager::board::{
-    AlertSource, BoardView, Names, SubjectIndex, Wording, latest_failure, visible_problem,
+    AlertSource, BoardView, Names, SubjectIndex, Wording, visible_problem,
 };
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
@@ -19,7 +19,8 @@ use crate::model::config::Selection;
 use crate::model::symptom::{LineCondition, LossPlace};
 use crate::model::wording::{FailedPart, Problem};
 use change::{
-    describe_change, describe_time, is_about_notice, lost_sites, sites_of_past_loss, unstable_sites,
+    describe_change, describe_time, is_about_notice, lost_sites, sites_of_past_loss,
+    unstable_sites, visible_failure,
 };
 use site::{SiteText, line_conditions};
 
@@ -95,7 +96,7 @@ impl Wording for BoardView<'_> {
         event.agents.retain(|agent| audience.has_agent(&agent.name));
         if matches!(event.is.condition, Condition::Down | Condition::Partly) {
             let failing = board.rows.agreeing(target, Condition::Down);
-            event.why = latest_failure(&failing).and_then(|last| last.why);
+            event.why = visible_failure(&failing, audience).map(|failure| failure.why);
         }
         event
     }

@@ -48,6 +48,7 @@ use crate::model::line::Hop;
 use crate::model::maintenance::Span;
 use crate::model::record::Record;
 use crate::model::stats::{ResultAccumulator, Spans};
+use crate::model::wording::Reason;
 use crate::model::{Epoch, Failure, Id, Name, Versioned, Wall};
 use crate::sys::{cancellation, log};
 
@@ -819,17 +820,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let observers = self.agents_of(target).filter(|agent| self.saw_down(target, agent, span));
         let agents: Vec<Name> = observers.cloned().collect();
 
-        let rows = agents.iter().flat_map(|agent| self.rows_of(target, agent));
-        let selected = self.selected_spans(target, selection);
-        // An outage that the target has brought along from another group keeps its cause.
-        let endpoint_at = |at| self.scope.catalogue.get(target).map(|known| known.endpoint_at(at));
-        let causes = rows.flat_map(|row| &row.causes);
-        let causes = causes
-            .filter(|(at, _)| selected.contains(*at) || endpoint_at(*at) == endpoint_at(from));
-        // Ignore failures recorded after this outage ended. Otherwise, an outage that began before
-        // the window could be given the next outage's cause, which may be closer in time than its
-        // own.
-        let cause = closest_cause(causes, span);
+        let cause = self.visible_cause(target, &agents, span, selection);
 
         let mut traces = Vec::new();
         for agent in &agents {
@@ -839,6 +830,42 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             }
         }
         Outage { target: target.clone(), from, until, ms, cause, agents, traces }
+    }
+
+    /// Returns the failure with which an `outage` began for those of its `agents` that `selection` may
+    /// see. If there is none, it returns only the kind of the others' failure.
+    fn visible_cause(
+        &self,
+        target: &Name,
+        agents: &[Name],
+        outage: Span,
+        selection: &Selection,
+    ) -> Option<Failure> {
+        let catalogue = &self.scope.catalogue;
+        let known = catalogue.get(target);
+        // A job's message is the job's own, whichever agent has received it.
+        let (visible, others): (Vec<&Name>, Vec<&Name>) = agents.iter().partition(|agent| {
+            selection.has_agent(agent)
+                || known.is_some_and(|known| {
+                    !known.used_network_at(outage.from)
+                        || catalogue.shows_agent(selection, known, agent, outage)
+                })
+        });
+
+        let selected = self.selected_spans(target, selection);
+        // An outage that the target has brought along from another group keeps its cause.
+        let endpoint_at = |at| known.map(|known| known.endpoint_at(at));
+        let [own, other] = [visible, others].map(|agents| {
+            let rows = agents.into_iter().flat_map(|agent| self.rows_of(target, agent));
+            let causes = rows.flat_map(|row| &row.causes).filter(|(at, _)| {
+                selected.contains(*at) || endpoint_at(*at) == endpoint_at(outage.from)
+            });
+            // Ignore failures recorded after this outage ended. Otherwise, an outage that began before
+            // the window could be given the next outage's cause, which may be closer in time than its
+            // own.
+            closest_cause(causes, outage)
+        });
+        own.or(other.map(|failure| Reason::without_details(failure.why, &failure.text)))
     }
 
     /// Returns when a target was paused during an `outage`, unless it was still down afterwards.

@@ -26,7 +26,7 @@ use crate::model::config::{
 use crate::model::influx::ExportRule;
 use crate::model::line::{Hop, LineAddresses, LineEvidence, Trace};
 use crate::model::maintenance::{Maintenance, Span};
-use crate::model::{Failure, FailureKind, Id};
+use crate::model::{Certificate, Failure, FailureKind, Id, Tls};
 use crate::net::delivery::{Attempt, deliver};
 use crate::net::resolve::Resolver;
 use crate::probe::ProbeRequest;
@@ -42,7 +42,7 @@ const SHARED_COMMENT: &str = "also for walnut-backstage";
 const NUMBERED: &str = "203.0.113.";
 /// The start of the addresses of the agents' lines.
 const LINE: &str = "198.51.100.";
-/// A server in no group, which all agents probe. It fails together with the first device.
+/// A server in no group, which all agents probe. For the customers' own, it fails together with the first device.
 const SERVER: &str = "crm";
 const SCRIPT: &str = r#"{"preset":"http","user":"probe","password":"hushhush-1","path":"/?key=hushhush-2",
     "headers":{"X-Api-Key":"hushhush-3"},"request_body":"{\"pin\":\"hushhush-4\"}","json":{"said":"ok"}}"#;
@@ -243,6 +243,21 @@ fn without_own_site(report: &str, holder: &str) -> String {
         .fold(report.to_string(), |text, next| text.replace(&format!("{name}{next}"), next))
 }
 
+/// Returns a session whose certificate is due, and names `place` wherever it has text.
+fn expiring_certificate(place: String) -> Tls {
+    let certificate = Certificate {
+        // The shared agent's is not the worst.
+        until: NOW
+            .after(Duration::from_secs(if place.starts_with("hub") { 3 } else { 2 } * 86_400)),
+        from: None,
+        issuer: place.clone(),
+        flaw: None,
+        trust: None,
+        redirect: Some(place),
+    };
+    Tls { version: String::new(), cipher: String::new(), certificate: Some(certificate) }
+}
+
 /// Returns the records in which agent number `index` describes its line.
 fn line_evidence(index: usize, fault: u64) -> Vec<Body> {
     let address = format!("{LINE}{index}").parse().unwrap();
@@ -375,7 +390,7 @@ impl<'w> World<'w> {
                         customer,
                         format!(
                             r#""name":"{customer}-{kind}-{body}",{targets},"webhook":"http://h/api/v2/alerts?key={SECRET}","body":"{body}",
-                       "group_wait":"0s","on":["down","up","agent","partly"]{alert}"#
+                       "group_wait":"0s","on":["down","up","certificate","agent","partly"]{alert}"#
                         ),
                     );
                 }
@@ -504,15 +519,24 @@ impl<'w> World<'w> {
                     .devices
                     .iter()
                     .any(|device| device.is_down && device.name == target.as_str())
-                    || (target.as_str() == SERVER && self.devices[0].is_down);
+                    || (target.as_str() == SERVER
+                        && self.devices[0].is_down
+                        && index < CUSTOMERS.len());
                 let mut body = result(target.as_str(), now, true);
-                if let (Body::Result(sample), true) =
-                    (&mut body, is_down || matches!(agent.fault, 3 | 5))
-                {
-                    let text = format!("connect to {address}: refused");
+                let Body::Result(sample) = &mut body else { unreachable!() };
+                // Whatever an agent reports may describe its own network.
+                let place = format!("{}-network", agent.name);
+                if is_down || matches!(agent.fault, 3 | 5) {
+                    let text = format!("connect to {address}: refused by {place}");
                     let echo = self.echoes.probes.get(below(2 * self.echoes.probes.len()));
+                    let echo = echo.filter(|_| target.as_str() != SERVER);
                     sample.failure =
                         echo.cloned().or(Some(Failure { why: FailureKind::Refused, text }));
+                } else if agent.fault == 7 {
+                    let text = format!("blocked by {place}");
+                    sample.failure = Some(Failure { why: FailureKind::Local, text });
+                } else if target.as_str() == SERVER {
+                    sample.tls = Some(Box::new(expiring_certificate(place)));
                 }
                 bodies.push(body);
             }
@@ -683,6 +707,8 @@ fn no_marker_reaches_another_audience() {
         let mut world = World::new(dir.path(), &extras, &echoes);
         for step in 1..=crate::sim::brief_or(8, 24) {
             world.break_or_repair();
+            // Every run has an outage of the shared server.
+            world.devices[0].is_down |= step == 2;
             (0..5).for_each(|_| world.probe());
             world.edit();
             if step % 8 == 0 {
