@@ -22,12 +22,9 @@ use crate::base::text::{format_list, limit_lines};
 use crate::base::units::{format_spaced_length, millis};
 use crate::manager::board::{BlindSpot, Visibility};
 use crate::manager::evaluate::blindness::Blindness;
-use crate::model::alert::{Condition, TimedCondition};
+use crate::model::alert::{Condition, NO_AGENT, OTHER_AGENTS, Subject, TimedCondition};
 use crate::model::{Name, Wall};
 
-/// The placeholder that replaces an agent's name in alerts to a receiver that isn't allowed to see
-/// that agent.
-const OTHER_AGENTS: &str = "others";
 /// Maximum number of targets listed by name for one cause.
 const TARGETS_NAMED_MAX: usize = 20;
 /// Maximum number of incidents that are described in one alert event. The rest are only counted.
@@ -223,7 +220,7 @@ impl AgentReview {
     /// again, and which it still can't check.
     pub fn text(&self, agent: &Name, observer: &Observer<'_>) -> String {
         let agent = match agent.as_str() {
-            OTHER_AGENTS => "another agent".to_string(),
+            OTHER_AGENTS | NO_AGENT => Subject::Coverage(agent.clone()).plain_name().to_string(),
             name => format!("agent {name}"),
         };
         let describe_open = |incident: &Incident, verb: &str| {

@@ -15,7 +15,7 @@ use crate::base::units::pluralize;
 use crate::manager::evaluate::blindness::{Blindness, Diagnosis, Evidence, diagnose};
 use crate::manager::evaluate::layout::RowNo;
 use crate::manager::silences::Cause;
-use crate::model::alert::Condition;
+use crate::model::alert::{self, Condition};
 use crate::model::{Name, Wall};
 use crate::probe::schedule::FIRST_PROBE_WITHIN;
 
@@ -25,7 +25,7 @@ pub(crate) const NOT_DELIVERING: &str = "connects, but its results do not arrive
 const NOTES_MAX: usize = 3;
 
 /// The placeholder for the agent's name in alerts about unassigned targets.
-static NO_AGENT: LazyLock<Name> = LazyLock::new(|| "none".parse().expect("a valid name"));
+static NO_AGENT: LazyLock<Name> = LazyLock::new(|| alert::NO_AGENT.parse().expect("a valid name"));
 
 /// The reason why one agent can't tell whether an unmuted target is up or down.
 #[derive(Debug, Clone, Copy)]

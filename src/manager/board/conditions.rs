@@ -29,8 +29,9 @@ pub trait AlertSource {
             facts.condition = self.withheld_fact(subject);
             facts.is_unconfirmed = true;
         }
-        facts.is_notice = subject.is_site();
+        facts.notice_at = subject.is_site().then_some(Wall::LAST);
         facts.stakes.is_like_outage = self.is_urgent(subject, audience);
+        facts.stakes.is_minor = self.is_minor(subject);
         gate::decide(subject, facts, Wall(0))
     }
     /// Returns the current condition of `subject`, such as a target or an agent. Returns `None` if

@@ -113,7 +113,7 @@ impl Board {
         let live = &self.targets[target];
         let partial = &live.partial_outage;
         let of_sites = self.lost_target_facts(target, audience, now);
-        if of_sites.is_notice && !partial.announced.has_problem() {
+        if of_sites.notice_at.is_some() && !partial.announced.has_problem() {
             return of_sites;
         }
         let holds = of_sites.holds;

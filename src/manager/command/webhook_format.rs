@@ -11,7 +11,10 @@ use crate::manager::fleet_file::READ;
 use crate::model::alert::{AlertRule, DeliveryMethod, Endpoint, PayloadFormat};
 use crate::model::config::edit::{Setting, with_settings};
 
-pub(super) const CHOICES: &str = "such as ntfy, slack, teams or a template";
+/// Returns a sentence that lists what `body` can be.
+pub(super) fn choices() -> String {
+    format!("FORMAT is {} or a template", PayloadFormat::names().join(", "))
+}
 
 /// What to do about the format of a receiver that has been given a URL, but no `body`.
 pub(super) enum Advice {
@@ -38,7 +41,8 @@ pub(super) fn advise(old: Option<&AlertRule>, rule: &AlertRule, base: &Path) -> 
         }
         let command = hint::manager(&format!("set {entry} body=FORMAT"));
         return Some(Advice::Hint(format!(
-            "{name} {verb} {current}; for another, {CHOICES}, run: {command}"
+            "{name} {verb} {current}; for another, run: {command}\n{}",
+            choices()
         )));
     };
     if *format == expected || (is_same_host && format.name().is_none()) {

@@ -38,8 +38,8 @@ use urgency::Stakes;
 pub(crate) struct Facts {
     /// The latest condition that no rule holds back, if current results confirm it.
     pub condition: Option<TimedCondition>,
-    /// Whether `condition` is the notice of an [unstable](unsteady) subject, and not the state `flapping`.
-    pub is_notice: bool,
+    /// If `condition` is the notice of an [unstable](unsteady) subject, when its latest outage ended.
+    pub notice_at: Option<Wall>,
     /// What the rules for its kind of subject have found.
     pub holds: Vec<Hold>,
     pub muted: Option<Cause>,
@@ -87,16 +87,17 @@ pub enum Verdict {
 pub struct Announcement {
     pub(crate) is: TimedCondition,
     pub(crate) urgency: Urgency,
-    /// Whether it is the warning that stands for the short outages of an unstable subject.
-    pub(crate) is_notice: bool,
+    /// If it is the warning that stands for the short outages of an unstable subject, when the latest ended.
+    pub(crate) notice_at: Option<Wall>,
 }
 
 /// Returns the verdict on `subject`.
 pub(crate) fn decide(subject: &Subject, facts: Facts, now: Wall) -> Verdict {
     let known = facts.condition.map(|is| {
-        let is_notice = facts.is_notice && is.condition == Condition::Flapping;
-        let stakes = Stakes { is_minor: facts.stakes.is_minor || is_notice, ..facts.stakes };
-        Announcement { is, urgency: urgency::of(subject, is.condition, stakes), is_notice }
+        let notice_at = facts.notice_at.filter(|_| is.condition == Condition::Flapping);
+        let is_minor = facts.stakes.is_minor || notice_at.is_some();
+        let urgency = urgency::of(subject, is.condition, Stakes { is_minor, ..facts.stakes });
+        Announcement { is, urgency, notice_at }
     });
     match (hold(&facts, now), known) {
         (None, Some(Announcement { is, .. })) if is.condition == Condition::Gone => {
@@ -132,7 +133,7 @@ impl Verdict {
             Verdict::Close { since, .. } => Some(Announcement {
                 is: Condition::Gone.since(since),
                 urgency: Urgency::Info,
-                is_notice: false,
+                notice_at: None,
             }),
         }
     }
@@ -144,7 +145,7 @@ impl Verdict {
 
     /// Returns the warning that the subject is unstable, if that is its latest condition.
     pub(crate) fn notice(self) -> Option<Announcement> {
-        self.latest().filter(|latest| latest.is_notice)
+        self.latest().filter(|latest| latest.notice_at.is_some())
     }
 
     fn latest(self) -> Option<Announcement> {

@@ -223,7 +223,7 @@ impl Steadiness {
     /// Makes the open notice the condition in `facts`. Its all-clear waits, unless anything else `is_held`.
     pub fn add_notice(&self, facts: &mut Facts, is_held: bool, now: Wall) {
         facts.condition = self.notice.open_since.map(|since| Condition::Flapping.since(since));
-        facts.is_notice = true;
+        facts.notice_at = self.notice.seen_at.or(self.notice.open_since);
         if !is_held && facts.holds.is_empty() && !self.is_flapping(now) {
             facts.holds.extend(Holds::at(now).until(Rule::Lull, self.quiet_at()).decisive);
         }

@@ -146,13 +146,13 @@ impl Condition {
 }
 
 impl Change {
-    /// Returns whether a lesser problem has turned into an outage.
+    /// Returns whether a lesser problem has turned into one that wakes people.
     pub(crate) fn is_escalation(&self) -> bool {
         let is_lasting_loss =
             (self.was.condition, self.is.condition) == (Condition::Flapping, Condition::Partly);
-        is_lasting_loss
-            || (self.is.condition.urgency() == Urgency::Outage
-                && !matches!(self.was.condition.urgency(), Urgency::Info | Urgency::Outage))
+        let was = self.was.condition.urgency();
+        let is = self.is.condition.urgency();
+        is_lasting_loss || (is.wakes() && Urgency::Info < was && was < is)
     }
 
     /// Returns whether a site is back from an outage, although it may still be flapping.

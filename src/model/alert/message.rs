@@ -299,6 +299,14 @@ mod tests {
                 vec![event("agent", ("receiver", "mail"), ("trouble", "good"), "")],
                 "mail reaches nobody",
             ),
+            (
+                vec![event("agent", ("coverage", "none"), ("trouble", "connected"), "")],
+                "the manager cannot check targets",
+            ),
+            (
+                vec![event("agent", ("coverage", "others"), ("trouble", "connected"), "")],
+                "another agent cannot check targets",
+            ),
             (many, "a, b, c, d, e and 2 more down"),
         ] {
             assert_eq!(subject(&events), expected);

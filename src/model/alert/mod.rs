@@ -43,6 +43,11 @@ pub const PLACEHOLDERS: [&str; 14] = [
 /// The `state` of an event that closes an incident because its target was paused.
 const PAUSED: &str = "paused";
 
+/// The name in a [`Subject::Coverage`] for agents that the receiver may not see.
+pub(crate) const OTHER_AGENTS: &str = "others";
+/// The name in a [`Subject::Coverage`] for targets that no agent probes.
+pub(crate) const NO_AGENT: &str = "none";
+
 const ALERTMANAGER_REPEAT: Duration = Duration::from_secs(300);
 const PAGERDUTY_EVENTS_MAX: usize = 20;
 
@@ -167,8 +172,7 @@ impl FromStr for PayloadFormat {
         if text.contains("{{") {
             return check_template(text).map(|()| PayloadFormat::Template(text.to_string()));
         }
-        let words: Vec<&str> =
-            FORMS.iter().map(|(word, _)| *word).chain(service::ADDED_FORMS).collect();
+        let words = PayloadFormat::names();
         Err(format!("{}, or a text with {{{{placeholders}}}}", expected_one_of(&words)))
     }
 }
@@ -361,6 +365,15 @@ impl Subject {
         }
     }
 
+    /// Returns the name, or words for people if that is only a placeholder.
+    pub(crate) fn plain_name(&self) -> &str {
+        match (self, self.name().as_str()) {
+            (Subject::Coverage(_), OTHER_AGENTS) => "another agent",
+            (Subject::Coverage(_), NO_AGENT) => "the manager",
+            (_, name) => name,
+        }
+    }
+
     /// Returns whether this is one of the subjects of a site: its agent, line or backup line.
     pub(crate) fn is_site(&self) -> bool {
         matches!(self, Subject::Agent(_) | Subject::Line(_) | Subject::Backup(_))
@@ -456,7 +469,7 @@ pub(crate) struct Labels {
     pub serial: Option<u64>,
     /// Whether a lesser problem has turned into an outage, which has a second incident.
     pub escalated: bool,
-    /// Whether the first incident was opened as a warning, although its condition is a worse one.
+    /// Whether the first incident was opened with the label of a warning.
     pub warning: bool,
 }
 

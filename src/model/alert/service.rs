@@ -5,7 +5,7 @@ use crate::base::units::HttpUrl;
 
 /// The built-in formats without a variant in [`PayloadFormat`], whose released shape can't gain any.
 /// Each is a `Template` that consists of its name. A real template always has a placeholder.
-pub(super) const ADDED_FORMS: [&str; 2] = [PayloadFormat::GOTIFY, PayloadFormat::PUSHOVER];
+const ADDED_FORMS: [&str; 2] = [PayloadFormat::GOTIFY, PayloadFormat::PUSHOVER];
 
 /// The templates that 0.7.0 wrote into fleet files for Gotify and Pushover.
 const GENERATED_TEMPLATES: [&str; 2] = [
@@ -42,6 +42,11 @@ impl PayloadFormat {
             None => host.split('.').next().filter(|label| FIRST_LABELS.contains(label))?,
         };
         PayloadFormat::named(service)
+    }
+
+    /// Returns the names of all built-in formats.
+    pub(crate) fn names() -> Vec<&'static str> {
+        FORMS.iter().map(|(name, _)| *name).chain(ADDED_FORMS).collect()
     }
 
     /// Returns the built-in format called `name`.

@@ -19,6 +19,7 @@ impl Notification {
         for event in &self.events {
             let group = groups.iter_mut().find(|group| {
                 group[0].state_words() == event.state_words()
+                    && group[0].urgency().wakes() == event.urgency().wakes()
                     && group[0].is_reminder == event.is_reminder
                     && group[0].sites.is_empty() == event.sites.is_empty()
             });
@@ -129,7 +130,7 @@ fn list_with_state(events: &[&AlertEvent]) -> String {
     let mut names = Vec::new();
     let mut sites = Vec::new();
     for event in events {
-        let name = event.title.as_deref().unwrap_or(event.subject.name().as_str());
+        let name = event.title.as_deref().unwrap_or(event.subject.plain_name());
         // A pause closes all of a target's problems at once.
         if event.closure.is_none() || !names.contains(&name) {
             names.push(name);

@@ -165,8 +165,7 @@ pub fn build_requests(
             // resolved that.
             let is_affected = |(event, labels): &(&AlertEvent, Labels)| {
                 let has_two = event.labels.as_ref().is_some_and(|labels| labels.escalated);
-                let is_outage = event.urgency() == Urgency::Outage;
-                !has_two || event.is_recovery() || labels.escalated == is_outage
+                !has_two || event.is_recovery() || labels.escalated == event.urgency().wakes()
             };
             let affected = incidents(message).into_iter().filter(is_affected);
             let bodies = affected.map(|(event, labels)| pagerduty(message, event, &labels));
@@ -856,11 +855,12 @@ pub(super) mod tests {
         let url = "http://h/v2/enqueue?routing_key=x".parse().unwrap();
         for (state, action, keys) in [
             ("down", "trigger", vec![second]),
+            ("flapping", "trigger", vec![second]),
             ("slow", "trigger", vec![first]),
             ("up", "resolve", vec![first, second]),
         ] {
             let message = message(&[&format!(
-                r#"{{"kind":"{state}","target":"db","state":"{state}","was":"flapping","since":1,"text":"x","agents":[],
+                r#"{{"kind":"slow","target":"db","state":"{state}","was":"slow","since":1,"text":"x","agents":[],
                 "labels":{{"manager":"hq","name":"db","tags":[],"escalated":true}}}}"#
             )]);
             let pages = build_requests(&message, &url, &PayloadFormat::PagerDuty, &[]);

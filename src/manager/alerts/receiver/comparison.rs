@@ -1,6 +1,7 @@
 //! Compares the current state of the fleet with what one receiver has been told, to find the events
 //! of its next message.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use crate::manager::alerts::coverage::{AgentReview, Observer, Review};
 use crate::manager::board::{AlertSource, BlindSpot, SiteReach, Visibility, VisibleTrouble};
 use crate::manager::evaluate::blindness::Blindness;
 use crate::manager::gate::urgency::{self, Stakes};
-use crate::manager::gate::{Hold, Rule, Verdict};
+use crate::manager::gate::{Announcement, Hold, Rule, Verdict};
 use crate::model::alert::{
     AlertEvent, Change, Condition, EventKind, Notification, PayloadFormat, Subject, TimedCondition,
     Urgency,
@@ -194,7 +195,7 @@ impl Receiver {
     fn as_notice(
         &self,
         subject: &Subject,
-        notice: TimedCondition,
+        notice: Announcement,
         hold: Option<Rule>,
         now: Wall,
     ) -> Option<TimedCondition> {
@@ -211,8 +212,14 @@ impl Receiver {
             let is_over = matches!(hold, None | Some(Rule::Lull)) || (is_muted && has_incidents);
             return is_over.then_some(condition.since(now));
         }
+        // Good news opens no incident, so after a recovery it takes another short outage.
+        if let Some(told) = self.last_told(subject).filter(|told| has_incidents && told.is_over()) {
+            if notice.notice_at <= Some(told.since) {
+                return Some(told.timed());
+            }
+        }
         let is_stale = hold == Some(Rule::Lull) && (has_incidents || known == Condition::Flapping);
-        (!is_muted && !is_stale).then_some(notice)
+        (!is_muted && !is_stale).then_some(notice.is)
     }
 
     /// Returns the gate's verdict on the part of `subject` that concerns this receiver.
@@ -253,7 +260,7 @@ impl Receiver {
     ) -> Option<TimedCondition> {
         let verdict = self.verdict(source, subject);
         if let Some(notice) = verdict.notice().filter(|_| self.concerns(subject)) {
-            return self.as_notice(subject, notice.is, verdict.hold().map(Hold::rule), now);
+            return self.as_notice(subject, notice, verdict.hold().map(Hold::rule), now);
         }
         if let Some(current) = verdict.announcement() {
             // A site's series of outages is one problem, however each of them shows.
@@ -374,6 +381,9 @@ impl Receiver {
             let may_see_agent = self.part.has_agent(spot.agent);
             if !may_see_agent {
                 spot.agent = other_agents;
+                if spot.cause == Blindness::CannotProbe {
+                    spot.reason = spot.cause.description();
+                }
             }
             let is_explained = match spot.cause {
                 // Some agents see the target down, but too few for a quorum. Don't alert about that
@@ -424,34 +434,38 @@ impl Receiver {
     }
 
     /// Selects the events for the next alert message: first the new problems, in order of
-    /// severity, then any reminders, then the recoveries, and finally the outages that have ended.
+    /// urgency, then any reminders, then the recoveries, and finally the outages that have ended.
     ///
     /// Changes that the receiver is not subscribed to are returned separately. An
     /// entry in `texts` replaces the default description of the events about that subject.
     pub(super) fn pick_events(
         &self,
         source: &impl AlertSource,
-        mut differences: Vec<Change>,
+        differences: Vec<Change>,
         texts: &HashMap<Subject, String>,
         finished_outages: Vec<AlertEvent>,
     ) -> (Vec<AlertEvent>, Vec<Change>) {
-        // Sort new events before reminders.
-        differences.compact_sort_by_key(|change| {
-            (change.was.condition == change.is.condition, change.is.condition)
-        });
         let closes_incident = |change: &Change| self.rule.has_incidents() && change.is_recovery();
-        let (mut wanted, unwanted): (Vec<Change>, Vec<Change>) =
+        let (wanted, unwanted): (Vec<Change>, Vec<Change>) =
             differences.into_iter().partition(|change| {
                 let is_moot = (change.is.condition == Condition::Gone && self.is_unheard(change))
                     || self.only_confirms(change);
                 (self.wants(change.on) && !is_moot) || closes_incident(change)
             });
+        let mut ranked = Vec::new();
+        for change in wanted {
+            let Change { subject, was, is, .. } = &change;
+            let is_reminder = !is.differs_from(*was) && !self.has_developed(source, subject);
+            let urgency = Reverse(self.urgency(source, &change));
+            ranked.push(((is_reminder, urgency, source.is_minor(subject), is.condition), change));
+        }
+        ranked.compact_sort_by_key(|(rank, _)| *rank);
         // Limit the number of state changes in this message. The rest go into the next one.
-        wanted.truncate(self.events_max());
+        ranked.truncate(self.events_max());
         // A lock screen shows only the beginning, which must not be good news beside a problem.
-        wanted.compact_sort_by_key(Change::is_recovery);
+        ranked.compact_sort_by_key(|(_, change)| change.is_recovery());
         let mut events: Vec<AlertEvent> =
-            wanted.into_iter().map(|change| source.event_for(change, &self.part)).collect();
+            ranked.into_iter().map(|(_, change)| source.event_for(change, &self.part)).collect();
         let for_audience = |outage: AlertEvent| source.event_for(outage.change, &self.part);
         let all_outages: Vec<AlertEvent> = finished_outages.into_iter().map(for_audience).collect();
         let mut own_entries = all_outages.clone();
@@ -503,9 +517,11 @@ impl Receiver {
                 && !source.is_responding(subject)
                 && events.iter().all(|event| event.subject != *subject)
             {
-                remaining.push(source.title_of(subject.name()));
+                remaining.push((source.is_minor(subject), source.title_of(subject.name())));
             }
         }
+        remaining.compact_sort_by_key(|(is_minor, _)| *is_minor);
+        let remaining: Vec<String> = remaining.into_iter().map(|(_, title)| title).collect();
         if !remaining.is_empty() {
             events[recovery].text +=
                 &format!("; still down: {}", format_list(&remaining, REMAINING_MAX));

@@ -10,7 +10,7 @@ use std::collections::HashMap;
 
 use super::state::{Opened, ReceiverState};
 use crate::model::Name;
-use crate::model::alert::{AlertEvent, AlertRule, Labels, Notification, Subject};
+use crate::model::alert::{AlertEvent, AlertRule, Labels, Notification, Subject, Urgency};
 use crate::model::config::Fleet;
 
 /// The groups and tags that a new incident gets.
@@ -99,7 +99,7 @@ impl ReceiverState {
                     let serial = namesakes.map(|(_, serial)| serial + 1).max();
                     Labels {
                         serial,
-                        warning: event.urgent == Some(false),
+                        warning: event.urgency() == Urgency::Warning,
                         ..routing.labels(subject, &message.manager)
                     }
                 }

@@ -15,7 +15,7 @@
 //! been sent yet.
 //!
 //! During its quiet hours, a receiver is treated as if it were unreachable for everything but
-//! watchdog messages, so the same comparison catches it up afterwards.
+//! watchdog messages and the ends of incidents, so the same comparison catches it up afterwards.
 
 mod comparison;
 mod explanation;
@@ -223,14 +223,14 @@ impl Receiver {
 
     /// Returns whether `change` is sent even during quiet hours.
     ///
-    /// Besides watchdog messages, that applies to renewals of Alertmanager's alerts. They notify
-    /// nobody, and without them it would resolve outages that are still going on.
+    /// Besides watchdog messages, that applies to the end of an incident, which would otherwise keep
+    /// escalating, and to renewals of Alertmanager's alerts, which would otherwise expire.
     fn ignores_quiet_hours(&self, change: &Change) -> bool {
         let was_open = !matches!(change.was.condition, Condition::Fine | Condition::Gone);
-        let is_same_alert =
-            !change.is.differs_from(change.was) || (was_open && !change.is_recovery());
-        let is_renewal = self.rule.form() == Some(&PayloadFormat::Alertmanager) && is_same_alert;
-        change.on == EventKind::Alive || (is_renewal && !change.is_escalation())
+        let is_renewal = self.rule.form() == Some(&PayloadFormat::Alertmanager) && was_open;
+        change.on == EventKind::Alive
+            || (self.rule.has_incidents() && change.is_recovery())
+            || (is_renewal && !change.is_escalation())
     }
 
     /// Compares the current state with the state that was last reported to the receiver. Once
@@ -303,7 +303,7 @@ impl Receiver {
             self.save_at = Some(now);
         }
         self.state.sync_opened(&self.rule, manager);
-        if self.state.apply_renames(&self.rule, &self.part, source.catalogue()) {
+        if self.state.apply_renames(&self.part, source.catalogue()) {
             self.save_at = Some(now);
         }
         self.state.drop_obsolete_entries(&self.rule, manager, now);
@@ -339,7 +339,7 @@ impl Receiver {
     /// Removes from `news` what has to wait for the next message. A watchdog ("manager is alive")
     /// message never waits, because the receiver would raise an alarm if it didn't arrive.
     fn hold_back(&self, news: &mut News, now: Wall) {
-        let is_quiet = self.quiet_until(now).is_some();
+        let is_quiet = self.quiet_until(now).is_some() && self.paused_until <= Some(now);
         news.differences.retain(|change| {
             change.on == EventKind::Alive || (is_quiet && self.ignores_quiet_hours(change))
         });

@@ -149,8 +149,7 @@ impl Notified {
 
     /// Returns whether the same problem has to wake people anew now that it has this `urgency`.
     pub(super) fn is_exceeded_by(&self, urgency: Urgency) -> bool {
-        self.urgency() < urgency
-            && (urgency == Urgency::Outage || (self.is_lowered && urgency.wakes()))
+        self.urgency() < urgency && urgency.wakes()
     }
 
     pub(super) fn timed(self) -> TimedCondition {
@@ -334,6 +333,11 @@ impl ReceiverState {
                 self.latest_others.push((event.subject.clone(), told));
                 keep_latest(&mut self.latest_others, LATEST_MAX);
             }
+            // The target may have been removed with its data.
+            if event.is.condition == Condition::Gone && event.closure.is_none() {
+                latest.retain(|(known, _)| known != event.subject.name());
+                self.latest_others.retain(|(known, _)| *known != event.subject);
+            }
         }
     }
 
@@ -354,14 +358,9 @@ impl ReceiverState {
     /// Applies target renames to this state, and returns whether it needs to be saved.
     ///
     /// A problem keeps its old name if the target has left `audience`, because the new name is
-    /// somebody else's. So does an incident whose target was removed with its data, because all
-    /// such targets share one name, and each incident must be resolved.
-    pub(super) fn apply_renames(
-        &mut self,
-        rule: &AlertRule,
-        audience: &Selection,
-        catalogue: &Catalogue,
-    ) -> bool {
+    /// somebody else's. So does one whose target was removed with its data, until its alert is
+    /// closed, because all such targets share a placeholder.
+    pub(super) fn apply_renames(&mut self, audience: &Selection, catalogue: &Catalogue) -> bool {
         let named_at = self.named_at.replace(catalogue.stamp()).unwrap_or_default();
         if named_at >= catalogue.stamp() {
             return false;
@@ -385,8 +384,7 @@ impl ReceiverState {
             let has_left = catalogue
                 .holder(name, named_at)
                 .is_some_and(|target| !audience.has_part(target, target.group_at(Wall::LAST)));
-            let is_forgotten = rule.has_incidents() && current.as_str() == FORGOTTEN;
-            if has_left || is_forgotten { name.clone() } else { current }
+            if has_left || current.as_str() == FORGOTTEN { name.clone() } else { current }
         };
         self.notified = rename_keys(std::mem::take(&mut self.notified), visible_name);
         self.opened = rename_keys(std::mem::take(&mut self.opened), visible_name);

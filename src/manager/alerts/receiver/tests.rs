@@ -9,7 +9,7 @@ use crate::base::json::{self, Field};
 use crate::manager::board::{BlindSpot, Visibility, VisibleTrouble};
 use crate::manager::evaluate::blindness::Blindness;
 use crate::model::alert::{Condition, PayloadFormat, TimedCondition};
-use crate::model::config::{Catalogue, FORGOTTEN, KeyRule, parse_fleet};
+use crate::model::config::{Catalogue, KeyRule, parse_fleet};
 use crate::model::maintenance::Span;
 use crate::net::delivery::{Attempt, Receipt, RefusedRecipient};
 use crate::net::http::{DeliveryError, Retry};
@@ -67,6 +67,7 @@ struct World {
     visibility: Option<Visibility>,
     /// Whether the trouble of agents concerns only the targets of other receivers.
     is_trouble_elsewhere: bool,
+    minor: BTreeSet<Subject>,
 }
 
 impl World {
@@ -95,6 +96,10 @@ impl AlertSource for World {
 
     fn is_responding(&self, subject: &Subject) -> bool {
         self.answering.contains(subject)
+    }
+
+    fn is_minor(&self, subject: &Subject) -> bool {
+        self.minor.contains(subject)
     }
 
     fn has_target(&self, _name: &Name) -> bool {
@@ -1143,19 +1148,18 @@ fn labels_are_kept_only_for_the_open_problems_of_a_receiver_with_incidents() {
 }
 
 #[test]
-fn a_problem_follows_a_rename_unless_that_leaks_a_name_or_merges_incidents() {
+fn a_problem_follows_a_rename_unless_that_leaks_a_name_or_a_placeholder() {
     let shop = Selection::of_group(&name("shop"));
     let all = Selection::default();
     let forgotten = catalogue_after("").forgetting(&["db".parse().unwrap()], &[], at(3));
-    for (catalogue, audience, format, expected) in [
-        (&*renamed_in("shop"), &shop, PayloadFormat::PagerDuty, "sql"),
-        (&*renamed_in("bank"), &all, PayloadFormat::Json, "sql"),
-        (&*renamed_in("bank"), &shop, PayloadFormat::Json, "db"),
-        (&forgotten, &all, PayloadFormat::PagerDuty, "db"),
-        (&forgotten, &all, PayloadFormat::Json, FORGOTTEN),
+    for (catalogue, audience, expected) in [
+        (&*renamed_in("shop"), &shop, "sql"),
+        (&*renamed_in("bank"), &all, "sql"),
+        (&*renamed_in("bank"), &shop, "db"),
+        (&forgotten, &all, "db"),
     ] {
         let mut state = notified_of("db");
-        state.apply_renames(&rule_with_format(format), audience, catalogue);
+        state.apply_renames(audience, catalogue);
         assert_eq!(state.notified, notified_of(expected).notified);
     }
 }
@@ -1174,9 +1178,9 @@ fn a_rename_in_the_receivers_state_is_saved_once() {
         (ReceiverState { latest, ..empty.clone() }, true),
         (empty, false),
     ] {
-        assert_eq!(state.apply_renames(&rule(), &all, &catalogue), has_name, "{state:?}");
+        assert_eq!(state.apply_renames(&all, &catalogue), has_name, "{state:?}");
         assert_eq!(state.json().contains(r#""sql""#), has_name, "{state:?}");
-        assert!(!state.apply_renames(&rule(), &all, &catalogue), "{state:?}");
+        assert!(!state.apply_renames(&all, &catalogue), "{state:?}");
     }
 }
 
@@ -1311,6 +1315,7 @@ fn a_lesser_problem_that_becomes_an_outage_is_escalated_until_its_recovery() {
     for (name, states, expected) in [
         ("db", "slow, down, slow, down, up, down", "-++++-"),
         ("db", "flapping, down, gone", "-++"),
+        ("db", "slow, flapping, up", "-++"),
         ("db", "down, slow, up", "---"),
         ("agent", "trouble, away, uplink down, connected", "-+++"),
         ("agent", "away, uplink down, away, connected", "----"),
@@ -1325,6 +1330,77 @@ fn a_lesser_problem_that_becomes_an_outage_is_escalated_until_its_recovery() {
         let marks: String = labels.map(|labels| if labels.escalated { '+' } else { '-' }).collect();
         assert_eq!(marks, expected, "{states}");
     }
+}
+
+#[test]
+fn an_incident_that_opens_as_a_warning_has_that_label() {
+    for (change, expected) in [
+        ("db slow", true),
+        ("db certificate", true),
+        ("db partly up", true),
+        ("db down", false),
+        ("db flapping", false),
+        ("agent trouble", false),
+        ("host alive", false),
+    ] {
+        let mut play = Play::new(rule_with_format(PayloadFormat::Alertmanager));
+        play.change(change);
+        play.until(1);
+        let labels = play.tries[0].1.events[0].labels.clone().unwrap();
+        assert_eq!(labels.warning, expected, "{change}");
+    }
+}
+
+#[test]
+fn an_incident_of_an_earlier_release_keeps_its_labels() {
+    let mut play = Play::new(rule_with_format(PayloadFormat::Alertmanager));
+    play.change("db slow");
+    play.until(1);
+    play.receiver.state.opened.values_mut().for_each(|opened| opened.labels.warning = false);
+    assert_eq!(play.until(301), ["db slow<slow"]);
+    assert!(!play.tries[1].1.events[0].labels.as_ref().unwrap().warning);
+}
+
+#[test]
+fn quiet_hours_let_only_an_incident_be_resolved() {
+    for (format, expected) in [
+        (PayloadFormat::PagerDuty, "db up<down 249s"),
+        (PayloadFormat::Alertmanager, "db up<down 249s"),
+        (PayloadFormat::Slack, ""),
+    ] {
+        let way = rule_with_format(format).way;
+        let script = format!("1 db down:\n240 web down: db down<up\n250 db up:\n260: {expected}");
+        let mut play = play(AlertRule { way, ..quiet() }, &script);
+        assert!(!play.until(799).concat().contains("web"));
+        assert!(play.until(800).concat().contains("web down<up"));
+    }
+}
+
+#[test]
+fn urgent_news_comes_first() {
+    for format in [PayloadFormat::Ntfy, PayloadFormat::PagerDuty] {
+        let mut play = Play::new(rule_with_format(format));
+        let cameras: Vec<String> = (10..40).map(|no| format!("camera-{no}")).collect();
+        play.world.minor = cameras.iter().map(|camera| subject(camera)).collect();
+        let targets = || cameras.iter().map(String::as_str).chain(["till"]);
+        targets().for_each(|target| play.change(&format!("{target} down")));
+        play.change("agent away");
+        play.until(100);
+        let message = &play.tries[0].1;
+        assert!(shown(message).starts_with("till down<up, agent away<connected, camera-10 "));
+        assert!(message.subject().starts_with("till down; agent: no contact; camera-10, "));
+
+        play.tries.clear();
+        targets().for_each(|target| play.change(&format!("{target} up")));
+        play.until(200);
+        assert!(play.tries[0].1.subject().starts_with("till, camera-10, "));
+    }
+}
+
+#[test]
+fn the_name_of_a_removed_target_is_forgotten_once_its_alert_is_closed() {
+    let play = play(rule(), "1 db down:\n5 db gone: db down<up\n9: db gone<down 4s");
+    assert!(!play.receiver.state.json().contains("db"));
 }
 
 #[test]

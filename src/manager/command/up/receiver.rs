@@ -6,7 +6,7 @@ use crate::base::secret::Environment;
 use crate::base::text::encoding;
 use crate::base::units::{HttpUrl, URL_LEN_MAX};
 use crate::manager::command::editor::FleetEditor;
-use crate::manager::command::webhook_format::{self, Advice, CHOICES};
+use crate::manager::command::webhook_format::{self, Advice};
 use crate::manager::command::{secret_file, set};
 use crate::manager::fleet_file::{self, READ};
 use crate::model::alert::{AlertRule, DeliveryMethod, Endpoint, PayloadFormat};
@@ -65,7 +65,11 @@ impl Webhook {
             return String::new();
         }
         let command = hint::manager(&format!("set {arguments} body=FORMAT"));
-        format!("it was sent in the format {}\nfor another, {CHOICES}:\n{command}\n", self.format)
+        let choices = webhook_format::choices();
+        format!(
+            "it was sent in the format {}; for another, run:\n{command}\n{choices}\n",
+            self.format
+        )
     }
 
     /// Returns a name for a new receiver: that of its service, with a number if that is taken.

@@ -180,7 +180,7 @@ impl Entry for AlertRule {
             "time to collect changes into one message; shorter outages are usually left out",
         );
         keys.duration("group_wait", &mut self.group_wait, GROUP_WAIT);
-        keys.describe("daily hours, in the fleet's zone, in which messages except `alive` wait");
+        keys.describe("daily hours, in the fleet's zone, in which messages wait, except `alive` and the end of an incident");
         keys.text::<QuietHours>("quiet", &mut self.quiet, "times such as \"22:00-07:00\"");
         keys.comment(&mut self.comment);
     }

@@ -138,3 +138,14 @@ fn flapping_during_a_silence_is_announced_only_if_it_goes_on() {
         }
     }
 }
+
+#[test]
+fn the_recovery_of_an_unstable_site_opens_no_incident() {
+    let script = "cabin cut 100-200, cabin cut 900-960, cabin cut 1700-2000, cabin cut 2700-3000, \
+        manager stopped 3200-3204, cabin cut 3400-3460, end 3700";
+    let estate = Estate::play(FLEET, script);
+    let states: Vec<&str> =
+        events(&estate, "pager").iter().map(|(_, event)| event.state_name()).collect();
+    let expected = "away connected flapping away connected away connected flapping";
+    assert_eq!(states.join(" "), expected, "{}", estate.transcript);
+}
