@@ -1,282 +1,157 @@
-# Alert rules for Prometheus. They use the manager's metrics: the manager decides which targets are down, and which
-# are muted. It can also send alerts itself (docs/guide.md). Use only one of the two, or you get each alert twice.
+# Alert rules for Prometheus. The manager decides which targets and sites have a problem, and how urgent that is, and
+# exports this as tcpmon_problem. It can also send alerts itself (docs/guide.md). Use only one of the two, or you get
+# each alert twice.
 #
-# As with the manager's own alerts, an outage must last 30 seconds, and a flapping target causes a single alert that
-# resolves once the target has been up for 5 minutes. Alerts keep firing while the manager does not answer.
-# Nothing starts firing while it is muted. Muting doesn't end an alert that is already firing, which would read as a
-# recovery, but pausing its target does. An alert about a target keeps its labels if that is renamed or changes its group.
+# Each `for` of those alerts takes the place of a receiver's group_wait. An alert keeps firing while it is muted or the
+# manager does not answer, because its end would read as a recovery. It keeps its labels if its target is renamed or
+# changes its group.
 groups:
   - name: tcpmon
     rules:
       # The firing alerts of a manager that is gone or has only just returned, and the pending ones during a restart.
       - record: tcpmon:held
         expr: |
-          max without (alertstate, severity) (
+          max without (alertstate) (
             ALERTS{alertname=~"Tcpmon.+", alertstate="firing"} and on (instance) min_over_time(up[1m]) == 0
-            or ALERTS{alertname=~"Tcpmon.+"} and on (instance) last_over_time(tcpmon_target_state{state="up"}[5m])
-              unless on (instance) (tcpmon_target_state or tcpmon_fleet_file_rejected)
+            or ALERTS{alertname=~"Tcpmon.+"} and on (instance) (
+              tcpmon_problem{problem="ManagerStarting"} == 1
+              or last_over_time(tcpmon_problem{problem="ManagerStarting"}[5m]) unless on (instance) tcpmon_build_info
+            )
           )
-      # What keeps each alert about a target firing. An outage lasts while the target is unknown or unreachable. A target
-      # that is cut off is left to the alerts about its agents. The manager decides when a certificate is due, by cert_days.
-      - record: tcpmon:problem
+      # The firing alerts, each with its `problem`, and with the name that its target had at the time in `was`.
+      - record: tcpmon:firing
         expr: |
-          (
+          label_replace(
             label_replace(
-              max without (state) (max_over_time(tcpmon_target_state{state=~"down|unreachable|stale|unknown"}[5m])) == 1
-                and on (instance, target) tcpmon_target_state
-              or tcpmon_target_flapping == 1,
-              "alertname", "TcpmonTargetDown", "", "")
-            or label_replace(
-              tcpmon_target_state{state="slow"} == 1,
-              "alertname", "TcpmonTargetSlow", "", "")
-            or label_replace(
-              max without (state) (tcpmon_target_state{state=~"stale|unknown"}) == 1
-              unless on (instance, target) tcpmon_heartbeat_waiting == 1
-              unless on (instance, target) tcpmon_target_cut_off == 1,
-              "alertname", "TcpmonTargetUnmeasured", "", "")
-            or label_replace(
-              tcpmon_target_cert_due == 1,
-              "alertname", "TcpmonCertificateDue", "", "")
-          )
-          unless on (instance, target) tcpmon_target_paused == 1
-          unless on (instance, target) label_replace(tcpmon_target_renamed, "target", "$1", "was", "(.+)")
-      # The firing alerts whose problem lasts, with the target's current name in `target` and its name at the time in `was`.
+              label_replace(ALERTS{alertname=~"Tcpmon.+", alertstate="firing"}, "was", "$1", "target", "(.+)"),
+              "problem", "$1", "alertname", "Tcpmon(.+)"),
+            "problem", "SiteDown", "problem", "AgentAway|AgentUplinkDown")
+      # Those whose problem lasts, with the current name in `target`.
       - record: tcpmon:lasting
         expr: |
-          (
-            label_replace(ALERTS{alertstate="firing", alertname=~"Tcpmon.+"}, "was", "$1", "target", "(.+)")
-              * on (instance, was) group_left (target) tcpmon_target_renamed
-            or label_replace(ALERTS{alertstate="firing", alertname=~"Tcpmon.+"}, "was", "$1", "target", "(.+)")
-          )
-          and on (instance, target, alertname) tcpmon:problem
-      # Those alerts with their original labels, and the problems that may start a new one.
+          (tcpmon:firing * on (instance, was) group_left (target) tcpmon_target_renamed or tcpmon:firing)
+          and on (instance, problem, target, agent) tcpmon_problem
+      # Those alerts with their original labels, and the announced problems that have none yet. A warning that becomes
+      # urgent gets a second alert, and both last until the recovery.
       - record: tcpmon:alerting
         expr: |
-          max without (alertstate, severity, was) (label_replace(tcpmon:lasting, "target", "$1", "was", "(.+)"))
-          or (
-            tcpmon:problem
-            unless on (instance, target, alertname) tcpmon:lasting
-            unless on (instance, target) tcpmon_target_muted == 1
+          max without (alertstate, problem, was) (
+            label_replace(
+              label_replace(tcpmon:lasting, "target", "$1", "was", "(.+)")
+              or tcpmon_problem{problem!="ManagerStarting"} == 1
+                unless on (instance, problem, target, agent, severity) tcpmon:lasting
+                unless on (instance, problem, target, agent) tcpmon:lasting{severity="critical"},
+              "alertname", "Tcpmon$1", "problem", "(.+)")
           )
           or tcpmon:held
+
       - alert: TcpmonTargetDown
-        expr: |
-          tcpmon:alerting{alertname="TcpmonTargetDown"}
-          and on (instance, target) (
-            ALERTS{alertname="TcpmonTargetDown", alertstate="firing"}
-            or tcpmon_target_state{state="down"} == 1
-              and on (instance, target) tcpmon_target_state{state="down"} offset 30s == 1
-              unless on (instance, target) min_over_time(tcpmon_target_state{state="down"}[30s]) == 0
-            or tcpmon_target_flapping == 1
-          )
-        labels:
-          severity: critical
+        expr: tcpmon:alerting{alertname="TcpmonTargetDown"}
+        for: 30s
         annotations:
           summary: "{{ $labels.target }} {{ if query (printf \"tcpmon_target_flapping{target=%q} == 1\" $labels.target) }}goes up and down{{ else }}is down{{ end }}"
           description: "{{ range query (printf \"tcpmon_probe_failing{target=%q}\" $labels.target) }}from {{ .Labels.agent }}: {{ .Labels.reason }}. {{ end }}"
+      - alert: TcpmonTargetUnsteady
+        expr: tcpmon:alerting{alertname="TcpmonTargetUnsteady"}
+        for: 30s
+        annotations:
+          summary: "{{ $labels.target }} has repeated short outages{{ with $labels.agent }} from {{ . }}{{ end }}"
       - alert: TcpmonTargetSlow
         expr: tcpmon:alerting{alertname="TcpmonTargetSlow"}
-        for: 5m
-        labels:
-          severity: warning
+        for: 30s
         annotations:
           summary: "{{ $labels.target }} answers slowly"
       - alert: TcpmonTargetUnmeasured
         expr: tcpmon:alerting{alertname="TcpmonTargetUnmeasured"}
-        for: 10m
-        labels:
-          severity: warning
+        for: 30s
         annotations:
           summary: "the state of {{ $labels.target }} is unknown"
       - alert: TcpmonCertificateDue
         expr: tcpmon:alerting{alertname="TcpmonCertificateDue"}
         for: 30s
-        labels:
-          severity: warning
         annotations:
           summary: "the certificate of {{ $labels.target }} expires soon or is invalid"
-      # 1 while a site is away or has lost its uplink. Several of the next rules read their own previous value, or that
-      # of a later rule, so their order matters.
-      - record: tcpmon:site_down
-        expr: tcpmon_agent_uplink_down == 1 or tcpmon_agent_connected == bool 0
-      # A site's downtime since it was last up for 90 seconds.
-      - record: tcpmon:site_down_seconds
-        expr: |
-          (
-            tcpmon:site_down_seconds + tcpmon:site_down * (time() - timestamp(tcpmon:site_down_seconds))
-            or tcpmon:site_down_seconds
-            or tcpmon:site_down * 0
-          )
-          and max_over_time(tcpmon:site_down[90s]) == 1
-      # The length of its current outage.
-      - record: tcpmon:site_outage_seconds
-        expr: |
-          (tcpmon:site_outage_seconds + time() - timestamp(tcpmon:site_outage_seconds) or tcpmon:site_down * 0)
-          and last_over_time(tcpmon:site_down[90s]) == 1
-      - record: tcpmon:site_recovered
-        expr: tcpmon:site_outage and tcpmon:site_down == 0
-      # A site is unsteady while it has any.
-      - record: tcpmon:site_recent_outages
-        expr: count_over_time(tcpmon:site_recovered[12h])
-      # The outages that count. The manager holds an alert back during the agent's outage_after, or while its own line is down.
-      - record: tcpmon:site_outage
-        expr: |
-          tcpmon:site_outage_seconds >= 30
-          unless (
-            (tcpmon_agent_muted == 1 or tcpmon_agent_alert_held == 1 unless tcpmon:site_recent_outages)
-            unless tcpmon:site_outage
-          )
-      # An outage causes one of the next two alerts, which ends after 90 good seconds. At an unsteady site, the downtime
-      # must add up to three minutes.
+      - alert: TcpmonSiteLostTarget
+        expr: tcpmon:alerting{alertname="TcpmonSiteLostTarget"}
+        for: 30s
+        annotations:
+          summary: "{{ $labels.target }} is unreachable from {{ $labels.agent }}"
+      # A site's outage has one of the next two names, which it keeps however it shows later. It is noticed late, so
+      # only half of the wait remains.
       - alert: TcpmonAgentAway
         expr: |
-          tcpmon:site_down_seconds and on (instance, agent) (
-            ALERTS{alertname="TcpmonAgentAway"}
-            or tcpmon_agent_connected == 0
-              and (
-                tcpmon:site_outage_seconds >= 120 unless tcpmon:site_recent_outages
-                or tcpmon:site_down_seconds >= 180 and tcpmon:site_recent_outages
-              )
-              unless on (instance, agent) (
-                tcpmon_agent_muted == 1 or tcpmon_agent_alert_held == 1 or ALERTS{alertname="TcpmonAgentUplinkDown"}
-              )
-          )
-          or max without (alertname) (tcpmon:held{alertname="TcpmonAgentAway"})
-        labels:
-          severity: critical
+          max without (alertname) (tcpmon:alerting{alertname=~"TcpmonSiteDown|TcpmonAgentAway"})
+          and on (instance, agent) (ALERTS{alertname="TcpmonAgentAway"} or tcpmon_agent_connected == 0)
+          unless on (instance, agent) ALERTS{alertname="TcpmonAgentUplinkDown"}
+        for: 15s
         annotations:
           summary: "no contact with agent {{ $labels.agent }}"
       - alert: TcpmonAgentUplinkDown
         expr: |
-          tcpmon:site_down_seconds and on (instance, agent) (
-            ALERTS{alertname="TcpmonAgentUplinkDown"}
-            or tcpmon_agent_uplink_down == 1
-              and (
-                tcpmon:site_outage_seconds >= 30 unless tcpmon:site_recent_outages
-                or tcpmon:site_down_seconds >= 180 and tcpmon:site_recent_outages
-              )
-              unless on (instance, agent) (
-                tcpmon_agent_muted == 1 or tcpmon_agent_alert_held == 1 or ALERTS{alertname="TcpmonAgentAway"}
-              )
-          )
-          or max without (alertname) (tcpmon:held{alertname="TcpmonAgentUplinkDown"})
-        labels:
-          severity: critical
+          max without (alertname) (tcpmon:alerting{alertname=~"TcpmonSiteDown|TcpmonAgentUplinkDown"})
+          unless on (instance, agent) ALERTS{alertname="TcpmonAgentAway"}
+        for: 15s
         annotations:
           summary: "agent {{ $labels.agent }} has lost its uplink"
-      # Shorter repeats cause one warning, which lasts until the site is steady.
       - alert: TcpmonSiteUnsteady
-        expr: |
-          tcpmon:site_recent_outages and tcpmon:site_down and on (instance, agent) (
-            ALERTS{alertname="TcpmonSiteUnsteady"}
-            or tcpmon:site_recovered and tcpmon:site_recent_outages > 1
-              unless on (instance, agent) (tcpmon_agent_muted == 1 or ALERTS{alertname=~"TcpmonAgentAway|TcpmonAgentUplinkDown"})
-          )
-          or max without (alertname) (tcpmon:held{alertname="TcpmonSiteUnsteady"})
-        labels:
-          severity: warning
+        expr: tcpmon:alerting{alertname="TcpmonSiteUnsteady"}
+        for: 30s
         annotations:
           summary: "the site of {{ $labels.agent }} has repeated short outages"
-      # The targets that each agent has reached, under their current names.
-      - record: tcpmon:reached
-        expr: |
-          (
-            tcpmon_probe_up == 1
-            or last_over_time(tcpmon:reached[5m])
-            or max without (was) (
-              label_replace(tcpmon:reached, "was", "$1", "target", "(.+)") * on (instance, was) group_left (target) tcpmon_target_renamed
-            )
-          )
-          and on (instance, target) tcpmon_target_state{state="up"}
-      # Only a warning, because the metrics don't say whether the site needs the target. The alert outlasts an outage of either.
-      - alert: TcpmonSiteLostTarget
-        expr: |
-          tcpmon_probe_up == 0 and tcpmon:reached
-            and on (instance, target) tcpmon_target_up == 1
-            unless on (instance, target) tcpmon_target_muted == 1
-            unless on (instance, agent) (tcpmon_agent_muted == 1 or tcpmon:site_down == 1)
-          or max without (alertname, alertstate, severity) (ALERTS{alertname="TcpmonSiteLostTarget", alertstate="firing"})
-            and (tcpmon_probe_up == 0 or tcpmon:reached and on (instance, agent) tcpmon:site_down_seconds)
-            unless on (instance, target) tcpmon_target_paused == 1
-          or max without (alertname) (tcpmon:held{alertname="TcpmonSiteLostTarget"})
-        for: 2m
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $labels.target }} is unreachable from {{ $labels.agent }}"
-      # A manager before 0.7.0 has no grades.
       - alert: TcpmonLineDegraded
-        expr: |
-          (
-            max without (grade) (tcpmon_line_alert{grade="severe"})
-            or max without (state) (tcpmon_line_state{state="degraded"})
-          ) == 1
-          unless on (instance, agent) (
-            tcpmon_agent_muted == 1
-            unless on (instance, agent) ALERTS{alertname="TcpmonLineDegraded", alertstate="firing"}
-          )
-          or max without (alertname) (tcpmon:held{alertname="TcpmonLineDegraded"})
+        expr: tcpmon:alerting{alertname="TcpmonLineDegraded"}
         for: 30s
-        labels:
-          severity: warning
         annotations:
           summary: "the line of {{ $labels.agent }} is degraded"
-      # The manager keeps this alert open while mild symptoms come and go.
       - alert: TcpmonLinePoor
-        expr: |
-          max without (grade) (tcpmon_line_alert{grade="mild"}) == 1
-          unless on (instance, agent) (
-            tcpmon_agent_muted == 1
-            unless on (instance, agent) ALERTS{alertname="TcpmonLinePoor", alertstate="firing"}
-          )
-          or max without (alertname) (tcpmon:held{alertname="TcpmonLinePoor"})
+        expr: tcpmon:alerting{alertname="TcpmonLinePoor"}
         for: 30s
-        labels:
-          severity: info
         annotations:
           summary: "the line of {{ $labels.agent }} is or was recently slow, lossy or unsteady"
       - alert: TcpmonLineOnBackup
-        expr: |
-          tcpmon_line_backup == 1
-          unless on (instance, agent) (
-            tcpmon_agent_muted == 1
-            unless on (instance, agent) ALERTS{alertname="TcpmonLineOnBackup", alertstate="firing"}
-          )
-          or max without (alertname) (tcpmon:held{alertname="TcpmonLineOnBackup"})
+        expr: tcpmon:alerting{alertname="TcpmonLineOnBackup"}
         for: 30s
-        labels:
-          severity: warning
         annotations:
           summary: "{{ $labels.agent }} is on its backup line"
       - alert: TcpmonAgentCannotStore
-        expr: |
-          tcpmon_agent_spool_trouble == 1
-          unless on (instance, agent) (
-            tcpmon_agent_muted == 1
-            unless on (instance, agent) ALERTS{alertname="TcpmonAgentCannotStore", alertstate="firing"}
-          )
-          or max without (alertname) (tcpmon:held{alertname="TcpmonAgentCannotStore"})
-        labels:
-          severity: critical
+        expr: tcpmon:alerting{alertname="TcpmonAgentCannotStore"}
+        for: 30s
         annotations:
           summary: "agent {{ $labels.agent }} cannot store results"
+      - alert: TcpmonAgentTrouble
+        expr: tcpmon:alerting{alertname="TcpmonAgentTrouble"}
+        for: 30s
+        annotations:
+          summary: "agent {{ $labels.agent }} does not work properly: see tcpmon-manager status"
+      # The manager announces a configuration that was rejected, but not one that is just never confirmed.
       - alert: TcpmonAgentConfigNotTaken
         expr: |
-          (
-            tcpmon_agent_config_rejected == 1
-            or tcpmon_agent_config_pending == 1
-              and on (instance, agent) tcpmon_agent_connected == 1
-          )
-          unless on (instance, agent) (
-            tcpmon_agent_muted == 1
-            unless on (instance, agent) ALERTS{alertname="TcpmonAgentConfigNotTaken", alertstate="firing"}
-          )
-          or max without (alertname) (tcpmon:held{alertname="TcpmonAgentConfigNotTaken"})
-        for: 5m
+          max without (alertname, severity) (tcpmon:alerting{alertname="TcpmonAgentConfigNotTaken"})
+          or min_over_time(tcpmon_agent_config_pending[5m]) == 1
+            and tcpmon_agent_config_pending offset 5m == 1
+            and min_over_time(tcpmon_agent_connected[5m]) == 1
+            unless on (instance, agent) (
+              tcpmon_agent_muted == 1
+              unless on (instance, agent) ALERTS{alertname="TcpmonAgentConfigNotTaken", alertstate="firing"}
+            )
+        for: 30s
         labels:
           severity: warning
         annotations:
           summary: "agent {{ $labels.agent }} does not accept its configuration"
+
+      # The remaining alerts are about the monitoring itself.
+      - alert: TcpmonManagerTooOld
+        expr: |
+          tcpmon_build_info{program="tcpmon-manager", version=~"0[.][0-7][.].*"}
+          or tcpmon_build_info{program="tcpmon-manager", version=~"0[.]8[.].*"} unless on (instance) tcpmon_problem
+          or max without (alertname, severity) (tcpmon:held{alertname="TcpmonManagerTooOld"})
+            unless on (instance) tcpmon_build_info
+        labels:
+          severity: critical
+        annotations:
+          summary: "the manager at {{ $labels.instance }} is too old for these rules, so no outage causes an alert"
+          description: "Upgrade it from {{ $labels.version }}, or load the alerts.yml of that release."
       - alert: TcpmonProbesSkipped
         expr: |
           rate(tcpmon_agent_skipped_probes_total[10m]) > 0.1
@@ -284,7 +159,7 @@ groups:
             tcpmon_agent_muted == 1
             unless on (instance, agent) ALERTS{alertname="TcpmonProbesSkipped", alertstate="firing"}
           )
-          or max without (alertname) (tcpmon:held{alertname="TcpmonProbesSkipped"})
+          or max without (alertname, severity) (tcpmon:held{alertname="TcpmonProbesSkipped"})
         for: 10m
         labels:
           severity: warning
@@ -293,7 +168,7 @@ groups:
       - alert: TcpmonFleetFileRejected
         expr: |
           tcpmon_fleet_file_rejected == 1
-          or max without (alertname) (tcpmon:held{alertname="TcpmonFleetFileRejected"})
+          or max without (alertname, severity) (tcpmon:held{alertname="TcpmonFleetFileRejected"})
         for: 5m
         labels:
           severity: warning
@@ -302,7 +177,7 @@ groups:
       - alert: TcpmonReceiverFailing
         expr: |
           tcpmon_alert_failing == 1
-          or max without (alertname) (tcpmon:held{alertname="TcpmonReceiverFailing"})
+          or max without (alertname, severity) (tcpmon:held{alertname="TcpmonReceiverFailing"})
         for: 10m
         labels:
           severity: warning
@@ -311,7 +186,7 @@ groups:
       - alert: TcpmonExportFailing
         expr: |
           tcpmon_export_failing == 1
-          or max without (alertname) (tcpmon:held{alertname="TcpmonExportFailing"})
+          or max without (alertname, severity) (tcpmon:held{alertname="TcpmonExportFailing"})
         for: 10m
         labels:
           severity: warning
@@ -341,7 +216,7 @@ groups:
       - alert: TcpmonHistoryHasHoles
         expr: |
           tcpmon_history_missing_records_total > 0
-          or max without (alertname) (tcpmon:held{alertname="TcpmonHistoryHasHoles"})
+          or max without (alertname, severity) (tcpmon:held{alertname="TcpmonHistoryHasHoles"})
         labels:
           severity: warning
         annotations:

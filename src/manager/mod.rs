@@ -27,7 +27,7 @@ pub mod shared;
 pub mod history;
 
 pub mod display;
-mod web;
+pub(crate) mod web;
 
 pub mod command;
 

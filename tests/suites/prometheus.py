@@ -87,7 +87,6 @@ def fleet():
         "defaults": {"interval": "500ms", "timeout": "400ms"}, "targets": targets}))
     with open(DOCS + "alerts.yml") as file:
         rules = re.sub(r"(?<=[\[ ])(\d+)([smh])\b", a_fifteenth, file.read())
-    rules = re.sub(r"(?<=_seconds >= )\d+", lambda seconds: str(int(seconds[0]) // 15), rules)
     write("alerts.yml", rules)
     write("prometheus.yml", f"""global: {{ scrape_interval: 1s, evaluation_interval: 1s }}
 rule_files: [ alerts.yml ]

@@ -1,119 +1,69 @@
 """rules.py: runs `promtool test rules` on the shipped rules.
 
-Each scenario changes some series of a healthy fleet, and lists all the alerts that fire after 20 minutes. Every rule
-must fire in some scenario, and none may fire for the healthy fleet.
+The manager's decisions are the input here; pagers.py has a real manager. Each scenario changes some series of a healthy
+fleet, and lists all the alerts that fire after 20 minutes. Every rule must fire in some scenario, and none may fire for
+the healthy fleet.
 """
 import json, os, re, subprocess, sys, tempfile
 
 RULES = os.path.abspath("docs/integrations/alerts.yml")
-TARGET, AGENT = 'instance="m",target="db"', 'instance="m",agent="attic"'
-STATES = ["up", "slow", "down", "unreachable", "stale", "unknown"]
+TARGET, AGENT = 'target="db",group="shop"', 'agent="attic"'
+# The labels of each problem.
+PROBLEMS = {
+    **dict.fromkeys(["TargetDown", "TargetUnsteady", "TargetSlow", "TargetUnmeasured", "CertificateDue"], TARGET),
+    **dict.fromkeys(["SiteDown", "SiteUnsteady", "LineDegraded", "LinePoor", "LineOnBackup"], AGENT),
+    **dict.fromkeys(["AgentCannotStore", "AgentConfigNotTaken", "AgentTrouble"], AGENT),
+    "SiteLostTarget": 'target="db",agent="attic"',
+}
+SEVERITIES = {"c": "critical", "w": "warning", "i": "info"}
 
-# The series by a short name. All are 0 in a healthy fleet, except those in HEALTHY.
+# The other series by a short name. All are 0 in a healthy fleet, except those in HEALTHY.
 SERIES = {
-    **{state: f'tcpmon_target_state{{{TARGET},state="{state}"}}' for state in STATES},
-    **{name: f"tcpmon_target_{name}{{{TARGET}}}" for name in ["flapping", "muted", "paused", "cut_off", "cert_due"]},
-    "answers": f"tcpmon_target_up{{{TARGET}}}",
-    "reached": f'tcpmon_probe_up{{{TARGET},agent="attic"}}',
-    "waiting": f"tcpmon_heartbeat_waiting{{{TARGET}}}",
-    **{name: f"tcpmon_agent_{name}{{{AGENT}}}" for name in [
-        "connected", "alert_held", "uplink_down", "spool_trouble", "config_pending", "config_rejected", "skipped_probes_total"]},
-    "site_muted": f"tcpmon_agent_muted{{{AGENT}}}",
-    "degraded": f'tcpmon_line_alert{{{AGENT},grade="severe"}}',
-    "poor": f'tcpmon_line_alert{{{AGENT},grade="mild"}}',
-    "symptom": f'tcpmon_line_state{{{AGENT},state="degraded"}}',
-    "backup": f"tcpmon_line_backup{{{AGENT}}}",
+    **{name: f'tcpmon_agent_{name}{{instance="m",{AGENT}}}' for name in ["connected", "muted", "config_pending", "skipped_probes_total"]},
     **{name: f'tcpmon_{name}{{instance="m",export="influx"}}' for name in [
         "export_failing", "export_missed_records_total", "export_refused_results_total"]},
     **{name: f'tcpmon_{name}{{instance="m"}}' for name in ["fleet_file_rejected", "history_missing_records_total"]},
     "alert_failing": 'tcpmon_alert_failing{instance="m",receiver="ops"}',
+    "build": 'tcpmon_build_info{instance="m",program="tcpmon-manager",version="0.9.0"}',
+    "started": 'tcpmon_problem{instance="m",problem="ManagerStarting"}',
     "manager": 'up{job="tcpmon-manager",instance="m"}',
     "prober": 'up{job="tcpmon-agent",instance="a"}',
 }
 # Values for 20 minutes, at four scrapes a minute.
 ON, OFF = "1x80", "0x80"
 LATER, EARLIER = "0x40 1x39", "1x40 0x39"
-HEALTHY = {"up": ON, "answers": ON, "reached": ON, "connected": ON, "manager": ON, "prober": ON}
+HEALTHY = {"connected": ON, "build": ON, "manager": ON, "prober": ON}
 
 
 def last(scrapes):
     return f"0x{80 - scrapes} 1x{scrapes - 1}"
 
 
+# A problem's values are a letter for each scrape: c, w or i announced with that severity, h only held, . no series.
 SCENARIOS = [
     ({}, ""),
-    ({"down": ON}, "TargetDown"),
-    ({"down": last(1)}, ""),
-    ({"flapping": ON}, "TargetDown"),
-    ({"unreachable": ON}, ""),
-    ({"down": ON, "muted": ON}, ""),
-    ({"down": ON, "muted": EARLIER}, "TargetDown"),
-    # An outage that is acknowledged, or whose agent goes away, lasts until the target is up or paused.
-    ({"down": ON, "muted": LATER}, "TargetDown"),
-    ({"down": EARLIER, "stale": LATER, "muted": LATER}, "TargetDown"),
-    ({"down": EARLIER, "unreachable": LATER}, "TargetDown"),
-    ({"down": EARLIER, "muted": "0x20 1x59"}, ""),
-    ({"down": EARLIER, "unknown": LATER, "muted": LATER, "paused": LATER}, ""),
-    ({"slow": ON}, "TargetSlow"),
-    ({"slow": last(16)}, ""),
-    ({"slow": ON, "muted": ON}, ""),
-    ({"unknown": ON}, "TargetUnmeasured"),
-    ({"stale": ON}, "TargetUnmeasured"),
-    ({"unknown": ON, "waiting": ON}, ""),
-    ({"stale": ON, "muted": ON}, ""),
-    ({"cert_due": ON}, "CertificateDue"),
-    ({"cert_due": ON, "muted": ON}, ""),
-    ({"connected": OFF, "stale": ON, "cut_off": ON}, "AgentAway"),
-    ({"connected": "1x76 0x3"}, ""),
-    ({"connected": OFF, "site_muted": ON}, ""),
-    ({"connected": OFF, "site_muted": LATER}, "AgentAway"),
-    ({"connected": OFF, "alert_held": ON}, ""),
-    ({"connected": OFF, "alert_held": EARLIER}, "AgentAway"),
-    ({"uplink_down": ON, "unknown": ON, "cut_off": ON}, "AgentUplinkDown"),
-    ({"uplink_down": last(1)}, ""),
-    ({"uplink_down": ON, "site_muted": ON}, ""),
-    ({"uplink_down": ON, "site_muted": LATER}, "AgentUplinkDown"),
-    ({"uplink_down": ON, "alert_held": ON}, ""),
-    ({"connected": "1x9 0x3 1x19 0x3 1x42"}, "SiteUnsteady"),
-    ({"reached": EARLIER}, "SiteLostTarget"),
-    ({"reached": "1x74 0x5"}, ""),
-    ({"reached": OFF}, ""),
-    ({"reached": "1x9 0x59 1x10"}, ""),
-    ({"reached": EARLIER, "answers": EARLIER, "down": LATER}, "TargetDown"),
-    ({"reached": EARLIER, "uplink_down": LATER}, "AgentUplinkDown"),
-    ({"reached": EARLIER, "muted": ON}, ""),
-    ({"reached": EARLIER, "site_muted": ON}, ""),
-    ({"reached": EARLIER, "muted": last(16)}, "SiteLostTarget"),
-    ({"reached": EARLIER, "muted": last(16), "paused": last(16)}, ""),
-    ({"reached": "1x9 0x30 stale", "connected": EARLIER}, "SiteLostTarget AgentAway"),
-    ({"reached": "1x9 stale _x49 0x20", "connected": "1x9 0x49 1x20"}, "SiteLostTarget"),
-    ({"poor": ON}, "LinePoor"),
-    ({"poor": ON, "site_muted": ON}, ""),
-    ({"symptom": ON}, ""),
-    ({"degraded": ON}, "LineDegraded"),
-    ({"symptom": ON, "degraded": "_", "poor": "_"}, "LineDegraded"),
-    ({"degraded": ON, "site_muted": ON}, ""),
-    ({"degraded": ON, "site_muted": LATER}, "LineDegraded"),
-    ({"degraded": EARLIER, "site_muted": "0x20 1x59"}, ""),
-    ({"backup": ON, "site_muted": LATER}, "LineOnBackup"),
-    ({"spool_trouble": ON, "site_muted": LATER}, "AgentCannotStore"),
-    ({"config_rejected": ON, "site_muted": LATER}, "AgentConfigNotTaken"),
-    ({"skipped_probes_total": "0+15x80", "site_muted": last(16)}, "ProbesSkipped"),
-    ({"slow": ON, "muted": LATER}, "TargetSlow"),
-    ({"stale": ON, "muted": last(16)}, "TargetUnmeasured"),
-    ({"stale": ON, "muted": last(16), "paused": last(16)}, ""),
-    ({"cert_due": ON, "muted": LATER}, "CertificateDue"),
-    ({"backup": ON}, "LineOnBackup"),
-    ({"backup": ON, "site_muted": ON}, ""),
-    ({"spool_trouble": ON}, "AgentCannotStore"),
-    ({"spool_trouble": ON, "site_muted": ON}, ""),
-    ({"config_rejected": ON}, "AgentConfigNotTaken"),
+    *(({name: "w" * 81}, name) for name in PROBLEMS if name != "SiteDown"),
+    *(({name: "h" * 81}, "") for name in PROBLEMS),
+    *(({name: "w" * 40 + "h" * 41}, name) for name in PROBLEMS if name != "SiteDown"),
+    *(({name: "w" * 40 + "h" * 40 + "."}, "") for name in PROBLEMS),
+    ({"SiteDown": "c" * 81}, "AgentUplinkDown"),
+    ({"SiteDown": "c" * 81, "connected": OFF}, "AgentAway"),
+    ({"SiteDown": "c" * 81, "connected": EARLIER}, "AgentUplinkDown"),
+    ({"SiteDown": "c" * 81, "connected": LATER}, "AgentAway"),
+    ({"SiteDown": "c" * 81, "connected": "0 1 " * 41}, "AgentAway"),
+    ({"SiteDown": "c" * 40 + "h" * 41, "connected": OFF}, "AgentAway"),
+    # Only the manager decides.
+    ({"connected": OFF}, ""),
     ({"config_pending": ON}, "AgentConfigNotTaken"),
-    ({"config_pending": ON, "connected": OFF}, "AgentAway"),
-    ({"config_rejected": ON, "site_muted": ON}, ""),
+    ({"config_pending": last(16)}, ""),
+    ({"config_pending": ON, "connected": OFF}, ""),
+    ({"config_pending": ON, "muted": ON}, ""),
+    ({"config_pending": ON, "muted": LATER}, "AgentConfigNotTaken"),
+    ({"config_pending": ON, "AgentConfigNotTaken": "w" * 81}, "AgentConfigNotTaken"),
     ({"skipped_probes_total": "0+15x80"}, "ProbesSkipped"),
     ({"skipped_probes_total": "0+1x80"}, ""),
-    ({"skipped_probes_total": "0+15x80", "site_muted": ON}, ""),
+    ({"skipped_probes_total": "0+15x80", "muted": ON}, ""),
+    ({"skipped_probes_total": "0+15x80", "muted": last(16)}, "ProbesSkipped"),
     ({"fleet_file_rejected": ON}, "FleetFileRejected"),
     ({"fleet_file_rejected": last(16)}, ""),
     ({"alert_failing": ON}, "ReceiverFailing"),
@@ -130,56 +80,82 @@ SCENARIOS = [
     ({"history_missing_records_total": ON}, "HistoryHasHoles"),
 ]
 
-# How many alerts a target causes, with a letter for each scrape: u up, d down, f up but flapping, - no answer.
+# The severities of the alerts that a problem causes. There are two more letters: - the manager doesn't answer, and
+# s it is starting, and has no problems yet.
 EPISODES = [
-    (15, "uuddd" + "u" * 30, 1),
-    (15, "uuddd--ddd" + "u" * 30, 1),
-    (15, "uuddduuuddduuudddfffdddfff" + "u" * 30, 1),
-    (15, "uud" + "u" * 30, 0),
-    (15, "uuddd" + "u" * 40 + "ddd" + "u" * 30, 2),
-    (60, "uud" + "u" * 9, 1),
-    (30, "uuddd-ddduuuuuuuuuuuuuu", 1),
+    ("TargetDown", "cc", ""),
+    ("TargetDown", "ccc", "c"),
+    ("TargetDown", "www", "w"),
+    ("TargetDown", "cchhh", ""),
+    ("TargetDown", "cc.cc.cc", ""),
+    ("TargetDown", "ccc.ccc", "cc"),
+    ("TargetDown", "ccchhhhccc", "c"),
+    ("LinePoor", "iii", "i"),
+    ("SiteDown", "c", ""),
+    ("SiteDown", "cc", "c"),
+    # A warning that becomes urgent pages, but nothing is opened for the reverse.
+    ("SiteDown", "wwwccc", "wc"),
+    ("SiteLostTarget", "wwwcccwwwccc", "wc"),
+    ("SiteLostTarget", "cccwwwccc", "c"),
+    # The warning stays open during an outage of its site, so the recovery opens nothing.
+    ("SiteUnsteady", "wwwhhhhhhwww", "w"),
+    # A restart of the manager changes nothing, even between two scrapes.
+    *((name, scrapes, "c") for name in ["TargetDown", "SiteDown"] for scrapes in ["ccc--sccc", "cccsccc", "c--c", "ccc--hhhhhhhhhccc"]),
+    ("TargetDown", "www" + "-" * 40 + "swww", "w"),
 ]
 
-# A site's periods in seconds, and how many critical alerts and warnings they cause: u up, a away, d uplink down,
-# m down and muted, h down and held back, - no answer from the manager.
-SITE_EPISODES = [
-    ("d60", 1, 0),
-    ("a150", 1, 0),
-    ("d60 a300", 1, 0),
-    ("d15 u30 " * 20, 0, 0),
-    ("d60 u600 " * 5, 1, 1),
-    ("a150 u600 " * 5, 1, 1),
-    ("d60 u600 h60", 1, 1),
-    # The downtime adds up, unless there are 90 good seconds in between.
-    ("d60 u600 d195", 2, 0),
-    ("d60 u600 " + "a60 u60 " * 8, 2, 1),
-    ("d60 u600 " + "a60 u105 " * 8, 1, 1),
-    ("d60 u600 d60 u600 a195 u600 d195", 3, 1),
-    # These outages don't make a site unsteady.
-    ("d15 u600 d60", 1, 0),
-    ("m300 u600 d60", 1, 0),
-    ("h300 u600 d60", 1, 0),
-    ("d60 u42600 d60", 1, 1),
-    ("d60 u600 d60 u43500 d60 u600 d60", 2, 2),
-    # A restart of the manager changes nothing.
-    ("a75 -30 a45", 1, 0),
-    ("d60 -600 d300", 1, 0),
-    ("d60 u600 d120 -30 d90", 2, 0),
-    ("d60 u600 d60 u60 -600 u300 d60", 1, 1),
+# The names that a target has in turn, in upper case if it is healthy, and the name in its alert at the end of each.
+RENAMES = [("TargetDown", "abc", "aaa"), ("TargetDown", "aba", "aaa"), ("TargetDown", "abB", "aa-"), ("TargetDown", "Abc", "-bb")]
+RENAMES += [(name, "ab", "aa") for name, labels in PROBLEMS.items() if "target" in labels]
+
+# A program and its version, whether it exports tcpmon_problem, and whether it is too old.
+VERSIONS = [
+    ("tcpmon-manager", "0.3.0", False, True),
+    ("tcpmon-manager", "0.8.0", False, True),
+    ("tcpmon-manager", "0.8.1", True, False),
+    ("tcpmon-manager", "0.10.0", True, False),
+    ("tcpmon-manager", "1.0.0", True, False),
+    ("tcpmon-agent", "0.7.0", False, False),
 ]
+
+
+def series_of(name, scrapes, marks):
+    """Returns a series that has a value in those scrapes whose letter is in `marks`, and doesn't exist in the others."""
+    return {"series": name, "values": " ".join(str(marks.get(letter, "stale")) for letter in scrapes)}
+
+
+def problem_series(name, scrapes, labels=None):
+    start = f'tcpmon_problem{{instance="m",problem="{name}",{labels or PROBLEMS[name]}'
+    announced = [series_of(f'{start},severity="{severity}"}}', scrapes, {letter: 1}) for letter, severity in SEVERITIES.items()]
+    return [*announced, series_of(start + "}", scrapes, {"h": 0})]
+
+
+def manager_series(scrapes):
+    running = set(scrapes) - {"-"}
+    return [
+        series_of(SERIES["manager"], scrapes, {"-": 0, **dict.fromkeys(running, 1)}),
+        series_of(SERIES["build"], scrapes, dict.fromkeys(running, 1)),
+        series_of(SERIES["started"], scrapes, dict.fromkeys(running - {"s"}, 0)),
+        series_of(SERIES["started"].replace("}", ',severity="info"}'), scrapes, {"s": 1}),
+    ]
+
+
+def result(expression, at, values):
+    return {"expr": expression, "eval_time": at, "exp_samples": [{"labels": labels, "value": value} for labels, value in values.items()]}
+
+
+def new_test(name, series, checks):
+    return {"name": name, "interval": "15s", "input_series": series, "promql_expr_test": checks}
 
 
 def scenario(changes, expected, at="20m"):
-    assert set(changes) <= set(SERIES), changes
-    values = {**HEALTHY, **({"up": OFF} if set(changes) & set(STATES) else {}), **changes}
-    firing = [{"labels": f'{{alertname="Tcpmon{name}"}}', "value": 1} for name in expected.split()]
-    return {
-        "name": str(changes),
-        "interval": "15s",
-        "input_series": [{"series": series, "values": values.get(name, OFF)} for name, series in SERIES.items()],
-        "promql_expr_test": [{"expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": at, "exp_samples": firing}],
-    }
+    assert set(changes) <= {*SERIES, *PROBLEMS}, changes
+    values = {**HEALTHY, **changes}
+    series = [{"series": series, "values": values.get(name, OFF)} for name, series in SERIES.items()]
+    for name in set(changes) & set(PROBLEMS):
+        series += problem_series(name, changes[name])
+    firing = {f'{{alertname="Tcpmon{name}"}}': 1 for name in expected.split()}
+    return new_test(str(changes), series, [result('count by (alertname) (ALERTS{alertstate="firing"})', at, firing)])
 
 
 def manager_gone(changes, expected):
@@ -189,101 +165,66 @@ def manager_gone(changes, expected):
     for series in test["input_series"]:
         series["values"] += {SERIES["manager"]: " 0x79", SERIES["prober"]: " 1x79"}.get(series["series"], " stale")
     gaps = 'count_over_time(ALERTS{alertstate="firing",alertname!="TcpmonManagerGone"}[1185s]) < 79'
-    test["promql_expr_test"].append({"expr": gaps, "eval_time": "39m", "exp_samples": []})
+    test["promql_expr_test"].append(result(gaps, "39m", {}))
     return test
 
 
-def mistyped(problem, afterwards):
-    """A new target or agent has a problem in one scrape, and is then removed or corrected. Nothing may fire."""
-    series = [{"series": SERIES[problem], "values": f"_x20 {int(problem != 'connected')} {afterwards}"}]
-    check = {"expr": 'count_over_time(ALERTS{alertstate="firing"}[20m])', "eval_time": "20m", "exp_samples": []}
-    return {"name": f"{problem} once, then {afterwards}", "interval": "15s", "input_series": series, "promql_expr_test": [check]}
-
-
-def episodes(interval, scrapes, expected):
-    def series(name, marks):
-        values = " ".join("_" if letter == "-" else str(int(letter in marks)) for letter in scrapes)
-        return {"series": SERIES[name], "values": values}
-
-    # An alert starts when it is firing now but was not a moment earlier.
-    fires = 'ALERTS{alertname="TcpmonTargetDown",alertstate="firing"}'
-    seconds = interval * len(scrapes)
-    began = f"sum(count_over_time(({fires} unless {fires} offset 15s)[{seconds}s:15s])) or vector(0)"
-    return {
-        "name": f"{scrapes} every {interval} s",
-        "interval": f"{interval}s",
-        "input_series": [series("down", "d"), series("flapping", "f"), series("muted", "")],
-        "promql_expr_test": [{"expr": began, "eval_time": f"{seconds}s", "exp_samples": [{"labels": "{}", "value": expected}]}],
-    }
-
-
-def site_episodes(periods, critical, warnings):
-    scrapes = "".join(period[0] * (int(period[1:]) // 15) for period in f"u60 {periods} u120".split())
-    series = []
-    for name, marks in {"connected": "udmh", "uplink_down": "dmh", "site_muted": "m", "alert_held": "h", "manager": "uadmh"}.items():
-        values = ["stale" if letter == "-" and name != "manager" else str(int(letter in marks)) for letter in scrapes]
-        series.append({"series": SERIES[name], "values": " ".join(values)})
-    end = f"{15 * len(scrapes)}s"
-    checks = [{"expr": 'ALERTS{severity="critical"}', "eval_time": end, "exp_samples": []}]
-    for severity, expected in [("critical", critical), ("warning", warnings)]:
-        fires = f'ALERTS{{{AGENT},severity="{severity}",alertstate="firing"}}'
-        began = f"sum(count_over_time(({fires} unless {fires} offset 15s)[{end}:15s])) or vector(0)"
-        checks.append({"expr": began, "eval_time": end, "exp_samples": [{"labels": "{}", "value": expected}]})
-    return {"name": periods, "interval": "15s", "input_series": series, "promql_expr_test": checks}
+def episodes(name, scrapes, severities):
+    """Counts how often an alert starts, and checks that it has exactly the labels of its problem."""
+    padded = f"..{scrapes}......"
+    end = f"{15 * (len(padded) - 1)}s"
+    fires = 'ALERTS{alertstate="firing",alertname!="TcpmonManagerGone"}'
+    began = f"sum without (alertname, alertstate) (count_over_time(({fires} unless {fires} offset 15s)[{end}:15s]))"
+    counts = {f'{{instance="m",{PROBLEMS[name]},severity="{SEVERITIES[letter]}"}}': severities.count(letter) for letter in severities}
+    checks = [result(began, end, counts), result("ALERTS", end, {})]
+    return new_test(f"{name} {scrapes}", problem_series(name, padded) + manager_series(padded), checks)
 
 
 def regrouped():
     """A target moves to another group during an outage, and its alert keeps the first group."""
-    series = []
-    for group, values in [("old", "{}x40 stale"), ("new", "_x41 {}x39")]:
-        for name, value in [("down", 1), ("muted", 0)]:
-            series.append({"series": SERIES[name].replace("}", f',group="{group}"}}'), "values": values.format(value)})
-    checks = [
-        {"expr": "count by (group) (ALERTS)", "eval_time": at, "exp_samples": [{"labels": '{group="old"}', "value": 1}]}
-        for at in ["12m", "20m"]
-    ]
-    return {"name": "regrouped", "interval": "15s", "input_series": series, "promql_expr_test": checks}
+    series = problem_series("TargetDown", "c" * 40 + ".") + problem_series("TargetDown", "." * 40 + "c" * 41, 'target="db",group="new"')
+    return new_test("regrouped", series, [result("count by (group) (ALERTS)", at, {'{group="shop"}': 1}) for at in ["12m", "20m"]])
 
 
 def renamed(problem, names, expected):
-    """A target has `problem` under each of `names` for 12 minutes, or is healthy under a name in upper case.
-
-    The manager is away for a minute of each period. `expected` has the name in the only alert at the end of each period.
-    """
-    series = {}
-    for period, written in enumerate(names):
-        name = written.lower()
-        values = {SERIES[problem]: int(written.islower()), SERIES["up"]: 0}
-        values.update({f'tcpmon_target_renamed{{{TARGET},was="{was}"}}': 1 for was in names[:period].lower() if was != name})
-        for key, value in values.items():
-            scrapes = series.setdefault(key.replace('"db"', f'"{name}"'), ["stale"] * 48 * len(names))
-            scrapes[48 * period : 48 * (period + 1)] = [str(value)] * 28 + ["stale"] * 4 + [str(value)] * 16
+    """Each name lasts for 12 minutes, in which the problem is silenced for a while, and the manager restarts."""
+    period = "c" * 12 + "h" * 16 + "----s" + "c" * 15
+    series = manager_series(period * len(names))
+    for name in set(names.lower()):
+        scrapes = "".join(period if current == name else "." * len(period) for current in names)
+        series += problem_series(problem, scrapes, PROBLEMS[problem].replace('"db"', f'"{name}"'))
+        for was in set(names.lower()) - {name}:
+            has_link = [current.lower() == name and was in names[:index].lower() for index, current in enumerate(names)]
+            scrapes = "".join(period if is_so else "." * len(period) for is_so in has_link)
+            series.append(series_of(f'tcpmon_target_renamed{{instance="m",target="{name}",was="{was}"}}', scrapes, dict.fromkeys("chs", 1)))
     checks = []
-    for period, name in enumerate(expected):
-        samples = [{"labels": f'{{target="{name}"}}', "value": 1}] if name != "-" else []
-        checks.append({"expr": 'count by (target) (ALERTS{alertstate="firing"})', "eval_time": f"{720 * period + 700}s", "exp_samples": samples})
+    for index, name in enumerate(expected):
+        firing = {f'{{target="{name}"}}': 1} if name != "-" else {}
+        checks.append(result('count by (target) (ALERTS{alertstate="firing"})', f"{720 * index + 700}s", firing))
     # No other alert has fired in between.
-    fired = "count(count by (target) (count_over_time(ALERTS[1h])))"
-    checks.append({"expr": fired, "eval_time": f"{720 * len(names) - 20}s", "exp_samples": [{"labels": "{}", "value": len(set(expected) - {"-"})}]})
-    inputs = [{"series": key, "values": " ".join(scrapes)} for key, scrapes in series.items()]
-    return {"name": f"{problem} as {names}", "interval": "15s", "input_series": inputs, "promql_expr_test": checks}
+    fired = 'count(count by (target) (count_over_time(ALERTS{target!=""}[1h])))'
+    checks.append(result(fired, f"{720 * len(names) - 20}s", {"{}": len(set(expected) - {"-"})}))
+    return new_test(f"{problem} as {names}", series, checks)
 
 
-RENAMES = [("down", "abc", "aaa"), ("down", "aba", "aaa"), ("down", "abB", "aa-"), ("down", "Abc", "-bb")]
-RENAMES += [(problem, "ab", "aa") for problem in ["slow", "unknown", "cert_due"]]
+def version(program, number, has_metric, is_too_old):
+    series = [{"series": f'tcpmon_build_info{{instance="m",program="{program}",version="{number}"}}', "values": ON}]
+    if has_metric:
+        series.append({"series": SERIES["started"], "values": OFF})
+    firing = {'{alertname="TcpmonManagerTooOld",severity="critical"}': 1} if is_too_old else {}
+    return new_test(f"{program} {number}", series, [result('count by (alertname, severity) (ALERTS{alertstate="firing"})', "20m", firing)])
+
 
 with open(RULES) as file:
     shipped = set(re.findall(r"- alert: Tcpmon(\w+)", file.read()))
-if untested := shipped - {name for _, expected in SCENARIOS for name in expected.split()}:
+if untested := shipped - {name for _, expected in SCENARIOS for name in expected.split()} - {"ManagerTooOld"}:
     sys.exit(f"rules: no scenario for {', '.join(sorted(untested))}")
 
 tests = [scenario(*row) for row in SCENARIOS] + [episodes(*row) for row in EPISODES] + [regrouped()] + [renamed(*row) for row in RENAMES]
-tests += [site_episodes(*row) for row in SITE_EPISODES]
+tests += [version(*row) for row in VERSIONS]
 # One scenario for each rule about a lasting problem that the manager reports.
 lasting = {name: changes for changes, name in reversed(SCENARIOS) if name not in ("", "ManagerGone", "AgentGone", "ResultsLost")}
 tests += [manager_gone(changes, name) for name, changes in lasting.items()]
-tests += [mistyped(problem, "stale") for problem in ["down", "slow", "unknown", "cert_due", "connected"]]
-tests += [mistyped(problem, "0x59") for problem in ["down", "cert_due"]]
 failed = 0
 with tempfile.TemporaryDirectory() as directory:
     # One file for each test, because promtool does not say which test of a file has failed.

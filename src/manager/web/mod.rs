@@ -13,6 +13,7 @@ mod components;
 mod events;
 mod latency_chart;
 mod metrics;
+pub(crate) mod open_problems;
 mod outages;
 mod page;
 mod problems;

@@ -337,6 +337,69 @@ fn failed_lookups_become_urgent_when_nothing_resolves() {
     assert_eq!(urgencies, [Urgency::Trouble, Urgency::Outage]);
 }
 
+#[test]
+fn the_metric_keeps_an_outage_through_a_silence_and_a_restart() {
+    const HELD: &str = "(TargetDown) (TargetUnsteady) (TargetSlow) (TargetUnmeasured)";
+    for (keys, urgency) in [("", "urgent"), (r#", "urgent": false"#, "warning")] {
+        let announced = format!("TargetDown {urgency} (TargetUnsteady) (TargetSlow)");
+        let mut chain = Chain::new(&sales(keys));
+        assert_eq!(chain.problems(), "");
+        chain.failing.extend(AGENTS.map(|agent| (agent, "sales")));
+        chain.run(120);
+        assert_eq!(chain.problems(), announced);
+
+        chain.restart_manager();
+        for _ in 0..30 {
+            chain.run(2);
+            assert!(chain.problems().contains("TargetDown"), "{}", chain.second);
+        }
+        assert_eq!(chain.problems(), announced);
+        chain.silenced.push("sales".parse().unwrap());
+        chain.run(10);
+        assert_eq!(chain.problems(), HELD);
+        chain.failing.clear();
+        chain.run(60);
+        assert_eq!(chain.problems(), "");
+    }
+}
+
+#[test]
+fn the_metric_has_each_site_that_has_lost_a_target_with_its_own_urgency() {
+    let mut chain =
+        failing_chain(&sales(r#", "agents": ["north", "south", "west", "cloud", "local"]"#));
+    chain.run(100);
+    assert_eq!(chain.problems(), "");
+    chain.failing.insert(("south", "sales"));
+    chain.run(60);
+    assert_eq!(chain.problems(), "SiteLostTarget@north urgent (TargetUnsteady@north)");
+    chain.failing.remove(&("north", "sales"));
+    chain.run(120);
+    assert_eq!(chain.problems(), "SiteLostTarget@south urgent (TargetUnsteady@south)");
+    chain.absent.insert("south");
+    chain.run(300);
+    assert_eq!(chain.problems(), "(SiteLostTarget@south) (TargetUnsteady@south)");
+
+    let mut chain = failing_chain(&sales(""));
+    chain.run(160);
+    assert_eq!(chain.problems(), "SiteLostTarget@north warning (TargetUnsteady@north)");
+}
+
+#[test]
+fn the_metric_has_one_warning_for_short_repeats() {
+    let mut chain = Chain::new(&sales(""));
+    for _ in 0..5 {
+        chain.failing.extend(AGENTS.map(|agent| (agent, "sales")));
+        chain.run(60);
+        chain.failing.clear();
+        chain.run(400);
+    }
+    assert_eq!(chain.problems(), "TargetUnsteady warning (TargetSlow)");
+    chain.run(600);
+    assert_eq!(chain.problems(), "(TargetUnsteady) (TargetSlow)");
+    chain.run(3_000);
+    assert_eq!(chain.problems(), "");
+}
+
 fn open_alerts(chain: &Chain) -> Vec<(Subject, Condition)> {
     let mut open: Vec<(Subject, Condition)> = Vec::new();
     for message in chain.told("ops") {

@@ -7,6 +7,7 @@ use crate::manager::alerts::receiver::{Obstacle, Receiver, ReceiverState};
 use crate::manager::board::{Board, BoardView, LinkState, SavedAnnouncements};
 use crate::manager::display::line::site_state;
 use crate::manager::silences::{Cause, Muted};
+use crate::manager::web::open_problems::{self, OpenProblem};
 use crate::model::alert::{Notification, Subject};
 use crate::model::config::{Fleet, KeyRule, parse_fleet};
 use crate::model::maintenance::Pattern;
@@ -116,6 +117,24 @@ impl Chain {
         let receiver = self.receivers.iter().find(|it| it.rule.name.as_str() == receiver).unwrap();
         let view = BoardView { board: &self.board, now: at(self.second) };
         receiver.obstacle(&view, &Subject::Locations("sales".parse().unwrap()), view.now)
+    }
+
+    /// Returns the series of `tcpmon_problem` about `sales`: the announced ones with their urgency, and
+    /// the others in brackets.
+    pub fn problems(&self) -> String {
+        let view = BoardView { board: &self.board, now: at(self.second) };
+        let mut lines = Vec::new();
+        for OpenProblem { kind, target, agent, urgency } in open_problems::find(&view, &self.fleet)
+        {
+            if target.is_some_and(|target| target.as_str() == "sales") {
+                let site = agent.map(|agent| format!("@{agent}")).unwrap_or_default();
+                lines.push(match urgency {
+                    Some(urgency) => format!("{kind}{site} {}", urgency.describe()),
+                    None => format!("({kind}{site})"),
+                });
+            }
+        }
+        lines.join(" ")
     }
 
     /// Returns what `status` says about each site.

@@ -119,6 +119,11 @@ impl Selection {
         }
     }
 
+    /// Creates a selection of all targets, as one `agent` sees them.
+    pub(crate) fn of_agent(agent: &Name) -> Selection {
+        Selection { allowed_agents: Some(HashSet::from([agent.clone()])), ..Selection::default() }
+    }
+
     /// Creates a selection of the whole fleet, without the time that targets spent in the groups
     /// among `hidden`.
     pub(crate) fn except(hidden: &[Pattern]) -> Selection {
