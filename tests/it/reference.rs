@@ -8,6 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
+use tcpmon::base::json::{self, Kind, Value};
 use tcpmon::model::alert::AlertRule;
 use tcpmon::model::config::{
     AGENTS_MAX, Defaults, Entry, Fleet, FleetAgent, FleetGroup, FleetTarget, KeyRule, PageSettings,
@@ -57,7 +58,7 @@ pub fn table(name: &str, make: impl FnOnce(&HashMap<String, String>) -> Vec<Stri
 }
 
 /// Passes each example of the API to `judge`: its path and its answer. If the answer is wrong,
-/// `judge` returns what is wrong, and the right answer.
+/// `judge` returns what is wrong, and the right answer. Blessing also breaks each answer into lines.
 pub fn each_answer(mut judge: impl FnMut(&str, &str) -> Option<(String, String)>) {
     const REQUEST: &str = "```http\nGET ";
     change(REQUEST, |text| {
@@ -68,11 +69,58 @@ pub fn each_answer(mut judge: impl FnMut(&str, &str) -> Option<(String, String)>
             let (shown, after) = rest.split_once("\n```").unwrap();
             let judged = judge(path, shown);
             assert!(is_blessed() || judged.is_none(), "{path}: {judged:?}");
-            let shown = judged.map_or(shown.to_string(), |(_, shown)| shown);
-            new += &format!("```http\nGET {path}\n```\n```json\n{shown}\n```{after}");
+            let answer = judged.map_or(shown.to_string(), |(_, answer)| answer);
+            let answer = in_lines(json::parse(answer.as_bytes()).unwrap(), "");
+            assert!(is_blessed() || answer == shown, "{path}: it should be laid out as\n{answer}");
+            new += &format!("```http\nGET {path}\n```\n```json\n{answer}\n```{after}");
         }
         new
     });
+}
+
+/// The width up to which the lines of a JSON example are filled.
+const EXAMPLE_COLUMNS: usize = 100;
+
+/// Formats `value` for reading, as part of a line that begins with `indent`. An object or a list
+/// that is too long for one line gets an indented block, in which plain values share lines.
+fn in_lines(value: Value, indent: &str) -> String {
+    let inner = format!("{indent}  ");
+    let mut parts = Vec::new();
+    let (open, close) = match value.kind() {
+        Kind::Object => {
+            value.each_member(|member| {
+                let key = json::quote(&member.key);
+                parts.push(format!("{key}: {}", in_lines(member.value, &inner)));
+            });
+            ('{', '}')
+        }
+        Kind::Array => {
+            value.each_item(|item| parts.push(in_lines(item, &inner)));
+            ('[', ']')
+        }
+        Kind::String(text) => return json::quote(&text),
+        _ => return value.brief(),
+    };
+    let one_line = format!("{open}{}{close}", parts.join(", "));
+    if !one_line.contains('\n') && indent.len() + one_line.len() <= EXAMPLE_COLUMNS {
+        return one_line;
+    }
+
+    let has_object = |text: &str| text.contains('{');
+    let mut lines: Vec<String> = Vec::new();
+    for part in parts {
+        match lines.last_mut() {
+            Some(line)
+                if !has_object(line)
+                    && !has_object(&part)
+                    && line.len() + part.len() <= EXAMPLE_COLUMNS =>
+            {
+                *line += &format!(", {part}");
+            }
+            _ => lines.push(format!("{inner}{part}")),
+        }
+    }
+    format!("{open}\n{}\n{indent}{close}", lines.join(",\n"))
 }
 
 /// A key with its value and its meaning.
