@@ -123,7 +123,7 @@ build_network() {
     connect provider 198.51.100.2
     on provider sysctl -qw net.ipv4.ip_forward=1
     ip addr add "$internet/24" dev to-provider
-    # The README pings this host.
+    # The documented `up` command pings this host.
     for public_host in 1.1.1.1 8.8.8.8 9.9.9.9; do ip addr add "$public_host/32" dev lo; done
     ip link set to-provider up
     ip route add default via 198.51.100.2

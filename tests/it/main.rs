@@ -26,6 +26,7 @@ mod http_checks;
 mod identity;
 mod kinds;
 mod protocol;
+mod readme;
 mod reference;
 mod rehearse;
 mod scenario;

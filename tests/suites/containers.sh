@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs the README's compose commands with Podman on two emulated hosts, then a rebuild and the recipe for archives
+# Runs the documented compose commands with Podman on two emulated hosts, then a rebuild and the recipe for archives
 # Needs: root namespaces mounts podman podman-compose runc netavark aardvark-dns debootstrap dpkg-dev dnsmasq-base iproute2 iptables openssl curl git python3
 # The base images are stand-ins, made with debootstrap and this machine's Rust. IMAGES=DIR keeps them for the next time.
 # PREVIOUS=DIR names the programs of the previous release, which are otherwise built from git. STORAGE=overlay is much
@@ -78,7 +78,7 @@ cd "$dir/clone"
 import_images home >>"$log"
 
 # Versions of podman-compose before 1.1 start the agent too, which then waits for an invitation.
-expect "one command builds and starts a manager" run_documented home README.md 'compose.yaml up -d$'
+expect "one command builds and starts a manager" run_documented home $packaging 'compose.yaml up -d$'
 expect "the page opens on the host" soon on home curl -fsS http://127.0.0.1:65430/
 for port in 65430 65431; do
     expect "port $port is closed to the LAN" not on phone curl -sS --max-time 5 "http://192.168.1.5:$port/"
@@ -88,13 +88,13 @@ expect "invite warns without the host's address" prints TCPMON_HOST manager invi
 expect "that leaves its output alone" [ "$(manager invite early 2>/dev/null | cut -c -26)" = "tcpmon-agent join 'tcpmon:" ]
 manager revoke early >>"$log"
 
-expect "up prints the page's address in the LAN" prints http://192.168.1.5:65431/ run_documented home README.md 'manager up '
+expect "up prints the page's address in the LAN" prints http://192.168.1.5:65431/ run_documented home $packaging 'manager up '
 token=$(on home podman exec tcpmon cat manager/page.token)
 expect "the test message arrives over HTTPS" grep my-topic "$dir/posted.jsonl"
 expect "the page needs a login" prints '^401$' on phone curl -s -o /dev/null -w '%{http_code}' http://192.168.1.5:65431/
 expect "the phone logs in" prints 192.168.1.7 page phone http://192.168.1.5:65431/target/nas
 expect "the manager pings" soon has_state router up
-expect "up can be repeated" prints "$token" run_documented home README.md 'manager up '
+expect "up can be repeated" prints "$token" run_documented home $packaging 'manager up '
 
 expect "a check-in URL has the host's address" prints http://192.168.1.5:65431/beat/ manager add backup=heartbeat:1d
 check_in=$(grep -o 'curl -fsS .*' "$dir/output")
@@ -105,11 +105,11 @@ on phone iptables -A INPUT -p tcp --dport 445 -j REJECT
 expect "an alert arrives, with a link to the page" soon grep 'http://192.168.1.5:65431/target/nas' "$dir/posted.jsonl"
 on phone iptables -F INPUT
 
-expect "invite prints the command for a container" prints 'TCPMON_INVITATION=' run_documented home README.md 'manager invite '
+expect "invite prints the command for a container" prints 'TCPMON_INVITATION=' run_documented home $packaging 'manager invite '
 invitation=$(grep -o "tcpmon:[^']*" "$dir/output" | head -n 1)
 # The other host gets the build cache, instead of compiling the same source again.
 printf '[storage.options]\nadditionalimagestores = ["%s"]\n' "$dir/home/storage/storage" >>"$dir/mum/etc/storage.conf"
-expect "one command starts an agent" run_documented mum README.md 'up -d agent'
+expect "one command starts an agent" run_documented mum $packaging 'up -d agent'
 expect "it starts no manager" not on mum podman container exists tcpmon
 expect "the agent connects" soon is_connected
 manager add mum-router=192.168.2.1 shop=https://shop.example.org --group mum >>"$log"
@@ -150,6 +150,6 @@ soon manager add old=192.168.1.1 >>"$log" 2>&1
 expect "it pings" soon has_state old up
 on home podman rm --force tcpmon >>"$log" 2>&1
 cd "$dir/clone"
-expect "compose takes over its volume" run_documented home README.md 'compose.yaml up -d$'
+expect "compose takes over its volume" run_documented home $packaging 'compose.yaml up -d$'
 expect "its target is still monitored" soon has_state old up
 expect "its history is complete" manager audit

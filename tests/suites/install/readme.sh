@@ -1,9 +1,13 @@
 #!/bin/sh
-# Follows the README on an empty machine, which is both the manager's and the agent's, and repeats each `up`.
+# Follows the README and the guide's second house on an empty machine, which is both the manager's and the agent's, and
+# repeats each `up`.
 . /opt/test/common.sh
 set_up_home
 # This machine has the agent already, so only the last step of `make agent` is left.
-readme() { commands README.md "Monitor your own network" | sed 's/^make agent .*JOIN=/sudo tcpmon-agent up /'; }
+readme() {
+    commands README.md "Monitor your own network"
+    commands docs/guide/sites.md "Prepare an agent at home" | sed 's/^make agent .*JOIN=/sudo tcpmon-agent up /'
+}
 up=$(readme | grep 'tcpmon-manager up')
 
 check "without a service, up says how to install one" says "is not installed" /opt/test/archive/bin/tcpmon-manager up
