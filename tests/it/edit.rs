@@ -265,7 +265,11 @@ fn a_new_webhook_gets_the_format_of_its_service_and_an_old_one_a_hint() {
         ("b webhook=https://ntfy.sh/a body=json", "", ""),
         ("b webhook=https://ntfy.sh/b", "", "set alert:b body=ntfy"),
         ("c webhook=https://slack-bridge.lan/", "", "gets the format json"),
-        ("f webhook=http://127.0.0.1:9/message?token=t", "", "gotify, pushover or a template"),
+        (
+            "f webhook=http://127.0.0.1:9/message?token=t",
+            "",
+            "gotify, pushover or a template, run: ",
+        ),
         ("d webhook=https://events.pagerduty.com/a", "", "/v2/enqueue is missing"),
     ] {
         let line = format!("set alert:{settings}");

@@ -11,9 +11,9 @@ use crate::manager::fleet_file::READ;
 use crate::model::alert::{AlertRule, DeliveryMethod, Endpoint, PayloadFormat};
 use crate::model::config::edit::{Setting, with_settings};
 
-/// Returns a sentence that lists what `body` can be.
+/// Returns the list of everything that `body` can be.
 pub(super) fn choices() -> String {
-    format!("FORMAT is {} or a template", PayloadFormat::names().join(", "))
+    format!("{} or a template", PayloadFormat::names().join(", "))
 }
 
 /// What to do about the format of a receiver that has been given a URL, but no `body`.
@@ -41,7 +41,7 @@ pub(super) fn advise(old: Option<&AlertRule>, rule: &AlertRule, base: &Path) -> 
         }
         let command = hint::manager(&format!("set {entry} body=FORMAT"));
         return Some(Advice::Hint(format!(
-            "{name} {verb} {current}; for another, run: {command}\n{}",
+            "{name} {verb} {current}; to choose {}, run: {command}",
             choices()
         )));
     };

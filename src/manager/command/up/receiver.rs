@@ -66,10 +66,7 @@ impl Webhook {
         }
         let command = hint::manager(&format!("set {arguments} body=FORMAT"));
         let choices = webhook_format::choices();
-        format!(
-            "it was sent in the format {}; for another, run:\n{command}\n{choices}\n",
-            self.format
-        )
+        format!("it was sent in the format {}\nto choose {choices}, run:\n{command}\n", self.format)
     }
 
     /// Returns a name for a new receiver: that of its service, with a number if that is taken.
