@@ -1,7 +1,7 @@
 """prometheus.py BIN_DIR: the shipped rules and dashboard with the real Prometheus, while things fail.
 
 A fleet runs for two minutes. A target is down while the manager restarts, another one goes up and down, and an agent is
-away: each causes one alert, which fires once and ends. The panels agree with `tcpmon-manager report`. Then Prometheus has
+away: each causes the alerts that a receiver would get, and they all end. The panels agree with `tcpmon-manager report`. Then Prometheus has
 600 services probed on demand, of which 500 say nothing, by an agent and by blackbox_exporter: each has a result.
 All programs run on loopback. Times of the rules are cut to a fifteenth, as Prometheus scrapes every second.
 """
@@ -118,8 +118,9 @@ scrape_configs:
         times = [at for at, _ in alert["values"]]
         name = alert["metric"]["alertname"] + " " + (alert["metric"].get("target") or alert["metric"].get("agent", ""))
         episodes[name] = episodes.get(name, 0) + 1 + sum(b - a > 1 for a, b in zip(times, times[1:]))
-    expected = {"TcpmonTargetDown db": 1, "TcpmonTargetDown flap": 1, "TcpmonAgentAway place2": 1}
-    check("each alert has fired once", episodes == expected, episodes)
+    # The manager announces three outages. After the third, the target is flapping, so that alert covers all others.
+    expected = {"TcpmonTargetDown db": 1, "TcpmonTargetDown flap": 3, "TcpmonAgentAway place2": 1}
+    check("each alert has fired once for each announced problem", episodes == expected, episodes)
     compare()
     for child in [prometheus, running_manager, *slow, *agents]:
         stop(child)
