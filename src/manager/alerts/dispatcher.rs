@@ -76,7 +76,10 @@ impl Receivers {
                 *lock(&running.receiver) = Receiver::new(rule.clone(), selection, state);
             }
             notices.extend(configure(&mut lock(&running.receiver), fleet, manager.now()));
-            running.start(manager, &rule.name)?;
+            let (worker, manager) = (Arc::clone(&running), Arc::clone(manager));
+            threads::start(&format!("alert-{}", rule.name), STACK_BYTES, move || {
+                worker.run(&manager)
+            })?;
             lock(&self.0).insert(rule.name.clone(), running);
         }
         Ok(notices)
@@ -159,13 +162,6 @@ impl Running {
         }
         let receiver = Mutex::new(Receiver::new(rule, selection, state));
         Ok(Arc::new(Running { file, receiver, ..Running::default() }))
-    }
-
-    fn start(self: &Arc<Running>, manager: &Arc<Shared>, name: &Name) -> Result<()> {
-        let running = Arc::clone(self);
-        let manager = Arc::clone(manager);
-        threads::start(&format!("alert-{name}"), STACK_BYTES, move || running.run(&manager))?;
-        Ok(())
     }
 
     /// Runs the delivery thread until the receiver is removed from the fleet file.
@@ -267,8 +263,7 @@ impl Running {
 /// Applies the settings that a receiver takes from the rest of the fleet file and from the environment.
 /// Returns a line to log if that disables it.
 fn configure(receiver: &mut Receiver, fleet: &Fleet, now: Wall) -> Option<String> {
-    receiver.set_zone(fleet.zone_of(None));
-    receiver.set_routing(fleet);
+    receiver.set_fleet(fleet);
     receiver.set_problem(receiver.rule.check_environment(&environment::variable).err(), now)
 }
 

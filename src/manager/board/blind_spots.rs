@@ -70,7 +70,7 @@ impl Board {
         let mut spots = Vec::new();
         let is_rehearsal = self.agents.is_rehearsal;
         let has_records = |row: RowNo| self.agent_of(row).newest.is_some();
-        for &target in self.targets.lost() {
+        for &target in &self.targets.lost {
             // Everything is inconclusive before an agent's first record, so skip the diagnosis.
             if is_rehearsal && !self.rows.of_target(target).any(has_records) {
                 continue;

@@ -211,7 +211,7 @@ impl AlertSource for BoardView<'_> {
 
     fn failing(&self) -> Vec<Subject> {
         let board = self.board;
-        let targets = board.targets.failing().iter().map(|target| &board.targets[*target]);
+        let targets = board.targets.failing.iter().map(|target| &board.targets[*target]);
         let mut subjects: Vec<Subject> = targets.flat_map(LiveTarget::failing).collect();
         subjects.compact_sort();
         subjects.extend(board.agents.active().flat_map(LiveAgent::problems));

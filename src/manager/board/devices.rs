@@ -55,10 +55,10 @@ impl Board {
         let mut has_address = false;
         for index in self.rows_named(&target.name) {
             let row = &self.rows[index];
-            let layout = self.rows.layout();
             // With `needs_line=false`, the operator vouches for another subnet of the site.
-            let is_vouched = self.rows.rules(layout.target_of(index)).needs_line == Some(false);
-            let lans = self.rows.timelines().lans(layout.agents[index]).filter(|_| !is_vouched);
+            let is_vouched = self.rows.rules(self.rows.target_of(index)).needs_line == Some(false);
+            let lans =
+                self.rows.timelines().lans(self.rows.agent_of(index)).filter(|_| !is_vouched);
             has_address |= row.address().is_some();
             if row.address().map_or_else(|| target.has_local_name(), |ip| is_in_lan(ip, lans)) {
                 agents.push(&row.agent);

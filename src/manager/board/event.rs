@@ -1,11 +1,11 @@
 //! The event log. An event is one line of text that appears in the live view, on the status page
 //! and in the log.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 use crate::base::json::object_fields;
 use crate::base::text::truncate;
+use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::alert::Change;
 use crate::model::config::Catalogue;
 use crate::model::{Name, Wall};
@@ -32,44 +32,37 @@ object_fields!(Event: no, at, text, change);
 
 /// The most recent events, oldest first.
 #[derive(Debug, Default)]
-pub(super) struct EventLog(VecDeque<Arc<Event>>);
+pub(super) struct EventLog(pub Vec<Arc<Event>>);
 
 impl EventLog {
-    pub fn from_saved(events: Vec<Arc<Event>>) -> EventLog {
-        EventLog(events.into())
-    }
-
     /// Returns the sequence number of the last event, or 0 if there is none.
     pub fn last_no(&self) -> u64 {
-        self.0.back().map_or(0, |event| event.no)
+        self.0.last().map_or(0, |event| event.no)
     }
 
     /// Returns the events with a sequence number greater than `no`, oldest first.
     pub fn after(&self, no: u64) -> Vec<Arc<Event>> {
-        let skip = self.0.partition_point(|event| event.no <= no);
-        self.0.iter().skip(skip).cloned().collect()
+        self.0[self.0.partition_point(|event| event.no <= no)..].to_vec()
     }
 
     pub fn push(&mut self, text: &str, change: Option<Change>, at: Wall) {
         let no = self.last_no() + 1;
         let text = truncate(text, EVENT_LEN_MAX).to_string();
-        if self.0.len() == EVENTS_MAX {
-            self.0.pop_front();
-        }
-        self.0.push_back(Arc::new(Event { no, at, text, change }));
+        self.0.push(Arc::new(Event { no, at, text, change }));
+        keep_latest(&mut self.0, EVENTS_MAX);
     }
 
     /// Deletes the events that mention a target, group or agent that was removed with
     /// `remove --with-data`.
     pub fn drop_forgotten(&mut self, catalogue: &Catalogue) {
-        let Some(last) = self.0.back().cloned() else { return };
+        let Some(last) = self.0.last().cloned() else { return };
         self.0.retain(|event| {
             !Name::mentioned_in(&event.text).any(|name| catalogue.has_forgotten(&name, event.at))
         });
         // Keep the last number in use, or readers would skip the next events.
         if self.last_no() != last.no {
             let text = "events about removed data were deleted".to_string();
-            self.0.push_back(Arc::new(Event { text, change: None, ..*last }));
+            self.0.push(Arc::new(Event { text, change: None, ..*last }));
         }
     }
 }

@@ -151,7 +151,7 @@ impl Board {
 
     /// Creates a `Board` from the state that was saved before a restart. It has no fleet yet.
     pub fn from_saved(mut saved: SavedAnnouncements) -> Board {
-        let events = EventLog::from_saved(std::mem::take(&mut saved.events));
+        let events = EventLog(std::mem::take(&mut saved.events));
         let mut targets = Targets::default();
         targets.last_outage_no = saved.ended;
         Board { events, targets, saved_state: Some(saved), ..Board::default() }
@@ -195,7 +195,7 @@ impl Board {
 
         self.rows.update_timelines(now);
         self.targets.prepare_for_edit(Evidence { rows: &self.rows, agents: &self.agents });
-        let checks = checks_with_problems(&self.rows, &self.agents, &self.targets);
+        let checks = checks_with_problems(self);
         self.zones = Zones::new(fleet);
         self.minor = MinorSubjects::new(fleet);
         self.titles = Titles::new(fleet);
@@ -206,7 +206,7 @@ impl Board {
         self.results.set_rows(&self.rows);
         self.agents.set_fleet(fleet, &catalogue);
         self.targets.set_fleet(&self.rows, rename, now);
-        let remaining = checks_with_problems(&self.rows, &self.agents, &self.targets);
+        let remaining = checks_with_problems(self);
         self.unwatched.record_edit(checks, &remaining, rename, now);
         for target in relocated.iter().filter_map(|name| self.rows.find_target(name)) {
             self.targets.close_problems(target, now);
@@ -536,8 +536,8 @@ impl Board {
             });
             (
                 board.last_sequence_numbers(),
-                board.targets.failing().clone(),
-                board.targets.lost().clone(),
+                board.targets.failing.clone(),
+                board.targets.lost.clone(),
                 agents.collect::<Vec<_>>(),
                 targets.collect::<Vec<_>>(),
             )
@@ -558,39 +558,6 @@ impl Board {
 
 /// Queries.
 impl Board {
-    /// Returns a snapshot with the details of all targets.
-    pub fn snapshot(&self, now: Wall) -> Snapshot {
-        self.snapshot_page(now, 0, usize::MAX)
-    }
-
-    /// Returns a snapshot with the details of at most `count` targets, starting at index `first` in
-    /// display order. The totals still cover all targets.
-    pub fn snapshot_page(&self, now: Wall, first: usize, count: usize) -> Snapshot {
-        snapshot::snapshot_page(self, now, first, count)
-    }
-
-    /// Returns the agents in fleet file order, and the most recent events, oldest first.
-    pub fn agents_and_events(&self, now: Wall) -> (Vec<AgentStatus>, Vec<Arc<Event>>) {
-        (snapshot::agent_statuses(self, now), self.events.after(0))
-    }
-
-    /// Returns the overall status of each of `targets`, with `None` for unknown names.
-    pub fn states<'n>(
-        &self,
-        targets: impl Iterator<Item = &'n Name>,
-        now: Wall,
-    ) -> Vec<Option<OverallStatus>> {
-        targets
-            .map(|name| Some(snapshot::overall(self, self.rows.find_target(name)?, now)))
-            .collect()
-    }
-
-    /// Returns one status for each agent that probes `target`. Each includes a copy of `overall`,
-    /// the target's combined status. The result is empty if there is no such target.
-    pub fn rows_of(&self, target: &Name, overall: OverallStatus, now: Wall) -> Vec<RowStatus> {
-        self.rows_named(target).map(|row| snapshot::row_status(self, row, overall, now)).collect()
-    }
-
     /// Returns an `[agent name, warning]` pair for each agent whose latest probe of `target`
     /// succeeded with a warning. The warnings must be escaped for display.
     pub(crate) fn notes_of(&self, target: &Name) -> Vec<[String; 2]> {

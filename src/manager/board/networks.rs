@@ -35,9 +35,8 @@ impl Board {
                 let is_in_lan = |ip| lans.into_iter().flatten().any(|lan| lan.contains(ip));
                 seen.resolves_to_lan = seen.scope == Some(AddressScope::Private)
                     && row.resolved.is_some_and(is_in_lan);
-                let why = row.last.as_ref().and_then(|last| last.why);
-                seen.is_failing = why.is_some();
-                seen.is_refused = why == Some(FailureKind::Refused);
+                seen.is_failing = row.failure().is_some();
+                seen.is_refused = row.failure() == Some(FailureKind::Refused);
                 seen.has_succeeded = row.last_success_at.is_some();
             }
         }
@@ -73,8 +72,7 @@ impl Board {
     pub(crate) fn resolved_addresses(&self, target: &Name) -> Vec<(Name, IpAddr)> {
         let mut addresses = Vec::new();
         for row in self.rows_named(target).map(|row| &self.rows[row]) {
-            let why = row.last.as_ref().and_then(|last| last.why);
-            if why != Some(FailureKind::Dns) && row.target.address.literal().is_none() {
+            if row.failure() != Some(FailureKind::Dns) && row.target.address.literal().is_none() {
                 addresses.extend(row.resolved.map(|ip| (row.agent.clone(), ip)));
             }
         }

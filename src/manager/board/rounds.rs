@@ -56,7 +56,7 @@ impl Rounds {
         let has_events = board.settle(now, muted);
         let clock_went_back = now < self.observed_at;
         if has_events || now >= self.observe_at || clock_went_back {
-            let intervals = (board.targets.lost().len() / LOST_PER_INTERVAL).max(1);
+            let intervals = (board.targets.lost.len() / LOST_PER_INTERVAL).max(1);
             let deadline = now.after(MAX_ROUND_INTERVAL * intervals as u32);
             self.observed_at = now;
             self.observe_at = observe(&BoardView { board, now }).unwrap_or(deadline).min(deadline);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::agents::Stops;
 use super::event::Event;
 use crate::base::json::object_fields;
 use crate::manager::gate::damper::Damper;
@@ -32,7 +33,7 @@ pub struct SavedAnnouncements {
     /// from uptime.
     pub gaps: Option<Vec<(Name, (Wall, Wall))>>,
     pub(crate) sites: Option<Vec<SavedSite>>,
-    pub(crate) stops: Option<SavedStops>,
+    pub(crate) stops: Option<Stops>,
     /// The latest time that each site lost a shared target, with the name of that target.
     pub(crate) site_losses: Vec<(Name, SiteLoss)>,
     /// The recent losses that have ended, as `(target, (agent, loss))`.
@@ -58,13 +59,6 @@ pub(crate) struct SiteLoss {
 
 times!(SiteLoss: from, until, announced_at; agent, count);
 object_fields!(SiteLoss: agent, from, until, announced_at, count);
-
-/// The start and end of each stop of the manager, and the time until which it has run since.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct SavedStops {
-    pub periods: Vec<(Wall, Wall)>,
-    pub running_at: Wall,
-}
 
 /// What has been announced about a site.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -125,7 +119,6 @@ object_fields!(SavedSite: agent, evaluated, reviewed_until, flapping_since, vani
     steadiness or Steadiness::default(), vanished_alone_at,
     mild or Damper::default(), backup_since, outages or Vec::new(),
     degraded or Vec::new(), backup or Vec::new());
-object_fields!(SavedStops: periods, running_at);
 object_fields!(TargetState: target, condition, since);
 object_fields!(FinishedOutage: no, from, until);
 

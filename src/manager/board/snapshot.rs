@@ -17,7 +17,7 @@ use crate::base::units::{AddressScope, format_age, format_count, format_latency}
 use crate::manager::evaluate::blindness::LatestProbe;
 use crate::manager::evaluate::certificate::worst;
 use crate::manager::evaluate::health::State;
-use crate::manager::evaluate::layout::{AgentNo, RowNo, TargetNo};
+use crate::manager::evaluate::layout::{RowNo, TargetNo};
 use crate::manager::evaluate::packet_loss::highest_loss;
 use crate::manager::evaluate::site::{CurrentLine, LineState};
 use crate::manager::silences::Cause;
@@ -302,55 +302,76 @@ impl<'a> TargetStatus<'a> {
     }
 }
 
-/// Returns a snapshot with the details of at most `count` targets, starting at index `first` in
-/// display order. The totals still cover all targets.
-pub(super) fn snapshot_page(board: &Board, now: Wall, first: usize, count: usize) -> Snapshot {
-    let mut targets: Vec<(TargetNo, OverallStatus)> =
-        board.targets.all().map(|target| (target, overall(board, target, now))).collect();
-    // The sort is stable, so targets of equal severity stay in name order.
-    targets.compact_sort_by_key(|(_, overall)| {
-        let severity =
-            if overall.flapping { overall.state.min(State::Slow) } else { overall.state };
-        (severity, !overall.is_partly_down)
-    });
-
-    let mut rows = Vec::new();
-    for &(target, overall) in targets.iter().skip(first).take(count) {
-        rows.extend(board.rows.of_target(target).map(|row| row_status(board, row, overall, now)));
+impl Board {
+    /// Returns a snapshot with the details of all targets.
+    pub fn snapshot(&self, now: Wall) -> Snapshot {
+        self.snapshot_page(now, 0, usize::MAX)
     }
 
-    let (agents, events) = board.agents_and_events(now);
-    let count_in = |state| targets.iter().filter(|(_, overall)| overall.state == state).count();
-    Snapshot {
-        now,
-        zone: board.zones.of(None).clone(),
-        rows,
-        agents,
-        invited: Vec::new(),
-        rejection: None,
-        events,
-        up: count_in(State::Up),
-        slow: count_in(State::Slow),
-        down: count_in(State::Down),
-        total: targets.len(),
-        unassigned: board.unassigned.all().len(),
+    /// Returns a snapshot with the details of at most `count` targets, starting at index `first` in
+    /// display order. The totals still cover all targets.
+    pub fn snapshot_page(&self, now: Wall, first: usize, count: usize) -> Snapshot {
+        let mut targets: Vec<(TargetNo, OverallStatus)> =
+            self.targets.all().map(|target| (target, overall(self, target, now))).collect();
+        // The sort is stable, so targets of equal severity stay in name order.
+        targets.compact_sort_by_key(|(_, overall)| {
+            let severity =
+                if overall.flapping { overall.state.min(State::Slow) } else { overall.state };
+            (severity, !overall.is_partly_down)
+        });
+
+        let mut rows = Vec::new();
+        for &(target, overall) in targets.iter().skip(first).take(count) {
+            rows.extend(self.rows.of_target(target).map(|row| row_status(self, row, overall, now)));
+        }
+
+        let (agents, events) = self.agents_and_events(now);
+        let count_in = |state| targets.iter().filter(|(_, overall)| overall.state == state).count();
+        Snapshot {
+            now,
+            zone: self.zones.of(None).clone(),
+            rows,
+            agents,
+            invited: Vec::new(),
+            rejection: None,
+            events,
+            up: count_in(State::Up),
+            slow: count_in(State::Slow),
+            down: count_in(State::Down),
+            total: targets.len(),
+            unassigned: self.unassigned.all().len(),
+        }
+    }
+
+    /// Returns the agents in fleet file order, and the most recent events, oldest first.
+    pub fn agents_and_events(&self, now: Wall) -> (Vec<AgentStatus>, Vec<Arc<Event>>) {
+        (agent_statuses(self, now), self.events.after(0))
+    }
+
+    /// Returns the overall status of each of `targets`, with `None` for unknown names.
+    pub fn states<'n>(
+        &self,
+        targets: impl Iterator<Item = &'n Name>,
+        now: Wall,
+    ) -> Vec<Option<OverallStatus>> {
+        targets.map(|name| Some(overall(self, self.rows.find_target(name)?, now))).collect()
+    }
+
+    /// Returns one status for each agent that probes `target`. Each includes a copy of `overall`,
+    /// the target's combined status. The result is empty if there is no such target.
+    pub fn rows_of(&self, target: &Name, overall: OverallStatus, now: Wall) -> Vec<RowStatus> {
+        self.rows_named(target).map(|row| row_status(self, row, overall, now)).collect()
     }
 }
 
 /// Returns the status of each agent, in fleet file order.
-pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
+fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
     let mut blindness = board.blindness_notes(now);
     let names = Names { audience: &Selection::default(), titles: Some(&board.titles) };
-    let mut agents = Vec::with_capacity(board.agents.all().len());
-
-    let mut losses = vec![Ratio::default(); board.agents.all().len()];
-    for row in board.rows.all() {
-        let agent = board.rows.agent_of(row);
-        losses[agent] = [losses[agent], board.rows[row].current().loss().share()].into_iter().sum();
-    }
-    for (index, loss) in board.agents.all().zip(losses) {
-        let agent = &board.agents[index];
-        let line = board.agents.line(index, now);
+    let mut agents = Vec::new();
+    for agent in board.agents.iter() {
+        let line = board.agents.line(agent.no, now);
+        let loss = board.rows.probed_by(agent.no).map(|row| row.current().loss().share());
         let link = agent.link.as_ref();
         let path = agent.path().filter(|_| agent.is_connected());
         let is_away = link
@@ -364,7 +385,7 @@ pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
             uplink_down: agent.uplink_down,
             has_reported: agent.newest.is_some() || agent.awaited_record.is_some(),
             is_lost: agent.uplink_down.is_some() || is_away,
-            loss: if line.quality.loss().1 > 0 { line.quality.loss() } else { loss },
+            loss: if line.quality.loss().1 > 0 { line.quality.loss() } else { loss.sum() },
             blindness: blindness.remove(&agent.name).unwrap_or_default(),
             is_guessing: path.is_some_and(|path| path.guessing)
                 && needs_anchors(&board.rows, agent),
@@ -374,7 +395,7 @@ pub(super) fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
             line,
             note: agent.note.clone(),
             is_muted: agent.muted.is_some(),
-            lost_target_since: lost_target_since(board, index),
+            lost_target_since: lost_target_since(board, agent),
             is_alert_held: agent.is_alert_held(now),
             is_flapping: agent.site.steadiness.is_flapping(now),
             line_alert: agent
@@ -406,12 +427,11 @@ fn is_excused(board: &Board, row: RowNo) -> bool {
 }
 
 /// Returns the start of the oldest announced loss of a target that `agent` still fails to reach.
-fn lost_target_since(board: &Board, agent: AgentNo) -> Option<Wall> {
-    let rows = &board.rows;
-    let failing = rows.of_agent(agent).filter(|row| rows.timeline(*row).state() == State::Down);
+fn lost_target_since(Board { rows, targets, .. }: &Board, agent: &LiveAgent) -> Option<Wall> {
+    let failing = rows.of_agent(agent.no).filter(|row| rows.timeline(*row).state() == State::Down);
     let losses =
-        failing.flat_map(|row| board.targets[rows.target_of(row)].partial_outage.sites.ongoing());
-    losses.filter(|loss| loss.agent == board.agents[agent].name).map(|loss| loss.from).min()
+        failing.flat_map(|row| targets[rows.target_of(row)].partial_outage.sites.ongoing());
+    losses.filter(|loss| loss.agent == agent.name).map(|loss| loss.from).min()
 }
 
 /// Returns whether anchors would help an agent that has no router to ping. They wouldn't help a
@@ -426,12 +446,7 @@ fn needs_anchors(rows: &Rows, agent: &LiveAgent) -> bool {
 
 /// Returns the status of the agent-target pair `row_no`, with a copy of `overall`, the target's
 /// combined status.
-pub(super) fn row_status(
-    board: &Board,
-    row_no: RowNo,
-    overall: OverallStatus,
-    now: Wall,
-) -> RowStatus {
+fn row_status(board: &Board, row_no: RowNo, overall: OverallStatus, now: Wall) -> RowStatus {
     let row = &board.rows[row_no];
     let timeline = board.rows.timeline(row_no);
     let state = timeline.state();
@@ -447,7 +462,7 @@ pub(super) fn row_status(
         flapping: timeline.flapping(now).is_some(),
         at: last.map(|last| last.at),
         us: last.filter(|_| !row.target.kind.is_heartbeat()).map(|last| last.us),
-        why: last.and_then(|last| last.why),
+        why: row.failure(),
         text: row.status_text(),
         loss: row.current().loss().share(),
         recent: row.recent.to_vec(),
@@ -465,18 +480,17 @@ pub(super) fn row_status(
 }
 
 /// Returns a target's status, combined across all its agents.
-pub(super) fn overall(board: &Board, target: TargetNo, now: Wall) -> OverallStatus {
+fn overall(board: &Board, target: TargetNo, now: Wall) -> OverallStatus {
     let rows = &board.rows;
     let live = &board.targets[target];
-    let timelines = rows.timelines();
-    let timeline = timelines.target(target);
+    let timeline = rows.target_timeline(target);
     let state = timeline.state();
     let rows_in = |state: State| {
-        rows.of_target(target).filter(move |row| timelines.row(*row).state() == state)
+        rows.of_target(target).filter(move |row| rows.timeline(*row).state() == state)
     };
     let since = match timeline.latest() {
         Some((latest, since)) if latest == state => Some(since),
-        _ => rows_in(state).filter_map(|row| rows[row].since(state, timelines.row(row))).max(),
+        _ => rows_in(state).filter_map(|row| rows[row].since(state, rows.timeline(row))).max(),
     };
     let has_down_row = rows_in(State::Down).next().is_some();
     let partial_outage = live.partial_outage.confirmed(rows, target);

@@ -6,9 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::agents::Agents;
-use super::rows::Rows;
-use super::targets::Targets;
+use super::Board;
 use crate::base::units::Host;
 use crate::manager::evaluate::health::State;
 use crate::model::alert::{Condition, Subject, TimedCondition};
@@ -70,9 +68,7 @@ impl Unwatched {
 
 /// Returns the announced problems, each with the checks that it may rest on.
 pub(super) fn checks_with_problems(
-    rows: &Rows,
-    agents: &Agents,
-    targets: &Targets,
+    Board { rows, agents, targets, .. }: &Board,
 ) -> BTreeSet<(Subject, Check)> {
     let mut checks = BTreeSet::new();
     for agent in agents.iter() {

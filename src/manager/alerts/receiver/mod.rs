@@ -82,17 +82,6 @@ impl Times for Delivery {
     }
 }
 
-/// Where a receiver's state comes from.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-enum Origin {
-    #[default]
-    New,
-    /// It has the state of an earlier run, and has observed nothing since.
-    Restored,
-    /// It has the state of an earlier run, and resumed at this time.
-    Resumed(Wall),
-}
-
 /// What a receiver has not been told yet.
 struct News {
     differences: Vec<Change>,
@@ -121,7 +110,8 @@ pub struct Receiver {
     /// When the current `group_wait` period ends. Changes during this period are collected into one
     /// message.
     due_at: Wall,
-    origin: Origin,
+    /// When the receiver first observed the board, if it has the state of an earlier run.
+    resumed_at: Option<Wall>,
     /// The end of the pause that follows a large message.
     paused_until: Option<Wall>,
     delivery: Delivery,
@@ -151,15 +141,7 @@ pub struct Receiver {
     incident_at: Option<Wall>,
 }
 
-impl Times for Origin {
-    fn shift(&mut self, step: ClockStep) {
-        if let Origin::Resumed(at) = self {
-            at.shift(step);
-        }
-    }
-}
-
-times!(Receiver: state, waiting_since, due_at, origin, paused_until, delivery, disabled,
+times!(Receiver: state, waiting_since, due_at, resumed_at, paused_until, delivery, disabled,
     repaired_at, save_at, incident_at, observed_at; rule, part, zone, routing, is_unsent, is_overtaken,
     is_offline, is_rejecting, is_unreachable, is_failure_past);
 
@@ -173,7 +155,6 @@ impl Receiver {
         let mut receiver = Receiver {
             rule,
             part: selection,
-            origin: if state.ended_notified.is_some() { Origin::Restored } else { Origin::New },
             state,
             delivery,
             is_failure_past,
@@ -206,13 +187,9 @@ impl Receiver {
         self.state.forget_former_recipients(rule);
     }
 
-    /// Sets the time zone of the receiver's quiet hours, which is the fleet's.
-    pub(crate) fn set_zone(&mut self, zone: Zone) {
-        self.zone = zone;
-    }
-
-    /// Takes from `fleet` the groups and tags with which new incidents are labelled.
-    pub(crate) fn set_routing(&mut self, fleet: &Fleet) {
+    /// Takes from `fleet` the time zone of the quiet hours, and the groups and tags for new incidents.
+    pub(crate) fn set_fleet(&mut self, fleet: &Fleet) {
+        self.zone = fleet.zone_of(None);
         self.routing = Arc::new(Routing::new(&self.rule, fleet));
     }
 
@@ -248,8 +225,8 @@ impl Receiver {
         if self.disabled.is_some() {
             return;
         }
-        if self.origin == Origin::Restored {
-            self.origin = Origin::Resumed(now);
+        if self.observed_at.is_none() && self.state.ended_notified.is_some() {
+            self.resumed_at = Some(now);
         }
         if self.state.forget_removed_sites(source) {
             self.save_at = Some(now);
@@ -482,10 +459,7 @@ impl Receiver {
         self.due_at = since.after(self.rule.group_wait);
         // A site's problem is noticed long after it began, so count its wait from the beginning. Do
         // the same for an outage from before a restart, or repeated restarts would hold it back.
-        let restarted_at = match self.origin {
-            Origin::Resumed(at) if since < at.after(self.rule.group_wait) => Some(at),
-            _ => None,
-        };
+        let restarted_at = self.resumed_at.filter(|at| since < at.after(self.rule.group_wait));
         for Change { subject, was, is, .. } in &news.differences {
             let is_late = if subject.is_site() {
                 is_site_problem(is.condition)

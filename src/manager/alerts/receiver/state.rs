@@ -181,7 +181,7 @@ impl ReceiverState {
                 let problems = &mut self.site_problems;
                 problems.retain(|(subject, _)| *subject != event.subject);
                 problems.push((event.subject.clone(), (event.was.since, event.is.since)));
-                problems.drain(..problems.len().saturating_sub(SITE_PROBLEMS_MAX));
+                keep_latest(problems, SITE_PROBLEMS_MAX);
             }
         }
         for (subject, reported) in self.reported(rule, &message) {

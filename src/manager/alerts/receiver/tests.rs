@@ -379,7 +379,7 @@ fn quiet_hours_stop_retries_and_follow_the_zone() {
     assert!(tries.iter().all(|(second, _)| !(200..800).contains(second)));
 
     let mut play = Play::new(quiet());
-    play.receiver.set_zone(Zone::from_posix_rule("<+01>-1").unwrap());
+    play.receiver.zone = Zone::from_posix_rule("<+01>-1").unwrap();
     follow(play, "300 db down:\n311: db down<up");
 }
 

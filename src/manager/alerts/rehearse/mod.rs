@@ -203,7 +203,7 @@ impl<'f> ReplayManager<'f> {
         for rule in &fleet.alerts {
             let selection = fleet.select(&rule.targets);
             let mut receiver = Receiver::new(rule.clone(), selection, ReceiverState::default());
-            receiver.set_zone(fleet.zone_of(None));
+            receiver.set_fleet(fleet);
             receivers.push((receiver, Vec::new()));
         }
         ReplayManager {

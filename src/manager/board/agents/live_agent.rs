@@ -126,20 +126,21 @@ impl LiveAgent {
         let manager_time = self.clock(now);
         for entry in entries {
             let target = self.matcher.target_at(&entry.target, &entry.address, now);
-            if let Some(row) = target.and_then(|target| rows.layout().row(self.no, &target.label)) {
-                if target.is_some_and(|target| target.is_foreign_address(&entry.address, now)) {
-                    continue;
+            let Some(row) = target
+                .filter(|target| !target.is_foreign_address(&entry.address, now))
+                .and_then(|target| rows.layout().row(self.no, &target.label))
+            else {
+                continue;
+            };
+            let failure = entry.failure.as_ref().map(|(why, text)| (*why, &**text));
+            let latest = RowResult::new(entry.at, entry.us, failure);
+            rows.update(row, |row| {
+                row.apply_latest_result(latest, entry.since, &manager_time, is_behind);
+                if has_restarted {
+                    // A new run doesn't know when a state began before its start.
+                    row.backlog_from = None;
                 }
-                let failure = entry.failure.as_ref().map(|(why, text)| (*why, &**text));
-                let latest = RowResult::new(entry.at, entry.us, failure);
-                rows.update(row, |row| {
-                    row.apply_latest_result(latest, entry.since, &manager_time, is_behind);
-                    if has_restarted {
-                        // A new run doesn't know when a state began before its start.
-                        row.backlog_from = None;
-                    }
-                });
-            }
+            });
         }
     }
 
@@ -200,7 +201,7 @@ impl LiveAgent {
                 if let Some(row) =
                     matched.and_then(|matched| rows.layout().row(self.no, &matched.label))
                 {
-                    rows.mark_skipped(row);
+                    rows.update(row, |row| row.is_skipped = true);
                 }
             }
             _ => return,

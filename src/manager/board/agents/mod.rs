@@ -253,7 +253,7 @@ impl Agents {
         for agent in self.iter() {
             saved.uplink_down.extend(agent.uplink_down.map(|since| (agent.name.clone(), since)));
             saved.sites.get_or_insert_default().push(agent.site.save(&agent.name, agent.evaluated));
-            saved.stops.get_or_insert_with(|| self.stops.save());
+            saved.stops.get_or_insert_with(|| self.stops.clone());
         }
     }
 

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use super::link_state::{AWAY_AFTER, LinkState};
-use crate::manager::board::saved::SavedStops;
+use crate::base::json::object_fields;
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::manager::gate::delays;
 use crate::model::Wall;
@@ -27,16 +27,14 @@ pub(crate) struct Stops {
 }
 
 times!(Stops: periods, running_at, started_at, saved_at);
+object_fields!(Stops: periods, running_at; started_at, saved_at);
 
 impl Stops {
-    pub fn start(SavedStops { periods, running_at }: SavedStops, now: Wall) -> Stops {
-        let mut stops = Stops { periods, running_at, started_at: now, saved_at: None };
+    /// Continues the `saved` stops of an earlier run.
+    pub fn start(saved: Stops, now: Wall) -> Stops {
+        let mut stops = Stops { started_at: now, saved_at: None, ..saved };
         stops.resume(now);
         stops
-    }
-
-    pub fn save(&self) -> SavedStops {
-        SavedStops { periods: self.periods.clone(), running_at: self.running_at }
     }
 
     /// Records that the manager has started or woken up.
@@ -112,10 +110,10 @@ mod tests {
 
     /// Returns the stops of a manager that first started at second 0, and was stopped in `periods`.
     fn stopped(periods: &[(u64, u64)]) -> Stops {
-        let mut stops = Stops::start(SavedStops::default(), at(0));
+        let mut stops = Stops::start(Stops::default(), at(0));
         for &(from, until) in periods {
             stops.advance(std::iter::empty(), at(from));
-            stops = Stops::start(stops.save(), at(until));
+            stops = Stops::start(stops, at(until));
         }
         stops
     }

@@ -417,8 +417,12 @@ impl LiveRow {
 
     /// Returns whether the latest probe failed because of the target rather than the agent.
     pub fn last_probe_failed(&self) -> bool {
-        let why = self.last.as_ref().and_then(|last| last.why);
-        why.is_some_and(|why| !why.is_agent_side())
+        self.failure().is_some_and(|why| !why.is_agent_side())
+    }
+
+    /// Returns how the latest probe failed, if it did.
+    pub fn failure(&self) -> Option<FailureKind> {
+        self.last.as_ref()?.why
     }
 
     /// Returns the error message of the latest probe, or the reason why it was skipped.

@@ -167,11 +167,6 @@ impl Rows {
         row.last_seen = row.last_seen.max(seen_at);
     }
 
-    /// Records that the agent skipped the row's latest probe for lack of resources.
-    pub fn mark_skipped(&mut self, row: RowNo) {
-        self.rows[row].is_skipped = true;
-    }
-
     /// Starts the timelines of `agent`, if it is in the fleet, at `since`.
     pub fn set_replay_start(&mut self, agent: Option<AgentNo>, since: Wall) {
         self.replayed_from = self.replayed_from.max(since);

@@ -265,8 +265,8 @@ impl LostSite {
 
 /// Returns the row in which `agent` probes `target` on behalf of a site.
 fn site_row(rows: &Rows, target: TargetNo, agent: &Name) -> Option<RowNo> {
-    let mut all = rows.of_target(target);
-    all.find(|row| rows[*row].agent == *agent && rows[*row].role != Role::Viewpoint)
+    rows.of_target(target)
+        .find(|row| rows[*row].agent == *agent && rows[*row].role != Role::Viewpoint)
 }
 
 /// Returns whether a site needs the target of `row`, or one that depends on it directly. It needs those

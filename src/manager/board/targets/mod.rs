@@ -45,8 +45,10 @@ pub(crate) struct Targets {
     /// The targets to evaluate in the next round, even if their timelines don't change.
     unsettled: BTreeSet<TargetNo>,
     timers: BTreeSet<(Wall, TargetNo)>,
-    failing: BTreeSet<TargetNo>,
-    lost: BTreeSet<TargetNo>,
+    /// The targets that have an announced problem, including certificate problems and partial outages.
+    pub failing: BTreeSet<TargetNo>,
+    /// The targets whose state is stale or unknown.
+    pub lost: BTreeSet<TargetNo>,
 }
 
 times!(Targets: targets, removed; last_outage_no, last_outage_nos, unsettled, timers,
@@ -268,20 +270,9 @@ impl Targets {
         TargetNo::all(&self.targets)
     }
 
-    /// Returns the targets that have an announced problem, including certificate problems and
-    /// partial outages.
-    pub fn failing(&self) -> &BTreeSet<TargetNo> {
-        &self.failing
-    }
-
     /// Returns the targets that may have a finished outage with a sequence number greater than `no`.
     pub fn recovered_after(&self, no: u64) -> impl Iterator<Item = TargetNo> {
         self.all().filter(move |target| self.last_outage_nos[*target] > no)
-    }
-
-    /// Returns the targets whose state is stale or unknown.
-    pub fn lost(&self) -> &BTreeSet<TargetNo> {
-        &self.lost
     }
 }
 
@@ -330,7 +321,7 @@ mod tests {
 
         let mut after = Targets::default();
         assert_eq!(evaluate(&mut after, "++xxxx", Some(&saved)), []);
-        assert_eq!(after.failing(), &BTreeSet::from([TargetNo(0)]));
+        assert_eq!(after.failing, BTreeSet::from([TargetNo(0)]));
 
         let mut after = Targets::default();
         let changes = evaluate(&mut after, "++xxx++", Some(&SavedAnnouncements::default()));
