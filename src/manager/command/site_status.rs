@@ -9,7 +9,7 @@ use crate::base::text::table::fitted_table;
 use crate::base::text::{escape, format_list, wrap};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_incident_length, format_length};
-use crate::manager::board::{AgentStatus, Devices, Snapshot, State};
+use crate::manager::board::{AgentStatus, Board, Devices, RowStatus, Snapshot, State};
 use crate::manager::command::alert_status::alert_table;
 use crate::manager::display::line::{
     current_quality, describe_quality, is_lan_down, line_facts, line_hints,
@@ -71,7 +71,8 @@ pub(super) fn site_status(
         .map(|subject| subject(agent.name.clone()))
         .to_vec();
     let lost = snapshot.rows.iter().filter(|row| {
-        row.agent == agent.name && row.state == State::Down && row.overall.is_partly_down
+        let is_lost = row.state == State::Down && row.overall.is_partly_down;
+        row.agent == agent.name && (is_lost || has_open_loss(&core.board(), row))
     });
     subjects.extend(lost.take(LISTED_MAX).map(|row| Subject::Locations(row.target.clone())));
     out += &alert_table(core, &subjects, columns);
@@ -96,6 +97,13 @@ pub(super) fn site_status(
         );
     }
     Ok(out)
+}
+
+/// Returns whether an alert is open about the loss of a row's target by its site, as it is between repeated losses.
+fn has_open_loss(board: &Board, row: &RowStatus) -> bool {
+    let Some(target) = board.rows.find_target(&row.target) else { return false };
+    let site = board.targets[target].partial_outage.sites.by_agent.get(&row.agent);
+    site.is_some_and(|site| site.steadiness.has_problem())
 }
 
 /// Returns the error for a `name` that no agent has.
