@@ -91,10 +91,11 @@ impl Board {
                     continue;
                 }
                 due = due.max(diagnosis.due).max(agent.site.starts_up_until().unwrap_or_default());
-                // When replaying stored history, don't report the target as uncheckable if the
-                // evidence is inconclusive. A gap in its results may only mean that the manager was
-                // not running.
-                if !(is_rehearsal && self.is_inconclusive(row, diagnosis.cause)) {
+                // In stored history, a gap may only mean that the manager was not running, or that the
+                // target was not yet in the fleet when its agent disconnected.
+                let is_inconclusive = diagnosis.cause == Blindness::NoResults
+                    || (diagnosis.cause == Blindness::Away && self.rows[row].last.is_none());
+                if !(is_rehearsal && is_inconclusive) {
                     spots.push(self.blind_spot(row, diagnosis, since));
                 }
             }
@@ -109,15 +110,6 @@ impl Board {
             spots.extend(unmuted.map(unassigned_blind_spot));
         }
         spots
-    }
-
-    /// Returns whether a gap in a target's results may be harmless, for example because the manager
-    /// was not running. A replay of stored history raises no "target can't be checked" alert for
-    /// such a gap.
-    fn is_inconclusive(&self, row: RowNo, cause: Blindness) -> bool {
-        // Also treat the gap as harmless if the agent was disconnected and has never reported on
-        // the target, because the target may not have been in the fleet yet.
-        cause == Blindness::NoResults || (cause == Blindness::Away && self.rows[row].last.is_none())
     }
 
     /// Builds a `BlindSpot` for the agent-target pair `index`, describing why the agent can't check

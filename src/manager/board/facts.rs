@@ -76,16 +76,15 @@ impl Board {
     }
 
     fn target_facts(&self, target: TargetNo, now: Wall) -> Facts {
-        let timelines = self.rows.timelines();
-        let timeline = timelines.target(target);
+        let timeline = self.rows.target_timeline(target);
         let mut rows = self.rows.of_target(target);
         let state = timeline.state();
         let facts = self.targets[target].facts(timeline, now);
         Facts {
             condition: self.rows.is_responding(target).and(facts.condition),
             has_failed_dependency: state == State::Unreachable,
-            is_excused: state == State::Unknown && rows.any(|row| timelines.is_excused(row)),
-            is_flapping: state.responds() && timeline.flapping(now).is_some(),
+            is_excused: state == State::Unknown
+                && rows.any(|row| self.rows.timelines().is_excused(row)),
             ..facts
         }
     }

@@ -576,7 +576,7 @@ impl Board {
         let Some(target) = self.rows.find_target(target) else { return Vec::new() };
         let target = &self.targets[target];
         let mut ended: Vec<FinishedOutage> = Vec::new();
-        for outage in target.finished_outages() {
+        for outage in target.outages.all() {
             let from = target.start_before_pauses(outage.from);
             // The alert about a series has an entry too, which follows those of its outages.
             if ended.iter().any(|part| from < part.from && part.until <= outage.until) {

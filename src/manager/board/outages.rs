@@ -12,7 +12,7 @@ const OUTAGES_MAX: usize = 64;
 
 /// The most recent finished outages, in the order in which the manager learned of them.
 #[derive(Debug, Default)]
-pub(super) struct FinishedOutages {
+pub(crate) struct FinishedOutages {
     list: Vec<FinishedOutage>,
     /// The latest outage whose end was corrected, as it was first recorded.
     uncorrected: Option<Span>,

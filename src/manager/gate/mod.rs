@@ -52,7 +52,7 @@ pub(crate) struct Facts {
     pub has_failed_dependency: bool,
     /// Whether it is a target that is excused while it returns after its site's line.
     pub is_excused: bool,
-    /// Whether it is a target that responds, but is in the state `flapping`.
+    /// Whether it is a target that responds, but whose state `flapping` is announced.
     pub is_flapping: bool,
     /// When the vote of an absent agent expires, if only that prolongs its problem.
     pub vote_expires_at: Option<Wall>,

@@ -302,6 +302,20 @@ impl Steadiness {
             .is_some_and(|at| now.since(at) < delays::WINDOW)
     }
 
+    /// Returns whether the user has chosen how much downtime wakes people.
+    pub fn has_threshold(&self) -> bool {
+        self.outage_after > Some(Duration::ZERO)
+    }
+
+    /// Returns whether the state `flapping`, which a target has been in `since` that time, is urgent by
+    /// itself. It isn't if the user has chosen a threshold, or if the outages behind it were silenced.
+    pub fn yields_to_flapping(&self, since: Wall) -> bool {
+        // A burst takes up to one window, and the state outlasts it by as much again.
+        let recent = self.counted.iter().chain(&self.blinks);
+        let mut burst = recent.filter(|outage| since.since(outage.until) < delays::WINDOW * 2);
+        !self.has_threshold() && burst.nth(1).is_some()
+    }
+
     fn is_repeat(&self, from: Wall) -> bool {
         let (needed, within) = match self.kind {
             Kind::Site => (1, delays::SITE_REPEATS_WITHIN),
@@ -340,7 +354,7 @@ impl Steadiness {
     }
 
     /// Returns how long the recovery from `alert` has to last.
-    fn recovery_wait(&self, alert: Span) -> Duration {
+    pub fn recovery_wait(&self, alert: Span) -> Duration {
         let is_repeat = self.is_series || self.is_repeat(alert.from);
         let is_long = alert.length() >= delays::DOWNTIME;
         let previous = self.counted.iter().rfind(|outage| outage.until <= alert.from);

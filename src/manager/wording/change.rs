@@ -22,6 +22,7 @@ use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::packet_loss::highest_loss;
 use crate::manager::evaluate::timeline::periods_in;
+use crate::manager::gate::delays;
 use crate::model::alert::{Change, Condition, Subject, Urgency};
 use crate::model::config::{BUILT_IN, Selection};
 use crate::model::maintenance::Span;
@@ -256,6 +257,22 @@ fn is_series(board: &Board, change: &Change, audience: &Selection) -> bool {
     since.is_some() && !change.is_recovery()
 }
 
+/// Warns that the recovery from an outage of a target or site won't be announced at once, if that is so.
+pub(super) fn describe_damping(board: &Board, change: &Change) -> Option<String> {
+    let steadiness = match board.find_subject(&change.subject)? {
+        SubjectIndex::Agent(agent) if change.is.condition.is_site_outage() => {
+            &board.agents[agent].site.steadiness
+        }
+        SubjectIndex::Target(target) if change.is.condition == Condition::Down => {
+            &board.targets[target].steadiness
+        }
+        _ => return None,
+    };
+    let wait = steadiness.recovery_wait(Span { until: Wall::LAST, ..steadiness.open_alert()? });
+    (wait == delays::WINDOW)
+        .then(|| "it keeps failing, so the all-clear may wait for ten good minutes".to_string())
+}
+
 /// Returns the sites in the audience whose finished loss of `target` is the subject of `change`.
 pub(super) fn sites_of_past_loss<'b>(
     board: &'b Board,
@@ -395,10 +412,10 @@ fn describe_target(
             format!("{name} {word}{observers}: it keeps dropping out; {SHORT_ONES_OMITTED}")
         }
         Condition::Flapping => {
-            format!(
-                "{name} {}{observers}: its outages are not reported one by one",
-                names.word(Condition::Flapping)
-            )
+            let word = names.word(Condition::Flapping);
+            let present =
+                if names.is_log() { "" } else { "it responds now, but keeps failing, so " };
+            format!("{name} {word}{observers}: {present}its outages are not reported one by one")
         }
         Condition::Slow => {
             let rows = readable(&rows, names.audience);

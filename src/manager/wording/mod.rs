@@ -19,8 +19,8 @@ use crate::model::config::Selection;
 use crate::model::symptom::{LineCondition, LossPlace};
 use crate::model::wording::{FailedPart, Problem};
 use change::{
-    describe_change, describe_time, is_about_notice, lost_sites, sites_of_past_loss,
-    unstable_sites, visible_failure,
+    describe_change, describe_damping, describe_time, is_about_notice, lost_sites,
+    sites_of_past_loss, unstable_sites, visible_failure,
 };
 use site::{SiteText, line_conditions};
 
@@ -107,6 +107,7 @@ impl Wording for BoardView<'_> {
             let names = Names { audience: selection, titles: Some(&self.board.titles) };
             details = SiteText { board: self.board, agent, change, names, now: self.now }.details();
         }
+        details.extend(describe_damping(self.board, change));
         details.extend(describe_time(self.board, change, selection, self.now));
         details
     }

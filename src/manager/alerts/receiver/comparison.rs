@@ -332,26 +332,22 @@ impl Receiver {
         let mut outages = source
             .finished_outages_after(self.state.ended_notified.unwrap_or(source.last_outage_no()));
         outages.retain(|outage| {
+            if !self.concerns(&outage.subject) {
+                return false;
+            }
             let is_long = outage.lasted() >= Some(self.rule.group_wait);
-            if outage.subject.is_site() {
-                return is_long && self.concerns(&outage.subject) && !self.state.knows_of(outage);
+            if !matches!(outage.subject, Subject::Target(_)) {
+                let is_visible = outage.subject.is_site()
+                    || !source.event_for(outage.change.clone(), &self.part).sites.is_empty();
+                return is_long && is_visible && !self.state.knows_of(outage);
             }
-            if matches!(outage.subject, Subject::Locations(_)) {
-                let is_visible =
-                    !source.event_for(outage.change.clone(), &self.part).sites.is_empty();
-                return is_long
-                    && is_visible
-                    && self.concerns(&outage.subject)
-                    && !self.state.knows_of(outage);
-            }
-            let span = outage.was.since..outage.is.since;
             let notified = self.state.notified.get(&outage.subject);
             let was_start_reported = notified.is_some_and(|notified| {
-                notified.condition == Condition::Down && span.contains(&notified.since)
+                notified.condition == Condition::Down
+                    && outage.previous_span().contains(notified.since)
             });
             ((is_long && !self.has_just_joined(source, outage)) || was_start_reported)
                 && self.wants(EventKind::Down)
-                && self.concerns(&outage.subject)
         });
         outages
     }

@@ -96,7 +96,8 @@ impl Agents {
     pub fn restore_contact(&mut self, index: AgentNo, saved: Option<Wall>, was_away: bool) {
         let agent = &mut self.agents[index];
         let at = saved.unwrap_or_default().max(agent.history.records.recorded_until());
-        if at == Wall(0) || !self.stops.is_starting() {
+        let is_running = self.stops.running_at > self.stops.started_at;
+        if at == Wall(0) || is_running {
             return;
         }
         agent.earlier_contact = Some(at.min(self.stops.started_at));

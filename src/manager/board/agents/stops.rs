@@ -51,11 +51,6 @@ impl Stops {
         }
     }
 
-    /// Returns whether the manager has yet to complete its first evaluation.
-    pub fn is_starting(&self) -> bool {
-        self.running_at <= self.started_at
-    }
-
     /// Records that the manager is running, and returns whether to save that. The saves become rarer
     /// the longer ago the `contacts` with unresponsive agents are.
     pub fn advance(&mut self, contacts: impl Iterator<Item = Wall>, now: Wall) -> bool {

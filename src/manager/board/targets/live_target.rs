@@ -58,10 +58,9 @@ pub(crate) struct LiveTarget {
     /// The rule that keeps a change from being announced.
     pub hold: Option<Hold>,
     pub steadiness: Steadiness,
-    /// Whether the announced problem is, or has followed, the state `flapping`.
-    pub(super) is_flapping: bool,
-    pub(in crate::manager::board) outages: FinishedOutages,
-    pub(in crate::manager::board) gaps: Gaps,
+    /// The most recent finished outages, in the order in which the manager learned of them.
+    pub outages: FinishedOutages,
+    pub gaps: Gaps,
     /// The periods in which the target had, or could still turn out to have, an outage before the
     /// latest edit or restart. `None` once it has been evaluated since.
     ///
@@ -75,7 +74,7 @@ pub(crate) struct LiveTarget {
 
 times!(LiveTarget: announced, certificate, partial_outage, unmuted_at, lost_at, visible_at,
     held_since, hold, steadiness, outages, gaps, before_edit, vote_expires_at; name, muted, timer_at, is_edited,
-    has_lapsed_certificate, is_flapping);
+    has_lapsed_certificate);
 
 /// The outcome of evaluating a target.
 #[derive(Debug, Default)]
@@ -201,9 +200,8 @@ impl LiveTarget {
 
     /// Passes the target's state on to the [`Steadiness`], unless a rule holds it.
     fn follow_repeats(&mut self, timeline: &Timeline, last_outage_no: &mut u64, now: Wall) {
-        self.is_flapping = self.announced.is(Condition::Flapping)
-            || self.announced.since(Condition::Down).is_some_and(|at| timeline.flapped_before(at));
-        if self.is_flapping {
+        let is_flapping = self.is_urgently_flapping(timeline);
+        if is_flapping {
             self.steadiness.notice.open_since = None;
         }
         if self.announced.is(Condition::Gone) {
@@ -220,10 +218,22 @@ impl LiveTarget {
         }
         self.steadiness.close_notice_if_quiet(now);
         let ended = self.steadiness.recover(since, now);
-        if let Some(alert) = ended.filter(|_| self.muted.is_none() && !self.is_flapping) {
+        if let Some(alert) = ended.filter(|_| self.muted.is_none() && !is_flapping) {
             // This is for the receivers that have missed the alert. Its outages have no numbers.
             self.outages.record(alert, true, last_outage_no);
         }
+    }
+
+    /// Returns when the announced condition began, if it is the state `flapping` or an outage within that.
+    fn flapping_since(&self, timeline: &Timeline) -> Option<Wall> {
+        let outage =
+            self.announced.since(Condition::Down).filter(|at| timeline.flapped_before(*at));
+        self.announced.since(Condition::Flapping).or(outage)
+    }
+
+    /// Returns whether receivers are told of the state `flapping`, which has a damping of its own.
+    fn is_urgently_flapping(&self, timeline: &Timeline) -> bool {
+        self.flapping_since(timeline).is_some_and(|since| self.steadiness.yields_to_flapping(since))
     }
 
     /// Returns when the announced outage began, unless the target has responded since.
@@ -231,29 +241,28 @@ impl LiveTarget {
         let announced = self.announced.since(Condition::Down)?;
         match timeline.latest() {
             Some((State::Down, since)) => Some(since),
-            _ => (!self.is_flapping).then_some(announced),
+            _ => (!timeline.flapped_before(announced)).then_some(announced),
         }
     }
 
     /// Collects what the gate needs to know of the announced condition.
     pub fn facts(&self, timeline: &Timeline, now: Wall) -> Facts {
-        let mut facts = Facts::default();
-        if let Some(is) = self.announced.0 {
-            // The state `flapping` has a damping of its own.
-            if !self.is_flapping || self.steadiness.keeps_failing() {
-                facts = self.steadiness.facts(is, self.down_since(timeline), false, now);
-            } else if !self.has_worked_since_unmuted(timeline) {
-                facts.condition = Some(is);
+        let is_flapping = self.is_urgently_flapping(timeline);
+        let mut facts = Facts { condition: self.announced.0, ..Facts::default() };
+        if let Some(mut is) =
+            self.announced.0.filter(|_| !is_flapping || self.steadiness.keeps_failing())
+        {
+            let down_since = self.down_since(timeline);
+            // The rule for repeats sees through the state `flapping`.
+            if let Some((_, since)) = self.flapping_since(timeline).and(timeline.latest()) {
+                is = if down_since.is_some() { Condition::Down } else { Condition::Fine }
+                    .since(since);
             }
+            facts = self.steadiness.facts(is, down_since, false, now);
         }
         facts.holds.extend(self.hold);
+        facts.is_flapping = is_flapping && timeline.responds();
         Facts { muted: self.muted, vote_expires_at: self.vote_expires_at, ..facts }
-    }
-
-    /// Returns whether all outages so far had ended by the time that a silence or maintenance did. They are
-    /// no news then, even if the target still counts as flapping.
-    fn has_worked_since_unmuted(&self, timeline: &Timeline) -> bool {
-        timeline.outages().last().is_some_and(|outage| Some(outage.until) <= self.unmuted_at)
     }
 
     /// Returns [`Condition::Gone`] if the target `is` better than was announced, but no result shows that.
@@ -300,7 +309,6 @@ impl LiveTarget {
         self.held_since = None;
         self.hold = None;
         self.steadiness = Steadiness::default();
-        self.is_flapping = false;
         self.lost_at = None;
     }
 
@@ -346,11 +354,6 @@ impl LiveTarget {
     /// Returns what is known of the losses of this target by the site of `agent`.
     pub(super) fn lost_site(&mut self, agent: &Name) -> &mut LostSite {
         self.partial_outage.sites.by_agent.entry(agent.clone()).or_default()
-    }
-
-    /// Returns the most recent finished outages, in the order in which the manager learned of them.
-    pub fn finished_outages(&self) -> &[FinishedOutage] {
-        self.outages.all()
     }
 
     /// If `change` ends an outage that continues one from before a pause, moves its start back.
@@ -567,9 +570,10 @@ impl LiveTarget {
             !is_muted && !is_power_cut && !is_revealed(self.before_edit.as_deref(), outage);
         let is_news =
             counts && self.steadiness.record(outage, round.now) && !self.steadiness.is_damped();
-        let is_logged = counts && !rows.target_timeline(target).flapped_before(outage.from);
-        self.outages.record(outage, is_news && is_logged, last_outage_no);
-        (is_logged && !was_announced).then(|| self.outage_change(outage))
+        let has_flapped = rows.target_timeline(target).flapped_before(outage.from);
+        let is_covered = has_flapped && !self.steadiness.has_threshold();
+        self.outages.record(outage, is_news && !is_covered, last_outage_no);
+        (counts && !has_flapped && !was_announced).then(|| self.outage_change(outage))
     }
 
     /// If the target has recovered from its last announced outage and has already gone down again,

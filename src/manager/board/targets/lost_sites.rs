@@ -34,7 +34,7 @@ pub(crate) struct LostSite {
     /// The latest announced loss.
     pub latest: Option<SiteLoss>,
     /// The recent ones that have ended, for the receivers that missed them.
-    pub(in crate::manager::board) finished: FinishedOutages,
+    pub finished: FinishedOutages,
     pub steadiness: Steadiness,
     /// The gate's hold on a loss or recovery that is not announced yet.
     hold: Option<Hold>,
@@ -122,7 +122,7 @@ impl LostSites {
     }
 
     /// Summarises the losses of the sites in `audience` for the gate.
-    pub(in crate::manager::board) fn facts(
+    pub fn facts(
         &self,
         evidence: Evidence<'_>,
         target: TargetNo,

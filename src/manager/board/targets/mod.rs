@@ -178,7 +178,7 @@ impl Targets {
     /// Forgets the removed targets that have no outage or were removed with their data, and any beyond the
     /// limit whose last outage is oldest.
     fn limit_removed(&mut self) {
-        let last_outage = |target: &LiveTarget| target.finished_outages().last().map(|it| it.until);
+        let last_outage = |target: &LiveTarget| target.outages.all().last().map(|it| it.until);
         let mut ends: Vec<Wall> = self.removed.values().filter_map(last_outage).collect();
         ends.sort_unstable();
         let too_old = ends.iter().rev().nth(REMOVED_MAX).copied();
@@ -207,7 +207,7 @@ impl Targets {
             for gap in target.gaps.spans() {
                 saved.gaps.get_or_insert_default().push((name.clone(), (gap.from, gap.until)));
             }
-            for outage in target.finished_outages() {
+            for outage in target.outages.all() {
                 saved.outages.push((name.clone(), *outage));
             }
         }
@@ -350,7 +350,7 @@ mod tests {
         let mut targets = Targets::default();
         assert_eq!(evaluate(&mut targets, "++xxx++", None), []);
         assert_eq!(
-            targets[TargetNo(0)].finished_outages(),
+            targets[TargetNo(0)].outages.all(),
             [FinishedOutage { no: 0, from: at(20), until: at(50) }]
         );
     }

@@ -181,10 +181,8 @@ fn endless_outages_use_a_limited_amount_of_memory() {
         (hours.start * 15..hours.end * 15).for_each(|n| play.play(10 + n * 240, "xxxx++++++++"));
         let board = &play.board;
         let row = board.rows[RowNo(0)].current().clone().finish();
-        let (target, known) = (
-            board.rows.timelines().target(TargetNo(0)),
-            board.targets[TargetNo(0)].finished_outages(),
-        );
+        let (target, known) =
+            (board.rows.timelines().target(TargetNo(0)), board.targets[TargetNo(0)].outages.all());
         [row.changes.len(), target.changes.len(), known.len(), board.events_after(0).len()]
     };
     let full = kept(0..8);

@@ -122,30 +122,60 @@ fn no_combination_of_holds_breaks_the_promise() {
     }
 }
 
-#[test]
-fn flapping_during_a_silence_is_announced_only_if_it_goes_on() {
-    let reboots =
-        "cam muted 50-640, cam down 100-140, cam down 220-260, cam down 340-380, cam down 460-500";
-    for (afterwards, expected) in [
-        ("end 1500", &[][..]),
-        ("cam down 700-800, end 1800", &[Condition::Down, Condition::Fine]),
-        ("cam down 600-800, end 1800", &[Condition::Down, Condition::Fine]),
-    ] {
-        let estate = Estate::play(FLEET, &format!("{reboots}, {afterwards}"));
+/// Checks which conditions both receivers are told of in each script, and whether those are urgent.
+fn assert_told(scripts: &[(String, &[(Condition, bool)])]) {
+    for (script, expected) in scripts {
+        let estate = Estate::play(FLEET, script);
         for receiver in ["phone", "pager"] {
-            let told = events(&estate, receiver).into_iter().map(|(_, event)| event.is.condition);
-            assert_eq!(Vec::from_iter(told), expected, "{afterwards}\n{}", estate.transcript);
+            let events = events(&estate, receiver).into_iter();
+            let told = events.map(|(_, event)| (event.is.condition, event.urgency().wakes()));
+            assert_eq!(Vec::from_iter(told), *expected, "{script}\n{}", estate.transcript);
         }
     }
 }
 
+const DOWN: (Condition, bool) = (Condition::Down, true);
+const UP: (Condition, bool) = (Condition::Fine, false);
+/// Three outages that put `cam` into the state `flapping`.
+const REBOOTS: &str = "cam down 100-150, cam down 250-300, cam down 400-450";
+
 #[test]
-fn the_recovery_of_an_unstable_site_opens_no_incident() {
-    let script = "cabin cut 100-200, cabin cut 900-960, cabin cut 1700-2000, cabin cut 2700-3000, \
-        manager stopped 3200-3204, cabin cut 3400-3460, end 3700";
-    let estate = Estate::play(FLEET, script);
-    let states: Vec<&str> =
-        events(&estate, "pager").iter().map(|(_, event)| event.state_name()).collect();
-    let expected = "away connected flapping away connected away connected flapping";
-    assert_eq!(states.join(" "), expected, "{}", estate.transcript);
+fn flapping_during_a_silence_is_announced_only_if_it_goes_on() {
+    let script = |afterwards| format!("cam muted 50-560, {REBOOTS}, {afterwards}, end 1800");
+    assert_told(&[
+        (script("cam down 500-540"), &[]),
+        (script("manager stopped 600-604"), &[]),
+        // The last reboot overruns the silence, but not by the receivers' wait.
+        (script("cam down 510-570"), &[]),
+        (script("cam down 510-800"), &[DOWN, UP]),
+        (script("cam down 600-700"), &[DOWN, UP]),
+    ]);
+}
+
+#[test]
+fn flapping_wakes_people_only_for_the_downtime_that_they_have_chosen() {
+    let script = |after, more| format!("set cam outage_after={after} 0, {REBOOTS}{more}, end 1800");
+    assert_told(&[
+        (script("3m", ""), &[]),
+        (script("3m", ", cam down 550-900"), &[DOWN, UP]),
+        (script("5m", ", cam down 550-600"), &[(Condition::Flapping, false)]),
+        (script("0s", ""), &[DOWN, UP, DOWN, UP, DOWN, (Condition::Flapping, true), UP]),
+    ]);
+}
+
+#[test]
+fn an_alert_says_if_its_all_clear_will_wait() {
+    for (script, expected) in [
+        ("cam down 100-400, cabin cut 100-400", [false, false]),
+        ("cam down 100-200, cam down 900-1200", [false, false]),
+        ("cam down 100-200, cam down 400-700, cabin cut 100-200, cabin cut 400-700", [true, true]),
+    ] {
+        let estate = Estate::play(FLEET, script);
+        let events = events(&estate, "phone");
+        let warns = [Subject::Target(name("cam")), site("cabin")].map(|subject| {
+            let mut own = events.iter().filter(|(_, event)| event.subject == subject);
+            own.any(|(_, event)| event.text.contains("the all-clear may wait"))
+        });
+        assert_eq!(warns, expected, "{script}\n{}", estate.transcript);
+    }
 }
