@@ -41,8 +41,12 @@ const CONTRADICTIONS_MAX: u32 = 3;
 const LOSSY_CONTRADICTIONS_MAX: u32 = 12;
 /// The number of a router's replies that are remembered: a minute's worth at the highest rate.
 const REPLIES_MAX: usize = 60;
-/// How often to test whether the gateway answers pings at its own address, until it does.
-const GATEWAY_TRIAL_INTERVAL: Duration = Duration::from_secs(600);
+/// The first delay before testing again whether the gateway answers pings at its own address. The last
+/// test may just have been lost. The delay doubles after each one, up to `TRIAL_DELAY_MAX`.
+const TRIAL_DELAY_MIN: Duration = Duration::from_secs(20);
+const TRIAL_DELAY_MAX: Duration = Duration::from_secs(600);
+/// The longest delay for a gateway that used to answer.
+const RETRIAL_DELAY_MAX: Duration = Duration::from_secs(60);
 /// The greatest TTL to try when searching for the ISP's first router.
 const TTL_MAX: u64 = 8;
 /// The initial delay before retrying a failed search for the ISP's router. It doubles after each
@@ -217,7 +221,10 @@ pub(super) struct ReferencePoints {
     pub outer: Point,
     /// The address at which the gateway answers pings, if it does.
     gateway_echoes_at: Option<IpAddr>,
+    /// The address at which it last did so.
+    gateway_echoed_at: Option<IpAddr>,
     gateway_trial_at: Mono,
+    gateway_trial_delay: Duration,
     period: Duration,
     expected: Expectations,
     /// Whether this host is the site's router.
@@ -501,12 +508,17 @@ impl ReferencePoints {
         };
         let direct = HopPing { destination, ttl: ECHO_TTL, ..expiring };
         if self.gateway_echoes_at == Some(destination) {
+            self.gateway_echoed_at = Some(destination);
+            self.gateway_trial_delay = Duration::ZERO;
             return vec![direct];
         }
         if expiring.sent < self.gateway_trial_at {
             return vec![expiring];
         }
-        self.gateway_trial_at = expiring.sent.after(GATEWAY_TRIAL_INTERVAL);
+        let used_to_answer = self.gateway_echoed_at == Some(destination);
+        let delay_max = if used_to_answer { RETRIAL_DELAY_MAX } else { TRIAL_DELAY_MAX };
+        self.gateway_trial_delay = (2 * self.gateway_trial_delay).clamp(TRIAL_DELAY_MIN, delay_max);
+        self.gateway_trial_at = expiring.sent.after(self.gateway_trial_delay);
         vec![expiring, HopPing { purpose: Purpose::GatewayTrial, ..direct }]
     }
 

@@ -1,7 +1,5 @@
 //! Derives a period's figures about loss from the samples.
 
-use std::time::Duration;
-
 use super::count::Count;
 use super::heavy_loss::RECOVERY;
 use super::hosts::Hosts;
@@ -12,9 +10,6 @@ use super::symptoms::SymptomWatch;
 use super::window::{GAP_MAX, Window, measure_loss};
 use crate::model::Mono;
 use crate::model::line::{GatewayQuality, LineQuality, LossPlace};
-
-/// Heavy loss has stopped once it has not been seen for this long.
-const STOPPED_AFTER: Duration = Duration::from_secs(60);
 
 /// Returns the window in which the loss is measured. It ends before a miss that may yet turn out to be
 /// loss, or no period would count that.
@@ -77,7 +72,7 @@ pub(super) fn loss(
         unconfirmed: !is_proven && (!is_confirmed || watch.limit.is_undecided()),
         degraded_per_mille: heavy.map(|it| it.sighting.amount / 1000).filter(|amount| *amount > 0),
         place: heavy.map(|it| it.condition.place).unwrap_or_default(),
-        recovering: heavy.is_some_and(|it| now.since(it.sighting.seen_at) >= STOPPED_AFTER),
+        recovering: watch.is_recovering(now),
         ..LineQuality::default()
     }
 }

@@ -48,14 +48,26 @@ pub(super) fn detect(window: &Window, hosts: &Hosts, from: Mono) -> Option<(Sigh
     Some((Sighting { since, seen_at, amount: count.per_million() }, origin))
 }
 
+/// Returns the loss that remains of heavy loss which was last seen at `since`, if that is enough to
+/// prolong the symptom.
+pub(super) fn remainder(window: &Window, since: Mono) -> Option<Sighting> {
+    let samples = sent_from(&window.hosts, Mono(since.0 + 1));
+    let seen_at = last_loss(samples).filter(|_| prolongs(samples))?;
+    Some(Sighting { since, seen_at, amount: measure_loss(samples).per_million() })
+}
+
+fn prolongs(samples: &[Sample]) -> bool {
+    let count = count_loss(samples);
+    count.lost >= FURTHER_LOST_MIN && count.rate() >= RATE_MIN
+}
+
 /// Extends `sighting` to the latest loss, unless the losses before that one were few.
 pub(super) fn follow(window: &Window, sighting: &mut Sighting) {
     let Some(lost_at) = last_loss(&window.hosts).filter(|at| *at > sighting.seen_at) else {
         return;
     };
     let until_loss = &window.hosts[..window.hosts.partition_point(|it| it.sent <= lost_at)];
-    let recent = count_loss(sent_from(until_loss, lost_at.before(MEASURED_FOR)));
-    if recent.lost >= FURTHER_LOST_MIN && recent.rate() >= RATE_MIN {
+    if prolongs(sent_from(until_loss, lost_at.before(MEASURED_FOR))) {
         let first_new = until_loss.partition_point(|sample| sample.sent <= sighting.seen_at);
         sighting.extend_mean(lost_at, measure_loss(&until_loss[first_new..]).per_million());
     }

@@ -179,7 +179,9 @@ impl Sampler {
 /// Returns when the `host` at `point` should be sampled, or `None` if there is no reason to.
 fn sample_due(point: usize, host: &Host, watch: &SymptomWatch, earliest: Mono) -> Option<Mono> {
     let earliest = earliest.max(host.pingable_at());
-    if watch.is_sampling(earliest.max(watch.judged_at)) && !watch.outliers[point] {
+    let is_wanted =
+        watch.is_sampling(earliest.max(watch.judged_at)) || watch.is_recovering(watch.judged_at);
+    if is_wanted && !watch.outliers[point] {
         return Some(earliest);
     }
 

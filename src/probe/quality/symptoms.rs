@@ -28,6 +28,8 @@ use crate::model::{Mono, millis};
 const MINUTE: Duration = Duration::from_secs(60);
 /// How long sampling lasts after a lost or late reply.
 const SAMPLED_FOR: Duration = Duration::from_secs(300);
+/// Heavy loss has stopped once it has not been seen for this long.
+const STOPPED_AFTER: Duration = Duration::from_secs(60);
 /// How often the symptoms are judged, and how often heavy loss is while it may be beginning.
 const JUDGEMENT_INTERVAL: Duration = Duration::from_secs(15);
 const URGENT_INTERVAL: Duration = Duration::from_secs(2);
@@ -90,6 +92,8 @@ pub(super) struct SymptomWatch {
     pub episodes: BySymptom<Episode>,
     /// For each symptom, the time before which samples belong to something that is over.
     counts_from: BySymptom<Mono>,
+    /// When the latest finished episode of heavy loss was last seen.
+    heavy_loss_until: Option<Mono>,
     /// Whether the line is down. A portal's replies would then make the outage look like a series of gaps.
     pub is_cut_off: bool,
     /// When all symptoms were last judged, and when heavy loss was.
@@ -193,6 +197,11 @@ impl SymptomWatch {
         self.heavy_loss().is_none() && (seeks_symptoms || self.suspicion.is_some())
     }
 
+    /// Returns whether heavy loss seems to have stopped. Its few pings could then miss a loss of 5 %.
+    pub fn is_recovering(&self, at: Mono) -> bool {
+        self.heavy_loss().is_some_and(|loss| at.since(loss.sighting.seen_at) >= STOPPED_AFTER)
+    }
+
     /// Returns whether a packet was lost or late in the `span` before `at`, or since.
     pub fn has_missed_within(&self, span: Duration, at: Mono) -> bool {
         self.missed_at.is_some_and(|missed_at| at.since(missed_at) <= span)
@@ -283,10 +292,7 @@ impl SymptomWatch {
             if is_sought && detector.follow(&mut episode.sighting) {
                 self.set_heavy_loss(episode, window);
             } else {
-                self.episodes[Symptom::Loss] = None;
-                for symptom in SAMPLED_SYMPTOMS {
-                    self.counts_from[symptom] = Some(episode.sighting.seen_at);
-                }
+                self.end_heavy_loss(episode, window);
             }
         } else if is_sought {
             match detector.detect().filter(|_| !self.limit.is_undecided()) {
@@ -297,6 +303,21 @@ impl SymptomWatch {
                 None => self.suspicion = detector.suspect(),
             }
         }
+    }
+
+    /// Ends an `episode` of heavy loss. It continues as mild loss if enough of that remains.
+    fn end_heavy_loss(&mut self, episode: Episode, window: &Window) {
+        let ended_at = episode.sighting.seen_at;
+        self.heavy_loss_until = Some(ended_at);
+        for symptom in SAMPLED_SYMPTOMS {
+            self.counts_from[symptom] = Some(ended_at);
+        }
+        let remainder =
+            self.settings.grade(Symptom::Loss).zip(mild_loss::remainder(window, ended_at));
+        self.episodes[Symptom::Loss] = remainder.map(|(grade, sighting)| Episode {
+            condition: LineCondition { grade, ..episode.condition },
+            sighting,
+        });
     }
 
     /// Stores an `episode` of heavy loss, with the amount of the last minutes in which it was seen.
@@ -358,7 +379,8 @@ impl SymptomWatch {
         let from = self.counts_from[symptom].unwrap_or_default();
         let detected = match symptom {
             Symptom::Loss | Symptom::DropOuts if self.limit.is_undecided() => None,
-            Symptom::Loss => mild_loss::detect(window, hosts, from),
+            Symptom::Loss => mild_loss::detect(window, hosts, from)
+                .map(|(sighting, origin)| (self.continuing_heavy_loss(sighting), origin)),
             Symptom::DropOuts => drop_outs::detect(window, gaps, hosts, from),
             Symptom::Latency => self.latency.detect(from),
         };
@@ -367,6 +389,13 @@ impl SymptomWatch {
             let sighting = self.episodes[symptom].map_or(new, |episode| episode.sighting);
             self.episodes[symptom] = Some(Episode { condition, sighting });
         }
+    }
+
+    /// Moves the start of new mild loss back to the end of heavy loss, unless the pause between them
+    /// would have ended any loss.
+    fn continuing_heavy_loss(&self, new: Sighting) -> Sighting {
+        let is_recent = |until: &Mono| new.since.since(*until) < Symptom::Loss.ends_after();
+        Sighting { since: self.heavy_loss_until.filter(is_recent).unwrap_or(new.since), ..new }
     }
 
     /// Ends the episode of `symptom` if it has not been seen for a while. That takes replies, so an

@@ -178,8 +178,8 @@ fn the_gateway_is_pinged_at_its_own_address_while_it_answers_there() {
         ("it answers", ECHO, true, DIRECT),
         ("it is down", Lost, false, DIRECT),
         ("it only ignores these pings", Lost, true, TRIAL),
-        ("this host has moved", TimeExceeded(ip("10.0.0.1")), true, BY_TTL),
-        ("nothing has that address", Unreachable(ip("10.0.0.1")), true, BY_TTL),
+        ("this host has moved", TimeExceeded(ip("10.0.0.1")), true, TRIAL),
+        ("nothing has that address", Unreachable(ip("10.0.0.1")), true, TRIAL),
     ] {
         let mut routers = found();
         assert_eq!(round(&mut routers, 10, home_routers), TRIAL);
@@ -190,6 +190,30 @@ fn the_gateway_is_pinged_at_its_own_address_while_it_answers_there() {
         let replies = |ping: &HopPing| if ping.ttl == 2 { Lost } else { reply };
         assert_eq!(round(&mut routers, 20, replies), DIRECT, "{what}");
         assert_eq!(round(&mut routers, 30, home_routers), next, "{what}");
+    }
+}
+
+#[test]
+fn a_gateway_that_missed_its_trial_is_tried_again_soon_and_every_minute_if_it_used_to_answer() {
+    for (used_to_answer, expected) in
+        [(true, &[20, 40, 60, 60, 60, 60, 60][..]), (false, &[20, 40, 80, 160, 320, 600, 600])]
+    {
+        let mut routers = found();
+        let mut trials = Vec::new();
+        for second in (10..2_000).step_by(10) {
+            routers.record_public_answer(at(second), at(second));
+            let is_deaf = !used_to_answer || second > 10;
+            let reply = |ping: &HopPing| {
+                if is_deaf && ping.is_direct() { Lost } else { home_routers(ping) }
+            };
+            if round(&mut routers, second, reply).contains("Trial") && is_deaf {
+                trials.push(second);
+            }
+        }
+        let delays = Vec::from_iter(trials.windows(2).map(|pair| pair[1] - pair[0]).take(7));
+        assert_eq!(delays, expected);
+        round(&mut routers, 2_700, home_routers);
+        assert_eq!(round(&mut routers, 2_710, home_routers), "Gateway 64, Outer 2");
     }
 }
 
