@@ -23,6 +23,9 @@ pub(crate) const LAN_DOWN: &str = "LAN down";
 /// Stands for either of the two where the evidence doesn't say which.
 pub(crate) const INTERNET_OR_LAN_DOWN: &str = "internet or LAN down";
 pub(crate) const POOR: &str = "poor";
+/// What good news about a site adds while other trouble lasts.
+pub(crate) const STILL_POOR: &str = "still poor";
+pub(crate) const STILL_UNSTABLE: &str = "still unstable";
 pub(crate) const SILENCED: &str = "silenced";
 /// Describes targets that have `alerts=false`, or that are muted for different reasons.
 pub(crate) const WITHOUT_ALERTS: &str = "without alerts";

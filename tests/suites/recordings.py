@@ -5,7 +5,7 @@ ping, about one a second, with a dash for a lost one. COMMAND runs the simulator
 
 If FOLDER has a program `truth`, which prints `BAD FROM TO` and `GOOD FROM TO` for a file, the result is scored beside pfSense's default
 rule. The suite then fails unless 90 % of the bad periods have an incident, and no degraded period begins in a good one. It also fails if a message
-blames a target, or if a cut of five minutes is not urgent within four."""
+blames a target, if an all-clear is sent in a bad period, or if a cut of five minutes is not urgent within four."""
 from __future__ import annotations
 
 import lzma
@@ -46,6 +46,7 @@ class Score:
     messages: int = 0
     urgent: int = 0
     blamed_targets: int = 0
+    early_all_clears: int = 0
     long_cuts: int = 0
     late_cuts: int = 0
 
@@ -143,6 +144,8 @@ def print_and_score(rows: list[list[str]], replay: Replay, truth: list[tuple[str
                 noticed.append(int(number))
         elif kind == "urgent":
             urgent.add(number)
+        elif kind == "clear":
+            score.early_all_clears += any(verdict == "BAD" and start <= int(number) < end for verdict, start, end in truth)
         elif kind == "site":
             states.append((int(number), rest[0]))
         elif kind == "noticed":
@@ -176,12 +179,14 @@ def main() -> None:
     for site, name in SITES.items():
         score = scores[site]
         print(f"{name}: {score}, {score.urgent} of them urgent and {score.blamed_targets} about a target; "
-              f"{score.late_cuts} of {score.long_cuts} long cuts were not urgent in time")
+              f"{score.early_all_clears} all-clears in bad periods; {score.late_cuts} of {score.long_cuts} long cuts were not urgent in time")
     print(f"pfSense's rule: {pfsense}")
     if any(score.false_alarms or len(score.delays) < 0.9 * score.bad for score in scores.values()):
         sys.exit("too few bad periods were found, or an incident began in a good one")
     if any(score.blamed_targets or score.late_cuts for score in scores.values()):
         sys.exit("a target was blamed for the line, or a long cut was not urgent in time")
+    if any(score.early_all_clears for score in scores.values()):
+        sys.exit("an all-clear was sent while the line was bad")
 
 
 main()

@@ -90,7 +90,9 @@ impl Board {
                 {
                     continue;
                 }
-                due = due.max(diagnosis.due).max(agent.site.starts_up_until().unwrap_or_default());
+                due = due
+                    .max(diagnosis.due)
+                    .max(agent.history.timeline.starts_up_until().unwrap_or_default());
                 // In stored history, a gap may only mean that the manager was not running, or that the
                 // target was not yet in the fleet when its agent disconnected.
                 let is_inconclusive = diagnosis.cause == Blindness::NoResults

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::agents::Stops;
 use super::event::Event;
 use crate::base::json::object_fields;
+use crate::manager::evaluate::site::Episodes;
 use crate::manager::gate::damper::Damper;
 use crate::manager::gate::unsteady::Steadiness;
 use crate::model::alert::Condition;
@@ -75,6 +76,7 @@ pub(crate) struct SavedSite {
     pub vanished_at: Option<Wall>,
     pub degraded_since: Option<Wall>,
     pub mild: Damper,
+    pub episodes: Episodes,
     pub backup_since: Option<Wall>,
     /// The most recent finished periods of each kind.
     pub outages: Vec<FinishedOutage>,
@@ -117,7 +119,7 @@ object_fields!(SavedAnnouncements: events, targets, outages, ended, uplink_down,
     target_repeats or Vec::new(), loss_repeats or Vec::new());
 object_fields!(SavedSite: agent, evaluated, reviewed_until, flapping_since, vanished_at, degraded_since,
     steadiness or Steadiness::default(), vanished_alone_at,
-    mild or Damper::default(), backup_since, outages or Vec::new(),
+    mild or Damper::default(), episodes or Episodes::default(), backup_since, outages or Vec::new(),
     degraded or Vec::new(), backup or Vec::new());
 object_fields!(TargetState: target, condition, since);
 object_fields!(FinishedOutage: no, from, until);

@@ -83,9 +83,10 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         let _ =
             writeln!(io::stderr(), "{data} does not exist, so the report is empty; check --data");
     }
-    if format == Format::Csv && (!report.is_final() || report.has_lost_results) {
+    let needs_warning = format == Format::Csv && (!report.is_final() || report.has_lost_results);
+    if let Some(warning) = report.describe_finality().filter(|_| needs_warning) {
         // CSV has no field for the warning that the report is not final, so print it to stderr.
-        let _ = writeln!(io::stderr(), "{}", report.describe_finality());
+        let _ = writeln!(io::stderr(), "{warning}");
     }
     if let Some(columns) = terminal::columns().filter(|_| format == Format::Text) {
         return Ok(report.text_within(columns));

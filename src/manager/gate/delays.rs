@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::manager::evaluate::downtime;
 use crate::manager::evaluate::lost_target::SITE_LOSS_MIN;
-use crate::manager::evaluate::site::{SIGNIFICANT, STARTS_WITHIN};
+use crate::manager::evaluate::site::{EPISODE_PAUSE, SIGNIFICANT, STARTS_WITHIN};
 use crate::net::link::protocol::KEEPALIVE_INTERVAL_S;
 
 const fn seconds(count: u64) -> Duration {
@@ -75,7 +75,7 @@ pub(crate) const SLOW_TARGET_PROBES: u32 = 6;
 /// `damping`: how long a bad certificate that has come back must be absent.
 pub(crate) const RETURNED_CERTIFICATE: Duration = hours(1);
 /// `lull`: how long a poor line must be good again.
-pub(crate) const POOR_LINE: Duration = minutes(30);
+pub(crate) const POOR_LINE: Duration = EPISODE_PAUSE;
 /// `lull`: the same if the trouble has returned within this time. Three days span the weekend of a line
 /// that is only busy on working days.
 pub(crate) const CHRONIC: Duration = hours(72);

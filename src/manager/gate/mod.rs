@@ -99,8 +99,10 @@ pub(crate) fn decide(subject: &Subject, facts: Facts, now: Wall) -> Verdict {
         let urgency = urgency::of(subject, is.condition, Stakes { is_minor, ..facts.stakes });
         Announcement { is, urgency, notice_at }
     });
-    match (hold(&facts, now), known) {
-        (None, Some(Announcement { is, .. })) if is.condition == Condition::Gone => {
+    let is_gone = facts.condition.is_some_and(|is| is.condition == Condition::Gone);
+    // Only an all-clear has to wait for a lull.
+    match (hold(&facts, now).filter(|hold| !(is_gone && hold.rule() == Rule::Lull)), known) {
+        (None, Some(Announcement { is, .. })) if is_gone => {
             Verdict::Close { since: is.since, reason: facts.closure }
         }
         (None, Some(announcement)) => Verdict::Tell(announcement),

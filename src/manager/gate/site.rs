@@ -46,6 +46,8 @@ pub(crate) fn hold_for_manager(site: &Problem, now: Wall) -> Option<Hold> {
 #[derive(Debug, Default)]
 pub(crate) struct Symptoms {
     pub is_any_present: bool,
+    /// Whether a severe period has ended, but not yet its episode. This stands while the site is out of contact.
+    pub may_relapse: bool,
     /// When severe loss began on the path to the manager, whose own line may share it.
     pub shared_loss_since: Option<Wall>,
     /// Whether the manager's own line may yet turn out to explain a mild symptom.
@@ -64,6 +66,7 @@ pub(crate) fn hold_line(
     let quiet_at = mild.quiet_at(recovered_at).filter(|at| now < *at).unwrap_or(Wall::LAST);
     Holds::at(now)
         .until(Rule::Lull, has_paused.then_some(quiet_at))
+        .when(Rule::Lull, line.may_relapse)
         .after(Rule::OwnLine, line.shared_loss_since, delays::OWN_SYMPTOM)
         .when(Rule::OwnLine, line.awaits_own_line)
         .decisive

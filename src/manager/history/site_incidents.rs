@@ -4,8 +4,6 @@
 //!
 //! The terminal, the site's page and the report all show these lists.
 
-use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -14,8 +12,10 @@ use crate::base::sort::CompactSort;
 use crate::base::text::table::fitted_table;
 use crate::base::text::{format_list, with_cause};
 use crate::base::time_zone::Zone;
-use crate::base::units::{format_count, format_length, millis};
-use crate::manager::evaluate::site::{ONGOING, SiteCause, SiteOutage, describe_trace};
+use crate::base::units::{format_length, millis};
+use crate::manager::evaluate::site::{
+    ONGOING, SiteCause, SiteOutage, describe_trace, is_of_backup,
+};
 use crate::model::Wall;
 use crate::model::line::Hop;
 use crate::model::maintenance::Span;
@@ -63,7 +63,7 @@ impl IncidentKind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct SiteIncident<'s> {
     pub kind: IncidentKind,
-    site: &'s SiteReport,
+    pub(super) site: &'s SiteReport,
     pub from: Wall,
     /// `None` if the incident was ongoing at the end of the period.
     pub until: Option<Wall>,
@@ -84,6 +84,12 @@ impl SiteIncident<'_> {
             IncidentKind::Degraded(condition, _) => Some(condition.symptom),
             _ => None,
         }
+    }
+
+    /// Returns whether this is a symptom of the line that the site had mostly on its backup line.
+    pub fn is_of_backup(&self) -> bool {
+        let IncidentKind::Degraded(condition, _) = self.kind else { return false };
+        is_of_backup(condition.place, self.span(), &self.site.backup)
     }
 
     /// Returns whether the site still lacks a shared target.
@@ -248,74 +254,6 @@ fn agrees(earlier: Option<IpAddr>, later: Option<IpAddr>) -> bool {
     earlier.is_none() || earlier == later
 }
 
-/// The time in which one site had any of several symptoms.
-pub(super) struct PoorTime {
-    /// The periods, in which overlapping symptoms count once.
-    pub periods: Vec<Span>,
-    /// Their time, without that in which the site was down or not measured.
-    pub time: Spans,
-}
-
-impl PoorTime {
-    pub fn new(site: &SiteReport, incidents: &[SiteIncident<'_>]) -> PoorTime {
-        let union = Spans::new(incidents.iter().map(SiteIncident::span).collect());
-        PoorTime { time: union.intersection(&site.working), periods: union.into() }
-    }
-}
-
-/// Gives the number and total length of each kind of incident, as in
-/// `internet down 3 times (4m10s); host off once (2m)`.
-pub(crate) fn summarise(incidents: &[SiteIncident<'_>]) -> String {
-    summarise_as(incidents, &IncidentKind::label, format_length)
-}
-
-/// Like [`summarise`], with other labels and lengths.
-pub(super) fn summarise_as(
-    incidents: &[SiteIncident<'_>],
-    label_of: &dyn Fn(IncidentKind) -> &'static str,
-    format_length: fn(u64) -> String,
-) -> String {
-    let mut by_label: BTreeMap<&str, Vec<SiteIncident<'_>>> = BTreeMap::new();
-    for incident in incidents {
-        by_label.entry(label_of(incident.kind)).or_default().push(*incident);
-    }
-    let mut parts = Vec::new();
-    for (label, alike) in by_label {
-        let (count, ms) = total(&alike);
-        let mut details = format_length(ms);
-        let symptoms = Symptom::ALL
-            .into_iter()
-            .filter(|symptom| alike.iter().any(|it| it.symptom() == Some(*symptom)));
-        let names: Vec<&str> = symptoms.map(Symptom::name).collect();
-        if names.len() > 1 {
-            details += &format!(", with {}", names.join(" and "));
-        }
-        parts.push((count, format!("{label} {} ({details})", format_times(count as u64))));
-    }
-    parts.compact_sort_by_key(|(count, _)| Reverse(*count));
-    Vec::from_iter(parts.into_iter().map(|(_, text)| text)).join("; ")
-}
-
-/// Returns the number and the milliseconds of `incidents` of one kind, which are grouped by site.
-fn total(incidents: &[SiteIncident<'_>]) -> (usize, u64) {
-    if incidents.iter().all(|incident| incident.symptom().is_none()) {
-        return (incidents.len(), millis(incidents.iter().map(|incident| incident.length).sum()));
-    }
-    let mut count = 0;
-    let mut ms = 0;
-    for of_site in incidents.chunk_by(|a, b| a.site.name == b.site.name) {
-        let poor = PoorTime::new(of_site[0].site, of_site);
-        count += poor.periods.len();
-        ms += poor.time.total_ms();
-    }
-    (count, ms)
-}
-
-/// Formats a count as `once` or `3 times`.
-pub(super) fn format_times(count: u64) -> String {
-    if count == 1 { "once".to_string() } else { format!("{} times", format_count(count)) }
-}
-
 /// Formats a plain-text table of `incidents`, or nothing if there are none. `no_end` stands for the
 /// end of an incident that outlasted the period.
 pub(crate) fn incident_table(
@@ -364,6 +302,7 @@ pub(crate) fn address_text(address: Option<IpAddr>) -> String {
 mod tests {
     use super::*;
     use crate::manager::evaluate::site::SiteTimeline;
+    use crate::manager::history::site_totals::summarise;
     use crate::model::line::LineAddresses;
 
     fn site(timeline: &SiteTimeline) -> SiteReport {
@@ -392,7 +331,7 @@ mod tests {
         });
         let incidents = site.incidents(Wall(900_000));
         assert_eq!(
-            summarise(&incidents),
+            summarise(&incidents, &IncidentKind::label, format_length),
             "internet down 2 times (1m30s); on the backup line once (2m)"
         );
         assert_eq!(incidents[2].until, None);

@@ -69,15 +69,13 @@ pub(crate) struct LostTargets {
 
 impl SiteReport {
     pub fn new(name: Name, timeline: &SiteTimeline, window: Span) -> SiteReport {
-        let down = Spans::new(timeline.outages.iter().map(SiteOutage::span).collect());
-        let running = timeline.running.iter().filter_map(|span| span.overlap(window));
-        let up = Spans::new(running.collect()).without(&down);
+        let up = timeline.up_time(window);
         let unmeasured = up.intersection(&Spans::new(timeline.unmeasured.clone()));
         SiteReport {
             title: name.to_string(),
             name,
             unanswered: up.intersection(&Spans::new(timeline.unanswered.clone())),
-            working: up.without(&unmeasured),
+            working: timeline.working_time(window),
             unmeasured,
             since: timeline.running.iter().find_map(|span| Some(span.overlap(window)?.from)),
             uptime: Uptime::new(window, &Spans::default(), &state_changes(timeline)),

@@ -3,6 +3,7 @@
 mod change;
 mod site;
 mod site_alert;
+mod site_episode;
 mod site_log;
 mod style;
 
@@ -103,12 +104,15 @@ impl Wording for BoardView<'_> {
 
     fn alert_details(&self, change: &Change, selection: &Selection) -> Vec<String> {
         let mut details = Vec::new();
+        let mut dated = change.clone();
         if let Some(SubjectIndex::Agent(agent)) = self.board.find_subject(&change.subject) {
             let names = Names { audience: selection, titles: Some(&self.board.titles) };
-            details = SiteText { board: self.board, agent, change, names, now: self.now }.details();
+            let site = SiteText { board: self.board, agent, change, names, now: self.now };
+            details = site.details();
+            dated.was.since = site.summed_span().from;
         }
         details.extend(describe_damping(self.board, change));
-        details.extend(describe_time(self.board, change, selection, self.now));
+        details.extend(describe_time(self.board, &dated, selection, self.now));
         details
     }
 }

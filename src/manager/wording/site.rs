@@ -1,5 +1,6 @@
 //! Gathers what the log and alerts say about a change of a site.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use super::style::{duration_suffix, spaced_latency};
@@ -11,7 +12,8 @@ use crate::manager::board::{
 };
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
-    LineState, NO_ROUTE, SiteOutage, SiteTimeline, describe_evidence, describe_trace, trace_during,
+    LineState, NO_ROUTE, SiteOutage, SiteTimeline, describe_evidence, describe_trace,
+    group_by_cause, trace_during,
 };
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::config::BUILT_IN;
@@ -60,12 +62,22 @@ impl SiteText<'_> {
         self.names.site(self.live().name.as_str())
     }
 
-    fn live(&self) -> &LiveAgent {
+    pub fn live(&self) -> &LiveAgent {
         &self.board.agents[self.agent]
     }
 
     fn timeline(&self) -> &SiteTimeline {
         self.board.agents.site_timeline(self.agent)
+    }
+
+    /// Returns the timeline that reaches back to the start of the site's episodes.
+    pub fn history(&self) -> Cow<'_, SiteTimeline> {
+        self.live().site.episodes.timeline(self.timeline())
+    }
+
+    /// Returns the period that a recovery sums up.
+    pub fn summed_span(&self) -> Span {
+        summed_span(self.board, self.agent, self.change)
     }
 
     /// Returns whether the site works at the moment, although a series of its outages is announced.
@@ -88,18 +100,19 @@ impl SiteText<'_> {
 
     /// Returns the outages since the time `since` that have ended, or none unless all are known.
     pub fn outages_since(&self, since: Wall) -> Vec<SiteOutage> {
-        // The timeline only has the recent past, and a part of the outages would pass for all.
-        if self.timeline().running.first().is_none_or(|first| first.from > since) {
+        let history = self.history();
+        // A part of the outages would pass for all.
+        if !history.reaches_back_to(since) {
             return Vec::new();
         }
-        let mut outages = self.timeline().outages_within(Span { from: since, ..Span::ALL });
+        let mut outages = history.outages_within(Span { from: since, ..Span::ALL });
         outages.retain(|outage| outage.until < Span::ALL.until);
         outages
     }
 
     /// Returns the outages that the change ends.
     pub fn ended_outages(&self) -> Vec<SiteOutage> {
-        self.timeline().outages_before_recovery(self.change.previous_span())
+        self.history().outages_before_recovery(self.change.previous_span())
     }
 
     /// Returns whether the problem that has ended lasted noticeably longer than its `outages`.
@@ -117,16 +130,13 @@ impl SiteText<'_> {
     /// Groups `outages` by their causes, in the order in which those first occurred.
     pub fn causes(&self, outages: &[SiteOutage]) -> Vec<Cause> {
         let mut causes = Vec::new();
-        for (index, &first) in outages.iter().enumerate() {
-            if outages[..index].iter().any(|earlier| earlier.is_like(&first)) {
-                continue;
-            }
-            let alike = outages.iter().filter(|outage| outage.is_like(&first));
-            let mut length = self.names.length(alike.clone().map(SiteOutage::length).sum());
-            if let count @ 2.. = alike.clone().count() {
+        for alike in group_by_cause(outages) {
+            let first = alike[0];
+            let mut length = self.names.length(alike.iter().map(SiteOutage::length).sum());
+            if let count @ 2.. = alike.len() {
                 length += &format!(" in {count} outages");
             }
-            let is_shared = alike.clone().all(|outage| outage.evidence == first.evidence);
+            let is_shared = alike.iter().all(|outage| outage.evidence == first.evidence);
             let scope = if is_shared { "" } else { "the first time, " };
             let evidence = first.describe_evidence().map(|evidence| format!("{scope}{evidence}"));
             causes.push(Cause { first, length, evidence });
@@ -230,10 +240,6 @@ impl SiteText<'_> {
             let outages = self.ended_outages();
             if is_outage && !matches!(outages[..], [only] if only.is_restart()) {
                 details.extend(describe_trace(trace_during(traces, change.previous_span())));
-            }
-            if let Some(place) = self.poor_place().filter(|_| is_outage) {
-                let part = if place == LossPlace::Lan { "LAN" } else { "internet" };
-                details.push(format!("the {part} is still poor"));
             }
             // A lasting change ends the symptom too, by becoming usual.
             if self.condition().is_some_and(|condition| condition.symptom == Symptom::Latency) {
@@ -340,6 +346,28 @@ impl SiteText<'_> {
     }
 }
 
+/// Returns the whole episode if `change` is its all-clear, and otherwise the period of the previous condition.
+fn summed_span(board: &Board, agent: AgentNo, change: &Change) -> Span {
+    let span = change.previous_span();
+    let episodes = &board.agents[agent].site.episodes;
+    let whole =
+        |since: Option<Wall>| Span { from: span.from.min(since.unwrap_or(span.from)), ..span };
+    let history = || episodes.timeline(board.agents.site_timeline(agent));
+    match change.subject {
+        _ if !change.is.is_fine() || change.is_past() => span,
+        Subject::Line(_) if !episodes.is_poor() => {
+            history().with_poor_periods(whole(episodes.poor_since()))
+        }
+        Subject::Agent(_) if change.was.condition == Condition::Flapping => {
+            // The agent may have reconnected long after the last outage.
+            let span = whole(episodes.unstable_since());
+            let last = history().outages_within(span).pop();
+            Span { until: last.map_or(span.until, |outage| outage.until), ..span }
+        }
+        _ => span,
+    }
+}
+
 /// Returns the conditions of the line that `change` is about, one for each symptom, with the main one
 /// first. They are the current ones, or else the latest of the period that has ended.
 pub(super) fn line_conditions(board: &Board, change: &Change, now: Wall) -> Vec<LineCondition> {
@@ -348,12 +376,13 @@ pub(super) fn line_conditions(board: &Board, change: &Change, now: Wall) -> Vec<
     let mut symptoms = board.agents.line(agent, now).symptoms;
     if change.is_recovery() || symptoms.is_empty() {
         let span = if change.is_recovery() {
-            change.previous_span()
+            summed_span(board, agent, change)
         } else {
             Span { from: change.is.since, ..Span::ALL }
         };
         symptoms = BySymptom::default();
-        for &period in &board.agents.site_timeline(agent).degraded {
+        let history = board.agents[agent].site.episodes.timeline(board.agents.site_timeline(agent));
+        for &period in &history.degraded {
             if period.span().overlap(span).is_some() {
                 symptoms[period.condition.symptom] = Some(period);
             }

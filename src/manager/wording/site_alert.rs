@@ -4,13 +4,14 @@
 //! subject. The evidence follows after a semicolon.
 
 use super::site::{Cause, SiteText, join_causes};
+use super::site_episode::{Remainder, describe_extents, noun};
 use super::style::{has_one_site, spaced_latency};
 use crate::base::text::with_cause;
 use crate::base::time_zone::Zone;
 use crate::manager::evaluate::site::{SiteCause, SiteOutage};
 use crate::model::alert::{Condition, Subject};
 use crate::model::config::BUILT_IN;
-use crate::model::symptom::{Extent, Grade, LossPlace};
+use crate::model::symptom::{Grade, LossPlace};
 use crate::model::wording::leading_site;
 
 const INTERNET: &str = "Internet";
@@ -64,6 +65,32 @@ impl SiteText<'_> {
         length.map(|it| format!(" {preposition} {}", self.names.length(it))).unwrap_or_default()
     }
 
+    /// Returns the same suffix for the period that a recovery sums up.
+    fn after_episode(&self) -> String {
+        self.summed_length()
+            .map(|it| format!(" after {}", self.names.length(it)))
+            .unwrap_or_default()
+    }
+
+    /// Names a part of the site's path, as in `LAN at Home`.
+    fn path_part(&self, place: LossPlace) -> String {
+        match place {
+            LossPlace::Line => self.part_at_site(INTERNET),
+            LossPlace::Lan => self.part_at_site("LAN"),
+            LossPlace::ManagerPath => format!("Path from {} to the manager", self.place()),
+        }
+    }
+
+    /// Adds any trouble that remains to good `news`, after a `conjunction`. A lock screen shows only the news.
+    fn with_remainder(&self, news: String, conjunction: &str) -> String {
+        let Some(Remainder { place, state }) = self.remainder() else { return news };
+        if news.starts_with(&self.path_part(place)) {
+            format!("{news}, {conjunction} {state}")
+        } else {
+            format!("{news}, {conjunction} the {} {state}", noun(place))
+        }
+    }
+
     fn outage_clauses(&self) -> Vec<String> {
         if let Some(text) = self.describe_agent() {
             return self.agent_clauses(text);
@@ -75,12 +102,7 @@ impl SiteText<'_> {
             }
             (Condition::UplinkDown, _) => self.down_clauses(),
             (Condition::Flapping, _) => self.unstable_clauses(),
-            (_, Condition::Flapping) => {
-                let outages = self.outages_since(self.change.was.since);
-                let news =
-                    format!("{} is stable again{}", self.culprit(&outages), self.lasted("after"));
-                self.with_causes(news, &outages)
-            }
+            (_, Condition::Flapping) => self.stable_clauses(),
             _ => self.recovery_clauses(),
         }
     }
@@ -108,12 +130,14 @@ impl SiteText<'_> {
     }
 
     fn unstable_clauses(&self) -> Vec<String> {
-        let (state, outages) = if self.change.ends_site_outage() {
-            ("is back, but unstable", self.ended_outages())
+        let mut clauses = if self.change.ends_site_outage() {
+            let outages = self.ended_outages();
+            let news = format!("{} is back, but unstable", self.culprit(&outages));
+            self.with_causes(self.with_remainder(news, "and"), &outages)
         } else {
-            ("is unstable", self.outages_since(self.change.is.since))
+            let outages = self.outages_since(self.change.is.since);
+            self.with_causes(format!("{} is unstable", self.culprit(&outages)), &outages)
         };
-        let mut clauses = self.with_causes(format!("{} {state}", self.culprit(&outages)), &outages);
         if self.change.was.condition == Condition::Trouble {
             clauses.push("the agent works again".to_string());
         }
@@ -121,12 +145,25 @@ impl SiteText<'_> {
         clauses
     }
 
+    /// Sums up an episode of outages that is over.
+    fn stable_clauses(&self) -> Vec<String> {
+        let outages = self.summed_outages();
+        let culprit = self.culprit(&outages);
+        let news = if self.remainder().is_some() {
+            self.with_remainder(format!("{culprit} has had no further outage"), "but")
+        } else {
+            format!("{culprit} is stable again{}", self.after_episode())
+        };
+        [self.with_causes(news, &outages), self.describe_poor_time()].concat()
+    }
+
     /// Describes outages that are over, whether or not their start was announced.
     fn recovery_clauses(&self) -> Vec<String> {
         let outages = self.ended_outages();
         let culprit = self.culprit(&outages);
         if let (Some(_), [cause]) = (network_part(&outages), &self.causes(&outages)[..]) {
-            let mut clauses = vec![format!("{culprit} was down for {}", cause.length)];
+            let news = format!("{culprit} was down for {}", cause.length);
+            let mut clauses = vec![self.with_remainder(news, "and")];
             clauses.extend(cause.evidence.clone());
             if self.has_outlasted(&outages) {
                 clauses.push(format!("the site is back{}", self.lasted("after")));
@@ -143,7 +180,8 @@ impl SiteText<'_> {
         if longest.is_some_and(|outage| outage.cause == SiteCause::Host) {
             news += ": power cut or reboot";
         }
-        self.with_causes(news, &outages)
+        let conjunction = if self.change.is_past() { "and" } else { "but" };
+        self.with_causes(self.with_remainder(news, conjunction), &outages)
     }
 
     /// Returns the `news`, followed by each cause of `outages` with its length and evidence.
@@ -169,37 +207,36 @@ impl SiteText<'_> {
         if self.change.is_past() {
             format!("{internet} was on its backup line{}", self.lasted("for"))
         } else if self.change.is.is_fine() {
-            format!("{internet} is back on its main line{}", self.lasted("after"))
+            let news = format!("{internet} is back on its main line{}", self.lasted("after"));
+            self.with_remainder(news, "but")
         } else {
             format!("{internet} is on its backup line")
         }
     }
 
     fn quality_clauses(&self) -> Vec<String> {
-        let part = match self.condition().map(|condition| condition.place).unwrap_or_default() {
-            LossPlace::Line => self.part_at_site(INTERNET),
-            LossPlace::Lan => self.part_at_site("LAN"),
-            LossPlace::ManagerPath => format!("Path from {} to the manager", self.place()),
-        };
+        let part = self.path_part(self.condition().map(|it| it.place).unwrap_or_default());
         if self.change.is_past() {
             return vec![format!("{part} was poor{}", self.lasted("for"))];
         }
         if self.change.is.is_fine() {
-            // A receiver that gets no mild symptoms must not be told that all is well.
-            let state = if self.poor_place().is_some() {
-                "within its limits again"
-            } else {
-                "back to normal"
-            };
-            return vec![format!("{part} is {state}{}", self.lasted("after"))];
+            // An incident is resolved with the severe period, even if the episode goes on.
+            let is_over = !self.live().site.episodes.is_poor() && self.remainder().is_none();
+            let state = if is_over { "back to normal" } else { "within its limits again" };
+            let news =
+                self.with_remainder(format!("{part} is {state}{}", self.after_episode()), "but");
+            let mut clauses = self.with_causes(news, &self.summed_outages());
+            clauses.splice(1..1, self.describe_poor_time());
+            return clauses;
         }
 
         let state = match self.change.grades() {
             (Some(Grade::Severe), Some(Grade::Mild)) => "better, but still poor",
+            (Some(Grade::Mild), Some(Grade::Severe)) => "poor, and has become worse",
             _ => "poor",
         };
         let line = self.board.agents.line(self.agent, self.now);
-        let figures = Vec::from_iter(line.extents().filter_map(describe_extent)).join(", ");
+        let figures = describe_extents(line.extents()).unwrap_or_default();
         let mut clauses = vec![with_cause(&format!("{part} is {state}"), &figures)];
         clauses.extend(
             line.exceeded_usual_us()
@@ -218,12 +255,4 @@ fn network_part(outages: &[SiteOutage]) -> Option<&'static str> {
         SiteCause::Line => Some(INTERNET),
         SiteCause::Host | SiteCause::Agent | SiteCause::Unknown => None,
     }
-}
-
-fn describe_extent(extent: Extent) -> Option<String> {
-    Some(match extent {
-        Extent::Loss(share) => format!("{} loss", share.short_percent()?.replace(".0%", "%")),
-        Extent::DropOuts(count) => format!("{count} short drop-outs"),
-        Extent::Latency { us } => format!("{} latency", spaced_latency(us)),
-    })
 }

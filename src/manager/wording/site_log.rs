@@ -91,13 +91,13 @@ impl SiteText<'_> {
     /// Describes the start or the end of a degraded period or a backup period.
     fn describe_line(&self) -> String {
         let (site, change) = (self.site(), self.change);
-        let length = change.lasted().map(format_incident_length);
+        let length = self.summed_length().map(format_incident_length);
         let suffix = length.map_or(String::new(), |length| format!(" after {length}"));
         let part = self.degraded_part();
         match (&change.subject, change.is.is_fine()) {
             (Subject::Backup(_), false) => format!("{site} is on its backup line"),
             (Subject::Backup(_), true) => format!("{site} is back on its main line{suffix}"),
-            (_, true) if self.poor_place().is_some() => {
+            (_, true) if self.live().site.episodes.is_poor() => {
                 format!("the {part} is within its limits again{suffix}")
             }
             (_, true) => format!("the {part} is no longer degraded{suffix}"),
@@ -147,9 +147,13 @@ impl SiteText<'_> {
     /// Describes the end of flapping, beginning with the number and total length of the outages.
     fn describe_stable(&self) -> Option<String> {
         let name = self.site();
-        let causes = self.describe_outages(&self.outages_since(self.change.was.since))?;
-        let length = format_incident_length(self.change.counted());
-        Some(format!("{causes}; agent {name} is stable again after {length} flapping"))
+        let causes = self.describe_outages(&self.summed_outages())?;
+        let length = format_incident_length(self.summed_length().unwrap_or_default());
+        let mut text = format!("{causes}; agent {name} is stable again after {length} flapping");
+        if let Some(place) = self.poor_place() {
+            text += &format!(", but the {} is still degraded", place.describe(name));
+        }
+        Some(text)
     }
 
     fn describe_outages(&self, outages: &[SiteOutage]) -> Option<String> {

@@ -3,7 +3,7 @@
 use super::{AlertEvent, Condition, EventKind, Notification, Subject};
 use crate::base::text;
 use crate::base::units::format_spaced_length;
-use crate::model::wording::Problem;
+use crate::model::wording::{Problem, STILL_POOR, STILL_UNSTABLE};
 use crate::model::{Wall, millis};
 
 /// Maximum number of names listed per state.
@@ -40,8 +40,11 @@ impl AlertEvent {
             return closure.describe();
         }
         let is_fine = self.is.is_fine();
+        let remains = |trouble| is_fine && self.site_news().is_some_and(|it| it.contains(trouble));
         match self.subject {
             _ if self.is.condition == Condition::Gone => "no longer watched",
+            _ if remains(STILL_POOR) => "better, but still poor",
+            _ if remains(STILL_UNSTABLE) => "better, but still unstable",
             Subject::Locations(_) if self.is_past() => "was unreachable",
             Subject::Locations(_) if self.is.condition == Condition::Flapping => "unstable",
             Subject::Locations(_) if is_fine && self.was.condition == Condition::Flapping => {

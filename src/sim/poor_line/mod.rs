@@ -1,6 +1,7 @@
 //! Simulates a line that works badly, and checks the incidents and the number of messages.
 
 mod days;
+mod episodes;
 mod recording;
 mod site;
 mod unsteady;
@@ -16,6 +17,7 @@ const MINUTE: u64 = 60;
 const HOUR: u64 = 3600;
 
 const DEGRADED: &str = "Internet at shop is poor";
+const WITHIN_LIMITS: &str = "Internet at shop is within its limits again";
 const RECOVERED: &str = "Internet at shop is back to normal";
 
 fn clean(_: u64) -> Option<u64> {
@@ -143,11 +145,11 @@ fn heavy_loss_and_an_outage_are_announced_at_once_while_a_mild_alert_is_open() {
         site.run(2 * MINUTE, &clean);
         site.run(5 * MINUTE, &lossy(30));
         site.run(7 * MINUTE, &clean);
-        let severe =
-            ["no contact with agent shop", "Internet at shop was down", DEGRADED, RECOVERED];
-        assert_told(site, "pager", &severe);
-        site.run(HOUR, &clean);
+        let severe = ["no contact with agent shop", "Internet at shop was down", DEGRADED];
+        assert_told(site, "pager", &[&severe[..], &[WITHIN_LIMITS]].concat());
         assert_told(site, "phone", &[&[DEGRADED], &severe[..]].concat());
+        site.run(8 * MINUTE, &clean);
+        assert_told(site, "phone", &[&[DEGRADED], &severe[..], &[RECOVERED]].concat());
     });
 }
 
@@ -158,7 +160,10 @@ fn the_end_of_an_outage_is_no_all_clear_while_the_line_is_slow() {
         site.run(MINUTE, &|_| None);
         site.run(2 * MINUTE, &slow);
         let texts = site.texts("phone");
-        assert!(texts.last().unwrap().contains("is still poor"), "{texts:#?}");
+        assert!(
+            texts.last().unwrap().split(';').next().unwrap().contains("is still poor"),
+            "{texts:#?}"
+        );
     });
 }
 
@@ -175,7 +180,7 @@ fn the_end_of_heavy_loss_is_no_all_clear_while_the_line_is_slow() {
             "phone",
             &[DEGRADED, DEGRADED, "Internet at shop is better, but still poor"],
         );
-        assert_told(site, "pager", &[DEGRADED, "Internet at shop is within its limits again"]);
+        assert_told(site, "pager", &[DEGRADED, WITHIN_LIMITS]);
         site.run(35 * MINUTE, &clean);
         assert!(site.texts("phone").last().unwrap().starts_with(RECOVERED));
     });

@@ -41,6 +41,12 @@ fn replay_a_recording() {
                 let state = if told.event.urgency().wakes() { "down" } else { "up" };
                 println!("{targets} site {} {state}", told.second);
             }
+            if ["is back to normal", "is stable again"]
+                .iter()
+                .any(|it| told.event.text.contains(it))
+            {
+                println!("{targets} clear {}", told.second);
+            }
             if told.event.urgency().wakes() {
                 println!("{targets} urgent {}", told.second);
             }

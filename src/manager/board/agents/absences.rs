@@ -12,8 +12,7 @@ use crate::base::units::Family;
 use crate::manager::board::rows::{LiveRow, Rows};
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
-    Absence, Disconnection, ONGOING, OtherAgent, RESTART_MAX, RowHistory, SiteContext, SiteOutage,
-    SiteTimeline,
+    Absence, Disconnection, ONGOING, OtherAgent, RESTART_MAX, RowHistory, SiteContext, SiteTimeline,
 };
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::Wall;
@@ -60,7 +59,7 @@ impl Agents {
         if agent.announced.is(Condition::Away) || is_restart {
             return None;
         }
-        let causes = describe_causes(&self.build_timeline(rows, agent, now).outages_within(span))?;
+        let causes = self.build_timeline(rows, agent, now).describe_causes(span)?;
         Some(format!("agent {} has caught up: {causes}", agent.name))
     }
 
@@ -165,15 +164,4 @@ impl LiveAgent {
         link.backlog_end.and(recovered_at).is_some_and(|at| now.since(at) < HELD_FOR)
             && rows.probed_by(self.no).any(is_overdue)
     }
-}
-
-/// Describes each distinct cause among `outages`, in the order in which they first occurred.
-fn describe_causes(outages: &[SiteOutage]) -> Option<String> {
-    let mut texts = Vec::new();
-    for (index, outage) in outages.iter().enumerate() {
-        if !outages[..index].iter().any(|earlier| earlier.is_like(outage)) {
-            texts.push(outage.describe());
-        }
-    }
-    if texts.is_empty() { None } else { Some(texts.join(", then ")) }
 }

@@ -94,7 +94,8 @@ impl Agents {
         let timeline = &agent.history.timeline;
         let grace_end = match is.condition {
             Condition::UplinkDown => agent
-                .site
+                .history
+                .timeline
                 .restart_explaining(Span { from: is.since, until: now }, true)
                 .map(|at| timeline.grace_end(at)),
             // Name servers often return later than the line.

@@ -10,7 +10,7 @@ use crate::manager::board::announced::Announced;
 use crate::manager::board::outages::FinishedOutages;
 use crate::manager::board::saved::{FinishedOutage, SavedSite};
 use crate::manager::evaluate::site::{
-    CurrentLine, DegradedPeriod, ONGOING, SIGNIFICANT, SiteCause, SiteOutage, SiteTimeline,
+    CurrentLine, DegradedPeriod, Episodes, ONGOING, SIGNIFICANT, SiteCause, SiteTimeline, Troubles,
 };
 use crate::manager::gate::damper::Damper;
 use crate::manager::gate::site::{Symptoms, hold_line};
@@ -26,8 +26,6 @@ use crate::model::{Epoch, Name, Wall};
 const RECORDED_WITHIN: Duration = Duration::from_secs(10);
 /// The manager's line may share a site's mild loss if it has lost this many hundredths of a percent.
 const OWN_LOSS_MIN: u64 = 100;
-/// How long after a site's return to its main line a slow minute may still be the backup line's.
-const BACKUP_LAG: Duration = Duration::from_secs(120);
 
 /// The subjects of a site, in the order of [`SiteAlerts::finished`].
 const SUBJECTS: [fn(Name) -> Subject; 3] = [Subject::Agent, Subject::Line, Subject::Backup];
@@ -46,6 +44,8 @@ pub(super) struct SiteNow<'a> {
     pub recorded_until: Wall,
     /// Whether the loss is above its threshold, according to the agent's latest keepalive.
     pub has_heavy_loss: bool,
+    /// See [`CurrentLine::is_calm`].
+    pub is_calm: bool,
     /// The manager's own line, if it has a built-in agent and this is another site.
     pub own_line: Option<&'a CurrentLine>,
     /// Whether the site is known to be on its main line, or has no other.
@@ -60,23 +60,9 @@ impl SiteNow<'_> {
     fn symptoms(&self, grade: Grade, now: Wall) -> impl Iterator<Item = &DegradedPeriod> {
         self.timeline.degraded.iter().filter(move |period| {
             period.condition.grade == grade
-                && !self.is_explained(period)
+                && !self.timeline.is_latency_of_backup(period)
                 && (period.is_heavy_loss() || !self.awaits_own_line(period, now))
         })
-    }
-
-    /// Returns whether the alert about the backup line explains a period.
-    fn is_explained(&self, period: &DegradedPeriod) -> bool {
-        period.condition.symptom == Symptom::Latency
-            && self.was_on_backup(period.noticed_at)
-            && self.was_on_backup(period.seen_at)
-    }
-
-    fn was_on_backup(&self, at: Wall) -> bool {
-        self.timeline
-            .backup
-            .iter()
-            .any(|span| span.from <= at && at.since(span.until) <= BACKUP_LAG)
     }
 
     /// Returns whether the manager's own line may yet turn out to explain a period.
@@ -117,14 +103,13 @@ pub(crate) struct SiteAlerts {
     muted_at: Option<Wall>,
     pub line: Announced,
     pub mild: Damper,
+    pub episodes: Episodes,
     symptoms: Symptoms,
     pub backup: Announced,
     /// The end of the site's latest outage.
     pub recovered_at: Option<Wall>,
     /// Since when the site has been current and online.
     online_since: Option<Wall>,
-    /// The finished outages of the host and the router, oldest first.
-    restarts: Vec<SiteOutage>,
     /// The last contact before the latest disconnection that all remote places shared.
     pub vanished_at: Option<Wall>,
     /// The same for a disconnection of the only remote place.
@@ -136,8 +121,8 @@ pub(crate) struct SiteAlerts {
     has_pending: bool,
 }
 
-times!(SiteAlerts: known_from, reviewed_until, finished, logged, ongoing, steadiness, muted_at, line, mild, backup,
-    recovered_at, online_since, restarts, vanished_at, vanished_alone_at; symptoms, is_overdue, has_pending);
+times!(SiteAlerts: known_from, reviewed_until, finished, logged, ongoing, steadiness, muted_at, line, mild, episodes, backup,
+    recovered_at, online_since, vanished_at, vanished_alone_at; symptoms, is_overdue, has_pending);
 
 impl SiteAlerts {
     /// Compares the site with what has been announced, and returns the changes for the event log.
@@ -154,8 +139,6 @@ impl SiteAlerts {
         let incidents = site.timeline.incidents();
         let mut ended = incidents.iter().filter(|span| span.until < ONGOING);
         self.recovered_at = ended.next_back().map(|span| span.until);
-        self.restarts.clone_from(&site.timeline.outages);
-        self.restarts.retain(|outage| outage.is_restart() && outage.until < ONGOING);
         if site.is_muted {
             self.muted_at = Some(now);
         }
@@ -175,6 +158,7 @@ impl SiteAlerts {
                 self.reviewed_until = self.reviewed_until.max(site.recorded_until);
             }
         }
+        self.symptoms.may_relapse = self.episodes.is_poor() && self.line.problem().is_none();
         self.is_overdue = site.is_overdue;
         changes.extend(self.change_in_flapping(site, flapping_since));
         changes
@@ -202,9 +186,10 @@ impl SiteAlerts {
             // A cut that was too brief for a message would then hide the whole outage.
             let is_logged = self.logged.is_some_and(|logged| logged.overlap(span).is_some());
             let is_brief = span.length() < SIGNIFICANT;
-            let has_just_booted = self
-                .restarts
-                .last()
+            let has_just_booted = site
+                .timeline
+                .restarts()
+                .next_back()
                 .is_some_and(|last| last.cause == SiteCause::Host && last.until == span.until)
                 && now.since(span.until) <= SIGNIFICANT * 2;
             let has_line = self
@@ -246,14 +231,30 @@ impl SiteAlerts {
         }
 
         let line = self.line_condition(site, severe, now);
-        changes.extend(self.line.update(Subject::Line(site.name.clone()), line));
+        let change = self.line.update(Subject::Line(site.name.clone()), line);
+        let all_clear = self.follow_episodes(site, now);
+        changes.extend(change.or(all_clear));
         let backup = latest_condition(backup, Condition::Partly, now);
         let backup = (site.is_on_main_line || !backup.is_fine()).then_some(backup);
         changes.extend(self.backup.update(Subject::Backup(site.name.clone()), backup));
     }
 
+    /// Updates the episodes. If that of the line is over now, returns its end for the event log.
+    fn follow_episodes(&mut self, site: &SiteNow<'_>, now: Wall) -> Option<Change> {
+        let alert_since = self.steadiness.open_alert().map(|alert| alert.from);
+        let troubles = Troubles {
+            poor_since: self.line.problem().map(|problem| problem.since),
+            unstable_since: self.flapping_since().or(alert_since),
+            is_calm: site.is_calm,
+        };
+        let is_over = self.episodes.follow(site.timeline, troubles, now);
+        let fine = self.line.0.filter(|_| is_over)?;
+        let was = LineAlert::Degraded(Grade::Mild).since(fine.since);
+        Some(Change::new(Subject::Line(site.name.clone()), was, fine))
+    }
+
     /// Returns the condition to announce for the line, or `None` if the last one stands. The `severe`
-    /// periods take precedence over mild symptoms, and their end is announced at once.
+    /// periods take precedence over mild symptoms. Their end resolves incidents, even if the all-clear waits.
     fn line_condition(
         &mut self,
         site: &SiteNow<'_>,
@@ -307,8 +308,10 @@ impl SiteAlerts {
             }
             self.mild.prolong(period.seen_at);
         }
-        if site.timeline.degraded.iter().all(|period| period.until < ONGOING) {
-            self.mild.close_if_quiet(self.recovered_at, now);
+        if !site.timeline.has_symptom() {
+            // The next symptom may be about to be found.
+            let delay = if site.is_calm { Duration::ZERO } else { delays::POOR_LINE };
+            self.mild.close_if_quiet(self.recovered_at, now.before(delay));
         }
         self.symptoms.awaits_own_line =
             site.timeline.degraded.iter().any(|period| site.awaits_own_line(period, now));
@@ -387,22 +390,6 @@ impl SiteAlerts {
         fine.condition.since(fine.since.max(self.recovered_at.unwrap_or_default()))
     }
 
-    /// Returns the time until which the site's devices may still be starting after a power cut or a
-    /// reboot of the router.
-    pub fn starts_up_until(&self) -> Option<Wall> {
-        self.restarts.last().map(|restart| restart.until.after(delays::GRACE))
-    }
-
-    /// Returns the end of the power cut or the reboot of the router that explains a failure during `span`.
-    ///
-    /// A router explains only the failures of what `was_cut_off` by it.
-    pub fn restart_explaining(&self, span: Span, was_cut_off: bool) -> Option<Wall> {
-        let restart = self.restarts.iter().rfind(|it| {
-            (was_cut_off || it.cause == SiteCause::Host) && it.is_followed_by_startup(span)
-        })?;
-        Some(restart.until)
-    }
-
     /// Returns the gate's hold on news about the line.
     pub fn line_hold(&self, now: Wall) -> Option<Hold> {
         hold_line(&self.symptoms, &self.mild, self.recovered_at, now)
@@ -439,6 +426,7 @@ impl SiteAlerts {
             vanished_at: self.vanished_at,
             degraded_since: self.line.since(LineAlert::Degraded(Grade::Severe).condition()),
             mild: self.mild,
+            episodes: self.episodes.clone(),
             backup_since: self.backup.since(Condition::Partly),
             outages,
             degraded,
@@ -453,6 +441,7 @@ impl SiteAlerts {
         self.vanished_alone_at = saved.vanished_alone_at;
         self.vanished_at = saved.vanished_at;
         self.mild = saved.mild;
+        self.episodes.clone_from(&saved.episodes);
         let severe = saved.degraded_since.map(|at| LineAlert::Degraded(Grade::Severe).since(at));
         let mild = saved.mild.open_since.map(|at| LineAlert::Degraded(Grade::Mild).since(at));
         self.line = Announced(severe.or(mild));
@@ -479,7 +468,7 @@ fn latest_condition(periods: &[Span], problem: Condition, now: Wall) -> TimedCon
 mod tests {
     use super::*;
     use crate::manager::board::tests::{at, name};
-    use crate::model::stats::Ratio;
+    use crate::manager::evaluate::site::SiteOutage;
 
     fn span(from: u64, until: u64) -> Span {
         Span { from: at(from), until: at(until) }
@@ -495,6 +484,7 @@ mod tests {
             is_online: true,
             recorded_until: at(0),
             has_heavy_loss: false,
+            is_calm: true,
             own_line: None,
             is_on_main_line: true,
             is_overdue: false,
@@ -556,23 +546,6 @@ mod tests {
             alerts.evaluate(&muted, &mut 0, at(muted_at));
             let changes = alerts.evaluate(&site(&attic, &timeline), &mut 0, at(400));
             assert_eq!([changes.len(), alerts.finished_after(&attic, 0).len()], [count; 2]);
-        }
-    }
-
-    #[test]
-    fn the_backup_line_explains_only_latency_that_begins_and_ends_with_it() {
-        let attic = name("attic");
-        let timeline = SiteTimeline { backup: vec![span(100, 300)], ..SiteTimeline::default() };
-        for (symptom, seen, expected) in [
-            (Symptom::Latency, span(100, 420), true),
-            (Symptom::Latency, span(100, 421), false),
-            (Symptom::Latency, span(99, 300), false),
-            (Symptom::Loss, span(100, 300), false),
-        ] {
-            let mut period =
-                DegradedPeriod::of_heavy_loss(seen, LossPlace::Line, Ratio(1, 5), seen.until);
-            period.condition.symptom = symptom;
-            assert_eq!(site(&attic, &timeline).is_explained(&period), expected, "{period:?}");
         }
     }
 

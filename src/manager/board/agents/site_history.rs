@@ -102,7 +102,7 @@ impl SiteHistory {
         self.has_ongoing_doubt = self.records.doubts().any(|period| period.span.until == ONGOING);
         self.is_final = !self.has_ongoing_doubt
             && timeline.outages.iter().all(|outage| outage.until < ONGOING)
-            && timeline.degraded.iter().all(|period| period.until < ONGOING);
+            && !timeline.has_symptom();
         self.timeline = timeline;
         self.built_at = Some(now);
         self.has_passed_faults = false;

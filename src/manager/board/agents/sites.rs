@@ -104,7 +104,8 @@ impl Agents {
                     && !agent.may_await_dns(now);
                 agent.site.follow_verdict(is_of_site, agent.hold.is_some(), now);
             }
-            self.is_unsaved |= agent.site.steadiness != steadiness;
+            self.is_unsaved |=
+                agent.site.steadiness != steadiness || agent.site.episodes.copied_at == Some(now);
         }
         changes
     }
@@ -130,6 +131,7 @@ impl Agents {
             is_online: matches!(agent.connectivity(), Some(Connectivity::Online)),
             recorded_until: agent.history.records.recorded_until(),
             has_heavy_loss: line.condition().is_some_and(LineCondition::is_heavy_loss),
+            is_calm: line.is_calm(agent.symptoms),
             own_line: own_line.filter(|_| !agent.is_built_in()),
             is_on_main_line: agent.main_line.now.is_empty() || line.is_backup == Some(false),
             is_overdue: agent.is_overdue(now),

@@ -94,7 +94,8 @@ impl<'a> Evidence<'a> {
         for row in self.rows.of_target(target) {
             let before = self.rows.timeline(row).at(span.from.offset_by(-1));
             let was_cut_off = before == Some(State::Unknown);
-            end = end.min(self.agent_of(row).site.restart_explaining(span, was_cut_off)?);
+            end =
+                end.min(self.agent_of(row).history.timeline.restart_explaining(span, was_cut_off)?);
         }
         Some(end)
     }

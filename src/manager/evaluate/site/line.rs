@@ -18,10 +18,14 @@ use crate::base::sort::CompactSort;
 use crate::base::units::{Cidr, Family};
 use crate::manager::evaluate::behind_line::Lans;
 use crate::manager::evaluate::timeline::keep_latest;
-use crate::model::line::{Hop, LineAddresses, LineEvidence, LineQuality, LineStatus, LossPlace};
+use crate::model::line::{
+    HOPS_MAX, Hop, LineAddresses, LineEvidence, LineQuality, LineStatus, LossPlace,
+};
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
-use crate::model::symptom::{BySymptom, Extent, LineCondition, Symptom, slow_above_us};
+use crate::model::symptom::{
+    BySymptom, Extent, Grade, LineCondition, Symptom, SymptomSettings, slow_above_us,
+};
 use crate::model::{Versioned, Wall, millis};
 
 /// The period that the current quality covers.
@@ -34,6 +38,11 @@ const RECENT_MAX: usize = 64;
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(300);
 /// An agent reports that its line has recovered once the loss has been low for this long.
 const RECOVERY: Duration = Duration::from_secs(300);
+/// The part of that wait whose records have none of the earlier losses. A loss is recorded a little late.
+const RECOVERED_FOR: Duration = Duration::from_secs(270);
+/// People notice a loss of this many hundredths of a percent, if it is that of several packets.
+const NOTICEABLE_LOSS: u64 = 250;
+const NOTICEABLE_LOST_MIN: u64 = 3;
 /// How long after the end of a problem its trace may still be running.
 const TRACED_WITHIN: Duration = Duration::from_secs(30);
 
@@ -64,6 +73,8 @@ pub(crate) struct CurrentLine {
     pub usual_us: Option<u64>,
     /// The latest latency, if it is high. It takes minutes longer than loss to become a symptom.
     high_latency: Option<Extent>,
+    /// The lost and the sent packets of the last few minutes, whether or not they are a symptom.
+    recent_packets: Ratio,
     /// Whether all symptoms have stopped, although the line is still degraded.
     pub is_recovering: bool,
     /// The IP family that has failed while the other works.
@@ -200,7 +211,8 @@ impl CurrentLine {
             manager_path: if is_line { QualitySummary::default() } else { measured },
             symptoms: if state == LineState::Degraded { symptoms } else { BySymptom::default() },
             usual_us: records.recent.back().and_then(|(_, quality)| quality.usual_us),
-            high_latency: records.high_latency().filter(|_| state == LineState::Degraded),
+            high_latency: records.high_latency(),
+            recent_packets: records.recent_packets(unfinished, now),
             is_recovering: degraded_since.is_some() && !is_any_present,
             dead_family: status.and_then(|status| status.dead_family),
             provider: addresses.provider,
@@ -247,7 +259,27 @@ impl CurrentLine {
     }
 
     fn latency_extent(&self) -> Option<Extent> {
-        self.symptoms[Symptom::Latency].map(|period| period.extent()).or(self.high_latency)
+        let unproven = self.high_latency.filter(|_| self.state == LineState::Degraded);
+        self.symptoms[Symptom::Latency].map(|period| period.extent()).or(unproven)
+    }
+
+    /// Returns whether the last few minutes show no sign of the mild symptoms that an agent with these
+    /// `settings` looks for. It needs much longer to prove one.
+    pub fn is_calm(&self, settings: SymptomSettings) -> bool {
+        let is_sought = |symptom| settings.grade(symptom) == Some(Grade::Mild);
+        let may_be_lossy = is_sought(Symptom::Loss) && self.recent_packets.0 > 0;
+        let may_be_slow = is_sought(Symptom::Latency) && self.high_latency.is_some();
+        !may_be_lossy && !may_be_slow
+    }
+
+    /// Returns the loss and the latency of the last few minutes that people would notice, even if they are
+    /// no symptom.
+    pub fn noticeable_extents(&self) -> impl Iterator<Item = Extent> {
+        let packets = self.recent_packets;
+        let is_lossy = packets.0 >= NOTICEABLE_LOST_MIN
+            && packets.hundredths() >= Some(NOTICEABLE_LOSS)
+            && !self.quality.is_unconfirmed();
+        is_lossy.then_some(Extent::Loss(packets)).into_iter().chain(self.high_latency)
     }
 }
 
@@ -263,20 +295,35 @@ times!(DatedTrace: at; hops);
 object_fields!(DatedTrace: at, hops);
 
 /// Returns the hops of the first of `traces` that was made during `span`, or none if there is no such
-/// trace.
+/// trace. Those of a routing loop end with the first router that repeats.
 pub(crate) fn trace_during<'t>(
     traces: impl Iterator<Item = &'t DatedTrace>,
     span: Span,
 ) -> &'t [Hop] {
     let until = span.until.after(TRACED_WITHIN);
     let during = traces.filter(|trace| Span { until, ..span }.contains(trace.at));
-    during.min_by_key(|trace| trace.at).map_or(&[], |trace| &trace.hops)
+    let hops: &[Hop] = during.min_by_key(|trace| trace.at).map_or(&[], |trace| &trace.hops);
+    // On a path with branches of different lengths, a router can reply twice without a loop.
+    let is_endless = hops.last().is_some_and(|last| last.hop == HOPS_MAX);
+    if !is_endless && loop_start(hops).is_none() {
+        return hops;
+    }
+    (1..hops.len()).map(|end| &hops[..end]).find(|part| loop_start(part).is_some()).unwrap_or(hops)
+}
+
+/// Returns the hop to which the last of `hops` has returned, if any. Some routers reply at two distances
+/// in a row, which is no loop.
+fn loop_start(hops: &[Hop]) -> Option<&Hop> {
+    let [earlier @ .., _, last] = hops else { return None };
+    earlier.iter().find(|hop| hop.address == last.address)
 }
 
 /// Describes where a trace ended, as in `the path ends after hop 4, 198.51.100.9`.
 pub(crate) fn describe_trace(hops: &[Hop]) -> Option<String> {
-    let Hop { hop, address } = hops.last()?;
-    Some(format!("the path ends after hop {hop}, {address}"))
+    let start = loop_start(hops);
+    let Hop { hop, address } = start.or(hops.last())?;
+    let reason = if start.is_some() { ", where a routing loop begins" } else { "" };
+    Some(format!("the path ends after hop {hop}, {address}{reason}"))
 }
 
 /// Adds the record from the time `at` to a `period` of heavy loss.
@@ -433,6 +480,15 @@ impl LineRecords {
         is_high.then_some(Extent::Latency { us: latency.p50_us })
     }
 
+    /// Counts the lost and the sent packets of the measurements that began within [`RECOVERED_FOR`].
+    fn recent_packets(&self, unfinished: Option<LineQuality>, now: Wall) -> Ratio {
+        let recorded = self.recent.iter().filter(|(at, quality)| {
+            now.since(*at) + Duration::from_millis(quality.ms) <= RECOVERED_FOR
+        });
+        let all = recorded.map(|(_, quality)| quality).chain(&unfinished);
+        all.map(|quality| Ratio(quality.lost.min(quality.sent), quality.sent)).sum()
+    }
+
     /// Returns whether the agent records evidence about its line. Older agents don't.
     pub fn has_evidence(&self) -> bool {
         !self.addresses.is_empty() || !self.recent.is_empty()
@@ -548,6 +604,29 @@ mod tests {
 
     fn main_line(networks: &str) -> Vec<Cidr> {
         networks.split_whitespace().map(|net| net.parse().unwrap()).collect()
+    }
+
+    /// Each digit is the router that replied at that distance.
+    #[test]
+    fn a_path_ends_where_its_routing_loop_begins() {
+        let endless = format!("12{}9", "345".repeat(9));
+        for (routers, listed, end, is_loop) in [
+            ("123", 3, 3, false),
+            ("1233", 4, 4, false),
+            ("12324", 5, 5, false),
+            ("12323232", 4, 2, true),
+            ("11232323", 5, 3, true),
+            ("12333333", 5, 3, true),
+            (&endless, 6, 3, true),
+        ] {
+            let hops = (1..).zip(routers.bytes());
+            let hops = hops.map(|(hop, router)| Hop { hop, address: [192, 0, 2, router].into() });
+            let traces = [DatedTrace { at: minute(1), hops: hops.collect() }];
+            let hops = trace_during(traces.iter(), Span::ALL);
+            let text = describe_trace(hops).unwrap();
+            assert!(text.contains(&format!("after hop {end}, ")), "{routers}: {text}");
+            assert_eq!((hops.len(), text.contains("loop")), (listed, is_loop), "{routers}");
+        }
     }
 
     /// Each letter is a minute: `u` ends with a good record, `d` with one that has been degraded

@@ -31,6 +31,8 @@
 //! | [`startup`] | which of them belong to a power cut or a router's reboot? |
 //! | [`line`](mod@line) | what is the state of the line now? |
 //! | [`symptoms`] | when was it poor, and in what way? |
+//! | [`episodes`] | which trouble does an all-clear sum up? |
+//! | [`total`] | how often and for how long was it down or poor? |
 //! | [`coverage`] | when was it not measured? |
 //! | [`absence`] | was a disconnection the fault of the site or of the manager? |
 //! | [`comparison`] | was the line down when the agent lost its far ends? |
@@ -40,12 +42,14 @@
 mod absence;
 mod comparison;
 mod coverage;
+mod episodes;
 mod guess;
 mod line;
 mod quality;
 mod records;
 mod startup;
 mod symptoms;
+mod total;
 pub mod unclassified;
 
 use std::time::Duration;
@@ -62,6 +66,7 @@ use crate::model::{PathEvidence, RouterState, Versioned, Wall};
 
 pub(crate) use absence::{Away, Disconnection, OtherAgent, OwnSite, RowHistory};
 pub(crate) use comparison::{Comparison, DoubtedPeriod, LostTarget, Presence, Testimony, Verdict};
+pub(crate) use episodes::{EPISODE_PAUSE, Episodes, Troubles};
 pub(crate) use guess::{Guess, is_guess};
 pub(crate) use line::{
     Anchors, Connectivity, CurrentLine, DatedTrace, LineLink, LineState, describe_trace,
@@ -72,6 +77,7 @@ use records::Recorded;
 pub(crate) use records::{SiteRecords, network_faults};
 pub(crate) use startup::STARTS_WITHIN;
 pub(crate) use symptoms::DegradedPeriod;
+pub(crate) use total::{Total, is_of_backup};
 
 /// The sentinel end time of an outage that is still in progress.
 pub(crate) const ONGOING: Wall = Wall(u64::MAX);
@@ -82,6 +88,8 @@ pub(crate) const SIGNIFICANT: Duration = Duration::from_secs(30);
 /// An agent that is stopped for at least this long is considered to have had an outage, rather than
 /// an ordinary restart.
 pub(crate) const RESTART_MAX: Duration = Duration::from_secs(10);
+/// How long after a site's return to its main line a slow minute may still be the backup line's.
+const BACKUP_LAG: Duration = Duration::from_secs(120);
 /// The evidence for an outage that [is unrouted](SiteOutage::is_unrouted).
 pub(crate) const NO_ROUTE: &str = "the agent's host lost its default route";
 
@@ -320,6 +328,8 @@ pub(crate) struct SiteTimeline {
     pub traces: Vec<DatedTrace>,
 }
 
+times!(SiteTimeline: running, unmeasured, unanswered, outages, degraded, backup, unresolved, traces);
+
 impl SiteTimeline {
     /// Builds the availability timeline of an agent's location as of `now`. `histories` holds the
     /// records of each machine that has used the agent's name.
@@ -443,6 +453,16 @@ impl SiteTimeline {
         (last.until == ONGOING && last.is_of_network()).then_some(last.from)
     }
 
+    /// Returns whether a symptom is ongoing.
+    pub fn has_symptom(&self) -> bool {
+        self.degraded.iter().any(|period| period.until == ONGOING)
+    }
+
+    /// Returns whether everything that happened from the time `from` on is known.
+    pub fn reaches_back_to(&self, from: Wall) -> bool {
+        self.running.first().is_some_and(|first| first.from <= from)
+    }
+
     /// Returns the parts of the outages that lie within `span`, oldest first.
     pub fn outages_within(&self, span: Span) -> Vec<SiteOutage> {
         self.outages.iter().filter_map(|outage| outage.within(span)).collect()
@@ -454,6 +474,23 @@ impl SiteTimeline {
         let outages = self.outages_within(span);
         let is_open = self.offline_since().is_some_and(|since| since < span.until);
         if is_open { absorb_short(startup::join_startups(outages)) } else { outages }
+    }
+
+    /// Returns whether `period` is high latency that began and ended with a time on the backup line.
+    pub fn is_latency_of_backup(&self, period: &DegradedPeriod) -> bool {
+        let was_on_backup = |at: Wall| {
+            self.backup.iter().any(|span| span.from <= at && at.since(span.until) <= BACKUP_LAG)
+        };
+        period.condition.symptom == Symptom::Latency
+            && was_on_backup(period.noticed_at)
+            && was_on_backup(period.seen_at)
+    }
+
+    /// Describes each distinct cause of the outages within `span`, in the order in which they first occurred.
+    pub fn describe_causes(&self, span: Span) -> Option<String> {
+        let groups = group_by_cause(&self.outages_within(span));
+        let texts = Vec::from_iter(groups.iter().map(|alike| alike[0].describe()));
+        (!texts.is_empty()).then(|| texts.join(", then "))
     }
 
     /// Returns the failure of the name servers that includes the time `at`.
@@ -509,6 +546,18 @@ impl SiteTimeline {
             traces: traces.cloned().collect(),
         }
     }
+}
+
+/// Groups `outages` by their culprits, in the order in which those first occurred. No group is empty.
+pub(crate) fn group_by_cause(outages: &[SiteOutage]) -> Vec<Vec<SiteOutage>> {
+    let mut groups: Vec<Vec<SiteOutage>> = Vec::new();
+    for &outage in outages {
+        match groups.iter_mut().find(|alike| alike[0].is_like(&outage)) {
+            Some(alike) => alike.push(outage),
+            None => groups.push(vec![outage]),
+        }
+    }
+    groups
 }
 
 /// Makes outages disjoint and sorts them by time. Where they overlap, the one whose [`SiteCause`]

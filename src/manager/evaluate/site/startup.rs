@@ -10,7 +10,7 @@
 
 use std::time::Duration;
 
-use super::{ONGOING, SIGNIFICANT, SiteCause, SiteOutage, subtract};
+use super::{ONGOING, SIGNIFICANT, SiteCause, SiteOutage, SiteTimeline, subtract};
 use crate::base::sort::CompactSort;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
@@ -20,6 +20,28 @@ use crate::model::{PathEvidence, Router, RouterState, Wall};
 pub(crate) const STARTS_WITHIN: Duration = Duration::from_secs(120);
 /// How long after the router's return the agent may first miss the line.
 const LINE_MISSED_WITHIN: Duration = Duration::from_secs(15);
+
+impl SiteTimeline {
+    /// Returns the finished outages of the host and the router, oldest first.
+    pub fn restarts(&self) -> impl DoubleEndedIterator<Item = &SiteOutage> {
+        self.outages.iter().filter(|outage| outage.is_restart() && outage.until < ONGOING)
+    }
+
+    /// Returns the time until which the site's devices may still be starting after the last of those.
+    pub fn starts_up_until(&self) -> Option<Wall> {
+        self.restarts().next_back().map(|restart| restart.until.after(STARTS_WITHIN))
+    }
+
+    /// Returns the end of the power cut or the reboot of the router that explains a failure during `span`.
+    ///
+    /// A router explains only the failures of what `was_cut_off` by it.
+    pub fn restart_explaining(&self, span: Span, was_cut_off: bool) -> Option<Wall> {
+        let restart = self.restarts().rfind(|it| {
+            (was_cut_off || it.cause == SiteCause::Host) && it.is_followed_by_startup(span)
+        })?;
+        Some(restart.until)
+    }
+}
 
 /// A part of a fault or doubt in which the site's router had one state.
 #[derive(Debug, Clone, Copy)]

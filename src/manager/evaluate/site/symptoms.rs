@@ -184,7 +184,10 @@ impl DegradedPeriods {
             let next_heavy = heavy_loss.iter().find(|heavy| period.noticed_at < heavy.until);
             let is_mild_loss = period.condition.symptom == Symptom::Loss && !period.is_heavy_loss();
             if let Some(heavy) = next_heavy.filter(|_| is_mild_loss) {
-                if heavy.from.since(period.from) < SAME_ONSET_WITHIN {
+                let continues_loss = heavy_loss.iter().any(|earlier| {
+                    earlier.until <= period.noticed_at && period.from <= earlier.until
+                });
+                if heavy.from.since(period.from) < SAME_ONSET_WITHIN && !continues_loss {
                     continue;
                 }
                 period.until = period.until.min(heavy.from);
@@ -230,6 +233,7 @@ pub(super) fn splice(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::manager::evaluate::site::SiteTimeline;
 
     fn heavy(from_s: u64, until_s: u64) -> DegradedPeriod {
         let span = Span { from: Wall(from_s * 1000), until: Wall(until_s * 1000) };
@@ -284,6 +288,27 @@ mod tests {
         ] {
             let all = DegradedPeriods(vec![heavy(500, 600), other]).all(true);
             assert_eq!(seconds(&all), [&[(500, 600)], expected].concat(), "{other:?}");
+        }
+    }
+
+    #[test]
+    fn mild_loss_keeps_two_periods_of_heavy_loss_together_however_short_it_is() {
+        let between = DegradedPeriod { noticed_at: Wall(700_000), ..mild(Symptom::Loss, 400, 750) };
+        let all = DegradedPeriods(vec![heavy(100, 400), between, heavy(450, 900)]).all(true);
+        assert_eq!(seconds(&all), [(100, 400), (400, 450), (450, 900)]);
+    }
+
+    #[test]
+    fn the_backup_line_explains_only_latency_that_begins_and_ends_with_it() {
+        let timeline =
+            SiteTimeline { backup: vec![heavy(100, 300).span()], ..SiteTimeline::default() };
+        for (period, expected) in [
+            (mild(Symptom::Latency, 100, 420), true),
+            (mild(Symptom::Latency, 100, 421), false),
+            (mild(Symptom::Latency, 99, 300), false),
+            (mild(Symptom::Loss, 100, 300), false),
+        ] {
+            assert_eq!(timeline.is_latency_of_backup(&period), expected, "{period:?}");
         }
     }
 

@@ -83,6 +83,7 @@ impl Report {
             has_deleted_time: self.has_deleted_time,
             is_approximate: self.is_approximate,
             is_pending: self.is_pending,
+            is_behind: self.is_behind,
             has_lost_results: self.has_lost_results,
             ..Report::empty(self.request)
         }

@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use super::account::{Accountant, PendingAgent, STORED_WITHIN};
 use super::{Report, TargetReport};
 use crate::base::text::format_list;
-use crate::model::config::RevisionKind;
+use crate::model::config::{Fleet, RevisionKind};
 use crate::model::{Name, Wall};
 
 /// Maximum number of agents listed by name in the note on missing results.
@@ -34,41 +34,59 @@ pub(super) fn revisions(accountant: &Accountant<'_>, targets: &[TargetReport]) -
     revisions
 }
 
+/// Returns the time up to which an agent that is up to date has delivered its results `at` that time.
+pub(super) fn due_until(fleet: &Fleet, at: Wall) -> Wall {
+    let intervals = fleet.targets.iter().map(|target| fleet.rules_of(target).interval);
+    at.before(STORED_WITHIN + intervals.min().unwrap_or_default())
+}
+
+impl PendingAgent {
+    pub(super) fn is_behind(&self, due_until: Wall) -> bool {
+        self.delivered_until < Some(due_until)
+    }
+}
+
 impl Report {
     /// Returns whether the period is over and no more results are expected for it.
     pub(crate) fn is_final(&self) -> bool {
         !self.is_pending && !self.request.is_month_open()
     }
 
-    /// Returns one or two sentences that say whether the report is final or, if not, why.
-    pub(crate) fn describe_finality(&self) -> String {
+    /// Returns one or two sentences that say whether the report is final or, if not, why. A report up
+    /// to now never is, so that has none unless results are overdue or lost.
+    pub(crate) fn describe_finality(&self) -> Option<String> {
         let lost = if self.has_lost_results { " Some results were lost." } else { "" };
+        // The latest results are always on their way, so name only the agents that are behind.
+        let ends_now = self.request.is_rolling() || self.request.is_month_open();
+        let is_missing = if ends_now { self.is_behind } else { self.is_pending };
+        let missing =
+            self.pending.iter().filter(|agent| !ends_now || agent.is_behind(self.due_until));
+        let agents = self.list_pending(missing);
         if self.request.is_rolling() {
-            // The latest results are always on their way, so name only the agents that are behind.
-            let expected = Some(self.until.before(STORED_WITHIN));
-            let behind = self.pending.iter().filter(|agent| agent.delivered_until < expected);
-            return match self.list_pending(behind) {
+            let text = match agents {
                 Some(agents) => format!("Results are still to be delivered by {agents}.{lost}"),
-                None => format!("Based on the results delivered so far.{lost}"),
+                None if is_missing => format!("Some results are still to be delivered.{lost}"),
+                None => lost.trim_start().to_string(),
             };
+            return Some(text).filter(|text| !text.is_empty());
         }
 
         let mut reasons = Vec::new();
         if self.request.is_month_open() {
             reasons.push("the month is not over".to_string());
         }
-        if let Some(agents) = self.list_pending(self.pending.iter()) {
+        if let Some(agents) = agents {
             reasons.push(format!("results are still to be delivered by {agents}"));
-        } else if self.is_pending {
+        } else if is_missing {
             reasons.push("some results are still to be delivered".to_string());
         }
-        if !reasons.is_empty() {
-            return format!("Not final: {}.{lost}", reasons.join(", and "));
-        }
-        if self.has_lost_results {
-            return "Incomplete: some results for this period were lost.".to_string();
-        }
-        "Final: all results for this period have been delivered.".to_string()
+        Some(if !reasons.is_empty() {
+            format!("Not final: {}.{lost}", reasons.join(", and "))
+        } else if self.has_lost_results {
+            "Incomplete: some results for this period were lost.".to_string()
+        } else {
+            "Final: all results for this period have been delivered.".to_string()
+        })
     }
 
     fn list_pending<'r>(&self, pending: impl Iterator<Item = &'r PendingAgent>) -> Option<String> {
@@ -125,14 +143,17 @@ mod tests {
             (Wall(1), false, true, "Incomplete:"),
             (Wall(1), true, false, "Not final:"),
             (Wall(1), true, true, "Not final:"),
-            (Wall(2), true, false, "Based on the results delivered so far"),
-            (Wall(2), true, true, "Based on the results delivered so far"),
+            (Wall(2), true, false, ""),
+            (Wall(2), true, true, "Some results were lost."),
         ] {
             let mut report = Report { until, is_pending, has_lost_results, ..Report::default() };
             report.request.period.until = until;
             report.request.now = Wall(2);
-            let text = report.describe_finality();
-            assert!(text.starts_with(start), "{start} {text}");
+            let text = report.describe_finality().unwrap_or_default();
+            assert!(
+                text.starts_with(start) && text.is_empty() == start.is_empty(),
+                "{start} {text}"
+            );
             assert_eq!(text.contains("lost"), has_lost_results, "{text}");
         }
     }

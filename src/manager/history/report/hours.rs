@@ -68,7 +68,7 @@ impl Hour {
     fn new(findings: &LineFindings<'_>, span: Span) -> Hour {
         let quality = findings.report.samples.during([span]);
         let [down_ms, poor_ms, inside_ms, working_ms] =
-            [&findings.down, &findings.poor, &findings.inside, &findings.site.working]
+            [&findings.down.time, &findings.poor.time, &findings.inside, &findings.site.working]
                 .map(|time| time.overlap_ms(span.from, span.until));
         let mut hour = Hour { span, state: HourState::Good, quality };
         if down_ms > 0 {

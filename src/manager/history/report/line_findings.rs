@@ -5,10 +5,10 @@ use super::Report;
 use crate::base::json::Object;
 use crate::base::units::{format_latency, format_spaced_length, millis};
 use crate::manager::display::chart_axes::format_ms;
-use crate::manager::evaluate::site::QualitySummary;
-use crate::manager::history::site_incidents::{
-    IncidentKind, PoorTime, SiteIncident, format_times, summarise_as,
-};
+use crate::manager::display::line::blame_lan;
+use crate::manager::evaluate::site::{QualitySummary, Total};
+use crate::manager::history::site_incidents::{IncidentKind, SiteIncident};
+use crate::manager::history::site_totals::{format_times, summarise, total_of};
 use crate::manager::history::sites::SiteReport;
 use crate::model::line::{GatewayQuality, LossPlace};
 use crate::model::maintenance::Span;
@@ -29,11 +29,9 @@ pub(super) const METHOD: &str = "How this was measured: a device at the site tim
 pub(super) struct LineFindings<'r> {
     pub report: &'r Report,
     pub site: &'r SiteReport,
-    /// The time in which the line was down, and in which it was poor.
-    pub down: Spans,
-    pub poor: Spans,
-    /// The poor periods. An outage within one takes from its time, but doesn't split it.
-    pub poor_periods: Vec<Span>,
+    /// When the line was down, and when it was poor.
+    pub down: Total,
+    pub poor: Total,
     /// The time in which the LAN or the router was down or poor.
     pub inside: Spans,
     outages: Vec<SiteIncident<'r>>,
@@ -70,30 +68,26 @@ impl<'r> LineFindings<'r> {
     /// Evaluates the only site of a provider's `report`.
     pub fn new(report: &'r Report) -> LineFindings<'r> {
         let site = &report.sites[0];
-        let backup = Spans::new(site.backup.clone());
         let mut outages = Vec::new();
         let mut symptoms = Vec::new();
         let mut others = Vec::new();
         for incident in site.incidents(report.until) {
-            let span = incident.span();
-            let is_on_backup =
-                2 * backup.overlap_ms(span.from, span.until) > millis(incident.length);
             match incident.kind {
                 IncidentKind::Outage(outage) if outage.is_of_line() => outages.push(incident),
-                IncidentKind::Degraded(how, _) if how.place == LossPlace::Line && !is_on_backup => {
+                IncidentKind::Degraded(how, _)
+                    if how.place == LossPlace::Line && !incident.is_of_backup() =>
+                {
                     symptoms.push(incident);
                 }
                 _ => others.push(incident),
             }
         }
         let inside = others.iter().filter(|incident| is_inside(incident.kind));
-        let poor = PoorTime::new(site, &symptoms);
         LineFindings {
             report,
             site,
-            down: Spans::new(outages.iter().map(SiteIncident::span).collect()),
-            poor: poor.time,
-            poor_periods: poor.periods,
+            down: total_of(&outages),
+            poor: total_of(&symptoms),
             inside: Spans::new(inside.map(SiteIncident::span).collect()),
             outages,
             symptoms,
@@ -102,7 +96,7 @@ impl<'r> LineFindings<'r> {
     }
 
     pub fn is_measured(&self) -> bool {
-        !self.site.working.is_empty() || !self.down.is_empty()
+        !self.site.working.is_empty() || !self.down.time.is_empty()
     }
 
     /// Returns the sentences that open the report, to be read out on the phone.
@@ -117,8 +111,8 @@ impl<'r> LineFindings<'r> {
             ms if ms < 3 * DAY_MS => format_spaced_length(ms),
             ms => format!("{} days", (ms + DAY_MS / 2) / DAY_MS),
         };
-        let down = describe_total(self.down.iter().count(), &self.down);
-        let verdict = match (down, describe_total(self.poor_periods.len(), &self.poor)) {
+        let down = describe_total(&self.down);
+        let verdict = match (down, describe_total(&self.poor)) {
             (Some(down), Some(poor)) => format!("down {down}, and poor {poor}"),
             (Some(down), None) => format!("down {down}"),
             (None, Some(poor)) => format!("poor {poor}, but never down"),
@@ -151,10 +145,10 @@ impl<'r> LineFindings<'r> {
     /// Describes the poor period that has the worst incident, with each of its symptoms.
     fn describe_worst_poor(&self) -> Option<String> {
         let began = worst(&self.symptoms)?.from;
-        let period = self.poor_periods.iter().find(|period| period.contains(began))?;
+        let period = self.poor.periods.iter().find(|period| period.contains(began))?;
         let incidents = self.symptoms.iter().filter(|incident| period.contains(incident.from));
         let usual_us = self.site.quality.and_then(|quality| quality.usual_us());
-        let ms = self.poor.overlap_ms(period.from, period.until);
+        let ms = self.poor.time.overlap_ms(period.from, period.until);
         let mut extents = Vec::new();
         for symptom in Symptom::ALL {
             let alike = incidents.clone().filter(|incident| incident.symptom() == Some(symptom));
@@ -173,7 +167,7 @@ impl<'r> LineFindings<'r> {
         let has_ended = incidents.clone().all(|incident| incident.until.is_some());
         let times = self.describe_times(period.from, ms, has_ended);
         let mut text = format!(" The worst poor period {times}, with {}.", extents.join(" and "));
-        if self.down.overlap_ms(period.from, period.until) > 0 {
+        if self.down.time.overlap_ms(period.from, period.until) > 0 {
             text += " That length leaves out the time in which the internet was down.";
             if incidents.clone().any(|incident| incident.symptom() == Some(Symptom::DropOuts)) {
                 text += " The drop-outs include the short outages.";
@@ -184,7 +178,7 @@ impl<'r> LineFindings<'r> {
 
     fn poor_ms_of(&self, incident: &SiteIncident<'_>) -> u64 {
         let Span { from, until } = incident.span();
-        self.poor.overlap_ms(from, until)
+        self.poor.time.overlap_ms(from, until)
     }
 
     /// Returns the quality while the internet was poor. Incidents of loss count with their own figures,
@@ -199,15 +193,15 @@ impl<'r> LineFindings<'r> {
                 lost_ms += loss.fraction() * self.poor_ms_of(incident) as f64;
             }
         }
-        let quality = samples.during(self.poor.iter());
+        let quality = samples.during(self.poor.time.iter());
         if spans.is_empty() {
             return quality;
         }
-        let rest = self.poor.clone().without(&Spans::new(spans));
+        let rest = self.poor.time.clone().without(&Spans::new(spans));
         if let loss @ Ratio(_, 1..) = samples.during(rest.iter()).loss() {
             lost_ms += loss.fraction() * rest.total_ms() as f64;
         }
-        quality.with_loss(Ratio(lost_ms.ceil() as u64, self.poor.total_ms()))
+        quality.with_loss(Ratio(lost_ms.ceil() as u64, self.poor.ms()))
     }
 
     fn describe_times(&self, from: Wall, ms: u64, has_ended: bool) -> String {
@@ -222,16 +216,8 @@ impl<'r> LineFindings<'r> {
     /// Returns the sentences that say how the LAN did, and what else happened at the site.
     pub fn describe_lan(&self) -> Vec<String> {
         let mut sentences = Vec::new();
-        if !self.poor.is_empty() {
-            sentences.push(match self.report.samples.during(self.poor.iter()).gateway() {
-                Some(gateway) => format!(
-                    "The poor periods arose beyond the site's own router, which answered across the \
-                     LAN in {} with {} loss at those times.",
-                    in_ms(gateway.p50_us),
-                    gateway.loss().short_percent().unwrap_or_default()
-                ),
-                None => "There are no figures for the LAN while the internet was poor.".to_string(),
-            });
+        if !self.poor.time.is_empty() {
+            sentences.push(self.describe_lan_while_poor());
         }
         let answered = "The LAN worked and the router answered during";
         sentences.extend(match (self.outages_with_router(), self.outages.len()) {
@@ -251,11 +237,28 @@ impl<'r> LineFindings<'r> {
             if !incidents.is_empty() {
                 sentences.push(format!(
                     "{label}, not counted against the line: {}.",
-                    summarise_as(&incidents, &IncidentKind::label, format_spaced_length)
+                    summarise(&incidents, &IncidentKind::label, format_spaced_length)
                 ));
             }
         }
         sentences
+    }
+
+    fn describe_lan_while_poor(&self) -> String {
+        let quality = self.quality_while_poor();
+        let Some(gateway) = quality.gateway() else {
+            return "There are no figures for the LAN while the internet was poor.".to_string();
+        };
+        let subject = if blame_lan(&quality).is_some() {
+            "The LAN may have added to the poor periods, because the site's own router"
+        } else {
+            "The poor periods arose beyond the site's own router, which"
+        };
+        format!(
+            "{subject} answered across the LAN in {} with {} loss at those times.",
+            in_ms(gateway.p50_us),
+            gateway.loss().short_percent().unwrap_or_default()
+        )
     }
 
     fn outages_with_router(&self) -> usize {
@@ -269,14 +272,19 @@ impl<'r> LineFindings<'r> {
 
     /// Compares the bad times with the others. Returns nothing if there were no bad times.
     pub fn phases(&self) -> Vec<Phase> {
-        if self.poor.is_empty() && self.inside.is_empty() {
+        if self.poor.time.is_empty() && self.inside.is_empty() {
             return Vec::new();
         }
-        let rest = self.site.working.clone().without(&self.poor).without(&self.inside);
+        let rest = self.site.working.clone().without(&self.poor.time).without(&self.inside);
         let mut phases = Vec::new();
         let during = |time: &Spans| self.report.samples.during(time.iter());
         for (key, label, time, quality) in [
-            ("while_poor", "While the internet was poor", &self.poor, self.quality_while_poor()),
+            (
+                "while_poor",
+                "While the internet was poor",
+                &self.poor.time,
+                self.quality_while_poor(),
+            ),
             ("during_lan_faults", "During faults of the LAN", &self.inside, during(&self.inside)),
             ("otherwise", "At other times", &rest, during(&rest)),
         ] {
@@ -294,11 +302,11 @@ impl<'r> LineFindings<'r> {
         o.str("summary", &self.summary())
             .u64("measured_ms", self.report.site_uptime(self.site).known_ms)
             .u64("unmeasured_ms", self.site.unmeasured.total_ms())
-            .u64("outages", self.outages.len() as u64)
+            .u64("outages", self.down.count() as u64)
             .u64("outages_with_router_up", self.outages_with_router() as u64)
-            .u64("down_ms", self.down.total_ms())
-            .u64("poor_periods", self.poor_periods.len() as u64)
-            .u64("poor_ms", self.poor.total_ms());
+            .u64("down_ms", self.down.ms())
+            .u64("poor_periods", self.poor.count() as u64)
+            .u64("poor_ms", self.poor.ms());
         write_quality(o, &quality);
         o.or_null("jitter_us", quality.latency().and_then(|latency| latency.jitter_us))
             .or_null("usual_us", quality.usual_us())
@@ -344,10 +352,10 @@ fn worst<'i, 'r>(incidents: &'i [SiteIncident<'r>]) -> Option<&'i SiteIncident<'
     incidents.iter().max_by_key(|incident| incident.harm())
 }
 
-/// Returns words such as `3 times, for 12 min in total`, or `None` if the `count` is zero.
-fn describe_total(count: usize, time: &Spans) -> Option<String> {
-    let length = format_spaced_length(time.total_ms());
-    match count as u64 {
+/// Returns words such as `3 times, for 12 min in total`, or `None` if there was no period.
+fn describe_total(total: &Total) -> Option<String> {
+    let length = format_spaced_length(total.ms());
+    match total.count() as u64 {
         0 => None,
         1 => Some(format!("once, for {length}")),
         count => Some(format!("{}, for {length} in total", format_times(count))),

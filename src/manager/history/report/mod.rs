@@ -185,6 +185,9 @@ pub struct Report {
     pending: Vec<PendingAgent>,
     /// Whether any agent, even a hidden one, may still deliver results.
     is_pending: bool,
+    /// The time up to which an agent that is up to date has delivered, and whether any is behind that.
+    due_until: Wall,
+    is_behind: bool,
     pub(crate) has_lost_results: bool,
 }
 
@@ -239,11 +242,15 @@ pub(crate) fn build(
     let mut deleted = history.deleted();
     deleted.retain(|(agent, _)| selection.has_agent(agent) || agents.contains(agent));
     let mut pending = accountant.all_pending_agents(&targets);
+    let due_until = finality::due_until(fleet, window.until);
+    let is_behind = pending.iter().any(|agent| agent.is_behind(due_until));
     pending.retain(|agent| selection.has_agent(&agent.name) || agents.contains(&agent.name));
     let maintenance = targets.iter().flat_map(|target| accountant.maintenance(target));
     let tagged = targets.iter().flat_map(|target| target.tags.iter().map(|tag| (tag, &target.all)));
     Ok(Report {
         is_pending: parts().any(|part| part.is_pending),
+        due_until,
+        is_behind,
         has_lost_results: parts().any(|part| part.lost_ms > 0),
         has_deleted_time: sites
             .iter()

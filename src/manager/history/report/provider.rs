@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::account::{PendingAgent, dropped_records};
+use super::finality::due_until;
 use super::ledger::LISTED_MIN_MS;
 use super::wording::sender_lines;
 use super::{Audience, Replayed, Report, ReportRequest};
@@ -56,6 +57,7 @@ pub(crate) fn build(
         is_approximate: history.is_approximate(agent),
         pending: Vec::from_iter(pending),
         is_pending,
+        due_until: due_until(fleet, window.until),
         has_lost_results: Spans::new(lost).overlap_ms(window.from, window.until) >= LISTED_MIN_MS,
         ..Report::empty(request)
     })

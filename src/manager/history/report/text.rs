@@ -16,7 +16,8 @@ use crate::base::text::table::fitted_table;
 use crate::base::text::{escape, wrap_sentences};
 use crate::base::units::{format_count, format_latency, format_length, pluralize};
 use crate::manager::evaluate::certificate::short_status;
-use crate::manager::history::site_incidents::{address_table, incident_table, summarise};
+use crate::manager::history::site_incidents::{IncidentKind, address_table, incident_table};
+use crate::manager::history::site_totals::summarise;
 use crate::model::maintenance::GROUP;
 use crate::model::stats::{Ratio, percent};
 use crate::model::wording::NOT_MEASURED;
@@ -43,10 +44,13 @@ impl Report {
         let mut out = self.heading() + "\n";
         if let Some(findings) = &findings {
             let sentences = [vec![findings.summary()], findings.describe_lan()].concat();
-            out += &format!("\n{}\n\n", sentences.join("\n"));
+            out += &format!("\n{}\n", sentences.join("\n"));
         }
-        out += &format!("{}\n", self.describe_finality());
-        for line in &self.sender {
+        let notes = Vec::from_iter(self.describe_finality().into_iter().chain(self.sender.clone()));
+        if findings.is_some() && !notes.is_empty() {
+            out.push('\n');
+        }
+        for line in &notes {
             out += &format!("{}\n", escape(line));
         }
         if self.targets.is_empty() && !self.is_for_provider() {
@@ -327,7 +331,7 @@ impl Report {
             let summary = if incidents.is_empty() {
                 describe_no_incident(site).into()
             } else {
-                summarise(&incidents)
+                summarise(&incidents, &IncidentKind::label, format_length)
             };
             out += &format!("Incidents: {summary}\n");
             incidents.reverse();

@@ -12,12 +12,14 @@ use crate::manager::display::line::{
     REMEDY, blame_lan, describe_loss, describe_quality, local_facts,
 };
 use crate::manager::evaluate::site::SiteCause;
-use crate::manager::history::site_incidents::{IncidentKind, summarise_as};
+use crate::manager::history::site_incidents::IncidentKind;
+use crate::manager::history::site_totals::summarise;
 use crate::manager::history::sites::SiteReport;
 use crate::model::config::Fleet;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
+use crate::model::symptom::Extent;
 use crate::model::wording::{MANAGERS_SITE, NOT_MEASURED, leading_site};
 use crate::model::{Name, Wall};
 
@@ -82,7 +84,7 @@ impl Report {
         let caveat =
             if includes_lan { "; this includes trouble that arose in the LAN" } else { "" };
         facts.extend(quality.map(|text| ("Average quality", text + caveat)));
-        if let Some((us, at)) = self.samples.peak() {
+        if let Some((us, at)) = self.highest_latency(site) {
             facts.push((
                 "Highest latency",
                 format!("{}, {}", format_latency(us), self.describe_moment(at)),
@@ -90,6 +92,21 @@ impl Report {
         }
         facts.extend(site.quality.iter().flat_map(local_facts));
         facts
+    }
+
+    /// Returns the highest latency of the line and its time, unless the report names a higher one. The usual
+    /// latency was learned earlier, the average includes the LAN's trouble, and an incident is about all hosts.
+    pub(super) fn highest_latency(&self, site: &SiteReport) -> Option<(u64, Wall)> {
+        let (peak_us, at) = self.samples.peak()?;
+        let quality = site.quality.unwrap_or_default();
+        let incidents = site.degraded.iter().filter_map(|period| match period.extent() {
+            Extent::Latency { us } => Some(us),
+            Extent::Loss(_) | Extent::DropOuts(_) => None,
+        });
+        let average_us = quality.latency().map(|latency| latency.p50_us);
+        let highest_us =
+            incidents.chain(quality.usual_us()).chain(average_us).fold(peak_us, u64::max);
+        (format_latency(highest_us) == format_latency(peak_us)).then_some((peak_us, at))
     }
 
     /// Returns words such as `on Tue 3 Nov at 19:02 CET`.
@@ -119,7 +136,7 @@ impl Report {
         }
         let place = if self.sites.len() > 1 { "sites" } else { "site" };
         let summary =
-            summarise_as(&incidents, &|kind| self.incident_label(kind), format_spaced_length);
+            summarise(&incidents, &|kind| self.incident_label(kind), format_spaced_length);
         Some(format!("At the {place}: {summary}."))
     }
 

@@ -34,7 +34,7 @@ fn the_commonest_messages_lead_with_what_happened_and_where() {
         (TWO_HOUSES, "mum-pi unlinked 100-218"),
         (TWO_HOUSES, "mum-pi off 100-278"),
         (TWO_HOUSES, "mum-pi cut 100-160, mum-pi cut 300-360, end 2200"),
-        (TWO_HOUSES, "mum-pi lossy-lan 100-400"),
+        (TWO_HOUSES, "mum-pi lossy-lan 100-400, end 700"),
         (TWO_HOUSES, "mum-pi backup 100-400"),
     ] {
         listing += &format!("=== {script}\n");

@@ -725,7 +725,7 @@ fn the_managers_own_trouble_is_not_blamed_on_the_sites() {
             "manager asleep 100-300, shop cut 200-320",
             "manager stopped 100-300, shop cut 150-250, cam down 150-250",
             "shop cut 100-400, cam down 100-400, manager stopped 200-220",
-            "cabin lossy 100-400, cabin backup 100-400, manager stopped 200-220",
+            "cabin lossy 100-400, cabin backup 100-400, manager stopped 200-220, end 700",
             "set agent:cabin anchors=www 0, www@cabin down 100-400, manager stopped 200-220",
         ],
     );
@@ -736,10 +736,10 @@ fn trouble_short_of_an_outage_is_told_too() {
     assert_transcripts(
         "trouble.txt",
         &[
-            "cabin lossy 100-300",
-            "shop lossy-lan 100-300",
-            "cabin lossy-path 100-300, shop lossy-path 100-300",
-            "cabin lossy 100-500, cabin cut 220-400",
+            "cabin lossy 100-300, end 600",
+            "shop lossy-lan 100-300, end 600",
+            "cabin lossy-path 100-300, shop lossy-path 100-300, end 600",
+            "cabin lossy 100-500, cabin cut 220-400, end 800",
             "cabin unlinked 100-400, cabin lossy 150-300, cabin backup 150-300",
             "group:acme muted 50-400, shop lossy 100-300",
             "cabin backup 100-300",
@@ -813,7 +813,7 @@ fn only_an_edit_that_removes_its_check_closes_an_alert() {
             "cabin backup 100-220, set agent:cabin note=new 200",
             "cabin backup 100-300, cabin cut 160-220",
             "cabin lossy 100-240, set agent:cabin line_loss=0 220",
-            "cabin lossy 100-240, set agent:cabin note=new 220",
+            "cabin lossy 100-240, set agent:cabin note=new 220, end 500",
             "cabin lossy 100-500, set agent:cabin line_loss=20 220",
             "set agent:cabin anchors=www 0, www@cabin down 100-300, set agent:cabin anchors= 200",
             "set agent:cabin anchors=www 0, www@cabin down 100-220, set agent:cabin note=new 200",

@@ -11,13 +11,20 @@ use crate::base::units::{format_spaced_length, pluralize};
 use crate::manager::history::report::Report;
 use crate::manager::history::report::ledger::LISTED_MIN_MS;
 use crate::manager::history::report::lists::Entry;
-use crate::manager::history::site_incidents::format_times;
+use crate::manager::history::site_totals::format_times;
 use crate::model::Wall;
 
 /// Maximum number of entries that are listed one by one. That is about a printed page.
 pub(super) const ENTRIES_MAX: usize = 40;
 /// Maximum number of kinds of entry that the summary of a day names.
 const KINDS_PER_DAY_MAX: usize = 3;
+
+/// The totals of the entries that began on one day.
+pub(super) struct DaySummary {
+    pub ms: u64,
+    /// A line for each kind of entry, the most important first.
+    pub kinds: Vec<String>,
+}
 
 impl Report {
     /// Formats the lists about targets. Empty lists are omitted, except for that of outages.
@@ -49,14 +56,20 @@ impl Report {
             ),
         ] {
             if !entries.is_empty() {
-                out += section(title, intro(introduction) + self.list_html(noun, entries));
+                out += section(title, intro(introduction) + self.list_html(noun, entries, &sum_up));
             }
         }
         out
     }
 
-    /// Formats a table of `entries`, oldest first. `noun` says what one is, such as `outage`.
-    pub(super) fn list_html(&self, noun: &str, mut entries: Vec<Entry<'_>>) -> Html {
+    /// Formats a table of `entries`, oldest first. `noun` says what one is, such as `outage`. In a long
+    /// list, `sum_up` is given each day that has several.
+    pub(super) fn list_html(
+        &self,
+        noun: &str,
+        mut entries: Vec<Entry<'_>>,
+        sum_up: &dyn Fn(&[Entry<'_>]) -> DaySummary,
+    ) -> Html {
         entries.compact_sort_by_key(|entry| entry.from);
         // A provider needs the exact time of each incident.
         let is_long = entries.len() > ENTRIES_MAX && !self.is_for_provider();
@@ -69,7 +82,7 @@ impl Report {
         for day in entries.chunk_by(is_same_day) {
             rows += match day {
                 [entry] => self.entry_row(entry),
-                _ => self.day_row(noun, day),
+                _ => self.day_row(noun, day, sum_up(day)),
             };
             is_summarised |= day.len() > 1;
         }
@@ -101,16 +114,17 @@ impl Report {
         row(times, entry.ms, &entry.targets, html!("{}{}", entry.kind, entry.details))
     }
 
-    fn day_row(&self, noun: &str, day: &[Entry<'_>]) -> Html {
+    fn day_row(&self, noun: &str, day: &[Entry<'_>], summary: DaySummary) -> Html {
         let count = pluralize(day.len(), noun);
         let times = html!("<td colspan=\"2\">{}: {}</td>", self.day_html(day[0].from), count);
         let names: BTreeSet<&str> = day.iter().flat_map(|entry| &entry.names).copied().collect();
 
-        let mut details = if day.iter().all(|entry| entry.kind == day[0].kind) {
-            Html::text(&day[0].kind)
-        } else {
-            tally(day, KINDS_PER_DAY_MAX)
-        };
+        let mut kinds = summary.kinds;
+        if let more @ 1.. = kinds.len().saturating_sub(KINDS_PER_DAY_MAX) {
+            kinds.truncate(KINDS_PER_DAY_MAX);
+            kinds.push(format!("and {more} more"));
+        }
+        let mut details = Html::join(kinds.into_iter().map(Html::text), "<br>");
         if let Some(longest) = day.iter().max_by_key(|entry| (entry.ms, Reverse(entry.from))) {
             let began = self.local(longest.from).bare_minute();
             details += html!("<br><i>longest {}, at {}</i>", length_html(longest.ms), began);
@@ -118,8 +132,7 @@ impl Report {
         if let Some(no_end) = day.iter().rev().find_map(|entry| entry.until.err()) {
             details += html!("<br><i>the last one: {}</i>", no_end);
         }
-        let total_ms = day.iter().map(|entry| entry.ms).sum();
-        row(times, total_ms, &self.list_targets(names), details)
+        row(times, summary.ms, &self.list_targets(names), details)
     }
 
     /// Formats a time as `Tue 3 Nov 14:02:10 CET`.
@@ -143,9 +156,9 @@ fn row(times: Html, ms: u64, targets: &str, details: Html) -> Html {
     html!("<tr>{}{}{}<td>{}</td></tr>\n", times, length, targets, details)
 }
 
-/// Gives the number and the total length of up to `max` kinds of entry, the longest first. Each
-/// has a line such as `line down (3 times, 4 min)`.
-pub(super) fn tally(entries: &[Entry<'_>], max: usize) -> Html {
+/// Sums up `entries` about targets. If they are of several kinds, each has a line such as
+/// `refused (3 times, 4 min)`, the longest first.
+fn sum_up(entries: &[Entry<'_>]) -> DaySummary {
     let mut totals: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
     for entry in entries {
         let (count, ms) = totals.entry(&entry.kind).or_default();
@@ -155,13 +168,13 @@ pub(super) fn tally(entries: &[Entry<'_>], max: usize) -> Html {
     let mut totals = Vec::from_iter(totals);
     totals.compact_sort_by_key(|(_, (_, ms))| Reverse(*ms));
 
-    let mut parts = Vec::new();
-    for &(kind, (count, ms)) in totals.iter().take(max) {
-        let total = html!("({}, {})", format_times(count), length_html(ms));
-        parts.push(html!("{} {}", kind, element("span class=\"length\"", total)));
+    let mut kinds = Vec::new();
+    for &(kind, (count, ms)) in &totals {
+        kinds.push(if totals.len() == 1 {
+            kind.to_string()
+        } else {
+            format!("{kind} ({}, {})", format_times(count), format_spaced_length(ms))
+        });
     }
-    if totals.len() > max {
-        parts.push(html!("and {} more", totals.len() - max));
-    }
-    Html::join(parts, "<br>")
+    DaySummary { ms: entries.iter().map(|entry| entry.ms).sum(), kinds }
 }

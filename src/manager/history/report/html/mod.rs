@@ -158,12 +158,13 @@ impl Report {
 
     /// Formats the caveats.
     fn notes_html(&self) -> Html {
-        let finality = self.describe_finality();
         let class = if self.is_final() && !self.has_lost_results { "final" } else { "open" };
+        let finality =
+            self.describe_finality().map(|text| html!("<li class=\"{}\">{}</li>", class, text));
         let sites = self.describe_site_trouble().map(|text| element("li class=\"open\"", text));
         let mut notes = self.overall_note().unwrap_or_default()
             + sites.unwrap_or_default()
-            + html!("<li class=\"{}\">{}</li>", class, finality);
+            + finality.unwrap_or_default();
         if self.targets.iter().any(|target| target.all.excluded_afterwards_ms > 0) {
             notes += html!(
                 "<li class=\"late\">Figures marked {} leave out maintenance that was \
@@ -181,7 +182,7 @@ impl Report {
         for caveat in self.describe_unmeasured().into_iter().chain(self.caveats()) {
             notes += element("li", caveat);
         }
-        element("ul class=\"notes\"", notes)
+        if notes.is_empty() { notes } else { element("ul class=\"notes\"", notes) }
     }
 
     fn uptime_html(&self, stats: &ReportStats, goal: Option<Goal>) -> Html {

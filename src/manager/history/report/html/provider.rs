@@ -30,23 +30,16 @@ impl Report {
 fn figures(findings: &LineFindings<'_>) -> Html {
     let LineFindings { report, site, down, poor, .. } = findings;
     let usual = site.quality.and_then(|quality| quality.usual_us()).map(format_latency);
-    let peak = report.samples.peak().map(|(us, _)| format!("at worst {}", format_latency(us)));
+    let peak =
+        report.highest_latency(site).map(|(us, _)| format!("at worst {}", format_latency(us)));
     let figures = [
         figure(
             "Uptime",
             percent_html(report.site_uptime(site).share(), None),
             "of the measured time",
         ),
-        figure(
-            "Down",
-            length_or(down.total_ms(), "Never"),
-            &pluralize(down.iter().count(), "outage"),
-        ),
-        figure(
-            "Poor",
-            length_or(poor.total_ms(), "Never"),
-            &pluralize(findings.poor_periods.len(), "period"),
-        ),
+        figure("Down", length_or(down.ms(), "Never"), &pluralize(down.count(), "outage")),
+        figure("Poor", length_or(poor.ms(), "Never"), &pluralize(poor.count(), "period")),
         figure("Usual latency", usual.map_or_else(dash, Html::text), &peak.unwrap_or_default()),
     ];
     element("dl class=\"figures\"", Html::from_iter(figures))
@@ -57,7 +50,7 @@ fn chart(findings: &LineFindings<'_>) -> Html {
     let axis =
         TimeAxis::of_period(Span { from: site.since.unwrap_or(report.since), until: report.until });
     let buckets: Vec<_> = axis.buckets().map(|span| report.samples.during([span])).collect();
-    let bands = Bands { outages: down.iter().collect(), ..site.bands() };
+    let bands = Bands { outages: down.time.iter().collect(), ..site.bands() };
     element(
         "figure",
         line_chart::render(&axis, &buckets, &bands, LineEnd::Labelled, &report.request.zone),

@@ -1,7 +1,7 @@
 //! The sites in the HTML report: a table of all of them, and a section for each site at which
 //! something happened.
 
-use super::list::{ENTRIES_MAX, tally};
+use super::list::{DaySummary, ENTRIES_MAX};
 use super::{dash, figure, intro, length_or, percent_html, section, table};
 use crate::base::html::{Html, definitions, element, html};
 use crate::base::units::{format_count, format_latency, format_spaced_length, millis};
@@ -9,8 +9,8 @@ use crate::manager::history::report::lists::Entry;
 use crate::manager::history::report::wording::describe_no_incident;
 use crate::manager::history::report::{Audience, Report};
 use crate::manager::history::site_incidents::{IncidentKind, SiteIncident, address_text};
+use crate::manager::history::site_totals::{describe_totals, total_of};
 use crate::manager::history::sites::SiteReport;
-use crate::model::stats::Spans;
 use crate::model::wording::{NOT_MEASURED, leading_site};
 
 impl Report {
@@ -68,16 +68,9 @@ impl Report {
 
     fn site_row(&self, site: &SiteReport, incidents: &[SiteIncident<'_>]) -> Html {
         let uptime = self.site_uptime(site);
-        // Several symptoms can be present at once.
-        let mut degraded = Spans::default();
-        let mut backup_ms = 0;
-        for incident in incidents {
-            match incident.kind {
-                IncidentKind::Degraded(..) => degraded.insert(incident.span()),
-                IncidentKind::Backup => backup_ms += millis(incident.length),
-                IncidentKind::Outage(_) | IncidentKind::Unresolved | IncidentKind::LostTarget => {}
-            }
-        }
+        let total_ms = |is_counted: fn(&SiteIncident<'_>) -> bool| {
+            total_of(&Vec::from_iter(incidents.iter().copied().filter(is_counted))).ms()
+        };
         let outages = match uptime.outages.len() {
             0 => dash(),
             count => Html::text(format_count(count as u64)),
@@ -91,8 +84,8 @@ impl Report {
             },
             outages,
             length_or(uptime.down_ms, dash()),
-            length_or(degraded.total_ms(), dash()),
-            length_or(backup_ms, dash()),
+            length_or(total_ms(|incident| incident.symptom().is_some()), dash()),
+            length_or(total_ms(|incident| incident.kind == IncidentKind::Backup), dash()),
             latency.map_or_else(dash, |latency| Html::text(format_latency(latency.p50_us))),
             self.describe_site_loss(site).map_or_else(dash, Html::text),
         ];
@@ -107,11 +100,25 @@ impl Report {
         let (summary, list) = if entries.is_empty() {
             (Html::text(describe_no_incident(site)), Html::default())
         } else {
-            (tally(&entries, usize::MAX), self.list_html("incident", entries))
+            let totals = self.incident_totals(incidents);
+            let list = self.list_html("incident", entries, &|day| self.sum_up_day(incidents, day));
+            (Html::join(totals.into_iter().map(Html::text), "<br>"), list)
         };
         facts += element("dt", "Incidents") + element("dd", summary);
         let content = element("dl class=\"facts\"", facts) + list + self.address_changes_html(site);
         section(&self.site_heading(site), content)
+    }
+
+    fn incident_totals(&self, incidents: &[SiteIncident<'_>]) -> Vec<String> {
+        describe_totals(incidents, &|kind| self.incident_label(kind), format_spaced_length)
+    }
+
+    /// Sums up those of a site's `incidents` that have an entry on one `day`.
+    fn sum_up_day(&self, incidents: &[SiteIncident<'_>], day: &[Entry<'_>]) -> DaySummary {
+        let starts = day[0].from..=day[day.len() - 1].from;
+        let incidents =
+            Vec::from_iter(incidents.iter().copied().filter(|it| starts.contains(&it.from)));
+        DaySummary { ms: total_of(&incidents).ms(), kinds: self.incident_totals(&incidents) }
     }
 
     fn incident_entry(&self, incident: &SiteIncident<'_>) -> Entry<'static> {

@@ -175,12 +175,15 @@ fn a_report_is_not_final_until_the_agent_has_delivered() {
     let report = report_on_script("uuuuuuuuuuaaaaaaaaaa", 0);
     let expected =
         "Not final: results are still to be delivered by attic (after 2026-11-24 11:10:22 CET).";
-    assert_eq!(report.describe_finality(), expected);
+    assert_eq!(report.describe_finality().unwrap(), expected);
     let causes = report.targets[1].unobserved_by_cause();
     assert_eq!(causes.keys().map(|cause| cause.as_str()).collect::<Vec<_>>(), ["pending"]);
 
     let hidden = report.for_customer(&site_fleet(&["attic"], ""), &Selection::default());
-    assert_eq!(hidden.describe_finality(), "Not final: some results are still to be delivered.");
+    assert_eq!(
+        hidden.describe_finality().unwrap(),
+        "Not final: some results are still to be delivered."
+    );
     // The agent's return, long after the period, settles what happened.
     let report = report_on_script(&format!("uuuuuuuuuu{}u", "h".repeat(300)), 290);
     assert!(report.is_final());
@@ -211,7 +214,7 @@ fn the_last_results_of_a_replaced_or_removed_agent_never_arrived() {
         let causes = causes_of(&report.targets[1]);
         assert!(causes.contains(&"lost") && !causes.contains(&"host"), "{causes:?}");
         assert!(report.is_final());
-        assert!(report.describe_finality().starts_with("Incomplete: "));
+        assert!(report.describe_finality().unwrap().starts_with("Incomplete: "));
     }
 }
 
@@ -261,13 +264,25 @@ fn the_unsynced_results_before_a_power_cut_do_not_make_a_report_incomplete() {
 #[test]
 fn a_rolling_period_is_not_called_not_final() {
     let mut report = report_on_script("uuuuuuuuuuuuuuu", 0);
-    assert!(report.describe_finality().starts_with("Not final: "));
+    assert!(report.describe_finality().unwrap().starts_with("Not final: "));
     report.request.now = report.until;
-    assert_eq!(report.describe_finality(), "Based on the results delivered so far.");
+    assert!(!report.text().contains("deliver") && !report.render(Format::Html).contains("deliver"));
+    assert!(report.json().contains(r#""final":false"#));
+    let mut customers = report.for_customer(&site_fleet(&["attic"], ""), &Selection::default());
+    assert_eq!(customers.describe_finality(), None);
+    customers.request = ReportRequest::for_month("this", NOW, &BERLIN.parse().unwrap()).unwrap();
+    assert_eq!(customers.describe_finality().unwrap(), "Not final: the month is not over.");
 
     let mut report = report_on_script("uuuuuuuuuuaaaaaaaaaa", 0);
     report.request.now = report.until;
-    assert!(report.describe_finality().starts_with("Results are still to be delivered by attic"));
+    assert!(
+        report
+            .describe_finality()
+            .unwrap()
+            .starts_with("Results are still to be delivered by attic")
+    );
+    let customers = report.for_customer(&site_fleet(&["attic"], ""), &Selection::default());
+    assert_eq!(customers.describe_finality().unwrap(), "Some results are still to be delivered.");
 }
 
 #[test]
@@ -414,7 +429,7 @@ fn a_target_without_results_is_final_once_its_agent_has_delivered_later_records(
         let mut fleet = fleet();
         fleet.agents.truncate(1);
         let report = report_on(data.path(), &Arc::new(fleet), SINCE, ago(500 * S));
-        assert_eq!(report.is_final(), is_final, "{}", report.describe_finality());
+        assert_eq!(report.is_final(), is_final, "{:?}", report.describe_finality());
     }
 }
 

@@ -11,6 +11,7 @@ mod live;
 mod provider;
 mod sites;
 mod suppressed;
+mod totals;
 
 use std::time::Duration;
 

@@ -44,7 +44,7 @@ fn report(days: u64, zone: &str, quality: &dyn Fn(Wall) -> Option<LineQuality>) 
 }
 
 /// Like [`report`]. `fault` gives the state of the network just before a record, if it had failed.
-fn report_with_faults(
+pub(super) fn report_with_faults(
     days: u64,
     zone: &str,
     quality: &dyn Fn(Wall) -> Option<LineQuality>,
@@ -123,13 +123,13 @@ fn time_in_which_the_line_could_not_be_tested_is_not_uptime() {
 }
 
 /// Returns the state of a line that has been cut for a minute at the time `at`.
-fn cut(at: Wall) -> PathState {
+pub(super) fn cut(at: Wall) -> PathState {
     let fault = PathFault { since: Wall(at.0 - 60 * S), evidence: PathEvidence::Provider };
     PathState { line: Some(fault), ..PathState::default() }
 }
 
 /// Like [`evenings`], with 8 % of loss too.
-fn congested(at: Wall) -> LineQuality {
+pub(super) fn congested(at: Wall) -> LineQuality {
     let mut quality = evenings(at, LossPlace::Line);
     quality.symptoms[Symptom::Loss] =
         quality.symptoms[Symptom::Latency].map(|slow| SymptomRecord { amount: 80_000, ..slow });
@@ -212,6 +212,44 @@ fn a_latency_is_not_compared_with_one_that_was_learned_from_it() {
     let quality =
         |at| Some(LineQuality { usual_us: Some(790_000), ..evenings(at, LossPlace::Line) });
     assert_has(&report(1, "UTC", &quality), &[Format::Text], &["with 800ms latency."]);
+}
+
+#[test]
+fn the_highest_latency_is_left_out_if_the_document_names_a_higher_one() {
+    let lan_evenings = |at| evenings(at, LossPlace::Lan);
+    let slower_incident = |at| {
+        let mut quality = evenings(at, LossPlace::Line);
+        quality.symptoms = quality.symptoms.map(|slow| SymptomRecord { amount: 900_000, ..slow });
+        quality
+    };
+    type Quality<'q> = &'q dyn Fn(Wall) -> LineQuality;
+    let table: [(&str, Quality<'_>, bool); 5] = [
+        ("congested evenings", &|at| evenings(at, LossPlace::Line), true),
+        ("a steady line", &|_| steady(20), true),
+        ("faster than usual", &|_| steady(18), false),
+        ("an average that the LAN has raised", &lan_evenings, false),
+        ("an incident that other hosts measured", &slower_incident, false),
+    ];
+    for (what, quality, is_shown) in table {
+        let report = report(1, "UTC", &|at| Some(quality(at)));
+        let html = report.render(Format::Html);
+        let found = [
+            html.contains("at worst"),
+            html.contains("Highest latency"),
+            report.text().contains("Highest latency"),
+        ];
+        assert_eq!(found, [is_shown; 3], "{what}");
+    }
+}
+
+#[test]
+fn a_router_that_was_slow_itself_does_not_clear_the_lan() {
+    let quality = |at| {
+        let gateway = evenings(at, LossPlace::Lan).gateway;
+        Some(LineQuality { gateway, ..evenings(at, LossPlace::Line) })
+    };
+    let text = report(1, "UTC", &quality).text();
+    assert!(text.contains("across the LAN in 781ms") && !text.contains("arose beyond"), "{text}");
 }
 
 #[test]
@@ -363,6 +401,6 @@ fn a_symptom_that_was_mostly_on_the_backup_line_does_not_count_against_the_main_
     let from = Wall(report.since.0 + 17 * HOUR);
     for (minutes, poor_ms) in [(59, 2 * HOUR), (61, 0)] {
         report.sites[0].backup = vec![Span { from, until: from.offset_by(minutes * 60_000) }];
-        assert_eq!(LineFindings::new(&report).poor.total_ms(), poor_ms);
+        assert_eq!(LineFindings::new(&report).poor.ms(), poor_ms);
     }
 }

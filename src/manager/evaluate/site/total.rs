@@ -1,0 +1,63 @@
+//! Counts a site's incidents and adds up their time. Alerts and all formats of a report print these totals.
+//!
+//! Symptoms can overlap each other and an outage, so the lengths of their incidents must not be summed.
+
+use std::time::Duration;
+
+use super::{SiteOutage, SiteTimeline};
+use crate::model::line::LossPlace;
+use crate::model::maintenance::Span;
+use crate::model::stats::Spans;
+
+/// The total of some incidents at one site.
+#[derive(Debug, Default)]
+pub(crate) struct Total {
+    /// The periods that count. Overlapping symptoms are one, and an outage doesn't split it.
+    pub periods: Vec<Span>,
+    /// Their time. That of symptoms leaves out the time in which the site was down or not measured.
+    pub time: Spans,
+}
+
+impl Total {
+    /// Sums up the periods of `symptoms` at a site whose line is known to have been `working` at those times.
+    pub fn of_symptoms(symptoms: Vec<Span>, working: &Spans) -> Total {
+        let poor = Spans::new(symptoms);
+        Total { time: poor.intersection(working), periods: poor.into() }
+    }
+
+    /// Adds an incident that is no symptom.
+    pub fn add(&mut self, span: Span) {
+        self.periods.push(span);
+        self.time.insert(span);
+    }
+
+    pub fn count(&self) -> usize {
+        self.periods.len()
+    }
+
+    pub fn ms(&self) -> u64 {
+        self.time.total_ms()
+    }
+}
+
+impl SiteTimeline {
+    /// Returns the time within `window` in which the agent ran and the site had no outage.
+    pub fn up_time(&self, window: Span) -> Spans {
+        let down = Spans::new(self.outages.iter().map(SiteOutage::span).collect());
+        Spans::new(self.running.iter().filter_map(|span| span.overlap(window)).collect())
+            .without(&down)
+    }
+
+    /// Returns the part of that in which the line is known to have worked.
+    pub fn working_time(&self, window: Span) -> Spans {
+        self.up_time(window).without(&Spans::new(self.unmeasured.clone()))
+    }
+}
+
+/// Returns whether a symptom in this `place` is the backup line's, because most of its `span` lies in the
+/// periods on `backup`. It then doesn't count against the main line.
+pub(crate) fn is_of_backup(place: LossPlace, span: Span, backup: &[Span]) -> bool {
+    let on_backup: Duration =
+        backup.iter().filter_map(|it| it.overlap(span)).map(Span::length).sum();
+    place == LossPlace::Line && 2 * on_backup > span.length()
+}

@@ -1,0 +1,140 @@
+//! What good news about a site adds: the totals of the episode that it closes, and any trouble that remains.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::site::SiteText;
+use super::style::spaced_latency;
+use crate::manager::evaluate::site::{
+    DegradedPeriod, EPISODE_PAUSE, SiteOutage, Total, is_of_backup,
+};
+use crate::model::alert::{Condition, Subject};
+use crate::model::maintenance::Span;
+use crate::model::symptom::{Extent, LossPlace, Symptom};
+use crate::model::wording::{STILL_POOR, STILL_UNSTABLE};
+
+/// Trouble that outlasts a recovery.
+pub(super) struct Remainder {
+    pub place: LossPlace,
+    /// The words that follow the name of that part, such as `is still poor`.
+    pub state: String,
+}
+
+impl SiteText<'_> {
+    /// Returns the length of the period that a recovery sums up, unless that is zero.
+    pub fn summed_length(&self) -> Option<Duration> {
+        let Span { from, until } = self.summed_span();
+        Some(until.since(from)).filter(|length| !length.is_zero())
+    }
+
+    /// Returns the outages within the period that a recovery sums up, or none unless all are known.
+    pub fn summed_outages(&self) -> Vec<SiteOutage> {
+        let span = self.summed_span();
+        self.outages_since(span.from).iter().filter_map(|outage| outage.within(span)).collect()
+    }
+
+    /// Returns a clause for each part that was poor in that period, with the totals that a report on it has.
+    pub fn describe_poor_time(&self) -> Vec<String> {
+        let span = self.summed_span();
+        let history = self.history();
+        if !history.reaches_back_to(span.from) {
+            return Vec::new();
+        }
+        let mut by_part: BTreeMap<&str, Vec<DegradedPeriod>> = BTreeMap::new();
+        for period in history.degraded.iter().filter_map(|period| period.within(span)) {
+            let place = period.condition.place;
+            let is_backup = is_of_backup(place, period.span(), &history.backup);
+            by_part
+                .entry(if is_backup { "backup line" } else { noun(place) })
+                .or_default()
+                .push(period);
+        }
+        let working = history.working_time(span);
+        let mut clauses = Vec::new();
+        for (part, alike) in by_part {
+            let total =
+                Total::of_symptoms(alike.iter().map(DegradedPeriod::span).collect(), &working);
+            let length = self.names.length(Duration::from_millis(total.ms()));
+            let mut clause = format!("the {part} was poor for {length}");
+            if let count @ 2.. = total.count() {
+                clause += &format!(" in {count} periods");
+            }
+            let extents = Vec::from_iter(Symptom::ALL.iter().filter_map(|it| sum_up(&alike, *it)));
+            if !extents.is_empty() {
+                clause += &format!(", with {}", extents.join(" and "));
+            }
+            clauses.push(clause);
+        }
+        clauses
+    }
+
+    /// Returns the worst trouble that outlasts this recovery, if any.
+    pub fn remainder(&self) -> Option<Remainder> {
+        let line = self.board.agents.line(self.agent, self.now);
+        if let Some(place) = self.poor_place() {
+            let mut state = format!("is {STILL_POOR}");
+            state.extend(describe_extents(line.extents()).map(|figures| format!(": {figures}")));
+            return Some(Remainder { place, state });
+        }
+
+        let change = self.change;
+        let is_of_outages = matches!(change.subject, Subject::Agent(_));
+        // The last minutes before the end of an outage say nothing about the line now.
+        let ends_outage = is_of_outages && change.was.condition != Condition::Flapping;
+        let figures = describe_extents(line.noticeable_extents()).filter(|_| !ends_outage);
+        let site = &self.live().site;
+        let has_failed_lately = site.down_since().is_some()
+            || site.recovered_at.is_some_and(|at| self.now.since(at) < EPISODE_PAUSE);
+        let state = if !is_of_outages && site.steadiness.has_problem() && has_failed_lately {
+            format!("is {STILL_UNSTABLE}")
+        } else if line.is_backup == Some(true) {
+            "is on its backup line".to_string()
+        } else {
+            format!(
+                "still has {}",
+                figures.filter(|_| !matches!(change.subject, Subject::Backup(_)))?
+            )
+        };
+        Some(Remainder { place: LossPlace::Line, state })
+    }
+}
+
+/// Returns what a sentence calls a part of the site's path.
+pub(super) fn noun(place: LossPlace) -> &'static str {
+    match place {
+        LossPlace::Line => "internet",
+        LossPlace::Lan => "LAN",
+        LossPlace::ManagerPath => "path to the manager",
+    }
+}
+
+/// Returns words such as `12% loss, 300 ms latency`, or `None` if nothing was measured.
+pub(super) fn describe_extents(extents: impl Iterator<Item = Extent>) -> Option<String> {
+    let texts = Vec::from_iter(extents.filter_map(describe_extent));
+    (!texts.is_empty()).then(|| texts.join(", "))
+}
+
+fn describe_extent(extent: Extent) -> Option<String> {
+    Some(match extent {
+        Extent::Loss(share) => format!("{} loss", share.short_percent()?.replace(".0%", "%")),
+        Extent::DropOuts(count) => format!("{count} short drop-outs"),
+        Extent::Latency { us } => format!("{} latency", spaced_latency(us)),
+    })
+}
+
+/// Describes those of `periods` that have this `symptom`: the number of all drop-outs, or else the worst figure.
+fn sum_up(periods: &[DegradedPeriod], symptom: Symptom) -> Option<String> {
+    let mut extents = Vec::new();
+    let mut drop_outs = 0;
+    for period in periods.iter().filter(|period| period.condition.symptom == symptom) {
+        match period.extent() {
+            Extent::DropOuts(count) => drop_outs += count,
+            extent => extents.push(extent),
+        }
+    }
+    if drop_outs > 0 {
+        return describe_extent(Extent::DropOuts(drop_outs));
+    }
+    let worst = describe_extent(*extents.iter().max_by_key(|extent| extent.severity())?)?;
+    Some(if extents.len() > 1 { format!("up to {worst}") } else { worst })
+}
