@@ -369,7 +369,7 @@ fn summed_span(board: &Board, agent: AgentNo, change: &Change) -> Span {
 }
 
 /// Returns the conditions of the line that `change` is about, one for each symptom, with the main one
-/// first. They are the current ones, or else the latest of the period that has ended.
+/// first. They are the current ones, or else the latest of the worst grade in the period that has ended.
 pub(super) fn line_conditions(board: &Board, change: &Change, now: Wall) -> Vec<LineCondition> {
     let Subject::Line(name) = &change.subject else { return Vec::new() };
     let Some(agent) = board.agents.find(name) else { return Vec::new() };
@@ -383,8 +383,10 @@ pub(super) fn line_conditions(board: &Board, change: &Change, now: Wall) -> Vec<
         symptoms = BySymptom::default();
         let history = board.agents[agent].site.episodes.timeline(board.agents.site_timeline(agent));
         for &period in &history.degraded {
-            if period.span().overlap(span).is_some() {
-                symptoms[period.condition.symptom] = Some(period);
+            let known = &mut symptoms[period.condition.symptom];
+            let is_main = known.is_none_or(|known| period.condition.grade <= known.condition.grade);
+            if is_main && period.span().overlap(span).is_some() {
+                *known = Some(period);
             }
         }
     }

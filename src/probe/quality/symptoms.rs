@@ -385,6 +385,12 @@ impl SymptomWatch {
             Symptom::Latency => self.latency.detect(from),
         };
         if let Some((new, Origin { place, is_beyond_provider })) = detected {
+            // The router gets too few pings to overturn the place of the heavy loss that this continues.
+            let continues_heavy_loss = self.episodes[symptom]
+                .is_some_and(|episode| Some(episode.sighting.since) == self.heavy_loss_until);
+            if continues_heavy_loss && place == LossPlace::ManagerPath {
+                return;
+            }
             let condition = LineCondition { symptom, place, is_beyond_provider, grade };
             let sighting = self.episodes[symptom].map_or(new, |episode| episode.sighting);
             self.episodes[symptom] = Some(Episode { condition, sighting });

@@ -3,6 +3,8 @@
 use super::unsteady::cut;
 use super::*;
 use crate::base::units::format_spaced_length;
+use crate::manager::evaluate::site::DegradedPeriod;
+use crate::manager::history::sites::SiteReport;
 use crate::model::stats::Spans;
 
 fn lossy_with_seed(percent: u64, seed: u64) -> impl Fn(u64) -> Option<u64> {
@@ -35,15 +37,21 @@ fn assert_last_has(site: &Site, words: &str) {
     assert!(texts.last().unwrap().contains(words), "{words}: {texts:#?}");
 }
 
-/// Checks that the last message has the poor time of the whole report.
+/// Checks that the last message has the whole report's poor time in each place.
 #[track_caller]
 fn assert_sums_up_poor_time(site: &Site) {
     let report = site.report();
-    let periods = Spans::new(report.sites[0].degraded.iter().map(|it| it.span()).collect());
-    let length = format_spaced_length(periods.intersection(&report.sites[0].working).total_ms());
-    match periods.iter().count() {
-        1 => assert_last_has(site, &format!("was poor for {length}, with")),
-        count => assert_last_has(site, &format!("was poor for {length} in {count} periods, with")),
+    let SiteReport { degraded, working, .. } = &report.sites[0];
+    for place in degraded.iter().map(|period| period.condition.place) {
+        let alike = degraded.iter().filter(|period| period.condition.place == place);
+        let periods = Spans::new(alike.map(DegradedPeriod::span).collect());
+        let length = format_spaced_length(periods.intersection(working).total_ms());
+        match periods.iter().count() {
+            1 => assert_last_has(site, &format!("was poor for {length}, with")),
+            count => {
+                assert_last_has(site, &format!("was poor for {length} in {count} periods, with"))
+            }
+        }
     }
 }
 
@@ -58,6 +66,7 @@ fn loss_that_falls_to_a_mild_level_is_one_episode_and_resolves_the_incident() {
         assert_told(site, "pager", &[DEGRADED, WITHIN_LIMITS]);
         site.run(25 * MINUTE, &clean);
         assert_eq!(starts_and_ends(site), (1, 1), "{seed}: {:#?}", site.texts("phone"));
+        assert_last_has(site, RECOVERED);
         assert_sums_up_poor_time(site);
     });
 }
