@@ -39,7 +39,7 @@ use crate::manager::clock_step::{ClockStep, Times};
 use crate::manager::gate::delays;
 use crate::model::alert::{
     AlertEvent, AlertRule, Change, Condition, DeliveryMethod, EventKind, Notification,
-    PayloadFormat, Subject,
+    PayloadFormat, Subject, Urgency,
 };
 use crate::model::config::{BUILT_IN, Fleet, Selection};
 use crate::model::wording::Closure;
@@ -431,8 +431,10 @@ impl Receiver {
         self.save_at = Some(now);
         // Start the next `group_wait` period now, so that it overlaps with this delivery.
         self.waiting_since = Some(now);
-        // Services with incidents group events themselves.
-        let groups_bursts = !self.rule.group_wait.is_zero() && !self.rule.has_incidents();
+        // Services with incidents group events themselves, and warnings must not delay urgent news.
+        let groups_bursts = !self.rule.group_wait.is_zero()
+            && !self.rule.has_incidents()
+            && message.urgency() != Urgency::Warning;
         if message.events.len() >= self.events_max() {
             // The changes that did not fit have waited already, so only the rate limit delays them.
             self.waiting_since = Some(now.before(self.rule.group_wait));
