@@ -36,6 +36,7 @@ mod rows;
 mod saved;
 mod shared_agent;
 mod snapshot;
+mod stops;
 mod subject;
 mod targets;
 mod titles;
@@ -62,8 +63,8 @@ use crate::net::link::protocol::TargetNow;
 
 pub use crate::manager::evaluate::health::State;
 pub use crate::model::alert::{Condition, TimedCondition};
+use agents::Agents;
 pub(crate) use agents::{AWAY_AFTER, LiveAgent, Origin};
-use agents::{Agents, Stops};
 pub use agents::{LinkState, MAX_CLOCK_SKEW_MS, MAX_LISTED_NAMES};
 pub(crate) use blind_spots::{BlindSpot, NOT_DELIVERING, Visibility};
 pub use conditions::{AlertSource, BoardView};
@@ -80,6 +81,7 @@ pub(crate) use shared_agent::{VisibleTrouble, visible_problem, visible_trouble};
 pub use snapshot::{
     AgentStatus, MIN_DISCONNECTED_TIME, OverallStatus, RowStatus, Snapshot, TargetStatus,
 };
+use stops::Stops;
 pub(crate) use subject::SubjectIndex;
 pub use targets::PARTIAL_OUTAGE_DELAY;
 pub(crate) use targets::rows_with_other_certificate;
@@ -705,16 +707,20 @@ impl Board {
     /// regained the agent with those of the outage. They stay if the outage explains less than half
     /// of that period. Flapping ends with its last outage.
     fn with_site_outage(&self, mut change: Change) -> Change {
+        let Subject::Agent(name) = &change.subject else { return change };
+        let Some(agent) = self.agents.get(name) else { return change };
         if change.was.condition == Condition::Flapping && change.is.is_fine() {
-            let agent = self.agents.get(change.subject.name());
-            let last_outage = agent.and_then(|agent| agent.site.steadiness.notice.seen_at);
+            let last_outage = agent.site.steadiness.notice.seen_at;
             change.is.since = last_outage.unwrap_or(change.is.since).max(change.was.since);
         }
-        let has_ended = change.ends_site_outage();
-        let Some(timeline) = self.site_timeline(change.subject.name()).filter(|_| has_ended) else {
+        if !change.ends_site_outage() {
             return change;
-        };
-        let mut incidents = timeline.incidents();
+        }
+        // The time for which the recovery was held is no part of the outage.
+        if let Some(fine) = agent.announced.0.filter(|it| it.is_fine()) {
+            change.is.since = change.is.since.min(agent.site.stable(fine).since);
+        }
+        let mut incidents = agent.history.timeline.incidents();
         incidents.retain(|incident| incident.overlap(change.previous_span()).is_some());
         if let (Some(first), Some(last)) = (incidents.first(), incidents.last()) {
             let until = last.until.min(change.is.since);

@@ -29,7 +29,7 @@ impl Board {
         {
             seen.is_probing = live.is_connected() && !target.paused;
             // An agent that has not applied an edit yet still reports on the previous address.
-            if live.address_of(&target.name) == Some(&target.address) {
+            if live.matcher.address(&target.name) == Some(&target.address) {
                 seen.outcome = latest_outcome(row);
                 seen.scope = row.scope().filter(|_| seen.outcome != Outcome::Untried);
                 let is_in_lan = |ip| lans.into_iter().flatten().any(|lan| lan.contains(ip));

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use super::agents::Stops;
 use super::event::Event;
+use super::stops::Stops;
 use crate::base::json::object_fields;
 use crate::manager::evaluate::site::Episodes;
 use crate::manager::gate::damper::Damper;

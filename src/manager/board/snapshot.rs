@@ -429,9 +429,8 @@ fn is_excused(board: &Board, row: RowNo) -> bool {
 /// Returns the start of the oldest announced loss of a target that `agent` still fails to reach.
 fn lost_target_since(Board { rows, targets, .. }: &Board, agent: &LiveAgent) -> Option<Wall> {
     let failing = rows.of_agent(agent.no).filter(|row| rows.timeline(*row).state() == State::Down);
-    let losses =
-        failing.flat_map(|row| targets[rows.target_of(row)].partial_outage.sites.ongoing());
-    losses.filter(|loss| loss.agent == agent.name).map(|loss| loss.from).min()
+    let sites = failing.map(|row| &targets[rows.target_of(row)].partial_outage.sites);
+    sites.filter_map(|sites| sites.by_agent.get(&agent.name)?.lost_since()).min()
 }
 
 /// Returns whether anchors would help an agent that has no router to ping. They wouldn't help a

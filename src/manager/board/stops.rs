@@ -5,7 +5,6 @@
 
 use std::time::Duration;
 
-use super::link_state::{AWAY_AFTER, LinkState};
 use crate::base::json::object_fields;
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::manager::gate::delays;
@@ -78,29 +77,14 @@ impl Stops {
     /// Returns whether a stop explains a disconnection during `span`, given the time to reconnect.
     pub fn explain(&self, span: Span) -> bool {
         let stopped = self.within(span);
-        self.cover_most(span) || (!stopped.is_zero() && span.length() < stopped + AWAY_AFTER)
-    }
-
-    /// Returns since when the disconnected agent of `link` counts as away, or `None` while it may
-    /// still be connecting for the first time.
-    pub fn away_since(&self, link: &LinkState, now: Wall) -> Option<Wall> {
-        let is_from_start = link.since <= self.started_at;
-        let mut patience = AWAY_AFTER;
-        if is_from_start && link.last_seen.is_some() {
-            let stopped = self.within(Span { from: link.since.before(AWAY_AFTER), until: now });
-            patience = patience.min(delays::RECONNECT_AFTER_RESTART + stopped);
-        }
-        if link.last_error.is_empty() && now.since(link.since) < patience {
-            return None;
-        }
-        let unheard = Span { from: link.last_contact(), until: link.since };
-        Some(if is_from_start && self.cover_most(unheard) { link.since } else { unheard.from })
+        self.cover_most(span) || (!stopped.is_zero() && span.length() < stopped + delays::RECONNECT)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::manager::board::LinkState;
     use crate::manager::board::tests::at;
 
     /// Returns the stops of a manager that first started at second 0, and was stopped in `periods`.
@@ -125,7 +109,7 @@ mod tests {
             let stops = stopped(periods);
             let link =
                 LinkState { since: at(1000), last_seen: last_seen.map(at), ..LinkState::default() };
-            let first = (1000..1100).find_map(|now| Some((now, stops.away_since(&link, at(now))?)));
+            let first = (1000..1100).find_map(|now| Some((now, link.away_since(&stops, at(now))?)));
             assert_eq!(first, Some((expected.0, at(expected.1))), "{what}");
         }
     }

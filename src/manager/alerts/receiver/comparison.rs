@@ -214,7 +214,7 @@ impl Receiver {
         }
         // Good news opens no incident, so after a recovery it takes another short outage.
         if let Some(told) = self.last_told(subject).filter(|told| has_incidents && told.is_over()) {
-            if notice.notice_at <= Some(told.since) {
+            if notice.notice_at <= Some(told.at) {
                 return Some(told.timed());
             }
         }
@@ -505,19 +505,16 @@ impl Receiver {
         let recovery = events.iter().rposition(is_recovery);
         let Some(recovery) = recovery.filter(|_| !self.rule.has_incidents()) else { return };
 
-        let mut remaining = Vec::new();
-        for subject in self.state.notified.keys() {
-            if reported_at(subject) == reported_at(&events[recovery].subject)
+        let mut remaining = Vec::from_iter(self.state.notified.keys());
+        remaining.retain(|subject| {
+            reported_at(subject) == reported_at(&events[recovery].subject)
                 && self.concerns(subject)
                 && source.fact(subject).is_some_and(|is| is.condition == Condition::Down)
                 && !source.is_responding(subject)
-                && events.iter().all(|event| event.subject != *subject)
-            {
-                remaining.push((source.is_minor(subject), source.title_of(subject.name())));
-            }
-        }
-        remaining.compact_sort_by_key(|(is_minor, _)| *is_minor);
-        let remaining: Vec<String> = remaining.into_iter().map(|(_, title)| title).collect();
+                && events.iter().all(|event| event.subject != **subject)
+        });
+        remaining.compact_sort_by_key(|subject| source.is_minor(subject));
+        let remaining = Vec::from_iter(remaining.iter().map(|it| source.title_of(it.name())));
         if !remaining.is_empty() {
             events[recovery].text +=
                 &format!("; still down: {}", format_list(&remaining, REMAINING_MAX));

@@ -7,9 +7,11 @@ use std::time::Duration;
 use super::origin::Origin;
 use crate::base::text::{format_list, with_cause};
 use crate::base::units::pluralize;
+use crate::manager::board::stops::Stops;
 use crate::manager::gate::delays;
 use crate::model::config::Limitations;
 use crate::model::line::LineStatus;
+use crate::model::maintenance::Span;
 use crate::model::wording::Problem;
 use crate::model::{Epoch, Id, Name, PathState, Wall};
 
@@ -100,6 +102,22 @@ impl LinkState {
     /// time at which the dead connection was detected.
     pub(crate) fn last_contact(&self) -> Wall {
         self.last_seen.map_or(self.since, |seen| seen.min(self.since))
+    }
+
+    /// Returns since when a disconnected agent counts as away, or `None` while it may still be connecting
+    /// for the first time.
+    pub(crate) fn away_since(&self, stops: &Stops, now: Wall) -> Option<Wall> {
+        let is_from_start = self.since <= stops.started_at;
+        let mut patience = AWAY_AFTER;
+        if is_from_start && self.last_seen.is_some() {
+            let stopped = stops.within(Span { from: self.since.before(AWAY_AFTER), until: now });
+            patience = patience.min(delays::RECONNECT_AFTER_RESTART + stopped);
+        }
+        if self.last_error.is_empty() && now.since(self.since) < patience {
+            return None;
+        }
+        let unheard = Span { from: self.last_contact(), until: self.since };
+        Some(if is_from_start && stops.cover_most(unheard) { self.since } else { unheard.from })
     }
 
     /// Describes each problem that prevents the agent from working properly, most severe first.

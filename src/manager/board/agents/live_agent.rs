@@ -7,10 +7,10 @@ use super::link_state::LinkState;
 use super::origin::Origin;
 use super::site_alerts::SiteAlerts;
 use super::site_history::SiteHistory;
-use super::stops::Stops;
-use crate::base::units::{Cidr, HostPort};
+use crate::base::units::Cidr;
 use crate::manager::board::announced::Announced;
 use crate::manager::board::rows::{LiveRow, RowResult, Rows};
+use crate::manager::board::stops::Stops;
 use crate::manager::evaluate::blindness::Blindness;
 use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::manager::evaluate::record_router::RecordRouter;
@@ -44,7 +44,7 @@ pub(crate) struct LiveAgent {
     pub(super) earlier_contact: Option<Wall>,
     pub announced: Announced,
     /// Determines which target each of the agent's records belongs to.
-    matcher: Matcher,
+    pub matcher: Matcher,
     router: RecordRouter,
     /// The position of the most recently received record.
     pub newest: Option<(Epoch, u64)>,
@@ -310,7 +310,7 @@ impl LiveAgent {
     fn condition(&self, stops: &Stops, now: Wall) -> Option<TimedCondition> {
         let link = self.link.as_ref()?;
         if !link.connected {
-            return Some(Condition::Away.since(stops.away_since(link, now)?));
+            return Some(Condition::Away.since(link.away_since(stops, now)?));
         }
         let previous = self.announced.0.map(|timed| timed.condition);
         Some(match self.uplink_down {
@@ -443,11 +443,6 @@ impl LiveAgent {
 
     pub fn origin(&self) -> Option<Origin> {
         self.link.as_ref()?.origin
-    }
-
-    /// Returns the address at which the agent probes the target `name`, according to its records.
-    pub fn address_of(&self, name: &Name) -> Option<&HostPort> {
-        self.matcher.address(name)
     }
 
     /// Returns whether two agents are at different locations, based on their sites and addresses.

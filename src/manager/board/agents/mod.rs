@@ -9,7 +9,6 @@ mod origin;
 mod site_alerts;
 mod site_history;
 mod sites;
-mod stops;
 mod witnesses;
 
 use std::collections::{BTreeSet, HashMap};
@@ -19,6 +18,7 @@ use std::sync::Arc;
 use super::announced::Announced;
 use super::rows::Rows;
 use super::saved::SavedAnnouncements;
+use super::stops::Stops;
 use crate::manager::evaluate::layout::{AgentNo, IndexRange, RowNo};
 use crate::manager::evaluate::site::{Connectivity, Guess, OwnSite, SIGNIFICANT, is_guess};
 use crate::manager::gate;
@@ -34,7 +34,6 @@ pub(crate) use link_state::AWAY_AFTER;
 pub use link_state::{LinkState, MAX_CLOCK_SKEW_MS, MAX_LISTED_NAMES};
 pub(crate) use live_agent::LiveAgent;
 pub(crate) use origin::Origin;
-pub(super) use stops::Stops;
 
 /// The agents of the fleet.
 #[derive(Debug, Default)]

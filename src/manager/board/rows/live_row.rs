@@ -181,11 +181,6 @@ impl LiveRow {
         at < self.resumed_at.before(RESUME_TOLERANCE)
     }
 
-    /// Returns the target name and the agent name, which together form the sort key.
-    pub fn names(&self) -> (&Name, &Name) {
-        (&self.target.name, &self.agent)
-    }
-
     /// Returns the timeline to display. While the agent is delivering a backlog, this is a
     /// provisional timeline that already includes its latest results. Otherwise it is the timeline
     /// built from its records.

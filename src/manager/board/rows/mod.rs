@@ -104,8 +104,12 @@ impl Rows {
         drop(old_rows);
         self.rows.shrink_to_fit();
         self.rows.sort_by_cached_key(|row| (row.target.name.clone(), row.agent.clone()));
-        self.layout =
-            FleetLayout::new(fleet, catalogue, Span::ALL, self.rows.iter().map(LiveRow::names));
+        self.layout = FleetLayout::new(
+            fleet,
+            catalogue,
+            Span::ALL,
+            self.rows.iter().map(|row| (&row.target.name, &row.agent)),
+        );
         self.timelines = FleetTimelines::new(&self.layout);
         self.mark_all_dirty();
         relocated

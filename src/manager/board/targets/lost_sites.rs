@@ -50,9 +50,9 @@ impl LostSites {
         self.by_agent.values().flat_map(|site| &site.latest)
     }
 
-    /// Iterates over the losses that have not ended.
-    pub fn ongoing(&self) -> impl Iterator<Item = &SiteLoss> {
-        self.latest().filter(|loss| loss.until.is_none())
+    /// Returns the start of the oldest loss that has not ended.
+    pub(super) fn lost_since(&self) -> Option<Wall> {
+        self.by_agent.values().filter_map(LostSite::lost_since).min()
     }
 
     /// Iterates over the finished losses, each with its agent.
@@ -175,7 +175,8 @@ impl LostSites {
 }
 
 impl LostSite {
-    fn lost_since(&self) -> Option<Wall> {
+    /// Returns the start of the announced loss, unless it has ended.
+    pub fn lost_since(&self) -> Option<Wall> {
         self.latest.as_ref().filter(|loss| loss.until.is_none()).map(|loss| loss.from)
     }
 

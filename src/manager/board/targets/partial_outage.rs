@@ -55,7 +55,7 @@ impl PartialOutage {
             self.differs_since.get_or_insert(now);
         }
 
-        if let Some(since) = self.sites.ongoing().map(|loss| loss.from).min() {
+        if let Some(since) = self.sites.lost_since() {
             return Some(Condition::Partly.since(since));
         }
         let was_partial = self.announced.has_problem();

@@ -179,3 +179,34 @@ fn an_alert_says_if_its_all_clear_will_wait() {
         assert_eq!(warns, expected, "{script}\n{}", estate.transcript);
     }
 }
+
+#[test]
+fn a_held_recovery_gives_the_time_at_which_the_site_was_back() {
+    let script = "cabin cut 100-176, cabin cut 260-320, cabin cut 380-600, end 1400";
+    let estate = Estate::play(FLEET, script);
+    for receiver in ["phone", "pager"] {
+        let events = events(&estate, receiver);
+        let (sent_at, recovery) = events.iter().rfind(|(_, it)| it.ends_site_outage()).unwrap();
+        assert!(*sent_at >= at(1200), "{}", estate.transcript);
+        assert_eq!(recovery.is.since, at(600), "{}", estate.transcript);
+    }
+}
+
+#[test]
+fn many_warnings_do_not_delay_urgent_news() {
+    let cameras = (0..12).map(|no| format!("cam{no}"));
+    let entries: String = cameras
+        .clone()
+        .map(|cam| {
+            format!(
+                r#"{{"name":"{cam}","address":"10.3.0.9:80","agents":["local"],"urgent":false}},"#
+            )
+        })
+        .collect();
+    let fleet = FLEET.replace(r#""targets":["#, &format!(r#""targets":[{entries}"#));
+    let outages: String = cameras.map(|cam| format!("{cam} down 100-400, ")).collect();
+    let estate = Estate::play(&fleet, &format!("{outages}cam down 140-400"));
+    let events = events(&estate, "phone");
+    let urgent = events.iter().find(|(_, event)| event.urgency().wakes());
+    assert_eq!(urgent.map(|(sent_at, _)| *sent_at), Some(at(190)), "{}", estate.transcript);
+}
