@@ -717,8 +717,9 @@ impl Board {
             return change;
         }
         // The time for which the recovery was held is no part of the outage.
-        if let Some(fine) = agent.announced.0.filter(|it| it.is_fine()) {
-            change.is.since = change.is.since.min(agent.site.stable(fine).since);
+        let back = agent.announced.0.map(|it| agent.site.stable(it));
+        if let Some(back) = back.filter(|it| it.is_fine() && it.since > change.was.since) {
+            change.is.since = change.is.since.min(back.since);
         }
         let mut incidents = agent.history.timeline.incidents();
         incidents.retain(|incident| incident.overlap(change.previous_span()).is_some());

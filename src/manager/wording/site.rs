@@ -67,7 +67,7 @@ impl SiteText<'_> {
     }
 
     fn timeline(&self) -> &SiteTimeline {
-        self.board.agents.site_timeline(self.agent)
+        &self.board.agents[self.agent].history.timeline
     }
 
     /// Returns the timeline that reaches back to the start of the site's episodes.
@@ -352,7 +352,7 @@ fn summed_span(board: &Board, agent: AgentNo, change: &Change) -> Span {
     let episodes = &board.agents[agent].site.episodes;
     let whole =
         |since: Option<Wall>| Span { from: span.from.min(since.unwrap_or(span.from)), ..span };
-    let history = || episodes.timeline(board.agents.site_timeline(agent));
+    let history = || episodes.timeline(&board.agents[agent].history.timeline);
     match change.subject {
         _ if !change.is.is_fine() || change.is_past() => span,
         Subject::Line(_) if !episodes.is_poor() => {
@@ -381,7 +381,8 @@ pub(super) fn line_conditions(board: &Board, change: &Change, now: Wall) -> Vec<
             Span { from: change.is.since, ..Span::ALL }
         };
         symptoms = BySymptom::default();
-        let history = board.agents[agent].site.episodes.timeline(board.agents.site_timeline(agent));
+        let history =
+            board.agents[agent].site.episodes.timeline(&board.agents[agent].history.timeline);
         for &period in &history.degraded {
             let known = &mut symptoms[period.condition.symptom];
             let is_main = known.is_none_or(|known| period.condition.grade <= known.condition.grade);

@@ -219,7 +219,7 @@ impl Agents {
         let reported = if self.is_rehearsal {
             // Keepalives aren't stored, but the records show the same faults.
             self.update_site(rows, agent, now);
-            let offline_since = self.site_timeline(agent).offline_since();
+            let offline_since = self[agent].history.timeline.offline_since();
             Some(offline_since.map_or(Connectivity::Online, Connectivity::OfflineSince))
         } else {
             self[agent].connectivity()

@@ -7,7 +7,7 @@ use super::{Agents, witnesses};
 use crate::manager::board::rows::Rows;
 use crate::manager::evaluate::layout::AgentNo;
 use crate::manager::evaluate::site::{
-    Connectivity, CurrentLine, LineLink, SiteContext, SiteTimeline, network_faults,
+    Connectivity, CurrentLine, LineLink, SiteContext, network_faults,
 };
 use crate::manager::gate;
 use crate::manager::gate::unsteady::Kind;
@@ -137,11 +137,6 @@ impl Agents {
             is_overdue: agent.is_overdue(now),
             is_muted: agent.muted.is_some(),
         }
-    }
-
-    /// Returns the recent history of an agent's site, as of the last evaluation.
-    pub fn site_timeline(&self, index: AgentNo) -> &SiteTimeline {
-        &self[index].history.timeline
     }
 
     pub fn line(&self, index: AgentNo, now: Wall) -> CurrentLine {

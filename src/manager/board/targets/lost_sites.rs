@@ -297,7 +297,7 @@ fn collect_timelines(Evidence { rows, agents }: Evidence<'_>, row: RowNo) -> Sit
         row: rows.timeline(row),
         target: rows.target_timeline(target),
         parents: parents.map(|parent| rows.timeline(parent)).collect(),
-        site: agents.site_timeline(rows.agent_of(row)),
+        site: &agents[rows.agent_of(row)].history.timeline,
         managers_site: agents.built_in().map(|own| &own.history.timeline),
     }
 }
