@@ -5,6 +5,7 @@
 //! Causes and exact times are not promised; [`super::accuracy`] counts those.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use super::alerts::{
     self, Incident, announces_restart, is_bad_news, is_startup, must_be_announced,
@@ -20,6 +21,9 @@ use crate::model::stats::Spans;
 use crate::model::{Mono, Wall};
 use crate::sim::announced::{check_announced, span_of};
 use crate::sim::promise::{self, Watched};
+
+/// How long the line may work without a tunnel before that is an outage.
+const GRACE: Duration = Duration::from_secs(120);
 
 type Promise = fn(&World, &Outcome) -> Checked;
 
@@ -65,9 +69,10 @@ fn check_outages_are_reported(world: &World, run: &Outcome) -> Checked {
     Ok(())
 }
 
+/// A restart lasts until the agent has had time to reconnect.
 fn is_manager_restarted_during(world: &World, fault: &Fault) -> bool {
     let mut restarts = world.restarts.iter().filter(|restart| restart.is_manager);
-    restarts.any(|restart| restart.from < fault.until && restart.until > fault.from)
+    restarts.any(|restart| restart.from < fault.until && restart.until.after(EDGE) > fault.from)
 }
 
 /// Checks that each incident with a lasting outage has a message, or an open warning that covers it.
@@ -176,7 +181,8 @@ fn check_no_healthy_target(world: &World, run: &Outcome) -> Checked {
 /// Returns the faults that may be announced as an outage of `server`.
 ///
 /// These include a brief cut that really made it unreachable, if the agent was stopped before it could
-/// find out where the cut was. Afterwards, there is nothing left to measure.
+/// find out where the cut was. Afterwards, there is nothing left to measure. They also include a cut after
+/// which a tunnel has been down for longer than its grace, which a further cut doesn't renew.
 fn faults_announced_as<'w>(world: &'w World, server: &Server) -> impl Iterator<Item = &'w Fault> {
     let object = server.object;
     let unexamined = world.faults.iter().filter(move |fault| {
@@ -187,7 +193,11 @@ fn faults_announced_as<'w>(world: &'w World, server: &Server) -> impl Iterator<I
             && restarts
                 .any(|restart| restart.until > fault.from && restart.from < fault.until.after(EDGE))
     });
-    check::faults_blamed_on(world, object).chain(unexamined)
+    let beyond_grace = world
+        .faults
+        .iter()
+        .filter(move |cut| object == Object::Vpn && world.keeps_tunnel_down_for(cut, GRACE - EDGE));
+    check::faults_blamed_on(world, object).chain(unexamined).chain(beyond_grace)
 }
 
 /// Checks that the site is only announced during an incident or a restart, and its line only if it is impaired.

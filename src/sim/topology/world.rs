@@ -410,6 +410,19 @@ impl World {
         })
     }
 
+    /// Returns whether `cut` interrupts a tunnel that is still reconnecting after an earlier one, so that it
+    /// stays down for about `grace` or more while the line works.
+    pub fn keeps_tunnel_down_for(&self, cut: &Fault, grace: Duration) -> bool {
+        let mut earlier =
+            self.faults.iter().filter(|it| it.object == Object::Line && it.until <= cut.from);
+        cut.object == Object::Line
+            && self.is_tunnel_reconnecting(cut.from)
+            && earlier.any(|it| {
+                let between = cut.from.since(it.until);
+                between < self.tunnel_delay && between + self.tunnel_delay >= grace
+            })
+    }
+
     /// Returns the outcome of a connection to `port` of `object` that starts now. A lost SYN is sent
     /// once more.
     pub fn connect(&self, object: Object, port: u16, now: Mono) -> Finding {
