@@ -312,11 +312,12 @@ impl LiveAgent {
         if !link.connected {
             return Some(Condition::Away.since(link.away_since(stops, now)?));
         }
-        let previous = self.announced.0.map(|timed| timed.condition);
         Some(match self.uplink_down {
             Some(since) => Condition::UplinkDown.since(since),
             None if link.problems().next().is_some() => Condition::Trouble.since(now),
-            None if matches!(previous, Some(Condition::UplinkDown | Condition::Trouble)) => {
+            None if self.announced.is(Condition::UplinkDown)
+                || self.announced.is(Condition::Trouble) =>
+            {
                 Condition::Fine.since(now)
             }
             None => Condition::Fine.since(link.since),

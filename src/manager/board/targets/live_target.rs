@@ -221,6 +221,8 @@ impl LiveTarget {
         if let Some(alert) = ended.filter(|_| self.muted.is_none() && !is_flapping) {
             // This is for the receivers that have missed the alert. Its outages have no numbers.
             self.outages.record(alert, true, last_outage_no);
+            // A backlog may have shown that its last outages never happened.
+            self.correct_last_recovery(&timeline.outages());
         }
     }
 
