@@ -707,15 +707,12 @@ impl Board {
     /// regained the agent with those of the outage. They stay if the outage explains less than half
     /// of that period. Flapping ends with its last outage.
     fn with_site_outage(&self, mut change: Change) -> Change {
-        let Subject::Agent(name) = &change.subject else { return change };
-        let Some(agent) = self.agents.get(name) else { return change };
+        let agent = self.agents.get(change.subject.name());
         if change.was.condition == Condition::Flapping && change.is.is_fine() {
-            let last_outage = agent.site.steadiness.notice.seen_at;
+            let last_outage = agent.and_then(|agent| agent.site.steadiness.notice.seen_at);
             change.is.since = last_outage.unwrap_or(change.is.since).max(change.was.since);
         }
-        if !change.ends_site_outage() {
-            return change;
-        }
+        let Some(agent) = agent.filter(|_| change.ends_site_outage()) else { return change };
         // The time for which the recovery was held is no part of the outage.
         let back = agent.announced.0.map(|it| agent.site.stable(it));
         if let Some(back) = back.filter(|it| it.is_fine() && it.since > change.was.since) {
