@@ -372,9 +372,10 @@ fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
     for agent in board.agents.iter() {
         let line = board.agents.line(agent.no, now);
         let loss = board.rows.probed_by(agent.no).map(|row| row.current().loss().share());
-        let link = agent.link.as_ref();
         let path = agent.path().filter(|_| agent.is_connected());
-        let is_away = link
+        let is_away = agent
+            .link
+            .as_ref()
             .is_some_and(|link| !link.connected && now.since(link.since) >= MIN_DISCONNECTED_TIME);
         agents.push(AgentStatus {
             name: agent.name.clone(),
@@ -569,7 +570,7 @@ impl AgentStatus {
             let symptoms = self.name_symptoms().filter(|names| names != Symptom::Loss.name());
             notes.push(match (symptoms, self.line.is_recovering) {
                 (None, false) => label.to_string(),
-                (None, true) => format!("{label}, but the loss has stopped"),
+                (None, true) => format!("{label}, but the loss has eased"),
                 (Some(names), false) => format!("{label} with {names}"),
                 (Some(names), true) => format!("{label}, but recovering from {names}"),
             });

@@ -180,7 +180,7 @@ pub(crate) fn line_hints(agent: &AgentStatus) -> Vec<&'static str> {
     }
     if let Some(condition) = agent.line.condition().filter(|_| agent.line.is_recovering) {
         hints.push(if condition.is_heavy_loss() {
-            "The loss has stopped. The line recovers after five minutes without it."
+            "The heavy loss has stopped. The line recovers after five minutes without it, unless mild loss remains."
         } else {
             "The trouble has stopped. The line recovers after a few more minutes without it."
         });

@@ -1,5 +1,6 @@
 //! Turns the symptoms in an agent's quality records into periods.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::ONGOING;
@@ -172,11 +173,13 @@ impl DegradedPeriods {
         self.0.iter().filter(|period| period.until == ONGOING)
     }
 
-    /// Returns the periods. Mild loss ends where heavy loss begins, and nothing is ongoing unless the
-    /// line `is_measured`.
+    /// Returns the periods. Mild loss ends where heavy loss begins, or becomes part of it if it was only
+    /// its first sign. Nothing is ongoing unless the line `is_measured`.
     pub fn all(&self, is_measured: bool) -> Vec<DegradedPeriod> {
         let heavy_loss: Vec<_> = self.0.iter().filter(|period| period.is_heavy_loss()).collect();
         let mut periods = Vec::new();
+        // The starts of heavy loss, each with that of its first sign.
+        let mut onsets = BTreeMap::new();
         for mut period in self.0.iter().copied() {
             if !is_measured {
                 period.end();
@@ -188,6 +191,7 @@ impl DegradedPeriods {
                     earlier.until <= period.noticed_at && period.from <= earlier.until
                 });
                 if heavy.from.since(period.from) < SAME_ONSET_WITHIN && !continues_loss {
+                    onsets.entry(heavy.from).or_insert(period.from.min(heavy.from));
                     continue;
                 }
                 period.until = period.until.min(heavy.from);
@@ -195,6 +199,9 @@ impl DegradedPeriods {
             if period.from < period.until {
                 periods.push(period);
             }
+        }
+        for period in periods.iter_mut().filter(|period| period.is_heavy_loss()) {
+            period.from = onsets.get(&period.from).copied().unwrap_or(period.from);
         }
         periods
     }
@@ -280,14 +287,15 @@ mod tests {
     #[test]
     fn heavy_loss_ends_mild_loss_and_absorbs_its_own_first_sign() {
         for (other, expected) in [
-            (mild(Symptom::Loss, 380, 700), &[(380, 500)][..]),
-            (mild(Symptom::Loss, 381, 700), &[]),
-            (mild(Symptom::Loss, 600, 700), &[(600, 700)]),
-            (mild(Symptom::Latency, 450, 700), &[(450, 700)]),
-            (mild(Symptom::Latency, 450, 450), &[]),
+            (mild(Symptom::Loss, 380, 700), &[(500, 600), (380, 500)][..]),
+            (mild(Symptom::Loss, 381, 700), &[(381, 600)]),
+            (mild(Symptom::Loss, 550, 700), &[(500, 600)]),
+            (mild(Symptom::Loss, 600, 700), &[(500, 600), (600, 700)]),
+            (mild(Symptom::Latency, 450, 700), &[(500, 600), (450, 700)]),
+            (mild(Symptom::Latency, 450, 450), &[(500, 600)]),
         ] {
             let all = DegradedPeriods(vec![heavy(500, 600), other]).all(true);
-            assert_eq!(seconds(&all), [&[(500, 600)], expected].concat(), "{other:?}");
+            assert_eq!(seconds(&all), expected, "{other:?}");
         }
     }
 

@@ -164,6 +164,15 @@ fn a_poor_period_has_the_loss_of_its_incident() {
 }
 
 #[test]
+fn the_average_loss_follows_from_the_poor_and_the_other_times() {
+    // The single minutes show no loss, but the incident has 8 % for two of the 24 hours.
+    let report = report(1, "UTC", &|at| Some(LineQuality { lost: 0, ..congested(at) }));
+    assert_has(&report, &[Format::Text], &["800ms  8.0%"]);
+    let average = report.sites[0].quality.unwrap().loss().fraction();
+    assert!((average - 0.08 / 12.0).abs() < 1e-4, "{average}");
+}
+
+#[test]
 fn the_first_pings_of_a_minute_do_not_set_the_highest_latency() {
     for (seconds, peak_us) in [(5, 20_000), (40, 800_000)] {
         let mut report = report(1, "UTC", &|_| Some(evenings(Wall(0), LossPlace::Line)));
