@@ -62,8 +62,8 @@ fn a_flapping_line_that_dies_pages_each_time_whenever_the_manager_restarts() {
                     event.labels.as_ref().is_none_or(|labels| labels.warning && !labels.escalated)
                 );
             }
-            let pager =
-                "away! connected flapping away! connected flapping away! connected flapping";
+            // A recovery doesn't open the warning again.
+            let pager = "away! connected flapping away! connected away! connected";
             assert_eq!(states(site, "pager"), pager, "{restart_after}: {:#?}", site.texts("pager"));
         });
     }
