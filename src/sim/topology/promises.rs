@@ -232,7 +232,8 @@ fn check_nothing_is_announced_twice(world: &World, run: &Outcome) -> Checked {
             return Err(format!("{} was announced {count} times", server.name));
         }
     }
-    match alerts::line_announcements(run).count() {
+    // The grade of a poor line may change within its episode.
+    match alerts::line_announcements(run).filter(|event| event.was.is_fine()).count() {
         0 | 1 => Ok(()),
         count => Err(format!("the line was announced as degraded {count} times")),
     }
