@@ -44,14 +44,14 @@ mod unassigned;
 mod unwatched;
 mod zones;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::manager::clock_step::{ClockStep, Times};
 use crate::manager::evaluate::layout::{AgentNo, RowNo};
 use crate::manager::evaluate::site::{SiteTimeline, Verdict};
-use crate::manager::gate::urgency::MinorSubjects;
+use crate::manager::gate::urgency::minor_subjects;
 use crate::manager::silences::{Cause, Muted};
 use crate::model::alert::{Change, Subject};
 use crate::model::config::{Catalogue, Fleet, Selection};
@@ -106,7 +106,8 @@ pub struct Board {
     pub(super) targets: Targets,
     unassigned: Unassigned,
     unwatched: Unwatched,
-    minor: MinorSubjects,
+    /// The subjects whose problems wake nobody.
+    minor: HashSet<Subject>,
     events: EventLog,
     results: ResultFlow,
     pub(super) zones: Zones,
@@ -199,7 +200,7 @@ impl Board {
         self.targets.prepare_for_edit(Evidence { rows: &self.rows, agents: &self.agents });
         let checks = checks_with_problems(self);
         self.zones = Zones::new(fleet);
-        self.minor = MinorSubjects::new(fleet);
+        self.minor = minor_subjects(fleet);
         self.titles = Titles::new(fleet);
         self.page_url = fleet.page.link_to("");
         self.active_mutes = None;

@@ -26,44 +26,36 @@ pub(crate) fn of(subject: &Subject, condition: Condition, stakes: Stakes) -> Urg
     }
 }
 
-/// The subjects whose problems wake nobody, according to the `urgent` keys of the fleet file.
-#[derive(Debug, Default)]
-pub(crate) struct MinorSubjects(HashSet<Subject>);
+/// Returns the subjects whose problems wake nobody, according to the `urgent` keys of the fleet file.
+///
+/// A failure that hides an urgent target is urgent too: that of its dependency, of the only
+/// site that probes it, or of the manager's site, unless that site's agent has `urgent=false` itself.
+pub(crate) fn minor_subjects(fleet: &Fleet) -> HashSet<Subject> {
+    let default = fleet.is_urgent_by_default();
+    let (mut urgent, others): (Vec<&FleetTarget>, Vec<&FleetTarget>) =
+        fleet.targets.iter().partition(|target| target.urgent.unwrap_or(default));
+    urgent.retain(|target| !target.paused && !target.has_alerts_off);
 
-impl MinorSubjects {
-    /// A failure that hides an urgent target is urgent too: that of its dependency, of the only
-    /// site that probes it, or of the manager's site, unless that site's agent has `urgent=false` itself.
-    pub fn new(fleet: &Fleet) -> MinorSubjects {
-        let default = fleet.is_urgent_by_default();
-        let (mut urgent, others): (Vec<&FleetTarget>, Vec<&FleetTarget>) =
-            fleet.targets.iter().partition(|target| target.urgent.unwrap_or(default));
-        urgent.retain(|target| !target.paused && !target.has_alerts_off);
-
-        let mut minor = HashSet::new();
-        let hiding = dependencies(&urgent, fleet);
-        for FleetTarget { name, .. } in others {
-            minor.insert(Subject::Certificate(name.clone()));
-            if !hiding.contains(name) {
-                minor.extend([Subject::Target(name.clone()), Subject::Locations(name.clone())]);
-            }
+    let mut minor = HashSet::new();
+    let hiding = dependencies(&urgent, fleet);
+    for FleetTarget { name, .. } in others {
+        minor.insert(Subject::Certificate(name.clone()));
+        if !hiding.contains(name) {
+            minor.extend([Subject::Target(name.clone()), Subject::Locations(name.clone())]);
         }
-        let sole_probers: HashSet<&Name> =
-            urgent.iter().filter_map(|target| sole_prober(target, fleet)).collect();
-        let is_anything_urgent =
-            !urgent.is_empty() || fleet.agents.iter().any(|agent| agent.urgent == Some(true));
-        for agent in &fleet.agents {
-            let hides_urgent =
-                sole_probers.contains(&agent.name) || (agent.is_built_in() && is_anything_urgent);
-            if !agent.urgent.unwrap_or(default || hides_urgent) {
-                minor.insert(Subject::Agent(agent.name.clone()));
-            }
+    }
+    let sole_probers: HashSet<&Name> =
+        urgent.iter().filter_map(|target| sole_prober(target, fleet)).collect();
+    let is_anything_urgent =
+        !urgent.is_empty() || fleet.agents.iter().any(|agent| agent.urgent == Some(true));
+    for agent in &fleet.agents {
+        let hides_urgent =
+            sole_probers.contains(&agent.name) || (agent.is_built_in() && is_anything_urgent);
+        if !agent.urgent.unwrap_or(default || hides_urgent) {
+            minor.insert(Subject::Agent(agent.name.clone()));
         }
-        MinorSubjects(minor)
     }
-
-    pub fn contains(&self, subject: &Subject) -> bool {
-        self.0.contains(subject)
-    }
+    minor
 }
 
 /// Returns everything that one of `targets` depends on, directly or not.
@@ -108,7 +100,7 @@ mod tests {
                 "agents": [{{"name": "local"{local}}}, {{"name": "shop", "dials_in": true{shop}}}],
                 "targets": [{{"name": "till", "address": "a:1", "agents": ["shop"]{till}}}]}}"#
             );
-            let minor = MinorSubjects::new(&parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap());
+            let minor = minor_subjects(&parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap());
             let own_site = Subject::Agent("local".parse().unwrap());
             assert_eq!(minor.contains(&own_site), !is_urgent, "{text}");
         }
@@ -125,9 +117,9 @@ mod tests {
                 {"name": "web", "address": "a:5", "urgent": true},
                 {"name": "pump", "address": "a:6", "agents": ["hut"], "urgent": true},
                 {"name": "old", "address": "a:7", "agents": ["home"], "depends_on": ["printer"], "urgent": true, "paused": true}]}"#;
-        let minor = MinorSubjects::new(&parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap());
+        let minor = minor_subjects(&parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap());
         let mut found: Vec<String> =
-            minor.0.iter().map(|it| format!("{} {}", it.key(), it.name())).collect();
+            minor.iter().map(|it| format!("{} {}", it.key(), it.name())).collect();
         found.sort_unstable();
         assert_eq!(
             found,
