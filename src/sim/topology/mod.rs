@@ -251,3 +251,10 @@ fn every_fault_is_reported_at_the_right_object() {
     let complaints = judge(&seeds, &failures);
     assert!(complaints.is_empty(), "{}", complaints.join("\n"));
 }
+
+/// In this seed, the last packets of heavy loss are recorded as mild loss.
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn a_clean_line_is_not_called_still_poor() {
+    assert_exact(&[335]);
+}

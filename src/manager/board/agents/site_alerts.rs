@@ -295,11 +295,14 @@ impl SiteAlerts {
     fn follow_mild_symptoms(&mut self, site: &SiteNow<'_>, severe_until: Option<Wall>, now: Wall) {
         self.symptoms.is_any_present = false;
         for period in site.symptoms(Grade::Mild, now) {
-            // The notice about flapping has said that already.
-            if period.condition.symptom == Symptom::DropOuts
-                && self.flapping_since().is_some()
-                && self.mild.open_since.is_none()
-            {
+            let is_news = match period.condition.symptom {
+                // The notice about flapping has said that already.
+                Symptom::DropOuts => self.flapping_since().is_none(),
+                // The last packets of heavy loss can pass for mild loss, although none is lost any more.
+                Symptom::Loss => !site.is_calm || Some(period.from) > severe_until,
+                Symptom::Latency => true,
+            };
+            if !is_news && self.mild.open_since.is_none() {
                 continue;
             }
             if period.is_present(now) {
