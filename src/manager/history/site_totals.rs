@@ -15,9 +15,11 @@ type LabelOf<'f> = &'f dyn Fn(IncidentKind) -> &'static str;
 /// Sums up `incidents` of one site.
 pub(super) fn total_of(incidents: &[SiteIncident<'_>]) -> Total {
     let Some(first) = incidents.first() else { return Total::default() };
-    let symptoms = incidents.iter().filter(|incident| incident.symptom().is_some());
-    let mut total =
-        Total::of_symptoms(symptoms.map(SiteIncident::span).collect(), &first.site.working);
+    let symptoms = Vec::from_iter(incidents.iter().filter_map(|incident| match incident.kind {
+        IncidentKind::Degraded(condition, _) => Some((condition.place, incident.span())),
+        _ => None,
+    }));
+    let mut total = Total::of_symptoms(&symptoms, &first.site.working, &first.site.unmeasured);
     for incident in incidents.iter().filter(|incident| incident.symptom().is_none()) {
         total.add(incident.span());
     }

@@ -70,13 +70,12 @@ pub(crate) struct LostTargets {
 impl SiteReport {
     pub fn new(name: Name, timeline: &SiteTimeline, window: Span) -> SiteReport {
         let up = timeline.up_time(window);
-        let unmeasured = up.intersection(&Spans::new(timeline.unmeasured.clone()));
         SiteReport {
             title: name.to_string(),
             name,
             unanswered: up.intersection(&Spans::new(timeline.unanswered.clone())),
             working: timeline.working_time(window),
-            unmeasured,
+            unmeasured: timeline.unmeasured_time(window),
             since: timeline.running.iter().find_map(|span| Some(span.overlap(window)?.from)),
             uptime: Uptime::new(window, &Spans::default(), &state_changes(timeline)),
             outages: timeline.outages_within(window),

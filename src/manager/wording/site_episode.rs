@@ -50,10 +50,11 @@ impl SiteText<'_> {
                 .push(period);
         }
         let working = history.working_time(span);
+        let unmeasured = history.unmeasured_time(span);
         let mut clauses = Vec::new();
         for (part, alike) in by_part {
-            let total =
-                Total::of_symptoms(alike.iter().map(DegradedPeriod::span).collect(), &working);
+            let symptoms = Vec::from_iter(alike.iter().map(|it| (it.condition.place, it.span())));
+            let total = Total::of_symptoms(&symptoms, &working, &unmeasured);
             let length = self.names.length(Duration::from_millis(total.ms()));
             let mut clause = format!("the {part} was poor for {length}");
             if let count @ 2.. = total.count() {

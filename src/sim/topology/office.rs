@@ -8,7 +8,10 @@ use std::time::Duration;
 use super::restarts::outages;
 use super::site::Site;
 use super::world::Object::{self, Device, Hoster, Line, Manager, Power, Router, Switch};
-use super::world::{Fault, World, second};
+use super::world::{Fault, Hop, Loss, ManagerAt, World, second};
+use crate::base::html::Html;
+use crate::base::units::format_spaced_length;
+use crate::model::millis;
 use crate::sim::{sample, scaled};
 use crate::sys::clock::simulated::{self as time, SeededRng};
 use crate::sys::files::simulated as disk;
@@ -114,4 +117,24 @@ fn a_target_that_is_down_throughout_a_cut_has_one_outage() {
 #[test]
 fn three_drops_cause_an_alert_its_recovery_and_one_notice() {
     check(&[(Line, 0..50), (Line, 115..165), (Line, 230..280)], &[("line", 50); 3], 3);
+}
+
+#[test]
+fn poor_time_counts_at_a_site_that_has_no_public_address_to_measure_its_line_with() {
+    let (_time, _disk) = (time::start(1), disk::start());
+    let mut world = World::office(Vec::new());
+    world.servers.clear();
+    world.hosters = 0;
+    world.manager = ManagerAt::Vpn;
+    world.loss = Some(Loss { percent: 35, hop: Hop::Core });
+    let outcome = Site::new(&world, 1).run_until_all_clear();
+
+    let [period] = outcome.report.sites[0].bands().degraded[..] else {
+        panic!("{}", super::describe(&outcome));
+    };
+    let length = format_spaced_length(millis(period.length()));
+    let (_, recovery) = outcome.all_alerts().last().unwrap();
+    assert!(recovery.text.contains(&format!("was poor for {length},")), "{}", recovery.text);
+    let page = outcome.report.html(Html::default());
+    assert!(page.contains(&format!("poor once ({length})")), "{page}");
 }

@@ -14,15 +14,28 @@ use crate::model::stats::Spans;
 pub(crate) struct Total {
     /// The periods that count. Overlapping symptoms are one, and an outage doesn't split it.
     pub periods: Vec<Span>,
-    /// Their time. That of symptoms leaves out the time in which the site was down or not measured.
+    /// Their time. That of symptoms leaves out the time in which the site was down, and that of the line's
+    /// symptoms also the time in which the line was not measured.
     pub time: Spans,
 }
 
 impl Total {
-    /// Sums up the periods of `symptoms` at a site whose line is known to have been `working` at those times.
-    pub fn of_symptoms(symptoms: Vec<Span>, working: &Spans) -> Total {
-        let poor = Spans::new(symptoms);
-        Total { time: poor.intersection(working), periods: poor.into() }
+    /// Sums up the periods of `symptoms`. While the site was up, its line was either known to be `working`, or
+    /// `unmeasured`.
+    pub fn of_symptoms(
+        symptoms: &[(LossPlace, Span)],
+        working: &Spans,
+        unmeasured: &Spans,
+    ) -> Total {
+        let poor = Spans::new(symptoms.iter().map(|(_, span)| *span).collect());
+        let mut time = poor.intersection(working);
+        // The LAN and the path to the manager are measured even at a site that has no public far end.
+        for (_, span) in symptoms.iter().filter(|(place, _)| *place != LossPlace::Line) {
+            for part in unmeasured.within(*span) {
+                time.insert(part);
+            }
+        }
+        Total { time, periods: poor.into() }
     }
 
     /// Adds an incident that is no symptom.
@@ -51,6 +64,11 @@ impl SiteTimeline {
     /// Returns the part of that in which the line is known to have worked.
     pub fn working_time(&self, window: Span) -> Spans {
         self.up_time(window).without(&Spans::new(self.unmeasured.clone()))
+    }
+
+    /// Returns the other part, in which the agent could not test its line.
+    pub fn unmeasured_time(&self, window: Span) -> Spans {
+        self.up_time(window).intersection(&Spans::new(self.unmeasured.clone()))
     }
 }
 
