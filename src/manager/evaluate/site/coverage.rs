@@ -10,7 +10,7 @@ use crate::model::stats::Spans;
 use crate::model::{PathState, Wall};
 
 /// An agent that measures its line writes the next quality record within this time.
-const NEXT_RECORD_WITHIN: Duration = Duration::from_secs(330);
+pub(super) const NEXT_RECORD_WITHIN: Duration = Duration::from_secs(330);
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Coverage {
@@ -51,6 +51,11 @@ impl Coverage {
         if let Some(last) = self.measured.last_mut() {
             last.until = last.until.min(at);
         }
+    }
+
+    /// Returns whether the measurements are assumed to continue after `at`.
+    pub fn continues_after(&self, at: Wall) -> bool {
+        self.measured.last().is_some_and(|last| last.until > at)
     }
 
     pub fn periods(&self) -> &[Span] {

@@ -7,6 +7,7 @@
 
 use std::time::Duration;
 
+use super::coverage::NEXT_RECORD_WITHIN;
 use super::line::LineRecords;
 use super::startup::RouterPeriod;
 use super::{
@@ -83,6 +84,8 @@ struct Run {
     is_replacement: bool,
     has_results: bool,
     has_line_evidence: bool,
+    /// Whether the agent had far ends at its latest quality record, so that another one was due.
+    has_far_ends: bool,
     /// Whether the agent has recorded its gateway's figures, which agents up to 0.6 don't.
     has_gateway_figures: bool,
     /// The host's boot ID and boot time. The ID is empty on systems that don't provide one.
@@ -102,7 +105,8 @@ struct Run {
 }
 
 times!(Run: first, last, boot, lan, line, doubt, router, unresolved_since; epoch, has_start,
-    is_replacement, has_results, has_line_evidence, has_gateway_figures, resumed, lost_count);
+    is_replacement, has_results, has_line_evidence, has_far_ends, has_gateway_figures, resumed,
+    lost_count);
 
 /// The shortest probe interval among an agent's targets, and the number of targets that use it.
 #[derive(Debug, Clone, Copy)]
@@ -195,6 +199,7 @@ impl SiteRecords {
             Body::Line { evidence, path, .. } => {
                 if let LineEvidence::Quality(quality) = evidence {
                     self.line.coverage.apply(quality, path, at);
+                    run.has_far_ends = quality.private || self.line.coverage.continues_after(at);
                 }
                 run.has_line_evidence = true;
                 run.has_gateway_figures |=
@@ -395,9 +400,12 @@ impl Run {
             return None;
         }
         // If the manager saw the agent disconnect at the end of this run, and the agent did not
-        // reconnect until its next run, use the time of the disconnection as the stop time.
+        // reconnect until its next run, use the time of the disconnection as the stop time. One that
+        // began after a reboot ended some later run, which was too short to leave a record.
+        let booted_at = self.rebooted_at(next).filter(|at| *at >= self.last);
         let absences = &context.absences;
-        let index = absences.partition_point(|absence| absence.span.from < next.first);
+        let index =
+            absences.partition_point(|absence| absence.span.from < booted_at.unwrap_or(next.first));
         let absence = absences[..index].last();
         if let Some(absence) = absence.filter(|of| of.follows_contact && !of.is_unexplained) {
             let saw_end = absence.span.from.after(CLOCK_TOLERANCE) >= self.last;
@@ -408,8 +416,10 @@ impl Run {
         }
 
         // No recorded disconnection gives a reliable stop time, so assume that the agent stopped
-        // when its first missed probe was due.
-        let Schedule { interval, targets } = next.resumed?;
+        // when its first missed probe was due. Without targets, it only misses the records of its line.
+        let line_only = Schedule { interval: NEXT_RECORD_WITHIN, targets: 1 };
+        let Schedule { interval, targets } =
+            next.resumed.or(self.has_far_ends.then_some(line_only))?;
         let probe_spacing = interval / targets;
         let lost_count = u32::try_from(self.lost_count).unwrap_or(u32::MAX);
         let last = self.last.after(probe_spacing.saturating_mul(lost_count));
@@ -422,7 +432,7 @@ impl Run {
         // A reboot proves that there was an outage, even if no probe was missed. The agent stopped
         // at some point between its last record and the reboot, so assume the midpoint, which
         // minimizes the error.
-        if let Some(booted_at) = self.rebooted_at(next).filter(|at| *at >= last) {
+        if let Some(booted_at) = booted_at.filter(|at| *at >= last) {
             return Some(last.after(booted_at.since(last) / 2).min(due_at));
         }
         has_missed_probe.then_some(due_at)

@@ -77,6 +77,14 @@ impl Script {
         self
     }
 
+    /// Records the quality of the line in the last minute, in which `sent` packets crossed it.
+    fn measure_line(&mut self, second: u64, sent: u64) -> &mut Script {
+        let quality = LineQuality { ms: 60_000, sent, ..LineQuality::default() };
+        let evidence = LineEvidence::Quality(Box::new(quality));
+        let path = PathState::default();
+        self.put(second, Body::Line { boot: "a".into(), up_ms: 0, path, evidence })
+    }
+
     /// Records the state of the path. `lan` and `line` are the times since which they are down.
     fn path(&mut self, second: u64, lan: Option<u64>, line: Option<u64>) -> &mut Script {
         let lan = lan.map(|since| self.fault(since, PathEvidence::Gateway));
@@ -198,6 +206,35 @@ fn a_gap_between_runs_is_an_outage_of_the_host_or_the_agent() {
             "host 130-165",
         ),
         ("it had no targets", |s| _ = s.start_idle(900, "a", 1_400), ""),
+        (
+            "it only measured its line",
+            |s| _ = s.measure_line(100, 6).start_idle(900, "b", 20),
+            "host 430-900",
+        ),
+        (
+            "it only measured its line, and rebooted before its next record was due",
+            |s| _ = s.measure_line(100, 6).start_idle(220, "b", 20),
+            "host 150-220",
+        ),
+        (
+            "it only measured its line, and restarted before its next record was due",
+            |s| _ = s.measure_line(100, 6).start_idle(390, "a", 890),
+            "",
+        ),
+        (
+            "it had nothing left to measure",
+            |s| _ = s.measure_line(40, 6).measure_line(100, 0).start_idle(900, "b", 20),
+            "",
+        ),
+        (
+            "the first run after the reboot connected, but left no record",
+            |s| {
+                s.absent(102, Some(249));
+                s.absent(249, Some(250));
+                s.start(250, "b", 20);
+            },
+            "host 102-250",
+        ),
         (
             "the manager saw it go",
             |s| {
