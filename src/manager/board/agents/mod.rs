@@ -251,7 +251,9 @@ impl Agents {
     /// Adds what has been announced about the sites to `saved`.
     pub fn save(&self, saved: &mut SavedAnnouncements) {
         for agent in self.iter() {
-            saved.uplink_down.extend(agent.uplink_down.map(|since| (agent.name.clone(), since)));
+            // A later loss of contact has replaced that news, and a restart must not bring it back.
+            let uplink_down = agent.uplink_down.filter(|_| !agent.announced.is(Condition::Away));
+            saved.uplink_down.extend(uplink_down.map(|since| (agent.name.clone(), since)));
             saved.sites.get_or_insert_default().push(agent.site.save(&agent.name, agent.evaluated));
             saved.stops.get_or_insert_with(|| self.stops.clone());
         }
