@@ -3,6 +3,7 @@
 //! Each outage is recorded once, so that an alert receiver can be notified of those that it missed.
 
 use crate::manager::board::saved::FinishedOutage;
+use crate::manager::evaluate::site::SIGNIFICANT;
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::Wall;
 use crate::model::maintenance::Span;
@@ -60,6 +61,16 @@ impl FinishedOutages {
                 .any(|known| known.from <= outage.until && outage.from <= known.until)
     }
 
+    /// Returns whether the latest recorded outage was too brief for a message, and has turned out to be only
+    /// the start of a much longer `outage`. That happens if a router reboots, and its line then stays down.
+    pub fn has_only_start_of(&self, outage: Span) -> bool {
+        self.list.last().map(FinishedOutage::span).is_some_and(|start| {
+            start.length() < SIGNIFICANT
+                && outage.overlap(start).is_some()
+                && outage.until.since(start.until) >= SIGNIFICANT
+        })
+    }
+
     /// Moves the end of the latest outage forward if the target's current `outages` show that it
     /// recovered earlier. Returns the old and the new end.
     ///
@@ -102,6 +113,25 @@ mod tests {
         assert!(!recorded(2).contains(&span(10, 20)));
         assert!(recorded(OUTAGES_MAX as u64 + 1).contains(&span(10, 20)));
         assert!(!recorded(OUTAGES_MAX as u64 + 1).contains(&span(260, 270)));
+    }
+
+    #[test]
+    fn only_a_brief_outage_can_be_the_start_of_a_much_longer_one() {
+        let seconds = |(from, until): (u64, u64)| span(from * 1000, until * 1000);
+        for (known, outage, expected) in [
+            ((100, 110), (100, 140), true),
+            ((100, 110), (100, 139), false),
+            ((100, 130), (100, 300), false),
+            ((100, 110), (120, 300), false),
+        ] {
+            let mut outages = FinishedOutages::default();
+            outages.record(seconds(known), true, &mut 0);
+            assert_eq!(
+                outages.has_only_start_of(seconds(outage)),
+                expected,
+                "{known:?} {outage:?}"
+            );
+        }
     }
 
     #[test]

@@ -258,3 +258,11 @@ fn every_fault_is_reported_at_the_right_object() {
 fn a_clean_line_is_not_called_still_poor() {
     assert_exact(&[335]);
 }
+
+/// In these seeds, the agent restarts as the power returns, the manager is stopped while a switch's short
+/// reboot turns into a long outage, and the manager restarts after it has lost a site whose IPv4 was down.
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn restarts_neither_hide_an_outage_nor_repeat_its_alert() {
+    assert_exact(&[9_002_798, 9_006_528, 9_007_072]);
+}

@@ -179,7 +179,8 @@ impl SiteAlerts {
         changes: &mut Vec<Change>,
     ) {
         for &span in incidents {
-            if !self.is_new(0, &span) {
+            let has_grown = span.until < ONGOING && self.finished[0].has_only_start_of(span);
+            if !self.is_new(0, &span) && !has_grown {
                 continue;
             }
             // The agent may be about to find that the line has yet to return from the power cut.
