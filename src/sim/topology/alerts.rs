@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use super::check::{Checked, EDGE, is_clear_blockade, may_be_down, must_blame_line, wall};
 use super::site::Outcome;
-use super::world::{Fault, LASTING, ManagerAt, Object, World};
+use super::world::{Fault, LASTING, ManagerAt, Object, Restart, World};
 use crate::manager::history::report::Report;
-use crate::model::Mono;
 use crate::model::alert::{AlertEvent, Condition, EventKind, Subject};
 use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
 use crate::model::wording::Problem;
+use crate::model::{Mono, Wall};
 use crate::sim::announced::{check_announced, span_of};
 
 /// Faults that are less than this apart may be announced together, and this long after their end.
@@ -80,15 +80,25 @@ pub fn check_line(world: &World, run: &Outcome) -> Checked {
     }
 }
 
-/// Returns whether `event`, which was sent at `at`, says that there is no contact with an agent that is
-/// just restarting.
+/// Returns whether `event`, which was sent at `at`, is about an agent that is just restarting.
 ///
-/// That is true, and no monitor can know that the agent will be back in seconds. The receiver only
-/// hears of it if a message is due anyway.
+/// It is true that there is no contact with it, and no monitor can know that it will be back in seconds. The
+/// receiver only hears of that if a message is due anyway. If the manager is restarting too, it can only
+/// date the agent's stop by its last record, which may make the stop long enough for a message.
 pub fn announces_restart(world: &World, at: Mono, event: &AlertEvent) -> bool {
-    let mut restarts = world.restarts.iter().filter(|restart| !restart.is_manager);
-    event.is.condition == Condition::Away
-        && restarts.any(|restart| (restart.from..restart.until.after(EDGE)).contains(&at))
+    let (of_manager, of_agent): (Vec<&Restart>, Vec<&Restart>) =
+        world.restarts.iter().partition(|restart| restart.is_manager);
+    of_agent.iter().any(|restart| {
+        if event.is_past() {
+            let is_unseen =
+                of_manager.iter().any(|it| (it.from..it.until.after(EDGE)).contains(&restart.from));
+            is_unseen
+                && (wall(restart.until)..wall(restart.until.after(EDGE))).contains(&event.is.since)
+        } else {
+            event.is.condition == Condition::Away
+                && (restart.from..restart.until.after(EDGE)).contains(&at)
+        }
+    })
 }
 
 /// Returns the events that announce a degraded line.
@@ -105,7 +115,10 @@ pub fn is_startup(world: &World, report: &Report, span: Span) -> bool {
         let mut outages = report.sites[0].outages.iter();
         let outage = outages.rfind(|it| it.is_restart() && it.from < wall(restart.until));
         let until = outage.map(|it| it.until).unwrap_or_default().max(wall(restart.until));
-        span.from.after(GROUP_WAIT) >= wall(restart.from)
+        // The start of a power cut is only known to within a probe interval.
+        let began = outage.map(|it| it.from).filter(|at| at.after(EDGE) >= wall(restart.from));
+        let from = began.unwrap_or(Wall::LAST).min(wall(restart.from));
+        span.from.after(GROUP_WAIT) >= from
             && (wall(restart.from)..until.after(INCIDENT_GAP)).contains(&span.until)
     })
 }
@@ -128,6 +141,8 @@ pub fn must_be_announced(world: &World, fault: &Fault) -> bool {
         Object::Provider | Object::Firewall => must_blame_line(world, fault),
         // Without a far end, only a running manager can notice that the site is gone.
         Object::Table | Object::Ipv4 | Object::Line if world.networks() == 0 => is_watched,
+        // The loss of IPv4 changes nothing if all its far ends have already gone.
+        Object::Ipv4 => !world.has_lost_all_hosters_before(fault),
         object => object <= Object::Line,
     };
     is_site_fault && fault.until.since(fault.from) >= LASTING

@@ -12,7 +12,7 @@ use super::alerts::{
 };
 use super::check::{self, Checked, EDGE, wall};
 use super::site::Outcome;
-use super::world::{Fault, LASTING, ManagerAt, Object, Server, World};
+use super::world::{Fault, Hop, LASTING, ManagerAt, Object, Server, World};
 use crate::manager::evaluate::site::SiteCause;
 use crate::manager::history::window::Outage;
 use crate::model::alert::{AlertEvent, Condition, EventKind, Subject};
@@ -24,6 +24,8 @@ use crate::sim::promise::{self, Watched};
 
 /// How long the line may work without a tunnel before that is an outage.
 const GRACE: Duration = Duration::from_secs(120);
+/// This many cuts make a line poor, even if it is flawless in between.
+const REPEATED_CUTS: usize = 3;
 
 type Promise = fn(&World, &Outcome) -> Checked;
 
@@ -124,17 +126,23 @@ fn check_waiting_is_limited(world: &World, run: &Outcome) -> Checked {
         return Ok(());
     }
     let events: Vec<_> = run.all_alerts().map(|(at, event)| (wall(*at), event)).collect();
-    let check = |outages: Vec<Span>, subject: &Subject, causes: &[Subject]| {
+    let check = |outages: &Spans, subject: &Subject, causes: &[Subject]| {
         let reported = Span { from: Wall(0), until: run.report.until };
-        let outages = Spans::new(outages.iter().filter_map(|it| it.overlap(reported)).collect());
+        let outages = Spans::new(outages.within(reported).collect());
         let subjects = std::slice::from_ref(subject);
         promise::check(&Watched { outages: &outages, subjects, causes }, &events)
     };
     let site = [Subject::Agent(run.report.sites[0].name.clone())];
-    check(run.report.sites[0].outages.iter().map(|it| it.span()).collect(), &site[0], &[])?;
-    for target in &run.report.targets {
-        let outages = run.report.outages.iter().filter(|outage| outage.target == target.name);
-        check(outages.map(span_of).collect(), &Subject::Target(target.name.clone()), &site)?;
+    let cuts = Spans::new(run.report.sites[0].outages.iter().map(|it| it.span()).collect());
+    check(&cuts, &site[0], &[])?;
+    for server in &world.servers {
+        let outages = run.report.outages.iter().filter(|it| it.target.as_str() == server.name);
+        let mut outages = Spans::new(outages.map(span_of).collect());
+        // A tunnel that has no fault of its own is only late while it has a line to reconnect over.
+        if server.object == Object::Vpn && world.faults.iter().all(|it| it.object != Object::Vpn) {
+            outages = outages.without(&cuts);
+        }
+        check(&outages, &Subject::Target(server.name.parse().unwrap()), &site)?;
     }
     Ok(())
 }
@@ -163,7 +171,7 @@ pub fn open_alerts<'a>(
 
 /// Checks that a target is only announced after a fault that may be taken for its own.
 fn check_no_healthy_target(world: &World, run: &Outcome) -> Checked {
-    for server in &world.servers {
+    for server in world.servers.iter().filter(|_| !has_unprovable_lan_loss(world)) {
         for (at, event) in
             events_about(&server.name, run).filter(|(_, event)| event.on == EventKind::Down)
         {
@@ -178,21 +186,25 @@ fn check_no_healthy_target(world: &World, run: &Outcome) -> Checked {
     Ok(())
 }
 
+/// Returns whether the LAN loses packets at a site where the agent finds no router to ping. If a device
+/// then misses several probes in a row, nothing shows that it is healthy.
+fn has_unprovable_lan_loss(world: &World) -> bool {
+    world.networks() == 0 && world.loss.is_some_and(|loss| loss.hop == Hop::Lan)
+}
+
 /// Returns the faults that may be announced as an outage of `server`.
 ///
-/// These include a brief cut that really made it unreachable, if the agent was stopped before it could
+/// These include a brief cut that really made it unreachable, if the agent [had no chance](is_unexamined) to
 /// find out where the cut was. Afterwards, there is nothing left to measure. They also include a cut after
 /// which a tunnel has been down for longer than its grace. A further cut doesn't renew that, and neither
 /// does a return that fits between two probes.
 fn faults_announced_as<'w>(world: &'w World, server: &Server) -> impl Iterator<Item = &'w Fault> {
     let object = server.object;
     let unexamined = world.faults.iter().filter(move |fault| {
-        let mut restarts = world.restarts.iter().filter(|restart| !restart.is_manager);
         fault.object != object
             && fault.object.cuts_off(object)
             && fault.until.since(fault.from) < 2 * EDGE
-            && restarts
-                .any(|restart| restart.until > fault.from && restart.from < fault.until.after(EDGE))
+            && is_unexamined(world, fault)
     });
     let beyond_grace = world.faults.iter().filter(move |cut| {
         object == Object::Vpn
@@ -202,16 +214,35 @@ fn faults_announced_as<'w>(world: &'w World, server: &Server) -> impl Iterator<I
     check::faults_blamed_on(world, object).chain(unexamined).chain(beyond_grace)
 }
 
-/// Checks that the site is only announced during an incident or a restart, and its line only if it is impaired.
+/// Returns whether the agent was stopped during a brief `cut`, or had no server left to confirm it with, or
+/// could not test its servers afterwards because a blockade followed at once.
+fn is_unexamined(world: &World, cut: &Fault) -> bool {
+    let mut restarts = world.restarts.iter().filter(|restart| !restart.is_manager);
+    let is_stopped = restarts.any(|it| it.until > cut.from && it.from < cut.until.after(EDGE));
+    let is_followed = world.faults.iter().any(|next| {
+        next.object == Object::Table && (cut.until..cut.until.after(EDGE)).contains(&next.from)
+    });
+    is_stopped || is_followed || world.has_lost_all_hosters_before(cut)
+}
+
+/// Checks that the site is only announced during an incident or a restart, and its line only if it is impaired
+/// or keeps failing.
 fn check_no_healthy_site(world: &World, run: &Outcome) -> Checked {
     let incidents = alerts::incidents(world);
     for (at, event) in run.all_alerts().filter(|(_, event)| is_bad_news(event)) {
         let is_justified = match &event.subject {
             Subject::Agent(_) => {
-                announces_restart(world, *at, event)
+                // Several packets that are lost in a row can't be told from a short cut.
+                let has_gaps = world.loss.is_some() && event.is.condition == Condition::Flapping;
+                has_gaps
+                    || announces_restart(world, *at, event)
                     || incidents.iter().any(|incident| incident.includes(*at))
             }
-            Subject::Line(_) => world.loss.is_some() || world.is_slow,
+            Subject::Line(_) => {
+                let faults = incidents.iter().flat_map(|incident| &incident.faults);
+                let cuts = faults.filter(|fault| fault.from < *at).count();
+                world.loss.is_some() || world.is_slow || cuts >= REPEATED_CUTS
+            }
             Subject::Backup(_) => world.backup.is_some(),
             _ => true,
         };
@@ -247,10 +278,18 @@ fn check_incident_is_announced_once(world: &World, incident: &Incident, run: &Ou
     // A site that begins to flap is announced as such instead of as recovered.
     let is_flapping =
         announcements.iter().any(|(_, event)| event.is.condition == Condition::Flapping);
-    if announcements.len() > incident.faults.len() + usize::from(is_flapping) {
+    let losses_of_contact = incident.faults.iter().filter(|it| ends_old_link(world, it)).count();
+    if announcements.len() > incident.faults.len() + losses_of_contact + usize::from(is_flapping) {
         return Err(format!("{incident} was announced {} times", announcements.len()));
     }
     Ok(())
+}
+
+/// Returns whether a restart ends the connection that has survived `fault`. No new one gets through, and the
+/// manager can't tell that loss of contact from a power cut.
+fn ends_old_link(world: &World, fault: &Fault) -> bool {
+    let mut restarts = world.restarts.iter();
+    fault.object == Object::Table && restarts.any(|it| (fault.from..fault.until).contains(&it.from))
 }
 
 /// Returns how many outages of `server` the receiver has been told of.
@@ -259,7 +298,8 @@ fn count_announced_outages(server: &Server, run: &Outcome) -> usize {
     let mut starts_without_end = Vec::new();
     for (_, event) in events_about(&server.name, run) {
         if event.is_past() {
-            // If the next outage begins before a recovery is sent, this is how the first one ends.
+            // If the next outage begins before a recovery is sent, or the target turns out to be unstable,
+            // this is how an announced outage ends.
             let began = event.began();
             let is_same = |start: &Wall| began.since(*start).max(start.since(began)) <= EDGE;
             match starts_without_end.iter().position(is_same) {
@@ -269,7 +309,7 @@ fn count_announced_outages(server: &Server, run: &Outcome) -> usize {
         } else if event.is.condition == Condition::Down {
             count += 1;
             starts_without_end.push(event.is.since);
-        } else {
+        } else if event.was.condition == Condition::Down && event.is.is_fine() {
             starts_without_end.pop();
         }
     }

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::ops::Range;
 use std::time::Duration;
 
+use super::check::EDGE;
 use crate::agent::simulated::Finding;
 use crate::base::sort::CompactSort;
 use crate::model::line::LossPlace;
@@ -344,6 +345,20 @@ impl World {
     /// Returns the failed object that is nearest to the agent on the way to `server`, if any.
     pub fn obstacle(&self, server: Object, at: Mono) -> Option<Object> {
         self.down_at(at).filter(|down| down.cuts_off(server)).min()
+    }
+
+    /// Returns whether the site has hosters, and faults beyond its line had cut off all of them when `fault`
+    /// began, or until shortly before.
+    pub fn has_lost_all_hosters_before(&self, fault: &Fault) -> bool {
+        let is_lost = |hoster| {
+            self.faults.iter().any(|other| {
+                other.object > Object::Line
+                    && other.object.cuts_off(Object::Hoster(hoster))
+                    && other.from < fault.from
+                    && other.until.after(EDGE) > fault.from
+            })
+        };
+        self.hosters > 0 && (0..self.hosters).all(is_lost)
     }
 
     /// Returns the first time after `now` at which a fault begins or ends.
