@@ -90,8 +90,9 @@ pub fn announces_restart(world: &World, at: Mono, event: &AlertEvent) -> bool {
         world.restarts.iter().partition(|restart| restart.is_manager);
     of_agent.iter().any(|restart| {
         if event.is_past() {
-            let is_unseen =
-                of_manager.iter().any(|it| (it.from..it.until.after(EDGE)).contains(&restart.from));
+            let is_unseen = of_manager.iter().any(|it| {
+                it.from < restart.until.after(EDGE) && restart.from < it.until.after(EDGE)
+            });
             is_unseen
                 && (wall(restart.until)..wall(restart.until.after(EDGE))).contains(&event.is.since)
         } else {
@@ -141,8 +142,7 @@ pub fn must_be_announced(world: &World, fault: &Fault) -> bool {
         Object::Provider | Object::Firewall => must_blame_line(world, fault),
         // Without a far end, only a running manager can notice that the site is gone.
         Object::Table | Object::Ipv4 | Object::Line if world.networks() == 0 => is_watched,
-        // The loss of IPv4 changes nothing if all its far ends have already gone.
-        Object::Ipv4 => !world.has_lost_all_hosters_before(fault),
+        Object::Ipv4 => !world.lacks_far_ends_for(fault),
         object => object <= Object::Line,
     };
     is_site_fault && fault.until.since(fault.from) >= LASTING

@@ -138,8 +138,8 @@ fn check_waiting_is_limited(world: &World, run: &Outcome) -> Checked {
     for server in &world.servers {
         let outages = run.report.outages.iter().filter(|it| it.target.as_str() == server.name);
         let mut outages = Spans::new(outages.map(span_of).collect());
-        // A tunnel that has no fault of its own is only late while it has a line to reconnect over.
-        if server.object == Object::Vpn && world.faults.iter().all(|it| it.object != Object::Vpn) {
+        // A tunnel is only late while it has a line to reconnect over.
+        if server.object == Object::Vpn {
             outages = outages.without(&cuts);
         }
         check(&outages, &Subject::Target(server.name.parse().unwrap()), &site)?;
@@ -195,15 +195,18 @@ fn has_unprovable_lan_loss(world: &World) -> bool {
 /// Returns the faults that may be announced as an outage of `server`.
 ///
 /// These include a brief cut that really made it unreachable, if the agent [had no chance](is_unexamined) to
-/// find out where the cut was. Afterwards, there is nothing left to measure. They also include a cut after
-/// which a tunnel has been down for longer than its grace. A further cut doesn't renew that, and neither
-/// does a return that fits between two probes.
+/// find out where the cut was. Afterwards, there is nothing left to measure. For a server behind a VPN, the cut
+/// may have any length, because only their common start ties the two together.
+///
+/// They also include a cut after which a tunnel has been down for longer than its grace. A further cut doesn't
+/// renew that, and neither does a return that fits between two probes.
 fn faults_announced_as<'w>(world: &'w World, server: &Server) -> impl Iterator<Item = &'w Fault> {
     let object = server.object;
     let unexamined = world.faults.iter().filter(move |fault| {
+        let is_brief = fault.until.since(fault.from) < 2 * EDGE;
         fault.object != object
             && fault.object.cuts_off(object)
-            && fault.until.since(fault.from) < 2 * EDGE
+            && (is_brief || object == Object::Vpn)
             && is_unexamined(world, fault)
     });
     let beyond_grace = world.faults.iter().filter(move |cut| {
@@ -214,15 +217,20 @@ fn faults_announced_as<'w>(world: &'w World, server: &Server) -> impl Iterator<I
     check::faults_blamed_on(world, object).chain(unexamined).chain(beyond_grace)
 }
 
-/// Returns whether the agent was stopped during a brief `cut`, or had no server left to confirm it with, or
-/// could not test its servers afterwards because a blockade followed at once.
+/// Returns whether the agent was stopped before it could confirm a `cut`, or lacked the far ends to confirm it
+/// with, or could not test its servers afterwards because a blockade followed at once.
 fn is_unexamined(world: &World, cut: &Fault) -> bool {
-    let mut restarts = world.restarts.iter().filter(|restart| !restart.is_manager);
-    let is_stopped = restarts.any(|it| it.until > cut.from && it.from < cut.until.after(EDGE));
+    let restarts = world.restarts.iter().filter(|restart| !restart.is_manager);
+    let power_cuts =
+        world.faults.iter().filter(|it| it.object == Object::Power && it.from > cut.from);
+    let mut stops =
+        restarts.map(|it| it.from..it.until).chain(power_cuts.map(|it| it.from..it.until));
+    let confirmed_at = cut.until.min(cut.from.after(2 * EDGE)).after(EDGE);
+    let is_stopped = stops.any(|stop| stop.end > cut.from && stop.start < confirmed_at);
     let is_followed = world.faults.iter().any(|next| {
         next.object == Object::Table && (cut.until..cut.until.after(EDGE)).contains(&next.from)
     });
-    is_stopped || is_followed || world.has_lost_all_hosters_before(cut)
+    is_stopped || is_followed || world.lacks_far_ends_for(cut)
 }
 
 /// Checks that the site is only announced during an incident or a restart, and its line only if it is impaired
@@ -278,18 +286,27 @@ fn check_incident_is_announced_once(world: &World, incident: &Incident, run: &Ou
     // A site that begins to flap is announced as such instead of as recovered.
     let is_flapping =
         announcements.iter().any(|(_, event)| event.is.condition == Condition::Flapping);
-    let losses_of_contact = incident.faults.iter().filter(|it| ends_old_link(world, it)).count();
-    if announcements.len() > incident.faults.len() + losses_of_contact + usize::from(is_flapping) {
+    let changes: usize = incident.faults.iter().map(|it| count_changes_of_contact(world, it)).sum();
+    if announcements.len() > incident.faults.len() + changes + usize::from(is_flapping) {
         return Err(format!("{incident} was announced {} times", announcements.len()));
     }
     Ok(())
 }
 
-/// Returns whether a restart ends the connection that has survived `fault`. No new one gets through, and the
-/// manager can't tell that loss of contact from a power cut.
-fn ends_old_link(world: &World, fault: &Fault) -> bool {
-    let mut restarts = world.restarts.iter();
-    fault.object == Object::Table && restarts.any(|it| (fault.from..fault.until).contains(&it.from))
+/// Returns how often there is further news during a `fault` that spares the connection to the manager.
+///
+/// If the router's table is full, a restart ends that connection for good, which the manager can't tell from a
+/// power cut. And if another fault only interrupts the connection, the site is back but still has the first.
+fn count_changes_of_contact(world: &World, fault: &Fault) -> usize {
+    let is_during = |at: Mono| (fault.from..fault.until).contains(&at);
+    match fault.object {
+        Object::Table => usize::from(world.restarts.iter().any(|restart| is_during(restart.from))),
+        Object::Ipv4 | Object::Firewall => {
+            let cuts = world.faults.iter().filter(|it| it.object.cuts_off(Object::Manager));
+            cuts.filter(|cut| is_during(cut.from) && is_during(cut.until)).count()
+        }
+        _ => 0,
+    }
 }
 
 /// Returns how many outages of `server` the receiver has been told of.

@@ -347,9 +347,9 @@ impl World {
         self.down_at(at).filter(|down| down.cuts_off(server)).min()
     }
 
-    /// Returns whether the site has hosters, and faults beyond its line had cut off all of them when `fault`
-    /// began, or until shortly before.
-    pub fn has_lost_all_hosters_before(&self, fault: &Fault) -> bool {
+    /// Returns whether the far ends can't show that `fault` has begun. Either faults beyond the line have
+    /// already cut off all hosters, or only IPv4 fails, just as the one far end with IPv6 stops.
+    pub fn lacks_far_ends_for(&self, fault: &Fault) -> bool {
         let is_lost = |hoster| {
             self.faults.iter().any(|other| {
                 other.object > Object::Line
@@ -358,7 +358,12 @@ impl World {
                     && other.until.after(EDGE) > fault.from
             })
         };
-        self.hosters > 0 && (0..self.hosters).all(is_lost)
+        let outages = self.faults.iter().filter(|other| other.object == Object::Manager);
+        let restarts = self.restarts.iter().filter(|restart| restart.is_manager);
+        let mut stops = outages.map(|it| it.from).chain(restarts.map(|it| it.from));
+        let loses_manager = stops.any(|at| at.since(fault.from).max(fault.from.since(at)) < EDGE);
+        (self.hosters > 0 && (0..self.hosters).all(is_lost))
+            || (fault.object == Object::Ipv4 && loses_manager)
     }
 
     /// Returns the first time after `now` at which a fault begins or ends.
