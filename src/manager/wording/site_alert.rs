@@ -15,6 +15,7 @@ use crate::model::symptom::{Grade, LossPlace};
 use crate::model::wording::leading_site;
 
 const INTERNET: &str = "Internet";
+const UNKNOWN_CAUSE: &str = "the cause is not known";
 
 impl SiteText<'_> {
     pub fn alert_text(&self, zone: &Zone) -> String {
@@ -181,7 +182,14 @@ impl SiteText<'_> {
             news += ": power cut or reboot";
         }
         let conjunction = if self.change.is_past() { "and" } else { "but" };
-        self.with_causes(self.with_remainder(news, conjunction), &outages)
+        let news = self.with_remainder(news, conjunction);
+        if let [Cause { first, length, .. }] = &self.causes(&outages)[..] {
+            let repeats_length = self.lasted("for") == format!(" for {length}");
+            if first.cause == SiteCause::Unknown && repeats_length {
+                return vec![news, UNKNOWN_CAUSE.to_string()];
+            }
+        }
+        self.with_causes(news, &outages)
     }
 
     /// Returns the `news`, followed by each cause of `outages` with its length and evidence.
@@ -197,7 +205,7 @@ impl SiteText<'_> {
                 format!("the router was down for {length}")
             }
             SiteCause::Line => format!("the internet was down for {length}"),
-            SiteCause::Unknown => format!("it was down for {length}, and the cause is not known"),
+            SiteCause::Unknown => format!("it was down for {length}, and {UNKNOWN_CAUSE}"),
         });
         [news].into_iter().chain(causes).collect()
     }
