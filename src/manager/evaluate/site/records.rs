@@ -11,8 +11,8 @@ use super::coverage::NEXT_RECORD_WITHIN;
 use super::line::LineRecords;
 use super::startup::RouterPeriod;
 use super::{
-    DoubtedPeriod, ONGOING, RESTART_MAX, SIGNIFICANT, SiteCause, SiteContext, SiteOutage, Verdict,
-    subtract,
+    Absence, DoubtedPeriod, ONGOING, RESTART_MAX, SIGNIFICANT, SiteCause, SiteContext, SiteOutage,
+    Verdict, subtract,
 };
 use crate::base::sort::CompactSort;
 use crate::manager::evaluate::behind_line::{Cut, NetworkFaults};
@@ -29,6 +29,8 @@ const CLOCK_TOLERANCE: Duration = Duration::from_secs(3);
 /// How long a host may take to start the agent after booting. Any further delay counts as an outage
 /// of the agent.
 const BOOT_MAX: Duration = Duration::from_secs(300);
+/// How long a running agent may take to connect to a manager that has just started.
+const RECONNECTS_WITHIN: Duration = Duration::from_secs(60);
 /// How long after the agent's last record a network fault is still assumed to be ongoing. While a
 /// fault lasts, the agent repeats its record of the fault at shorter intervals than this.
 const FAULT_LIFETIME: Duration = Duration::from_secs(3600);
@@ -399,24 +401,36 @@ impl Run {
         if !next.has_start {
             return None;
         }
-        // If the manager saw the agent disconnect at the end of this run, and the agent did not
-        // reconnect until its next run, use the time of the disconnection as the stop time. One that
-        // began after a reboot ended some later run, which was too short to leave a record.
         let booted_at = self.rebooted_at(next).filter(|at| *at >= self.last);
-        let absences = &context.absences;
-        let index =
-            absences.partition_point(|absence| absence.span.from < booted_at.unwrap_or(next.first));
-        let absence = absences[..index].last();
-        if let Some(absence) = absence.filter(|of| of.follows_contact && !of.is_unexplained) {
-            let saw_end = absence.span.from.after(CLOCK_TOLERANCE) >= self.last;
-            let saw_start = absence.span.until >= next.first.before(CLOCK_TOLERANCE);
-            if saw_end && saw_start && self.lost_count == 0 {
-                return Some(absence.span.from.max(self.last));
-            }
+        let absence = self.final_absence(next, booted_at, &context.absences);
+        let absent_from = absence.map(|absence| absence.span.from.max(self.last));
+        if absence.is_some_and(|absence| absence.follows_contact) {
+            return absent_from;
         }
+        // An agent that did not return to a manager that had started was gone by then at the latest.
+        let gone_by = absent_from.filter(|at| next.first.since(*at) >= RECONNECTS_WITHIN);
+        self.estimate_stop(next, booted_at).into_iter().chain(gone_by).min()
+    }
 
-        // No recorded disconnection gives a reliable stop time, so assume that the agent stopped
-        // when its first missed probe was due. Without targets, it only misses the records of its line.
+    /// Returns the disconnection that began at the end of this run and lasted until the `next` one, if any.
+    /// One that began after a reboot ended some later run, which was too short to leave a record.
+    fn final_absence(
+        &self,
+        next: &Run,
+        booted_at: Option<Wall>,
+        absences: &[Absence],
+    ) -> Option<Absence> {
+        let ended_by = booted_at.unwrap_or(next.first);
+        let index = absences.partition_point(|absence| absence.span.from < ended_by);
+        let absence = *absences[..index].last()?;
+        let saw_end = absence.span.from.after(CLOCK_TOLERANCE) >= self.last;
+        let saw_start = absence.span.until >= next.first.before(CLOCK_TOLERANCE);
+        (saw_end && saw_start && !absence.is_unexplained && self.lost_count == 0).then_some(absence)
+    }
+
+    /// Estimates the stop from the records alone, by assuming that the agent stopped when its first missed
+    /// probe was due. Without targets, it only misses the records of its line.
+    fn estimate_stop(&self, next: &Run, booted_at: Option<Wall>) -> Option<Wall> {
         let line_only = Schedule { interval: NEXT_RECORD_WITHIN, targets: 1 };
         let Schedule { interval, targets } =
             next.resumed.or(self.has_far_ends.then_some(line_only))?;

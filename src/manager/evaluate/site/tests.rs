@@ -227,6 +227,22 @@ fn a_gap_between_runs_is_an_outage_of_the_host_or_the_agent() {
             "",
         ),
         (
+            "it had no targets, and did not return to a manager that had restarted",
+            |s| {
+                s.absent(150, Some(251)).follows_contact = false;
+                s.measure_line(100, 6).start_idle(250, "a", 750);
+            },
+            "agent 150-250",
+        ),
+        (
+            "it may have been about to return to that manager",
+            |s| {
+                s.absent(200, Some(251)).follows_contact = false;
+                s.measure_line(100, 6).start_idle(250, "a", 750);
+            },
+            "",
+        ),
+        (
             "the first run after the reboot connected, but left no record",
             |s| {
                 s.absent(102, Some(249));
