@@ -4,7 +4,7 @@
 //! monitor could know better, but must describe that situation in general terms, and never by seed.
 //! Causes and exact times are not promised; [`super::accuracy`] counts those.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::alerts::{
@@ -15,7 +15,7 @@ use super::site::Outcome;
 use super::world::{Fault, Hop, LASTING, ManagerAt, Object, Server, World};
 use crate::manager::evaluate::site::SiteCause;
 use crate::manager::history::window::Outage;
-use crate::model::alert::{AlertEvent, Condition, EventKind, Subject};
+use crate::model::alert::{AlertEvent, Condition, EventKind, Subject, TimedCondition};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{Mono, Wall};
@@ -158,15 +158,19 @@ fn check_alerts_end(_world: &World, run: &Outcome) -> Checked {
 pub fn open_alerts<'a>(
     alerts: impl Iterator<Item = &'a (Mono, AlertEvent)>,
 ) -> BTreeSet<&'a Subject> {
-    let mut open = BTreeSet::new();
+    let mut open = BTreeMap::new();
     for (_, event) in alerts {
+        // Hearing that an outage is over is as good as a recovery, unless that was an earlier outage.
+        let ends_outage = |known: &TimedCondition| {
+            known.condition == Condition::Down && known.since < event.is.since
+        };
         if !event.is_recovery() {
-            open.insert(&event.subject);
-        } else if !event.is_past() {
+            open.insert(&event.subject, event.is);
+        } else if !event.is_past() || open.get(&event.subject).is_some_and(ends_outage) {
             open.remove(&event.subject);
         }
     }
-    open
+    open.into_keys().collect()
 }
 
 /// Checks that a target is only announced after a fault that may be taken for its own.
