@@ -423,7 +423,9 @@ impl Run {
         let ended_by = booted_at.unwrap_or(next.first);
         let index = absences.partition_point(|absence| absence.span.from < ended_by);
         let absence = *absences[..index].last()?;
-        let saw_end = absence.span.from.after(CLOCK_TOLERANCE) >= self.last;
+        // Without targets, the records are too sparse to date a power cut within a disconnection.
+        let has_no_better_date = booted_at.is_some() && next.resumed.is_none();
+        let saw_end = absence.span.from.after(CLOCK_TOLERANCE) >= self.last || has_no_better_date;
         let saw_start = absence.span.until >= next.first.before(CLOCK_TOLERANCE);
         (saw_end && saw_start && !absence.is_unexplained && self.lost_count == 0).then_some(absence)
     }

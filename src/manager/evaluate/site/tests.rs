@@ -243,6 +243,14 @@ fn a_gap_between_runs_is_an_outage_of_the_host_or_the_agent() {
             "",
         ),
         (
+            "it had no targets, and had lost contact before the power failed",
+            |s| {
+                s.absent(80, Some(260));
+                s.measure_line(100, 6).start_idle(250, "b", 5);
+            },
+            "host 100-250",
+        ),
+        (
             "the first run after the reboot connected, but left no record",
             |s| {
                 s.absent(102, Some(249));
