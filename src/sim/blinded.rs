@@ -142,7 +142,7 @@ fn every_target_is_known_to_be_up_or_its_receiver_was_told_why_not() {
         let (_time, _disk) = (time::start(seed), disk::start());
         let mut fleet = new_fleet(seed);
         pass(&mut fleet, Duration::from_secs(60));
-        for round in 0..ROUNDS {
+        for round in 0..super::brief_or(1, ROUNDS) {
             blind(&mut fleet, clock::mono().after(NOTIFIED_WITHIN + QUIET_FOR));
             pass(&mut fleet, NOTIFIED_WITHIN);
             assert_all_explained(&fleet, seed);

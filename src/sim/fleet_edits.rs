@@ -386,6 +386,7 @@ fn page_and_report_agree_on_the_end_of_a_removed_target() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn no_edit_changes_what_was_announced() {
     let from = super::setting("TCPMON_SEED", 1);
     let seeds = from..from + super::setting("TCPMON_SEEDS", super::scaled(3, 1000));

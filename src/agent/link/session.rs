@@ -1221,6 +1221,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn gaps_for_many_runs_that_have_reappeared_do_not_lock_a_manager_out() {
         let (_time, _disk) = (time::start(1), disk::start());
         let runs = 2..152;
@@ -1293,6 +1294,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn a_manager_that_got_all_records_knows_every_current_state() {
         let plays = [(1, 50, 600), (2, 200, 600), (3, 100, 3_000), (4, 100, 8_000)];
         for (seed, targets, late) in plays.into_iter().take(crate::sim::runs(4) as usize) {
@@ -1324,6 +1326,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn a_configuration_that_is_too_long_is_rejected() {
         let (_time, _disk) = (time::start(1), disk::start());
         let (_agent, mut session) = connected_agent();

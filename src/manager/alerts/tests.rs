@@ -377,6 +377,7 @@ fn a_long_outage_gives_one_message_and_one_recovery() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn an_outage_is_announced_only_if_it_outlasts_group_wait_and_outage_after() {
     let nightly = r#","outage_after":"2m""#;
     let (away, back) = ("no contact with agent branch", "Internet at branch was down for");
@@ -400,6 +401,7 @@ fn an_outage_is_announced_only_if_it_outlasts_group_wait_and_outage_after() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_flapping_line_is_announced_once_and_a_lasting_outage_again() {
     let flapping = "Internet at branch is unstable; the internet was down for 36 s in 3 outages";
     for (last_cut, expected) in [
@@ -710,6 +712,7 @@ fn a_power_cut_covers_the_devices_that_start_slowly_but_not_one_that_stays_down(
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_server_behind_the_line_is_blamed_only_if_it_stays_down() {
     let line = ["Internet is down", "Internet was down"];
     let independent = r#"[{"name":"erp","address":"10.50.0.10:80","needs_line":false}]"#;

@@ -177,6 +177,7 @@ fn a_manager_is_alive_while_results_come_and_are_judged_and_stored() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_manager_started_in_1970_uses_its_last_saved_time() {
     let (_time, _disk) = (time::start(1), disk::start());
     time::set_wall_at_zero(T0);

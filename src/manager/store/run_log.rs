@@ -305,6 +305,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn deletions_are_saved_while_the_disk_is_full() {
         let _disk = files::simulated::start();
         let dir = Path::new("/runs");

@@ -186,6 +186,7 @@ fn status_410_means_that_any_receiver_is_gone() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_large_outage_is_shortened_or_split() {
     let limited = |request: &Request| if request.body.len() > 1_500 { 413 } else { 200 };
     for form in ["json", "slack", "discord", "teams", "ntfy", "gotify", "{{subject}} {{json}}"] {

@@ -202,6 +202,7 @@ mod tests {
     use crate::probe::quality::heavy_loss::Suspicion;
 
     #[test]
+    #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn a_month_of_sampling_stays_within_the_budget_and_leaves_enough_to_prove_heavy_loss() {
         for (address, bytes) in crate::sim::sample([("192.0.2.1", 116), ("2001:db8::1", 156)]) {
             let ip = address.parse().unwrap();

@@ -53,6 +53,7 @@ fn a_site_that_loses_a_target_causes_one_message_and_one_recovery() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn sites_share_a_message_and_a_later_one_is_not_hidden() {
     let mut chain = failing_chain(&(sales("") + r#", "pay 198.51.100.7:80""#));
     chain.failing.extend([("north", "pay"), ("local", "pay")]);
@@ -66,6 +67,7 @@ fn sites_share_a_message_and_a_later_one_is_not_hidden() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_point_of_view_a_chosen_quorum_and_a_site_that_never_got_through_cause_no_message() {
     let quorums = [("north", r#", "down_when": "all""#), ("north", r#", "down_when": 2"#)];
     for (agent, keys) in quorums.into_iter().chain([("cloud", "")]) {
@@ -205,6 +207,7 @@ fn each_receiver_has_its_reason_and_the_promised_time_holds() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn repeated_losses_are_damped() {
     let mut chain = Chain::new(&sales(""));
     for _ in 0..8 {
@@ -385,6 +388,7 @@ fn the_metric_has_each_site_that_has_lost_a_target_with_its_own_urgency() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_metric_has_one_warning_for_short_repeats() {
     let mut chain = Chain::new(&sales(""));
     for _ in 0..5 {
@@ -416,6 +420,7 @@ fn open_alerts(chain: &Chain) -> Vec<(Subject, Condition)> {
 /// Paths fail and agents disappear at random. Each recovery needs an agent that had failed and then
 /// succeeded, or that has returned with a success. In the end, no alert may be left open.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn each_recovery_rests_on_a_successful_result() {
     let first = setting("TCPMON_SEED", 1);
     for seed in first..first + setting("TCPMON_SEEDS", scaled(super::brief_or(1, 16), 2000)) {

@@ -56,6 +56,7 @@ fn assert_sums_up_poor_time(site: &Site) {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn loss_that_falls_to_a_mild_level_is_one_episode_and_resolves_the_incident() {
     with_seeds(|site, seed| {
         site.run(10 * MINUTE, &lossy_with_seed(20, seed));
@@ -111,6 +112,7 @@ fn loss_that_is_too_rare_for_a_symptom_delays_the_all_clear_only_for_half_an_hou
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_end_of_the_cuts_is_no_all_clear_while_the_line_loses_packets() {
     simulate("", "", |site| {
         for _ in 0..2 {

@@ -70,6 +70,7 @@ fn a_flapping_line_that_dies_pages_each_time_whenever_the_manager_restarts() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_notice_ends_with_one_all_clear_and_its_reminders_stop_with_the_outages() {
     simulate("", r#","repeat":"15m""#, |site| {
         for _ in 0..3 {

@@ -337,6 +337,7 @@ fn total(records: &[Record]) -> u64 {
 
 /// Ten results a second, of which one in a hundred is a failure, and no manager that fetches them.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn near_its_limit_plain_results_are_summarised_and_failures_kept() {
     let (mib, hours) = (scaled(1, 64), scaled(1, 504).max(2));
     let limit = mib * 1024 * 1024;
@@ -450,6 +451,7 @@ fn a_half_written_segment_costs_no_result_on_a_full_disk() {
 
 /// Several runs that no manager has, without a plain result, and others that fill the disk for a while.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_disk_that_is_full_for_a_while_costs_no_records() {
     let mut rig = Rig::new(64 << 20);
     let leave = |bytes| disk::with(|disk| disk.leave(Path::new(DIR), bytes, true));

@@ -185,7 +185,7 @@ mod tests {
 
     #[test]
     fn targets_that_do_not_fit_are_counted_and_the_lines_are_used() {
-        for (count, failing) in [(200, 2), (200, 40), (200, 200)] {
+        for (count, failing) in crate::sim::sample([(200, 40), (200, 2), (200, 200)]) {
             let text = fitted(count, failing, 23);
             let named = text.matches("device-").count();
             let words = Vec::from_iter(text.split_whitespace()).join(" ");

@@ -580,6 +580,7 @@ const CASES: &[Case] = &[
 ];
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn records_get_their_true_times() {
     let mut wrong = Vec::new();
     for (what, ahead, happens, most_s, estimates) in CASES {

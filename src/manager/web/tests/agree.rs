@@ -130,6 +130,7 @@ fn check(core: &Arc<Core>, trends: &Arc<Trends>) {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn report_api_metrics_badge_and_page_have_the_same_uptime() {
     let _time = time::start(1);
     time::set_wall_at_zero(NOW.0 as i64);

@@ -402,6 +402,7 @@ fn a_degraded_line_is_the_headline_while_all_targets_are_up() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_heartbeat_has_a_bar_for_each_run() {
     let _time = time::start(1);
     for (situation, texts) in [
@@ -470,6 +471,7 @@ fn a_screen_reader_gets_the_charts_and_the_uptime_column_in_words() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_banner_says_what_is_broken_where_and_for_how_long() {
     let _time = time::start(1);
     for (situation, texts, has_table) in [

@@ -95,6 +95,7 @@ fn a_day_of_periodic_outages_keeps_the_promise_with_few_messages() {
 
 /// A site dies or loses its tunnel in some rhythm, while lines blink and the manager restarts in others.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn no_combination_of_holds_breaks_the_promise() {
     for seed in 1..=runs(40) {
         let mut dice = SeededRng::new(seed);
@@ -140,6 +141,7 @@ const UP: (Condition, bool) = (Condition::Fine, false);
 const REBOOTS: &str = "cam down 100-150, cam down 250-300, cam down 400-450";
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn flapping_during_a_silence_is_announced_only_if_it_goes_on() {
     let script = |afterwards| format!("cam muted 50-560, {REBOOTS}, {afterwards}, end 1800");
     assert_told(&[
@@ -153,6 +155,7 @@ fn flapping_during_a_silence_is_announced_only_if_it_goes_on() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn flapping_wakes_people_only_for_the_downtime_that_they_have_chosen() {
     let script = |after, more| format!("set cam outage_after={after} 0, {REBOOTS}{more}, end 1800");
     assert_told(&[

@@ -413,6 +413,7 @@ fn on_a_small_disk_the_oldest_records_go_but_none_for_other_programs() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_small_history_stays_while_its_agent_is_away_or_removed() {
     let (_time, _disk) = (time::start(1), disk::start());
     let bytes = 1024 * 1024;

@@ -47,6 +47,7 @@ fn import(fleet: &Fleet, list: &str) -> Vec<FleetTarget> {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn each_list_keeps_the_targets_of_the_latest_release() {
     let mut changed = Vec::new();
     for Recording { list, today, releases, is_explained } in recordings() {

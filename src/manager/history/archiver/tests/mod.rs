@@ -215,6 +215,7 @@ fn reports_are_the_same_from_the_records_and_from_the_archive() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn whole_days_stay_exact_when_their_records_are_summarised_and_deleted() {
     let data = Data::new(&World::calm(), None);
     let expected = data.json(hours(0, 72));
@@ -229,6 +230,7 @@ fn whole_days_stay_exact_when_their_records_are_summarised_and_deleted() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_backlog_only_fills_the_gaps_of_a_day_whose_results_are_gone() {
     let world = World::calm();
     let latencies = |data: &Data| {
@@ -253,6 +255,7 @@ fn a_backlog_only_fills_the_gaps_of_a_day_whose_results_are_gone() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_corrected_clock_revises_only_the_days_of_its_run() {
     let world = World::calm();
     let set = ClockSetting {
@@ -325,6 +328,7 @@ fn forgotten_targets_are_erased_and_pruned_ones_are_skipped() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn pages_have_the_same_bars_and_outages_from_the_archive() {
     let _time = time::start(1);
     time::set_wall_at_zero(END.0 as i64);
@@ -345,6 +349,7 @@ fn pages_have_the_same_bars_and_outages_from_the_archive() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_last_day_of_an_absent_agent_is_archived_and_revised_when_it_returns() {
     let mut world = World::calm();
     world.runs[2].records.retain(|(at, _)| *at >= hours(0, 60).until);
@@ -369,6 +374,7 @@ fn the_last_day_of_an_absent_agent_is_archived_and_revised_when_it_returns() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_replaced_machine_keeps_its_days_when_all_its_records_are_deleted() {
     let mut world = World::calm();
     world.runs[2].id = Id(3);
@@ -477,6 +483,7 @@ fn the_year_on_pages_and_the_api_have_old_outages_with_their_causes() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn pages_list_an_outage_that_began_before_their_month_once_and_with_its_start() {
     let mut world = World::calm();
     for (at, body) in world.runs.iter_mut().flat_map(|run| &mut run.records) {
@@ -529,6 +536,7 @@ fn the_audit_finds_a_damaged_day_and_whether_its_records_remain() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn outages_from_before_the_archive_outlast_a_clock_that_is_years_ahead_but_not_the_archive() {
     let data = Data::new(&World::calm(), None);
     let save_after = |days: u64, has_pages: bool| {
@@ -556,6 +564,7 @@ fn outages_from_before_the_archive_outlast_a_clock_that_is_years_ahead_but_not_t
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn only_a_short_period_whose_results_are_gone_has_estimated_figures() {
     let data = Data::new(&World::calm(), None);
     let minutes = Span { from: Wall(START + HOUR / 3), ..hours(0, 1) };

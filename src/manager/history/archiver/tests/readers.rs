@@ -178,6 +178,7 @@ fn check_readers(seed: u64) {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn all_readers_agree_and_read_only_their_period() {
     let _time = time::start(1);
     time::set_wall_at_zero(NOW.0 as i64);
@@ -211,6 +212,7 @@ fn the_year_reads_each_history_once_until_the_past_changes_or_an_hour_is_over() 
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn an_abandoned_request_stops_at_once_and_leaves_the_year_usable() {
     let _time = time::start(1);
     time::set_wall_at_zero(END.0 as i64);

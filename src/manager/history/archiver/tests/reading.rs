@@ -112,6 +112,7 @@ fn archived_records_are_replayed_if_the_metrics_have_not_counted_them() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_part_of_a_day_is_counted_from_results_and_a_detailed_one_from_summaries_too() {
     let data = archived();
     let is_approximate = |detailed: bool| {
@@ -127,6 +128,7 @@ fn a_part_of_a_day_is_counted_from_results_and_a_detailed_one_from_summaries_too
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn later_days_are_read_only_until_each_older_target_has_a_result() {
     let mut world = World::calm();
     let is_of_vpn = |body: &Body| match body {
@@ -153,6 +155,7 @@ fn later_days_are_read_only_until_each_older_target_has_a_result() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn deleted_time_is_that_without_records_or_a_day_since_the_history_began() {
     let cellar = name("cellar");
     let deleted =
@@ -178,6 +181,7 @@ fn deleted_time_is_that_without_records_or_a_day_since_the_history_began() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_history_without_records_ends_with_its_last_day_unless_it_went_on() {
     let cellar = name("cellar");
     for (has_last_day, until) in [(true, hours(0, 120).until), (false, Wall::LAST)] {

@@ -66,6 +66,7 @@ fn records_wait_for_the_archive_unless_the_limit_forbids_that() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_full_history_or_a_lower_limit_loses_no_day_at_the_first_start() {
     let _time = time::start(1);
     time::set_wall_at_zero(END.0 as i64);
@@ -99,6 +100,7 @@ fn new_records_are_limited_while_the_old_ones_wait_for_the_archive() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_large_archive_below_its_quarter_costs_its_own_records_first_and_no_day() {
     let _time = time::start(1);
     time::set_wall_at_zero(END.0 as i64);

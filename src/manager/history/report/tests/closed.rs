@@ -273,6 +273,7 @@ fn an_agent_that_begins_to_probe_after_a_period_leaves_its_figures_alone() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn an_edit_leaves_a_closed_month_alone_or_is_listed_as_a_revision() {
     let start = parse_utc("2026-10-30T12:00Z").unwrap();
     let mut revised_count = 0;

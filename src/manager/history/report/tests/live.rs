@@ -187,6 +187,7 @@ fn check(
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn outages_from_separate_faults_are_each_announced_once() {
     let what_breaks = ["gateway", "router", "db", "web", "far", "hut", "attic", "cellar"];
     let mut below = random(7);
@@ -206,6 +207,7 @@ fn outages_from_separate_faults_are_each_announced_once() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn live_view_and_report_agree_when_many_things_break() {
     let what_breaks = [
         "gateway", "router", "db", "web", "far", "hut", "attic", "cellar", "loft", "-attic",

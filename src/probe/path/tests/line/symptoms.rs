@@ -280,6 +280,7 @@ fn one_cut_with_a_few_replies_in_it_is_no_drop_outs() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn frequent_short_gaps_are_not_taken_for_scattered_loss() {
     // The first gap is longer, to start the sampling.
     let twenty_gaps =
