@@ -12,6 +12,7 @@ use crate::manager::command::live::AskManager;
 use crate::manager::runtime::Core;
 use crate::model::Name;
 use crate::model::config::{BUILT_IN, Fleet};
+use crate::model::wording::NOT_MEASURED;
 use crate::sys::clock;
 
 /// The control request for a list of [`Glance`]s: those of the named targets, or else of all.
@@ -91,7 +92,7 @@ pub(super) fn fetch(ask: &AskManager<'_>, names: &[&str]) -> Option<HashMap<Stri
 }
 
 /// Like [`fetch`], but first waits a few seconds for those of the targets that have no result yet.
-/// Without `names`, it waits for all targets.
+/// Without `names`, it waits for all targets, and also until the manager has evaluated their successes.
 pub(super) fn wait_for_results(
     ask: &AskManager<'_>,
     names: &[&str],
@@ -100,7 +101,9 @@ pub(super) fn wait_for_results(
     loop {
         let glances = fetch(ask, names)?;
         let is_awaited = match names {
-            [] => glances.values().any(|it| it.is_awaited),
+            [] => {
+                glances.values().any(|it| it.is_awaited || (it.is_ok && it.state == NOT_MEASURED))
+            }
             _ => names.iter().filter_map(|name| glances.get(*name)).any(|it| it.is_awaited),
         };
         if !is_awaited || clock::mono() >= deadline {
@@ -144,6 +147,17 @@ mod tests {
             Ok(format!(r#"[{{"name":"a","state":"up","sites":[],{members}}}]"#))
         };
         assert!(wait_for_results(&ask, &[]).unwrap()["a"].is_ok);
+    }
+
+    #[test]
+    fn without_names_a_success_is_awaited_until_it_shows_in_the_state() {
+        let is_ready = std::cell::Cell::new(false);
+        let ask = |_: &[&str]| {
+            let state = if is_ready.replace(true) { "up" } else { "not measured" };
+            let members = r#""sites":[],"is_ok":true,"is_awaited":false"#;
+            Ok(format!(r#"[{{"name":"a","state":"{state}",{members}}}]"#))
+        };
+        assert_eq!(wait_for_results(&ask, &[]).unwrap()["a"].state, "up");
     }
 
     #[test]
