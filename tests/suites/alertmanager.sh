@@ -47,7 +47,8 @@ cat >"$dir/fleet.json" <<END
 END
 # serve [VARIABLE=VALUE...]: starts the manager with these variables.
 serve() { start manager env "$@" "$release/tcpmon-manager" serve --config "$dir/fleet.json" --data "$data"; }
-serve LD_PRELOAD="$(faketime -m -f +0 printenv LD_PRELOAD)" FAKETIME=-3540s FAKETIME_DONT_FAKE_MONOTONIC=1
+# The program faketime could name its library, but fails if an earlier run has left a semaphore for its process ID.
+serve LD_PRELOAD="$(dpkg -L libfaketime | grep 'libfaketimeMT.so.1$')" FAKETIME=-3540s FAKETIME_DONT_FAKE_MONOTONIC=1
 behind=$pid
 require "Alertmanager has the alert" eventually 60 fires
 require "it has the group" has_label group town
