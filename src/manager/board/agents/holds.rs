@@ -50,12 +50,8 @@ impl Agents {
         let mut away = agent.away(since);
         let stopped = self.stops.within(Span { from: since, until: away.noticed_at });
         away.noticed_at = away.noticed_at.before(stopped);
-        // The place of an agent that has not connected since the manager's start is unknown.
-        let is_unplaced = |agent: &LiveAgent| {
-            agent.link.as_ref().is_some_and(|it| !it.connected && it.since <= self.stops.started_at)
-        };
         let is_remote = |agent: &LiveAgent| {
-            is_unplaced(agent) || agent.origin().is_some_and(Origin::is_apart_from_manager)
+            self.is_unplaced(agent) || agent.origin().is_some_and(Origin::is_apart_from_manager)
         };
         if !is_remote(agent) || !away.has_timed_out() {
             return None;
@@ -66,7 +62,7 @@ impl Agents {
             let contacts = [other.last_seen(), other.history.last_contacts().next_back()];
             if contacts.into_iter().flatten().any(|at| away.coincides_with(at)) {
                 has_other_place |=
-                    agent.is_apart_from(other) || (is_unplaced(other) && other.no != agent.no);
+                    agent.is_apart_from(other) || (self.is_unplaced(other) && other.no != agent.no);
             } else if other.last_seen() > Some(away.since) {
                 return None;
             }

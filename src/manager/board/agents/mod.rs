@@ -302,6 +302,11 @@ impl Agents {
         Some(change)
     }
 
+    /// Returns whether the place of `agent` is unknown, because it has not connected since the manager's start.
+    fn is_unplaced(&self, agent: &LiveAgent) -> bool {
+        agent.link.as_ref().is_some_and(|it| !it.connected && it.since <= self.stops.started_at)
+    }
+
     /// Returns whether the agent has only guessed that it has lost its network, and an agent at another
     /// location may soon disprove that.
     fn awaits_witness(&self, agent: &LiveAgent, now: Wall) -> bool {

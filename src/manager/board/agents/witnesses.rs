@@ -16,6 +16,7 @@ use crate::manager::evaluate::site::{
     Comparison, DoubtedPeriod, LostTarget, ONGOING, Presence, SIGNIFICANT, Testimony,
 };
 use crate::manager::evaluate::timeline::Timeline;
+use crate::model::alert::Condition;
 use crate::model::maintenance::Span;
 use crate::model::{Doubt, PathEvidence, Wall};
 use crate::net::listen;
@@ -65,6 +66,9 @@ impl Inquiry<'_> {
                 LostTarget { ip, testimony: Testimony::Absent, is_at_home: self.is_at_home(ip) };
             for other in rows.of_target(rows.target_of(row)) {
                 let witness = &self.agents[rows.agent_of(other)];
+                if self.may_yet_testify(witness) {
+                    target.testimony = target.testimony.max(Testimony::Awaited);
+                }
                 if target.testimony == Testimony::Reached || !self.agent.is_apart_from(witness) {
                     continue;
                 }
@@ -80,6 +84,20 @@ impl Inquiry<'_> {
         }
         let manager_ip = self.agent.origin().map_or(Ipv4Addr::UNSPECIFIED.into(), Origin::manager);
         Comparison { doubt: self.period.doubt, lost, manager, manager_ip }
+    }
+
+    /// Returns whether to wait for `witness`, whose place is only known once it has reconnected to a manager
+    /// that has just started.
+    fn may_yet_testify(&self, witness: &LiveAgent) -> bool {
+        self.agents.is_unplaced(witness)
+            && !witness.announced.is(Condition::Away)
+            && !self.is_urgent()
+    }
+
+    /// Returns whether the doubt is an ongoing outage that is presumed anyway. No absent agent may delay
+    /// the news of that.
+    fn is_urgent(&self) -> bool {
+        self.period.span.until == ONGOING && self.period.doubt.evidence.is_some()
     }
 
     /// Returns whether the agent's target in `row`, whose address is `ip`, stopped with the doubt.
@@ -141,7 +159,7 @@ impl Inquiry<'_> {
         manager: Presence,
     ) -> Option<Testimony> {
         let rows = self.rows;
-        let DoubtedPeriod { doubt, span, .. } = self.period;
+        let span = self.period.span;
         let live = &rows[row];
         let agent = &self.agents[rows.agent_of(row)];
         let rules = rows.rules(rows.target_of(row));
@@ -166,9 +184,8 @@ impl Inquiry<'_> {
             Testimony::Absent
         } else if live.last_success_at < Some(until) {
             // After an absence of the manager, the agent may be about to deliver its backlog.
-            // That is no reason to delay the news of an ongoing outage that is presumed anyway.
-            let is_urgent = span.until == ONGOING && doubt.evidence.is_some();
-            let may_deliver = agent.is_connected() || (manager != Presence::Present && !is_urgent);
+            let may_deliver =
+                agent.is_connected() || (manager != Presence::Present && !self.is_urgent());
             if may_deliver { Testimony::Awaited } else { Testimony::Absent }
         } else if timeline.at(from).and_then(State::is_responding).is_some()
             && states().all(|(_, state)| state.responds())

@@ -580,6 +580,35 @@ fn a_witness_that_missed_the_start_of_a_doubt_testifies_about_the_rest() {
 }
 
 #[test]
+fn after_a_restart_a_doubt_waits_for_a_witness_that_may_still_reconnect() {
+    for (what, address, settled_at, is_line) in [
+        ("it is at another place", Some("10.2.0.2"), 210, true),
+        ("it is at the same place", Some("198.51.100.2"), 210, false),
+        ("it counts as away after a minute", None, 216, false),
+    ] {
+        let mut play = Play::new(&["a", "b"], &["crm", "www"], MAJORITY)
+            .at_addresses(&["192.0.2.1", "198.18.0.1"]);
+        play.stop_between(90, 155);
+        let unconnected = LinkState { since: at(155), ..LinkState::default() };
+        play.board.set_link(&name("b"), unconnected, at(155));
+        play.rows(160, "b", "++ ++ ++ ++ ++");
+        play.deliver_cut();
+        let verdict = (205..300).find_map(|second| {
+            if let (210, Some(address)) = (second, address) {
+                play.change_link("b", second, |link| {
+                    link.connected = true;
+                    link.since = at(second);
+                    link.origin = Some(origin(address));
+                });
+            }
+            play.settle(second);
+            Some((second, play.board.take_changed_verdicts(&name("a"))?))
+        });
+        assert_eq!(verdict, Some((settled_at, vec![Verdict::new(at(100), is_line)])), "{what}");
+    }
+}
+
+#[test]
 fn a_quick_restart_does_not_turn_a_disproved_doubt_into_an_outage_of_the_line() {
     let mut play = two_websites(&["a"]);
     play.stop_between(135, 137);
