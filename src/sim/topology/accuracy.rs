@@ -28,6 +28,8 @@ pub enum Accuracy {
     BackupPeriods,
     /// Even a target's short outages are announced, and with the right start.
     TargetAlerts,
+    /// The same in the run with restarts.
+    TargetAlertsAfterRestarts,
     /// Packet loss is announced, with the same place as in the report.
     LineAlerts,
     /// Restarts change neither the culprit of a lasting fault nor its length.
@@ -45,19 +47,23 @@ struct Limits {
 /// the release check.
 const LIMITS: [Limits; 3] = [
     Limits { seeds: 1..13, failures: &[] },
-    Limits { seeds: 1..301, failures: &[(Accuracy::SameAfterRestarts, 1)] },
+    Limits {
+        seeds: 1..301,
+        failures: &[(Accuracy::TargetAlertsAfterRestarts, 1), (Accuracy::SameAfterRestarts, 1)],
+    },
     Limits {
         seeds: 1..1001,
         failures: &[
             (Accuracy::TargetOutages, 1),
             (Accuracy::TargetOutagesAfterRestarts, 1),
+            (Accuracy::TargetAlertsAfterRestarts, 1),
             (Accuracy::SameAfterRestarts, 7),
         ],
     },
 ];
 
 impl Accuracy {
-    pub const ALL: [Accuracy; 10] = [
+    pub const ALL: [Accuracy; 11] = [
         Accuracy::TargetOutages,
         Accuracy::TargetOutagesAfterRestarts,
         Accuracy::SiteOutages,
@@ -66,6 +72,7 @@ impl Accuracy {
         Accuracy::DegradedPeriods,
         Accuracy::BackupPeriods,
         Accuracy::TargetAlerts,
+        Accuracy::TargetAlertsAfterRestarts,
         Accuracy::LineAlerts,
         Accuracy::SameAfterRestarts,
     ];
@@ -83,6 +90,9 @@ impl Accuracy {
             Accuracy::DegradedPeriods => check::check_degraded_periods(world, &plain.report),
             Accuracy::BackupPeriods => check::check_backup_periods(world, &plain.report),
             Accuracy::TargetAlerts => alerts::check_targets(world, plain),
+            Accuracy::TargetAlertsAfterRestarts => {
+                alerts::check_targets(restarted_world, restarted)
+            }
             Accuracy::LineAlerts => alerts::check_line(world, plain),
             Accuracy::SameAfterRestarts => {
                 restarts::compare(restarted_world, &plain.report, &restarted.report)
