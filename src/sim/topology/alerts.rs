@@ -139,6 +139,8 @@ pub fn must_be_announced(world: &World, fault: &Fault) -> bool {
         // A manager on the same host stops too, and doesn't announce that.
         Object::Power => world.manager != ManagerAt::Home,
         Object::Portal => is_clear_blockade(world, fault),
+        // The agent's new connection to a restarted manager suggests that the line works.
+        Object::Firewall if world.stops_manager_between(fault.from, fault.until) => false,
         Object::Provider | Object::Firewall => must_blame_line(world, fault),
         // Without a far end, only a running manager can notice that the site is gone.
         Object::Table | Object::Ipv4 | Object::Line if world.networks() == 0 => is_watched,

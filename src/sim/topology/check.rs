@@ -19,7 +19,7 @@ const PING_INTERVAL_MAX: Duration = Duration::from_secs(10);
 /// How long after a fault of the site a server behind the VPN is excused, with a little to spare.
 const VPN_EXCUSED_FOR: Duration = Duration::from_secs(160);
 /// How long an agent may take to reconnect if it has not noticed that its line is back.
-const RECONNECTS_WITHIN: Duration = Duration::from_secs(40);
+pub const RECONNECTS_WITHIN: Duration = Duration::from_secs(40);
 /// Hosts that fail within this time of each other may be taken for a blocked line.
 const TOGETHER: Duration = Duration::from_secs(80);
 /// How long a site's network and devices may take to start.

@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::alerts::{
     self, Incident, announces_restart, is_bad_news, is_startup, must_be_announced,
 };
-use super::check::{self, Checked, EDGE, wall};
+use super::check::{self, Checked, EDGE, RECONNECTS_WITHIN, wall};
 use super::site::Outcome;
 use super::world::{Fault, Hop, LASTING, ManagerAt, Object, Server, World};
 use crate::manager::evaluate::site::SiteCause;
@@ -24,7 +24,7 @@ use crate::sim::promise::{self, Watched};
 
 /// How long the line may work without a tunnel before that is an outage.
 const GRACE: Duration = Duration::from_secs(120);
-/// This many cuts make a line poor, even if it is flawless in between.
+/// This many cuts make a line poor or a site unstable, even if it is flawless in between.
 const REPEATED_CUTS: usize = 3;
 
 type Promise = fn(&World, &Outcome) -> Checked;
@@ -60,7 +60,9 @@ fn check_outages_are_reported(world: &World, run: &Outcome) -> Checked {
         }
         let is_due = match check::expected_cause(world, fault) {
             // The only evidence is the loss of contact, which a manager that stops can't blame on the site.
-            Some(SiteCause::Unknown) => !is_manager_restarted_during(world, fault),
+            Some(SiteCause::Unknown) => {
+                !world.stops_manager_between(fault.from, fault.until.after(RECONNECTS_WITHIN))
+            }
             cause => cause.is_some(),
         };
         if is_due {
@@ -71,21 +73,24 @@ fn check_outages_are_reported(world: &World, run: &Outcome) -> Checked {
     Ok(())
 }
 
-/// A restart lasts until the agent has had time to reconnect.
-fn is_manager_restarted_during(world: &World, fault: &Fault) -> bool {
-    let mut restarts = world.restarts.iter().filter(|restart| restart.is_manager);
-    restarts.any(|restart| restart.from < fault.until && restart.until.after(EDGE) > fault.from)
-}
-
-/// Checks that each incident with a lasting outage has a message, or an open warning that covers it.
+/// Checks that each incident with a lasting outage has a message, or an open alert that covers it.
 fn check_site_is_announced(world: &World, run: &Outcome) -> Checked {
     for incident in alerts::incidents(world) {
-        let is_due = incident.faults.iter().any(|fault| must_be_announced(world, fault));
+        let is_due = incident
+            .faults
+            .iter()
+            .any(|fault| must_be_announced(world, fault) && !has_open_alert(run, fault.until));
         if is_due && incident.announcements(run).is_empty() && !is_known_unstable(&incident, run) {
             return Err(format!("{incident} was not announced"));
         }
     }
     Ok(())
+}
+
+/// Returns whether the receiver still knows of a problem of the site at the time `at`.
+fn has_open_alert(run: &Outcome, at: Mono) -> bool {
+    let open = open_alerts(run.all_alerts().filter(|(sent, _)| *sent < at));
+    open.iter().any(|subject| matches!(subject, Subject::Agent(_)))
 }
 
 /// Returns whether the receiver's last news before `incident` was that the site is unstable. That warning
@@ -101,7 +106,9 @@ fn is_known_unstable(incident: &Incident, run: &Outcome) -> bool {
 /// lasting fault that no outage of the site hides.
 fn check_targets_are_announced(world: &World, run: &Outcome) -> Checked {
     for outage in &run.report.outages {
-        if !is_startup(world, &run.report, span_of(outage)) && !has_own_alert(outage, run) {
+        // When the message was due, the manager may have dated a power cut a probe earlier than the report does.
+        let span = Span { from: outage.from.after(EDGE), ..span_of(outage) };
+        if !is_startup(world, &run.report, span) && !has_own_alert(outage, run) {
             check_announced(outage, run.all_alerts().map(|(_, event)| event), LASTING)?;
         }
     }
@@ -134,7 +141,10 @@ fn check_waiting_is_limited(world: &World, run: &Outcome) -> Checked {
     };
     let site = [Subject::Agent(run.report.sites[0].name.clone())];
     let cuts = Spans::new(run.report.sites[0].outages.iter().map(|it| it.span()).collect());
-    check(&cuts, &site[0], &[])?;
+    // The report may date a cut by targets that had failed before it.
+    let faults = world.faults.iter().filter(|fault| fault.object <= Object::Firewall);
+    let misdated = cuts.clone().without(&Spans::new(faults.map(check::span_of).collect()));
+    check(&cuts.clone().without(&misdated), &site[0], &[])?;
     for server in &world.servers {
         let outages = run.report.outages.iter().filter(|it| it.target.as_str() == server.name);
         let mut outages = Spans::new(outages.map(span_of).collect());
@@ -175,7 +185,7 @@ pub fn open_alerts<'a>(
 
 /// Checks that a target is only announced after a fault that may be taken for its own.
 fn check_no_healthy_target(world: &World, run: &Outcome) -> Checked {
-    for server in world.servers.iter().filter(|_| !has_unprovable_lan_loss(world)) {
+    for server in world.servers.iter().filter(|server| !has_unprovable_loss(world, server)) {
         for (at, event) in
             events_about(&server.name, run).filter(|(_, event)| event.on == EventKind::Down)
         {
@@ -190,39 +200,46 @@ fn check_no_healthy_target(world: &World, run: &Outcome) -> Checked {
     Ok(())
 }
 
-/// Returns whether the LAN loses packets at a site where the agent finds no router to ping. If a device
-/// then misses several probes in a row, nothing shows that it is healthy.
-fn has_unprovable_lan_loss(world: &World) -> bool {
-    world.networks() == 0 && world.loss.is_some_and(|loss| loss.hop == Hop::Lan)
+/// Returns whether packets for `server` are lost, and neither a router nor a second network shares that loss.
+/// If the server then misses several probes in a row, nothing shows that it is healthy.
+fn has_unprovable_loss(world: &World, server: &Server) -> bool {
+    match world.loss.map(|loss| loss.hop) {
+        None => false,
+        Some(Hop::Lan) => world.networks() == 0,
+        Some(Hop::Line | Hop::Core) => {
+            Object::Line.cuts_off(server.object) && matches!(world.expected_loss(), Some((_, None)))
+        }
+    }
 }
 
 /// Returns the faults that may be announced as an outage of `server`.
 ///
-/// These include a brief cut that really made it unreachable, if the agent [had no chance](is_unexamined) to
-/// find out where the cut was. Afterwards, there is nothing left to measure. For a server behind a VPN, the cut
+/// These include a cut that really made it unreachable, if the agent couldn't locate that cut. A brief one leaves
+/// nothing to measure once the agent has [missed its chance](is_unexamined). For a server behind a VPN, the cut
 /// may have any length, because only their common start ties the two together.
 ///
 /// They also include a cut after which a tunnel has been down for longer than its grace. A further cut doesn't
 /// renew that, and neither does a return that fits between two probes.
 fn faults_announced_as<'w>(world: &'w World, server: &Server) -> impl Iterator<Item = &'w Fault> {
     let object = server.object;
-    let unexamined = world.faults.iter().filter(move |fault| {
+    let unlocated = world.faults.iter().filter(move |fault| {
         let is_brief = fault.until.since(fault.from) < 2 * EDGE;
+        let is_missed = (is_brief || object == Object::Vpn) && is_unexamined(world, fault);
         fault.object != object
             && fault.object.cuts_off(object)
-            && (is_brief || object == Object::Vpn)
-            && is_unexamined(world, fault)
+            && (is_missed || has_blurred_start(world, fault))
     });
     let beyond_grace = world.faults.iter().filter(move |cut| {
         object == Object::Vpn
             && cut.object == Object::Line
             && world.tunnel_wait_after(cut) >= GRACE - EDGE
     });
-    check::faults_blamed_on(world, object).chain(unexamined).chain(beyond_grace)
+    check::faults_blamed_on(world, object).chain(unlocated).chain(beyond_grace)
 }
 
 /// Returns whether the agent was stopped before it could confirm a `cut`, or lacked the far ends to confirm it
-/// with, or could not test its servers afterwards because a blockade followed at once.
+/// with, or could not test its servers afterwards because a blockade followed at once, or could not tell it
+/// from an earlier cut.
 fn is_unexamined(world: &World, cut: &Fault) -> bool {
     let restarts = world.restarts.iter().filter(|restart| !restart.is_manager);
     let power_cuts =
@@ -234,7 +251,30 @@ fn is_unexamined(world: &World, cut: &Fault) -> bool {
     let is_followed = world.faults.iter().any(|next| {
         next.object == Object::Table && (cut.until..cut.until.after(EDGE)).contains(&next.from)
     });
-    is_stopped || is_followed || world.lacks_far_ends_for(cut)
+    is_stopped || is_followed || follows_cut(world, cut) || world.lacks_far_ends_for(cut)
+}
+
+/// Returns whether `cut` begins before the agent need have confirmed the end of another.
+fn follows_cut(world: &World, cut: &Fault) -> bool {
+    let mut cuts = world.faults.iter().filter(|fault| fault.object <= Object::Firewall);
+    cuts.any(|earlier| (earlier.until..earlier.until.after(2 * EDGE)).contains(&cut.from))
+}
+
+/// Returns whether the only evidence that could show the start of a `cut` was unreliable at that time.
+///
+/// A cut beyond the provider's router only shows in far ends that stop together, so neither the manager nor the
+/// agent may restart just then. If the manager still gets through, each ping that the router ignores looks like
+/// another short cut. With a single hoster, it is the router that has to show a cut. But one that has just missed
+/// pings in an earlier cut may only be limiting its replies.
+fn has_blurred_start(world: &World, cut: &Fault) -> bool {
+    let is_near = |at: Mono| at.since(cut.from).max(cut.from.since(at)) < EDGE;
+    let is_restarted = world.restarts.iter().any(|it| is_near(it.from) || is_near(it.until));
+    match cut.object {
+        Object::Firewall if !world.router_limit.is_zero() => true,
+        Object::Ipv4 | Object::Portal | Object::Provider | Object::Firewall => is_restarted,
+        Object::Table | Object::Line => world.hosters == 1 && follows_cut(world, cut),
+        _ => false,
+    }
 }
 
 /// Checks that the site is only announced during an incident or a restart, and its line only if it is impaired
@@ -242,19 +282,23 @@ fn is_unexamined(world: &World, cut: &Fault) -> bool {
 fn check_no_healthy_site(world: &World, run: &Outcome) -> Checked {
     let incidents = alerts::incidents(world);
     for (at, event) in run.all_alerts().filter(|(_, event)| is_bad_news(event)) {
+        let faults = incidents.iter().flat_map(|incident| &incident.faults);
+        let cuts = faults.filter(|fault| fault.from < *at).count();
         let is_justified = match &event.subject {
             Subject::Agent(_) => {
-                // Several packets that are lost in a row can't be told from a short cut.
-                let has_gaps = world.loss.is_some() && event.is.condition == Condition::Flapping;
+                // Several packets that are lost in a row can't be told from a short cut, and neither can a
+                // stop of the agent.
+                let stops = world.restarts.iter().filter(|it| !it.is_manager && it.from < *at);
+                let has_gaps = (world.loss.is_some() || stops.count() + cuts >= REPEATED_CUTS)
+                    && event.is.condition == Condition::Flapping;
+                // An alert that is open anyway may be updated until its all-clear, which can take long.
+                let is_update = !event.was.is_fine() && !event.is_past();
                 has_gaps
+                    || is_update
                     || announces_restart(world, *at, event)
                     || incidents.iter().any(|incident| incident.includes(*at))
             }
-            Subject::Line(_) => {
-                let faults = incidents.iter().flat_map(|incident| &incident.faults);
-                let cuts = faults.filter(|fault| fault.from < *at).count();
-                world.loss.is_some() || world.is_slow || cuts >= REPEATED_CUTS
-            }
+            Subject::Line(_) => world.loss.is_some() || world.is_slow || cuts >= REPEATED_CUTS,
             Subject::Backup(_) => world.backup.is_some(),
             _ => true,
         };

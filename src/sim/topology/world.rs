@@ -123,7 +123,7 @@ pub struct World {
     /// The number of routers with private addresses between the gateway and the line.
     inner_routers: u8,
     /// The minimum time between two replies of the provider's router.
-    router_limit: Duration,
+    pub router_limit: Duration,
     router_replies_at: Cell<Mono>,
     /// How long the VPN takes to reconnect after a cut.
     tunnel_delay: Duration,
@@ -299,6 +299,16 @@ impl World {
         restarts.any(|restart| (restart.from..restart.until).contains(&at))
     }
 
+    /// Returns whether the manager is stopped or restarted at some time from `from` to `until`. A stop lasts until
+    /// the agent has had time to reconnect.
+    pub fn stops_manager_between(&self, from: Mono, until: Mono) -> bool {
+        let outages = self.faults.iter().filter(|fault| fault.object == Object::Manager);
+        let restarts = self.restarts.iter().filter(|restart| restart.is_manager);
+        let mut stops =
+            outages.map(|it| it.from..it.until).chain(restarts.map(|it| it.from..it.until));
+        stops.any(|stop| stop.start < until && stop.end.after(EDGE) > from)
+    }
+
     /// Returns the manager's address, or `None` if it is on the agent's host.
     pub fn manager_ip(&self) -> Option<IpAddr> {
         match self.manager {
@@ -348,7 +358,7 @@ impl World {
     }
 
     /// Returns whether the far ends can't show that `fault` has begun. Either faults beyond the line have
-    /// already cut off all hosters, or only IPv4 fails, just as the one far end with IPv6 stops.
+    /// already cut off all hosters, or only IPv4 fails, while the one far end with IPv6 is stopped.
     pub fn lacks_far_ends_for(&self, fault: &Fault) -> bool {
         let is_lost = |hoster| {
             self.faults.iter().any(|other| {
@@ -358,10 +368,7 @@ impl World {
                     && other.until.after(EDGE) > fault.from
             })
         };
-        let outages = self.faults.iter().filter(|other| other.object == Object::Manager);
-        let restarts = self.restarts.iter().filter(|restart| restart.is_manager);
-        let mut stops = outages.map(|it| it.from).chain(restarts.map(|it| it.from));
-        let loses_manager = stops.any(|at| at.since(fault.from).max(fault.from.since(at)) < EDGE);
+        let loses_manager = self.stops_manager_between(fault.from, fault.from.after(EDGE));
         (self.hosters > 0 && (0..self.hosters).all(is_lost))
             || (fault.object == Object::Ipv4 && loses_manager)
     }
