@@ -405,8 +405,11 @@ impl Evidence {
 
     /// Discards the failures of an interruption, if `answer` is from a public host. A router's
     /// reply is not enough: one that limits its replies would hide a lasting failure behind it.
+    /// The manager's is enough only once, because the line may let nothing else through.
     pub fn forgive_interruption(&mut self, answer: Answer, now: Mono) {
-        if answer.reach >= Reach::Public {
+        let is_repeated =
+            answer.reach == Reach::Manager && self.far_ends.have_targets_stayed_lost();
+        if answer.reach >= Reach::Public && !is_repeated {
             self.far_ends.forgive_interruption(family_of(answer.ip), answer.sent, now);
         }
     }

@@ -493,6 +493,12 @@ impl FarEnds {
         }
     }
 
+    /// Returns whether there are targets, and none has worked since failures were last discarded.
+    pub fn have_targets_stayed_lost(&self) -> bool {
+        let successes = self.target_ends(Family::Any).filter_map(|(_, end)| end.worked_at);
+        successes.max().is_some_and(|at| self.forgiven_at.iter().any(|forgiven| at < *forgiven))
+    }
+
     /// Returns when the next message of a manager or an agent is overdue.
     pub fn next_at(&self) -> Option<Mono> {
         let heard = self.public_managers(Family::Any).filter_map(|manager| manager.heard_at);

@@ -266,3 +266,10 @@ fn a_clean_line_is_not_called_still_poor() {
 fn restarts_neither_hide_an_outage_nor_repeat_its_alert() {
     assert_exact(&[9_002_798, 9_006_528, 9_007_072]);
 }
+
+/// In these seeds, a firewall lets only the manager through, whose answers keep ending a suspected cut.
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn the_managers_answers_hide_no_blockade() {
+    assert_exact(&[10_017_473, 10_043_713]);
+}
