@@ -133,14 +133,20 @@ pub fn must_be_announced(world: &World, fault: &Fault) -> bool {
     let mut stops = world.faults.iter().filter(|other| other.object == Object::Manager);
     let is_watched =
         !stops.any(|stop| stop.from < fault.until && stop.until.after(GROUP_WAIT) > fault.from);
+    let mut restarts = world.restarts.iter().filter(|restart| !restart.is_manager);
+    let is_agent_restarted = restarts.any(|it| it.from < fault.until && it.until > fault.from);
     let is_site_fault = match fault.object {
-        // An agent without targets misses no probe.
-        Object::Power if world.servers.is_empty() && !is_watched => false,
+        // An agent without targets misses no probe, so nothing shows for how long it was stopped or cut off.
+        object
+            if world.servers.is_empty()
+                && !is_watched
+                && (object == Object::Power || is_agent_restarted) =>
+        {
+            false
+        }
         // A manager on the same host stops too, and doesn't announce that.
         Object::Power => world.manager != ManagerAt::Home,
         Object::Portal => is_clear_blockade(world, fault),
-        // The agent's new connection to a restarted manager suggests that the line works.
-        Object::Firewall if world.stops_manager_between(fault.from, fault.until) => false,
         Object::Provider | Object::Firewall => must_blame_line(world, fault),
         // Without a far end, only a running manager can notice that the site is gone.
         Object::Table | Object::Ipv4 | Object::Line if world.networks() == 0 => is_watched,

@@ -239,7 +239,8 @@ fn faults_announced_as<'w>(world: &'w World, server: &Server) -> impl Iterator<I
 
 /// Returns whether the agent was stopped before it could confirm a `cut`, or lacked the far ends to confirm it
 /// with, or could not test its servers afterwards because a blockade followed at once, or could not tell it
-/// from an earlier cut.
+/// from an earlier cut. If only the manager gets through, the first ping that the provider's router ignores
+/// looks like such a cut.
 fn is_unexamined(world: &World, cut: &Fault) -> bool {
     let restarts = world.restarts.iter().filter(|restart| !restart.is_manager);
     let power_cuts =
@@ -251,7 +252,12 @@ fn is_unexamined(world: &World, cut: &Fault) -> bool {
     let is_followed = world.faults.iter().any(|next| {
         next.object == Object::Table && (cut.until..cut.until.after(EDGE)).contains(&next.from)
     });
-    is_stopped || is_followed || follows_cut(world, cut) || world.lacks_far_ends_for(cut)
+    let seems_to_follow = cut.object == Object::Firewall && !world.router_limit.is_zero();
+    is_stopped
+        || is_followed
+        || follows_cut(world, cut)
+        || seems_to_follow
+        || world.lacks_far_ends_for(cut)
 }
 
 /// Returns whether `cut` begins before the agent need have confirmed the end of another.
@@ -263,14 +269,12 @@ fn follows_cut(world: &World, cut: &Fault) -> bool {
 /// Returns whether the only evidence that could show the start of a `cut` was unreliable at that time.
 ///
 /// A cut beyond the provider's router only shows in far ends that stop together, so neither the manager nor the
-/// agent may restart just then. If the manager still gets through, each ping that the router ignores looks like
-/// another short cut. With a single hoster, it is the router that has to show a cut. But one that has just missed
-/// pings in an earlier cut may only be limiting its replies.
+/// agent may restart just then. With a single hoster, it is the router that has to show a cut. But one that has
+/// just missed pings in an earlier cut may only be limiting its replies.
 fn has_blurred_start(world: &World, cut: &Fault) -> bool {
     let is_near = |at: Mono| at.since(cut.from).max(cut.from.since(at)) < EDGE;
     let is_restarted = world.restarts.iter().any(|it| is_near(it.from) || is_near(it.until));
     match cut.object {
-        Object::Firewall if !world.router_limit.is_zero() => true,
         Object::Ipv4 | Object::Portal | Object::Provider | Object::Firewall => is_restarted,
         Object::Table | Object::Line => world.hosters == 1 && follows_cut(world, cut),
         _ => false,
