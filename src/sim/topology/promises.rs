@@ -286,8 +286,8 @@ fn has_blurred_start(world: &World, cut: &Fault) -> bool {
 fn check_no_healthy_site(world: &World, run: &Outcome) -> Checked {
     let incidents = alerts::incidents(world);
     for (at, event) in run.all_alerts().filter(|(_, event)| is_bad_news(event)) {
-        let faults = incidents.iter().flat_map(|incident| &incident.faults);
-        let cuts = faults.filter(|fault| fault.from < *at).count();
+        let mut faults = incidents.iter().flat_map(|incident| &incident.faults);
+        let cuts = faults.clone().filter(|fault| fault.from < *at).count();
         let is_justified = match &event.subject {
             Subject::Agent(_) => {
                 // Several packets that are lost in a row can't be told from a short cut, and neither can a
@@ -295,10 +295,11 @@ fn check_no_healthy_site(world: &World, run: &Outcome) -> Checked {
                 let stops = world.restarts.iter().filter(|it| !it.is_manager && it.from < *at);
                 let has_gaps = (world.loss.is_some() || stops.count() + cuts >= REPEATED_CUTS)
                     && event.is.condition == Condition::Flapping;
-                // An alert that is open anyway may be updated until its all-clear, which can take long.
-                let is_update = !event.was.is_fine() && !event.is_past();
+                // Downtime adds up, so news of a real outage may only become due much later.
+                let start = Span { from: event.is.since, until: event.is.since.after(EDGE) };
+                let is_late_news = faults.any(|it| check::span_of(it).overlap(start).is_some());
                 has_gaps
-                    || is_update
+                    || is_late_news
                     || announces_restart(world, *at, event)
                     || incidents.iter().any(|incident| incident.includes(*at))
             }
