@@ -13,13 +13,14 @@ const GENERATED_TEMPLATES: [&str; 2] = [
     r#"{ "title": "{{manager}}", "message": "{{subject}}" }"#,
 ];
 
-/// The domains that belong to one service. Those of Teams' workflows are missing, because they also
-/// host workflows that take any JSON.
-const DOMAINS: [(&str, &str); 7] = [
+/// The domains that belong to one service. That of Teams' older workflows is missing, because it also
+/// hosts Logic Apps that take any JSON.
+const DOMAINS: [(&str, &str); 8] = [
     (".slack.com", "slack"),
     (".discord.com", "discord"),
     (".discordapp.com", "discord"),
     (".webhook.office.com", "teams"),
+    (".environment.api.powerplatform.com", "teams"),
     (".telegram.org", "telegram"),
     (".pagerduty.com", "pagerduty"),
     (".pushover.net", "pushover"),
@@ -95,6 +96,8 @@ mod tests {
             ("notslack.com/", None),
             ("ntfy-bridge.lan/", None),
             ("bridge.ntfy.lan/ntfy", None),
+            ("default1.2a.environment.api.powerplatform.com:443/a", Some("teams")),
+            ("api.powerplatform.com/a", None),
             ("prod-1.westeurope.logic.azure.com/workflows/a", None),
         ] {
             let format = PayloadFormat::of_service(&format!("https://{url}").parse().unwrap());
@@ -114,6 +117,14 @@ mod tests {
             assert_eq!(format.to_string(), text);
             assert_eq!(format.name().is_some(), is_built_in, "{text}");
             assert_eq!(format.custom_template().is_some(), is_custom, "{text}");
+        }
+    }
+
+    #[test]
+    fn the_guess_covers_both_domains_of_teams() {
+        for host in ["a.logic.azure.com", "a.environment.api.powerplatform.com"] {
+            let url = format!("https://{host}/").parse().unwrap();
+            assert_eq!(PayloadFormat::detect(&url), PayloadFormat::Teams);
         }
     }
 
