@@ -7,6 +7,7 @@
 
 use std::sync::Arc;
 
+use super::heartbeat_body::reported_failure;
 use super::prober::Prober;
 use crate::base::text::redact::{Redactor, redact_message};
 use crate::model::config::quoted;
@@ -49,7 +50,8 @@ const PREVIEW_FETCHERS: [&str; 28] = [
 ];
 /// The headers with which browsers mark a request that the user has not asked for yet.
 const PURPOSE_HEADERS: [&str; 4] = ["sec-purpose", "purpose", "x-purpose", "x-moz"];
-/// The words with which `status`, `state` or `success` report a success.
+const RESULT_PARAMETERS: &str = "state status success";
+/// The words with which those parameters report a success.
 const SUCCESS_WORDS: &str = "200 active alive complete completed done end ended fine finish finished good \
     green healthy ok okay online pass passed passing succeed succeeded success successful \
     successfully true up y yes";
@@ -88,7 +90,7 @@ impl HeartbeatRoute {
         let check_in = parse_check_in(suffix, request);
         // Verify the secret even if the request is no check-in, so that an unknown secret always
         // gets a 404. `CheckIn::Start` changes no state.
-        let due = check_in.as_ref().ok().filter(|check_in| is_due(check_in, request.upload));
+        let due = check_in.as_ref().ok().filter(|check_in| is_due(check_in, suffix, request));
         if !self.0.receive_heartbeat(secret, due.map_or(CheckIn::Start, CheckIn::clone)) {
             return HeartbeatRoute::not_found();
         }
@@ -103,9 +105,17 @@ impl HeartbeatRoute {
 }
 
 /// Returns whether `check_in` counts at this stage of its request. A job that streams its output has
-/// succeeded only at the end, but a failure counts at once.
-fn is_due(check_in: &CheckIn, upload: Option<Upload>) -> bool {
-    upload.is_none_or(|upload| (upload == Upload::Ended) == (*check_in == CheckIn::Success))
+/// succeeded only at the end, but a failure in its URL counts at once.
+fn is_due(check_in: &CheckIn, suffix: &str, request: &Request) -> bool {
+    let needs_body = *check_in == CheckIn::Success || !url_has_result(suffix, request);
+    request.upload.is_none_or(|upload| (upload == Upload::Ended) == needs_body)
+}
+
+/// Returns whether the path or the query says how the job went, so that the body doesn't matter.
+fn url_has_result(suffix: &str, request: &Request) -> bool {
+    let mut parameters = request.query.iter().filter(|(_, value)| !value.trim().is_empty());
+    !suffix.is_empty()
+        || parameters.any(|(name, _)| is_one_of(RESULT_PARAMETERS, &name.to_ascii_lowercase()))
 }
 
 /// Returns what a request reports, or the response to send if it is no check-in. `suffix` is the
@@ -115,7 +125,11 @@ fn parse_check_in(suffix: &str, request: &Request) -> Result<CheckIn, Reply> {
         return Err(Reply::text(200, "ignored: a link preview or prefetch is not a check-in"));
     }
     let check_in = match parse_suffix(suffix) {
-        Some(CheckIn::Success) => parse_query(request),
+        Some(CheckIn::Success) if url_has_result(suffix, request) => parse_query(request),
+        Some(CheckIn::Success) => match reported_failure(&request.body) {
+            Some(word) => CheckIn::Status(format!("status={}", quoted(word))),
+            None => CheckIn::Success,
+        },
         Some(check_in) => check_in,
         None => {
             return Err(Reply::text(400, "expected an exit code, fail or start after the secret"));
@@ -160,7 +174,7 @@ fn parse_query(request: &Request) -> CheckIn {
     for (name, value) in &request.query {
         let name = name.to_ascii_lowercase();
         let word = value.trim().to_ascii_lowercase();
-        if !matches!(name.as_str(), "status" | "state" | "success") || is_success(&name, &word) {
+        if !is_one_of(RESULT_PARAMETERS, &name) || is_success(&name, &word) {
             continue;
         }
         if !is_one_of(START_VALUES, &word) {
@@ -332,10 +346,44 @@ mod tests {
         }
     }
 
+    fn post(suffix: &str, query: &str, body: &str) -> Request {
+        let length = body.len();
+        let text = format!(
+            "POST /beat/a/{suffix}?{query} HTTP/1.1\r\nContent-Length: {length}\r\n\r\n{body}"
+        );
+        crate::net::http::request::read(&mut text.as_bytes(), [127, 0, 0, 1].into()).unwrap()
+    }
+
     #[test]
-    fn a_stream_succeeds_at_its_end_and_fails_at_its_start() {
-        let stages = [None, Some(Upload::Begun), Some(Upload::Ended)];
-        assert_eq!(stages.map(|stage| is_due(&CheckIn::Success, stage)), [true, false, true]);
-        assert_eq!(stages.map(|stage| is_due(&CheckIn::Failure(None), stage)), [true, true, false]);
+    fn the_body_counts_only_if_the_url_says_nothing_and_is_never_quoted() {
+        let failure = CheckIn::Status("status=\"down\"".to_string());
+        for (suffix, query, expected) in [
+            ("", "", failure.clone()),
+            ("", "host=nas&status=", failure),
+            ("", "State=ok", CheckIn::Success),
+            ("0", "", CheckIn::Success),
+            ("start", "", CheckIn::Start),
+        ] {
+            let request = post(suffix, query, "status=DOWN&msg=private");
+            assert_eq!(parse_check_in(suffix, &request).ok(), Some(expected), "{suffix}?{query}");
+        }
+    }
+
+    #[test]
+    fn a_stream_counts_at_its_end_unless_its_url_reports_a_failure() {
+        for (suffix, body, expected) in [
+            ("", "log", [true, false, true]),
+            ("0", "log", [true, false, true]),
+            ("", "status=down", [true, false, true]),
+            ("fail", "log", [true, true, false]),
+        ] {
+            let mut request = post(suffix, "", body);
+            let check_in = parse_check_in(suffix, &request).unwrap();
+            let found = [None, Some(Upload::Begun), Some(Upload::Ended)].map(|stage| {
+                request.upload = stage;
+                is_due(&check_in, suffix, &request)
+            });
+            assert_eq!(found, expected, "{suffix} {body}");
+        }
     }
 }

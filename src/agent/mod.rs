@@ -7,6 +7,7 @@ mod active_config;
 mod control;
 pub mod embedded;
 mod handover;
+mod heartbeat_body;
 pub(crate) mod heartbeat_route;
 mod http;
 mod join;

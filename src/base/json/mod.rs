@@ -24,7 +24,7 @@ use crate::base::text::display_as;
 pub(crate) use field::text_fields;
 pub use field::{Field, at_most, document, read_from_str, read_member};
 pub use reader::Kind;
-use reader::Reader;
+pub(crate) use reader::Reader;
 pub(crate) use table::{
     Members, column_key, has_key, has_value, object_fields, read_column, tagged_fields,
     write_column,

@@ -15,6 +15,8 @@ use crate::model::heartbeat;
 /// Maximum combined size of the request line and headers.
 pub const HEAD_BYTES_MAX: usize = 16 * 1024;
 pub const BODY_BYTES_MAX: usize = 4 * 1024;
+/// How much of a check-in's body is kept. It may state the job's result.
+const CHECK_IN_BODY_BYTES_MAX: usize = 64 * 1024;
 /// Maximum number of bytes of an unneeded request body that are read and discarded before
 /// responding.
 const IGNORED_BODY_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -37,6 +39,7 @@ pub struct Request {
     pub query: Vec<(String, String)>,
     /// The headers, with lowercase names, and with values that are safe to display.
     headers: Vec<(String, String)>,
+    /// The body, or only its start for a check-in.
     pub body: Vec<u8>,
     /// The client's address, if the request came over the network.
     pub from: Option<IpAddr>,
@@ -44,7 +47,7 @@ pub struct Request {
     pub(crate) upload: Option<Upload>,
 }
 
-/// The progress of a body that is streamed, and discarded.
+/// The progress of a body that is streamed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Upload {
     Begun,
@@ -57,9 +60,9 @@ pub(crate) enum Upload {
 ///
 /// Returns the error response to send, or `None` if the client disconnected or timed out.
 pub fn read(source: &mut impl BufRead, from: IpAddr) -> Result<Request, Option<Reply>> {
-    let request = read_head(source)?.read_body(source, from)?;
+    let mut request = read_head(source)?.read_body(source, from)?;
     if request.upload.is_some() {
-        discard(Body::new(source, Framing::Chunked));
+        request.body = skim(Body::new(source, Framing::Chunked));
     }
     Ok(Request { upload: None, ..request })
 }
@@ -94,7 +97,7 @@ pub(super) fn read_head(source: &mut dyn BufRead) -> Result<RequestHead, Option<
     let request = parse_head(&line, &headers)?;
     let framing = body_framing(&headers)?;
     let is_too_long = matches!(framing, Framing::Length(length) if length > BODY_BYTES_MAX as u64);
-    if is_too_long && !request.ignores_body() {
+    if is_too_long && !request.is_check_in() {
         return Err(refuse_body(MessageError::TooLong));
     }
     // An HTTP/1.0 client's `Expect` header must be ignored (RFC 9110, section 10.1.1).
@@ -157,7 +160,7 @@ fn take_check_in_query(request_line: &[u8]) -> (Vec<u8>, Vec<(String, String)>) 
 
 impl RequestHead {
     /// Reads the body and returns the complete request. Fails in the same way as [`read`]. The body
-    /// of an [`Upload`] is left for [`discard_chunks`].
+    /// of an [`Upload`] is left for [`skim_chunks`].
     pub(super) fn read_body(
         self,
         source: &mut dyn BufRead,
@@ -166,39 +169,49 @@ impl RequestHead {
         let mut body = Vec::new();
         let mut reader = Body::new(source, self.framing);
         let mut upload = None;
-        if !self.request.ignores_body() {
+        if !self.request.is_check_in() {
             reader.read_to_end(&mut body, BODY_BYTES_MAX).map_err(refuse_body)?;
         } else if self.framing == Framing::Chunked {
             upload = Some(Upload::Begun);
         } else {
-            discard(reader);
+            body = skim(reader);
         }
 
         Ok(Request { body, from: Some(from.to_canonical()), upload, ..self.request })
     }
 }
 
-/// Reads a body without keeping it, so that the client can finish sending and read the response.
-/// The request remains valid if its body is incomplete or exceeds the limit.
-fn discard(mut body: Body<'_>) {
+/// Reads a check-in's body, so that the client can finish sending and read the response, and returns
+/// its start. The request remains valid if its body is incomplete or exceeds the limit.
+fn skim(mut body: Body<'_>) -> Vec<u8> {
+    let mut start = Vec::new();
     let mut total = 0;
     while total < IGNORED_BODY_BYTES_MAX {
         match body.next_piece() {
-            Ok(piece) if !piece.is_empty() => total += piece.len(),
-            _ => return,
+            Ok(piece) if !piece.is_empty() => {
+                total += piece.len();
+                extend_start(&mut start, piece);
+            }
+            _ => break,
         }
     }
+    start
 }
 
-/// Reads a chunked body of any length without keeping it, and returns whether it was complete.
-pub(super) fn discard_chunks(source: &mut dyn BufRead) -> bool {
+/// Reads a chunked body of any length, keeps its `start`, and returns whether it was complete.
+pub(super) fn skim_chunks(source: &mut dyn BufRead, start: &mut Vec<u8>) -> bool {
     let mut body = Body::new(source, Framing::Chunked);
     while let Ok(piece) = body.next_piece() {
         if piece.is_empty() {
             return true;
         }
+        extend_start(start, piece);
     }
     false
+}
+
+fn extend_start(start: &mut Vec<u8>, piece: &[u8]) {
+    start.extend(piece.iter().take(CHECK_IN_BODY_BYTES_MAX - start.len()));
 }
 
 fn refuse_head(error: MessageError) -> Option<Reply> {
@@ -291,9 +304,9 @@ impl Request {
         find_value(&self.headers, name)
     }
 
-    /// Returns whether the request's body should be discarded. This is the case for heartbeat
-    /// check-ins, because jobs often post their whole log as the body.
-    fn ignores_body(&self) -> bool {
+    /// Returns whether this is a heartbeat's check-in. Its body may have any length, because jobs
+    /// often post their whole log.
+    fn is_check_in(&self) -> bool {
         self.path.starts_with(heartbeat::PATH_PREFIX)
     }
 
@@ -403,7 +416,7 @@ mod tests {
             let text = format!("POST /beat/secret/0 HTTP/1.1\r\n{rest}");
             let mut unread = text.as_bytes();
             let request = read(&mut unread, FROM).unwrap();
-            assert!(request.body.is_empty() && unread.is_empty());
+            assert!((1..=65_536).contains(&request.body.len()) && unread.is_empty());
             assert_eq!(read_all(&text.replace("/beat/", "/api/")).unwrap_err(), 413);
         }
     }

@@ -200,7 +200,7 @@ fn answer_upload(
     drop(uploads);
 
     permit.set_idle((!has_slot).then(clock::mono));
-    let is_complete = request::discard_chunks(source);
+    let is_complete = request::skim_chunks(source, &mut request.body);
     permit.set_idle(None);
     let mut uploads = lock(&state.uploads);
     if let Some(index) = uploads.iter().position(|other| has_slot && other == secret) {
