@@ -139,18 +139,15 @@ impl<S: BufRead> Response<S> {
 }
 
 impl Response<ConnectionReader<'_>> {
-    /// Returns the `Content-Length` if it has already arrived, without waiting for more headers.
-    pub(crate) fn peek_length(&self) -> Option<u64> {
+    /// Returns the headers that have already arrived, without waiting for more. Returns `None` if no
+    /// body follows them.
+    pub(crate) fn peek_body_headers(&self) -> Option<Headers> {
         let mut budget = self.budget;
         let mut arrived = &self.source.buffer[self.source.consumed..];
         let mut headers = Headers::default();
-        // Parsing fails if only some of the headers have arrived. Ignore the error, because the
-        // headers parsed so far may already include `Content-Length`.
+        // Parsing fails if only some of the headers have arrived, but those are still of use.
         let _ = headers.read_from(&mut arrived, &mut budget);
-        match headers.framing() {
-            Ok(Framing::Length(length)) if self.has_body => Some(length),
-            _ => None,
-        }
+        self.has_body.then_some(headers)
     }
 
     /// Returns the connection, for example to change its deadline.

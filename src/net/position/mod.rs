@@ -11,10 +11,38 @@
 mod linux;
 
 use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Mutex;
+use std::time::Duration;
 
 use super::listen;
 use crate::base::units::{AddressScope, Cidr};
+use crate::model::Mono;
 use crate::model::line::{HostPosition, LANS_MAX};
+use crate::sys::clock;
+use crate::sys::threads::lock;
+
+/// How long [`is_nearby`] relies on the routes that it has read.
+const ROUTES_VALID_FOR: Duration = Duration::from_secs(60);
+
+/// Returns whether a connection from `local` to `peer` is known to stay on this host or in its LAN.
+pub(crate) fn is_nearby(local: IpAddr, peer: IpAddr) -> bool {
+    static CACHE: Mutex<(Mono, Vec<Cidr>)> = Mutex::new((Mono(0), Vec::new()));
+    if peer.to_canonical().is_loopback() || peer == local {
+        return true;
+    }
+    let (expires_at, lans) = &mut *lock(&CACHE);
+    let now = clock::mono();
+    if *expires_at <= now {
+        *expires_at = now.after(ROUTES_VALID_FOR);
+        *lans = HostNetwork::read().map(|host| host.position().lans).unwrap_or_default();
+    }
+    share_a_lan(lans, local, peer)
+}
+
+/// The local address matters too, because a tunnel may take over the route to a part of a LAN's range.
+fn share_a_lan(lans: &[Cidr], local: IpAddr, peer: IpAddr) -> bool {
+    lans.iter().any(|lan| lan.contains(local) && lan.contains(peer))
+}
 
 /// What an interface is connected to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -209,3 +209,18 @@ fn only_a_route_through_the_lans_router_is_independent_of_the_line() {
         assert_eq!(network.is_behind(gateway.parse().unwrap()), expected, "{description}");
     }
 }
+
+#[test]
+fn nothing_behind_a_tunnel_or_router_is_nearby() {
+    let host = Host::new("eth0=192.168.1.5/24 eth0>0.0.0.0/0 wg0=10.8.0.2/24");
+    let lans = read_from(&host).unwrap().position_with(&|_| None).lans;
+    for (local, peer, expected) in [
+        ("192.168.1.5", "192.168.1.9", true),
+        ("192.168.1.5", "192.168.2.9", false),
+        ("10.8.0.2", "10.8.0.1", false),
+        ("10.8.0.2", "192.168.1.9", false),
+    ] {
+        let found = share_a_lan(&lans, local.parse().unwrap(), peer.parse().unwrap());
+        assert_eq!(found, expected, "{local} to {peer}");
+    }
+}

@@ -12,6 +12,7 @@ mod challenge;
 mod content;
 mod cookies;
 mod navigation;
+mod unread_body;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,10 +29,8 @@ use crate::net::http::message::MessageError;
 use crate::sys::clock;
 use content::ContentError;
 use navigation::{Navigation, Next, Obstacle, Verdict};
+use unread_body::{DRAIN_BYTES_MAX, UnreadBody};
 
-/// Maximum number of unneeded body bytes to read and discard so that the connection can close
-/// without a TCP reset. Larger bodies are cut off, because many agents are on metered links.
-const DRAIN_BYTES_MAX: usize = 32 * 1024;
 /// Maximum number of bytes to quote in an error message when the response is not HTTP.
 const EXCERPT_BYTES_MAX: usize = 40;
 
@@ -81,7 +80,7 @@ pub(crate) fn probe_once(
 
     let connected_us = result.sample.us;
     let navigation = Navigation::new(target, check);
-    let verdict = Chain { request, check, deadline, navigation }.follow(&mut result)?;
+    let verdict = Chain { request, check, deadline, navigation, body: None }.follow(&mut result)?;
     result.sample.phases.matched = verdict.is_ok().then_some(result.sample.us - connected_us);
     match verdict {
         Ok(note) => result.note = note,
@@ -107,6 +106,8 @@ struct Chain<'a> {
     check: &'a HttpCheck,
     deadline: Mono,
     navigation: Navigation<'a>,
+    /// The body of the latest response, if it has one.
+    body: Option<UnreadBody>,
 }
 
 impl Chain<'_> {
@@ -121,7 +122,9 @@ impl Chain<'_> {
                 return Err(resource.to_string());
             }
             result.sample.us += micros(clock::mono().since(began));
+            let body = self.body.take().unwrap_or_default();
             if let Next::Finish(verdict) = next {
+                body.plan_close(open);
                 return Ok(verdict);
             }
             if let Some(verdict) = self.reconnect(result)? {
@@ -153,10 +156,9 @@ impl Chain<'_> {
         let status = response.status;
         let may_follow = self.navigation.may_follow(status);
         let needs_body = self.check.needs_body() && self.navigation.accepts(status);
+        self.body =
+            response.peek_body_headers().map(|headers| UnreadBody::new(&headers, needs_body));
         if !may_follow && !needs_body {
-            if response.peek_length().is_some_and(|length| length > DRAIN_BYTES_MAX as u64) {
-                open.drain_limit = 0;
-            }
             let mut verdict = self.navigation.evaluate_status(status);
             if let (401, Err(failure)) = (status, &mut verdict) {
                 // The status has decided, so incomplete headers only cost the advice.

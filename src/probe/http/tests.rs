@@ -224,6 +224,25 @@ fn a_large_body_is_not_downloaded() {
 }
 
 #[test]
+fn a_large_page_on_this_host_ends_without_a_reset() {
+    for framing in ["Content-Length: 1048576", "Server: unmarked"] {
+        for options in ["", r#""body": "x""#] {
+            let (sender, receiver) = std::sync::mpsc::channel();
+            let port = serve(move |mut stream| {
+                read_request(&stream);
+                let head =
+                    format!("HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\n{framing}\r\n\r\n");
+                let sent = stream.write_all((head + &"x".repeat(1 << 20)).as_bytes());
+                let ended = sent.and_then(|()| stream.read(&mut [0]));
+                sender.send(ended.ok().filter(|_| stream.peer_addr().is_ok())).unwrap();
+            });
+            assert_eq!(describe(probe(&target(&format!("127.0.0.1:{port}"), "", options))), "up");
+            assert_eq!(receiver.recv().unwrap(), Some(0), "{framing} {options}");
+        }
+    }
+}
+
+#[test]
 fn a_redirect_to_tls_is_checked_and_records_the_handshake() {
     let requests = Arc::new(Mutex::new(Vec::new()));
     let seen = Arc::clone(&requests);
@@ -285,7 +304,7 @@ fn a_late_demand_for_a_client_certificate_counts_as_unsupported_tls() {
             due: clock::mono(),
             is_first: false,
         };
-        let chain = Chain { request, check, deadline: clock::mono(), navigation };
+        let chain = Chain { request, check, deadline: clock::mono(), navigation, body: None };
         let next = chain.fail(Failure { why: FailureKind::Unsupported, text: String::new() });
         assert_eq!(matches!(next, Next::Finish(Ok(Some(_)))), is_up, "{next:?}");
     }

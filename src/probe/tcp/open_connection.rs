@@ -61,6 +61,8 @@ pub struct OpenConnection {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum CloseStage {
+    /// The server is still sending. This ends when it closes, or pauses for [`CLOSE_WAIT`].
+    Response,
     /// The client is ending the session at the application level, as the server's protocol
     /// requires.
     Goodbye,
@@ -102,6 +104,12 @@ impl OpenConnection {
         };
         self.greeting_deadline = Some(clock::mono().after(wait));
         self
+    }
+
+    /// Keeps this side open for as long as the server is sending. A proxy would take an earlier
+    /// shutdown for a client that has left, and reset its own connection to the application.
+    pub(crate) fn let_server_finish(&mut self) {
+        self.stage = CloseStage::Response;
     }
 
     /// Closes the connection, in the background if necessary. Returns how long the caller was blocked.
@@ -179,6 +187,17 @@ impl OpenConnection {
         stream.deadline = deadline;
         if self.stage == CloseStage::Drain {
             return self.discard_input();
+        }
+        if self.stage == CloseStage::Response {
+            let paused_at = stream.last_received.after(CLOSE_WAIT);
+            if clock::mono() < paused_at {
+                stream.deadline = deadline.min(paused_at);
+                return self.discard_input();
+            }
+            // The deadline may have passed, and TLS has to send its closing alert.
+            stream.deadline = clock::mono().after(CLOSE_WAIT);
+            self.stage = CloseStage::Drain;
+            return self.connection.shutdown();
         }
 
         let is_awaited = |until: &Mono| graceful_close.has_no_traffic() && clock::mono() < *until;
