@@ -14,15 +14,15 @@ use crate::manager::command::editor::FleetEditor;
 use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
 use crate::manager::store::matching::agent_names;
-use crate::manager::store::replay;
+use crate::manager::store::{agent_state, replay};
 use crate::model::config::edit::{Removed, Section};
 use crate::model::config::{CatalogueTarget, Fleet, FleetTarget};
-use crate::model::maintenance::{Pattern, any_matches};
+use crate::model::maintenance::{AGENT, Pattern, any_matches};
 use crate::model::{Name, TargetAddress};
 use crate::sys::cli::{Args, EarlyExit};
 use crate::sys::files;
 
-/// The separator in a [`FORGET`] request between the target patterns and the names of agents,
+/// The separator in a [`FORGET`] request between the selectors and the names of agents,
 /// groups and receivers.
 const SEPARATOR: &str = "/";
 
@@ -100,11 +100,10 @@ pub(super) fn remove_with_data(args: &Args, editor: &FleetEditor<'_>) -> Result<
 /// `has_data` lists the selectors for which recorded data exists. It is not an error if such a
 /// selector matches nothing in `fleet`, because its targets may have been removed earlier.
 fn remove(fleet: &mut Fleet, selectors: &[String], has_data: &[&str]) -> Result<Removal> {
-    let (earlier, current): (Vec<String>, Vec<String>) =
-        selectors.iter().cloned().partition(|text| {
-            has_data.contains(&text.as_str())
-                && text.parse().is_ok_and(|pattern| !fleet.matches_any(&pattern))
-        });
+    let (earlier, current): (Vec<String>, Vec<String>) = selectors
+        .iter()
+        .cloned()
+        .partition(|text| has_data.contains(&text.as_str()) && !is_in_fleet(fleet, text));
     let removed = fleet.remove(&current)?;
     let patterns: Vec<Pattern> = current.iter().filter_map(|text| text.parse().ok()).collect();
     let subscribers = leftovers::subscribers(fleet, &patterns);
@@ -112,6 +111,37 @@ fn remove(fleet: &mut Fleet, selectors: &[String], has_data: &[&str]) -> Result<
     let warning = leftovers::describe_remaining(fleet, subscribers);
     fleet.require_matching_patterns()?;
     Ok(Removal { removed, earlier, others, warning })
+}
+
+/// Returns whether `selector` matches a target, group or agent in the fleet file.
+fn is_in_fleet(fleet: &Fleet, selector: &str) -> bool {
+    match selector.parse() {
+        Ok(pattern) => fleet.matches_any(&pattern),
+        Err(_) => fleet.find(&fleet.selector(selector)).is_ok(),
+    }
+}
+
+/// Returns the agents that were removed earlier, and that `selectors` name or would have removed with a group.
+fn former_agents(core: &Core, selectors: &[&str]) -> Vec<Name> {
+    let fleet = core.fleet();
+    let catalogue = &fleet.catalogue;
+    let groups: Vec<Pattern> = selectors.iter().filter_map(|text| text.parse().ok()).collect();
+    let named: Vec<Pattern> =
+        selectors.iter().filter_map(|text| text.strip_prefix(AGENT)?.parse().ok()).collect();
+    let mut agents = Vec::new();
+    for agent in catalogue.former_agents() {
+        let is_selected =
+            any_matches(&named, (agent, None)) || catalogue.last_served_only(agent, &groups);
+        let is_invited_again = fleet.all_agents().any(|listed| listed.name == *agent);
+        if !is_selected || is_invited_again {
+            continue;
+        }
+        if catalogue.remembers_agent(agent) || files::exists(&agent_state::path(core.data(), agent))
+        {
+            agents.push(agent.clone());
+        }
+    }
+    agents
 }
 
 impl Removal {
@@ -156,11 +186,14 @@ fn selects_directly(selector: &str, target: &FleetTarget) -> bool {
 }
 
 /// Handles a [`HAS_DATA`] request. Returns the `selectors` for which there is recorded history, one
-/// per line. A selector has history if it matches a removed target, or a group that has ever
-/// contained a target.
+/// per line. A selector has history if it matches a removed target or agent, or a group that has
+/// ever contained one.
 pub(crate) fn handle_has_data(core: &Core, selectors: &[&str]) -> String {
     let mut matching = selectors.to_vec();
-    matching.retain(|text| text.parse().is_ok_and(|pattern| core.has_data_for(&pattern)));
+    matching.retain(|text| {
+        text.parse().is_ok_and(|pattern| core.has_data_for(&pattern))
+            || !former_agents(core, &[text]).is_empty()
+    });
     matching.join("\n")
 }
 
@@ -168,10 +201,17 @@ pub(crate) fn handle_has_data(core: &Core, selectors: &[&str]) -> String {
 /// removed targets. The response says what was hidden and deleted, and what stays on disk.
 pub(crate) fn handle_forget(core: &Arc<Core>, words: &[&str]) -> Result<String> {
     let mut words = words.iter();
-    let patterns = words.by_ref().take_while(|word| **word != SEPARATOR);
+    let selectors: Vec<&str> =
+        words.by_ref().copied().take_while(|word| *word != SEPARATOR).collect();
+    let patterns = selectors.iter().filter(|word| !word.starts_with(AGENT));
     let patterns: Vec<Pattern> =
         patterns.map(|word| word.parse()).collect::<Result<_, String>>()?;
-    let names: Vec<Name> = words.map(|word| word.parse()).collect::<Result<_, String>>()?;
+    let mut names: Vec<Name> = words.map(|word| word.parse()).collect::<Result<_, String>>()?;
+    for agent in former_agents(core, &selectors) {
+        if !names.contains(&agent) {
+            names.push(agent);
+        }
+    }
     let before = core.fleet();
     let histories_before = replay::histories(core.data())?;
     core.forget(&patterns, &names)?;
@@ -186,9 +226,8 @@ pub(crate) fn handle_forget(core: &Arc<Core>, words: &[&str]) -> Result<String> 
         let known_as = agent_names(dir, agent, &before.catalogue);
         if !files::exists(dir) {
             deleted.push(agent.as_str());
-        } else if hidden
-            .iter()
-            .any(|target| !before.catalogue.assigned(target, &known_as).is_empty())
+        } else if names.contains(agent)
+            || hidden.iter().any(|target| !before.catalogue.assigned(target, &known_as).is_empty())
         {
             kept.push(agent.as_str());
         }

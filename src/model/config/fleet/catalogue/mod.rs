@@ -15,6 +15,7 @@
 
 mod build;
 mod entry;
+mod former_agents;
 mod graft;
 mod identify;
 mod matcher;
