@@ -68,11 +68,14 @@ impl Certificate {
         self.rank(now) < other.rank(now)
     }
 
+    /// Returns why clients would refuse the chain, if the agent could tell that they would.
+    pub(crate) fn distrust(&self) -> Option<Trust> {
+        self.trust.filter(|trust| *trust != Trust::Trusted && !trust.is_inconclusive())
+    }
+
     fn rank(&self, now: Wall) -> impl Ord {
         let has_time = self.until.since(now) > self.default_warning_lead();
-        let is_trusted =
-            self.trust.is_none_or(|trust| trust == Trust::Trusted || trust.is_inconclusive());
-        (self.flaw.is_none(), has_time, has_time && is_trusted, self.until)
+        (self.flaw.is_none(), has_time, has_time && self.distrust().is_none(), self.until)
     }
 }
 

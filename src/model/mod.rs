@@ -26,6 +26,7 @@ pub(crate) mod line;
 pub mod maintenance;
 pub mod metrics;
 mod name;
+pub(crate) mod note;
 mod path;
 pub mod record;
 mod rules;

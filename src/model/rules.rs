@@ -37,6 +37,8 @@ pub struct Rules {
     /// fast results moves the target into or out of the slow state.
     pub up_after: u32,
     pub down_when: DownWhen,
+    /// Whether `down_when` was set, rather than left at its default.
+    pub(crate) has_explicit_quorum: bool,
     /// How many days before a certificate expires to raise a warning; 0 disables the warning.
     /// `None` means [`CERT_DAYS_DEFAULT`], or fewer days for a short-lived certificate.
     pub cert_days: Option<u32>,
@@ -55,6 +57,7 @@ impl Default for Rules {
             down_after: 3,
             up_after: 2,
             down_when: DownWhen::default(),
+            has_explicit_quorum: false,
             cert_days: None,
             interval: INTERVAL_DEFAULT,
             needs_line: None,

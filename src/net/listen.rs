@@ -43,6 +43,17 @@ pub fn is_local_address(ip: IpAddr) -> bool {
     UdpSocket::bind((ip, 0)).is_ok()
 }
 
+/// Returns whether packets to `ip` stay on this host. Unlike [`is_local_address`], this also holds on a
+/// load balancer that may bind to any address.
+pub(crate) fn is_routed_to_self(ip: IpAddr) -> bool {
+    let any = if ip.is_ipv4() { IpAddr::from([0_u8; 4]) } else { IpAddr::from([0_u8; 16]) };
+    // Unless any address can be bound, that test is enough, and it also finds secondary addresses.
+    let unassigned = IpAddr::from([192, 0, 2, 255]);
+    is_local_address(ip)
+        && (source_address(any, ip).is_ok_and(|source| source == ip)
+            || (ip.is_ipv4() && !is_local_address(unassigned)))
+}
+
 /// Listens on `addr`. If its port is 0, the system picks a free port.
 pub fn bind(addr: SocketAddr) -> Result<TcpListener> {
     TcpListener::bind(addr).context(|| format!("listen on {addr}"))

@@ -12,6 +12,7 @@
 mod checkpoint;
 mod heartbeats;
 mod line;
+mod own_address;
 mod reference_pings;
 mod route;
 mod unresponsive;
@@ -73,6 +74,7 @@ pub struct Prober {
     pool: Mutex<PoolState>,
     pub(super) heartbeats: Inbox,
     pending_file: Mutex<PendingFile>,
+    own_addresses: Mutex<own_address::OwnAddresses>,
     /// Wakes an idle worker.
     wake: Condvar,
     path_clock: PathClock,
@@ -227,6 +229,7 @@ impl Prober {
             recorder,
             pool: Mutex::new(pool),
             pending_file,
+            own_addresses: Mutex::default(),
             wake: Condvar::new(),
             path_clock,
             path_wake: Notifier::default(),
@@ -304,7 +307,7 @@ impl Prober {
             match probe::run(request) {
                 Ok(ProbeOutcome { sample, note }) => {
                     if sample.ok() {
-                        self.recorder.record_note(&job.target.name, note, job.started);
+                        self.record_note(&job, &sample, note.as_deref());
                     }
                     let demand = allowance.needed();
                     // Release the resources first, because saving the result may block.

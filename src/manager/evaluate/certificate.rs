@@ -55,6 +55,21 @@ pub fn describe(certificate: &Certificate, now: Wall, zone: &Zone) -> String {
         _ if certificate.until.since(now) >= DAY * 61 => format!("is valid until {date}"),
         _ => format!("{} ({date})", status_text(certificate, now)),
     };
+    with_server(status, certificate)
+}
+
+/// Like [`describe`], for a certificate that has taken the place of a trusted one.
+pub(crate) fn describe_lost_trust(certificate: &Certificate, now: Wall, zone: &Zone) -> String {
+    match certificate.trust.filter(|_| certificate.flaw.is_none()) {
+        Some(trust) => with_server(
+            format!("is no longer trusted, because it {}", trust.description()),
+            certificate,
+        ),
+        None => describe(certificate, now, zone),
+    }
+}
+
+fn with_server(status: String, certificate: &Certificate) -> String {
     match &certificate.redirect {
         Some(server) => format!("{status}, at {} after a redirect", escape(server)),
         None => status,

@@ -17,6 +17,7 @@ use std::time::Duration;
 use super::behind_line::{Candidate, Lans, NetworkFaults, excuse, span_cuts};
 use super::health::State;
 use super::layout::{AgentNo, FleetLayout, RowNo, TargetLayout, TargetNo};
+use super::own_address::Voter;
 use super::quorum::target_state;
 use super::site::SiteContext;
 use super::suppression::{Suppression, suppressed, suppressions};
@@ -40,6 +41,7 @@ pub struct FleetTimelines {
     faults: Vec<NetworkFaults>,
     /// The address that the host name of a failed row last resolved to.
     resolved: BTreeMap<RowNo, IpAddr>,
+    voters: BTreeMap<RowNo, Voter>,
     /// The rows whose ongoing outage is excused because they are behind the line.
     excused: BTreeSet<RowNo>,
     targets: Vec<Timeline>,
@@ -83,6 +85,38 @@ impl FleetTimelines {
             Some(address) => self.resolved.insert(row, address),
             None => self.resolved.remove(&row),
         };
+    }
+
+    /// Sets the weight of a row's vote. Call this together with [`FleetTimelines::set_row`].
+    pub(crate) fn set_voter(&mut self, row: RowNo, voter: Option<Voter>) {
+        match voter {
+            Some(voter) => self.voters.insert(row, voter),
+            None => self.voters.remove(&row),
+        };
+    }
+
+    /// Returns the state that `target` has at the time `at` if each of its rows casts this `vote`.
+    pub(crate) fn count_votes(
+        &self,
+        layout: &FleetLayout,
+        target: TargetNo,
+        at: Wall,
+        vote: &dyn Fn(RowNo) -> Option<State>,
+    ) -> State {
+        let rules = layout.targets[target].rules.at(at);
+        let mut votes = Vec::new();
+        for row in layout.rows_of(target) {
+            votes.extend(vote(row).map(|state| (self.voters.get(&row), state)));
+        }
+        let is_lost = votes
+            .iter()
+            .any(|(voter, state)| voter.is_some_and(|it| it.has_lost_target(*state, at)));
+        if is_lost && !rules.has_explicit_quorum {
+            votes.retain(|(voter, state)| {
+                !voter.is_some_and(|it| it.vouches_for_itself(*state, at))
+            });
+        }
+        target_state(rules.down_when, votes.into_iter().map(|(_, state)| state))
     }
 
     /// Replaces the faults that an agent has measured in its network. Those from a time in which it
@@ -202,7 +236,15 @@ impl FleetTimelines {
         }
 
         let rows: Vec<&Timeline> = layout.rows_of(target).map(|row| self.row(row)).collect();
-        let timeline = combine_rows(rules, &rows);
+        let voters = layout.rows_of(target).filter_map(|row| self.voters.get(&row));
+        let own_periods = voters.flat_map(|voter| voter.at_own_address.iter());
+        let bounds: Vec<Wall> = own_periods.flat_map(|span| [span.from, span.until]).collect();
+        let timeline = if bounds.is_empty() {
+            combine_rows(rules, &rows)
+        } else {
+            let state_at = |at| self.count_votes(layout, target, at, &|row| self.row(row).at(at));
+            combine_with(&rows, rules.changes().chain(bounds).collect(), &state_at)
+        };
         if timeline != self.targets[target] {
             self.dirty_ranks.extend(children.iter().map(|child| layout.targets[*child].rank));
             self.targets[target] = timeline;
@@ -305,6 +347,17 @@ pub fn take_due<N: Ord + Default>(
 /// Combines a target's per-agent timelines into one, using the quorum in `rules` to decide when the
 /// target is down. An agent has a vote only while it is scheduled to probe the target.
 pub fn combine_rows(rules: &Versioned<Rules>, rows: &[&Timeline]) -> Timeline {
+    let state_at =
+        |at| target_state(rules.at(at).down_when, rows.iter().filter_map(|row| row.at(at)));
+    combine_with(rows, rules.changes().collect(), &state_at)
+}
+
+/// Builds a timeline from `state_at`, whose result changes only with `rows`, or at the `rule_changes`.
+fn combine_with(
+    rows: &[&Timeline],
+    rule_changes: Vec<Wall>,
+    state_at: &dyn Fn(Wall) -> State,
+) -> Timeline {
     // Collect the times at which the target's state may change: whenever the rules change, or an
     // agent's state or schedule for the target changes.
     let mut times: Vec<Wall> = Vec::new();
@@ -312,19 +365,15 @@ pub fn combine_rows(rules: &Versioned<Rules>, rows: &[&Timeline]) -> Timeline {
         times.extend(row.scheduled.iter().flat_map(|span| [span.from, span.until]));
         times.extend(row.changes.iter().map(|(at, _)| *at));
     }
+    if let Some(first) = times.iter().min().copied() {
+        times.extend(rule_changes.into_iter().filter(|at| *at > first));
+    }
     // Drop `Wall(u64::MAX)`, which is not a real time but marks a period that has not ended.
     times.retain(|at| *at < Wall(u64::MAX));
-    if let Some(first) = times.iter().min().copied() {
-        times.extend(rules.changes().filter(|at| *at > first));
-    }
     times.sort_unstable();
     times.dedup();
 
-    let mut changes: Vec<StateChange> = Vec::with_capacity(times.len());
-    for at in times {
-        let row_states = rows.iter().filter_map(|row| row.at(at));
-        changes.push((at, target_state(rules.at(at).down_when, row_states)));
-    }
+    let mut changes: Vec<StateChange> = times.into_iter().map(|at| (at, state_at(at))).collect();
     changes.dedup_by_key(|(_, state)| *state);
     changes.shrink_to_fit();
     Timeline { changes: changes.into(), scheduled: Vec::new() }

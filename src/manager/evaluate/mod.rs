@@ -22,6 +22,7 @@ pub mod fleet_timelines;
 pub mod health;
 pub mod layout;
 pub(crate) mod lost_target;
+pub(crate) mod own_address;
 pub mod packet_loss;
 pub mod quorum;
 pub mod record_router;

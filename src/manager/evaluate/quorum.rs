@@ -13,7 +13,7 @@
 //!
 //! If the quorum is not reached, the target is up as long as any agent gets a response. It is slow
 //! if most of the agents that get a response vote slow. If no agent gets a response, the target is
-//! never reported as up.
+//! never reported as up. By default, an agent may also have to abstain at its own address (`own_address`).
 
 use super::health::State;
 use crate::model::DownWhen;

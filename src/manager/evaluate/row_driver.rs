@@ -10,6 +10,7 @@ use super::row::RowRecord;
 use crate::model::config::{CatalogueTarget, Matcher};
 use crate::model::heartbeat::JobRun;
 use crate::model::line::{Hop, LineEvidence, Trace};
+use crate::model::note::Note;
 use crate::model::record::{Body, Record};
 use crate::model::{Name, Sample, Wall};
 
@@ -20,8 +21,8 @@ pub(crate) enum RowUpdate<'r> {
     /// A heartbeat's check-in, on the manager's clock. `agent_time` identifies it, because an agent
     /// may record the same check-in again.
     CheckIn { run: JobRun, agent_time: Wall },
-    /// A caveat about the target's successful results, which is empty if it no longer applies.
-    Note(&'r str),
+    /// What qualifies the target's successful results from now on.
+    Note(Note<'r>),
     /// The path to the target, which was traced because the target stopped responding.
     Trace(&'r [Hop]),
 }
@@ -59,7 +60,7 @@ pub(crate) fn apply<'c, K: Copy>(
             let agent_time = run.at;
             (target, RowUpdate::CheckIn { run: run.on_manager_clock(record.at, at), agent_time })
         }
-        Body::Note { target, text, .. } => (target, RowUpdate::Note(text)),
+        Body::Note { target, text, .. } => (target, RowUpdate::Note(Note::decode(text))),
         Body::Line {
             evidence: LineEvidence::Trace(Trace { target: Some(target), hops, .. }),
             ..

@@ -170,6 +170,7 @@ impl Core {
         let mut board = self.board();
         board.restore_verdicts(agent, &state.verdicts);
         board.restore_contact(agent, state.last_contact(), was_away);
+        board.restore_memories(agent, &state.memories);
         for row_state in &state.states {
             board.restore_row(agent, row_state, state.saved);
         }

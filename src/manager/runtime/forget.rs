@@ -81,6 +81,7 @@ impl Core {
             } else if let Some(mut state) = AgentState::load_own(data, agent)? {
                 // Reading the remaining results takes the measurements of the agent's clock.
                 state.states.clear();
+                state.memories.clear();
                 state.save(data, agent)?;
             }
         }

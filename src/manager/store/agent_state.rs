@@ -10,7 +10,7 @@ use crate::base::crc32::crc32;
 use crate::base::error::Result;
 use crate::base::json::{Field, object_fields};
 use crate::base::sort::CompactSort;
-use crate::manager::board::RowState;
+use crate::manager::board::{RowMemory, RowState};
 use crate::manager::evaluate::site::{Absence, ONGOING, RESTART_MAX, SiteContext, Verdict};
 use crate::model::heartbeat::KnownCheckIn;
 use crate::model::maintenance::Span;
@@ -22,7 +22,7 @@ use crate::sys::log;
 object_fields!(AgentState: id, saved, clock_offset_ms, announced_epochs, states, clock_sets,
     boots, compared_up_ms, otherwise_ms, away or Vec::new(), verdicts or Vec::new(),
     check_ins or Vec::new(), evaluated_until, has_backlog or false, is_cloned or false,
-    stored_steps or Vec::new(); has_compared, has_earlier_offsets);
+    stored_steps or Vec::new(), memories or Vec::new(); has_compared, has_earlier_offsets);
 
 /// Maximum number of brief disconnections kept per agent. The oldest are dropped first.
 const BRIEF_AWAY_MAX: usize = 100;
@@ -101,6 +101,7 @@ pub struct AgentState {
     /// The ranges of records that the agent had stored as of its last report, oldest epoch first.
     pub announced_epochs: Vec<EpochRange>,
     pub states: Vec<RowState>,
+    pub(crate) memories: Vec<RowMemory>,
     /// The history of how the agent's clock was set, oldest first. Each entry applies to a range of
     /// records.
     pub clock_sets: Vec<ClockSetting>,
@@ -303,6 +304,7 @@ mod tests {
         let name: Name = "attic".parse().unwrap();
         let full = AgentState {
             is_cloned: true,
+            memories: vec![RowMemory { reached_at: Some(Wall(4)), ..RowMemory::default() }],
             id: Some(Id(7)),
             saved: Wall(2),
             clock_offset_ms: Some(-2500),

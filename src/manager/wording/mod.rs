@@ -186,6 +186,7 @@ impl BoardView<'_> {
                 Some(match rows.certificate(target)? {
                     certificate if certificate.until <= self.now => Problem::CertificateExpired,
                     certificate if certificate.flaw.is_some() => Problem::CertificateInvalid,
+                    _ if rows.lost_trust(target).is_some() => Problem::CertificateInvalid,
                     _ => Problem::CertificateExpiring,
                 })
             }

@@ -10,10 +10,12 @@ use std::time::Duration;
 
 use super::recent::RecentLatencies;
 use super::rotation::Rotation;
+use super::trust::TrustHistory;
 use crate::base::json::object_fields;
 use crate::base::units::AddressScope;
 use crate::manager::evaluate::blindness::{Blindness, LatestProbe};
 use crate::manager::evaluate::health::{State, Streak};
+use crate::manager::evaluate::own_address::OwnAddress;
 use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
 use crate::manager::evaluate::row_driver::RowUpdate;
 use crate::manager::evaluate::timeline::Timeline;
@@ -86,6 +88,8 @@ pub struct LiveRow {
     /// The target's certificate, if it uses TLS, or the worst of those that take turns there.
     pub certificate: Option<Box<Certificate>>,
     rotation: Rotation,
+    pub trust: TrustHistory,
+    pub own_address: OwnAddress,
     /// The address that the target's host name last resolved to.
     pub resolved: Option<IpAddr>,
     /// A caveat that the agent reported about this target's successful results, such as a redirect
@@ -95,6 +99,8 @@ pub struct LiveRow {
     pub last_run: Option<JobRun>,
     /// When a result from this agent last confirmed the target's state.
     pub last_seen: Option<Wall>,
+    /// When a probe first succeeded.
+    pub reached_at: Option<Wall>,
     /// When a probe last succeeded.
     pub last_success_at: Option<Wall>,
     /// When the manager began tracking this pair of agent and target.
@@ -138,7 +144,8 @@ pub enum Role {
 }
 
 times!(LiveRow: timeline, present, backlog_from, last_run, last_seen, last_success_at, created_at,
-    started_at, usable_at, resumed_at; agent, target, last, earlier_failure, certificate, rotation,
+    started_at, usable_at, resumed_at, trust, own_address, reached_at;
+    agent, target, last, earlier_failure, certificate, rotation,
     resolved, note, reported, is_skipped, is_dirty, stale_timer_at, recent, has_alerts_off, outage_after, role);
 
 impl LiveRow {
@@ -201,12 +208,17 @@ impl LiveRow {
     /// the manager's clock.
     pub fn apply(&mut self, at: Wall, update: RowUpdate<'_>, now: Wall) {
         match update {
-            RowUpdate::Note(text) => self.note = (!text.is_empty()).then(|| text.into()),
+            RowUpdate::Note(note) => {
+                self.note = (!note.caveat.is_empty()).then(|| note.caveat.into());
+                if self.own_address.apply_note(note) {
+                    self.mark_changed();
+                }
+            }
             _ if self.ignores(at) => {}
             RowUpdate::Timeline(record, sample) => {
                 self.apply_record(at.min(now), record);
                 if let Some(sample) = sample {
-                    self.apply_sample(sample);
+                    self.apply_sample(at.min(now), sample);
                 }
             }
             RowUpdate::CheckIn { run, .. } => self.last_run = Some(run),
@@ -217,6 +229,9 @@ impl LiveRow {
     fn apply_record(&mut self, at: Wall, record: RowRecord) {
         if matches!(record, RowRecord::Began { .. }) {
             self.note = None;
+        }
+        if self.own_address.apply_record(at, record) {
+            self.mark_changed();
         }
         self.timeline.apply_record(at, record);
         self.timeline.keep_latest(CHANGES_MAX);
@@ -231,11 +246,12 @@ impl LiveRow {
         }
         if let RowRecord::Result { answered_us, .. } = record {
             self.usable_at = Some(at);
+            self.reached_at = self.reached_at.or(answered_us.map(|_| at));
             self.recent.push(answered_us);
         }
     }
 
-    fn mark_changed(&mut self) {
+    pub fn mark_changed(&mut self) {
         for timeline in self.timelines() {
             timeline.changed = true;
         }
@@ -255,14 +271,14 @@ impl LiveRow {
     /// Stores the certificate from `sample`, and the scope of the probed address (such as private
     /// or public). Also stores the sample's latency and error, unless the agent has already
     /// reported a newer result.
-    fn apply_sample(&mut self, sample: &Sample) {
+    fn apply_sample(&mut self, at: Wall, sample: &Sample) {
         if let Some(addr) = &sample.addr {
             // The address decides whether an outage of the line excuses the target's outages.
             if self.resolved.replace(addr.ip()) != Some(addr.ip()) && self.current().has_failed() {
                 self.mark_changed();
             }
         }
-        self.apply_certificate(sample);
+        self.apply_certificate(at, sample);
         if self.present.is_none() {
             let failure = sample.failure.as_ref().map(|failure| (failure.why, &*failure.text));
             self.set_last(RowResult::new(sample.at, sample.us, failure));
@@ -270,7 +286,7 @@ impl LiveRow {
     }
 
     /// Updates the certificate. A sample omits it if it is the same as the previous one.
-    fn apply_certificate(&mut self, sample: &Sample) {
+    fn apply_certificate(&mut self, at: Wall, sample: &Sample) {
         let presented = sample.tls.as_ref().map(|tls| tls.certificate.as_ref());
         let is_plain = sample.succeeded_without_tls() && !self.target.script.has_tls();
         if is_plain || presented == Some(None) {
@@ -279,8 +295,12 @@ impl LiveRow {
         if let (Some(known), Some(new)) = (self.certificate.as_deref(), presented.flatten()) {
             self.rotation.record(known, new, sample.at);
         }
+        if let Some(certificate) = presented.flatten().filter(|_| sample.ok()) {
+            self.trust.record_success(certificate, at);
+        }
         let standing = self.rotation.standing(sample.at).or(presented.flatten());
         if let Some(new) = standing.filter(|new| Some(*new) != self.certificate.as_deref()) {
+            self.trust.record_standing(new, at);
             self.certificate = Some(Box::new(new.clone()));
             self.mark_changed();
         }

@@ -8,6 +8,7 @@
 mod live_row;
 mod recent;
 mod rotation;
+mod trust;
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ops::Index;
@@ -19,6 +20,7 @@ use crate::manager::evaluate::fleet_timelines::{FleetTimelines, take_due};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, FleetLayout, IndexRange, RowNo, TargetNo};
 use crate::manager::evaluate::lost_target;
+use crate::manager::evaluate::own_address::Voter;
 use crate::manager::evaluate::record_router::RecordRouter;
 use crate::manager::evaluate::row_driver::{self, RowRef, RowUpdate};
 use crate::manager::evaluate::timeline::Timeline;
@@ -30,6 +32,7 @@ use crate::model::{Certificate, DownWhen, Name, Rules, Target, Wall};
 
 pub use live_row::RowState;
 pub(crate) use live_row::{LiveRow, Role, RowResult, latest_failure, latest_result};
+pub(crate) use trust::TrustHistory;
 
 /// The rows of the fleet, and their timelines.
 #[derive(Debug, Default)]
@@ -89,13 +92,21 @@ impl Rows {
                 let role = role(entry, monitored.rules.now.down_when, is_site);
                 let mut row = match old_row {
                     Some(row) if row.is_paused() == entry.paused => row.reconfigured(monitored),
-                    _ => {
+                    old_row => {
                         let mut row = LiveRow::new(name.clone(), monitored, now);
                         row.resumed_at = resumed_at(entry, catalogue, now);
+                        if let Some(old) = old_row {
+                            row.trust = old.trust;
+                            row.reached_at = old.reached_at;
+                            row.own_address = old.own_address;
+                        }
                         row
                     }
                 };
                 row.role = role;
+                row.trust.set_moved_at(
+                    catalogue.listed(&entry.name).and_then(CatalogueTarget::moved_at),
+                );
                 row.has_alerts_off = entry.has_alerts_off;
                 row.outage_after = fleet.outage_after(entry.outage_after);
                 self.rows.push(row);
@@ -223,6 +234,9 @@ impl Rows {
             let row = &mut self.rows[row_no];
             row.is_dirty = false;
             if let Some(timeline) = row.take_changed_timeline(now) {
+                let voter =
+                    Voter::new(&row.agent, &timeline, row.own_address.periods(), row.reached_at);
+                self.timelines.set_voter(row_no, voter);
                 self.timelines.set_row(&self.layout, row_no, timeline);
                 self.timelines.set_resolved(row_no, row.resolved);
             }
@@ -261,6 +275,16 @@ impl Rows {
 
     pub fn target_timeline(&self, target: TargetNo) -> &Timeline {
         self.timelines.target(target)
+    }
+
+    /// See [`FleetTimelines::count_votes`].
+    pub fn count_votes(
+        &self,
+        target: TargetNo,
+        at: Wall,
+        vote: &dyn Fn(RowNo) -> Option<State>,
+    ) -> State {
+        self.timelines.count_votes(&self.layout, target, at, vote)
     }
 
     /// Returns the period for which a target's timeline has all results: from the start of the
@@ -359,7 +383,8 @@ impl Rows {
 
     /// Returns a target's certificate, or the worst one if its agents see several.
     pub fn certificate(&self, target: TargetNo) -> Option<&Certificate> {
-        worst(self.views_of(target).filter_map(|row| row.certificate.as_deref()))
+        self.lost_trust(target)
+            .or_else(|| worst(self.views_of(target).filter_map(|row| row.certificate.as_deref())))
     }
 
     /// Returns the rows of `target` that have no current result, and whose last one was `state`.

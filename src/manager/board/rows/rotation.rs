@@ -5,7 +5,6 @@
 
 use std::time::Duration;
 
-use crate::manager::evaluate::certificate::worst;
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::manager::gate::delays;
 use crate::model::{Certificate, Wall};
@@ -54,7 +53,8 @@ impl Rotation {
                 seen.has_returned && at.since(since) < delays::RETURNED_CERTIFICATE
             })
         });
-        worst(standing.map(|seen| &seen.certificate))
+        let certificates = standing.map(|seen| &seen.certificate);
+        certificates.reduce(|worst, next| if next.is_worse_than(worst, at) { next } else { worst })
     }
 
     /// Forgets all but the current certificate.

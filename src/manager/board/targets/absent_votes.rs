@@ -9,7 +9,6 @@ use std::borrow::Cow;
 use crate::manager::board::rows::Rows;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
-use crate::manager::evaluate::quorum::target_state;
 use crate::manager::evaluate::timeline::Timeline;
 use crate::manager::gate::delays;
 use crate::model::Wall;
@@ -42,7 +41,6 @@ impl<'r> AlertTimeline<'r> {
         times.sort_unstable();
         times.dedup();
 
-        let rules = &rows.layout().targets[target].rules;
         let mut changes = Vec::new();
         let mut last_known = State::Up;
         let mut is_held = false;
@@ -51,9 +49,9 @@ impl<'r> AlertTimeline<'r> {
             let first = times.partition_point(|at| *at < period.from);
             for &at in times[first..].iter().take_while(|at| **at < period.until) {
                 let was_held = is_held;
-                let votes = voters.clone().filter_map(|row| vote(row, at));
                 is_held = is_better(state, last_known)
-                    && target_state(rules.at(at).down_when, votes) == last_known;
+                    && rows.count_votes(target, at, &|row| vote(rows.timeline(row), at))
+                        == last_known;
                 if was_held && !is_held && expiries.contains(&at) {
                     expired_at = Some(at);
                 }

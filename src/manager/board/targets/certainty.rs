@@ -8,7 +8,6 @@ use crate::manager::board::agents::{Agents, LiveAgent};
 use crate::manager::board::rows::Rows;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{RowNo, TargetNo};
-use crate::manager::evaluate::quorum::target_state;
 use crate::manager::evaluate::site::SIGNIFICANT;
 use crate::manager::gate::delays;
 use crate::manager::gate::target::NewState;
@@ -57,7 +56,7 @@ impl<'a> Evidence<'a> {
         let incidents = own.history.timeline.incidents();
         let tolerance = SIGNIFICANT + self.rows.rules(target).interval;
         let mut end = None;
-        let mut states = Vec::new();
+        let mut explained = Vec::new();
         for row in self.rows.of_target(target) {
             let timeline = self.rows.timeline(row);
             let cut = match timeline.latest() {
@@ -72,10 +71,16 @@ impl<'a> Evidence<'a> {
                 _ => None,
             };
             end = end.max(cut.map(|cut| cut.until));
-            states.push(if cut.is_some() { State::Unknown } else { timeline.state() });
+            explained.extend(cut.map(|_| row));
         }
-        end.filter(|_| {
-            target_state(self.rows.rules(target).down_when, states.into_iter()) != State::Down
+        end.filter(|_| self.state_without(target, &|row| explained.contains(&row)) != State::Down)
+    }
+
+    /// Returns the state that the target would have now without the failures of the rows that are `doubtful`.
+    fn state_without(&self, target: TargetNo, doubtful: &dyn Fn(RowNo) -> bool) -> State {
+        self.rows.count_votes(target, Wall::LAST, &|row| match self.rows.timeline(row).state() {
+            State::Down if doubtful(row) => Some(State::Unknown),
+            state => Some(state),
         })
     }
 
@@ -182,12 +187,9 @@ impl<'a> Evidence<'a> {
     /// target as down is ignored if its latest probe succeeded. It is also ignored if the failures
     /// could be due to an outage of its uplink or of a dependency of the target.
     fn certain_state(&self, target: TargetNo) -> State {
-        let states = self.rows.of_target(target).map(|row| match self.rows.timeline(row).state() {
-            State::Down if self.rows[row].last_probe_succeeded() => State::Unknown,
-            State::Down if self.may_have_other_cause(target, row) => State::Unknown,
-            state => state,
-        });
-        target_state(self.rows.rules(target).down_when, states)
+        self.state_without(target, &|row| {
+            self.rows[row].last_probe_succeeded() || self.may_have_other_cause(target, row)
+        })
     }
 
     /// Returns whether the manager is still waiting for an agent's first report on a recently

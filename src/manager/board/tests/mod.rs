@@ -5,6 +5,7 @@ mod certificates;
 mod ended;
 mod heartbeats;
 mod missed_turn;
+mod own_address;
 mod paused;
 mod places;
 mod rows;

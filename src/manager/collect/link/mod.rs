@@ -553,6 +553,7 @@ impl Link {
         let now = self.manager.now();
         let board = self.manager.board();
         let states = board.row_states(&self.name);
+        let memories = board.row_memories(&self.name);
         if let Some(has_backlog) = board.has_backlog(&self.name, now) {
             inner.state.has_backlog = has_backlog;
             if !has_backlog {
@@ -561,7 +562,7 @@ impl Link {
         }
         drop(board);
         inner.state.saved = now;
-        let state = AgentState { states, ..inner.state.clone() };
+        let state = AgentState { states, memories, ..inner.state.clone() };
         inner.saved_checksum = Some(inner.state.clone().checksum_without_progress());
         let was_due = std::mem::take(&mut inner.is_save_due);
         // Release the lock, because saving can take seconds and would block incoming results.

@@ -38,6 +38,8 @@ pub(crate) struct DayRow {
     pub causes: Vec<(Wall, Failure)>,
     pub traces: Vec<DatedTrace>,
     pub resolved: Option<IpAddr>,
+    /// The periods in which the target was at the agent's own address.
+    pub own_address: Spans,
     pub certificates: Vec<SeenCertificate>,
     pub check_ins: Vec<CheckIn>,
     pub figures: Option<Figures>,
@@ -56,7 +58,8 @@ pub(crate) struct CheckIn {
 }
 
 object_fields!(DayRow: id, target, group, scheduled, changes, causes or Vec::new(), traces or Vec::new(),
-    resolved, certificates or Vec::new(), check_ins or Vec::new(), figures);
+    resolved, own_address or Spans::default(), certificates or Vec::new(),
+    check_ins or Vec::new(), figures);
 object_fields!(SeenCertificate: at, certificate);
 object_fields!(CheckIn: agent_time, run as inline);
 object_fields!(Failure: why, text);
@@ -98,6 +101,7 @@ impl DayRow {
             self.resolved = None;
         }
         self.scheduled = Spans::new(self.scheduled.clone()).intersection(&kept).into();
+        self.own_address = self.own_address.intersection(&kept);
         self.changes.0 = restrict(Cow::Borrowed(&self.changes.0), &kept).into_owned();
         self.changes.0.retain(|(at, _)| *at < day.until);
         self.figures = self.figures.take().and_then(|figures| figures.within(&kept));
@@ -195,6 +199,7 @@ impl RowRecorder {
 pub(crate) struct ArchivedTimeline {
     changes: Vec<StateChange>,
     pub scheduled: Spans,
+    own_address: Spans,
     /// The time for which the records count instead.
     replayed: Spans,
 }
@@ -204,6 +209,7 @@ impl ArchivedTimeline {
     pub fn append(&mut self, row: &DayRow, valid: &Spans, changes_max: usize) {
         let scheduled = Spans::new(row.scheduled.clone()).intersection(valid);
         scheduled.iter().for_each(|span| self.scheduled.insert(span));
+        row.own_address.intersection(valid).iter().for_each(|span| self.own_address.insert(span));
 
         let changes = restrict(Cow::Borrowed(&row.changes.0), valid);
         let Some(&(from, state)) = changes.first() else { return };
@@ -243,6 +249,13 @@ impl ArchivedTimeline {
         );
     }
 
+    /// Returns all periods at the agent's own address, given those that the records show.
+    pub fn joined_own_address(&self, recorded: &Spans) -> Spans {
+        Spans::new(
+            recorded.intersection(&self.replayed).iter().chain(self.own_address.iter()).collect(),
+        )
+    }
+
     /// Returns the whole timeline, given the one that the records show.
     pub fn joined(&self, recorded: &Timeline) -> Timeline {
         let later = recorded.scheduled.iter().flat_map(|span| self.replayed.within(*span));
@@ -272,6 +285,7 @@ mod tests {
             causes: Vec::new(),
             traces: Vec::new(),
             resolved: None,
+            own_address: Spans::default(),
             certificates: Vec::new(),
             check_ins: Vec::new(),
             figures: None,

@@ -34,6 +34,7 @@ use crate::manager::evaluate::behind_line::NetworkFaults;
 use crate::manager::evaluate::fleet_timelines::{FleetTimelines, combine_rows};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, FleetLayout, RowNo};
+use crate::manager::evaluate::own_address::Voter;
 use crate::manager::evaluate::site::{
     ONGOING, QualitySummary, SiteContext, SiteRecords, SiteTimeline, Verdict, network_faults,
     trace_during,
@@ -149,6 +150,8 @@ pub struct HistoryWindow<C> {
     pub saved: OlderFiles,
     /// The connection status and past disconnections of each agent, as the manager observed them.
     pub(super) connections: HashMap<Name, SiteContext>,
+    /// When agents first reached their targets, as far as the manager has saved that.
+    reached_at: BTreeMap<RowName, Wall>,
     /// The latest verdict on each agent's doubts that `timelines` reflects.
     applied_verdicts: HashMap<Name, Option<Verdict>>,
 }
@@ -197,6 +200,14 @@ impl<C: Statistics> HistoryWindow<C> {
             cancellation::check()?;
             let stored = StoredHistory::open(&self.data, agent, id)?;
             self.connections.insert(agent.clone(), stored.state.site_context(stored.state.saved));
+            for memory in &stored.state.memories {
+                if let (Some(target), Some(at)) =
+                    (self.scope.catalogue.by_id(memory.id), memory.reached_at)
+                {
+                    self.reached_at
+                        .insert(RowName { target: target.label.clone(), agent: agent.clone() }, at);
+                }
+            }
             let replay = stored.read(&self.scope, now, &mut |matcher, epoch, record| {
                 on_record(matcher, agent, (id, epoch), record);
             })?;
@@ -321,9 +332,15 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         // If the queried period lies in the past, check staleness as of its end. Otherwise its
         // results would be considered stale merely because time has passed since then.
         let measured_at = now.min(self.scope.window.until);
-        for RowName { target, agent } in changed {
+        for name in changed {
+            let reached_at = self.reached_at.get(&name).copied();
+            let RowName { target, agent } = name;
             if let Some(row) = self.row_no(&target, &agent) {
                 let measured = self.measured(&target, &agent, measured_at);
+                let own =
+                    self.rows_of(&target, &agent).flat_map(|row| Vec::from(row.at_own_address()));
+                let voter = Voter::new(&agent, &measured, Spans::new(own.collect()), reached_at);
+                self.timelines.set_voter(row, voter);
                 self.timelines.set_row(&self.layout, row, measured);
                 let resolved = self.rows_of(&target, &agent).find_map(|row| row.resolved);
                 self.timelines.set_resolved(row, resolved);

@@ -31,6 +31,7 @@ pub(super) fn rules(settings: Settings, want: Want) -> Rules {
         down_after: settings.down_after.unwrap_or(defaults.down_after),
         up_after: settings.up_after.unwrap_or(defaults.up_after),
         down_when: settings.down_when.unwrap_or(defaults.down_when),
+        has_explicit_quorum: settings.down_when.is_some(),
         cert_days: settings.cert_days,
         interval: settings.interval.unwrap_or(defaults.interval),
         needs_line: settings.needs_line,

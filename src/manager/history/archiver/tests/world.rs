@@ -129,6 +129,27 @@ impl World {
         world
     }
 
+    /// Returns a world in which `web` runs on the host of `cellar`, and `attic` loses it for 30 hours.
+    pub fn with_unplugged_host() -> World {
+        let mut world = World::unedited(1);
+        let mut faults = Faults::default();
+        world.add_run(1, hours(0, 102), &faults);
+        faults.failing[3].insert(hours(20, 50));
+        world.add_run(0, hours(0, 102), &faults);
+        let records = &mut world.runs[0].records;
+        for (at, body) in std::mem::take(records) {
+            let is_web = matches!(&body, Body::Result(sample) if sample.target == name("web"));
+            if is_web && at.0 % (30 * MINUTE) < STEP {
+                let text = "reached at the agent's own address".to_string();
+                let boot = format!("boot-{}", Epoch(1));
+                let up_ms = at.0 - START + 5_000;
+                records.push((at, Body::Note { boot, up_ms, target: name("web"), text }));
+            }
+            records.push((at, body));
+        }
+        world
+    }
+
     fn unedited(seed: u64) -> World {
         let mut world = World { dice: SeededRng::new(seed), fleets: Vec::new(), runs: Vec::new() };
         world.edit(Wall(START), &[]);

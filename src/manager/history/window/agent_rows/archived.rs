@@ -198,6 +198,8 @@ impl<C: Statistics> HistoricalRow<C> {
 
     fn into_day_row(mut self, scope: &Scope, target: &CatalogueTarget, span: Span) -> DayRow {
         let timeline = self.timeline(scope.read.until).restricted_to(&Spans::new(vec![span]));
+        let own_address =
+            self.at_own_address().intersection(&Spans::new(timeline.scheduled.clone()));
         let began_down = timeline
             .changes
             .iter()
@@ -222,6 +224,7 @@ impl<C: Statistics> HistoricalRow<C> {
             causes: self.causes,
             traces: self.traces,
             resolved: self.resolved,
+            own_address,
             certificates: recorder.certificates,
             check_ins: self
                 .check_ins

@@ -9,6 +9,7 @@ use std::path::Path;
 
 use crate::base::sort::CompactSort;
 use crate::manager::evaluate::health::State;
+use crate::manager::evaluate::own_address::OwnAddress;
 use crate::manager::evaluate::record_router::RecordRouter;
 use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
 use crate::manager::evaluate::row_driver::{self, RowRef, RowUpdate};
@@ -56,6 +57,7 @@ pub struct HistoricalRow<C> {
     pub(super) traces: Vec<DatedTrace>,
     /// The address that the target's host name resolved to when it last failed.
     pub(super) resolved: Option<IpAddr>,
+    own_address: OwnAddress,
     /// The certificate from the most recent TLS result.
     pub certificate: Option<Box<Certificate>>,
     /// A heartbeat's latest check-ins, oldest first, each after its time on the agent's clock.
@@ -213,7 +215,8 @@ fn row_updater<'w, C: ResultAccumulator>(
                     // Don't start tracking this agent-target pair if its first record comes after
                     // the requested time window.
                     _ if at >= scope.window.until && !scope.catalogue.predates(at) => return,
-                    RowUpdate::Note(_) | RowUpdate::Trace(_) => return,
+                    RowUpdate::Note(note) if !note.is_own_address => return,
+                    RowUpdate::Trace(_) => return,
                     RowUpdate::Timeline(RowRecord::Began { resumed: false, .. }, _) => at,
                     _ => scope.read.from,
                 };
@@ -229,8 +232,12 @@ fn row_updater<'w, C: ResultAccumulator>(
                 row.traces.push(DatedTrace { at, hops: hops.to_vec() });
                 return keep_latest(&mut row.traces, scope.changes_max / CHANGES_PER_CAUSE);
             }
-            RowUpdate::Note(_) => return,
+            RowUpdate::Note(note) => {
+                row.timeline.changed |= row.own_address.apply_note(note);
+                return;
+            }
         };
+        row.timeline.changed |= row.own_address.apply_record(at, record);
         row.end_outage_at_relocation(target, at);
         row.timeline.apply_record(at, record);
         row.track_claims(at, record, scope.catalogue.predates(at));
@@ -412,6 +419,15 @@ impl<C: ResultAccumulator> HistoricalRow<C> {
         let last = self.timeline.last?;
         let until = self.assigned.iter().find(|period| period.contains(last))?.until;
         (until.since(last) <= stale_after(self.timeline.validity())).then_some(until)
+    }
+
+    /// Returns the periods in which the target was at the agent's own address.
+    pub(super) fn at_own_address(&self) -> Spans {
+        let recorded = self.own_address.periods();
+        match &self.archived {
+            Some(archived) => archived.joined_own_address(&recorded),
+            None => recorded,
+        }
     }
 
     /// Returns this agent's timeline for the target as of `now`.

@@ -208,6 +208,13 @@ impl CatalogueTarget {
         relocation.map(|pair| pair[1].span.from)
     }
 
+    /// Returns when the target's address last changed, if it ever has.
+    pub(crate) fn moved_at(&self) -> Option<Wall> {
+        let change =
+            self.versions.windows(2).rfind(|pair| pair[0].state.address != pair[1].state.address);
+        change.map(|pair| pair[1].span.from)
+    }
+
     /// Iterates over all addresses that the target has had, possibly with repeats.
     pub fn endpoints(&self) -> impl Iterator<Item = &HostPort> {
         self.versions.iter().map(|version| &version.state.address)
