@@ -27,7 +27,7 @@ pub(crate) const POOR: &str = "poor";
 pub(crate) const STILL_POOR: &str = "still poor";
 pub(crate) const STILL_UNSTABLE: &str = "still unstable";
 pub(crate) const SILENCED: &str = "silenced";
-/// Describes targets that have `alerts=false`, or that are muted for different reasons.
+/// Describes the targets that are silenced, off, paused or in maintenance.
 pub(crate) const WITHOUT_ALERTS: &str = "without alerts";
 /// What people read for the site of the built-in agent, unless its group names it.
 pub(crate) const MANAGERS_SITE: &str = "the manager's site";
@@ -41,6 +41,8 @@ words! {
     /// A target's state as people are told it, with the words for tables in the terminal.
     pub(crate) enum Status {
         Down = "down",
+        /// The latest check has failed, but too few have to give the target a state.
+        Failing = "failing",
         /// The target fails while one of its dependencies, or its site's internet or LAN, is down.
         Unreachable = "unreachable",
         Slow = "slow",
@@ -50,6 +52,9 @@ words! {
         NotMeasured = "not measured",
         /// A heartbeat has not had its first check-in.
         Waiting = "waiting",
+        /// The target is down, which its `alerts=false` allows.
+        Off = "off",
+        Maintenance = "in maintenance",
         Paused = "paused",
         Up = "up",
     }
@@ -68,6 +73,16 @@ impl Status {
             _ => self.as_str(),
         }
     }
+}
+
+/// How much a target's state matters to the user, from most to least.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Concern {
+    Problem,
+    /// A problem about which no alert is sent.
+    QuietProblem,
+    /// The target is up, or isn't expected to be.
+    Nothing,
 }
 
 /// Returns what follows the subject in a sentence about `count` targets, such as `are down`.
@@ -178,7 +193,10 @@ impl Reason {
 /// What the states of a target at its locations say about where its problem lies.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Diagnosis<'a> {
-    DependencyDown,
+    /// The target depends on these, which are down.
+    DependencyDown(Vec<&'a str>),
+    /// The target depends on these, of which one has only just failed or recovered.
+    DependsOn(Vec<&'a str>),
     /// The target is down now, and keeps coming back.
     Unstable,
     /// Each of several locations sees this state.
@@ -195,7 +213,10 @@ impl fmt::Display for Diagnosis<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let list = |names: &[&str]| format_list(names, LOCATIONS_LISTED_MAX);
         match self {
-            Diagnosis::DependencyDown => f.write_str("a dependency is down"),
+            Diagnosis::DependencyDown(names) => {
+                write!(f, "{} {}", list(names), predicate(Status::Down.as_str(), names.len()))
+            }
+            Diagnosis::DependsOn(names) => write!(f, "depends on {}", list(names)),
             Diagnosis::Unstable => f.write_str(Status::Unstable.as_str()),
             Diagnosis::Everywhere(status) => write!(f, "{status} everywhere"),
             Diagnosis::From(status, names) => write!(f, "{status} from {}", list(names)),
@@ -308,6 +329,7 @@ impl SiteProblem {
             SiteProblem::NoContact => format!("{NO_CONTACT} with {name}"),
             SiteProblem::LanDown => describe_part(LossPlace::Lan, site, "down"),
             SiteProblem::InternetDown => describe_part(LossPlace::Line, site, "down"),
+            SiteProblem::NoNameServer if site.is_none() => "names cannot be resolved".to_string(),
             SiteProblem::NoNameServer => format!("names cannot be resolved at {name}"),
             SiteProblem::Unstable => {
                 describe_part(LossPlace::Line, site, Status::Unstable.as_str())

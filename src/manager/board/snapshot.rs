@@ -3,6 +3,7 @@
 //! Targets are ordered by severity, with down targets first. Per-agent details are copied only for
 //! the requested page of targets, which keeps snapshots of a large fleet cheap.
 
+use std::collections::BTreeSet;
 use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +28,7 @@ use crate::model::heartbeat::{JobRun, Timing};
 use crate::model::stats::{CompactLatency, Ratio, RecentStats};
 use crate::model::symptom::{Grade, Symptom};
 use crate::model::wording::{
-    INTERNET_DOWN, LAN_DOWN, MANAGERS_SITE, SILENCED, SiteProblem, Status,
+    Concern, INTERNET_DOWN, LAN_DOWN, MANAGERS_SITE, SILENCED, SiteProblem, Status,
 };
 use crate::model::{Certificate, FailureKind, Name, TargetAddress, Wall};
 use crate::probe::schedule::FIRST_PROBE_WITHIN;
@@ -74,7 +75,19 @@ pub struct RowStatus {
     pub(crate) next_due: Option<Wall>,
     /// Whether the state is unknown or stale because a site's internet or LAN is down.
     pub(crate) is_excused: bool,
+    /// Whether the latest probe is recent, and has failed through no fault of the agent.
+    pub(crate) is_failing: bool,
+    /// The targets that may be why this one is unreachable. It is empty in any other state.
+    pub(crate) dependencies: Vec<Dependency>,
     pub overall: OverallStatus,
+}
+
+/// A target on which another one depends.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Dependency {
+    /// What people call it. It must be escaped for display.
+    pub title: String,
+    pub is_down: bool,
 }
 
 /// The state of a target, combined across all its agents.
@@ -103,6 +116,8 @@ pub struct OverallStatus {
     pub(crate) is_waiting: bool,
     /// Whether the state is unknown or stale because a site's internet or LAN is down.
     pub(crate) is_excused: bool,
+    /// Whether any of its rows [is failing](RowStatus::is_failing).
+    pub(crate) is_failing: bool,
     /// Whether the agents have been seeing different certificates for long enough to announce it.
     pub(crate) has_other_certificate: bool,
 }
@@ -139,6 +154,7 @@ pub struct AgentStatus {
     pub(crate) note: Option<String>,
     /// Whether one of the agent's groups is muted.
     pub(crate) is_muted: bool,
+    pub(crate) is_in_maintenance: bool,
     /// Whether the agent has a problem that is not worth an alert yet, for example because of its
     /// `outage_after`.
     pub(crate) is_alert_held: bool,
@@ -156,7 +172,8 @@ pub struct Snapshot {
     pub now: Wall,
     /// The time zone in which to display times. Defaults to the fleet's time zone.
     pub zone: Zone,
-    /// The status of each agent-target pair, grouped by target. Targets are ordered by state (down,
+    /// The status of each agent-target pair, grouped by target. The problems with alerts come
+    /// first, then the silenced ones, and then the other targets. Each part is ordered by state (down,
     /// unreachable, slow or flapping, stale, unknown, partly up, up) and then by name.
     pub rows: Vec<RowStatus>,
     /// The agents, in fleet file order.
@@ -175,6 +192,8 @@ pub struct Snapshot {
     pub total: usize,
     /// The number of targets that no agent probes.
     pub(crate) unassigned: usize,
+    /// The status of every target, even of those without `rows`.
+    pub(crate) statuses: Vec<OverallStatus>,
 }
 
 /// The status of a target, combined across all its agents.
@@ -208,6 +227,32 @@ impl Deref for TargetStatus<'_> {
 }
 
 impl OverallStatus {
+    /// Returns whether a silence keeps back alerts that the target would otherwise cause.
+    pub(crate) fn is_silenced(&self) -> bool {
+        self.muted == Some(Cause::Silence) && !self.has_alerts_off
+    }
+
+    pub(crate) fn concern(&self) -> Concern {
+        match self.counted_as() {
+            Status::Off | Status::Maintenance | Status::Paused => Concern::Nothing,
+            Status::Up if !self.is_partly_down => Concern::Nothing,
+            // A device that may be off may also come and go.
+            _ if self.has_alerts_off && self.state.responds() => Concern::Nothing,
+            _ if self.muted.is_some() => Concern::QuietProblem,
+            _ => Concern::Problem,
+        }
+    }
+
+    /// Returns whether something is wrong with the target, whether or not it is silenced.
+    pub(crate) fn has_problem(&self) -> bool {
+        self.concern() != Concern::Nothing
+    }
+
+    /// Returns the [status](Self::status) for counts and headlines, in which maintenance replaces it.
+    pub(crate) fn counted_as(&self) -> Status {
+        if self.muted == Some(Cause::Maintenance) { Status::Maintenance } else { self.status() }
+    }
+
     /// Returns whether the target is paused. It is then also muted, and its state is unknown.
     pub(crate) fn is_paused(&self) -> bool {
         self.muted == Some(Cause::Paused)
@@ -231,10 +276,12 @@ impl OverallStatus {
             State::Up | State::Slow if self.flapping => Status::Unstable,
             State::Up => Status::Up,
             State::Slow => Status::Slow,
+            State::Down if self.has_alerts_off => Status::Off,
             State::Down => Status::Down,
             State::Unreachable => Status::Unreachable,
             State::Unknown if self.is_waiting => Status::Waiting,
             State::Stale | State::Unknown if self.is_excused => Status::Unreachable,
+            State::Stale | State::Unknown if self.is_failing => Status::Failing,
             State::Stale | State::Unknown => Status::NotMeasured,
         }
     }
@@ -254,6 +301,7 @@ impl RowStatus {
             since: self.since,
             flapping: self.flapping,
             is_excused: self.is_excused,
+            is_failing: self.is_failing,
             is_partly_down: false,
             has_other_certificate: false,
             ..self.overall
@@ -317,7 +365,7 @@ impl Board {
         targets.compact_sort_by_key(|(_, overall)| {
             let severity =
                 if overall.flapping { overall.state.min(State::Slow) } else { overall.state };
-            (severity, !overall.is_partly_down)
+            (overall.concern(), severity, !overall.is_partly_down)
         });
 
         let mut rows = Vec::new();
@@ -340,6 +388,7 @@ impl Board {
             down: count_in(State::Down),
             total: targets.len(),
             unassigned: self.unassigned.all().len(),
+            statuses: targets.iter().map(|(_, overall)| *overall).collect(),
         }
     }
 
@@ -396,6 +445,7 @@ fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
             line,
             note: agent.note.clone(),
             is_muted: agent.muted.is_some(),
+            is_in_maintenance: agent.muted == Some(Cause::Maintenance),
             lost_target_since: lost_target_since(board, agent),
             is_alert_held: agent.is_alert_held(now),
             is_flapping: agent.site.steadiness.is_flapping(now),
@@ -425,6 +475,36 @@ fn is_excused(board: &Board, row: RowNo) -> bool {
         && (board.agents.is_in_outage(board.agent_of(row))
             || rows[row].latest_probe(state) == LatestProbe::NoNetwork
             || rows.timelines().is_excused(row))
+}
+
+fn is_failing(board: &Board, row: RowNo) -> bool {
+    let rows = &board.rows;
+    board.agent_of(row).is_connected()
+        && rows[row].failure().is_some()
+        && rows[row].latest_probe(rows.timeline(row).state()) == LatestProbe::Usable
+}
+
+/// Returns what an unreachable `row` depends on. A dependency that is unreachable itself is replaced by
+/// its own.
+fn dependencies(Board { rows, titles, .. }: &Board, row: RowNo) -> Vec<Dependency> {
+    if rows.timeline(row).state() != State::Unreachable {
+        return Vec::new();
+    }
+    let mut found = Vec::new();
+    let mut seen = BTreeSet::new();
+    let mut pending = vec![rows.target_of(row)];
+    while let Some(target) = pending.pop() {
+        for parent in rows.layout().parents(target).filter(|parent| seen.insert(*parent)) {
+            match rows.target_timeline(parent).state() {
+                State::Unreachable => pending.push(parent),
+                state => found.push(Dependency {
+                    title: titles.or_name(rows.target_config(parent).name.as_str()).to_string(),
+                    is_down: state == State::Down,
+                }),
+            }
+        }
+    }
+    found
 }
 
 /// Returns the start of the oldest announced loss of a target that `agent` still fails to reach.
@@ -469,6 +549,8 @@ fn row_status(board: &Board, row_no: RowNo, overall: OverallStatus, now: Wall) -
         certificate: row.certificate.as_deref().cloned(),
         last_run: row.last_run,
         is_excused: is_excused(board, row_no),
+        is_failing: is_failing(board, row_no),
+        dependencies: dependencies(board, row_no),
         next_due: match (row.target.kind.timing(), row.last_run) {
             _ if row.is_paused() => None,
             (Some(timing), Some(run)) => timing.next_due(run.at),
@@ -504,6 +586,7 @@ fn overall(board: &Board, target: TargetNo, now: Wall) -> OverallStatus {
         is_waiting: rows.is_waiting(target),
         is_excused: matches!(state, State::Stale | State::Unknown)
             && rows.of_target(target).any(|row| is_excused(board, row)),
+        is_failing: rows.of_target(target).any(|row| is_failing(board, row)),
         has_other_certificate: live.partial_outage.has_other_certificate(rows, target),
         is_partly_down: state.responds() && has_down_row,
         cert_due: live.certificate.has_problem(),
@@ -524,6 +607,17 @@ impl AgentStatus {
     /// Returns the title for a narrow column, in which the manager's unnamed site goes by its agent.
     pub(crate) fn short_title(&self) -> &str {
         if self.title == MANAGERS_SITE { self.name.as_str() } else { &self.title }
+    }
+
+    /// Returns whether the agent is the only one, and no group has made it a site.
+    pub(crate) fn is_alone(&self) -> bool {
+        self.is_only_site && self.short_title() == self.name.as_str()
+    }
+
+    /// Says why the site causes no alerts, if it doesn't.
+    pub(crate) fn describe_muting(&self) -> Option<&'static str> {
+        let cause = if self.is_in_maintenance { Status::Maintenance.as_str() } else { SILENCED };
+        self.is_muted.then_some(cause)
     }
 
     /// Returns what is down at the site of a connected agent.

@@ -79,6 +79,9 @@ pub(super) fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String>
         ["status", words @ ..] => {
             status::handle_status(core, &parse_args(&status::PROGRAM, words)?)
         }
+        [status::RESULTS_REQUEST] => {
+            status::handle_results(core, &parse_args(&status::PROGRAM, &[])?)
+        }
         [status::FITTED_REQUEST, rows, words @ ..] => {
             let rows = rows.parse().map_err(|_| Error::new("expected a number of lines"))?;
             status::handle_within(core, &parse_args(&status::PROGRAM, words)?, Some(rows))

@@ -15,6 +15,7 @@ use crate::base::text;
 use crate::base::time_zone::Zone;
 use crate::base::units::format_age;
 use crate::manager::command::control_client::FRAME;
+use crate::manager::command::status::RESULTS_REQUEST;
 use crate::sys::clock;
 use crate::sys::terminal::{Lines, Screen, can_draw, size};
 
@@ -64,7 +65,9 @@ fn asks_to_leave(line: &str) -> bool {
 
 /// Prints the status table, and returns the next line of input.
 fn print_once(ask: &AskManager, lines: &Lines, mut out: impl Write) -> io::Result<String> {
-    let table = ask(&["status"]).unwrap_or_else(|error| format!("{error}\n"));
+    // An older manager doesn't know the first request.
+    let table = ask(&[RESULTS_REQUEST]).or_else(|_| ask(&["status"]));
+    let table = table.unwrap_or_else(|error| format!("{error}\n"));
     out.write_all(table.as_bytes())?;
     out.flush()?;
     Ok(lines.recv().unwrap_or_default())

@@ -161,7 +161,7 @@ fn describe_targets(
     let mut others = Vec::new();
     for target in snapshot.targets() {
         let row = target.rows.iter().find(|row| row.agent == *agent);
-        let status = row.map_or(target.overall, |row| row.own_status()).status();
+        let status = row.map_or(target.overall, |row| row.own_status()).counted_as();
         if devices.site_of(target.name) == Some(agent) {
             own.push((status, target.name.as_str()));
         } else if row.is_some() {

@@ -20,7 +20,9 @@ use crate::manager::command::zone::{ZONE, command_zone};
 use crate::manager::command::{control_client, empty_group, tokens};
 use crate::manager::display::json;
 use crate::manager::display::locations::{strip_connect_prefix, strip_excuse};
-use crate::manager::display::view::{BriefStatus, tables, targets_table};
+use crate::manager::display::view::{
+    BriefStatus, count_targets, single_agent_tables, tables, targets_table,
+};
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::manager::history::past_outages;
 use crate::manager::runtime::Core;
@@ -31,7 +33,7 @@ use crate::model::config::edit::Section;
 use crate::model::config::{Fleet, FleetAgent, FleetTarget, settings};
 use crate::model::heartbeat::JobRun;
 use crate::model::maintenance::{AGENT, Span};
-use crate::model::wording::RunResult;
+use crate::model::wording::{Problem, RunResult};
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::{files, terminal};
 
@@ -40,6 +42,8 @@ old_names!(in_manager_command_status);
 /// The control request for a status that fits a terminal. Its first argument is the number of
 /// lines, and those of the command follow.
 pub(super) const FITTED_REQUEST: &str = "fitted status";
+/// The control request for what a pipe gets in place of the live view.
+pub(super) const RESULTS_REQUEST: &str = "results";
 /// Maximum number of past outages shown for one target.
 const OUTAGES_MAX: usize = 10;
 /// Maximum number of agents that are named for one address.
@@ -121,25 +125,30 @@ pub fn describe_monitoring(core: &Core) -> String {
     }
 }
 
-/// Returns the menu's summary: the fleet file, agent and target counts, and unhealthy targets.
+/// Returns the menu's summary: the fleet file, agent and target counts, refusals, and unhealthy targets.
 pub fn summary(core: &Core) -> String {
     let Some(path) = core.fleet_path() else {
         return format!("No configuration is loaded{}.", control_client::service_hint(""));
     };
     let snapshot = core.snapshot(core.now());
     let mut unhealthy = snapshot.targets_by_severity();
-    unhealthy.retain(|target| target.needs_attention());
+    unhealthy.retain(|target| target.has_problem());
     unhealthy.truncate(SUMMARY_TARGETS_MAX);
+
+    let mut refusals = String::new();
+    for agent in &snapshot.agents {
+        if let Some(reason) = agent.link.as_ref().and_then(|link| link.rejected.as_ref()) {
+            refusals +=
+                &format!("{} {}: {}\n", agent.name, Problem::Rejected.describe(), escape(reason));
+        }
+    }
 
     let agents = pluralize(snapshot.agents.len(), "agent");
     let connected = snapshot.connected().count();
-    let targets = pluralize(snapshot.total, "target");
+    let targets = count_targets(&snapshot);
     format!(
-        "Configuration: {}\n{agents} ({connected} connected), {targets} ({} up, {} slow, {} down)\n{}",
+        "Configuration: {}\n{agents} ({connected} connected), {targets}\n{refusals}{}",
         path.display(),
-        snapshot.up,
-        snapshot.slow,
-        snapshot.down,
         targets_table(&snapshot, &unhealthy, SUMMARY_COLUMNS)
     )
 }
@@ -148,6 +157,17 @@ pub fn summary(core: &Core) -> String {
 /// targets but no agents, or nothing that the argument selects.
 pub fn handle_status(core: &Core, args: &Args) -> Result<String> {
     handle_within(core, args, None)
+}
+
+/// Like [`handle_status`], but leaves out sites and revisions if there is one agent and no group.
+pub(super) fn handle_results(core: &Core, args: &Args) -> Result<String> {
+    let fleet = core.fleet();
+    let snapshot = core.snapshot(core.now());
+    if snapshot.agents.len() + snapshot.invited.len() > 1 || !fleet.groups.is_empty() {
+        return handle_status(core, args);
+    }
+    let tables = single_agent_tables(&snapshot, &core.receivers.all(), &core.exports.rows());
+    Ok(notices(core, &snapshot) + &tables)
 }
 
 /// Like [`handle_status`], but shortens the status of the whole fleet to `rows` lines, if given.
@@ -181,18 +201,7 @@ pub(super) fn handle_within(core: &Core, args: &Args, rows: Option<usize>) -> Re
         return Ok(wrap_sentences(&selected_status(core, snapshot, selector, columns)?, columns));
     }
 
-    let mut out = load_failure_notice(core).unwrap_or_default();
-    let mut warnings = Vec::from_iter(core.fleet().unprobed_warning());
-    warnings.extend(core.placement_warnings(&core.fleet().targets));
-    let token_file = core.token_file.get().map(|file| file.as_path());
-    warnings.extend(tokens::duplicate_warnings(&core.fleet(), token_file));
-    if !warnings.is_empty() {
-        out += &(warnings.join("\n") + "\n\n");
-    }
-    if let Some(hint) = local_probing_hint(core, &snapshot.agents) {
-        out += &format!("{hint}\n\n");
-    }
-    let out = wrap_sentences(&out, columns);
+    let out = wrap_sentences(&notices(core, &snapshot), columns);
     if rows.is_none() && !args.flag("--short") {
         return Ok(out + &tables(&snapshot, &receivers, &exports, columns));
     }
@@ -212,6 +221,22 @@ pub(super) fn handle_within(core: &Core, args: &Args, rows: Option<usize>) -> Re
         None => brief.short(),
     };
     Ok(out + &text)
+}
+
+/// Returns the warnings about the configuration that precede the tables.
+fn notices(core: &Core, snapshot: &Snapshot) -> String {
+    let mut out = load_failure_notice(core).unwrap_or_default();
+    let mut warnings = Vec::from_iter(core.fleet().unprobed_warning());
+    warnings.extend(core.placement_warnings(&core.fleet().targets));
+    let token_file = core.token_file.get().map(|file| file.as_path());
+    warnings.extend(tokens::duplicate_warnings(&core.fleet(), token_file));
+    if !warnings.is_empty() {
+        out += &(warnings.join("\n") + "\n\n");
+    }
+    if let Some(hint) = local_probing_hint(core, &snapshot.agents) {
+        out += &format!("{hint}\n\n");
+    }
+    out
 }
 
 /// Returns a hint on how to probe from this host, if the fleet has targets but all of its `agents`

@@ -158,7 +158,7 @@ pub(crate) fn worst_first(agents: &[AgentStatus]) -> Vec<&AgentStatus> {
 /// Returns the class that gives the agent's line its colour.
 pub(crate) fn line_class(agent: &AgentStatus) -> StateClass {
     match agent.line.state {
-        _ if agent.is_muted => StateClass::Muted,
+        _ if agent.is_in_maintenance => StateClass::Muted,
         LineState::Unknown if is_lan_down(agent) => StateClass::Down,
         LineState::Down => StateClass::Down,
         LineState::Degraded => StateClass::Slow,

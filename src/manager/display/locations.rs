@@ -32,14 +32,25 @@ words! {
         /// The target either has no recent results, or is failing while one of its dependencies is
         /// down.
         Unreachable = "unreachable",
-        /// Slow or flapping.
+        /// Slow, unstable, or failing without being down yet.
         Slow = "slow",
+        /// Off, paused or in maintenance. A silence doesn't change a target's class.
         Muted = "muted",
         Up = "up",
     }
 }
 
 impl StateClass {
+    pub(crate) fn of(status: Status) -> StateClass {
+        match status {
+            Status::Down => StateClass::Down,
+            Status::Unreachable | Status::NotMeasured | Status::Waiting => StateClass::Unreachable,
+            Status::Failing | Status::Slow | Status::Unstable => StateClass::Slow,
+            Status::Off | Status::Maintenance | Status::Paused => StateClass::Muted,
+            Status::Up => StateClass::Up,
+        }
+    }
+
     /// Returns what people read for the class as a whole.
     pub(crate) fn word(self) -> &'static str {
         if self == StateClass::Muted { WITHOUT_ALERTS } else { self.as_str() }
@@ -48,16 +59,7 @@ impl StateClass {
 
 /// Returns the visual category (colour and shape) for a target's status.
 pub fn class(status: &OverallStatus) -> StateClass {
-    if status.describe_muting().is_some() {
-        return StateClass::Muted;
-    }
-    match status.state {
-        State::Down => StateClass::Down,
-        State::Unreachable | State::Stale | State::Unknown => StateClass::Unreachable,
-        State::Slow => StateClass::Slow,
-        State::Up if status.flapping => StateClass::Slow,
-        State::Up => StateClass::Up,
-    }
+    StateClass::of(status.counted_as())
 }
 
 /// The status of one target, as seen from one agent location.
@@ -262,7 +264,9 @@ fn merge_cells(cells: &[&Cell]) -> Option<Cell> {
         return Some(first.clone());
     }
     if cells.iter().all(|cell| cell.class == first.class) {
-        return Some(Cell::with_text(first.class, first.class.word()));
+        // These classes stand for several states.
+        let is_vague = matches!(first.class, StateClass::Unreachable | StateClass::Muted);
+        return Some(Cell::with_text(first.class, if is_vague { "-" } else { first.class.word() }));
     }
     let up = cells.iter().filter(|cell| cell.us.is_some() || cell.class == StateClass::Up).count();
     Some(Cell { class: StateClass::Slow, us: None, text: format!("{up} of {} up", cells.len()) })
@@ -299,7 +303,9 @@ fn cell(target: &TargetStatus<'_>, agent: &AgentStatus) -> Option<Cell> {
         State::Up if kind.is_heartbeat() => Cell::with_text(StateClass::Up, "on time"),
         State::Up => Cell::with_latency(StateClass::Up, row),
         State::Slow => Cell::with_latency(StateClass::Slow, row),
-        State::Down => Cell::with_text(StateClass::Down, reason.as_deref().unwrap_or("recovering")),
+        State::Down => {
+            Cell::with_text(class(&row.own_status()), reason.as_deref().unwrap_or("recovering"))
+        }
         _ => Cell::with_text(StateClass::Unreachable, reason.as_deref().unwrap_or(NOT_MEASURED)),
     })
 }
@@ -335,14 +341,21 @@ pub(crate) fn strip_excuse(text: &str) -> &str {
     text.strip_prefix("no network: ").unwrap_or(text)
 }
 
-/// Returns the error with which a target fails, overall or from some locations, unless it is excused.
+/// Returns the error with which a target fails, overall or from some locations. An unreachable target
+/// has none, because the fault lies elsewhere.
 pub(crate) fn reason(target: &TargetStatus<'_>) -> Option<String> {
-    let down = target.rows.iter().filter(|row| target.is_partly_down && row.state == State::Down);
-    let text = down.max_by_key(|row| row.at).map_or(target.text, |row| &row.text);
-    if text.is_empty() || target.is_excused {
-        None
-    } else {
-        Some(strip_connect_prefix(strip_excuse(text)))
+    let failed = target.rows.iter().filter(|row| {
+        (row.state == State::Down && row.why.is_some())
+            || (row.is_failing && target.status() == Status::Failing)
+    });
+    let text = failed.max_by_key(|row| row.at).map_or(target.text, |row| &row.text);
+    match target.status() {
+        Status::Unreachable => None,
+        Status::Down | Status::Off if text.is_empty() => {
+            Some("has just answered again".to_string())
+        }
+        _ if text.is_empty() => None,
+        _ => Some(strip_connect_prefix(strip_excuse(text))),
     }
 }
 
@@ -443,6 +456,15 @@ fn site_titles<'a>(names: Vec<&'a str>, agents: &'a [impl Borrow<AgentStatus>]) 
     names.into_iter().map(|name| site_title(name, agents)).collect()
 }
 
+fn blame_dependencies<'s>(target: &TargetStatus<'s>) -> Option<Diagnosis<'s>> {
+    let all = target.rows.iter().map(|row| &row.dependencies).find(|all| !all.is_empty())?;
+    let down = Vec::from_iter(all.iter().filter(|it| it.is_down).map(|it| it.title.as_str()));
+    if down.is_empty() {
+        return Some(Diagnosis::DependsOn(all.iter().map(|it| it.title.as_str()).collect()));
+    }
+    Some(Diagnosis::DependencyDown(down))
+}
+
 /// Compares a target's states at its locations. Returns `None` if that adds nothing to its state, as
 /// with a single location.
 fn diagnose<'s>(
@@ -450,9 +472,9 @@ fn diagnose<'s>(
     agents: &'s [impl Borrow<AgentStatus>],
 ) -> Option<Diagnosis<'s>> {
     match target.status() {
-        Status::Unreachable if !target.is_excused => return Some(Diagnosis::DependencyDown),
+        Status::Unreachable if !target.is_excused => return blame_dependencies(target),
         Status::Down if target.flapping => return Some(Diagnosis::Unstable),
-        Status::Unstable => return None,
+        Status::Unstable | Status::Off => return None,
         _ => {}
     }
 

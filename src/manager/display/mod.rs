@@ -5,4 +5,5 @@ pub mod json;
 pub(crate) mod line;
 pub(crate) mod line_chart;
 pub mod locations;
+pub(crate) mod tally;
 pub mod view;

@@ -4,9 +4,9 @@
 use std::borrow::Borrow;
 use std::time::Duration;
 
-use super::View;
 use super::page::Page;
-use super::strip::{Scale, run_strip, time_strip};
+use super::strip::{Expectation, Scale, run_strip, time_strip};
+use super::{ListedTarget, View};
 use crate::base::html::{Html, ToHtml, element, html};
 use crate::base::text::truncate;
 use crate::base::time_zone::Zone;
@@ -19,11 +19,10 @@ use crate::manager::display::locations::{
 use crate::manager::history::trends::Bar;
 use crate::manager::history::uptime::Uptime;
 use crate::manager::history::window::Outage;
-use crate::manager::silences::Cause;
 use crate::manager::wording::{describe_observers, describe_slow_criteria};
 use crate::model::stats::charts::Series;
 use crate::model::stats::percent;
-use crate::model::wording::{RunResult, Status};
+use crate::model::wording::{RunResult, SILENCED, Status};
 use crate::model::{Name, Wall};
 
 /// Maximum number of bytes to display of text from other hosts, such as an error message or a
@@ -75,23 +74,11 @@ pub fn describe_cause(outage: &Outage) -> Option<String> {
 /// Formats a target's state. Unless the target is up, this includes how long it has been in that
 /// state.
 fn state_label(view: &View, status: &TargetStatus<'_>) -> Html {
-    match status.muted {
-        Some(Cause::Maintenance) => return element("b", "Maintenance"),
-        Some(Cause::Silence) if status.has_alerts_off => {
-            let label = status.status().label();
-            let parts = [Some(label.as_str()), status.describe_muting()];
-            return Html::join(parts.into_iter().flatten().map(Html::text), ", ");
-        }
-        Some(Cause::Silence) if status.state == State::Down => {
-            return html!("<b>{}, silenced</b>", Status::Down.label());
-        }
-        Some(Cause::Silence) => return element("b", "Silenced"),
-        Some(Cause::Paused) | None => {}
-    }
-    let label = status.status().label();
-    match (status.status(), status.since) {
+    let label = status.counted_as().label();
+    match (status.counted_as(), status.since) {
+        _ if status.is_silenced() => html!("<b>{}, {}</b>", label, SILENCED),
         (Status::Up, _) => Html::text(label),
-        (Status::Unstable, _) | (_, None) => element("b", label),
+        (Status::Unstable | Status::Maintenance, _) | (_, None) => element("b", label),
         (_, Some(since)) => html!("<b>{} {}</b>", label, format_elapsed(view.now.since(since))),
     }
 }
@@ -115,9 +102,9 @@ pub fn own_notes(view: &View, status: &TargetStatus<'_>) -> Vec<String> {
     parts
 }
 
-/// Describes the outage of a site that keeps a target from being checked.
+/// Describes the outage of a site that keeps a target from being checked, if the audience may know.
 pub fn describe_excuse(view: &View, status: &TargetStatus<'_>) -> Option<String> {
-    if !status.is_excused {
+    if !status.is_excused || view.operator.is_none() {
         return None;
     }
     describe_missing_agents(status, &view.agents)
@@ -356,16 +343,20 @@ impl<'v> Table<'v> {
         [day, format_uptime(&summary.month)]
     }
 
-    /// Draws the combined uptime bars of several targets, whose history begins at `since`.
-    pub fn combined_strip(&self, targets: &[&Name], since: Option<Wall>) -> Html {
+    /// Draws the combined uptime bars of several targets, whose history begins at `since`. Those that
+    /// may be off count only if there are no others.
+    pub fn combined_strip(&self, targets: &[&ListedTarget], since: Option<Wall>) -> Html {
+        let may_be_off = targets.iter().all(|target| target.overall.has_alerts_off);
+        let expectation = if may_be_off { Expectation::MayBeOff } else { Expectation::MustBeOn };
         let mut totals = vec![Bar::default(); self.scale.size().1];
-        for target in targets {
-            for (total, bar) in totals.iter_mut().zip(self.view.bars(target, None, self.scale)) {
+        for target in targets.iter().filter(|it| Expectation::of(&it.overall) == expectation) {
+            let bars = self.view.bars(self.view.display_name(target), None, self.scale);
+            for (total, bar) in totals.iter_mut().zip(bars) {
                 total.merge(&bar);
             }
         }
         let now = self.view.now;
-        time_strip(&totals, self.scale, since.unwrap_or(now), None, now)
+        time_strip(&totals, self.scale, since.unwrap_or(now), None, expectation, now)
     }
 
     /// Draws a target's bars, overall or as `agent` saw it.
@@ -375,7 +366,8 @@ impl<'v> Table<'v> {
             return run_strip(&runs, status.state.is_responding().is_none());
         }
         let bars = view.bars(status.name, agent, self.scale);
-        time_strip(&bars, self.scale, since.unwrap_or(view.now), Some(&status.overall), view.now)
+        let since = since.unwrap_or(view.now);
+        time_strip(&bars, self.scale, since, Some(status), Expectation::of(status), view.now)
     }
 
     /// Adds a table row for a target. If `agent` is set, the row shows only that agent's
@@ -406,7 +398,8 @@ impl<'v> Table<'v> {
             ("td class=\"strip\"", self.strip(status, agent, summary.since)),
             ("td class=\"notes\"", detail),
         ];
-        page.add_live_element(id, class(status).as_str(), "tr", &cells);
+        let mark = if status.is_silenced() { " silenced" } else { "" };
+        page.add_live_element(id, &format!("{}{mark}", class(status)), "tr", &cells);
     }
 
     /// Formats the line below a target's row on the status page: the reason for a failure, a

@@ -13,7 +13,7 @@ use crate::manager::board::TargetStatus;
 use crate::manager::display::chart_axes::format_ms;
 use crate::manager::display::locations::{Cell, LocationMatrix, MatrixRow, class, reason};
 use crate::model::Name;
-use crate::model::wording::Reason;
+use crate::model::wording::{Reason, SILENCED};
 
 /// Maximum number of targets that are described.
 const PROBLEMS_MAX: usize = 8;
@@ -24,13 +24,13 @@ const PROBLEM_NAMES_MAX: usize = 100;
 /// Maximum number of columns for locations in the table.
 const LOCATIONS_MAX: usize = 4;
 
-/// Formats `problems`, worst and newest first. The target `in_headline` is not named again.
+/// Formats `problems`, worst and newest first, and silenced ones last. The target `in_headline` is not named again.
 pub fn describe(view: &View, mut problems: Vec<&ListedTarget>, in_headline: Option<&Name>) -> Html {
-    problems.compact_sort_by_key(|target| (target.class(), Reverse(target.overall.since)));
+    problems.compact_sort_by_key(|target| (target.rank(), Reverse(target.overall.since)));
     let mut names = Html::default();
     if problems.len() > PROBLEMS_MAX {
         // The few targets in the worst state are not lost among many lesser problems.
-        let worst = problems.partition_point(|target| target.class() == problems[0].class());
+        let worst = problems.partition_point(|target| target.rank() == problems[0].rank());
         let described = if worst <= PHONE_PROBLEMS_MAX { worst } else { 0 };
         names = problem_names(view, &problems.split_off(described));
     }
@@ -60,6 +60,7 @@ fn problem_line(view: &View, status: &TargetStatus<'_>, in_headline: Option<&Nam
     if kind == Some(Reason::NoResponse) && reason(status).is_some() && !notes.is_empty() {
         notes[0] = Reason::NoResponse.label();
     }
+    notes.extend(status.is_silenced().then(|| SILENCED.to_string()));
     let site = view.site_of(status.name).map(|site| format!("at {site}"));
 
     if in_headline == Some(status.name) {
@@ -103,13 +104,15 @@ fn matrix_row(view: &View, row: &MatrixRow<'_>) -> Html {
     let name = target_link(view, row.target, "marker");
     let cells: Html = row.cells.iter().map(|cell| matrix_cell(cell.as_ref())).collect();
     let duration = row.since.map(|since| format_elapsed(view.now.since(since))).unwrap_or_default();
+    let is_silenced = view.find(row.target.as_str()).is_some_and(|it| it.overall.is_silenced());
+    let notes = [row.fault.as_str(), if is_silenced { SILENCED } else { "" }];
     html!(
         "<tr class=\"{}\"><th scope=\"row\">{}</th>{}<td>{}</td><td>{}</td></tr>",
         row.class,
         name,
         cells,
         duration,
-        row.fault
+        Html::join(notes.map(Html::text), " · ")
     )
 }
 

@@ -72,7 +72,9 @@ impl Query {
 
     /// Returns whether a target passes the state filter and the text search.
     pub fn matches(&self, view: &View, target: &ListedTarget) -> bool {
-        if self.state.is_some_and(|state| state != target.class()) {
+        let is_silenced_match =
+            self.state == Some(StateClass::Muted) && target.overall.is_silenced();
+        if self.state.is_some_and(|state| state != target.class()) && !is_silenced_match {
             return false;
         }
         if self.search.is_empty() {

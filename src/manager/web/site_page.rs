@@ -33,7 +33,7 @@ use crate::model::Name;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::{Pattern, selects_group};
 use crate::model::stats::year;
-use crate::model::wording::{NOT_MEASURED, SILENCED, SiteProblem, Status, describe_part};
+use crate::model::wording::{NOT_MEASURED, SiteProblem, Status, describe_part};
 
 /// The number of days that the page covers.
 const DAYS: u32 = 30;
@@ -122,7 +122,7 @@ fn add_verdict(page: &mut Page, view: &View, agent: &AgentStatus, loss: Option<&
     parts.extend(agent.line.describe_symptoms());
     parts.extend(loss.map(SiteIncident::describe));
     parts.extend(further_notes(agent, view.now));
-    parts.extend(agent.is_muted.then(|| format!("no alerts ({SILENCED})")));
+    parts.extend(agent.describe_muting().map(|cause| format!("no alerts ({cause})")));
     parts.extend(line_hints(agent).into_iter().map(str::to_string));
     let notes = if parts.is_empty() { Html::default() } else { element("p", parts.join(" · ")) };
     let class = match line_class(agent) {
@@ -174,7 +174,7 @@ fn add_targets(page: &mut Page, view: &View, operator: &OperatorView, agent: &Na
 
 /// Formats links to `targets`, worst first, each with the state that `agent` sees unless that is up.
 fn link_targets(view: &View, mut targets: Vec<&ListedTarget>, agent: &Name) -> Html {
-    targets.compact_sort_by_key(|target| !target.overall.needs_attention());
+    targets.compact_sort_by_key(|target| target.overall.concern());
     let omitted = targets.len().saturating_sub(TARGETS_MAX);
     targets.truncate(TARGETS_MAX);
     let mut links = Vec::new();
@@ -183,8 +183,8 @@ fn link_targets(view: &View, mut targets: Vec<&ListedTarget>, agent: &Name) -> H
         let status = row.map_or(target.overall, RowStatus::own_status);
         let name = view.display_name(target);
         let mut text = Html::text(view.title_of(name));
-        if status.status() != Status::Up {
-            text += html!(" <small>{}</small>", status.status());
+        if status.counted_as() != Status::Up {
+            text += html!(" <small>{}</small>", status.counted_as());
         }
         links.push(link(&format!("marker {}", class(&status)), &format!("../target/{name}"), text));
     }

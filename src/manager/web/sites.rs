@@ -29,7 +29,7 @@ use crate::model::alert::{Change, Condition, Subject};
 use crate::model::config::BUILT_IN;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
-use crate::model::wording::{NOT_MEASURED, SILENCED, leading_site};
+use crate::model::wording::{NOT_MEASURED, leading_site};
 
 /// Up to this many sites, none is collapsed. Otherwise, the worst are shown.
 const EXPANDED_MAX: usize = 6;
@@ -127,7 +127,7 @@ fn add_row(page: &mut Page, table: &Table<'_>, row: &SiteRow<'_>) {
     let view = table.view;
     let mut class = line_class(agent);
     let mut state = capitalise(site_state(agent));
-    state.extend(agent.is_muted.then(|| format!(", {SILENCED}")));
+    state.extend(agent.describe_muting().map(|cause| format!(", {cause}")));
     let state = element(if class == StateClass::Up { "small" } else { "b" }, state);
     let has_lost_target = row.incidents.iter().any(SiteIncident::is_ongoing_loss);
     if class == StateClass::Up && (agent.needs_attention() || has_lost_target) {

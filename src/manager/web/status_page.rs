@@ -10,7 +10,7 @@ use super::components::{
 };
 use super::page::Page;
 use super::query::Query;
-use super::verdict::{self, ADD_COMMAND, class_label, targets_in};
+use super::verdict::{self, ADD_COMMAND};
 use super::view::Section;
 use super::{ListedTarget, View, events, silence, sites};
 use crate::base::hint;
@@ -20,7 +20,9 @@ use crate::base::text::{capitalise, format_list, truncate};
 use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{OverallStatus, TargetStatus};
 use crate::manager::display::locations::{StateClass, class};
+use crate::manager::display::tally::Tally;
 use crate::model::stats::charts::Series;
+use crate::model::wording::{SILENCED, Status};
 
 /// The default number of targets per page. The page size is increased if more targets than this
 /// need attention.
@@ -28,7 +30,7 @@ const ROWS_MAX: usize = 200;
 /// Upper limit on the number of targets per page. If more than `ROWS_MAX` targets need attention,
 /// the page size grows up to this limit so that they fit on the first page.
 const ENLARGED_ROWS_MAX: usize = 1_000;
-/// Nothing is collapsed in a fleet with at most this many targets that aren't muted.
+/// Nothing is collapsed in a fleet with at most this many targets that are expected to be up.
 const EXPANDED_MAX: usize = 30;
 /// A group of more than this many targets is collapsed if they all have the same failure.
 const FAILED_GROUP_EXPANDED_MAX: usize = 12;
@@ -110,24 +112,16 @@ fn sort_by_section<'v>(
     let mut targets: Vec<&ListedTarget> = targets.collect();
     let mut worst = BTreeMap::new();
     for target in &targets {
-        let class = worst.entry(&target.section).or_insert(StateClass::Up);
-        *class = sorting_class(target).min(*class);
+        let rank = worst.entry(&target.section).or_insert(target.rank());
+        *rank = target.rank().min(*rank);
     }
 
     targets.sort_by_cached_key(|target| {
         let is_calm = target.overall.muted.is_some() || !needs_attention(&target.overall);
-        let within_section = (sorting_class(target), is_calm, view.display_name(target));
+        let within_section = (target.rank(), is_calm, view.display_name(target));
         (worst[&target.section], &target.section, within_section)
     });
     targets
-}
-
-/// Returns the class by which a target is sorted. Only a problem with alerts changes the order.
-fn sorting_class(target: &ListedTarget) -> StateClass {
-    match target.class() {
-        StateClass::Muted => StateClass::Up,
-        class => class,
-    }
 }
 
 /// Adds the targets that match the query and belong on the requested page. The search filter goes
@@ -194,19 +188,20 @@ fn describe_filter(query: &Query, match_count: usize, total: usize) -> Html {
 ///
 /// Only a long list is collapsed. A group is then collapsed if it has no problem, or if it is large
 /// and its targets are all down or all unreachable. Any other group stays open, and only its healthy
-/// targets are collapsed. A muted target is not a problem. The devices of the only site stay open.
+/// targets are collapsed. The devices of the only site stay open.
 /// So do the targets that belong nowhere, which have a heading only if others do.
 fn add_groups(page: &mut Page, table: &Table<'_>, query: &Query, rows: &[TargetRow<'_>]) {
     let view = table.view;
-    let unmuted_count = view.targets.len() - targets_in(view, StateClass::Muted).count();
-    let may_collapse = !query.has_filter() && unmuted_count > EXPANDED_MAX;
+    let expected_count = view.targets.iter().filter(|it| it.class() != StateClass::Muted).count();
+    let may_collapse = !query.has_filter() && expected_count > EXPANDED_MAX;
     let has_headings = rows.iter().any(|row| row.target.section != Section::Others);
 
     page.html += html!("<div class=\"card\">");
     for members in rows.chunk_by(|a, b| a.target.section == b.target.section) {
         let (unusual, healthy): (Vec<_>, Vec<_>) =
             members.iter().partition(|row| needs_attention(&row.status));
-        let has_problem = unusual.iter().any(|row| row.status.muted.is_none());
+        let has_problem =
+            unusual.iter().any(|row| row.status.muted.is_none() || row.status.has_problem());
         let section = &members[0].target.section;
         if has_headings {
             let is_one_of_many = match section {
@@ -297,14 +292,13 @@ fn add_table<'r>(
 
 /// Returns the state shared by a group's `members` if they are all down or all unreachable. Returns
 /// `None` otherwise, or if there are fewer than two members.
-fn common_failure(members: &[&ListedTarget]) -> Option<StateClass> {
-    // The targets are sorted by state, so they all have the same state if the first and the last
-    // do.
-    let [first, .., last] = members else {
+fn common_failure(members: &[&ListedTarget]) -> Option<Status> {
+    let [first, _, ..] = members else {
         return None;
     };
-    let class = first.class();
-    if class == last.class() && class <= StateClass::Unreachable { Some(class) } else { None }
+    let status = first.overall.counted_as();
+    let is_shared = members.iter().all(|target| target.overall.counted_as() == status);
+    (is_shared && first.class() <= StateClass::Unreachable).then_some(status)
 }
 
 fn is_mass_failure(rows: &[TargetRow<'_>]) -> bool {
@@ -330,8 +324,8 @@ fn add_group_heading(page: &mut Page, table: &Table<'_>, query: &Query, section:
         // Omit the group's status summary, because the filter may hide some of its targets and make
         // the counts misleading.
         html!("<small></small>")
-    } else if let Some(class) = failure {
-        describe_failed_group(view, &members, class)
+    } else if let Some(status) = failure {
+        describe_failed_group(view, &members, status)
     } else {
         describe_group(&members, &down_names)
     };
@@ -340,45 +334,37 @@ fn add_group_heading(page: &mut Page, table: &Table<'_>, query: &Query, section:
     let heading = html!("<h3>{}</h3>{}<small class=\"members\">{}</small>", title, state, others);
 
     let names = members.iter().map(|target| view.display_name(target));
-    let uptime = UptimeSummary::sum(view, names.clone());
+    let uptime = UptimeSummary::sum(view, names);
     let [day, month] = table.uptime_cells(&uptime);
-    let strip = table.combined_strip(&Vec::from_iter(names), uptime.since);
+    let strip = table.combined_strip(&members, uptime.since);
     let cells = [
         ("span class=\"fold-title\"", heading),
         ("span class=\"day\"", day),
         ("span class=\"month\"", month),
         ("span class=\"strip\"", strip),
     ];
-    let class = failure.map_or("", StateClass::as_str);
+    let class = failure.map_or("", |status| StateClass::of(status).as_str());
     page.add_live_element(&section_id(section), class, "summary", &cells);
 }
 
-/// Describes a group whose targets all have the same kind of failure, `class`. For example:
+/// Describes a group whose targets all have the same kind of failure, `status`. For example:
 /// `All 5 down · 3 min`.
-fn describe_failed_group(view: &View, members: &[&ListedTarget], class: StateClass) -> Html {
-    let label = class_label(class, members.iter().copied());
+fn describe_failed_group(view: &View, members: &[&ListedTarget], status: Status) -> Html {
+    let label = status.complement();
     let mut text = format!("All {} {label}", members.len());
     if let Some(since) = members.iter().filter_map(|target| target.overall.since).min() {
         text += &format!(" · {}", format_elapsed(view.now.since(since)));
     }
+    if members.iter().all(|target| target.overall.is_silenced()) {
+        text += &format!(" · {SILENCED}");
+    }
     element("b", &text)
 }
 
-/// Formats a group's status, such as `3 of 5 up`. Targets that are down are also listed by name,
+/// Formats a group's status, such as `2 down, 3 up`. Targets that are down are also listed by name,
 /// because the group may be collapsed.
 fn describe_group(members: &[&ListedTarget], down_names: &[&str]) -> Html {
-    let total = members.len();
-    let up = members.iter().filter(|target| target.class() == StateClass::Up).count();
-    let muted = members.iter().filter(|target| target.class() == StateClass::Muted).count();
-    let count = match (up + muted == total, muted) {
-        (true, 0) => format!("{total} up"),
-        (true, _) => {
-            let others = members.iter().copied().filter(|target| target.class() != StateClass::Up);
-            format!("{up} up, {muted} {}", class_label(StateClass::Muted, others))
-        }
-        (false, _) => format!("{up} of {total} up"),
-    };
-    let count = element("small", &count);
+    let count = element("small", Tally::of(members.iter().map(|it| it.overall)).to_string());
     if down_names.is_empty() {
         return count;
     }

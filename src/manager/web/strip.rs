@@ -16,7 +16,7 @@ use crate::manager::history::sites::SiteReport;
 use crate::manager::history::trends::Bar;
 use crate::model::stats::Spans;
 use crate::model::stats::charts::Series;
-use crate::model::wording::{NOT_MEASURED, RunResult};
+use crate::model::wording::{NOT_MEASURED, RunResult, Status};
 use crate::model::{Wall, millis};
 
 /// The width of a strip in pixels.
@@ -73,10 +73,25 @@ words! {
         /// The bar's whole period is before the start of the recorded history.
         Empty = "bar-empty",
         Maintenance = "bar-maintenance",
+        /// A target that may be off was so.
+        Off = "bar-off",
         /// The period had a shorter outage, or notable loss.
         Partial = "bar-partial",
         Up = "bar-up",
         NoData = "bar-unmeasured",
+    }
+}
+
+/// Whether the downtime in a strip is a fault.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Expectation {
+    MustBeOn,
+    MayBeOff,
+}
+
+impl Expectation {
+    pub fn of(target: &OverallStatus) -> Expectation {
+        if target.has_alerts_off { Expectation::MayBeOff } else { Expectation::MustBeOn }
     }
 }
 
@@ -105,6 +120,7 @@ pub fn time_strip(
     scale: Scale,
     history_start: Wall,
     current: Option<&OverallStatus>,
+    expectation: Expectation,
     now: Wall,
 ) -> Html {
     let (bar_ms, _) = scale.size();
@@ -113,6 +129,12 @@ pub fn time_strip(
     styles[..bars.len().min(empty_count as usize)].fill(BarStyle::Empty);
     if let Some(current) = current {
         apply_current_state(&mut styles, bar_ms, current, now);
+    }
+    if expectation == Expectation::MayBeOff {
+        for style in styles.iter_mut().filter(|it| matches!(it, BarStyle::Down | BarStyle::Partial))
+        {
+            *style = BarStyle::Off;
+        }
     }
     draw(&styles, scale)
 }
@@ -163,6 +185,9 @@ fn draw(styles: &[BarStyle], scale: Scale) -> Html {
         0 => format!("no {unit}s with failures"),
         failed => format!("{} with failures", pluralize(failed, unit)),
     };
+    if let off @ 1.. = count_of(&[BarStyle::Off]) {
+        label += &format!(", {off} {}", Status::Off);
+    }
     if let missing @ 1.. = count_of(&[BarStyle::NoData]) {
         label += &format!(", {missing} {NOT_MEASURED}");
     }
@@ -179,7 +204,7 @@ fn apply_current_state(styles: &mut [BarStyle], bar_ms: u64, current: &OverallSt
     let Some(last) = styles.last_mut() else { return };
     let style = match current.state {
         State::Up | State::Slow => BarStyle::Up,
-        State::Down if current.muted.is_none() => {
+        State::Down if current.counted_as() != Status::Maintenance => {
             *last = BarStyle::Down;
             BarStyle::Down
         }
@@ -256,7 +281,15 @@ mod tests {
             Bar { uptime, probes: Probes { probes: 100, lost } }
         };
         let draw = |bars: &[Bar]| {
-            time_strip(bars, Scale::Series(Series::Days), Wall(0), None, Wall::LAST).into_string()
+            time_strip(
+                bars,
+                Scale::Series(Series::Days),
+                Wall(0),
+                None,
+                Expectation::MustBeOn,
+                Wall::LAST,
+            )
+            .into_string()
         };
         assert_eq!(
             draw(&vec![bar(100, 0, 0, 0); 90]),

@@ -25,7 +25,7 @@ use crate::model::maintenance::Pattern;
 
 use crate::model::stats::charts::{Probes, Series};
 use crate::model::stats::percent;
-use crate::model::wording::{RunResult, predicate};
+use crate::model::wording::{RunResult, Status, predicate};
 use crate::model::{Name, Trust};
 
 const OUTAGES_MAX: usize = 20;
@@ -120,7 +120,9 @@ fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: 
         parts.push(html!("For {}", format_elapsed_coarse(view.now.since(since))));
     }
     let mut notes = vec![notes_html(view, status)];
-    notes.extend(describe_missing_agents(status, &view.agents).map(Html::text));
+    if view.operator.is_some() {
+        notes.extend(describe_missing_agents(status, &view.agents).map(Html::text));
+    }
     if status.is_paused() {
         notes.push(html!("It is not checked until it is resumed"));
     } else if status.has_alerts_off {
@@ -250,9 +252,10 @@ fn status_from_agent<'s>(status: &TargetStatus<'s>, row: &'s RowStatus) -> Targe
 /// Formats an outage as an HTML list item with its start, duration and cause, and the agents that
 /// saw it.
 fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Html {
+    let state = if status.has_alerts_off { Status::Off } else { Status::Down };
     let mut notes = Vec::new();
     if outage.until.is_none() {
-        notes.push("still down".to_string());
+        notes.push(format!("still {state}"));
     }
     notes.extend(describe_cause(outage));
     if status.rows.len() > 1 || outage.agents.iter().any(|agent| *agent != status.rows[0].agent) {
@@ -262,7 +265,7 @@ fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Html 
 
     let start = element("a class=\"marker\"", time_element(outage.from, view.now, &view.zone));
     let duration = format_spaced_length(outage.ms);
-    list_item(StateClass::Down, start, element("time", duration), notes.join(", "))
+    list_item(StateClass::of(state), start, element("time", duration), notes.join(", "))
 }
 
 /// Formats the target's check, certificate, probe settings and public name as a description list.

@@ -15,10 +15,10 @@ use crate::base::units::pluralize;
 use crate::manager::board::{AgentStatus, State};
 use crate::manager::display::line::worst_first;
 use crate::manager::display::locations::{self, StateClass};
-use crate::manager::silences::Cause;
+use crate::manager::display::tally::Tally;
 use crate::model::Name;
 use crate::model::config::BUILT_IN;
-use crate::model::wording::{SILENCED, Status, predicate};
+use crate::model::wording::{Concern, SILENCED, Status, predicate};
 
 /// Maximum number of targets that the headline names. Any more are counted.
 const NAMED_MAX: usize = 3;
@@ -30,30 +30,34 @@ pub const ADD_COMMAND: &str = "add NAME=HOST:PORT";
 /// site matters more. The numbers of targets in the other states stand beside it.
 pub fn add(page: &mut Page, table: &Table<'_>, query: &Query, total: &UptimeSummary) {
     let view = table.view;
-    let mut classes = StateClass::ALL.to_vec();
-    classes.retain(|class| targets_in(view, *class).next().is_some());
-
     let site_headline = site_headline(view);
     let headline = if let Some(SiteHeadline { text, colour, site }) = &site_headline {
         let text = match site {
             Some(site) => site_link(site, "", text),
             None => filter_link(query, StateClass::Unreachable, "", text),
         };
-        Headline { colour: *colour, text, only_target: None }
-    } else if classes.is_empty() {
-        let text = html!("No targets yet");
-        Headline { colour: StateClass::Unreachable, text, only_target: None }
+        Headline { colour: *colour, text, status: None, only_target: None }
+    } else if let Some(status) = leading_status(view) {
+        target_headline(view, query, status)
     } else {
-        // Muted targets are the headline only if there are no others.
-        let index = classes.iter().position(|class| *class != StateClass::Muted);
-        target_headline(view, query, classes.remove(index.unwrap_or_default()))
+        let text = html!("No targets yet");
+        Headline { colour: StateClass::Unreachable, text, status: None, only_target: None }
     };
 
+    let tally = Tally::of(view.targets.iter().map(|target| target.overall));
     let mut counts = Html::default();
-    for class in classes {
-        let count = targets_in(view, class).count();
-        let text = format!("{count} {}", class_label(class, targets_in(view, class)));
+    for (status, count) in tally.counts().filter(|(status, _)| Some(*status) != headline.status) {
+        let class = StateClass::of(status);
+        let text = format!("{count} {}", status.complement());
         counts += filter_link(query, class, &format!("marker {class}"), text);
+    }
+    if tally.silenced > 0 {
+        counts += filter_link(
+            query,
+            StateClass::Muted,
+            "muted",
+            format!("{} {SILENCED}", tally.silenced),
+        );
     }
 
     let mut details = Html::default();
@@ -75,43 +79,52 @@ pub fn add(page: &mut Page, table: &Table<'_>, query: &Query, total: &UptimeSumm
 struct Headline<'v> {
     colour: StateClass,
     text: Html,
+    /// The state whose targets the headline names or counts.
+    status: Option<Status>,
     /// The target that the headline names, if there is exactly one.
     only_target: Option<&'v Name>,
 }
 
-/// Returns the headline about the targets in the state `worst`.
-fn target_headline<'v>(view: &'v View, query: &Query, worst: StateClass) -> Headline<'v> {
-    let targets = Vec::from_iter(targets_in(view, worst));
-    let label = class_label(worst, targets.iter().copied());
-    let (colour, state) = match worst {
-        StateClass::Up if targets.iter().any(|target| target.overall.is_partly_down) => {
+/// Returns the state of the worst problem. Targets that aren't expected to be up lead only if there are
+/// no others.
+fn leading_status(view: &View) -> Option<Status> {
+    let leader = view.targets.iter().min_by_key(|target| {
+        let status = target.overall.counted_as();
+        (target.rank(), status != Status::Up, status)
+    });
+    leader.map(|target| target.overall.counted_as())
+}
+
+/// Returns the headline about the targets that have this `status`.
+fn target_headline<'v>(view: &'v View, query: &Query, status: Status) -> Headline<'v> {
+    let mut targets =
+        Vec::from_iter(view.targets.iter().filter(|it| it.overall.counted_as() == status));
+    targets.compact_sort_by_key(|target| target.rank());
+    let class = StateClass::of(status);
+    let (colour, state) = match class {
+        StateClass::Up if targets[0].overall.has_problem() => {
             (StateClass::Slow, "up, but not from every location")
         }
-        StateClass::Slow if targets.iter().all(|target| target.overall.flapping) => {
-            (worst, Status::Unstable.as_str())
-        }
-        StateClass::Slow if targets.iter().any(|target| target.overall.flapping) => {
-            (worst, "slow or unstable")
-        }
-        StateClass::Unreachable => (StateClass::Slow, label),
-        _ => (worst, label),
+        StateClass::Unreachable => (StateClass::Slow, status.complement()),
+        _ => (class, status.complement()),
     };
 
     let count = targets.len();
     let state = predicate(state, count);
-    let is_problem = worst < StateClass::Muted;
+    let is_problem = class < StateClass::Muted;
     if is_problem && count <= NAMED_MAX {
         let names = Vec::from_iter(targets.iter().map(|target| view.display_name(target)));
         let text = html!("{} {}", link_names(view, &names), state);
-        return Headline { colour, text, only_target: (count == 1).then(|| names[0]) };
+        let only_target = (count == 1).then(|| names[0]);
+        return Headline { colour, text, status: Some(status), only_target };
     }
     let text = match view.targets.len() {
         1 => html!("The target {}", state),
         total if count == total => html!("All {} targets {}", total, state),
-        _ if worst == StateClass::Up => html!("{} {}", pluralize(count, "target"), state),
-        total => filter_link(query, worst, "", format!("{count} of {total} targets {state}")),
+        _ if class == StateClass::Up => html!("{} {}", pluralize(count, "target"), state),
+        total => filter_link(query, class, "", format!("{count} of {total} targets {state}")),
     };
-    Headline { colour, text, only_target: None }
+    Headline { colour, text, status: Some(status), only_target: None }
 }
 
 /// Formats links to targets as the subject of a sentence, such as `nas, tv and wiki`.
@@ -119,43 +132,6 @@ fn link_names(view: &View, names: &[&Name]) -> Html {
     let mut links = Vec::from_iter(names.iter().map(|name| target_link(view, name, "")));
     let last = links.pop().unwrap_or_default();
     Html::join([Html::join(links, ", "), last], " and ")
-}
-
-/// Returns the label to display for `targets`, which are all in the state class `class`.
-///
-/// The `Unreachable` class also covers targets that have no results. If none of `targets` is
-/// actually unreachable, a more specific label is returned, such as "not measured". Likewise,
-/// muted targets are described by their cause if they all have the same.
-pub fn class_label<'t>(
-    class: StateClass,
-    targets: impl Iterator<Item = &'t ListedTarget>,
-) -> &'static str {
-    if class == StateClass::Muted {
-        let mut labels = Vec::from_iter(targets.map(|target| match target.overall.muted {
-            Some(Cause::Paused) => Status::Paused.as_str(),
-            Some(Cause::Maintenance) => "in maintenance",
-            _ if target.overall.has_alerts_off => class.word(),
-            _ => SILENCED,
-        }));
-        labels.dedup();
-        return if let [only] = labels[..] { only } else { class.word() };
-    }
-    if class != StateClass::Unreachable {
-        return class.as_str();
-    }
-    let mut status = Status::Waiting;
-    for target in targets {
-        match target.overall.status() {
-            Status::Unreachable => return Status::Unreachable.complement(),
-            Status::Waiting => {}
-            other => status = other,
-        }
-    }
-    status.complement()
-}
-
-pub fn targets_in(view: &View, class: StateClass) -> impl Iterator<Item = &ListedTarget> {
-    view.targets.iter().filter(move |target| target.class() == class)
 }
 
 /// A problem of one or more sites that is the most important thing on the page.
@@ -187,24 +163,44 @@ fn filter_link(query: &Query, class: StateClass, css_class: &str, text: impl ToH
     html!("<a class=\"{}\" {}{}>{}</a>", css_class, filter, current, text)
 }
 
-/// Returns the problem of a site that explains why results are missing, or any that it has while no
-/// target has one. An outage of the manager's own site comes before all else, because it hides the rest.
+/// Returns the problem of a site that leads the page. Silenced problems are considered only if there
+/// are no others.
 fn site_headline(view: &View) -> Option<SiteHeadline<'_>> {
-    let operator = view.operator.as_ref()?;
-    if let Some(own) = own_site_if_down(view) {
+    let with_alerts = site_headline_among(view, Concern::Problem);
+    if with_alerts.is_some() || view.targets.iter().any(|it| it.overall.needs_attention()) {
+        return with_alerts;
+    }
+    site_headline_among(view, Concern::QuietProblem)
+}
+
+/// Considers the problems of one `concern`. Returns that of a site if it explains why results are missing,
+/// or while no target has one. An outage of the manager's own site comes first, because it hides the rest.
+fn site_headline_among(view: &View, concern: Concern) -> Option<SiteHeadline<'_>> {
+    let operator =
+        view.operator.as_ref().filter(|_| !view.targets.is_empty() || is_own_site_down(view))?;
+    let mut sites = worst_first(&view.agents);
+    sites.retain(|agent| {
+        agent.is_muted == (concern == Concern::QuietProblem)
+            && !agent.is_in_maintenance
+            && agent.managers_outage.is_none()
+    });
+    let mut down = sites.iter().copied().filter(|agent| agent.outage().is_some());
+    if let Some(own) = down.clone().find(|agent| agent.name.as_str() == BUILT_IN) {
         return SiteHeadline::of(own);
     }
-    let mut down = down_sites(view);
-    match view.targets.iter().map(ListedTarget::class).min()? {
+    let targets = view.targets.iter().filter(|target| target.overall.concern() == concern);
+    match targets.clone().map(ListedTarget::class).min().unwrap_or(StateClass::Up) {
         StateClass::Down => None,
         StateClass::Slow => SiteHeadline::of(down.next()?),
         StateClass::Unreachable => {
-            let affected: Vec<_> = targets_in(view, StateClass::Unreachable)
-                .map(|target| operator.config(target))
-                .collect();
+            let affected = targets.filter(|target| target.class() == StateClass::Unreachable);
+            let affected: Vec<_> = affected.map(|target| operator.config(target)).collect();
             let mut lost: Vec<&AgentStatus> =
                 view.agents.iter().filter(|agent| agent.is_lost).collect();
             lost.retain(|agent| affected.iter().any(|target| target.probed_by(&agent.name)));
+            if lost.iter().any(|agent| agent.name.as_str() == BUILT_IN) {
+                lost.retain(|agent| agent.managers_outage.is_none());
+            }
             let site = if let [only] = lost[..] { Some(&only.name) } else { None };
             let is_outage = lost.iter().any(|agent| agent.outage().is_some());
             let colour = if is_outage { StateClass::Down } else { StateClass::Slow };
@@ -213,20 +209,12 @@ fn site_headline(view: &View) -> Option<SiteHeadline<'_>> {
                 None => SiteHeadline::of(down.next()?),
             }
         }
-        StateClass::Muted | StateClass::Up => {
-            let mut agents = worst_first(&view.agents);
-            agents.retain(|agent| !agent.is_muted);
-            agents.into_iter().find_map(SiteHeadline::of)
-        }
+        StateClass::Muted | StateClass::Up => sites.into_iter().find_map(SiteHeadline::of),
     }
 }
 
-fn down_sites(view: &View) -> impl Iterator<Item = &AgentStatus> {
-    view.agents.iter().filter(|agent| agent.outage().is_some() && !agent.is_muted)
-}
-
-fn own_site_if_down(view: &View) -> Option<&AgentStatus> {
-    down_sites(view).find(|agent| agent.name.as_str() == BUILT_IN)
+fn is_own_site_down(view: &View) -> bool {
+    view.agents.iter().any(|agent| agent.name.as_str() == BUILT_IN && agent.outage().is_some())
 }
 
 /// Formats a line for each site that has a problem, worst first. The site in the `headline` is not
@@ -245,7 +233,9 @@ fn site_problems(view: &View, headline: Option<&SiteHeadline<'_>>) -> Html {
         let elapsed = since.map(|since| format_elapsed_coarse(view.now.since(since)));
         let mut facts = Vec::from_iter(elapsed.map(|elapsed| format!("for {elapsed}")));
         facts.extend(agent.line.describe_symptoms());
-        let facts = facts.join(", with ");
+        let facts =
+            [facts.join(", now with "), agent.describe_muting().unwrap_or_default().to_string()];
+        let facts = Html::join(facts.map(Html::text), " · ");
         if !is_headline(agent) {
             let class = if problem.is_outage() {
                 StateClass::Down
@@ -313,8 +303,8 @@ fn summary(table: &Table<'_>, total: &UptimeSummary) -> Html {
 /// Returns the targets that have problems of their own, which no line about a site explains.
 fn problem_targets(view: &View) -> Vec<&ListedTarget> {
     let mut problems: Vec<&ListedTarget> = view.targets.iter().collect();
-    problems.retain(|target| target.overall.needs_attention() && !has_lost_agents(view, target));
-    if own_site_if_down(view).is_some() {
+    problems.retain(|target| target.overall.has_problem() && !has_lost_agents(view, target));
+    if is_own_site_down(view) {
         // The results of other sites stop some time before their connections time out.
         problems.retain(|target| !matches!(target.overall.state, State::Stale | State::Unknown));
     }

@@ -18,7 +18,7 @@ use super::{Result, Web, bad_request, history_unread, not_found};
 use crate::base::time_zone::Zone;
 use crate::base::units::format_duration;
 use crate::manager::board::{AgentStatus, Devices, OverallStatus, RowStatus, State, TargetStatus};
-use crate::manager::display::locations::{StateClass, class, site_title};
+use crate::manager::display::locations::{StateClass, class, latest_latency, site_title};
 use crate::manager::evaluate::site::QualitySummary;
 use crate::manager::history::report::{Format, Report, ReportRequest, Subject};
 use crate::manager::history::runs::{TOLERANCE, latest_runs};
@@ -34,7 +34,7 @@ use crate::model::config::{Fleet, FleetTarget, Selection};
 use crate::model::heartbeat::JobRun;
 use crate::model::maintenance::{AGENT, GROUP, Pattern, Span};
 use crate::model::stats::charts::{Probes, Series};
-use crate::model::wording::{RunResult, leading_site};
+use crate::model::wording::{Concern, RunResult, leading_site};
 use crate::model::{Id, Mono, Name, TargetAddress, Wall, millis};
 use crate::net::http::access::{self, Grant};
 use crate::net::http::reply::Reply;
@@ -98,6 +98,12 @@ pub enum Section {
 impl ListedTarget {
     pub fn class(&self) -> StateClass {
         class(&self.overall)
+    }
+
+    /// Returns the key that sorts the worst problem with alerts first. Only a problem changes the order.
+    pub(super) fn rank(&self) -> (Concern, StateClass) {
+        let class = if self.overall.has_problem() { self.class() } else { StateClass::Up };
+        (self.overall.concern(), class)
     }
 }
 
@@ -579,8 +585,6 @@ fn section_of(target: &FleetTarget, agent: Option<&Name>, fleet: &Fleet) -> Sect
 fn without_locations(overall: OverallStatus) -> OverallStatus {
     OverallStatus {
         cert_due: false,
-        // Without its cause, "unreachable" would seem to blame the target.
-        is_excused: false,
         has_other_certificate: false,
         is_partly_down: false,
         partial_outage_since: None,
@@ -591,6 +595,8 @@ fn without_locations(overall: OverallStatus) -> OverallStatus {
 /// Returns the measurements in `row`, without anything that identifies a host or an agent. Every
 /// field is listed, so that a new one can't be passed on by accident.
 fn anonymous_row(row: RowStatus, target: &Name) -> RowStatus {
+    // Without its error, the duration of a failed probe would pass for a latency.
+    let us = latest_latency(&row);
     let mut address = TargetAddress::default();
     if row.address.kind.is_heartbeat() {
         address.kind = row.address.kind;
@@ -605,7 +611,7 @@ fn anonymous_row(row: RowStatus, target: &Name) -> RowStatus {
         since: row.since,
         flapping: row.flapping,
         at: row.at,
-        us: row.us,
+        us,
         why: None,
         text: Box::default(),
         loss: row.loss,
@@ -613,7 +619,9 @@ fn anonymous_row(row: RowStatus, target: &Name) -> RowStatus {
         certificate: None,
         last_run: row.last_run,
         next_due: row.next_due,
-        is_excused: false,
+        is_excused: row.is_excused,
+        is_failing: row.is_failing,
+        dependencies: Vec::new(),
         overall: row.overall,
     }
 }

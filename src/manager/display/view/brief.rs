@@ -13,7 +13,7 @@ use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{Devices, Snapshot, TargetStatus};
 use crate::manager::exporter::ExportRow;
 use crate::model::config::Fleet;
-use crate::model::wording::Status;
+use crate::model::wording::{SILENCED, Status};
 
 /// Number of sites without a problem that keep their lines while targets lack space.
 const HEALTHY_SITES_MIN: usize = 4;
@@ -58,7 +58,7 @@ impl<'a> BriefStatus<'a> {
     /// Returns all targets: the problems with alerts, then those without, and then the rest.
     fn targets(&self) -> Vec<TargetStatus<'a>> {
         let mut targets = self.snapshot.targets_by_severity();
-        targets.compact_sort_by_key(|target| (!target.needs_attention(), !is_unusual(target)));
+        targets.compact_sort_by_key(|target| (target.concern(), !is_unusual(target)));
         targets
     }
 
@@ -105,7 +105,7 @@ impl<'a> BriefStatus<'a> {
 
 /// Returns whether a target isn't simply up. Pausing one is no news to the user.
 fn is_unusual(target: &TargetStatus<'_>) -> bool {
-    target.needs_attention() || !matches!(target.status(), Status::Up | Status::Paused)
+    target.has_problem() || !matches!(target.status(), Status::Up | Status::Paused)
 }
 
 /// Names the first `count` of `targets` after their state, as in `up: nas, tv`, and counts the rest.
@@ -125,8 +125,9 @@ fn list_names(targets: &[TargetStatus<'_>], count: usize, width: usize) -> Strin
     if parts.is_empty() { String::new() } else { wrap(&parts.join("; "), width, 2) }
 }
 
-fn label(target: &TargetStatus<'_>) -> &'static str {
-    if target.is_partly_down { "partly up" } else { target.status().as_str() }
+fn label(target: &TargetStatus<'_>) -> String {
+    let state = if target.is_partly_down { "partly up" } else { target.counted_as().as_str() };
+    if target.is_silenced() { format!("{state}, {SILENCED}") } else { state.to_string() }
 }
 
 /// Returns the largest number up to `max` that `is_allowed`, or zero. All smaller ones must be too.

@@ -13,22 +13,25 @@ mod table;
 use crate::base::sort::CompactSort;
 use crate::base::text;
 use crate::base::time_zone::Zone;
-use crate::base::units::{format_count, format_incident_length, pluralize};
+use crate::base::units::{format_incident_length, pluralize};
 use crate::manager::board::{Board, Event, Snapshot, TargetStatus};
-use crate::manager::display::locations::strip_connect_prefix;
+use crate::manager::display::line::worst_first;
+use crate::manager::display::locations::{StateClass, class, strip_connect_prefix};
+use crate::manager::display::tally::Tally;
 use crate::model::Wall;
 use crate::model::alert::{Change, Condition, EventKind, Subject};
 use crate::sys::terminal::Size;
 
 pub(crate) use brief::BriefStatus;
+pub(crate) use plain::single_agent_tables;
 pub use plain::{tables, targets_table};
 
 /// Number of lines taken by the header, column titles, footer and blank separators.
 const FRAME_LINES: usize = 6;
 /// Number of lines that the table of sites takes apart from its rows.
 const SITES_FRAME_LINES: usize = 2;
-/// Maximum height, in lines, of the area at the bottom of the screen that lists agent problems and
-/// events. The area takes an eighth of the screen's height, up to this limit.
+/// Maximum number of lines that the tables leave for the agents' problems and the events. They get an
+/// eighth of the screen's height, up to this limit.
 const BOTTOM_MAX: usize = 10;
 /// Maximum number of target names listed below the table as a preview of the following pages.
 const OTHERS_MAX: usize = 40;
@@ -67,7 +70,11 @@ pub fn render_frame(
 
 /// Returns the number of lines that sites and targets share.
 fn page_rows(size: Size) -> usize {
-    size.rows.saturating_sub(FRAME_LINES + (size.rows / 8).min(BOTTOM_MAX)).max(1)
+    size.rows.saturating_sub(FRAME_LINES + bottom_rows(size)).max(1)
+}
+
+fn bottom_rows(size: Size) -> usize {
+    (size.rows / 8).min(BOTTOM_MAX)
 }
 
 /// Returns the number of sites to show. They get the lines that the targets leave, and at least a third.
@@ -103,23 +110,22 @@ fn draw(
     let targets = snapshot.targets_by_severity();
     let (shown, overflow) = targets.split_at(targets.len().min(rows));
 
-    let mut lines = vec![header(&snapshot), StyledLine::default()];
+    let mut lines = vec![header(&snapshot, size.columns), outage_line(&snapshot)];
     if site_rows > 0 {
         lines.extend(sites::live_lines(&snapshot, site_rows, size.columns));
     }
     if snapshot.total == 0 && snapshot.unassigned > 0 {
         lines.push(vec![("Nothing to watch yet: no agent probes the targets.".to_string(), PLAIN)]);
     } else if snapshot.total == 0 {
-        lines.push(vec![("Nothing to watch yet: the fleet has no targets.".to_string(), PLAIN)]);
+        lines.push(vec![("Nothing to watch yet: there are no targets.".to_string(), PLAIN)]);
     } else {
-        lines.extend(table::live_lines(&snapshot, shown, size.columns));
+        lines.extend(table::live_lines(&snapshot, shown, size.columns, rows));
     }
-    // Pad the table to a fixed height: the header, a blank line, the column titles and the rows.
-    lines.resize(3 + page_rows(size), StyledLine::default());
     lines.extend(overflow_lines(overflow, size.columns));
     let footer_at = size.rows.saturating_sub(2);
-    lines.extend(notes_and_events(&snapshot, footer_at.saturating_sub(lines.len())));
-    lines.resize(footer_at, StyledLine::default());
+    let bottom = notes_and_events(&snapshot, size, footer_at.saturating_sub(lines.len()));
+    lines.resize(footer_at - bottom.len(), StyledLine::default());
+    lines.extend(bottom);
 
     let mut out = String::from("\x1b[H");
     for line in &lines {
@@ -157,31 +163,40 @@ fn draw_line(line: &StyledLine, columns: usize, colour: Colour, out: &mut String
     columns.saturating_sub(width)
 }
 
-/// Builds the header line. The most important counts come first, because it may be truncated.
-fn header(snapshot: &Snapshot) -> StyledLine {
+/// Counts all targets by their state, as in `6 targets: 1 down, 5 up`.
+pub(crate) fn count_targets(snapshot: &Snapshot) -> String {
+    let total = pluralize(snapshot.total, "target");
+    if snapshot.total == 0 {
+        return total;
+    }
+    format!("{total}: {}", Tally::of(snapshot.statuses.iter().copied()))
+}
+
+/// Builds the header line. The agents and then the time give way to the counts of targets.
+fn header(snapshot: &Snapshot, columns: usize) -> StyledLine {
     let connected = snapshot.connected().count();
     let agents = snapshot.agents.len();
-    let [down, slow, up] =
-        [snapshot.down, snapshot.slow, snapshot.up].map(|n| format_count(n as u64));
     let share = if connected < agents { format!("{connected} of ") } else { String::new() };
-    let outage = snapshot.agents.iter().find_map(|agent| {
-        let problem = agent.outage().filter(|_| !agent.is_muted)?;
-        Some(problem.sentence(agent.place()) + "  ")
-    });
-    let text = format!(
-        "{}  {}{}: {down} down, {slow} slow, {up} up  {share}{}",
-        snapshot.zone.local(snapshot.now).second(),
-        outage.as_deref().unwrap_or_default(),
-        pluralize(snapshot.total, "target"),
-        pluralize(agents, "agent")
-    );
-    let style = match (snapshot.down, snapshot.slow) {
-        (1.., _) => RED,
-        _ if outage.is_some() => RED,
-        (0, 0) if connected == agents => PLAIN,
+    let counts = count_targets(snapshot);
+    let timed = format!("{}  {counts}", snapshot.zone.local(snapshot.now).second());
+    let whole = format!("{timed}  {share}{}", pluralize(agents, "agent"));
+    let text = [whole, timed].into_iter().find(|it| text::width(it) <= columns).unwrap_or(counts);
+
+    let style = match snapshot.statuses.iter().filter(|it| it.has_problem()).map(class).min() {
+        Some(StateClass::Down) => RED,
+        None if connected == agents => PLAIN,
         _ => YELLOW,
     };
     vec![(text, style)]
+}
+
+/// Builds the line below the header, which is blank unless a site's internet or LAN is down.
+fn outage_line(snapshot: &Snapshot) -> StyledLine {
+    let outage = worst_first(&snapshot.agents).into_iter().find_map(|agent| {
+        let problem = agent.outage().filter(|_| !agent.is_in_maintenance)?;
+        Some((problem.sentence(agent.place()), RED))
+    });
+    Vec::from_iter(outage)
 }
 
 /// Lists the targets that don't fit on this page, in at most two lines. Returns one blank line if
@@ -204,7 +219,7 @@ fn overflow_lines(targets: &[TargetStatus<'_>], columns: usize) -> Vec<StyledLin
 /// Returns the label for a target that doesn't fit on the current page: its name, followed by its
 /// state if it has a problem.
 fn overflow_label(target: &TargetStatus<'_>) -> String {
-    if !target.needs_attention() {
+    if !target.has_problem() {
         target.name.to_string()
     } else if target.is_partly_down {
         format!("{} partly up", target.name)
@@ -214,13 +229,26 @@ fn overflow_label(target: &TargetStatus<'_>) -> String {
 }
 
 /// Formats the agents' problems and the newest events in at most `max_lines` lines. The problems
-/// come first and take up to half of the lines, and events fill the rest.
-fn notes_and_events(snapshot: &Snapshot, max_lines: usize) -> Vec<StyledLine> {
-    let notes = agent_notes(snapshot, max_lines / 2);
-    let mut lines: Vec<StyledLine> = notes.into_iter().map(|note| vec![(note, YELLOW)]).collect();
+/// come first and take up to two thirds of the lines. Long texts are wrapped while lines remain.
+fn notes_and_events(snapshot: &Snapshot, size: Size, max_lines: usize) -> Vec<StyledLine> {
+    let notes = agent_notes(snapshot, max_lines * 2 / 3);
+    let mut entries = Vec::from_iter(notes.into_iter().map(|note| (note, YELLOW)));
+    let events_max = bottom_rows(size).min(max_lines - entries.len());
+    let skipped = snapshot.events.len().saturating_sub(events_max);
+    entries.extend(snapshot.events[skipped..].iter().map(|it| describe_event(it, snapshot)));
 
-    let skipped = snapshot.events.len().saturating_sub(max_lines - lines.len());
-    lines.extend(snapshot.events[skipped..].iter().map(|it| event_line(it, snapshot)));
+    let mut spare_lines = max_lines - entries.len();
+    let mut lines = Vec::new();
+    for (entry, style) in entries {
+        let wrapped = text::wrap(&text::escape(&entry), size.columns, 2);
+        let further_lines = wrapped.lines().skip(1).count();
+        if further_lines <= spare_lines {
+            spare_lines -= further_lines;
+            lines.extend(wrapped.lines().map(|line| vec![(line.to_string(), style)]));
+        } else {
+            lines.push(vec![(entry, style)]);
+        }
+    }
     lines
 }
 
@@ -246,7 +274,7 @@ fn agent_notes(snapshot: &Snapshot, max_lines: usize) -> Vec<String> {
     lines
 }
 
-fn event_line(event: &Event, snapshot: &Snapshot) -> StyledLine {
+fn describe_event(event: &Event, snapshot: &Snapshot) -> (String, Style) {
     let style = match event.change.as_ref().map(|change| (change.is.condition, change.on)) {
         Some((Condition::Down, _)) => RED,
         Some((Condition::Fine, EventKind::Up | EventKind::Agent | EventKind::Partly)) => PLAIN,
@@ -255,7 +283,7 @@ fn event_line(event: &Event, snapshot: &Snapshot) -> StyledLine {
     let time = snapshot.zone.local(event.at).second();
     let text = event.change.as_ref().and_then(|change| reword(change, snapshot));
     let text = text.unwrap_or_else(|| strip_connect_prefix(&event.text));
-    vec![(format!("{time} {text}"), style)]
+    (format!("{time} {text}"), style)
 }
 
 /// Describes `change` in the words of the tables above it, or returns `None` if the log has the same.

@@ -1,7 +1,9 @@
 //! Plain-text tables, without escape sequences, for `status` and the menu.
 
-use super::sites::lines_table;
-use super::{Colour, draw_line, table};
+use std::cmp::Reverse;
+
+use super::sites::{is_line_known, lines_table, live_table};
+use super::{Colour, agent_notes, count_targets, draw_line, table};
 use crate::base::sort::CompactSort;
 use crate::base::text::table::fitted_table;
 use crate::base::units::{format_age, format_count};
@@ -28,7 +30,7 @@ pub fn tables(
     width: usize,
 ) -> String {
     let mut targets = snapshot.targets_by_severity();
-    targets.compact_sort_by_key(|target| target.needs_attention());
+    targets.compact_sort_by_key(|target| Reverse(target.concern()));
     let empty_note =
         if snapshot.total + snapshot.unassigned == 0 { "The fleet has no targets.\n" } else { "" };
     let tables = [
@@ -39,6 +41,32 @@ pub fn tables(
         receivers_table(receivers, snapshot.now, width),
         exports_table(exports, snapshot.now, width),
         targets_table(snapshot, &targets, width) + empty_note,
+    ];
+    join_tables(&tables, width)
+}
+
+/// Formats what a pipe gets in place of the live view, if there is one agent and no group.
+pub(crate) fn single_agent_tables(
+    snapshot: &Snapshot,
+    receivers: &[Receiver],
+    exports: &[ExportRow],
+) -> String {
+    let width = usize::MAX;
+    let mut summary = count_targets(snapshot) + "\n";
+    for note in agent_notes(snapshot, usize::MAX) {
+        summary += &format!("{}\n", text::escape(&note));
+    }
+    let has_line = snapshot.agents.iter().any(is_line_known);
+    let tables = [
+        summary,
+        if has_line {
+            live_table(&worst_first(&snapshot.agents), snapshot.now, width)
+        } else {
+            String::new()
+        },
+        receivers_table(receivers, snapshot.now, width),
+        exports_table(exports, snapshot.now, width),
+        targets_table(snapshot, &snapshot.targets_by_severity(), width),
     ];
     join_tables(&tables, width)
 }
@@ -80,7 +108,7 @@ pub fn targets_table(snapshot: &Snapshot, targets: &[TargetStatus<'_>], columns:
     if targets.is_empty() {
         return out;
     }
-    for line in table::lines(snapshot, targets, columns, table::Overflow::Wrap).iter() {
+    for line in table::lines(snapshot, targets, columns).iter() {
         draw_line(line, columns, Colour::Off, &mut out);
         out.truncate(out.trim_end().len());
         out += "\n";

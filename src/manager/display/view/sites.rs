@@ -10,13 +10,14 @@ use super::{DIM, PLAIN, StyledLine, table};
 use crate::base::sort::CompactSort;
 use crate::base::text;
 use crate::base::text::table::{fitted_table, following_table};
-use crate::base::units::{format_age, format_count, format_latency, pluralize};
+use crate::base::units::{format_age, format_latency, pluralize};
 use crate::manager::board::{AgentStatus, Devices, Snapshot, TargetStatus};
 use crate::manager::display::line::{
     current_quality, has_problem, line_class, site_state, worst_first,
 };
+use crate::manager::display::tally::Tally;
 use crate::model::config::Fleet;
-use crate::model::wording::{NO_CONTACT, NOT_MEASURED, SILENCED, WITHOUT_ALERTS};
+use crate::model::wording::{NO_CONTACT, NOT_MEASURED};
 use crate::model::{Name, Wall};
 
 /// The site label for targets that are neither in a group nor devices of a site. The label is
@@ -28,10 +29,9 @@ const TITLES: [&str; 5] = ["SITE", "LATENCY", "USUAL", "LOSS", "INTERNET"];
 /// is in no group.
 #[derive(Default)]
 struct Site {
-    up: u64,
-    muted: u64,
-    /// The jobs that have yet to check in for the first time.
-    waiting: u64,
+    targets: Tally,
+    /// The numbers of its targets that have a problem with alerts, and any problem.
+    alerting: u64,
     unhealthy: u64,
     agents: u64,
     connected: u64,
@@ -41,30 +41,9 @@ struct Site {
 
 impl Site {
     fn add_target(&mut self, target: &TargetStatus<'_>) {
-        if target.needs_attention() && target.is_waiting {
-            self.waiting += 1;
-        } else if target.needs_attention() {
-            self.unhealthy += 1;
-        } else if target.describe_muting().is_some() {
-            self.muted += 1;
-        } else {
-            self.up += 1;
-        }
-    }
-
-    fn describe_targets(&self) -> String {
-        let mut parts = Vec::new();
-        for (count, label) in [
-            (self.up, "up"),
-            (self.muted, WITHOUT_ALERTS),
-            (self.waiting, "waiting"),
-            (self.unhealthy, "not up"),
-        ] {
-            if count > 0 {
-                parts.push(format!("{} {label}", format_count(count)));
-            }
-        }
-        if parts.is_empty() { "none".to_string() } else { parts.join(", ") }
+        self.targets.add(target);
+        self.alerting += u64::from(target.needs_attention() && !target.is_waiting);
+        self.unhealthy += u64::from(target.has_problem() && !target.is_waiting);
     }
 
     fn describe_agents(&self) -> String {
@@ -93,7 +72,7 @@ fn line_cells(agent: &AgentStatus, now: Wall) -> [String; 4] {
         state += &format!(" for {}", format_age(now.since(since)));
     }
     state.extend(agent.name_symptoms().map(|names| format!(": {names}")));
-    state.extend(agent.is_muted.then(|| format!(", {SILENCED}")));
+    state.extend(agent.describe_muting().map(|cause| format!(", {cause}")));
     let latency = quality.latency().map(|latency| format_latency(latency.p50_us));
     [latency, agent.line.usual_us.map(format_latency), quality.loss().short_percent(), Some(state)]
         .map(|cell| cell.unwrap_or_else(|| "-".to_string()))
@@ -110,15 +89,40 @@ pub(super) fn lines_table(snapshot: &Snapshot, width: usize) -> String {
     fitted_table(TITLES, rows.collect(), &[], width)
 }
 
+/// Formats a table with exactly one line for each site. If it is wider than `columns`, the usual latency
+/// gives way to the state.
+pub(super) fn live_table(agents: &[&AgentStatus], now: Wall, columns: usize) -> String {
+    let mut titles = TITLES;
+    let mut rows = Vec::from_iter(agents.iter().map(|agent| line_row(agent, now)));
+    for [title, ..] in &mut rows {
+        *title = text::fit(title, text::width(title).min(columns / 3));
+    }
+    if agents.iter().all(|agent| agent.is_alone()) {
+        remove_column("SITE", &mut titles, &mut rows);
+    }
+    if following_table(titles, rows.clone()).lines().any(|line| text::width(line) > columns) {
+        remove_column("USUAL", &mut titles, &mut rows);
+        for [.., state] in &mut rows {
+            // The column's title has that word.
+            *state = state.trim_start_matches("internet ").to_string();
+        }
+    }
+    following_table(titles, rows)
+}
+
+fn remove_column(title: &str, titles: &mut [&str; 5], rows: &mut [[String; 5]]) {
+    let Some(index) = titles.iter().position(|other| *other == title) else { return };
+    titles[index] = "";
+    for row in rows {
+        row[index].clear();
+    }
+}
+
 /// Builds the live view's table of the `count` worst sites, and one more line that counts the others.
 pub(super) fn live_lines(snapshot: &Snapshot, count: usize, columns: usize) -> Vec<StyledLine> {
     let agents = worst_first(&snapshot.agents);
     let (shown, others) = agents.split_at(count.min(agents.len()));
-    let mut rows: Vec<_> = shown.iter().map(|agent| line_row(agent, snapshot.now)).collect();
-    for [title, ..] in &mut rows {
-        *title = text::fit(title, text::width(title).min(columns / 3));
-    }
-    let text = following_table(TITLES, rows);
+    let text = live_table(shown, snapshot.now, columns);
     let styles =
         [PLAIN].into_iter().chain(shown.iter().map(|agent| table::style(line_class(agent))));
     let styled = text.trim_start().lines().zip(styles);
@@ -172,7 +176,8 @@ pub(super) fn sites_table(
     let mut sites: Vec<(String, Site)> = sites.into_iter().collect();
     let troubled = |site: &Site| site.worst_agent.filter(|position| has_problem(agents[*position]));
     sites.compact_sort_by_key(|(name, site)| {
-        (troubled(site).unwrap_or(agents.len()), site.unhealthy == 0, name == OTHERS, name.clone())
+        let health = (site.alerting == 0, site.unhealthy == 0);
+        (troubled(site).unwrap_or(agents.len()), health, name == OTHERS, name.clone())
     });
     let kept =
         sites.partition_point(|(_, site)| troubled(site).is_some()).saturating_add(healthy_max);
@@ -195,7 +200,7 @@ pub(super) fn sites_table(
         };
         rows.push([
             title,
-            site.describe_targets(),
+            site.targets.describe_states(),
             if is_wide { site.describe_agents() } else { String::new() },
             latency,
             usual,
@@ -212,7 +217,7 @@ pub(super) fn sites_table(
         "LOSS",
         "INTERNET",
     ];
-    fitted_table(titles, rows, &[], width) + &rest
+    fitted_table(titles, rows, &["USUAL"], width) + &rest
 }
 
 /// Returns the names of the sites that the agent belongs to. Each of the agent's groups counts as a

@@ -1,6 +1,8 @@
 //! The terminal table of targets, with one line per target and one column per location.
-
-use std::collections::HashSet;
+//!
+//! The reason of a problem is the last thing to give way. If it lacks space, the table first loses the
+//! age of the checks, and then merges its locations. A reason that is still too long continues on the
+//! next line or, if the screen has none to spare, covers the cells that follow the target's state.
 
 use super::{DIM, PLAIN, RED, Style, StyledLine, YELLOW};
 use crate::base::text;
@@ -12,7 +14,7 @@ use crate::manager::display::locations::{
 };
 use crate::manager::evaluate::certificate::short_status;
 use crate::model::Wall;
-use crate::model::wording::{NOT_MEASURED, Status};
+use crate::model::wording::{NOT_MEASURED, Reason, Status};
 
 /// Number of spaces between two columns.
 const GAP: usize = 2;
@@ -24,23 +26,11 @@ const SPARSE_LOCATIONS_MAX: usize = 20;
 const NOTES_RESERVED: usize = 12;
 /// Maximum width that a reason takes from the location columns.
 const REASON_RESERVED_MAX: usize = 40;
-/// The targets' notes are shown only if more than this many terminal columns are left for them.
-const NOTE_MIN: usize = 3;
-/// The address, latency and agent columns are shown only if the terminal is at least this many
-/// characters wide.
+/// Minimum terminal width for the address, latency, agent and certificate columns.
 pub(super) const WIDE: usize = 100;
-/// Minimum terminal width for the age of the latest check.
-const AGE_MIN: usize = 60;
+const AGE_TITLE: &str = "CHECKED";
 /// Minimum terminal width for the statistics columns.
 const STATISTICS_MIN: usize = 140;
-
-/// What to do with notes that don't fit on a target's line.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Overflow {
-    /// Leave them to be truncated, so that each target takes one line.
-    Cut,
-    Wrap,
-}
 
 /// Builds the table's header line and the lines of the targets. Each agent location gets its own
 /// column, as far as the terminal's width allows.
@@ -48,25 +38,24 @@ pub(super) fn lines(
     snapshot: &Snapshot,
     targets: &[TargetStatus<'_>],
     columns: usize,
-    overflow: Overflow,
 ) -> Vec<StyledLine> {
-    Table::new(snapshot, targets, columns, Purpose::Status).build(overflow)
+    Table::new(snapshot, targets, columns, Purpose::Status).build(usize::MAX)
 }
 
-/// Like [`lines`], for the live view.
+/// Like [`lines`], for the live view, which has `rows` lines below the header.
 pub(super) fn live_lines(
     snapshot: &Snapshot,
     targets: &[TargetStatus<'_>],
     columns: usize,
+    rows: usize,
 ) -> Vec<StyledLine> {
-    Table::new(snapshot, targets, columns, Purpose::Live).build(Overflow::Cut)
+    Table::new(snapshot, targets, columns, Purpose::Live).build(rows.saturating_sub(targets.len()))
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Purpose {
     Status,
-    /// The table follows each check. It gives the age of the latest, and says whether an unstable
-    /// target is up or down right now.
+    /// The table follows each check, and gives the age of the latest.
     Live,
 }
 
@@ -92,137 +81,116 @@ impl<'s> Table<'s> {
         Table { snapshot, targets, columns, purpose, lines }
     }
 
-    fn build(mut self, overflow: Overflow) -> Vec<StyledLine> {
-        self.add_status_columns();
-        if self.columns >= STATISTICS_MIN {
-            self.add_statistics_columns();
-        }
-        let matrix = self.add_location_columns();
-        let notes = self.notes(&matrix);
-        self.with_notes(notes, overflow)
-    }
+    /// Builds the table, whose notes may take `spare_lines` further lines.
+    fn build(mut self, spare_lines: usize) -> Vec<StyledLine> {
+        let Table { snapshot, targets, columns, purpose, .. } = self;
+        let index = AgentIndex::new(&snapshot.agents);
+        let notes = Vec::from_iter(targets.iter().map(|it| Notes::new(it, &index, snapshot)));
+        let problems = targets.iter().zip(&notes).filter(|(target, _)| target.has_problem());
+        let longest = problems.map(|(_, notes)| text::width(&notes.essential)).max();
+        let reserved = longest.unwrap_or(0).clamp(NOTES_RESERVED, REASON_RESERVED_MAX);
 
-    /// Appends each target's name and state and, on a wide terminal, its address and latency.
-    fn add_status_columns(&mut self) {
-        let Table { snapshot, columns, purpose, .. } = *self;
-        let now = snapshot.now;
-        let is_wide = columns >= WIDE;
         self.add("TARGET", |target| shortened(target.name.as_str(), columns / 3));
-        if is_wide {
+        if columns >= WIDE {
             self.add("ADDRESS", |target| target.address.to_string());
         }
-        self.add("STATE", |target| format!("{:8}", state_label(target, purpose)));
-        self.add_figure(" FOR", |target| target.since.map(|at| format_age(now.since(at))));
-        if purpose == Purpose::Live && columns >= AGE_MIN {
-            let index = AgentIndex::new(&snapshot.agents);
-            self.add_figure("CHECKED", |target| {
+        self.add("STATE", |target| format!("{:8}", state_label(target)));
+        let kept_cells = self.lines[0].len();
+        self.add_figure(" FOR", |target| target.since.map(|at| format_age(snapshot.now.since(at))));
+
+        let locations_width = snapshot.agents.len().min(2) * (LOCATION_WIDTH + GAP);
+        let needed = AGE_TITLE.len() + GAP + locations_width + reserved;
+        if purpose == Purpose::Live && self.free_width() >= needed {
+            self.add_figure(AGE_TITLE, |target| {
                 let at = latest_check_time(target, &index)?;
-                Some(format!("{} ago", format_age(now.since(at))))
+                Some(format!("{} ago", format_age(snapshot.now.since(at))))
             });
         }
-        if is_wide {
-            self.add_figure(" LAST", |target| latest_duration(target).map(format_latency));
-            self.add("AGENTS", |target| {
-                let agreeing = target.rows.iter().filter(|row| row.state == target.state).count();
-                format!("{agreeing}/{}", target.rows.len())
-            });
+        if columns >= WIDE {
+            self.add_detail_columns();
         }
-        if self.targets.iter().any(|target| certificate_label(target, is_wide, now).is_some()) {
-            self.add("CERT", |target| certificate_label(target, is_wide, now).unwrap_or_default());
+        if columns >= STATISTICS_MIN {
+            self.add_statistics_columns();
+        }
+        self.add_location_columns(reserved);
+        self.with_notes(&notes, kept_cells, spare_lines)
+    }
+
+    fn free_width(&self) -> usize {
+        self.columns.saturating_sub(width(&self.lines[0]))
+    }
+
+    fn add_detail_columns(&mut self) {
+        let now = self.snapshot.now;
+        self.add_figure(" LAST", |target| latest_duration(target).map(format_latency));
+        self.add("AGENTS", |target| {
+            let agreeing = target.rows.iter().filter(|row| row.state == target.state).count();
+            format!("{agreeing}/{}", target.rows.len())
+        });
+        if self.targets.iter().any(|target| target.certificate.is_some()) {
+            self.add("CERT", |target| {
+                target.certificate.map(|it| short_status(it, now)).unwrap_or_default()
+            });
         }
     }
 
     fn add_statistics_columns(&mut self) {
-        self.add_figure("  P95", |target| target.latest.p95_us.map(format_latency));
+        self.add_figure("  P95", |target| {
+            target.latest.p95_us.filter(|_| target.state.responds()).map(format_latency)
+        });
         self.add_figure("FAIL", |target| target.latest.failed.short_percent());
         self.add_figure("LOSS", |target| target.loss.short_percent());
     }
 
-    /// Appends as many location columns as fit beside the reasons of failures, and at least one.
-    fn add_location_columns(&mut self) -> LocationMatrix<'s> {
-        let Table { snapshot, targets, columns, .. } = *self;
-        let longest_reason = targets.iter().filter_map(reason).map(|text| text::width(&text)).max();
-        // One more character is for the ellipsis that replaces further notes.
-        let reserved =
-            longest_reason.map_or(0, |width| width + 1).clamp(NOTES_RESERVED, REASON_RESERVED_MAX);
-        // Each column is counted with a trailing `GAP` below, but the last column doesn't need one.
-        // Add one `GAP` to the available width to compensate.
-        let available = columns.saturating_add(GAP).saturating_sub(width(&self.lines[0]));
-        let fit_with_notes = available.saturating_sub(reserved + GAP) / (LOCATION_WIDTH + GAP);
-        let fit_without_notes = available / (LOCATION_WIDTH + GAP);
-        // Show two location columns if they fit, even if that leaves no room for the notes. Two are
-        // enough to show the most unusual location in one column and all other locations in the
-        // other.
-        let count = fit_with_notes.max(fit_without_notes.clamp(1, 2));
+    /// Appends as many location columns as leave the `reserved` width free, and at least one.
+    fn add_location_columns(&mut self, reserved: usize) {
+        let Table { snapshot, targets, .. } = *self;
+        let count = self.free_width().saturating_sub(reserved) / (LOCATION_WIDTH + GAP);
         // A pipe has no width, and a column for each of many sites would grow with their square.
         let cells: usize = targets.iter().map(|target| target.rows.len()).sum();
         let half_filled = 2 * cells / targets.len().max(1);
-        let count = count.min(half_filled.max(SPARSE_LOCATIONS_MAX));
+        let count = count.clamp(1, half_filled.max(SPARSE_LOCATIONS_MAX));
 
         let matrix = LocationMatrix::of_latest_checks(targets, &snapshot.agents, count);
         for (index, location) in matrix.locations.iter().enumerate() {
-            let cells = matrix.rows.iter().map(|row| location_cell(row.cells[index].as_ref()));
+            let cells = matrix.rows.iter().zip(targets);
+            let cells = cells.map(|(row, target)| location_cell(row.cells[index].as_ref(), target));
             self.add_column(&location.name, cells.collect());
         }
-        matrix
     }
 
-    /// Returns each target's notes, the reason first. They repeat neither a cell of the same line,
-    /// nor what an earlier line says about an agent.
-    fn notes(&self, matrix: &LocationMatrix<'_>) -> Vec<String> {
-        let Table { snapshot, targets, .. } = *self;
-        let index = AgentIndex::new(&snapshot.agents);
-        let mut said = HashSet::new();
-        let mut all = Vec::new();
-        for (target, row) in targets.iter().zip(&matrix.rows) {
-            let mut notes = Vec::from_iter(reason(target));
-            notes.retain(|reason| row.cells.iter().flatten().all(|cell| cell.text != *reason));
-            if self.purpose == Purpose::Live && target.status() == Status::Unstable {
-                notes.push(Status::Unstable.as_str().to_string());
-            }
-            if let Some(failed) = unconfirmed_failure(target) {
-                notes.push(format!("last check: {}", strip_connect_prefix(&failed.text)));
-            }
-            let agents = index.of(target);
-            notes.extend(remarks(target, &agents, snapshot.now, &snapshot.zone));
-            let missing = describe_missing_agents(target, &agents);
-            notes.extend(missing.filter(|missing| said.insert(missing.clone())));
-            let muted = target.describe_muting().filter(|_| !target.is_paused());
-            notes.extend(muted.map(|cause| cause.to_string()));
-            all.push(text::escape(&notes.join(", ")).into_owned());
-        }
-        all
-    }
-
-    /// Appends each target's notes to its line as far as there is space.
-    fn with_notes(self, notes: Vec<String>, overflow: Overflow) -> Vec<StyledLine> {
+    /// Appends each target's notes to its line, where they never cover the first `kept_cells`.
+    fn with_notes(
+        self,
+        notes: &[Notes],
+        kept_cells: usize,
+        mut spare_lines: usize,
+    ) -> Vec<StyledLine> {
+        let available = self.free_width();
         let Table { mut lines, columns, .. } = self;
-        let available = columns.saturating_sub(width(&lines[0]));
         if available >= NOTES_RESERVED {
             lines[0].push(("WHY".to_string(), PLAIN));
         }
-        if available == 0 {
-            for (last, _) in lines.iter_mut().filter_map(|line| line.last_mut()) {
-                last.truncate(last.trim_end().len());
-            }
-        }
 
         let mut out = vec![lines.remove(0)];
-        for (mut line, note) in lines.into_iter().zip(&notes) {
-            let (first, mut rest) = match overflow {
-                Overflow::Cut => (note.as_str(), ""),
-                Overflow::Wrap if available < NOTES_RESERVED => ("", note.as_str()),
-                Overflow::Wrap => split_line(note, available),
-            };
-            if available > NOTE_MIN {
-                line.push((first.to_string(), PLAIN));
+        for (mut line, notes) in lines.into_iter().zip(notes) {
+            let (mut beside, mut below) = notes.wrap(available, columns);
+            if below.len() > spare_lines {
+                let needed = text::width(&notes.essential);
+                while line.len() > kept_cells && width(&line) + needed > columns {
+                    line.pop();
+                }
+                beside = &notes.essential;
+                below.clear();
             }
+            spare_lines -= below.len();
+            line.extend((!beside.is_empty()).then(|| (beside.to_string(), PLAIN)));
             out.push(line);
-            while !rest.is_empty() {
-                let (part, later) = split_line(rest, columns.saturating_sub(GAP).max(1));
-                out.push(vec![(format!("{:GAP$}{part}", ""), PLAIN)]);
-                rest = later;
-            }
+            out.extend(below);
+        }
+        // Padding beyond the terminal's edge would be drawn as an ellipsis.
+        for (last, _) in out.iter_mut().filter_map(|line| line.last_mut()) {
+            last.truncate(last.trim_end().len());
         }
         out
     }
@@ -252,6 +220,64 @@ impl<'s> Table<'s> {
     }
 }
 
+/// The escaped text under a target's `WHY`.
+struct Notes {
+    all: String,
+    /// The beginning of that text: the reason, and why no alert is sent.
+    essential: String,
+}
+
+impl Notes {
+    fn new(target: &TargetStatus<'_>, index: &AgentIndex<'_>, snapshot: &Snapshot) -> Notes {
+        let agents = index.of(target);
+        let mut notes = Vec::from_iter(describe_missing_agents(target, &agents));
+        // The bare word would only repeat the cell before it.
+        notes.extend(reason(target).map(|text| {
+            if text == Reason::Refused.category() { format!("connection {text}") } else { text }
+        }));
+        if let Some(failed) = unconfirmed_failure(target) {
+            notes.push(format!("last check: {}", strip_connect_prefix(&failed.text)));
+        }
+        notes.extend(remarks(target, &agents, snapshot.now, &snapshot.zone));
+
+        // For a target that is up, the error means little without the place that follows it.
+        let mut essential = notes.len().min(if target.is_partly_down { 2 } else { 1 });
+        let is_obvious =
+            matches!(target.status(), Status::Paused | Status::Off | Status::Unreachable);
+        if let Some(cause) =
+            target.describe_muting().filter(|_| !is_obvious || target.is_silenced())
+        {
+            notes.insert(essential, cause.to_string());
+            essential += 1;
+        }
+        let [all, essential] =
+            [&notes[..], &notes[..essential]].map(|it| text::escape(&it.join(", ")).into_owned());
+        Notes { all, essential }
+    }
+
+    /// Returns the text that fits into the `available` width, and lines of `columns` for the rest.
+    fn wrap(&self, available: usize, columns: usize) -> (&str, Vec<StyledLine>) {
+        let (beside, mut rest) = if text::width(&self.all) <= available {
+            (self.all.as_str(), "")
+        } else if text::width(&self.essential) <= available {
+            (self.essential.as_str(), self.all[self.essential.len()..].trim_start_matches(", "))
+        } else if available < NOTES_RESERVED {
+            ("", self.all.as_str())
+        } else {
+            split_line(&self.all, available)
+        };
+        // A short rest stays in its column.
+        let indent = if text::width(rest) <= available { columns - available } else { GAP };
+        let mut below = Vec::new();
+        while !rest.is_empty() {
+            let (part, later) = split_line(rest, columns.saturating_sub(indent).max(1));
+            below.push(vec![(" ".repeat(indent) + part, PLAIN)]);
+            rest = later;
+        }
+        (beside, below)
+    }
+}
+
 /// Returns when any agent last checked `target`, on the manager's clock. For a heartbeat, that is
 /// when its job last checked in.
 fn latest_check_time(target: &TargetStatus<'_>, index: &AgentIndex<'_>) -> Option<Wall> {
@@ -266,12 +292,12 @@ fn latest_check_time(target: &TargetStatus<'_>, index: &AgentIndex<'_>) -> Optio
     times.max()
 }
 
-/// Returns how long the latest check took, in microseconds. While the target is up, that would be
-/// read as its latency, so a failed check has none.
+/// Returns how long the latest check took, in microseconds. That is read as the target's present
+/// latency, so a failed or an old check has none.
 fn latest_duration(target: &TargetStatus<'_>) -> Option<u64> {
     let agreeing = target.rows.iter().filter(|row| row.state == target.state);
     let latest = agreeing.max_by_key(|row| row.at)?;
-    latest.us.filter(|_| latest.why.is_none() || target.state.is_responding() != Some(true))
+    latest.us.filter(|_| latest.why.is_none() && target.state.responds())
 }
 
 /// Returns a row whose latest check has failed, although the target is still up for that agent.
@@ -279,13 +305,6 @@ fn unconfirmed_failure<'t>(target: &TargetStatus<'t>) -> Option<&'t RowStatus> {
     let is_unconfirmed =
         |row: &&RowStatus| row.why.is_some() && matches!(row.state, State::Up | State::Slow);
     target.rows.iter().copied().find(is_unconfirmed).filter(|_| reason(target).is_none())
-}
-
-/// Summarizes a target's certificate. On a narrow terminal, a certificate is only shown if it needs
-/// attention.
-fn certificate_label(target: &TargetStatus<'_>, is_wide: bool, now: Wall) -> Option<String> {
-    let certificate = target.certificate.filter(|_| is_wide || target.cert_due)?;
-    Some(short_status(certificate, now))
 }
 
 /// Splits `text` after at most `columns` characters, at a space if there is one.
@@ -300,12 +319,14 @@ fn width(line: &StyledLine) -> usize {
     line.iter().map(|(text, _)| text::width(text)).sum()
 }
 
-fn location_cell(cell: Option<&Cell>) -> (String, Style) {
+fn location_cell(cell: Option<&Cell>, target: &TargetStatus<'_>) -> (String, Style) {
     let (text, style) = match cell {
         None => (String::new(), PLAIN),
         Some(Cell { class, us: Some(us), .. }) => (format_latency(*us), style(*class)),
         // The words would leave too little space for the reason.
-        Some(Cell { class, text, .. }) if text == NOT_MEASURED => ("-".to_string(), style(*class)),
+        Some(Cell { class, text, .. }) if text == NOT_MEASURED || target.is_excused => {
+            ("-".to_string(), style(*class))
+        }
         Some(Cell { class, text, .. }) => (text.clone(), style(*class)),
     };
     (format!("{text:LOCATION_WIDTH$}"), style)
@@ -320,14 +341,10 @@ fn shortened(name: &str, max_len: usize) -> String {
     format!("{}…{}", &name[..max_len.max(4) - 1 - tail], &name[name.len() - tail..])
 }
 
-/// Returns the name of the state, in parentheses if the target is muted but still probed.
-fn state_label(target: &TargetStatus<'_>, purpose: Purpose) -> String {
-    let mut overall = target.overall;
-    // The live view mentions that among the notes.
-    overall.flapping &= purpose != Purpose::Live;
-    let word = overall.status().as_str();
-    let is_muted = target.describe_muting().is_some() && !target.is_paused();
-    if is_muted { format!("({word})") } else { word.to_string() }
+/// Returns the name of the state, in parentheses during maintenance.
+fn state_label(target: &TargetStatus<'_>) -> String {
+    let word = target.status().as_str();
+    if target.counted_as() == Status::Maintenance { format!("({word})") } else { word.to_string() }
 }
 
 pub(super) fn style(class: StateClass) -> Style {

@@ -328,6 +328,7 @@ fn doubts() -> Board {
     let body = Body::Result(sample(&first_failure, ago(1), 900, false));
     let (seq, at) = (9_999, ago(1));
     board.record(&name("local"), Epoch(1), &Record { seq, at, body }, |at| at, at);
+    board.settle(at, &Muted::never());
     board
 }
 
@@ -388,9 +389,13 @@ fn frames_match_the_golden_files() {
 #[test]
 fn what_is_not_normal_has_a_colour() {
     let drawn = draw(&doubts(), NOW, None, SMALL, 0, Colour::On);
-    for (style, state) in
-        [(RED, "down"), (YELLOW, "up"), (YELLOW, "slow"), (DIM, "not measured"), (PLAIN, "up")]
-    {
+    for (style, state) in [
+        (RED, "down"),
+        (YELLOW, "unstable"),
+        (YELLOW, "slow"),
+        (DIM, "not measured"),
+        (PLAIN, "up"),
+    ] {
         let end = if style == PLAIN { "" } else { "\x1b[0m" };
         let cell = format!("{style}{state:12}  {end}");
         assert!(drawn.lines().any(|line| line.contains(&cell)), "{cell:?}: {drawn:?}");
@@ -410,8 +415,8 @@ fn the_live_view_shows_the_latest_check_and_its_age() {
         ("web", SMALL, " 9s ago no answer last check: timed out"),
         ("web", LARGE, " 9s ago - 1/1 no answer last check: timed out after 3s"),
         ("dns", SMALL, "ms"),
-        ("camera", SMALL, "camera up "),
-        ("camera", SMALL, " unstable"),
+        ("camera", SMALL, "camera unstable "),
+        ("new-host", SMALL, "new-host failing "),
     ] {
         let row = live_row(&doubts(), target, size);
         assert!(row.contains(expected), "{expected}: {row}");
@@ -529,7 +534,7 @@ fn without_colours(frame: &str) -> String {
 
 #[test]
 fn a_narrow_frame_has_a_column_for_a_place_that_differs() {
-    let frame = seen(&draw(&troubled(), NOW, None, Size { columns: 50, rows: 24 }, 0, Colour::Off));
+    let frame = seen(&draw(&troubled(), NOW, None, Size { columns: 70, rows: 24 }, 0, Colour::Off));
     let titles = frame.lines().find(|line| line.starts_with("TARGET")).unwrap();
     assert!(titles.contains("2 others") && !titles.contains("agents"), "{frame}");
 }
@@ -609,7 +614,7 @@ fn a_place_that_sees_nothing_says_so() {
     let frame = seen(&draw(&board, NOW, None, LARGE, 0, Colour::Off));
     let lines: Vec<&str> = frame.lines().collect();
     assert!(lines[2].contains("  boat        local "), "{frame}");
-    assert!(lines[3].contains("  no contact  1.2ms "), "{frame}");
+    assert!(lines[3].contains("  no contact  1.2ms"), "{frame}");
     let [local, boat] = ["\nlocal 9 to fetch", "\nboat no contact"].map(|note| frame.find(note));
     assert!(local.is_some() && local < boat, "{frame}");
 }
@@ -669,5 +674,37 @@ fn a_table_without_a_width_merges_locations_only_if_it_would_be_mostly_blank() {
     for (agents, is_shared) in [(20, false), (300, true)] {
         let table = table(agents, is_shared);
         assert_eq!(table.lines().next().unwrap().matches("site").count(), agents);
+    }
+}
+
+#[test]
+fn reasons_are_whole_even_if_the_screen_has_no_line_to_spare() {
+    let snapshot = suppressed().snapshot(NOW);
+    let targets = snapshot.targets_by_severity();
+    for columns in [64, 80, 100, 120] {
+        let lines = table::live_lines(&snapshot, &targets, columns, targets.len());
+        assert_eq!(lines.len(), 1 + targets.len());
+        let mut drawn = String::new();
+        for line in &lines {
+            draw_line(line, columns, Colour::Off, &mut drawn);
+        }
+        for reason in
+            ["timed out after 3s", "router is down", "at attic is down", "13 days (7 Dec 2026)"]
+        {
+            assert!(drawn.contains(reason), "{columns}: {reason}: {drawn}");
+        }
+    }
+}
+
+#[test]
+fn the_view_of_a_single_agent_has_no_fleet_site_or_revision() {
+    for board in [doubts(), all_down(), Board::default()] {
+        let mut snapshot = board.snapshot(NOW);
+        for agent in &mut snapshot.agents {
+            agent.line.state = LineState::Up;
+        }
+        let frame = draw(&board, NOW, None, SMALL, 0, Colour::Off);
+        let text = (single_agent_tables(&snapshot, &[], &[]) + &frame).to_lowercase();
+        assert!(["fleet", "site", "revision"].iter().all(|word| !text.contains(word)), "{text}");
     }
 }

@@ -6,6 +6,7 @@ const BAR_MEANINGS = {
 	"bar-up": "up",
 	"bar-partial": "a short outage, loss or a poor line",
 	"bar-down": "down",
+	"bar-off": "off",
 	"bar-maintenance": "down in maintenance",
 	"bar-unmeasured": "not measured",
 	"bar-empty": "before the start",

@@ -12,7 +12,8 @@ function matchesFilter(row, text) {
 	const { keywords } = row.querySelector("a").dataset;
 	const words = [row.cells[0].textContent, keywords, group?.textContent];
 	const hasText = words.join(" ").toLowerCase().includes(text.toLowerCase());
-	return hasText && (!filterState || row.classList.contains(filterState));
+	const selector = filterState === "muted" ? ".muted, .silenced" : `.${filterState}`;
+	return hasText && (!filterState || row.matches(selector));
 }
 
 /** Opens the folds that have a match, and hides the others. */

@@ -419,7 +419,7 @@ fn a_heartbeat_has_a_bar_for_each_run() {
 fn a_muted_target_folds_nothing() {
     let _time = time::start(1);
     let page = Scene::new(home, 72, Situation::Muted).page("/");
-    assert_has(&page, &["13 targets are up", "1 silenced", "Down, silenced"]);
+    assert_has(&page, &["13 up", "1 silenced", "Down, silenced"]);
     assert!(!page.contains("<details>"), "{page}");
 }
 

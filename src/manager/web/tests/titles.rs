@@ -50,8 +50,8 @@ fn a_paused_target_is_called_paused() {
 
 #[test]
 fn a_target_without_alerts_is_not_called_silenced() {
-    for (path, expected) in [("/", ", alerts off"), ("/target/tv", "alerts are off")] {
+    for (path, expected) in [("/", "<b>Not measured</b>"), ("/target/tv", "alerts are off")] {
         let page = page_of_targets(r#"{"name":"tv","address":"h:3","alerts":false}"#, path);
-        assert!(page.contains(expected) && !page.contains("<b>Silenced"), "{path}: {page}");
+        assert!(page.contains(expected) && !page.contains(" silenced<"), "{path}: {page}");
     }
 }
