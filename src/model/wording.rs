@@ -22,6 +22,8 @@ pub(crate) const INTERNET_DOWN: &str = "internet down";
 pub(crate) const LAN_DOWN: &str = "LAN down";
 /// Stands for either of the two where the evidence doesn't say which.
 pub(crate) const INTERNET_OR_LAN_DOWN: &str = "internet or LAN down";
+/// The cause of an outage in which the agent's host was off.
+pub(crate) const POWER_CUT_OR_REBOOT: &str = "power cut or reboot";
 pub(crate) const POOR: &str = "poor";
 /// What good news about a site adds while other trouble lasts.
 pub(crate) const STILL_POOR: &str = "still poor";
@@ -312,8 +314,8 @@ pub(crate) enum SiteProblem {
     OnBackup,
     /// The site can't reach a target that others reach.
     LostTarget,
-    /// The site works now, but keeps going down.
-    Unstable,
+    /// The site works now, but keeps going down. It has the part that all those outages blame, if any.
+    Unstable(Option<FailedPart>),
 }
 
 impl SiteProblem {
@@ -331,8 +333,15 @@ impl SiteProblem {
             SiteProblem::InternetDown => describe_part(LossPlace::Line, site, "down"),
             SiteProblem::NoNameServer if site.is_none() => "names cannot be resolved".to_string(),
             SiteProblem::NoNameServer => format!("names cannot be resolved at {name}"),
-            SiteProblem::Unstable => {
-                describe_part(LossPlace::Line, site, Status::Unstable.as_str())
+            SiteProblem::Unstable(part) => {
+                let at = site.map(|site| format!(" at {site}")).unwrap_or_default();
+                let subject = match part {
+                    Some(FailedPart::Line) => format!("internet{at}"),
+                    Some(FailedPart::Lan) => format!("the LAN{at}"),
+                    Some(FailedPart::Router) => format!("the router{at}"),
+                    _ => site.unwrap_or("monitoring").to_string(),
+                };
+                format!("{subject} works now, but is {}", Status::Unstable)
             }
             SiteProblem::Poor(place) => describe_part(place, site, POOR),
             SiteProblem::OnBackup => describe_part(LossPlace::Line, site, "on its backup line"),
@@ -342,7 +351,12 @@ impl SiteProblem {
 
     /// Returns the [`SiteProblem::clause`] as a sentence without a full stop.
     pub fn sentence(self, site: Option<&str>) -> String {
-        capitalise(&self.clause(site))
+        let clause = self.clause(site);
+        // A name keeps its case.
+        match site.and_then(|site| Some((site, clause.strip_prefix(site)?.strip_prefix(' ')?))) {
+            Some((site, rest)) => format!("{} {rest}", leading_site(site)),
+            None => capitalise(&clause),
+        }
     }
 }
 
@@ -394,6 +408,7 @@ mod tests {
         "degraded",
         "disconnected",
         "flapping",
+        "host off",
         "intermittent",
         "line down",
         "line is down",

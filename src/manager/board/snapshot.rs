@@ -20,15 +20,16 @@ use crate::manager::evaluate::certificate::worst;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{RowNo, TargetNo};
 use crate::manager::evaluate::packet_loss::highest_loss;
-use crate::manager::evaluate::site::{CurrentLine, LineState};
+use crate::manager::evaluate::site::{CurrentLine, LineState, SiteCause};
 use crate::manager::silences::Cause;
 use crate::model::alert::LineAlert;
 use crate::model::config::{BUILT_IN, Selection};
 use crate::model::heartbeat::{JobRun, Timing};
+use crate::model::maintenance::Span;
 use crate::model::stats::{CompactLatency, Ratio, RecentStats};
 use crate::model::symptom::{Grade, Symptom};
 use crate::model::wording::{
-    Concern, INTERNET_DOWN, LAN_DOWN, MANAGERS_SITE, SILENCED, SiteProblem, Status,
+    Concern, FailedPart, INTERNET_DOWN, LAN_DOWN, MANAGERS_SITE, SILENCED, SiteProblem, Status,
 };
 use crate::model::{Certificate, FailureKind, Name, TargetAddress, Wall};
 use crate::probe::schedule::FIRST_PROBE_WITHIN;
@@ -158,11 +159,19 @@ pub struct AgentStatus {
     /// Whether the agent has a problem that is not worth an alert yet, for example because of its
     /// `outage_after`.
     pub(crate) is_alert_held: bool,
-    pub(crate) is_flapping: bool,
+    pub(crate) instability: Option<Instability>,
     /// Since when the site can't reach a target that others reach.
     pub(crate) lost_target_since: Option<Wall>,
     /// The grade of the open alert about the line, which outlasts mild symptoms.
     pub(crate) line_alert: Option<Grade>,
+}
+
+/// What is known of the repeated outages of a site.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Instability {
+    /// The part of its network that they all blame, if there is one.
+    pub part: Option<FailedPart>,
+    pub last_failed_at: Wall,
 }
 
 /// A point-in-time copy of the state of targets and agents, with the number of targets in each
@@ -435,7 +444,7 @@ fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
             uplink_down: agent.uplink_down,
             has_reported: agent.newest.is_some() || agent.awaited_record.is_some(),
             is_lost: agent.uplink_down.is_some() || is_away,
-            loss: if line.quality.loss().1 > 0 { line.quality.loss() } else { loss.sum() },
+            loss: if line.state == LineState::Unknown { loss.sum() } else { line.quality.loss() },
             blindness: blindness.remove(&agent.name).unwrap_or_default(),
             is_guessing: path.is_some_and(|path| path.guessing)
                 && needs_anchors(&board.rows, agent),
@@ -448,7 +457,7 @@ fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
             is_in_maintenance: agent.muted == Some(Cause::Maintenance),
             lost_target_since: lost_target_since(board, agent),
             is_alert_held: agent.is_alert_held(now),
-            is_flapping: agent.site.steadiness.is_flapping(now),
+            instability: instability(agent, now),
             line_alert: agent
                 .site
                 .line
@@ -463,6 +472,25 @@ fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
         agent.managers_outage.clone_from(&outage);
     }
     agents
+}
+
+/// Sums up the same outages as the warning that a site is unstable, while it is.
+fn instability(agent: &LiveAgent, now: Wall) -> Option<Instability> {
+    let steadiness = &agent.site.steadiness;
+    let from = steadiness.notice.open_since.filter(|_| steadiness.is_flapping(now))?;
+    let timeline = agent.site.episodes.timeline(&agent.history.timeline);
+    let outages = timeline.outages_within(Span { from, ..Span::ALL });
+    let mut parts = Vec::from_iter(outages.iter().map(|outage| match outage.cause {
+        SiteCause::Line if outage.is_router_down() => Some(FailedPart::Router),
+        SiteCause::Line => Some(FailedPart::Line),
+        SiteCause::Lan => Some(FailedPart::Lan),
+        SiteCause::Host | SiteCause::Agent | SiteCause::Unknown => None,
+    }));
+    parts.dedup();
+    Some(Instability {
+        part: if let [only] = parts[..] { only } else { None },
+        last_failed_at: outages.last().map(|outage| outage.from).or(steadiness.notice.seen_at)?,
+    })
 }
 
 /// Returns whether a row has no state because a site's internet or LAN is down, or was just now.
@@ -625,6 +653,11 @@ impl AgentStatus {
         self.site_problem().map(|(problem, _)| problem).filter(|problem| problem.is_outage())
     }
 
+    /// Returns whether the site is unstable through outages of its line alone.
+    pub(crate) fn has_unstable_line(&self) -> bool {
+        self.instability.is_some_and(|it| it.part == Some(FailedPart::Line))
+    }
+
     /// Names all symptoms of a poor line, as in `packet loss and high latency`.
     pub(crate) fn name_symptoms(&self) -> Option<String> {
         let names =
@@ -650,7 +683,7 @@ impl AgentStatus {
         } else if self.lost_target_since.is_some() {
             Some((SiteProblem::LostTarget, self.lost_target_since))
         } else {
-            self.is_flapping.then_some((SiteProblem::Unstable, None))
+            self.instability.map(|it| (SiteProblem::Unstable(it.part), None))
         }
     }
 
@@ -662,12 +695,7 @@ impl AgentStatus {
             let label = self.line.place().label();
             // The loss is shown with every agent.
             let symptoms = self.name_symptoms().filter(|names| names != Symptom::Loss.name());
-            notes.push(match (symptoms, self.line.is_recovering) {
-                (None, false) => label.to_string(),
-                (None, true) => format!("{label}, but the loss has eased"),
-                (Some(names), false) => format!("{label} with {names}"),
-                (Some(names), true) => format!("{label}, but recovering from {names}"),
-            });
+            notes.push(symptoms.map_or(label.to_string(), |names| format!("{label} with {names}")));
         }
         if self.is_connected() && self.line.is_backup == Some(true) {
             notes.push("on the backup line".to_string());
@@ -691,7 +719,7 @@ impl AgentStatus {
     pub fn needs_attention(&self) -> bool {
         let link = self.link.as_ref();
         self.uplink_down.is_some()
-            || self.is_flapping
+            || self.instability.is_some()
             || !self.blindness.is_empty()
             || link
                 .is_some_and(|link| link.problems().count() > 0 || link.clock_skew_ms().is_some())
@@ -719,8 +747,12 @@ impl AgentStatus {
             let is_lan = self.outage() == Some(SiteProblem::LanDown);
             notes.push(if is_lan { LAN_DOWN } else { INTERNET_DOWN }.to_string());
         }
-        if self.is_flapping {
-            notes.push(format!("{} (no alerts for short outages)", Status::Unstable));
+        if let Some(instability) = self.instability.filter(|_| link.connected && !self.is_lost) {
+            let age = format_age(now.since(instability.last_failed_at));
+            notes.push(format!(
+                "{}: works now, last failed {age} ago (no alerts for short outages)",
+                Status::Unstable
+            ));
         }
         notes.extend(link.problems());
         notes.extend(self.blindness.iter().cloned());

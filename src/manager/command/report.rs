@@ -10,6 +10,7 @@ use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, SINCE, UNTIL};
 use crate::manager::command::control_client::send_request;
 use crate::manager::command::zone::{ZONE, requested_zone};
 use crate::manager::history::report::{Format, Report, ReportRequest, Subject};
+use crate::manager::silences::titles::resolve_titles;
 use crate::manager::store::invitations;
 use crate::model::Name;
 use crate::model::config::{Fleet, PATTERNS_MAX};
@@ -70,13 +71,15 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     let path = args::fleet_path(args)?;
     let data = args::data_dir(args)?;
     let fleet = Arc::new(load_fleet(&data, &path)?);
-    let subject = Subject::parse(args.positionals(), &fleet)?;
+    let words =
+        resolve_titles(args.positionals(), &fleet, &|it| Subject::parse(it, &fleet).is_ok())?;
+    let subject = Subject::parse(&words, &fleet)?;
     let period = requested_period(args, &fleet, &subject.patterns)?;
     let request = ReportRequest { unobserved, ..period };
     let report = subject
         .report(&data, &fleet, request, format, |report| fetch_unfinished_minutes(&data, report))?;
     if report.targets.is_empty() {
-        super::empty_group::warn(args.positionals(), &fleet);
+        super::empty_group::warn(&words, &fleet);
     }
     if !data.is_dir() {
         let data = data.display();

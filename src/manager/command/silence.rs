@@ -12,9 +12,10 @@ use crate::manager::command::args::{DATA, JSON};
 use crate::manager::command::site_status::site_name;
 use crate::manager::command::zone::{ZONE, command_zone};
 use crate::manager::runtime::Core;
+use crate::manager::silences::titles::{resolve_current_titles, resolve_titles};
 use crate::manager::silences::{
     Cause, DURATION_MAX, MutePeriod, SilenceRequest, list_patterns, parse_duration, parse_note,
-    resolve_silenced, site_pattern,
+    resolve_silenced, select_part, site_pattern,
 };
 use crate::model::config::{Fleet, FleetTarget, PATTERNS_MAX};
 use crate::model::maintenance::{Pattern, any_matches, selects_group};
@@ -74,8 +75,9 @@ pub fn silence(core: &Core, args: &Args) -> Result<String> {
         });
     }
 
-    refuse_bare_duration(args.positionals(), &core.fleet())?;
-    let Covered { targets, whole_sites } = resolve_covered(args.positionals(), &core.fleet())?;
+    let words = resolve_current_titles(args.positionals(), &core.fleet())?;
+    refuse_bare_duration(&words, &core.fleet())?;
+    let Covered { targets, whole_sites } = resolve_covered(&words, &core.fleet())?;
     let until_up = args.flag("--until-up");
     let duration = if until_up && !args.flag("--for") {
         DURATION_MAX
@@ -125,11 +127,12 @@ fn resolve_lifted(words: &[String], fleet: &Fleet, muted: &[MutePeriod]) -> Resu
     let is_silenced = |pattern: &Pattern| {
         muted.iter().any(|entry| entry.cause == Cause::Silence && entry.targets[0] == *pattern)
     };
+    // A silence can outlast the target whose name it has.
+    let has_own_silence = |word: &String| word.parse().is_ok_and(|pattern| is_silenced(&pattern));
+    let accepts = |word: &[String]| has_own_silence(&word[0]) || select_part(word, fleet).is_ok();
     let mut patterns = Vec::new();
-    for word in words {
-        // A silence can outlast the target whose name it has.
-        let has_own_silence = word.parse().is_ok_and(|pattern| is_silenced(&pattern));
-        let Some(agent) = named_site(word, fleet).filter(|_| !has_own_silence) else {
+    for word in &resolve_titles(words, fleet, &accepts)? {
+        let Some(agent) = named_site(word, fleet).filter(|_| !has_own_silence(word)) else {
             patterns.extend(resolve_silenced(from_ref(word), fleet)?);
             continue;
         };

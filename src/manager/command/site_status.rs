@@ -11,9 +11,7 @@ use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_incident_length, format_length};
 use crate::manager::board::{AgentStatus, Board, Devices, RowStatus, Snapshot, State};
 use crate::manager::command::alert_status::alert_table;
-use crate::manager::display::line::{
-    current_quality, describe_quality, is_lan_down, line_facts, line_hints,
-};
+use crate::manager::display::line::{describe_quality, is_lan_down, line_facts, line_hints};
 use crate::manager::display::view::targets_table;
 use crate::manager::evaluate::site::LineState;
 use crate::manager::history::report::site_history;
@@ -229,13 +227,13 @@ fn current_state(
         LineState::Unknown if is_lan_down(agent) => LineState::Down.to_string(),
         LineState::Unknown => NOT_MEASURED.to_string(),
         LineState::Degraded => POOR.to_string(),
-        LineState::Up if agent.is_flapping => Status::Unstable.to_string(),
+        LineState::Up if agent.has_unstable_line() => Status::Unstable.to_string(),
         state => state.to_string(),
     };
     if let Some(since) = agent.line.since {
         line += &format!(" for {}", format_age(now.since(since)));
     }
-    line.extend(agent.line.describe_symptoms().map(|text| format!(", with {text}")));
+    line.extend(agent.line.describe_symptoms().map(|text| format!(", now with {text}")));
     if agent.line.is_backup == Some(true) {
         line += ", on the backup line";
     }
@@ -247,7 +245,7 @@ fn current_state(
     }
     facts.extend(silence_end.map(|end| ("Silenced", end)));
     facts.extend(describe_targets(snapshot, devices, &agent.name));
-    facts.extend(describe_quality(&current_quality(agent)).map(|quality| ("Quality", quality)));
+    facts.extend(describe_quality(&agent.line.quality).map(|quality| ("Quality", quality)));
     facts.extend(line_facts(agent));
 
     let width = facts.iter().map(|(label, _)| label.len()).max().unwrap_or_default();

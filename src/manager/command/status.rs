@@ -26,6 +26,7 @@ use crate::manager::display::view::{
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::manager::history::past_outages;
 use crate::manager::runtime::Core;
+use crate::manager::silences::titles::resolve_current_titles;
 use crate::manager::{fleet_file, silences};
 use crate::model::Name;
 use crate::model::alert::Subject;
@@ -172,8 +173,9 @@ pub(super) fn handle_results(core: &Core, args: &Args) -> Result<String> {
 
 /// Like [`handle_status`], but shortens the status of the whole fleet to `rows` lines, if given.
 pub(super) fn handle_within(core: &Core, args: &Args, rows: Option<usize>) -> Result<String> {
+    let selectors = resolve_current_titles(args.positionals(), &core.fleet())?;
     if args.flag("--check") {
-        if let [selector] = args.positionals() {
+        if let [selector] = &selectors[..] {
             narrow(&mut core.snapshot(core.now()), selector, &core.fleet())?;
         }
         let description = describe_monitoring(core);
@@ -188,7 +190,7 @@ pub(super) fn handle_within(core: &Core, args: &Args, rows: Option<usize>) -> Re
     let receivers = core.receivers.all();
     let exports = core.exports.rows();
     if args.flag("--json") {
-        if let [selector] = args.positionals() {
+        if let [selector] = &selectors[..] {
             narrow(&mut snapshot, selector, &core.fleet())?;
         }
         return Ok(json::status(&snapshot, &receivers, &exports));
@@ -197,7 +199,7 @@ pub(super) fn handle_within(core: &Core, args: &Args, rows: Option<usize>) -> Re
     let columns =
         args.parsed("--columns", |text| text.parse().map_err(|_| "expected a number".into()))?;
     let columns = columns.unwrap_or(usize::MAX);
-    if let [selector] = args.positionals() {
+    if let [selector] = &selectors[..] {
         return Ok(wrap_sentences(&selected_status(core, snapshot, selector, columns)?, columns));
     }
 

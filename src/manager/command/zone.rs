@@ -4,6 +4,7 @@ use std::ffi::OsString;
 
 use crate::base::time_zone::Zone;
 use crate::manager::silences::resolve_patterns;
+use crate::manager::silences::titles::resolve_current_titles;
 use crate::model::config::Fleet;
 use crate::sys::cli::Args;
 use crate::sys::files::zoneinfo::{ZoneLoader, machine_zone};
@@ -46,6 +47,7 @@ pub(super) fn command_zone(args: &Args, fleet: &Fleet) -> Result<Zone, String> {
         return Ok(zone);
     }
     // Ignore invalid patterns here, because the command itself reports them.
-    let patterns = resolve_patterns(args.positionals(), fleet).unwrap_or_default();
+    let words = resolve_current_titles(args.positionals(), fleet).unwrap_or_default();
+    let patterns = resolve_patterns(&words, fleet).unwrap_or_default();
     Ok(fleet.zone_for(&patterns))
 }

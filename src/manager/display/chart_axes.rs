@@ -15,6 +15,12 @@ use crate::model::wording::NOT_MEASURED;
 pub const HEIGHT: u64 = 180;
 /// Number of grid steps on the latency axis.
 const GRID_STEPS: u64 = 3;
+/// A spike is this many times as high as the rest of its line.
+const SPIKE_FACTOR: u64 = 3;
+/// The number of buckets that one spike may touch.
+const SPIKE_BUCKETS: usize = 2;
+/// The y coordinate of the mark on a spike.
+const SPIKE_MARK_Y: u64 = 9;
 const TIME_LABELS_MAX: u64 = 7;
 const MINUTE_MS: u64 = 60_000;
 const DAY_MS: u64 = 24 * 60 * MINUTE_MS;
@@ -143,6 +149,35 @@ impl LatencyAxis {
         HEIGHT.saturating_sub(us * HEIGHT / (GRID_STEPS * self.step_us))
     }
 
+    /// Returns whether `us` is above the axis, so that it is drawn at its top.
+    pub fn clips(&self, us: u64) -> bool {
+        us > GRID_STEPS * self.step_us
+    }
+
+    /// Marks the buckets of `line` that are clipped, and labels the highest with its value.
+    pub fn spike_marks(&self, line: &[u64]) -> Html {
+        let highest = (0..line.len()).max_by_key(|index| line[*index]);
+        let mut out = Html::default();
+        for (index, &us) in line.iter().enumerate().filter(|(_, us)| self.clips(**us)) {
+            let x = format!("{:.1}", (index as f64 + 0.5) * 100.0 / line.len() as f64);
+            let position = html!("class=\"clipped\" x=\"{}%\" y=\"{}\"", x, SPIKE_MARK_Y);
+            out += html!("<text {} text-anchor=\"middle\">▲</text>", position);
+            if Some(index) == highest {
+                let (dx, anchor) =
+                    if 2 * index < line.len() { ("10", "start") } else { ("-10", "end") };
+                let value = format_ms(Some(us));
+                out += html!(
+                    "<text {} dx=\"{}\" dy=\"4\" text-anchor=\"{}\">{} ms</text>",
+                    position,
+                    dx,
+                    anchor,
+                    value
+                );
+            }
+        }
+        out
+    }
+
     /// Formats the latency at a grid line, in milliseconds.
     pub fn label(&self, grid_line: u64, suffix: &str) -> String {
         if !self.has_data {
@@ -150,6 +185,17 @@ impl LatencyAxis {
         }
         format!("{}{suffix}", (grid_line * self.step_us) as f64 / 1e3)
     }
+}
+
+/// Returns the highest of a line's latencies, apart from a spike that would flatten the others. Zeros
+/// stand for buckets without a latency.
+pub fn highest_without_spike(line: impl Iterator<Item = u64>) -> u64 {
+    let mut sorted = Vec::from_iter(line.filter(|us| *us > 0));
+    sorted.sort_unstable();
+    // In a short line, a few buckets are too large a part to be a spike.
+    let spike = SPIKE_BUCKETS.min(sorted.len() / 4);
+    let rest_us = sorted.iter().nth_back(spike).copied().unwrap_or_default();
+    sorted.into_iter().rfind(|us| *us <= rest_us * SPIKE_FACTOR).unwrap_or_default()
 }
 
 /// Formats a label of the time axis.
@@ -208,6 +254,24 @@ pub fn line_label(colour: usize, y: u64, text: &str) -> Html {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_spike_is_clipped_and_marked_but_lasting_trouble_sets_the_scale() {
+        for (line_ms, highest_ms, marks) in [
+            (&[15, 16, 900, 15, 0][..], 16, 1),
+            (&[15, 16, 15, 15, 400, 900, 15, 15], 16, 2),
+            (&[15, 16, 15, 900, 800, 900, 15, 15], 900, 0),
+            (&[15, 16, 40, 15], 40, 0),
+            (&[15, 900], 900, 0),
+            (&[0], 0, 0),
+        ] {
+            let line = Vec::from_iter(line_ms.iter().map(|ms| ms * 1000));
+            let highest_us = highest_without_spike(line.iter().copied());
+            let drawn = LatencyAxis::new(highest_us).spike_marks(&line).into_string();
+            assert_eq!((highest_us / 1000, drawn.matches('▲').count()), (highest_ms, marks));
+            assert_eq!(drawn.contains(">900 ms<"), marks > 0, "{drawn}");
+        }
+    }
 
     #[test]
     fn the_grid_has_round_steps() {

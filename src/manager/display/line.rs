@@ -109,15 +109,9 @@ pub(crate) fn site_state(agent: &AgentStatus) -> &'static str {
         LineState::Down => INTERNET_DOWN,
         LineState::Degraded => agent.line.place().label(),
         LineState::Up if agent.line.is_backup == Some(true) => "on the backup line",
-        LineState::Up if agent.is_flapping => Status::Unstable.as_str(),
+        LineState::Up if agent.has_unstable_line() => Status::Unstable.as_str(),
         LineState::Up => "up",
     }
-}
-
-/// Returns the recent quality of a line, which is empty unless it works now.
-pub(crate) fn current_quality(agent: &AgentStatus) -> QualitySummary {
-    let is_working = matches!(agent.line.state, LineState::Up | LineState::Degraded);
-    if is_working { agent.line.quality } else { QualitySummary::default() }
 }
 
 /// Returns whether a site's latest measurements are from before an outage that still lasts.
@@ -178,12 +172,8 @@ pub(crate) fn line_hints(agent: &AgentStatus) -> Vec<&'static str> {
     } else if agent.line.quality.is_unconfirmed() {
         hints.push("Only one far end is measured. To confirm packet loss and be alerted to it, add a public target in another network for this agent.");
     }
-    if let Some(condition) = agent.line.condition().filter(|_| agent.line.is_recovering) {
-        hints.push(if condition.is_heavy_loss() {
-            "The heavy loss has stopped. The line recovers after five minutes without it, unless mild loss remains."
-        } else {
-            "The trouble has stopped. The line recovers after a few more minutes without it."
-        });
+    if agent.line.state == LineState::Degraded {
+        hints.push("It counts as poor until it has been good for several minutes.");
     }
     if agent.line.cannot_trace {
         hints.push(
@@ -201,7 +191,8 @@ pub(crate) fn line_facts(agent: &AgentStatus) -> Vec<(&'static str, String)> {
     facts.extend(describe_quality(&line.manager_path).map(|text| ("Path to the manager", text)));
     facts.extend(local_facts(&line.manager_path));
     facts.retain(|(label, _)| *label != LOOKUPS || !has_no_name_server(agent));
-    facts.retain(|(label, _)| *label == USUAL_LATENCY || !has_outdated_figures(agent));
+    facts.retain(|(label, _)| *label != USUAL_LATENCY);
+    facts.splice(..0, line.usual_us.map(|us| (USUAL_LATENCY, format_latency(us))));
     if let Some(family) = line.dead_family {
         facts.push(("IP families", format!("IPv{family} is down, and the other family works")));
     }

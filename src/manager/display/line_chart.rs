@@ -4,7 +4,7 @@
 
 use std::ops::Range;
 
-use super::chart_axes::{HEIGHT, LatencyAxis, TimeAxis, describe_latencies, format_ms, line_label};
+use super::chart_axes::{HEIGHT, LatencyAxis, TimeAxis, describe_latencies, highest_without_spike};
 use crate::base::html::{Html, html};
 use crate::base::time_zone::Zone;
 use crate::manager::evaluate::site::QualitySummary;
@@ -26,12 +26,16 @@ const LOSS_HEIGHT_MIN: u64 = 2;
 /// How many times the highest upper quartile the latency axis covers at most. Slower pings are cut
 /// off, so that a single one can't flatten the rest of the chart.
 const SPIKE_FACTOR: u64 = 2;
+/// The height of the cap on a bucket whose slowest ping is cut off, in pixels.
+const CAP_HEIGHT: u64 = 2;
 
 /// The periods that the chart marks.
 pub struct Bands {
     pub outages: Vec<Span>,
     pub degraded: Vec<Span>,
     pub backup: Vec<Span>,
+    /// The faults inside the building, in a chart whose other bands are only the line's.
+    pub lan_faults: Vec<Span>,
 }
 
 impl Bands {
@@ -50,19 +54,11 @@ impl Bands {
     }
 }
 
-/// Whether the end of the median is labelled with its value, which reads as the current latency.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum LineEnd {
-    Labelled,
-    Bare,
-}
-
 /// Draws the chart and its legend. `buckets` has the quality in each bucket of `time_axis`.
 pub fn render(
     time_axis: &TimeAxis,
     buckets: &[QualitySummary],
     bands: &Bands,
-    end: LineEnd,
     zone: &Zone,
 ) -> Html {
     let latencies: Vec<Option<LineLatency>> = buckets.iter().map(QualitySummary::latency).collect();
@@ -71,8 +67,11 @@ pub fn render(
     let (loss, unconfirmed_loss) = loss_bars(buckets, loss_scale);
 
     let router = steps(buckets.iter().map(|bucket| Some(axis.y(bucket.gateway()?.p50_us))));
+    let clipped =
+        columns(&latencies, |it| if axis.clips(it.max_us) { 0..CAP_HEIGHT } else { 0..0 });
     let outage_bands = draw_bands(time_axis, &bands.outages, "outage");
     let degraded_bands = draw_bands(time_axis, &bands.degraded, "poor-period");
+    let lan_bands = draw_bands(time_axis, &bands.lan_faults, "lan-fault");
     let backup_bands = draw_bands(time_axis, &bands.backup, "backup-line");
 
     let mut legend = Html::default();
@@ -80,11 +79,13 @@ pub fn render(
         ("series-0 median", "median", true),
         ("series-0 quartiles", "middle half", true),
         ("series-0 extremes", "fastest to slowest", true),
+        ("clipped", "above the scale", !clipped.is_empty()),
         ("router", "to the router (LAN)", !router.is_empty()),
         ("loss", "packet loss", true),
         ("unconfirmed-loss", "unconfirmed loss", !unconfirmed_loss.is_empty()),
         ("outage", "outage", !outage_bands.is_empty()),
         ("poor-period", POOR, !degraded_bands.is_empty()),
+        ("lan-fault", "LAN fault", !lan_bands.is_empty()),
         ("backup-line", "backup line", !backup_bands.is_empty()),
     ] {
         if is_shown {
@@ -93,10 +94,8 @@ pub fn render(
     }
 
     let mut labels = time_axis.labels(zone, TIME_LABELS_Y);
-    if let (Some(last), LineEnd::Labelled) = (latencies.iter().flatten().next_back(), end) {
-        let text = format!("{} ms", format_ms(Some(last.p50_us)));
-        labels += line_label(0, axis.y(last.p50_us) + 4, &text);
-    }
+    let medians = latencies.iter().map(|latency| latency.map_or(0, |latency| latency.p50_us));
+    labels += axis.spike_marks(&Vec::from_iter(medians));
     let total_loss: Ratio = buckets.iter().map(QualitySummary::loss).sum();
     let chart = html!(
         include_str!("line_chart.svg"),
@@ -104,11 +103,12 @@ pub fn render(
         total_loss = total_loss.short_percent().as_deref().unwrap_or(NOT_MEASURED),
         width = time_axis.width,
         height = LOSS_BOTTOM + 1,
-        bands = backup_bands + degraded_bands + outage_bands,
+        bands = backup_bands + lan_bands + degraded_bands + outage_bands,
         extremes = columns(&latencies, |latency| axis.y(latency.max_us)..axis.y(latency.min_us)),
         quartiles = columns(&latencies, |latency| axis.y(latency.p75_us)..axis.y(latency.p25_us)),
         median = steps(latencies.iter().map(|latency| Some(axis.y(latency.as_ref()?.p50_us)))),
         router = router,
+        clipped = clipped,
         low = axis.label(1, ""),
         middle = axis.label(2, ""),
         high = axis.label(3, " ms"),
@@ -133,7 +133,7 @@ fn draw_bands(time_axis: &TimeAxis, periods: &[Span], class: &str) -> Html {
 fn highest_latency(latencies: &[Option<LineLatency>]) -> u64 {
     let measured = latencies.iter().flatten();
     let slowest_us = measured.clone().map(|latency| latency.max_us).max().unwrap_or_default();
-    let quartile_us = measured.map(|latency| latency.p75_us).max().unwrap_or_default();
+    let quartile_us = highest_without_spike(measured.map(|latency| latency.p75_us));
     slowest_us.min(quartile_us * SPIKE_FACTOR)
 }
 

@@ -21,7 +21,7 @@ use crate::model::line::Hop;
 use crate::model::maintenance::Span;
 use crate::model::stats::{Ratio, Spans};
 use crate::model::symptom::{Extent, LineCondition, Symptom};
-use crate::model::wording::{INTERNET_DOWN, LAN_DOWN, NO_CONTACT};
+use crate::model::wording::{INTERNET_DOWN, LAN_DOWN, NO_CONTACT, POWER_CUT_OR_REBOOT};
 
 /// The longest time between the changes of a site's two addresses that count as one change.
 const SECOND_STEP_WITHIN: Duration = Duration::from_secs(30);
@@ -44,7 +44,7 @@ impl IncidentKind {
     pub fn label(self) -> &'static str {
         match self {
             IncidentKind::Outage(outage) => match outage.cause {
-                SiteCause::Host => "host off",
+                SiteCause::Host => POWER_CUT_OR_REBOOT,
                 SiteCause::Agent => "agent stopped",
                 SiteCause::Lan => LAN_DOWN,
                 SiteCause::Line if outage.is_router_down() => "router down",
@@ -124,7 +124,10 @@ impl SiteIncident<'_> {
                 evidence.extend(describe_trace(self.trace));
             }
             IncidentKind::Degraded(condition, extent) => {
-                evidence.extend(extent.describe());
+                // The figure of an ongoing incident could be taken for the present one.
+                let is_average = self.until.is_none() && condition.symptom != Symptom::DropOuts;
+                let period = if is_average { " on average" } else { "" };
+                evidence.extend(extent.describe().map(|text| text + period));
                 if condition.is_beyond_provider {
                     evidence.extend(condition.describe_origin());
                 }

@@ -174,6 +174,7 @@ impl SiteReport {
             outages: self.outages.iter().map(SiteOutage::span).collect(),
             degraded: Spans::new(degraded).into(),
             backup: self.backup.clone(),
+            lan_faults: Vec::new(),
         }
     }
 

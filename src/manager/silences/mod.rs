@@ -9,6 +9,7 @@
 //! that were failing when it began, each until it recovers.
 
 mod lan;
+pub(crate) mod titles;
 
 use std::ops::Deref;
 use std::path::Path;

@@ -1,21 +1,26 @@
 //! The status page's list of recent events: the problems that are over, each in one line.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::components::{describe_cause, list_item, site_link, target_link, time_element};
 use super::{View, sites};
 use crate::base::html::Html;
 use crate::base::sort::CompactSort;
-use crate::base::text::with_cause;
+use crate::base::text::{format_list, with_cause};
 use crate::base::units::{format_spaced_length, millis};
 use crate::manager::board::MIN_DISCONNECTED_TIME;
 use crate::manager::display::locations::StateClass;
 use crate::manager::history::sites::SiteReport;
+use crate::model::Wall;
 use crate::model::alert::{Change, Condition, Subject};
-use crate::model::wording::leading_site;
+use crate::model::maintenance::Span;
+use crate::model::wording::{Status, leading_site};
 
 const EVENTS_MAX: usize = 6;
+/// Maximum number of different errors that a line names.
+const CAUSES_MAX: usize = 2;
 /// Repetitions of a problem within this time share one line.
 const MERGED_WITHIN: Duration = Duration::from_secs(3600);
 
@@ -24,6 +29,9 @@ struct Ended<'v> {
     change: &'v Change,
     words: &'static str,
     count: usize,
+    /// The time that they all lasted, and the start of the first.
+    total: Duration,
+    began: Wall,
 }
 
 /// Formats the latest problems that have ended as list items, newest first. Each stands at the
@@ -46,40 +54,53 @@ pub fn recent(view: &View, sites: &[SiteReport]) -> Html {
                 && later.change.is.since.since(change.is.since) < MERGED_WITHIN
         });
         match later {
-            Some(later) => later.count += 1,
-            None => listed.push(Ended { change, words, count: 1 }),
+            Some(later) => {
+                later.count += 1;
+                later.total += change.counted();
+                later.began = change.began();
+            }
+            None => listed.push(Ended {
+                change,
+                words,
+                count: 1,
+                total: change.counted(),
+                began: change.began(),
+            }),
         }
     }
     listed.iter().take(EVENTS_MAX).map(|ended| item(view, ended)).collect()
 }
 
 fn item(view: &View, ended: &Ended<'_>) -> Html {
-    let Ended { change, words, count } = *ended;
-    let mut text = words.to_string();
-    if !change.counted().is_zero() {
-        text += &format!(" for {}", format_spaced_length(millis(change.counted())));
+    let Ended { change, words, count, total, began } = *ended;
+    let name = change.subject.name();
+    let is_outage =
+        matches!(change.subject, Subject::Target(_)) && change.was.condition == Condition::Down;
+    let was_off = is_outage && view.find(name.as_str()).is_some_and(|it| it.overall.has_alerts_off);
+    let mut text = if was_off { format!("was {}", Status::Off) } else { words.to_string() };
+    let length = format_spaced_length(millis(total));
+    if count > 1 {
+        text += &format!(" {count} times, for {length} in total");
+    } else if !total.is_zero() {
+        text += &format!(" for {length}");
     } else if change.uncounted_ms > 0 {
         text += ", with no downtime counted";
     }
-    if count > 1 {
-        text += &format!(", {count} times");
-    }
 
-    let name = change.subject.name();
     let is_site = change.subject.is_site();
     let link = if is_site {
         site_link(name, "marker", leading_site(view.site_title(name.as_str())))
     } else {
         target_link(view, name, "marker")
     };
-    let is_outage =
-        matches!(change.subject, Subject::Target(_)) && change.was.condition == Condition::Down;
     if is_outage && view.operator.is_some() {
-        let outages = view.outages(Some(name), change.previous_span()).unwrap_or_default();
-        text = with_cause(&text, &outages.first().and_then(describe_cause).unwrap_or_default());
+        let span = Span { from: began, ..change.previous_span() };
+        let outages = view.outages(Some(name), span).unwrap_or_default();
+        let causes = BTreeSet::from_iter(outages.iter().filter_map(describe_cause));
+        text = with_cause(&text, &format_list(&Vec::from_iter(causes), CAUSES_MAX));
     }
     if let Some(site) = view.site_of(name).filter(|_| !is_site) {
         text += &format!(" · at {site}");
     }
-    list_item(StateClass::Up, link, time_element(change.began(), view.now, &view.zone), text)
+    list_item(StateClass::Up, link, time_element(began, view.now, &view.zone), text)
 }

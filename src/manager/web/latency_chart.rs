@@ -8,7 +8,7 @@ use crate::base::text::truncate;
 use crate::base::units::pluralize;
 use crate::manager::board::{RowStatus, State, TargetStatus};
 use crate::manager::display::chart_axes::{
-    HEIGHT, LatencyAxis, describe_latencies, format_ms, line_label,
+    HEIGHT, LatencyAxis, describe_latencies, format_ms, highest_without_spike, line_label,
 };
 use crate::manager::display::locations::latest_latency;
 use crate::manager::history::window::Outage;
@@ -48,7 +48,8 @@ pub fn render(
         }
         lines.push(line);
     }
-    let latency_axis = LatencyAxis::new(lines.iter().flatten().copied().max().unwrap_or_default());
+    let highest_us = lines.iter().map(|line| highest_without_spike(line.iter().copied())).max();
+    let latency_axis = LatencyAxis::new(highest_us.unwrap_or_default());
 
     // Use the probe interval to decide where to break the chart's line. Empty time buckets alone
     // don't indicate a gap, because probes may be more than one bucket apart.
@@ -74,6 +75,8 @@ pub fn render(
     }
     summary.push(pluralize(bands.len(), "outage"));
     let mut labels = time_axis.labels(&view.zone, TIME_LABELS_Y);
+    let highest_at = |index| lines.iter().filter_map(|line| line.get(index)).copied().max();
+    labels += latency_axis.spike_marks(&Vec::from_iter((0usize..).map_while(highest_at)));
     if !view.agents.is_empty() {
         labels += line_labels(view, rows, &lines, &latency_axis);
     }

@@ -21,8 +21,8 @@ use crate::base::text::capitalise;
 use crate::base::units::{format_spaced_length, millis};
 use crate::manager::board::{AgentStatus, RowStatus};
 use crate::manager::display::chart_axes::format_ms;
-use crate::manager::display::line::{current_quality, line_class, line_facts, line_hints};
-use crate::manager::display::line_chart::{self, LineEnd};
+use crate::manager::display::line::{line_class, line_facts, line_hints};
+use crate::manager::display::line_chart;
 use crate::manager::display::locations::{StateClass, class};
 use crate::manager::evaluate::site::LineState;
 use crate::manager::history::site_incidents::{IncidentKind, SiteIncident, address_text};
@@ -84,9 +84,7 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
         incidents.splice(..0, earlier);
         heading = html!("Incidents in the last year");
     }
-    let end =
-        if current_quality(agent).latency().is_some() { LineEnd::Labelled } else { LineEnd::Bare };
-    let chart = line_chart::render(&time_axis, &buckets, &bands, end, &view.zone);
+    let chart = line_chart::render(&time_axis, &buckets, &bands, &view.zone);
     let first_seen = known.since.unwrap_or(since);
     add_chart(&mut page, "Latency and packet loss", chart, range, view.now.since(first_seen));
 
@@ -107,19 +105,19 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
 fn add_verdict(page: &mut Page, view: &View, agent: &AgentStatus, loss: Option<&SiteIncident<'_>>) {
     let state = if agent.line.state == LineState::Up { "up" } else { NOT_MEASURED };
     let heading = match agent.site_problem() {
-        _ if !agent.is_connected() => SiteProblem::NoContact.clause(agent.place()),
+        _ if !agent.is_connected() => SiteProblem::NoContact.sentence(agent.place()),
         None | Some((SiteProblem::LostTarget, _)) => {
-            describe_part(LossPlace::Line, agent.place(), state)
+            capitalise(&describe_part(LossPlace::Line, agent.place(), state))
         }
-        Some((problem, _)) => problem.clause(agent.place()),
+        Some((problem, _)) => problem.sentence(agent.place()),
     };
-    let heading = Html::text(capitalise(&heading));
+    let heading = Html::text(heading);
 
     let mut parts = Vec::new();
     if let Some(since) = agent.line.since {
         parts.push(format!("For {}", format_elapsed_coarse(view.now.since(since))));
     }
-    parts.extend(agent.line.describe_symptoms());
+    parts.extend(agent.line.describe_symptoms().map(|text| format!("now with {text}")));
     parts.extend(loss.map(SiteIncident::describe));
     parts.extend(further_notes(agent, view.now));
     parts.extend(agent.describe_muting().map(|cause| format!("no alerts ({cause})")));
@@ -211,18 +209,18 @@ fn statistics(view: &View, agent: &AgentStatus, age: Duration) -> [Html; 5] {
         tile(title, format_uptime(&site.uptime), &notes.join(", "))
     });
 
-    let quality = current_quality(agent);
+    let quality = agent.line.quality;
     let latency = quality.latency();
     let jitter_us = latency.and_then(|latency| latency.jitter_us);
     let jitter = jitter_us.map(|us| format!("{} ms jitter", format_ms(Some(us))));
     let p50_us = latency.map(|latency| latency.p50_us);
     let usual = agent.line.usual_us.map(|us| format!("usually {} ms", format_ms(Some(us))));
     let notes = Vec::from_iter(usual.into_iter().chain(jitter));
-    let latency = latency_tile("Recent latency", p50_us, &notes.join(", "));
+    let latency = latency_tile("Latency now", p50_us, &notes.join(", "));
 
     let share = quality.loss().short_percent().map(Html::text).unwrap_or_default();
     let note = if quality.is_unconfirmed() { "unconfirmed" } else { "" };
-    [day, week, month, latency, tile("Recent packet loss", share, note)]
+    [day, week, month, latency, tile("Packet loss now", share, note)]
 }
 
 /// Formats the latest incidents, newest first.

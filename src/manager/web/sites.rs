@@ -18,7 +18,7 @@ use crate::base::units::{format_spaced_length, millis, pluralize};
 use crate::manager::board::AgentStatus;
 use crate::manager::display::chart_axes::format_ms;
 use crate::manager::display::line::{
-    REMEDY, current_loss, current_quality, has_problem, line_class, site_rank, site_state,
+    REMEDY, current_loss, has_problem, line_class, site_rank, site_state,
 };
 use crate::manager::display::locations::StateClass;
 use crate::manager::evaluate::site::{LineState, SiteOutage};
@@ -134,7 +134,7 @@ fn add_row(page: &mut Page, table: &Table<'_>, row: &SiteRow<'_>) {
         class = StateClass::Slow;
     }
 
-    let quality = current_quality(agent);
+    let quality = agent.line.quality;
     let now = quality.latency().map(|latency| html!("{} ms", format_ms(Some(latency.p50_us))));
     let usual =
         agent.line.usual_us.map(|us| html!("<small>usually {} ms</small>", format_ms(Some(us))));

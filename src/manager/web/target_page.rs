@@ -16,7 +16,7 @@ use super::time_range::ChartRange;
 use super::{ListedTarget, Result, View, latency_chart, not_found, outages};
 use crate::base::html::{Html, definitions, element, html};
 use crate::base::text::truncate;
-use crate::base::units::format_spaced_length;
+use crate::base::units::{format_spaced_length, pluralize};
 use crate::manager::board::{RowStatus, State, TargetStatus};
 use crate::manager::display::locations::{StateClass, class, describe_missing_agents};
 use crate::manager::evaluate::certificate::describe;
@@ -162,7 +162,8 @@ fn statistics(view: &View, status: &TargetStatus<'_>, age: Duration) -> [Html; 5
             loss += &format!(" from {}", view.site_title(row.agent.as_str()));
         }
     }
-    let p50 = latency_tile("Recent p50", status.latest.p50_us, "");
+    let checks = pluralize(status.rows.iter().map(|row| row.recent.len()).sum(), "check");
+    let p50 = latency_tile("Recent p50", status.latest.p50_us, &format!("last {checks}"));
     let p95 = latency_tile("Recent p95", status.latest.p95_us, &loss);
     [day, week, month, p50, p95]
 }

@@ -2,7 +2,7 @@
 
 use super::components::{
     Table, UptimeSummary, format_elapsed_coarse, format_uptime, format_window, site_link,
-    target_link,
+    target_link, time_element,
 };
 use super::page::Page;
 use super::query::Query;
@@ -18,7 +18,7 @@ use crate::manager::display::locations::{self, StateClass};
 use crate::manager::display::tally::Tally;
 use crate::model::Name;
 use crate::model::config::BUILT_IN;
-use crate::model::wording::{Concern, SILENCED, Status, predicate};
+use crate::model::wording::{Concern, SILENCED, SiteProblem, Status, predicate};
 
 /// Maximum number of targets that the headline names. Any more are counted.
 const NAMED_MAX: usize = 3;
@@ -233,9 +233,13 @@ fn site_problems(view: &View, headline: Option<&SiteHeadline<'_>>) -> Html {
         let elapsed = since.map(|since| format_elapsed_coarse(view.now.since(since)));
         let mut facts = Vec::from_iter(elapsed.map(|elapsed| format!("for {elapsed}")));
         facts.extend(agent.line.describe_symptoms());
-        let facts =
-            [facts.join(", now with "), agent.describe_muting().unwrap_or_default().to_string()];
-        let facts = Html::join(facts.map(Html::text), " · ");
+        let mut facts = vec![Html::text(facts.join(", now with "))];
+        if let (SiteProblem::Unstable(_), Some(instability)) = (problem, agent.instability) {
+            let time = time_element(instability.last_failed_at, view.now, &view.zone);
+            facts.push(html!("last failed at {}", time));
+        }
+        facts.extend(agent.describe_muting().map(Html::text));
+        let facts = Html::join(facts, " · ");
         if !is_headline(agent) {
             let class = if problem.is_outage() {
                 StateClass::Down

@@ -28,10 +28,14 @@ use crate::model::symptom::{
 };
 use crate::model::{Versioned, Wall, millis};
 
-/// The period that the current quality covers.
+/// The longest period that the current quality covers.
 const RECENT: Duration = Duration::from_secs(300);
-/// An agent reports that the loss of a degraded line has stopped once there has been none for this long.
-const CALM: Duration = Duration::from_secs(60);
+/// The period that the current latency covers, and the shortest that the current loss does.
+const PRESENT: Duration = Duration::from_secs(60);
+/// The current loss reaches back until it rests on this many packets, so that it doesn't jump about.
+const PRESENT_PACKETS: u64 = 120;
+/// Fewer packets than this often all get through on a line with heavy loss.
+const CLEAN_PACKETS_MIN: u64 = 40;
 /// Maximum number of records kept for the current quality.
 const RECENT_MAX: usize = 64;
 /// How long a restarted agent may need to confirm that the line is still degraded.
@@ -63,7 +67,7 @@ pub(crate) struct CurrentLine {
     pub state: LineState,
     /// When the line went down or degraded. It is `None` in the other states.
     pub since: Option<Wall>,
-    /// The quality of the last few minutes, which is empty while the agent is disconnected.
+    /// The present figures, which every display and message uses. They are empty unless the line works.
     pub quality: QualitySummary,
     /// The same for the path to a manager at a private address, if nothing else can be measured.
     pub manager_path: QualitySummary,
@@ -75,8 +79,6 @@ pub(crate) struct CurrentLine {
     high_latency: Option<Extent>,
     /// The lost and the sent packets of the last few minutes, whether or not they are a symptom.
     recent_packets: Ratio,
-    /// Whether all symptoms have stopped, although the line is still degraded.
-    pub is_recovering: bool,
     /// The IP family that has failed while the other works.
     pub dead_family: Option<Family>,
     /// The last known addresses, even if the agent is disconnected.
@@ -186,11 +188,11 @@ impl CurrentLine {
             addresses.unwrap_or(LineAddresses { public: link.origin, ..LineAddresses::default() });
         let measured = unfinished.map(|unfinished| records.current_quality(unfinished, now));
         let is_unanswered = is_unanswered && state == LineState::Unknown && !link.is_lan_down;
-        let measured = measured.filter(|_| !is_unanswered).unwrap_or_default();
+        let is_working = !is_unanswered && !link.is_lan_down && state != LineState::Down;
+        let measured = measured.filter(|_| is_working).unwrap_or_default();
         let is_line = !is_private || state == LineState::Degraded;
         let degraded = unfinished.filter(|quality| quality.degraded.is_some());
         let recorded_place = heavy.last().map(|period| period.condition.place).unwrap_or_default();
-        let has_loss_stopped = degraded.is_some_and(|quality| quality.recovering);
 
         let mut symptoms = BySymptom::default();
         for period in &others {
@@ -198,12 +200,10 @@ impl CurrentLine {
         }
         if let Some(from) = lossy_since {
             let place = degraded.map_or(recorded_place, |quality| quality.place);
-            let loss = if has_loss_stopped { Ratio::default() } else { measured.loss() };
+            let loss = measured.loss();
             let span = Span { from, until: ONGOING };
             symptoms[Symptom::Loss] = Some(DegradedPeriod::of_heavy_loss(span, place, loss, now));
         }
-        let is_any_present = (lossy_since.is_some() && !has_loss_stopped)
-            || others.iter().any(|period| period.is_present(now));
         CurrentLine {
             state,
             since,
@@ -213,7 +213,6 @@ impl CurrentLine {
             usual_us: records.recent.back().and_then(|(_, quality)| quality.usual_us),
             high_latency: records.high_latency(),
             recent_packets: records.recent_packets(unfinished, now),
-            is_recovering: degraded_since.is_some() && !is_any_present,
             dead_family: status.and_then(|status| status.dead_family),
             provider: addresses.provider,
             public_address: addresses.public,
@@ -240,27 +239,43 @@ impl CurrentLine {
         self.condition().map(|condition| condition.place).unwrap_or_default()
     }
 
-    /// Returns the extent of each symptom.
-    pub fn extents(&self) -> impl Iterator<Item = Extent> {
-        let others = self.symptoms.values().filter(|it| it.condition.symptom != Symptom::Latency);
-        others.map(DegradedPeriod::extent).chain(self.latency_extent())
+    /// Returns the present figure for a `symptom` that the line has, which may already be normal again.
+    /// Drop-outs have only their number since they began.
+    fn present_extent(&self, symptom: Symptom) -> Option<Extent> {
+        let period = self.symptoms[symptom];
+        match symptom {
+            Symptom::Loss => period.map(|_| Extent::Loss(self.quality.loss())),
+            Symptom::DropOuts => period.map(|period| period.extent()),
+            Symptom::Latency => {
+                let is_unproven = self.high_latency.is_some() && self.state == LineState::Degraded;
+                let latency = self.quality.latency().filter(|_| period.is_some() || is_unproven);
+                latency.map(|latency| Extent::Latency { us: latency.p50_us })
+            }
+        }
     }
 
-    /// Describes the extent of each symptom, as in `4% packet loss and 310ms latency`.
+    /// Returns the figures with which a message explains since when the line has been poor. They are the
+    /// present ones, but a symptom that is pausing at the moment has that of its whole period.
+    pub fn extents(&self) -> impl Iterator<Item = Extent> {
+        Symptom::ALL.into_iter().filter_map(|symptom| {
+            let whole = self.symptoms[symptom].map(|period| period.extent());
+            let present = self.present_extent(symptom);
+            let is_pausing = present.map(|it| it.severity() * 2) < whole.map(Extent::severity);
+            let extent = if is_pausing { whole } else { present };
+            extent.filter(|extent| !matches!(extent, Extent::Loss(Ratio(0, _))))
+        })
+    }
+
+    /// Describes the present figure for each symptom, as in `4% packet loss and 310ms latency`.
     pub fn describe_symptoms(&self) -> Option<String> {
-        let texts: Vec<_> = self.extents().filter_map(Extent::describe).collect();
+        let extents = Symptom::ALL.into_iter().filter_map(|it| self.present_extent(it));
+        let texts: Vec<_> = extents.filter_map(Extent::describe).collect();
         if texts.is_empty() { None } else { Some(texts.join(" and ")) }
     }
 
     /// Returns the usual latency, if the symptoms include one that is worth comparing with it.
     pub fn exceeded_usual_us(&self) -> Option<u64> {
-        let latency = self.latency_extent()?;
-        self.usual_us.filter(|usual_us| latency.is_well_above(*usual_us))
-    }
-
-    fn latency_extent(&self) -> Option<Extent> {
-        let unproven = self.high_latency.filter(|_| self.state == LineState::Degraded);
-        self.symptoms[Symptom::Latency].map(|period| period.extent()).or(unproven)
+        self.usual_us.filter(|usual_us| self.extents().any(|it| it.is_well_above(*usual_us)))
     }
 
     /// Returns whether the last few minutes show no sign of the mild symptoms that an agent with these
@@ -494,27 +509,53 @@ impl LineRecords {
         !self.addresses.is_empty() || !self.recent.is_empty()
     }
 
-    /// Returns the quality of the last few minutes, including the `unfinished` one. While the line
-    /// is degraded, the loss is the one for which it is, until that loss has stopped.
+    /// Returns the present quality, from the latest records and the `unfinished` one.
     fn current_quality(&self, unfinished: LineQuality, now: Wall) -> QualitySummary {
         let recorded = self.degraded.ongoing().find(|period| period.is_heavy_loss());
-        let degraded_since = recorded.map(|period| period.from).or(unfinished.degraded);
-        let length = if unfinished.recovering { CALM } else { RECENT };
-        let from = now.before(length).max(degraded_since.unwrap_or_default());
+        let lossy_since = recorded.map(|period| period.from).or(unfinished.degraded);
+        let from = now.before(RECENT).max(lossy_since.unwrap_or_default());
+        let mut summary = self.sum_up(unfinished, from, from);
+        if !summary.is_unconfirmed() {
+            let loss @ Ratio(lost, sent) = self.latest_packets(unfinished, from, now);
+            let is_chance = lossy_since.is_some() && lost == 0 && sent < CLEAN_PACKETS_MIN;
+            summary = summary.with_loss(if is_chance { Ratio::default() } else { loss });
+        }
+
+        // A calm line may have no record within the last minute.
+        let newest_at = self.recent.back().map_or(now, |(at, _)| *at);
+        let recorded_after = now.before(PRESENT).min(newest_at.offset_by(-1)).max(from);
+        summary.with_latency_of(&self.sum_up(unfinished, recorded_after, now.before(PRESENT)))
+    }
+
+    /// Sums up the `unfinished` record and those made after `recorded_after`, each weighted by its time
+    /// after `from`.
+    fn sum_up(&self, unfinished: LineQuality, recorded_after: Wall, from: Wall) -> QualitySummary {
         let mut summary = QualitySummary::default();
-        for (at, quality) in self.recent.iter().filter(|(at, _)| *at > from) {
-            // The losses of a record that reaches back before the calm came before it.
-            let lost = if unfinished.recovering { 0 } else { quality.lost };
-            summary.add(&LineQuality { lost, ..part_after(quality, *at, from) });
+        for (at, quality) in self.recent.iter().filter(|(at, _)| *at > recorded_after) {
+            summary.add(&part_after(quality, *at, from));
         }
         summary.add(&unfinished);
-        let latest =
-            [&unfinished].into_iter().chain(self.recent.back().map(|(_, quality)| quality));
-        let per_mille = latest.filter_map(|quality| quality.degraded_per_mille).next();
-        if let Some(per_mille) = per_mille.filter(|_| !unfinished.recovering) {
-            summary.confirmed = Ratio(per_mille, 1000);
-        }
         summary
+    }
+
+    /// Counts the lost and the sent packets of as few confirmed records after `from` as give a steady
+    /// figure. An outage has no packets, so it doesn't dilute the loss.
+    fn latest_packets(&self, unfinished: LineQuality, from: Wall, now: Wall) -> Ratio {
+        let recorded = self.recent.iter().rev().copied().filter(|(at, _)| *at > from);
+        let mut packets = Ratio::default();
+        for (at, quality) in [(now, unfinished)].into_iter().chain(recorded) {
+            if packets.1 >= PRESENT_PACKETS && now.since(at) >= PRESENT {
+                break;
+            }
+            // A record may have ended just after the loss began.
+            let is_earlier =
+                quality.lost == 0 && part_after(&quality, at, from).ms < quality.ms / 2;
+            if !quality.unconfirmed && !is_earlier {
+                packets =
+                    Ratio(packets.0 + quality.lost.min(quality.sent), packets.1 + quality.sent);
+            }
+        }
+        packets
     }
 
     /// Returns the latest value that each address had up to the time `at`.
@@ -577,6 +618,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
+    use crate::model::line::LineLatency;
 
     fn minute(number: u64) -> Wall {
         Wall(number * 60_000)
@@ -701,7 +743,7 @@ mod tests {
         assert_eq!(records.degraded(minute(10))[0].loss().hundredths(), Some(2_970));
         assert_eq!(
             records.current_quality(LineQuality::default(), minute(2)).loss().hundredths(),
-            Some(2_970)
+            Some(3_000)
         );
     }
 
@@ -742,21 +784,47 @@ mod tests {
         assert_eq!(summary.loss().hundredths(), Some(1_000));
     }
 
+    /// Each pair has the sent and the lost packets of a minute. The agent guesses that the loss has stopped.
     #[test]
-    fn a_degraded_line_shows_the_loss_for_which_it_is_degraded() {
-        let mut records = LineRecords::default();
-        let degraded = |per_mille| LineQuality {
-            degraded: Some(minute(1)),
-            degraded_per_mille: Some(per_mille),
-            ..quality(100, 12)
-        };
-        records.apply(&LineEvidence::Quality(degraded(300).into()), minute(2), 0);
-        for (unfinished, hundredths) in [(quality(10, 0), 3_000), (degraded(280), 2_800)] {
-            let summary = records.current_quality(unfinished, minute(3));
-            assert_eq!(summary.loss().hundredths(), Some(hundredths));
+    fn a_lossy_line_shows_what_was_measured_lately() {
+        for (situation, packets, hundredths) in [
+            ("steady loss", &[(50, 6), (50, 6), (50, 6)][..], Some(1_200)),
+            ("a lucky minute", &[(50, 9), (50, 9), (50, 0)], Some(1_200)),
+            ("a cut", &[(50, 6), (50, 6), (0, 0), (0, 0)], Some(1_200)),
+            ("a long cut", &[(50, 6), (0, 0), (0, 0), (0, 0), (0, 0), (0, 0), (5, 0)], None),
+            ("a repair", &[(50, 9), (50, 9), (50, 0), (90, 0)], Some(0)),
+        ] {
+            let degraded = |sent, lost| LineQuality {
+                degraded: Some(minute(1)),
+                degraded_per_mille: Some(300),
+                recovering: true,
+                ..quality(sent, lost)
+            };
+            let mut records = LineRecords::default();
+            for (number, (sent, lost)) in (2..).zip(packets) {
+                records.apply(
+                    &LineEvidence::Quality(degraded(*sent, *lost).into()),
+                    minute(number),
+                    0,
+                );
+            }
+            let summary = records.current_quality(degraded(0, 0), minute(packets.len() as u64 + 1));
+            assert_eq!(summary.loss().hundredths(), hundredths, "{situation}");
         }
-        let stopped = LineQuality { lost: 0, recovering: true, ..degraded(280) };
-        assert_eq!(records.current_quality(stopped, minute(3)).loss().hundredths(), Some(0));
+    }
+
+    #[test]
+    fn the_current_latency_is_that_of_the_last_minute_or_else_the_last_record() {
+        let mut records = LineRecords::default();
+        for (number, p50_us) in [(1, 300_000), (2, 300_000), (3, 15_000)] {
+            let latency = Some(LineLatency { p50_us, ..LineLatency::default() });
+            let quality = LineQuality { latency, ..quality(10, 0) };
+            records.apply(&LineEvidence::Quality(quality.into()), minute(number), 0);
+        }
+        for (now, expected) in [(3, Some(15_000)), (6, Some(15_000)), (9, None)] {
+            let latency = records.current_quality(LineQuality::default(), minute(now)).latency();
+            assert_eq!(latency.map(|latency| latency.p50_us), expected, "{now}");
+        }
     }
 
     #[test]
@@ -865,13 +933,18 @@ mod tests {
     }
 
     #[test]
-    fn a_degraded_line_is_recovering_once_its_loss_has_stopped() {
-        for recovering in [false, true] {
-            let lossy = LineQuality { degraded: Some(minute(1)), recovering, ..quality(60, 20) };
-            let status = Some(LineStatus { quality: Some(lossy), ..LineStatus::default() });
-            let link = LineLink { is_connected: true, status, ..LineLink::default() };
+    fn a_dead_line_or_router_has_no_figures() {
+        let status = Some(LineStatus { quality: Some(quality(60, 0)), ..LineStatus::default() });
+        for (offline_since, is_lan_down) in [(Some(minute(1)), false), (None, true)] {
+            let link = LineLink {
+                is_connected: true,
+                status,
+                offline_since,
+                is_lan_down,
+                ..LineLink::default()
+            };
             let line = CurrentLine::new(&LineRecords::default(), link, &[], minute(2));
-            assert_eq!((line.state, line.is_recovering), (LineState::Degraded, recovering));
+            assert_eq!(line.quality, QualitySummary::default());
         }
     }
 }

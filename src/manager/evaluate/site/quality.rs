@@ -164,6 +164,12 @@ impl QualitySummary {
         QualitySummary { confirmed: loss, ..self }
     }
 
+    /// Replaces the round-trip times, including that to the router, with those of `other`.
+    pub(super) fn with_latency_of(self, other: &QualitySummary) -> QualitySummary {
+        let QualitySummary { min_us, max_us, quartiles_us, jitter_us, gateway_us, .. } = *other;
+        QualitySummary { min_us, max_us, quartiles_us, jitter_us, gateway_us, ..self }
+    }
+
     /// Returns whether there is a figure for the loss, but only one point on the path supports it.
     pub fn is_unconfirmed(&self) -> bool {
         self.confirmed.1 == 0 && self.unconfirmed.1 > 0

@@ -18,6 +18,7 @@ use crate::manager::evaluate::timeline::StateChange;
 use crate::model::Wall;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
+use crate::model::wording::POWER_CUT_OR_REBOOT;
 
 /// Minimum length of a gap that text and HTML reports mention. Shorter gaps still count in the
 /// totals, and are listed in JSON.
@@ -50,7 +51,7 @@ impl UnobservedCause {
     pub(super) fn description(self) -> &'static str {
         match self {
             UnobservedCause::Line => "internet or local network down",
-            UnobservedCause::Host => "monitoring device off",
+            UnobservedCause::Host => POWER_CUT_OR_REBOOT,
             UnobservedCause::Agent => "monitoring not running",
             UnobservedCause::Dependency => "something that it depends on was down",
             UnobservedCause::Uncheckable => "not checkable",

@@ -356,10 +356,9 @@ pub(super) fn sender_lines(fleet: &Fleet) -> Vec<String> {
 fn plain_label(kind: IncidentKind) -> &'static str {
     match kind {
         IncidentKind::Outage(outage) => match outage.cause {
-            SiteCause::Host => "monitoring device off",
             SiteCause::Agent => "monitoring not running",
             SiteCause::Lan => "local network down",
-            SiteCause::Line => kind.label(),
+            SiteCause::Host | SiteCause::Line => kind.label(),
             SiteCause::Unknown => "no contact with the site",
         },
         IncidentKind::Degraded(..)

@@ -70,6 +70,7 @@ function showLost() {
 	const time = formatTime(updatedAt);
 	const past = headline.textContent
 		.replace(/^(All|The|No|A|Internet) /, (word) => word.toLowerCase())
+		.replace(" works now", " worked")
 		.replace(" are ", " were ")
 		.replace(" is ", " was ");
 	headline.textContent = `At ${time} ${past}`;

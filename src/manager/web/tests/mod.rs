@@ -3,6 +3,7 @@
 mod agree;
 mod alerts;
 mod canary;
+mod counts;
 mod golden;
 mod houses;
 mod many;
@@ -212,8 +213,8 @@ fn what_comes_again_and_again_is_one_event() {
         board.set_link(&attic, link, NOW);
         for seq in 1..=16 {
             let at = NOW.after(Duration::from_secs(seq * 5));
-            // Twice down for 20 seconds.
-            for (target, ok) in [("t0", true), ("t1", false), ("t2", (seq - 1) / 4 % 2 == 1)] {
+            // Down for 25 seconds, and then for 20.
+            for (target, ok) in [("t0", true), ("t1", false), ("t2", matches!(seq, 6..=8 | 13..))] {
                 let record = Record { seq: 10_000 + seq, at, body: result(target, at, ok) };
                 board.replay_record(&attic, Epoch(1), &record, |at| at, at);
             }
@@ -224,7 +225,7 @@ fn what_comes_again_and_again_is_one_event() {
     let (_, events) = page.split_once("<h2>Recent events</h2>").expect("events");
     let items: Vec<&str> = events.split("<li class=\"").skip(1).collect();
     assert_eq!(items.len(), 1, "{events}");
-    assert!(items[0].contains("<span>was down for 20 s, 2 times</span>"), "{events}");
+    assert!(items[0].contains("<span>was down 2 times, for 45 s in total</span>"), "{events}");
 }
 
 #[test]

@@ -495,10 +495,9 @@ fn no_figure_from_before_an_outage_is_shown_as_current() {
     for (situation, is_working) in [(Situation::Well, true), (Situation::Cut, false)] {
         let scene = Scene::new(home, 3, situation);
         let site = scene.page("/site/pi");
-        for text in ["Recent packet loss 0%", "Recent latency 14 ms"] {
+        for text in ["Packet loss now 0%", "Latency now 14 ms"] {
             assert_eq!(words(&site).contains(text), is_working, "{text}: {site}");
         }
-        assert_eq!(site.contains(">14 ms</text>"), is_working, "{site}");
         assert_eq!(scene.page("/target/wiki").contains("Recent p50"), is_working);
         assert_eq!(scene.page("/badge/wiki/latency.svg").contains("ms<"), is_working);
         let page = scene.page("/");

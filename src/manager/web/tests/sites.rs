@@ -63,7 +63,7 @@ fn only_the_full_page_shows_sites() {
     let dir = tempfile::tempdir().unwrap();
     let web = after_a_power_cut(dir.path());
     let page = ask(&web, "/");
-    for text in ["Site outages", "host off for 5 min"] {
+    for text in ["Site outages", "power cut or reboot for 5 min"] {
         assert!(page.contains(text), "{text}: {page}");
     }
     // A host that is off lowers the uptime of the site, but not that of its internet.
@@ -76,7 +76,7 @@ fn only_the_full_page_shows_sites() {
         let view = web.view(&Grant::Group(name(group)));
         let page = cached_page(&view, &Query::from_request(&request)).ok().unwrap();
         let html = page.html.clone().into_string();
-        assert!(!html.contains("-pi") && !html.contains("host off"), "{html}");
+        assert!(!html.contains("-pi") && !html.contains("power cut or reboot"), "{html}");
     }
 }
 

@@ -4,7 +4,7 @@ use super::{dash, figure, intro, length_or, percent_html, section, table};
 use crate::base::html::{Html, element, html};
 use crate::base::units::{format_latency, format_spaced_length, pluralize};
 use crate::manager::display::chart_axes::TimeAxis;
-use crate::manager::display::line_chart::{self, Bands, LineEnd};
+use crate::manager::display::line_chart::{self, Bands};
 use crate::manager::history::report::Report;
 use crate::manager::history::report::hours::{Hour, HourState, grid};
 use crate::manager::history::report::line_findings::LineFindings;
@@ -46,15 +46,17 @@ fn figures(findings: &LineFindings<'_>) -> Html {
 }
 
 fn chart(findings: &LineFindings<'_>) -> Html {
-    let LineFindings { report, site, down, .. } = findings;
+    let LineFindings { report, site, down, poor, inside, .. } = findings;
     let axis =
         TimeAxis::of_period(Span { from: site.since.unwrap_or(report.since), until: report.until });
     let buckets: Vec<_> = axis.buckets().map(|span| report.samples.during([span])).collect();
-    let bands = Bands { outages: down.time.iter().collect(), ..site.bands() };
-    element(
-        "figure",
-        line_chart::render(&axis, &buckets, &bands, LineEnd::Labelled, &report.request.zone),
-    )
+    let bands = Bands {
+        outages: down.time.iter().collect(),
+        degraded: poor.time.iter().collect(),
+        backup: site.backup.clone(),
+        lan_faults: inside.iter().collect(),
+    };
+    element("figure", line_chart::render(&axis, &buckets, &bands, &report.request.zone))
 }
 
 fn phases_table(findings: &LineFindings<'_>) -> Html {

@@ -50,16 +50,8 @@ impl Report {
         if rows.is_empty() {
             return rows;
         }
-        let titles = [
-            "Site",
-            "Uptime",
-            "Outages",
-            "Down",
-            "Degraded",
-            "Backup line",
-            "Latency",
-            "Packet loss",
-        ];
+        let titles =
+            ["Site", "Uptime", "Outages", "Down", "Poor", "Backup line", "Latency", "Packet loss"];
         let table = table("sites", &titles, rows);
         let text = "A site is down while its internet line, its local network or its monitoring is. \
              A target that could not be checked then counts as not measured.";

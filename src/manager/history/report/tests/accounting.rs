@@ -187,7 +187,7 @@ fn a_report_is_not_final_until_the_agent_has_delivered() {
     // The agent's return, long after the period, settles what happened.
     let report = report_on_script(&format!("uuuuuuuuuu{}u", "h".repeat(300)), 290);
     assert!(report.is_final());
-    assert_eq!(report.gap_entries()[0].kind, "monitoring device off");
+    assert_eq!(report.gap_entries()[0].kind, "power cut or reboot");
 }
 
 fn causes_of(target: &TargetReport) -> Vec<&'static str> {

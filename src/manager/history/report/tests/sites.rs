@@ -68,7 +68,7 @@ fn every_agent_is_a_site_with_its_outages_and_availability() {
         r#""sites":[{{"name":"attic","uptime":0.75,"outages":[{{"from":{line_from},"until":{line_until},"cause":"line"}},{{"from":{host_from},"until":{host_until},"cause":"host"}}],"degraded":[],"backup":[],"loss":0}},{{"name":"cellar","uptime":null,"outages":[],"degraded":[],"backup":[],"loss":null}}]"#
     );
     assert!(report.json().contains(&expected), "{}", report.json());
-    assert!(report.text().contains("host off once (2m30s)"), "{}", report.text());
+    assert!(report.text().contains("power cut or reboot once (2m30s)"), "{}", report.text());
     assert!(report.outages.is_empty());
     let html = report.render(Format::Html);
     let (headline, _) = html.split_once("<section>").unwrap();
