@@ -31,6 +31,8 @@ pub(crate) const STILL_UNSTABLE: &str = "still unstable";
 pub(crate) const SILENCED: &str = "silenced";
 /// Describes the targets that are silenced, off, paused or in maintenance.
 pub(crate) const WITHOUT_ALERTS: &str = "without alerts";
+/// The heading of the targets that are neither in a group nor devices of a site.
+pub(crate) const OTHER_TARGETS: &str = "Other targets";
 /// What people read for the site of the built-in agent, unless its group names it.
 pub(crate) const MANAGERS_SITE: &str = "the manager's site";
 
@@ -463,6 +465,20 @@ mod tests {
         ] {
             let reason = Reason::of_probe(FailureKind::Mismatch, text);
             assert_eq!((&*reason.label(), reason.for_customer()), (label, for_customer), "{text}");
+        }
+    }
+
+    #[test]
+    fn an_unstable_site_blames_only_the_part_that_failed() {
+        for (part, site, subject) in [
+            (Some(FailedPart::Line), Some("Home"), "Internet at Home"),
+            (Some(FailedPart::Router), Some("Home"), "The router at Home"),
+            (None, Some("mum"), "mum"),
+            (None, Some(MANAGERS_SITE), "The manager's site"),
+            (None, None, "Monitoring"),
+        ] {
+            let sentence = SiteProblem::Unstable(part).sentence(site);
+            assert_eq!(sentence, format!("{subject} works now, but is unstable"));
         }
     }
 

@@ -82,7 +82,7 @@ impl Board {
 }
 
 /// Returns whether `ip` is on the host or in the LAN of an agent, whose `lans` may not be known.
-fn is_in_lan(ip: IpAddr, lans: Option<&Lans>) -> bool {
+pub(crate) fn is_in_lan(ip: IpAddr, lans: Option<&Lans>) -> bool {
     if !AddressScope::is_public(ip) {
         return !lans.is_some_and(|lans| lans.exclude(ip));
     }

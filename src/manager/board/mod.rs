@@ -70,7 +70,7 @@ pub use agents::{LinkState, MAX_CLOCK_SKEW_MS, MAX_LISTED_NAMES};
 pub(crate) use blind_spots::{BlindSpot, NOT_DELIVERING, Visibility};
 pub use conditions::{AlertSource, BoardView};
 pub(crate) use conditions::{SiteReach, Wording};
-pub(crate) use devices::Devices;
+pub(crate) use devices::{Devices, is_in_lan};
 pub use event::Event;
 use event::EventLog;
 pub(crate) use memory::RowMemory;

@@ -22,7 +22,7 @@ use crate::manager::board::{OverallStatus, TargetStatus};
 use crate::manager::display::locations::{StateClass, class};
 use crate::manager::display::tally::Tally;
 use crate::model::stats::charts::Series;
-use crate::model::wording::{SILENCED, Status};
+use crate::model::wording::{OTHER_TARGETS, SILENCED, Status};
 
 /// The default number of targets per page. The page size is increased if more targets than this
 /// need attention.
@@ -330,7 +330,7 @@ fn add_group_heading(page: &mut Page, table: &Table<'_>, query: &Query, section:
         describe_group(&members, &down_names)
     };
     let others = format_list(&other_names, OTHER_NAMES_MAX);
-    let title = view.section_title(section).unwrap_or_else(|| "Other targets".to_string());
+    let title = view.section_title(section).unwrap_or_else(|| OTHER_TARGETS.to_string());
     let heading = html!("<h3>{}</h3>{}<small class=\"members\">{}</small>", title, state, others);
 
     let names = members.iter().map(|target| view.display_name(target));

@@ -72,6 +72,7 @@ impl Report {
             sender: sender_lines(fleet),
             targets: self.targets,
             titles: self.titles,
+            headings: self.headings.without_sites(),
             groups: self.groups,
             group_goals: self.group_goals,
             tags: self.tags,

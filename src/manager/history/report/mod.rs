@@ -17,6 +17,7 @@ mod csv;
 mod customer;
 mod finality;
 mod goal;
+mod headings;
 mod hours;
 mod html;
 mod json;
@@ -152,6 +153,7 @@ pub struct Report {
     pub targets: Vec<TargetReport>,
     /// The text that people read instead of a name, for the targets that have a title.
     titles: HashMap<Name, String>,
+    headings: headings::Headings,
     /// Totals per group, sorted by name.
     pub groups: Vec<(Name, ReportStats)>,
     /// The goal that counts for the period, for the groups that have one and are selected whole.
@@ -259,6 +261,7 @@ pub(crate) fn build(
             .any(|agent| history.has_deleted(agent, selection)),
         is_approximate: agents.iter().any(|agent| history.is_approximate(agent)),
         titles: titles(&targets, catalogue),
+        headings: headings::Headings::new(&targets, &history, fleet),
         groups,
         group_goals,
         tags: totals(tagged),

@@ -154,7 +154,7 @@ impl Report {
         let targets =
             self.rows().map(|row| self.stats_row(&self.label(row), &row.part.stats, row.part.goal));
         let groups = self.groups.iter().map(|(name, stats)| {
-            self.stats_row(name.as_str(), stats, self.group_goals.get(name).copied())
+            self.stats_row(self.headings.of_group(name), stats, self.group_goals.get(name).copied())
         });
         let tags = self.tags.iter().map(|(name, stats)| self.stats_row(name.as_str(), stats, None));
         stats_table("TARGET", targets.collect(), width)

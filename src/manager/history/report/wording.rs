@@ -49,7 +49,7 @@ impl Report {
         let title = self.title_of(row.target.name.as_str());
         match &row.part.group {
             _ if !row.target.has_moved() => title.to_string(),
-            Some(group) => format!("{title} (in {group})"),
+            Some(group) => format!("{title} (in {})", self.headings.of_group(group)),
             None => format!("{title} (in no group)"),
         }
     }
@@ -286,7 +286,7 @@ impl Report {
                 return format!("all {count} targets");
             }
             if let Some(group) = groups.get(&names.iter().copied().collect()) {
-                return format!("all {count} targets of {group}");
+                return format!("all {count} targets of {}", self.headings.of_group(group));
             }
         }
         let titles: Vec<&str> = names.iter().map(|name| self.title_of(name)).collect();

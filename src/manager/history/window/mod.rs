@@ -30,6 +30,7 @@ use super::uptime::{DownSpan, Uptime};
 use crate::base::error::Result;
 use crate::base::json::Object;
 use crate::base::sort::CompactSort;
+use crate::manager::board::is_in_lan;
 use crate::manager::evaluate::behind_line::NetworkFaults;
 use crate::manager::evaluate::fleet_timelines::{FleetTimelines, combine_rows};
 use crate::manager::evaluate::health::State;
@@ -349,6 +350,18 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         self.update_faults(has_new_rows, now);
         self.timelines.update(&self.layout, now);
         self.updated_at = now;
+    }
+
+    /// Returns whether `target` was in the LAN of `agent` at the end of the period, or `None` if its
+    /// address isn't known.
+    pub(crate) fn is_in_lan_of(&self, target: &Name, agent: &Name) -> Option<bool> {
+        let row = self.row_no(target, agent)?;
+        let known = &self.layout.targets[self.layout.target_of(row)];
+        let end = self.scope.window.until;
+        let resolved = self.rows_of(target, agent).find_map(|row| row.resolved);
+        let is_vouched = known.rules.at(end).needs_line == Some(false);
+        let lans = self.timelines.lans(self.layout.agents[row]).filter(|_| !is_vouched);
+        Some(is_in_lan(known.literal.at(end).or(resolved)?, lans))
     }
 
     /// Passes each agent's outages of the LAN and the line to the timelines of its targets, if they

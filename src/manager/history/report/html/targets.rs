@@ -7,9 +7,10 @@ use super::{dash, intro, length_html, percent_html, section, sum_of};
 use crate::base::html::{Html, element, html};
 use crate::base::units::{format_count, pluralize};
 use crate::manager::history::report::goal::Verdict;
+use crate::manager::history::report::headings::Section;
 use crate::manager::history::report::part::Row;
 use crate::manager::history::report::{Report, ReportStats};
-use crate::model::{Goal, Name};
+use crate::model::Goal;
 
 const TITLES: [&str; 8] =
     ["Uptime", "Goal", "Outages", "Down", "Allowed", "Excluded", "Unobserved", "Observed"];
@@ -20,19 +21,17 @@ const VERDICTS_EXPLAINED: &str = "Each target must reach its goal; the average d
 type Cells = [Option<Html>; TITLES.len()];
 
 impl Report {
-    /// Formats the table of targets. If there are several groups, each gets a row with its totals.
+    /// Formats the table of targets. If there are several groups or sites, each gets a row with its totals.
     /// A column is left out if no target has anything in it.
     pub(super) fn targets_html(&self) -> Html {
         if self.targets.is_empty() {
             let none = html!("<p class=\"none\">No target existed in this period.</p>");
             return section("Targets", none);
         }
-        let mut by_group: BTreeMap<(bool, Option<&Name>), Vec<Row<'_>>> = BTreeMap::new();
+        let mut sections: BTreeMap<Section<'_>, Vec<Row<'_>>> = BTreeMap::new();
         let mut columns = BTreeSet::new();
         for row in self.rows() {
-            // Targets without a group come last.
-            let group = row.part.group.as_ref();
-            by_group.entry((group.is_none(), group)).or_default().push(row);
+            sections.entry(self.headings.section(row)).or_default().push(row);
             let cells = self.target_cells(row);
             columns.extend((0..TITLES.len()).filter(|column| cells[*column].is_some()));
         }
@@ -41,13 +40,16 @@ impl Report {
         let head: Html = columns.iter().map(|column| element("th", TITLES[*column])).collect();
         let mut content =
             html!("<thead><tr><th>Target</th>{}<th>{}</th></tr></thead>", head, calendar.axis());
-        for ((_, group), rows) in &by_group {
+        for (&part, rows) in &sections {
             let mut body = Html::default();
-            if by_group.len() > 1 {
-                let (goal, verdict) = group.and_then(|group| self.assess_group(group)).unzip();
+            if sections.len() > 1 {
+                let (goal, verdict) = match part {
+                    Section::Group(group) => self.assess_group(group).unzip(),
+                    Section::Site(_) | Section::Others => (None, None),
+                };
                 body += html!(
                     "<tr class=\"group\"><th scope=\"rowgroup\">{}</th>{}<td>{}</td></tr>\n",
-                    group.map_or("No group", Name::as_str),
+                    self.headings.of_section(part),
                     select(self.cells(&sum_of(rows), goal, verdict.flatten(), None), &columns),
                     pluralize(rows.len(), "target")
                 );
