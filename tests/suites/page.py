@@ -393,7 +393,7 @@ def test_phone(browser, base, host):
             can_lift = browser.js("return document.querySelector(`[data-for='']`) !== null")
             check(f"{host}/{path}: lift is offered only during a silence", can_lift == (not wanted), can_lift)
             size = browser.tap(f"[data-for='{choice}']")
-            shown = "return ['#verdict.muted', '#silences time'].map(css => document.querySelector(css) !== null)"
+            shown = "return [document.querySelector('#verdict').textContent.includes('silenced'), document.querySelector('#silences time') !== null]"
             until("the page shows the silence and its end", lambda: browser.js(shown) == [bool(wanted)] * 2)
             check(f"{host}/{path}: after one tap, the silences are {wanted}", silenced(base) == wanted, silenced(base))
             check("the button is large enough for a finger", size >= 44, size)
@@ -428,18 +428,18 @@ def test_other_origin(browser, base, host):
 
 def test_silence(browser, base, manager):
     """Silences a target from its row, and at each address that its page may have."""
-    verdict = lambda: browser.js("return document.getElementById('verdict').className")
+    verdict = lambda: browser.js("const it = document.getElementById('verdict'); return [it.className, it.textContent.includes('silenced')]")
     said = lambda: browser.js("return document.querySelector('#silence-outcome').textContent")
     click = "document.querySelector(`[data-for='${arguments[0]}']`).click()"
     browser.go(f"http://any:{TOKEN}@{base}/")
     row = lambda: browser.js("return document.getElementById('t-nobody').className")
-    for before, after in (("down", "muted"), ("muted", "down")):
+    for before, after in (("down", "down silenced"), ("down silenced", "down")):
         until(f"nobody is {before}", lambda: row() == before)
         browser.js("document.querySelector('#t-nobody [data-for]').click()")
         check(f"a click on its row makes nobody {after}", until(f"nobody is {after}", lambda: row() == after))
     for place in (base, f"pi.test:{PROXY}/second"):
         browser.go(f"http://any:{TOKEN}@{place}/target/web")
-        for choice, answer, state in (("8h", "Silenced for 8 h", "verdict muted"), ("", "Lifted", "verdict up")):
+        for choice, answer, state in (("8h", "Silenced for 8 h", ["verdict up", True]), ("", "Lifted", ["verdict up", False])):
             until("the button is there", lambda: browser.js("return document.querySelector(arguments[0]) !== null", f"[data-for='{choice}']"))
             browser.js(click, choice)
             done = until("the page answers", lambda: said() == answer) and until("it is live", lambda: verdict() == state)

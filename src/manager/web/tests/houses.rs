@@ -380,3 +380,32 @@ fn no_display_has_a_retired_word() {
         assert_plain(&render_frame(&core.board(), NOW, None, &["0", "200", "60", ""]).unwrap());
     }
 }
+
+#[test]
+fn the_public_page_calls_targets_behind_a_cut_unreachable_and_gives_no_cause() {
+    let _time = time::start(1);
+    let core = &Houses::new("blog").core;
+    let web = Arc::new(Web::new(core, Trends::of(core), Access::of_test_for_all().into()));
+    for path in ["/", "/target/blog"] {
+        let page = ask(&web, path);
+        assert!(part(&page, "<title>", "</title>").contains(" unreachable"), "{page}");
+        let text = visible_text(&page).to_lowercase();
+        assert!(["internet", "mum-pi", "203.0"].iter().all(|it| !text.contains(it)), "{text}");
+    }
+}
+
+#[test]
+fn a_device_that_is_off_has_nothing_red_but_a_silenced_one_has() {
+    let _time = time::start(1);
+    let houses = Houses::new("tv");
+    houses.core.mute(&silence("tv", false), "").unwrap();
+    for (keys, headline, is_red) in
+        [("", "tv is down", true), (r#""alerts":false,"#, "6 targets are up", false)]
+    {
+        houses.load(&FLEET.replace(r#""tv","#, &format!(r#""tv",{keys}"#)));
+        houses.settle();
+        let page = houses.page("/");
+        assert!(page.contains(&format!("<title>{headline} · ")), "{page}");
+        assert_eq!(page.contains("class=\"bar-down\""), is_red, "{page}");
+    }
+}
