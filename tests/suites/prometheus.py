@@ -112,14 +112,14 @@ scrape_configs:
         slow[2] = server(SERVERS + 2)
         time.sleep(4)
     agents[2] = agent(2)
-    within(90, "all alerts end", lambda: not firing())
+    within(90, "all alerts end but the warning", lambda: set(firing()) == {("TcpmonTargetUnsteady", "flap")})
     episodes = {}
     for alert in query('ALERTS{alertstate="firing"}', start=began, end=time.time(), step=1):
         times = [at for at, _ in alert["values"]]
         name = alert["metric"]["alertname"] + " " + (alert["metric"].get("target") or alert["metric"].get("agent", ""))
         episodes[name] = episodes.get(name, 0) + 1 + sum(b - a > 1 for a, b in zip(times, times[1:]))
-    # The manager announces three outages. After the third, the target is flapping, so that alert covers all others.
-    expected = {"TcpmonTargetDown db": 1, "TcpmonTargetDown flap": 3, "TcpmonAgentAway place2": 1}
+    # The manager announces three outages. The warning that the target is unstable covers all others.
+    expected = {"TcpmonTargetDown db": 1, "TcpmonTargetDown flap": 3, "TcpmonTargetUnsteady flap": 1, "TcpmonAgentAway place2": 1}
     check("each alert has fired once for each announced problem", episodes == expected, episodes)
     compare()
     for child in [prometheus, running_manager, *slow, *agents]:

@@ -29,10 +29,10 @@ pub trait AlertSource {
             facts.condition = self.withheld_fact(subject);
             facts.is_unconfirmed = true;
         }
-        facts.notice_at = subject.is_site().then_some(Wall::LAST);
+        facts.notice_at = Some(Wall::LAST);
         facts.stakes.is_like_outage = self.is_urgent(subject, audience);
         facts.stakes.is_minor = self.is_minor(subject);
-        gate::decide(subject, facts, Wall(0))
+        gate::decide(facts, Wall(0))
     }
     /// Returns the current condition of `subject`, such as a target or an agent. Returns `None` if
     /// the subject is muted or its condition is unknown. A paused target is [`Condition::Gone`], like
@@ -159,7 +159,7 @@ impl Board {
 
 impl AlertSource for BoardView<'_> {
     fn verdict(&self, subject: &Subject, audience: &Selection) -> Verdict {
-        gate::decide(subject, self.board.facts(subject, audience, self.now), self.now)
+        gate::decide(self.board.facts(subject, audience, self.now), self.now)
     }
 
     fn fact(&self, subject: &Subject) -> Option<TimedCondition> {
@@ -184,7 +184,7 @@ impl AlertSource for BoardView<'_> {
             board.rows.find_target(name).filter(|target| !board.sends_no_alerts(*target))?;
         let facts = board.lost_target_facts(target, audience, self.now);
         Some(SiteReach {
-            verdict: gate::decide(&Subject::Locations(name.clone()), facts, self.now),
+            verdict: gate::decide(facts, self.now),
             changed_at: board.targets[target].partial_outage.sites.changed_at(audience),
         })
     }
@@ -337,11 +337,8 @@ mod tests {
             (50, "x", Condition::Down, 30),
             (60, "+", Condition::Down, 30),
             (70, "+", Condition::Fine, 60),
-            (80, "x x x + + x x x + +", Condition::Flapping, 30),
-            (180, "x x", Condition::Flapping, 30),
-            (200, "x", Condition::Down, 180),
-            // Until it is steady, it counts as down.
-            (210, "+ + x x x + +", Condition::Down, 180),
+            (80, "x x x + + x x x + +", Condition::Fine, 160),
+            (180, "x x x + +", Condition::Flapping, 180),
         ] {
             play.rows(from, "a", results);
             let now = from + 5 * results.len() as u64;

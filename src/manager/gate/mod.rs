@@ -29,7 +29,7 @@ pub(crate) use rules::{Hold, Rule};
 
 use crate::manager::silences::Cause;
 use crate::model::Wall;
-use crate::model::alert::{Condition, Subject, TimedCondition, Urgency};
+use crate::model::alert::{Condition, TimedCondition, Urgency};
 use crate::model::wording::Closure;
 use urgency::Stakes;
 
@@ -52,8 +52,6 @@ pub(crate) struct Facts {
     pub has_failed_dependency: bool,
     /// Whether it is a target that is excused while it returns after its site's line.
     pub is_excused: bool,
-    /// Whether it is a target that responds, but whose state `flapping` is announced.
-    pub is_flapping: bool,
     /// When the vote of an absent agent expires, if only that prolongs its problem.
     pub vote_expires_at: Option<Wall>,
     /// Since when its agents have disagreed, if that is not announced yet.
@@ -91,13 +89,11 @@ pub struct Announcement {
     pub(crate) notice_at: Option<Wall>,
 }
 
-/// Returns the verdict on `subject`.
-pub(crate) fn decide(subject: &Subject, facts: Facts, now: Wall) -> Verdict {
+/// Returns the verdict on the subject of `facts`.
+pub(crate) fn decide(facts: Facts, now: Wall) -> Verdict {
     let known = facts.condition.map(|is| {
         let notice_at = facts.notice_at.filter(|_| is.condition == Condition::Flapping);
-        let is_minor = facts.stakes.is_minor || notice_at.is_some();
-        let urgency = urgency::of(subject, is.condition, Stakes { is_minor, ..facts.stakes });
-        Announcement { is, urgency, notice_at }
+        Announcement { is, urgency: urgency::of(is.condition, facts.stakes), notice_at }
     });
     let is_gone = facts.condition.is_some_and(|is| is.condition == Condition::Gone);
     // Only an all-clear has to wait for a lull.
@@ -119,7 +115,6 @@ pub(crate) fn hold(facts: &Facts, now: Wall) -> Option<Hold> {
         .when(Rule::Uncertain, facts.awaits_results)
         .when(Rule::Dependency, facts.has_failed_dependency)
         .when(Rule::Grace, facts.is_excused)
-        .when(Rule::Damping, facts.is_flapping)
         .until(Rule::AbsentVote, facts.vote_expires_at)
         .after(Rule::Partial, facts.disagreed_since, delays::PARTIAL)
         .after(Rule::NewAddress, facts.awaits_dns_since, delays::NEW_ADDRESS)

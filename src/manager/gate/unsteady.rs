@@ -20,7 +20,7 @@ use crate::base::json::object_fields;
 use crate::manager::evaluate::downtime::leading_up_to;
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::Wall;
-use crate::model::alert::{Condition, TimedCondition};
+use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 
@@ -123,11 +123,14 @@ impl Steadiness {
         self.recent.retain(|earlier| outage.from.since(earlier.until) < delays::WINDOW);
         if self.open_alert().is_some_and(|alert| alert.from < outage.until) {
             self.continue_alert(outage);
+            // Most receivers leave out the alert about a blink, so it can't replace the notice.
+            if is_blink && !self.is_series {
+                self.open_notice(self.blinking_since(), outage);
+            }
             return !(is_blink && self.is_series);
         }
-        let is_long_enough = length >= self.wait(is_repeat);
         let earlier = leading_up_to(&self.recent, outage.from, self.threshold());
-        if is_long_enough && !is_blink {
+        if length >= self.wait(is_repeat) && !is_blink {
             self.recent.retain(|later| later.from > outage.until);
         } else if earlier.downtime + length >= self.threshold()
             && now.since(outage.until) < delays::RECOVERY
@@ -136,19 +139,26 @@ impl Steadiness {
             // Short outages are often over by the time that they are known.
             self.open(Span { from: earlier.from, until: outage.until }, true);
             return false;
-        } else if let Some(since) =
-            if is_blink { self.blinking_since() } else { is_repeat.then_some(outage.from) }
-        {
-            self.notice.open(since);
-            self.notice.prolong(outage.until);
+        } else if is_blink {
+            self.open_notice(self.blinking_since(), outage);
+        } else {
+            self.open_notice(is_repeat.then_some(outage.from).or(self.notice.open_since), outage);
         }
-        is_long_enough && !(is_blink && self.notice.open_since.is_some())
+        length >= self.wait(is_repeat)
     }
 
     /// Closes the notice of a subject that works, if it has done so for long enough.
     pub fn close_notice_if_quiet(&mut self, now: Wall) {
         if self.quiet_at() <= Some(now) {
             self.notice.open_since = None;
+        }
+    }
+
+    /// Opens or prolongs the notice for `outage`, if the subject has been unstable `since` some time.
+    fn open_notice(&mut self, since: Option<Wall>, outage: Span) {
+        if let Some(since) = since {
+            self.notice.open(since);
+            self.notice.prolong(outage.until);
         }
     }
 
@@ -239,18 +249,14 @@ impl Steadiness {
             (None, Some(since)) => {
                 let is_repeat = self.is_repeat(since);
                 let earlier = leading_up_to(&self.recent, since, self.threshold());
-                let mut wait = self.wait(is_repeat);
-                let mut rule = if is_repeat { Rule::Unsteady } else { Rule::Partial };
-                if self.notice.open_since.is_some()
-                    && wait < delays::SEEN_BLINK
-                    && self.kind == Kind::Site
-                {
-                    // The notice has said that there are blinks.
-                    wait = delays::SEEN_BLINK;
-                    rule = Rule::Unsteady;
-                } else if self.outage_after == Some(wait) {
-                    rule = Rule::OutageAfter;
-                }
+                let wait = self.wait(is_repeat);
+                let rule = if self.outage_after == Some(wait) {
+                    Rule::OutageAfter
+                } else if self.kind == Kind::LostTarget && !is_repeat {
+                    Rule::Partial
+                } else {
+                    Rule::Unsteady
+                };
                 let remaining =
                     self.threshold().saturating_sub(earlier.downtime + self.head_start());
                 holds.after(rule, Some(since), wait.min(remaining))
@@ -302,18 +308,20 @@ impl Steadiness {
             .is_some_and(|at| now.since(at) < delays::WINDOW)
     }
 
-    /// Returns whether the user has chosen how much downtime wakes people.
-    pub fn has_threshold(&self) -> bool {
-        self.outage_after > Some(Duration::ZERO)
-    }
-
-    /// Returns whether the state `flapping`, which a target has been in `since` that time, is urgent by
-    /// itself. It isn't if the user has chosen a threshold, or if the outages behind it were silenced.
-    pub fn yields_to_flapping(&self, since: Wall) -> bool {
-        // A burst takes up to one window, and the state outlasts it by as much again.
-        let recent = self.counted.iter().chain(&self.blinks);
-        let mut burst = recent.filter(|outage| since.since(outage.until) < delays::WINDOW * 2);
-        !self.has_threshold() && burst.nth(1).is_some()
+    /// Returns the change for the event log, if the notice about `subject` has opened or closed. It
+    /// `was_open_since` that time, and the subject otherwise `is` in this condition.
+    pub fn change_in_notice(
+        &self,
+        subject: Subject,
+        was_open_since: Option<Wall>,
+        is: TimedCondition,
+    ) -> Option<Change> {
+        match (was_open_since, self.notice.open_since) {
+            _ if !is.is_fine() => None,
+            (None, Some(since)) => Some(Change::new(subject, is, Condition::Flapping.since(since))),
+            (Some(since), None) => Some(Change::new(subject, Condition::Flapping.since(since), is)),
+            _ => None,
+        }
     }
 
     fn is_repeat(&self, from: Wall) -> bool {
@@ -329,22 +337,29 @@ impl Steadiness {
         in_a_row.count() >= needed
     }
 
-    /// Returns how long a first outage has to last if the user has chosen nothing.
-    fn first_wait(&self) -> Duration {
-        if self.kind == Kind::LostTarget { delays::LOST_TARGET } else { Duration::ZERO }
+    /// Returns how long any outage has to last, whatever the user has chosen.
+    fn least_wait(&self) -> Duration {
+        if self.kind == Kind::LostTarget {
+            delays::LOST_TARGET
+        } else if self.notice.open_since.is_some() {
+            // The notice has said that there are blinks.
+            delays::SEEN_BLINK
+        } else {
+            Duration::ZERO
+        }
     }
 
     /// Returns how long an outage has to last by itself.
     fn wait(&self, is_repeat: bool) -> Duration {
         match self.outage_after {
             None if is_repeat => delays::DOWNTIME - self.head_start(),
-            chosen => chosen.unwrap_or_default().max(self.first_wait()),
+            chosen => chosen.unwrap_or_default().max(self.least_wait()),
         }
     }
 
     /// Returns the downtime to which several outages have to add up.
     fn threshold(&self) -> Duration {
-        self.outage_after.filter(|after| *after > self.first_wait()).unwrap_or(delays::DOWNTIME)
+        self.outage_after.filter(|after| *after > self.least_wait()).unwrap_or(delays::DOWNTIME)
     }
 
     /// Returns how much earlier an outage is due. A site's three minutes include the receiver's wait.
@@ -432,6 +447,7 @@ mod tests {
 
     #[test]
     fn an_outage_waits_if_it_is_a_repeat_until_its_downtime_adds_up() {
+        let blinks = Vec::from_iter((0..8).map(|minute| (60 * minute, 60 * minute + 20)));
         let short = [(0, 60), (200, 250), (300, 320)];
         for (what, kind, outage_after_s, outages, since, wait_s) in [
             ("a first outage", Site, None, &[][..], 500, 0),
@@ -452,6 +468,10 @@ mod tests {
             ("repeats add up", Site, None, &short, 690, 99),
             ("but only within ten minutes", Site, None, &short, 691, 149),
             ("after frequent blinks", Site, None, &[(0, 9), (50, 59), (100, 109)], 150, 41),
+            ("a target's too", Target, None, &blinks[..3], 180, 41),
+            ("even with a lower threshold", Target, Some(1), &blinks[..3], 180, 41),
+            ("and much later", Target, Some(1), &blinks[..3], 2000, 41),
+            ("announced blinks add up", Target, Some(1), &blinks, 480, 20),
             ("a third outage", Target, None, &THREE[..2], 2000, 0),
             ("a fourth", Target, None, &THREE, 2060 + HOUR - 1, 180),
             ("an hour later", Target, None, &THREE, 2060 + HOUR, 0),
@@ -508,6 +528,7 @@ mod tests {
             ),
             ("a blink after an outage", Site, &[(0, 60), (500, 520)], None),
             ("frequent blinks", LostTarget, &[(0, 9), (300, 309), (590, 600)], Some(HOUR)),
+            ("blinks that opened alerts", Target, &[(0, 9), (300, 309), (590, 600)], Some(HOUR)),
             ("rare blinks", Site, &[(0, 9), (300, 309), (590, 601)], None),
             ("three outages", Target, &THREE, None),
             ("a fourth", Target, &fourth, Some(HOUR)),

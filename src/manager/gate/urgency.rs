@@ -16,12 +16,11 @@ pub(crate) struct Stakes {
     pub is_minor: bool,
 }
 
-pub(crate) fn of(subject: &Subject, condition: Condition, stakes: Stakes) -> Urgency {
+pub(crate) fn of(condition: Condition, stakes: Stakes) -> Urgency {
     match condition.urgency() {
         Urgency::Info => Urgency::Info,
         _ if stakes.is_minor => Urgency::Warning,
-        Urgency::Flapping if subject.is_site() => Urgency::Warning,
-        _ if stakes.is_like_outage => Urgency::Outage,
+        _ if stakes.is_like_outage => Urgency::Urgent,
         urgency => urgency,
     }
 }

@@ -197,7 +197,7 @@ fn unmeasured_targets(view: &BoardView<'_>, fleet: &Fleet) -> Vec<OpenProblem> {
                 kind: Kind::TargetUnmeasured,
                 target: Some(name.clone()),
                 agent: None,
-                urgency: due.contains(name).then_some(Urgency::Trouble),
+                urgency: due.contains(name).then_some(Urgency::Warning),
             });
         }
     }

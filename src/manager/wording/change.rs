@@ -343,7 +343,7 @@ pub(super) fn describe_time(
         _ if is_series(board, change, audience) => ("down repeatedly since", is),
         _ if !change.is_recovery() => ("since", is),
         Condition::Fine if was.since >= is.since => return None,
-        Condition::Fine if was.condition.urgency() == Urgency::Outage => ("it failed at", was),
+        Condition::Fine if was.condition.urgency() == Urgency::Urgent => ("it failed at", was),
         Condition::Fine => ("the problem began at", was),
         _ => return None,
     };
@@ -404,18 +404,16 @@ fn describe_target(
         suffix.extend(describe_failing_sites(board, target, names));
     }
     match change.is.condition {
+        Condition::Down if rows.is_empty() && board.targets[target].steadiness.keeps_failing() => {
+            format!("{name} down repeatedly, although it responds at the moment")
+        }
         Condition::Down => with_failure(&format!("{name} down{observers}"), &rows, names.audience),
-        Condition::Flapping
-            if !names.is_log() && board.targets[target].steadiness.notice.open_since.is_some() =>
-        {
-            let word = names.word(Condition::Flapping);
-            format!("{name} {word}{observers}: it keeps dropping out; {SHORT_ONES_OMITTED}")
+        Condition::Flapping if names.is_log() => {
+            format!("{name} flapping{observers}: its outages are not reported one by one")
         }
         Condition::Flapping => {
             let word = names.word(Condition::Flapping);
-            let present =
-                if names.is_log() { "" } else { "it responds now, but keeps failing, so " };
-            format!("{name} {word}{observers}: {present}its outages are not reported one by one")
+            format!("{name} {word}{observers}: it keeps dropping out; {SHORT_ONES_OMITTED}")
         }
         Condition::Slow => {
             let rows = readable(&rows, names.audience);

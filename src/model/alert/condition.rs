@@ -38,26 +38,23 @@ words! {
 pub(crate) enum Urgency {
     /// Nothing is wrong, or no longer.
     Info,
-    /// Everything still works, but not as well as it should.
+    /// Something works less well than it should, or part of the monitoring has failed.
     Warning,
-    /// Part of the monitoring doesn't work.
-    Trouble,
-    Flapping,
     /// A target or a site is down, or there is no contact with a site or the manager.
-    Outage,
+    Urgent,
 }
 
 impl Urgency {
     /// Returns whether a message is meant to wake its reader.
     pub(crate) fn wakes(self) -> bool {
-        self >= Urgency::Flapping
+        self == Urgency::Urgent
     }
 
     pub(crate) fn describe(self) -> &'static str {
         match self {
             Urgency::Info => "info",
-            Urgency::Warning | Urgency::Trouble => "warning",
-            Urgency::Flapping | Urgency::Outage => "urgent",
+            Urgency::Warning => "warning",
+            Urgency::Urgent => "urgent",
         }
     }
 }
@@ -65,10 +62,12 @@ impl Urgency {
 impl Condition {
     pub(crate) fn urgency(self) -> Urgency {
         match self {
-            Condition::Down | Condition::Away | Condition::UplinkDown => Urgency::Outage,
-            Condition::Flapping => Urgency::Flapping,
-            Condition::Trouble => Urgency::Trouble,
-            Condition::Slow | Condition::Certificate | Condition::Partly => Urgency::Warning,
+            Condition::Down | Condition::Away | Condition::UplinkDown => Urgency::Urgent,
+            Condition::Trouble
+            | Condition::Flapping
+            | Condition::Slow
+            | Condition::Certificate
+            | Condition::Partly => Urgency::Warning,
             Condition::Alive | Condition::Fine | Condition::Gone => Urgency::Info,
         }
     }
@@ -152,7 +151,7 @@ impl Change {
             (self.was.condition, self.is.condition) == (Condition::Flapping, Condition::Partly);
         let was = self.was.condition.urgency();
         let is = self.is.condition.urgency();
-        is_lasting_loss || (is.wakes() && Urgency::Info < was && was < is)
+        is_lasting_loss || (is.wakes() && was == Urgency::Warning)
     }
 
     /// Returns whether a site is back from an outage, although it may still be flapping.

@@ -68,7 +68,7 @@ impl Notification {
     /// want to try out.
     pub(crate) fn urgency(&self) -> Urgency {
         let worst = self.events.iter().map(AlertEvent::urgency).max();
-        if self.test { Urgency::Outage } else { worst.unwrap_or(Urgency::Info) }
+        if self.test { Urgency::Urgent } else { worst.unwrap_or(Urgency::Info) }
     }
 
     /// Returns one line for each event. A shortened message ends with the number of omitted events.

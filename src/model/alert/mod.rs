@@ -441,7 +441,7 @@ pub struct AlertEvent {
     pub(crate) sites: Vec<String>,
     /// Why the event closes an alert without a recovery, unless its subject was removed.
     pub(crate) closure: Option<Closure>,
-    /// Whether the event has an outage's urgency or a warning's, if that differs from its condition's.
+    /// Whether the event is urgent or a warning, if its condition suggests otherwise.
     pub(crate) urgent: Option<bool>,
     /// What is wrong, if the condition can have several causes.
     pub(crate) problem: Option<Problem>,
@@ -541,15 +541,17 @@ impl AlertEvent {
 
     pub(crate) fn urgency(&self) -> Urgency {
         match self.urgent {
-            Some(true) => Urgency::Outage,
+            Some(true) => Urgency::Urgent,
             Some(false) => Urgency::Warning,
             None => self.is.condition.urgency(),
         }
     }
 
     pub(crate) fn set_urgency(&mut self, urgency: Urgency) {
+        // Scripts rely on `"urgent": false` to tell these two from an outage.
+        let is_ambiguous = matches!(self.is.condition, Condition::Trouble | Condition::Flapping);
         self.urgent =
-            (urgency != self.is.condition.urgency()).then_some(urgency == Urgency::Outage);
+            (is_ambiguous || urgency != self.is.condition.urgency()).then_some(urgency.wakes());
     }
 }
 

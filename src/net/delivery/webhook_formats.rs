@@ -348,8 +348,7 @@ fn pagerduty(message: &Notification, event: &AlertEvent, labels: &Labels) -> Str
     let action = if is_over && !message.test { "resolve" } else { "trigger" };
     let urgency = if message.test { message.urgency() } else { event.urgency() };
     let severity = match urgency {
-        Urgency::Outage => "critical",
-        Urgency::Flapping | Urgency::Trouble => "error",
+        Urgency::Urgent => "critical",
         Urgency::Warning => "warning",
         Urgency::Info => "info",
     };
@@ -449,9 +448,8 @@ impl Priorities {
     /// other message gets a higher one.
     fn choose(&self, message: &Notification, requested: Option<i64>) -> i64 {
         let priority = match message.urgency() {
-            Urgency::Outage => requested.unwrap_or(self.urgent),
-            Urgency::Flapping => self.urgent,
-            Urgency::Trouble | Urgency::Warning => self.warning,
+            Urgency::Urgent => requested.unwrap_or(self.urgent),
+            Urgency::Warning => self.warning,
             Urgency::Info => self.info,
         };
         priority.min(requested.unwrap_or(priority))
@@ -484,8 +482,8 @@ fn ntfy(message: &Notification, topic: &str, requested: Option<i64>) -> String {
     // In ntfy, priority 2 is low, 3 is the default and 4 is high. The tag appears as an emoji.
     let priority = Priorities { urgent: 4, warning: 3, info: 2 }.choose(message, requested);
     let tag = match message.urgency() {
-        Urgency::Outage | Urgency::Flapping => "red_circle",
-        Urgency::Trouble | Urgency::Warning => "warning",
+        Urgency::Urgent => "red_circle",
+        Urgency::Warning => "warning",
         Urgency::Info if !has_good_news => "white_circle",
         Urgency::Info => "green_circle",
     };
@@ -855,7 +853,7 @@ pub(super) mod tests {
         let url = "http://h/v2/enqueue?routing_key=x".parse().unwrap();
         for (state, action, keys) in [
             ("down", "trigger", vec![second]),
-            ("flapping", "trigger", vec![second]),
+            ("flapping", "trigger", vec![first]),
             ("slow", "trigger", vec![first]),
             ("up", "resolve", vec![first, second]),
         ] {

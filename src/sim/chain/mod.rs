@@ -35,7 +35,7 @@ fn urgencies(chain: &Chain, receiver: &str) -> Vec<Urgency> {
 #[test]
 fn a_site_that_loses_a_target_causes_one_message_and_one_recovery() {
     let named = r#", "agents": ["north", "south", "local"], "group": "south""#;
-    for (keys, urgency) in [("", Urgency::Warning), (named, Urgency::Outage)] {
+    for (keys, urgency) in [("", Urgency::Warning), (named, Urgency::Urgent)] {
         let mut chain = failing_chain(&sales(keys));
         assert_eq!(chain.subjects_within(120), NOTHING);
         assert_eq!(chain.subjects_within(60), [LOST]);
@@ -135,7 +135,7 @@ fn silences_and_dependencies_apply_to_a_lost_target() {
     let mut chain = failing_chain(&targets);
     chain.failing.insert(("north", "vpn"));
     assert_eq!(chain.subjects_within(400), ["vpn unreachable from North Street"]);
-    assert_eq!(urgencies(&chain, "ops"), [Urgency::Outage]);
+    assert_eq!(urgencies(&chain, "ops"), [Urgency::Urgent]);
     chain.failing.remove(&("north", "vpn"));
     assert_eq!(chain.subjects_within(400), ["vpn reachable again from North Street", LOST]);
 }
@@ -302,7 +302,7 @@ fn a_target_without_alerts_passes_its_dependencies_on() {
 #[test]
 fn only_a_trusted_certificate_that_expires_while_it_is_watched_is_urgent() {
     for (trust, expires_s, expected) in [
-        (Trust::Trusted, 400, &[Urgency::Warning, Urgency::Outage][..]),
+        (Trust::Trusted, 400, &[Urgency::Warning, Urgency::Urgent][..]),
         (Trust::SelfSigned, 400, &[Urgency::Warning, Urgency::Warning]),
         (Trust::Trusted, 100, &[Urgency::Warning]),
     ] {
@@ -319,7 +319,7 @@ fn only_a_trusted_certificate_that_expires_while_it_is_watched_is_urgent() {
         chain.run(300);
         assert_eq!(urgencies(&chain, "ops"), expected);
         let labels = chain.told("pager").pop().unwrap().events.remove(0).labels.unwrap();
-        assert_eq!(labels.escalated, expected.contains(&Urgency::Outage));
+        assert_eq!(labels.escalated, expected.contains(&Urgency::Urgent));
 
         chain.edit(&sales(r#", "tls": true, "cert_days": 0"#));
         assert_eq!(chain.subjects_within(100), ["sales alert closed after an edit"]);
@@ -337,7 +337,7 @@ fn failed_lookups_become_urgent_when_nothing_resolves() {
     chain.run(100);
     chain.messages.retain(|message| message.alert.as_str() == "ops");
     let urgencies: Vec<Urgency> = chain.messages.iter().map(Notification::urgency).collect();
-    assert_eq!(urgencies, [Urgency::Trouble, Urgency::Outage]);
+    assert_eq!(urgencies, [Urgency::Warning, Urgency::Urgent]);
 }
 
 #[test]

@@ -840,7 +840,7 @@ impl Fleet {
             let ours = |(target, ..): &(Name, State, bool)| {
                 number(target).is_some() && (is_paused(target) || !is_hidden(target))
             };
-            for (target, state, is_flapping) in manager.verdicts().into_iter().filter(ours) {
+            for (target, state, is_damped) in manager.verdicts().into_iter().filter(ours) {
                 let due = is_up(&target);
                 let notified = &self.truth.managers[m].notified;
                 let subject = Subject::Target(first_name(&target));
@@ -858,7 +858,7 @@ impl Fleet {
                 }
                 // A target that keeps failing is reported once, until it is steady.
                 let is_flapping =
-                    is_flapping || reported == "flapping" || damped.contains(&(m, target.clone()));
+                    is_damped || reported == "flapping" || damped.contains(&(m, target.clone()));
                 let is_right = is_flapping || is_unknown || (reported == "up") == due;
                 if (state == State::Up) != due || !is_right {
                     let is = state.as_str();

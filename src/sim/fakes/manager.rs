@@ -299,18 +299,18 @@ impl SimManager {
         rows.filter_map(|row| Some((row.target, row.at?, row.us.unwrap_or(0)))).collect()
     }
 
-    /// Returns each target's combined state across agents, and whether it is flapping or its recovery
-    /// from repeated outages has to last.
+    /// Returns each target's combined state across agents, and whether its recovery from
+    /// repeated outages has to last.
     pub fn verdicts(&self) -> Vec<(Name, State, bool)> {
         let board = self.core.board();
-        // That a target flaps no more is announced a moment later.
+        // The end of that wait is announced a moment later.
         let snapshot = board.snapshot(self.core.now().before(Duration::from_secs(2)));
         let view = BoardView { board: &board, now: snapshot.now };
         let mut verdicts = Vec::new();
         for target in snapshot.targets() {
             let verdict =
                 view.verdict(&Subject::Target(target.name.clone()), &Selection::default());
-            let is_damped = target.flapping || verdict.is_held_by(Rule::Damping);
+            let is_damped = verdict.is_held_by(Rule::Damping);
             verdicts.push((target.name.clone(), target.state, is_damped));
         }
         verdicts

@@ -177,7 +177,7 @@ impl Receiver {
     fn urgency(&self, source: &impl AlertSource, change: &Change) -> Urgency {
         let Change { subject, is, .. } = change;
         let stakes = Stakes { is_minor: source.is_minor(subject), ..Stakes::default() };
-        let plain = urgency::of(subject, is.condition, stakes);
+        let plain = urgency::of(is.condition, stakes);
         let verdict = self.verdict(source, subject);
         let current = verdict
             .announcement()
@@ -248,10 +248,6 @@ impl Receiver {
     ///
     /// A slow target counts as up unless the receiver subscribes to `slow`, and so does a line with
     /// mild symptoms if the receiver would open an incident.
-    ///
-    /// A flapping target can have the condition `Down` even while it is responding, because its
-    /// outage lasts until the flapping ends. Such a target is reported as flapping, unless the
-    /// receiver has only had the warning, or was told that it is down. In that case, the result is `None`.
     pub(super) fn wanted_condition(
         &self,
         source: &impl AlertSource,
@@ -272,7 +268,12 @@ impl Receiver {
             if let Some(known) = series.filter(|_| self.concerns(subject)) {
                 return (!verdict.is_held_by(Rule::Damping)).then_some(known.timed());
             }
-            return self.as_reported(source, subject, current.is);
+            // A target that responds is only called down to announce its series.
+            let is_new_series = verdict.is_held_by(Rule::Damping)
+                && self.state.reported_condition(subject) != Condition::Down;
+            let is = self.as_reported(source, subject, current.is);
+            let is_outdated = is.condition == Condition::Down && source.is_responding(subject);
+            return (is_new_series || !is_outdated).then_some(is);
         }
         // One site has regained a target, while nothing is known of another that had lost it.
         if verdict.is_held_by(Rule::Unconfirmed) && self.has_developed(source, subject) {
@@ -286,7 +287,7 @@ impl Receiver {
             return Some(Condition::Gone.since(now));
         }
         let withheld = self.as_reported(source, subject, verdict.known()?);
-        withheld.filter(|is| matches!(is.condition, Condition::Fine | Condition::Gone))
+        matches!(withheld.condition, Condition::Fine | Condition::Gone).then_some(withheld)
     }
 
     /// Translates the `current` condition of `subject` for [`Self::wanted_condition`].
@@ -295,10 +296,7 @@ impl Receiver {
         source: &impl AlertSource,
         subject: &Subject,
         current: TimedCondition,
-    ) -> Option<TimedCondition> {
-        let known = self.state.notified.get(subject);
-        let knows_notice =
-            known.is_some_and(|it| it.condition == Condition::Flapping && it.is_lowered);
+    ) -> TimedCondition {
         let condition = match current.condition {
             _ if !self.concerns(subject) => Condition::Gone,
             Condition::Trouble if self.is_unaffected(source, subject) => Condition::Fine,
@@ -308,14 +306,9 @@ impl Receiver {
             mild if subject.grade(mild) == Some(Grade::Mild) && self.rule.has_incidents() => {
                 Condition::Fine
             }
-            Condition::Down if !source.is_responding(subject) || knows_notice => Condition::Down,
-            Condition::Down if self.state.reported_condition(subject) == Condition::Down => {
-                return None;
-            }
-            Condition::Down => Condition::Flapping,
             other => other,
         };
-        Some(condition.since(current.since))
+        condition.since(current.since)
     }
 
     /// Returns whether `subject` is an agent whose problems concern only other receivers' targets.

@@ -139,7 +139,7 @@ impl Notified {
 
     pub(crate) fn urgency(&self) -> Urgency {
         if self.is_urgent {
-            Urgency::Outage
+            Urgency::Urgent
         } else if self.is_lowered {
             Urgency::Warning
         } else {

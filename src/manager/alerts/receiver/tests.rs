@@ -398,12 +398,11 @@ fn a_short_outage_makes_none_longer() {
     play(waiting(30), script);
 }
 
-/// A flapping target counts as down from its next outage until it is steady, also while it answers.
 #[test]
 fn nobody_is_notified_of_an_outage_while_the_target_answers() {
     for (first, expected) in [
-        ("web up", "web flapping<up, web up<flapping 40s"),
-        ("web flapping", "web flapping<up, web flapping<flapping, web up<flapping 40s"),
+        ("web up", ""),
+        ("web flapping", "web flapping<up, web up<flapping 60s"),
         // It knows of this outage already, and is not reminded of it.
         ("web down", "web down<up, web up<down 60s"),
     ] {
@@ -1315,7 +1314,7 @@ fn a_lesser_problem_that_becomes_an_outage_is_escalated_until_its_recovery() {
     for (name, states, expected) in [
         ("db", "slow, down, slow, down, up, down", "-++++-"),
         ("db", "flapping, down, gone", "-++"),
-        ("db", "slow, flapping, up", "-++"),
+        ("db", "slow, flapping, up", "---"),
         ("db", "down, slow, up", "---"),
         ("agent", "trouble, away, uplink down, connected", "-+++"),
         ("agent", "away, uplink down, away, connected", "----"),
@@ -1339,8 +1338,8 @@ fn an_incident_that_opens_as_a_warning_has_that_label() {
         ("db certificate", true),
         ("db partly up", true),
         ("db down", false),
-        ("db flapping", false),
-        ("agent trouble", false),
+        ("db flapping", true),
+        ("agent trouble", true),
         ("host alive", false),
     ] {
         let mut play = Play::new(rule_with_format(PayloadFormat::Alertmanager));
@@ -1572,12 +1571,11 @@ fn a_message_about_the_manager_is_not_remembered_among_those_about_sites() {
 }
 
 #[test]
-fn by_default_flapping_wakes_people_for_a_target_but_not_for_a_site() {
-    for (text, wakes) in [("db", true), ("agent-1", false)] {
-        let mut world = World::default();
-        world.set(subject(text), Condition::Flapping, 10);
-        let verdict = world.verdict(&subject(text), &Selection::default());
-        assert_eq!(verdict.announcement().unwrap().urgency.wakes(), wakes, "{text}");
-        assert_eq!(verdict.notice().is_none(), wakes, "{text}");
+fn flapping_and_trouble_are_marked_as_warnings() {
+    for change in ["db flapping", "agent-1 flapping", "agent-1 trouble"] {
+        let mut play = Play::new(rule());
+        play.change(change);
+        play.until(1);
+        assert!(play.tries[0].1.json().contains(r#""urgent":false"#), "{change}");
     }
 }

@@ -160,7 +160,14 @@ impl SiteAlerts {
         }
         self.symptoms.may_relapse = self.episodes.is_poor() && self.line.problem().is_none();
         self.is_overdue = site.is_overdue;
-        changes.extend(self.change_in_flapping(site, flapping_since));
+        if let Some(is) = site.announced.0 {
+            let subject = Subject::Agent(site.name.clone());
+            changes.extend(self.steadiness.change_in_notice(
+                subject,
+                flapping_since,
+                self.stable(is),
+            ));
+        }
         changes
     }
 
@@ -375,17 +382,6 @@ impl SiteAlerts {
     /// Returns when the site began to flap, while the notice about that is open.
     pub fn flapping_since(&self) -> Option<Wall> {
         self.steadiness.notice.open_since
-    }
-
-    /// Returns the change for the event log, if [`SiteAlerts::flapping_since`] is no longer what it `was`.
-    fn change_in_flapping(&self, site: &SiteNow<'_>, was: Option<Wall>) -> Option<Change> {
-        let fine = self.stable(site.announced.0.filter(|announced| announced.is_fine())?);
-        let (was, is) = match (was, self.flapping_since()) {
-            (None, Some(since)) => (fine, Condition::Flapping.since(since)),
-            (Some(since), None) => (Condition::Flapping.since(since), fine),
-            _ => return None,
-        };
-        Some(Change::new(Subject::Agent(site.name.clone()), was, is))
     }
 
     /// Moves the start of the agent's healthy condition to the end of the site's last outage, which

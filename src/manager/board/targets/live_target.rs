@@ -1,9 +1,7 @@
 //! Follows the conditions of a target and its certificate, as far as the gate lets them change.
 //!
-//! A certificate is a separate subject, and never affects whether its target is up. Two rules
-//! prevent false or excessive alarms. A new outage is held back briefly while the evidence is
-//! [uncertain](super::certainty). And once a target is flapping, only one more outage is announced; the
-//! target then counts as down until it is stable again.
+//! A certificate is a separate subject, and never affects whether its target is up. A new outage is
+//! held back briefly while the evidence is [uncertain](super::certainty).
 //!
 //! The event log has all of those changes. Receivers get fewer, because the [`Steadiness`] holds repeats.
 
@@ -141,9 +139,9 @@ impl LiveTarget {
             changes.extend(self.record_outage(target, outage, round, last_outage_no));
         }
         let before_edit = self.before_edit.take();
-        changes.extend(self.announce_previous_recovery(timeline, now));
+        changes.extend(self.announce_previous_recovery(timeline));
 
-        let condition = self.condition(timeline, now).filter(|_| unfinished.is_none());
+        let condition = current_condition(timeline).filter(|_| unfinished.is_none());
         let condition =
             condition.map(|is| self.unless_unconfirmed(rows, target, is, expired_at, now));
         let is_new_outage = condition.is_some_and(|current| current.condition == Condition::Down)
@@ -164,6 +162,14 @@ impl LiveTarget {
             changes.extend(self.announced.update(Subject::Target(self.name.clone()), condition));
         }
         self.follow_repeats(timeline, last_outage_no, now);
+        if let Some(is) = self.announced.0 {
+            let subject = Subject::Target(self.name.clone());
+            changes.extend(self.steadiness.change_in_notice(
+                subject,
+                steadiness.notice.open_since,
+                is,
+            ));
+        }
         self.is_edited &= changes.is_empty();
         changes.iter_mut().for_each(|change| self.extend_across_pauses(change));
 
@@ -189,8 +195,7 @@ impl LiveTarget {
             is_unsettled: !pending.is_empty()
                 || self.partial_outage.sites.is_unsettled()
                 || awaits_turn
-                || self.hold.is_some()
-                || timeline.flapping(now).is_some(),
+                || self.hold.is_some(),
             timer_at: [warning_at, partial_outage_at, held_until, repeat_at]
                 .into_iter()
                 .flatten()
@@ -200,10 +205,6 @@ impl LiveTarget {
 
     /// Passes the target's state on to the [`Steadiness`], unless a rule holds it.
     fn follow_repeats(&mut self, timeline: &Timeline, last_outage_no: &mut u64, now: Wall) {
-        let is_flapping = self.is_urgently_flapping(timeline);
-        if is_flapping {
-            self.steadiness.notice.open_since = None;
-        }
         if self.announced.is(Condition::Gone) {
             self.steadiness = Steadiness::default();
         }
@@ -218,7 +219,7 @@ impl LiveTarget {
         }
         self.steadiness.close_notice_if_quiet(now);
         let ended = self.steadiness.recover(since, now);
-        if let Some(alert) = ended.filter(|_| self.muted.is_none() && !is_flapping) {
+        if let Some(alert) = ended.filter(|_| self.muted.is_none()) {
             // This is for the receivers that have missed the alert. Its outages have no numbers.
             self.outages.record(alert, true, last_outage_no);
             // A backlog may have shown that its last outages never happened.
@@ -226,44 +227,22 @@ impl LiveTarget {
         }
     }
 
-    /// Returns when the announced condition began, if it is the state `flapping` or an outage within that.
-    fn flapping_since(&self, timeline: &Timeline) -> Option<Wall> {
-        let outage =
-            self.announced.since(Condition::Down).filter(|at| timeline.flapped_before(*at));
-        self.announced.since(Condition::Flapping).or(outage)
-    }
-
-    /// Returns whether receivers are told of the state `flapping`, which has a damping of its own.
-    fn is_urgently_flapping(&self, timeline: &Timeline) -> bool {
-        self.flapping_since(timeline).is_some_and(|since| self.steadiness.yields_to_flapping(since))
-    }
-
-    /// Returns when the announced outage began, unless the target has responded since.
+    /// Returns when the announced outage began. Late results may have corrected that.
     fn down_since(&self, timeline: &Timeline) -> Option<Wall> {
         let announced = self.announced.since(Condition::Down)?;
         match timeline.latest() {
             Some((State::Down, since)) => Some(since),
-            _ => (!timeline.flapped_before(announced)).then_some(announced),
+            _ => Some(announced),
         }
     }
 
     /// Collects what the gate needs to know of the announced condition.
     pub fn facts(&self, timeline: &Timeline, now: Wall) -> Facts {
-        let is_flapping = self.is_urgently_flapping(timeline);
-        let mut facts = Facts { condition: self.announced.0, ..Facts::default() };
-        if let Some(mut is) =
-            self.announced.0.filter(|_| !is_flapping || self.steadiness.keeps_failing())
-        {
-            let down_since = self.down_since(timeline);
-            // The rule for repeats sees through the state `flapping`.
-            if let Some((_, since)) = self.flapping_since(timeline).and(timeline.latest()) {
-                is = if down_since.is_some() { Condition::Down } else { Condition::Fine }
-                    .since(since);
-            }
-            facts = self.steadiness.facts(is, down_since, false, now);
-        }
+        let mut facts = match self.announced.0 {
+            Some(is) => self.steadiness.facts(is, self.down_since(timeline), false, now),
+            None => Facts::default(),
+        };
         facts.holds.extend(self.hold);
-        facts.is_flapping = is_flapping && timeline.responds();
         Facts { muted: self.muted, vote_expires_at: self.vote_expires_at, ..facts }
     }
 
@@ -421,25 +400,6 @@ impl LiveTarget {
         }
     }
 
-    /// Returns the current condition of a target.
-    ///
-    /// Returns `None` if the target's state is unknown. Also returns `None` if the target is up but
-    /// still flapping after an announced outage, because that outage is treated as ongoing.
-    fn condition(&self, timeline: &Timeline, now: Wall) -> Option<TimedCondition> {
-        timeline.state().is_responding()?;
-        let (state, since) = timeline.latest()?;
-        let down_since = self.announced.since(Condition::Down);
-        Some(match (state, timeline.flapping(now)) {
-            (State::Down, _) => Condition::Down.since(since),
-            (_, Some(_)) if down_since.is_some_and(|at| timeline.flapped_before(at)) => {
-                return None;
-            }
-            (_, Some(since)) => Condition::Flapping.since(since),
-            (State::Slow, None) => Condition::Slow.since(since),
-            (_, None) => Condition::Fine.since(since),
-        })
-    }
-
     /// Collects the facts about a condition that the target `is` in, other than a new outage.
     fn new_response(
         &self,
@@ -535,7 +495,7 @@ impl LiveTarget {
     ///
     /// - Results that arrive later can't change the outage.
     /// - The outage was already announced.
-    /// - The outage triggers no notification, because an edit has revealed it, or the target was flapping.
+    /// - The outage triggers no notification, because an edit has revealed it.
     fn is_certain(&self, target: TargetNo, outage: &Span, round: Round<'_>) -> bool {
         let timeline = round.evidence.rows.target_timeline(target);
         // If the outage starts at the very beginning of the timeline, treat its start time as
@@ -545,7 +505,6 @@ impl LiveTarget {
         (has_beginning && !round.evidence.has_backlog(target, round.now))
             || down_since.is_some_and(|announced| announced < outage.until)
             || is_revealed(self.before_edit.as_deref(), *outage)
-            || timeline.flapped_before(outage.from)
     }
 
     /// Records a finished outage, and returns a change for it if it was never announced. It gets a
@@ -572,16 +531,14 @@ impl LiveTarget {
             !is_muted && !is_power_cut && !is_revealed(self.before_edit.as_deref(), outage);
         let is_news =
             counts && self.steadiness.record(outage, round.now) && !self.steadiness.is_damped();
-        let has_flapped = rows.target_timeline(target).flapped_before(outage.from);
-        let is_covered = has_flapped && !self.steadiness.has_threshold();
-        self.outages.record(outage, is_news && !is_covered, last_outage_no);
-        (counts && !has_flapped && !was_announced).then(|| self.outage_change(outage))
+        self.outages.record(outage, is_news, last_outage_no);
+        (counts && !was_announced).then(|| self.outage_change(outage))
     }
 
     /// If the target has recovered from its last announced outage and has already gone down again,
     /// returns that recovery.
-    fn announce_previous_recovery(&mut self, timeline: &Timeline, now: Wall) -> Option<Change> {
-        if timeline.state() != State::Down || timeline.flapping(now).is_some() {
+    fn announce_previous_recovery(&mut self, timeline: &Timeline) -> Option<Change> {
+        if timeline.state() != State::Down {
             return None;
         }
         let (_, current_start) = timeline.latest()?;
@@ -592,4 +549,14 @@ impl LiveTarget {
         self.announced = Announced(Some(Condition::Fine.since(outage.until)));
         Some(self.outage_change(outage.span()))
     }
+}
+
+/// Returns the current condition of a target, or `None` if its state is unknown.
+fn current_condition(timeline: &Timeline) -> Option<TimedCondition> {
+    timeline.state().is_responding()?;
+    Some(match timeline.latest()? {
+        (State::Down, since) => Condition::Down.since(since),
+        (State::Slow, since) => Condition::Slow.since(since),
+        (_, since) => Condition::Fine.since(since),
+    })
 }

@@ -122,23 +122,20 @@ fn packet_loss_makes_a_target_slow_if_the_fleet_file_says_so() {
 }
 
 #[test]
-fn while_a_target_flaps_only_its_next_outage_is_reported() {
+fn the_log_has_every_outage_of_a_flapping_target_and_its_warning() {
     let mut play = web();
-    play.play(10, &"+++xxx".repeat(3));
-    play.play(190, "+++");
-    let events = play.announced();
-    assert_eq!(events.len(), 6, "{events:?}");
-    assert_eq!(events[5], "web flapping from a: its outages are not reported one by one");
-    // The next one may last, so it is reported as soon as any other.
-    play.play(220, "xx");
-    assert_eq!(play.announced(), [""; 0]);
-    play.play(240, "x");
-    assert_eq!(play.announced(), ["web down from a: refused"]);
-    play.play(250, &"+++xxx".repeat(5));
-    assert_eq!(play.announced(), [""; 0]);
-    assert!(play.row(550, "a", "web").flapping);
-    play.play(550, &"+".repeat(20));
-    assert_eq!(play.announced(), ["web up from a after 5m30s"]);
+    let outage = ["web down from a: refused", "web up from a after 30s"];
+    play.play(10, "+++");
+    play.play(40, &"xxx+++".repeat(3));
+    assert_eq!(play.announced(), outage.repeat(3));
+    assert!(play.row(210, "a", "web").flapping);
+    play.play(220, "xxx+++");
+    let warning = "web flapping from a: its outages are not reported one by one";
+    assert_eq!(play.announced(), [outage[0], outage[1], warning]);
+    play.play(280, "xxx+++");
+    assert_eq!(play.announced(), outage);
+    play.play(340, &"+".repeat(360));
+    assert_eq!(play.announced(), ["web up from a after 1m30s flapping"]);
 }
 
 #[test]

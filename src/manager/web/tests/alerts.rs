@@ -33,24 +33,24 @@ fn follow(web: &Arc<Web>, path: &str, token: &str) -> String {
 /// Each line has a subject, its old and new condition, the title, the urgency, and the pages at which
 /// the operator and the customer arrive. A dash means that the customer doesn't get the event.
 const EVENTS: &str = "
-    target web      | fine        | down        | web down at North & Co                                            | Outage   | /target/web    | /target/web
-    target vault    | slow        | down        | vault down                                                        | Outage   | /target/vault  | -
-    target w-80     | fine        | flapping    | w-80 unstable                                                     | Flapping | /target/w-80   | -
+    target web      | fine        | down        | web down at North & Co                                            | Urgent   | /target/web    | /target/web
+    target vault    | slow        | down        | vault down                                                        | Urgent   | /target/vault  | -
+    target w-80     | fine        | flapping    | w-80 unstable                                                     | Warning  | /target/w-80   | -
     target web      | fine        | slow        | web slow at North & Co                                            | Warning  | /target/web    | /target/web
     target web      | down        | fine        | web up at North & Co                                              | Info     | /target/web    | /target/web
     target web      | slow        | fine        | web up after being slow at North & Co                             | Info     | /target/web    | /target/web
     target web      | flapping    | fine        | web up and stable again at North & Co                             | Info     | /target/web    | /target/web
     past web        | down        | fine        | web was down earlier at North & Co                                | Info     | /target/web    | /target/web
-    reminder web    | down        | down        | web down at North & Co (still down after 1 min)                   | Outage   | /target/web    | /target/web
+    reminder web    | down        | down        | web down at North & Co (still down after 1 min)                   | Urgent   | /target/web    | /target/web
     target old      | down        | gone        | old no longer watched                                             | Info     | /              | /
     certificate web | fine        | certificate | web certificate                                                   | Warning  | /target/web    | /target/web
     certificate web | certificate | fine        | web certificate is valid again                                    | Info     | /target/web    | /target/web
     places web      | fine        | partly up   | web unreachable from some sites                                   | Warning  | /target/web    | /target/web
     places web      | partly up   | fine        | web up everywhere again                                           | Info     | /target/web    | /target/web
-    agent hub       | fine        | away        | North & Co (hub): no contact                                      | Outage   | /site/hub      | /
-    agent hub       | fine        | uplink down | Internet at North & Co (hub) is down                              | Outage   | /site/hub      | /
-    agent hub       | fine        | flapping    | North & Co (hub) is unstable                                      | Flapping | /site/hub      | /
-    agent hub       | fine        | trouble     | North & Co (hub) trouble                                          | Trouble  | /site/hub      | /
+    agent hub       | fine        | away        | North & Co (hub): no contact                                      | Urgent   | /site/hub      | /
+    agent hub       | fine        | uplink down | Internet at North & Co (hub) is down                              | Urgent   | /site/hub      | /
+    agent hub       | fine        | flapping    | North & Co (hub) is unstable                                      | Warning  | /site/hub      | /
+    agent hub       | fine        | trouble     | North & Co (hub) trouble                                          | Warning  | /site/hub      | /
     agent hub       | away        | fine        | North & Co (hub) is back after 1 min                              | Info     | /site/hub      | /
     agent hub       | uplink down | fine        | North & Co (hub) is back after 1 min                              | Info     | /site/hub      | /
     agent hub       | flapping    | fine        | North & Co (hub) is stable again after 1 min                      | Info     | /site/hub      | /
@@ -62,18 +62,18 @@ const EVENTS: &str = "
     backup hub      | fine        | partly up   | Internet at North & Co (hub) is on its backup line                | Warning  | /site/hub      | /
     backup hub      | partly up   | fine        | Internet at North & Co (hub) is back on its main line after 1 min | Info     | /site/hub      | /
     backup hub      | down        | fine        | Internet at North & Co (hub) was on its backup line for 1 min     | Info     | /site/hub      | /
-    coverage hub    | fine        | trouble     | North & Co (hub) cannot check targets                             | Trouble  | /site/hub      | /
+    coverage hub    | fine        | trouble     | North & Co (hub) cannot check targets                             | Warning  | /site/hub      | /
     coverage hub    | trouble     | fine        | North & Co (hub) monitoring again                                 | Info     | /site/hub      | /
-    receiver mail   | fine        | trouble     | mail reaches nobody                                               | Trouble  | /              | -
+    receiver mail   | fine        | trouble     | mail reaches nobody                                               | Warning  | /              | -
     receiver mail   | trouble     | fine        | mail works again                                                  | Info     | /              | -
-    export influx   | fine        | trouble     | influx export disabled                                            | Trouble  | /              | -
+    export influx   | fine        | trouble     | influx export disabled                                            | Warning  | /              | -
     export influx   | trouble     | fine        | influx works again                                                | Info     | /              | -
-    fleet hq        | fine        | trouble     | hq fleet file rejected                                            | Trouble  | /              | -
+    fleet hq        | fine        | trouble     | hq fleet file rejected                                            | Warning  | /              | -
     fleet hq        | trouble     | fine        | hq fleet file loaded                                              | Info     | /              | -
     manager hq      | alive       | alive       | hq alive                                                          | Info     | /              | /
-    manager hq      | fine        | away        | hq: no contact                                                    | Outage   | /              | -
+    manager hq      | fine        | away        | hq: no contact                                                    | Urgent   | /              | -
     manager hq      | away        | fine        | hq back again                                                     | Info     | /              | -
-    test test       | down        | fine        | test of alert ops by hq                                           | Outage   | /              | /";
+    test test       | down        | fine        | test of alert ops by hq                                           | Urgent   | /              | /";
 
 fn message(web: &Web, [subject, was, is]: [&str; 3], audience: &Selection) -> Notification {
     let (kind, name) = subject.split_once(' ').unwrap();

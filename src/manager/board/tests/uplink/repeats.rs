@@ -50,47 +50,101 @@ fn check_promise(
     }
 }
 
-/// Plays outages of `down_s` in every `period_s` on all three, and returns the number of events that a
-/// phone gets about each.
-fn play_periodic(down_s: u64, period_s: u64, lasts_s: u64) -> [usize; 3] {
-    let when = format!("100-{}/{period_s}", 100 + down_s);
-    let restarts = format!("manager stopped 900-904/{}", lasts_s / 8 * 2 + 2);
-    let script = format!(
-        "cabin cut {when}, cam down {when}, hub@shop down {when}, {restarts}, end {lasts_s}"
+/// Adds two targets whose blinks are noticed, and a receiver that doesn't wait.
+fn sensitive_fleet() -> String {
+    let keys = r#""agents":["local"],"down_after":1,"up_after":1"#;
+    let targets = format!(
+        r#""targets":[{{"name":"wifi","address":"10.3.0.8:80",{keys}}},
+            {{"name":"scanner","address":"10.3.0.9:80","outage_after":"1s",{keys}}},"#
     );
-    let estate = Estate::play(FLEET, &script);
-    let cam = Subject::Target(name("cam"));
-    check_promise(&estate, ("cabin", &["cut"]), &[site("cabin")], &[]);
-    check_promise(&estate, ("cam", &["down"]), std::slice::from_ref(&cam), &[]);
-    check_promise(&estate, ("hub@shop", &["down"]), &hub(), &[]);
-    let events = events(&estate, "phone");
-    [site("cabin"), cam, hub()[0].clone()]
-        .map(|subject| events.iter().filter(|(_, event)| event.subject == subject).count())
+    let alerts = r#""alerts":[{"name":"prompt","run":["a"],"group_wait":"0s"},"#;
+    FLEET.replace(r#""targets":["#, &targets).replace(r#""alerts":["#, alerts)
+}
+
+/// Plays a day on which everything is down at the same times. Returns the number of events, and of urgent
+/// ones, about the site, the lost target, `cam`, `wifi` and `scanner`, for `phone` and then for `prompt`.
+fn play_day(when: &str) -> String {
+    let target = |who| (who, "down", vec![Subject::Target(name(who))]);
+    let failing = [
+        ("cabin", "cut", vec![site("cabin")]),
+        ("hub@shop", "down", hub().to_vec()),
+        target("cam"),
+        target("wifi"),
+        target("scanner"),
+    ];
+    let mut script = format!("manager stopped 900-904/{}, end {DAY}", DAY / 4 + 2);
+    for (who, trouble, _) in &failing {
+        script += &format!(", {who} {trouble} {when}");
+    }
+    let estate = Estate::play(&sensitive_fleet(), &script);
+    for (who, trouble, subjects) in &failing {
+        check_promise(&estate, (who, &[trouble]), subjects, &[]);
+    }
+
+    let counts = ["phone", "prompt"].map(|receiver| {
+        let events = events(&estate, receiver);
+        let counts = failing.each_ref().map(|(_, _, subjects)| {
+            let own = events.iter().filter(|(_, event)| event.subject == subjects[0]);
+            let urgent = own.clone().filter(|(_, event)| event.urgency().wakes());
+            format!("{}/{}", own.count(), urgent.count())
+        });
+        counts.join(" ")
+    });
+    counts.join(", ")
 }
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
-fn a_day_of_periodic_outages_keeps_the_promise_with_few_messages() {
+fn a_day_of_periodic_outages_keeps_the_promises_with_few_messages() {
     let mut wrong = Vec::new();
-    // The counts are those of the site, the target and the lost target.
+    // Two failed probes are no outage of `hub` or `cam`.
     for (down_s, period_s, expected) in [
-        (14, 100, [1, 0, 0]),
-        (26, 50, [2, 5, 2]),
-        (36, 60, [6, 7, 1]),
-        (40, 250, [3, 6, 1]),
-        (60, 330, [3, 7, 1]),
-        (96, 120, [6, 7, 1]),
-        (100, 330, [4, 8, 1]),
-        (160, 700, [3, 7, 7]),
-        (200, 260, [3, 3, 3]),
-        (400, 900, [3, 3, 3]),
+        (14, 100, ""),
+        (20, 60, ""),
+        (20, 100, ""),
+        (26, 50, ""),
+        (36, 60, ""),
+        (40, 250, ""),
+        (60, 330, ""),
+        (96, 120, ""),
+        (100, 330, ""),
+        (160, 700, ""),
+        (200, 260, ""),
+        (400, 900, ""),
     ] {
-        let counts = play_periodic(down_s, period_s, DAY);
-        if counts != expected || counts.iter().any(|count| *count > 10) {
-            wrong.push(format!("{down_s} s of {period_s}: {counts:?}"));
+        let counts = play_day(&format!("100-{}/{period_s}", 100 + down_s));
+        if counts != expected {
+            wrong.push((down_s, period_s, counts));
         }
     }
-    assert_eq!(wrong, [""; 0]);
+    assert_eq!(wrong, []);
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn a_day_of_random_outages_keeps_the_promises_with_few_messages() {
+    let mut wrong = Vec::new();
+    for (down_s, up_s, expected) in [
+        (10..28, 30..300, ""),
+        (10..60, 60..420, ""),
+        (20..120, 30..400, ""),
+        (20..400, 20..500, ""),
+    ] {
+        let mut dice = SeededRng::new(1);
+        let mut times = Vec::new();
+        let mut from = 100;
+        while from < DAY {
+            let [lasts, pause] =
+                [&down_s, &up_s].map(|it| (it.start + dice.below(it.end - it.start)) / 2 * 2);
+            times.push(format!("{from}-{}", from + lasts));
+            from += lasts + pause;
+        }
+        let counts = play_day(&times.join("+"));
+        if counts != expected {
+            wrong.push((down_s, up_s, counts));
+        }
+    }
+    assert_eq!(wrong, []);
 }
 
 /// A site dies or loses its tunnel in some rhythm, while lines blink and the manager restarts in others.
@@ -162,7 +216,7 @@ fn flapping_wakes_people_only_for_the_downtime_that_they_have_chosen() {
         (script("3m", ""), &[]),
         (script("3m", ", cam down 550-900"), &[DOWN, UP]),
         (script("5m", ", cam down 550-600"), &[(Condition::Flapping, false)]),
-        (script("0s", ""), &[DOWN, UP, DOWN, UP, DOWN, (Condition::Flapping, true), UP]),
+        (script("0s", ""), &[DOWN, UP, DOWN, UP, DOWN, UP]),
     ]);
 }
 
@@ -221,4 +275,11 @@ fn the_outages_of_a_series_are_listed_one_by_one() {
     let listed = estate.board.ended(&name("cam")).into_iter().map(|it| [it.from, it.until]);
     let expected = [[at(100), at(220)], [at(280), at(400)]];
     assert_eq!(listed.collect::<Vec<_>>(), expected, "{}", estate.transcript);
+}
+
+#[test] // SCRATCH
+fn scratch() {
+    let Ok(script) = std::env::var("S") else { return };
+    let fleet = std::env::var("F").unwrap_or(sensitive_fleet());
+    println!("{}", Estate::play(&fleet, &script).transcript);
 }

@@ -2,7 +2,7 @@
 //! the transcripts in `tests/data/board`. `TCPMON_BLESS=1` rewrites the files.
 //!
 //! A script is a list of steps such as `cabin cut 100-400`, with times in seconds. `100-130/90` recurs
-//! every 90 s.
+//! every 90 s, and `100-130+400-420` happens twice.
 //!
 //! | subject | trouble |
 //! |---|---|
@@ -54,17 +54,19 @@ const LINK_TIMEOUT_S: u64 = 30;
 
 /// When a subject has some trouble.
 struct Seconds {
-    from: u64,
-    until: u64,
+    /// The start and end of each time, in order.
+    times: Vec<[u64; 2]>,
     period: Option<u64>,
 }
 
 impl Seconds {
     /// Returns when the trouble last began, if it is present in `second`.
     fn began(&self, second: u64) -> Option<u64> {
-        let elapsed = second.checked_sub(self.from)?;
+        let begun = self.times.partition_point(|[from, _]| *from <= second);
+        let [from, until] = self.times[..begun].last()?;
+        let elapsed = second - from;
         let lasted = self.period.map_or(elapsed, |period| elapsed % period);
-        (lasted < self.until - self.from).then_some(second - lasted)
+        (lasted < until - from).then_some(second - lasted)
     }
 }
 
@@ -83,14 +85,18 @@ impl Script {
             let mut parts = seconds.split('/');
             let seconds = parts.next().unwrap();
             let period = parts.next().map(|period| period.parse().unwrap());
-            let (from, until) = seconds.split_once('-').unwrap_or((seconds, seconds));
-            let [from, until]: [u64; 2] = [from, until].map(|second| second.parse().unwrap());
+            let mut times: Vec<[u64; 2]> = Vec::new();
+            for time in seconds.split('+') {
+                let (from, until) = time.split_once('-').unwrap_or((time, time));
+                times.push([from, until].map(|second| second.parse().unwrap()));
+            }
+            let [from, until] = times[times.len() - 1];
             script.end = script.end.max(until + 130);
             match what.strip_prefix("set ") {
                 Some(edit) => {
                     script.edits.push((from, edit.split(' ').map(String::from).collect()))
                 }
-                None => script.troubles.push((what.to_string(), Seconds { from, until, period })),
+                None => script.troubles.push((what.to_string(), Seconds { times, period })),
             }
         }
         script
