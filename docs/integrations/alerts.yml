@@ -127,7 +127,7 @@ groups:
       - alert: TcpmonAgentConfigNotTaken
         expr: |
           max without (alertname, severity) (tcpmon:alerting{alertname="TcpmonAgentConfigNotTaken"})
-          or min_over_time(tcpmon_agent_config_pending[5m]) == 1
+          or on (instance, agent) min_over_time(tcpmon_agent_config_pending[5m]) == 1
             and tcpmon_agent_config_pending offset 5m == 1
             and min_over_time(tcpmon_agent_connected[5m]) == 1
             unless on (instance, agent) (

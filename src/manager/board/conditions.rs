@@ -136,8 +136,10 @@ pub(crate) trait Wording {
 #[derive(Debug, Clone, Copy)]
 pub struct SiteReach {
     pub(crate) verdict: Verdict,
-    /// When one of them was last found to have lost or regained it.
-    pub(crate) changed_at: Option<Wall>,
+    /// When the latest of their ongoing losses was announced.
+    pub(crate) lost_at: Option<Wall>,
+    /// When one of them was last found to have regained it.
+    pub(crate) regained_at: Option<Wall>,
 }
 
 impl Board {
@@ -183,10 +185,15 @@ impl AlertSource for BoardView<'_> {
         let target =
             board.rows.find_target(name).filter(|target| !board.sends_no_alerts(*target))?;
         let facts = board.lost_target_facts(target, audience, self.now);
-        Some(SiteReach {
-            verdict: gate::decide(facts, self.now),
-            changed_at: board.targets[target].partial_outage.sites.changed_at(audience),
-        })
+        let verdict = gate::decide(facts, self.now);
+        let mut reach = SiteReach { verdict, lost_at: None, regained_at: None };
+        let losses = board.targets[target].partial_outage.sites.latest();
+        for loss in losses.filter(|loss| audience.has_agent(&loss.agent)) {
+            let latest =
+                if loss.until.is_none() { &mut reach.lost_at } else { &mut reach.regained_at };
+            *latest = Some(loss.announced_at).max(*latest);
+        }
+        Some(reach)
     }
 
     fn is_responding(&self, subject: &Subject) -> bool {

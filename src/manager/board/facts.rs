@@ -6,6 +6,7 @@ use super::subject::SubjectIndex;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{AgentNo, TargetNo};
 use crate::manager::gate::Facts;
+use crate::manager::gate::target::hold_recovery;
 use crate::model::alert::{Condition, Subject};
 use crate::model::config::Selection;
 use crate::model::wording::Problem;
@@ -18,7 +19,7 @@ impl Board {
             Some(index) if index.target().is_some_and(|target| self.sends_no_alerts(target)) => {
                 gone
             }
-            Some(SubjectIndex::Target(target)) => self.target_facts(target, now),
+            Some(SubjectIndex::Target(target)) => self.target_facts(target, audience, now),
             Some(SubjectIndex::Certificate(target)) => self.certificate_facts(target, now),
             Some(SubjectIndex::PartialOutage(target)) => {
                 self.partial_outage_facts(target, audience, now)
@@ -75,11 +76,20 @@ impl Board {
         self.rows.is_paused(target) || self.rows.has_alerts_off(target)
     }
 
-    fn target_facts(&self, target: TargetNo, now: Wall) -> Facts {
+    fn target_facts(&self, target: TargetNo, audience: &Selection, now: Wall) -> Facts {
         let timeline = self.rows.target_timeline(target);
         let mut rows = self.rows.of_target(target);
         let state = timeline.state();
-        let facts = self.targets[target].facts(timeline, now);
+        let live = &self.targets[target];
+        let mut facts = live.facts(timeline, now);
+        // The outage is not over for a site that is still cut off, until that has an alert of its own.
+        let sites = &live.partial_outage.sites;
+        if let Some(hold) =
+            hold_recovery(sites.left_behind_at(self.evidence(), target, audience), now)
+        {
+            facts.condition = facts.condition.filter(|is| is.condition == Condition::Down);
+            facts.holds.push(hold);
+        }
         Facts {
             condition: self.rows.is_responding(target).and(facts.condition),
             has_failed_dependency: state == State::Unreachable,
@@ -138,6 +148,7 @@ impl Board {
             Subject::Line(_) => Facts {
                 condition: agent.site.line.0,
                 holds: Vec::from_iter(agent.site.line_hold(now)),
+                is_chronic: agent.site.mild.is_chronic,
                 ..Facts::default()
             },
             Subject::Backup(_) => Facts { condition: agent.site.backup.0, ..Facts::default() },

@@ -5,13 +5,16 @@
 //! becomes clear afterwards: it stopped with the line, and returned soon after it. Until then its
 //! state is unknown. If it stays down, or was failing before, its whole outage counts.
 //!
+//! That grace excuses one slow return, but not a series. Once the time in which the line worked without the
+//! target adds up to an outage, only the cuts themselves are excused.
+//!
 //! An outage of the LAN or the host hides the line, and often takes the tunnel down by itself, so it
 //! counts as a cut too.
 
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::downtime::grace_end;
+use super::downtime::{OUTAGE_MIN, WINDOW, grace_end, leading_up_to};
 use super::health::State;
 use super::suppression::Suppression;
 use super::timeline::{StateChange, Timeline};
@@ -154,6 +157,43 @@ pub(super) struct Excused {
     pub until: Option<Wall>,
 }
 
+/// The periods in which the line worked again after a cut, but one target didn't yet, oldest first.
+#[derive(Default)]
+struct SlowReturns(Vec<Span>);
+
+impl SlowReturns {
+    /// Adds the return from `outage` after the first of `cuts`, which a probe has noticed up to one `interval` late.
+    fn add(&mut self, outage: Span, cuts: &[Cut], interval: Duration) {
+        let wait = Span {
+            from: cuts[0].span.until.max(outage.from),
+            until: outage.until.before(interval),
+        };
+        if wait.from < wait.until {
+            let within = cuts.iter().map(|cut| cut.span).take_while(|cut| cut.from < wait.until);
+            self.0.extend(Spans::new(vec![wait]).without(&Spans::new(within.collect())).iter());
+        }
+    }
+
+    /// Returns when these returns began, and when they add up to an outage with the one from `cuts[first]`.
+    /// Returns `None` unless that is before the end of its own grace.
+    fn series(&self, cuts: &[Cut], first: usize, interval: Duration) -> Option<Span> {
+        let back_at = cuts[first].span.until;
+        let recent =
+            cuts[..=first].iter().rev().take_while(|cut| back_at.since(cut.span.until) < WINDOW);
+        let powered_at = recent.filter(|cut| cut.is_power_cut).map(|cut| cut.span.until).max();
+        let counted = self.0.partition_point(|wait| Some(wait.from) < powered_at);
+        let earlier = leading_up_to(&self.0[counted..], back_at, OUTAGE_MIN);
+        let remaining = OUTAGE_MIN.saturating_sub(earlier.downtime);
+
+        let later = &cuts[first + 1..];
+        let until =
+            grace_end(back_at, later.iter().map(|cut| (cut.span, false)), remaining + interval);
+        let restarts =
+            later.iter().take_while(|cut| cut.span.from <= until).any(|cut| cut.is_power_cut);
+        (remaining < RETURNS_WITHIN && !restarts).then_some(Span { from: earlier.from, until })
+    }
+}
+
 /// Excuses the outages in `timeline` that one of `cuts` explains, as of `now`. Returns `None` if
 /// there are none.
 pub(super) fn excuse(
@@ -162,7 +202,10 @@ pub(super) fn excuse(
     cuts: &[Cut],
     now: Wall,
 ) -> Option<Excused> {
-    let mut excused = Vec::new();
+    // Each excused outage, with the time at which its line was back.
+    let mut excused: Vec<(Span, Wall)> = Vec::new();
+    let mut returns = SlowReturns::default();
+    let mut overdue = Vec::new();
     let mut until = None;
     let mut last_cut: Option<usize> = None;
     for outage in timeline.outages() {
@@ -172,24 +215,41 @@ pub(super) fn excuse(
         last_cut = new_cut.or(same_cut);
         let Some(first) = last_cut else { continue };
         // The return is noticed only by the next probe.
-        let grace = RETURNS_WITHIN + target.rules.at(outage.from).interval;
+        let interval = target.rules.at(outage.from).interval;
+        let back_at = cuts[first].span.until;
         let later = cuts[first + 1..].iter().map(|cut| (cut.span, cut.is_power_cut));
-        let deadline = grace_end(cuts[first].span.until, later, grace);
+        let series = returns.series(cuts, first, interval);
+        let deadline = match series {
+            Some(series) => series.until,
+            None => grace_end(back_at, later, RETURNS_WITHIN + interval),
+        };
+        returns.add(outage, &cuts[first..], interval);
         if outage.until == Span::ALL.until && now < deadline {
             until = Some(deadline);
         } else if outage.until > deadline {
-            continue;
+            let Some(series) = series else { continue };
+            overdue.push(series);
         }
-        excused.push(outage);
+        excused.push((outage, back_at));
     }
     if excused.is_empty() {
         return None;
     }
 
     let mut changes = timeline.changes.to_vec();
-    for (at, state) in &mut changes {
-        if *state == State::Down && excused.iter().any(|outage| outage.contains(*at)) {
-            *state = State::Unknown;
+    let overdue = Spans::new(overdue);
+    for (mut outage, back_at) in excused {
+        if back_at < outage.until && overdue.within(outage).next().is_some() {
+            outage.until = back_at;
+            let next = changes.partition_point(|(at, _)| *at <= back_at);
+            if outage.from < back_at && changes[next - 1].0 < back_at {
+                changes.insert(next, (back_at, changes[next - 1].1));
+            }
+        }
+        for (at, state) in &mut changes {
+            if *state == State::Down && outage.contains(*at) {
+                *state = State::Unknown;
+            }
         }
     }
     changes.dedup_by_key(|(_, state)| *state);
@@ -233,6 +293,7 @@ fn up_until(timeline: &Timeline, at: Wall) -> Wall {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::manager::evaluate::timeline::periods_in;
 
     const NEVER: u64 = u64::MAX / 1000;
     const VPN: &str = "10.50.0.10";
@@ -388,6 +449,40 @@ mod tests {
             let mut found = found.unwrap_or(timeline.changes.to_vec());
             found.iter_mut().for_each(|(at, _)| at.0 /= 10_000);
             assert_eq!(text(&found, seen.len() as u64), expected);
+        }
+    }
+
+    /// The line is cut for 20 s at the start of each period.
+    #[test]
+    fn slow_returns_count_once_they_add_up_to_three_minutes_in_ten() {
+        for (what, period_s, returns_s, power_cut, down_s) in [
+            ("one", 130, &[100][..], None, 0),
+            ("two", 130, &[100, 100], None, 0),
+            ("two slower ones", 130, &[100, 101], None, 201),
+            ("a series", 130, &[90; 6], None, 540),
+            ("far apart", 400, &[90; 6], None, 0),
+            ("noticed by the next probe", 35, &[10; 30], None, 0),
+            ("a power cut between", 130, &[90; 4], Some(2), 0),
+            ("a power cut before", 130, &[90; 4], Some(1), 270),
+        ] {
+            let mut changes = vec![(at(0), State::Up)];
+            let mut cuts = Vec::new();
+            for (no, return_s) in (0..).zip(returns_s) {
+                let from = 100 + no * period_s;
+                changes.extend([(at(from), State::Down), (at(from + 20 + return_s), State::Up)]);
+                cuts.push(Cut {
+                    span: Span { from: at(from), until: at(from + 20) },
+                    lans: "192.168.1.5".parse().ok().map(Lans::Around),
+                    hidden_max: Duration::ZERO,
+                    is_power_cut: power_cut == Some(no),
+                });
+            }
+            let timeline = Timeline { changes: changes.into(), ..Timeline::default() };
+            let literal = Versioned::new(VPN.parse().ok(), Vec::new());
+            let target =
+                Candidate { rules: &Versioned::default(), literal: &literal, resolved: None };
+            let changes = excuse(&timeline, &target, &cuts, at(9000)).unwrap().changes;
+            assert_eq!(periods_in(&changes, &[State::Down]).total_ms(), down_s * 1000, "{what}");
         }
     }
 

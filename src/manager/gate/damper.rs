@@ -30,12 +30,13 @@ impl Damper {
         }
     }
 
-    /// Closes the alert because a severe one replaces it. A symptom that outlasts that is no relapse.
-    pub fn supersede(&mut self) {
-        if self.open_since.is_some() && !self.is_chronic {
-            self.seen_at = None;
+    /// Gives way to a severe alert that began at `since`, unless the trouble is chronic. A symptom that
+    /// outlasts that alert is no relapse.
+    pub fn supersede(&mut self, since: Wall) {
+        self.open(since);
+        if !self.is_chronic {
+            *self = Damper::default();
         }
-        self.open_since = None;
     }
 
     /// Keeps an open alert open for a symptom that was seen at that time.

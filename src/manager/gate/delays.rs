@@ -37,7 +37,7 @@ pub(crate) const GRACE_AFTER_RECONNECT: Duration = seconds(30);
 pub(crate) const ABSENT_VOTE: Duration = minutes(10);
 /// `partial`: how long a site must fail to reach a target that others reach.
 pub(crate) const LOST_TARGET: Duration = SITE_LOSS_MIN;
-/// `partial`: how long other agents must disagree about a target.
+/// `partial`: how long other agents must disagree about a target, and how long its recovery may wait for a site.
 pub(crate) const PARTIAL: Duration = minutes(10);
 /// `own-line`: how long the built-in agent may take to find that its line shares a site's symptom.
 pub(crate) const OWN_SYMPTOM: Duration = minutes(2);
@@ -69,6 +69,8 @@ pub(crate) const DOWNTIME: Duration = downtime::OUTAGE_MIN;
 pub(crate) const WINDOW: Duration = downtime::WINDOW;
 /// `damping`: how long the recovery from any other repeat must last.
 pub(crate) const RECOVERY: Duration = seconds(90);
+/// The first relapse of this length gets a reminder, however long the earlier outages were.
+pub(crate) const LONG_RELAPSE: Duration = minutes(30);
 /// `damping`: a slow target. The time is extended to [`SLOW_TARGET_PROBES`] intervals.
 pub(crate) const SLOW_TARGET: Duration = minutes(5);
 pub(crate) const SLOW_TARGET_PROBES: u32 = 6;
@@ -79,6 +81,8 @@ pub(crate) const POOR_LINE: Duration = EPISODE_PAUSE;
 /// `lull`: the same if the trouble has returned within this time. Three days span the weekend of a line
 /// that is only busy on working days.
 pub(crate) const CHRONIC: Duration = hours(72);
+/// How often people may hear that a chronically poor line has become worse.
+pub(crate) const CHRONIC_NEWS: Duration = hours(24);
 
 /// A site's problem is noticed late, so its `group_wait` counts from its start. At least this much
 /// remains, which is enough for other sites that fail with it to be noticed.

@@ -13,12 +13,14 @@
 //! | [`delays`] | how long they hold it |
 //! | [`target`], [`site`] | which rule applies to a target, to a site, or to a site's lost target |
 //! | [`unsteady`] | which repeated outages are announced, and how long their recovery waits |
+//! | [`series`] | which relapses during that wait get a reminder |
 //! | [`damper`] | how long a warning stays open if its trouble keeps coming back |
 //! | [`urgency`] | which messages wake people |
 
 pub(crate) mod damper;
 pub(crate) mod delays;
 mod rules;
+mod series;
 pub(crate) mod site;
 pub(crate) mod target;
 pub(crate) mod unsteady;
@@ -40,6 +42,10 @@ pub(crate) struct Facts {
     pub condition: Option<TimedCondition>,
     /// If `condition` is the notice of an [unstable](unsteady) subject, when its latest outage ended.
     pub notice_at: Option<Wall>,
+    /// When the ongoing outage began, if it is a relapse that [deserves a reminder](series).
+    pub relapsed_at: Option<Wall>,
+    /// Whether it is a line that is [chronically](damper) poor.
+    pub is_chronic: bool,
     /// What the rules for its kind of subject have found.
     pub holds: Vec<Hold>,
     pub muted: Option<Cause>,
@@ -87,13 +93,22 @@ pub struct Announcement {
     pub(crate) urgency: Urgency,
     /// If it is the warning that stands for the short outages of an unstable subject, when the latest ended.
     pub(crate) notice_at: Option<Wall>,
+    /// See [`Facts`] for these two.
+    pub(crate) relapsed_at: Option<Wall>,
+    pub(crate) is_chronic: bool,
 }
 
 /// Returns the verdict on the subject of `facts`.
 pub(crate) fn decide(facts: Facts, now: Wall) -> Verdict {
     let known = facts.condition.map(|is| {
         let notice_at = facts.notice_at.filter(|_| is.condition == Condition::Flapping);
-        Announcement { is, urgency: urgency::of(is.condition, facts.stakes), notice_at }
+        Announcement {
+            is,
+            urgency: urgency::of(is.condition, facts.stakes),
+            notice_at,
+            relapsed_at: facts.relapsed_at,
+            is_chronic: facts.is_chronic,
+        }
     });
     let is_gone = facts.condition.is_some_and(|is| is.condition == Condition::Gone);
     // Only an all-clear has to wait for a lull.
@@ -131,6 +146,8 @@ impl Verdict {
                 is: Condition::Gone.since(since),
                 urgency: Urgency::Info,
                 notice_at: None,
+                relapsed_at: None,
+                is_chronic: false,
             }),
         }
     }
@@ -145,7 +162,7 @@ impl Verdict {
         self.latest().filter(|latest| latest.notice_at.is_some())
     }
 
-    fn latest(self) -> Option<Announcement> {
+    pub(crate) fn latest(self) -> Option<Announcement> {
         match self {
             Verdict::Hold { known, .. } => known,
             _ => self.announcement(),

@@ -27,6 +27,11 @@ pub(crate) fn hold_change(target: &NewState, now: Wall) -> Option<Hold> {
         .decisive
 }
 
+/// Returns the hold on a target's recovery, which has left a site behind `since` that time.
+pub(crate) fn hold_recovery(since: Option<Wall>, now: Wall) -> Option<Hold> {
+    Holds::at(now).after(Rule::Partial, since, delays::PARTIAL).decisive
+}
+
 /// A target that was announced as slow, and is fast again.
 pub(crate) struct FastAgain {
     pub since: Wall,

@@ -15,6 +15,7 @@
 use std::time::Duration;
 
 use super::damper::Damper;
+use super::series::Series;
 use super::{Facts, Hold, Holds, Rule, delays};
 use crate::base::json::object_fields;
 use crate::manager::evaluate::downtime::leading_up_to;
@@ -57,12 +58,19 @@ pub(crate) struct Steadiness {
     is_open: bool,
     /// Whether it covers several outages.
     is_series: bool,
+    series: Series,
     pub notice: Damper,
+    /// What 0.8.0 saved instead of `counted`, `recent` and `alert`, until [`Steadiness::upgrade`] converts it.
+    unsteady: Option<Span>,
+    repeats: Vec<Span>,
+    announced: Option<Span>,
 }
 
-times!(Steadiness: counted, recent, blinks, recorded_until, alert, notice; kind, outage_after, is_open, is_series);
+times!(Steadiness: counted, recent, blinks, recorded_until, alert, series, notice; kind, outage_after, is_open,
+    is_series, unsteady, repeats, announced);
 object_fields!(Steadiness: counted or Vec::new(), recent or Vec::new(), blinks or Vec::new(), recorded_until,
-    alert, is_open or false, is_series or false, notice or Damper::default(); kind, outage_after);
+    alert, is_open or false, is_series or false, series or Series::default(), notice or Damper::default(),
+    unsteady, repeats or Vec::new(), announced; kind, outage_after);
 
 /// Inputs.
 impl Steadiness {
@@ -75,7 +83,7 @@ impl Steadiness {
             let is_long_enough = now.since(since) >= self.wait(self.is_repeat(since));
             let earlier = leading_up_to(&self.recent, since, self.threshold());
             let from = if is_long_enough { since } else { earlier.from };
-            self.open(Span { from, until: Wall::LAST }, from < since);
+            self.open(from, Span { from: since, until: Wall::LAST });
         }
     }
 
@@ -137,7 +145,7 @@ impl Steadiness {
             && earlier.from < outage.from
         {
             // Short outages are often over by the time that they are known.
-            self.open(Span { from: earlier.from, until: outage.until }, true);
+            self.open(earlier.from, outage);
             return false;
         } else if is_blink {
             self.open_notice(self.blinking_since(), outage);
@@ -154,6 +162,20 @@ impl Steadiness {
         }
     }
 
+    /// Converts the state of a site that 0.8.0 has saved.
+    pub fn upgrade(&mut self) {
+        /// The period `unsteady` began a blink after the first outage, and ended this long after the last.
+        const UNSTEADY_FOR: Duration = Duration::from_secs(12 * 3600);
+        let Some(unsteady) = self.unsteady.take() else { return };
+        for until in [unsteady.from.before(delays::BLINK), unsteady.until.before(UNSTEADY_FOR)] {
+            self.count(Span { from: until.before(delays::BLINK), until });
+        }
+        self.recent = std::mem::take(&mut self.repeats);
+        if let Some(alert) = self.announced.take() {
+            self.open(alert.from, alert);
+        }
+    }
+
     /// Opens or prolongs the notice for `outage`, if the subject has been unstable `since` some time.
     fn open_notice(&mut self, since: Option<Wall>, outage: Span) {
         if let Some(since) = since {
@@ -162,16 +184,28 @@ impl Steadiness {
         }
     }
 
-    fn open(&mut self, alert: Span, is_series: bool) {
-        self.alert = Some(alert);
+    /// Opens an alert for the `latest` outage, and for any earlier ones since the time `from`.
+    fn open(&mut self, from: Wall, latest: Span) {
+        self.alert = Some(Span { from, ..latest });
         self.is_open = true;
-        self.is_series = is_series;
+        self.is_series = from < latest.from;
+        self.series = Series::default();
+        let earlier = self.recent.iter().filter(|it| (from..latest.from).contains(&it.from));
+        let mut ended_at = from;
+        for outage in earlier.chain([&latest]) {
+            self.series.add(*outage, ended_at);
+            ended_at = outage.until;
+        }
     }
 
     /// Makes `outage` part of the open alert.
     fn continue_alert(&mut self, outage: Span) {
         let Some(alert) = &mut self.alert else { return };
-        self.is_series |= alert.until <= outage.from;
+        if alert.until <= outage.from {
+            self.is_series = true;
+            self.series.relapsed_at = Some(outage.from);
+        }
+        self.series.add(outage, alert.until);
         if alert.until < outage.until || alert.until == Wall::LAST {
             alert.until = outage.until;
         }
@@ -211,6 +245,7 @@ impl Steadiness {
         let hold = self.hold(down_since, now);
         let mut facts = Facts { holds: Vec::from_iter(hold), ..Facts::default() };
         let is_due = !is_held && down_since.is_some() && hold.is_none();
+        facts.relapsed_at = self.lasting_relapse(down_since, now).filter(|_| is_due);
         facts.condition = if is_due {
             Some(is.condition.since(self.series_since().unwrap_or(is.since)))
         } else if self.keeps_failing() {
@@ -269,7 +304,25 @@ impl Steadiness {
     /// Returns when the alert or the notice may next change without any new input.
     pub fn next_change_at(&self, down_since: Option<Wall>, now: Wall) -> Option<Wall> {
         let quiet_at = self.notice.open_since.and(self.quiet_at()).filter(|at| now < *at);
-        self.hold(down_since, now).and_then(Hold::until).or(quiet_at)
+        let reminds_at = self.reminds_at(down_since).filter(|at| now < *at);
+        self.hold(down_since, now).and_then(Hold::until).or(reminds_at).or(quiet_at)
+    }
+
+    /// Returns when the ongoing outage deserves a reminder, if it is a relapse.
+    pub fn reminds_at(&self, down_since: Option<Wall>) -> Option<Wall> {
+        self.open_alert().and(self.series.relapsed_at)?;
+        Some(down_since?.after(self.wait(true).max(self.series.reminder_wait())))
+    }
+
+    /// Returns when that relapse began, once it deserves its reminder.
+    pub fn lasting_relapse(&self, down_since: Option<Wall>, now: Wall) -> Option<Wall> {
+        self.reminds_at(down_since).filter(|at| *at <= now).and(self.series.relapsed_at)
+    }
+
+    /// Returns the time between the outages of the latest alert, if it was a series that ended in `period`.
+    pub fn uptime_within(&self, period: Span) -> Option<Duration> {
+        self.alert.filter(|_| self.is_series && !self.is_open)?.overlap(period)?;
+        Some(Duration::from_millis(self.series.uptime_ms))
     }
 
     /// Returns the period of the alert, unless its recovery has been announced.
@@ -549,6 +602,59 @@ mod tests {
                 site.record(Span { from: at(from), until: at(from + 25) }, at(from + 25 + delay_s));
             }
             assert_eq!(site.keeps_failing(), is_open, "{delay_s}");
+        }
+    }
+
+    #[test]
+    fn a_relapse_gets_a_reminder_if_it_reaches_the_threshold_and_stands_out() {
+        for (what, outages, wait_s) in [
+            ("no alert is open", &[(0, 100)][..], None),
+            ("short outages", &[(0, 70), (100, 170), (200, 270)], Some(180)),
+            ("the longest came before the alert", &[(0, 150), (200, 250)], Some(300)),
+            ("the longest was a relapse", &[(0, 100), (200, 300), (400, 800)], Some(800)),
+            ("a long outage opened the alert", &[(0, 100), (200, 4000)], Some(1800)),
+            ("nearly half an hour", &[(0, 100), (200, 300), (400, 2199)], Some(1800)),
+            ("half an hour has had its turn", &[(0, 100), (200, 300), (400, 2200)], Some(3600)),
+            ("an earlier alert", &[(0, 5000), (9000, 9100), (9200, 9300)], Some(200)),
+        ] {
+            let mut target = after(Target, Some(180), outages);
+            let since = outages[outages.len() - 1].1 + 300;
+            let found = (0..2 * HOUR).find(|lasted| {
+                target.announce(at(since), at(since + lasted));
+                target.lasting_relapse(Some(at(since)), at(since + lasted)) == Some(at(since))
+            });
+            assert_eq!(found, wait_s, "{what}");
+            let timer = target.next_change_at(Some(at(since)), at(since));
+            assert_eq!(timer, wait_s.map(|wait| at(since + wait)), "{what}");
+        }
+    }
+
+    #[test]
+    fn the_repeats_that_earlier_releases_have_saved_carry_over() {
+        use crate::base::json::{self, Field};
+        // The outages are in the seconds 40 to 100, and 500 to 560.
+        let unsteady = r#""unsteady":[130000,43760000],"repeats":[[500000,560000]]"#;
+        let counted = r#""counted":[[40000,100000],[500000,560000]],"recent":[[500000,560000]]"#;
+        let announced = format!(r#"{unsteady},"announced":[500000,560000]"#);
+        for (saved, since, wait_s) in [
+            (unsteady, 600, 109),
+            (unsteady, 26 * HOUR + 559, 169),
+            (unsteady, 26 * HOUR + 560, 0),
+            (&announced, 600, 0),
+            (&announced, HOUR, 169),
+            (counted, 600, 109),
+        ] {
+            let text = format!("{{{saved}}}");
+            let mut site = Steadiness::read(&json::parse(text.as_bytes()).unwrap()).unwrap();
+            site.kind = Site;
+            site.upgrade();
+            site.announce(at(since), at(since));
+            assert_eq!(
+                seconds_held(site.hold(Some(at(since)), at(since)), since),
+                wait_s,
+                "{saved}"
+            );
+            assert!(!site.json().contains("unsteady"));
         }
     }
 

@@ -84,7 +84,12 @@ pub(super) fn write(out: &mut Exposition, problems: &[OpenProblem], fleet: &Flee
     let groups: HashMap<&Name, &Name> =
         fleet.targets.iter().filter_map(|it| Some((&it.name, it.group.as_ref()?))).collect();
     for OpenProblem { kind, target, agent, urgency } in problems {
-        let group = target.as_ref().filter(|_| agent.is_none()).and_then(|it| groups.get(it));
+        let of_site = agent.as_ref().map(|agent| fleet.groups_of(agent)).unwrap_or_default();
+        let group = match (target, &of_site[..]) {
+            (Some(target), _) => groups.get(target).copied(),
+            (None, [only]) => Some(only),
+            (None, _) => None,
+        };
         let mut labels = vec![("problem", kind.as_str())];
         labels.extend(target.as_ref().map(|target| ("target", target.as_str())));
         labels.extend(group.map(|group| ("group", group.as_str())));

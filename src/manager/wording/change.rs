@@ -27,7 +27,7 @@ use crate::model::alert::{Change, Condition, Subject, Urgency};
 use crate::model::config::{BUILT_IN, Selection};
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
-use crate::model::wording::{Closure, MANAGERS_SITE, NOT_MEASURED, Reason};
+use crate::model::wording::{Closure, MANAGERS_SITE, NOT_MEASURED, Reason, STILL_UNSTABLE};
 use crate::model::{Certificate, Failure, Rules, Wall};
 
 const SHORT_ONES_OMITTED: &str = "further short outages are not reported";
@@ -112,14 +112,14 @@ pub(super) fn describe_change(
             let length = names.length(change.counted());
             format!(
                 "{sites} could not reach {name} from {period} ({length}), although others could"
-            )
+            ) + &describe_series_of_losses(board, target, change, names)
         }
         Some(index) if change.is_past() => {
             let site = index.target().and_then(|target| {
                 describe_unaffected(board, target, change, names)
                     .or_else(|| describe_site_of(board, target, names))
             });
-            describe_past_outage(name, change, names, zone) + &site.unwrap_or_default()
+            describe_past_outage(board, name, change, names, zone) + &site.unwrap_or_default()
         }
         Some(SubjectIndex::Certificate(target)) => {
             let certificate = visible_certificate(&board.rows, target, audience);
@@ -303,13 +303,32 @@ fn describe_lost_sites(
         losses.partition(|loss| loss.until.is_some());
     if ongoing.is_empty() {
         let sites = list_sites(&ended, names);
-        return format!("{name} is reachable again from {sites}{}", duration_suffix(change, names));
+        return format!("{name} is reachable again from {sites}{}", duration_suffix(change, names))
+            + &describe_series_of_losses(board, target, change, names);
+    }
+
+    let (unstable, cut_off): (Vec<&SiteLoss>, Vec<&SiteLoss>) =
+        ongoing.iter().partition(|loss| is_between_losses(board, target, loss));
+    if cut_off.is_empty() && change.was.condition == Condition::Partly {
+        let rest = format!(
+            "is {STILL_UNSTABLE} from {}; it answers there at the moment",
+            list_sites(&unstable, names)
+        );
+        return if ended.is_empty() {
+            format!("{name} {rest}")
+        } else {
+            format!("{name} is reachable again from {}, but {rest}", list_sites(&ended, names))
+        };
     }
 
     let mut failing = board.rows.agreeing(target, Condition::Down);
     failing.retain(|row| ongoing.iter().any(|loss| loss.agent == row.agent));
-    let news = format!("{} cannot reach {name}, although others can", list_sites(&ongoing, names));
+    let named = if cut_off.is_empty() { &unstable } else { &cut_off };
+    let news = format!("{} cannot reach {name}, although others can", list_sites(named, names));
     let mut text = with_failure(&news, &failing, names.audience);
+    if named.len() < ongoing.len() {
+        text += &format!("; it keeps dropping out from {}", list_sites(&unstable, names));
+    }
     if !ended.is_empty() {
         text += &format!("; it is reachable again from {}", list_sites(&ended, names));
     }
@@ -317,6 +336,11 @@ fn describe_lost_sites(
         text += "; this keeps happening, so the all-clear will wait until it stays reachable";
     }
     text
+}
+
+/// Returns whether the site of `loss` reaches the target, but that recovery has yet to last.
+pub(super) fn is_between_losses(board: &Board, target: TargetNo, loss: &SiteLoss) -> bool {
+    board.targets[target].partial_outage.sites.by_agent[&loss.agent].steadiness.is_damped()
 }
 
 fn list_sites(losses: &[&SiteLoss], names: Names<'_>) -> String {
@@ -400,6 +424,13 @@ fn describe_target(
     };
 
     let mut suffix = duration_suffix(change, names);
+    if let Some(downtime) = downtime_of_series(board, change, names) {
+        let comma = if change.is.is_fine() { "" } else { "," };
+        suffix = format!(
+            "{comma} after {downtime} of downtime within {}",
+            names.length(change.counted())
+        );
+    }
     if change.is.is_fine() && !rows.is_empty() {
         suffix.extend(describe_failing_sites(board, target, names));
     }
@@ -428,6 +459,39 @@ fn describe_target(
         }
         _ => format!("{name} up{observers}{suffix}"),
     }
+}
+
+/// Returns for how long a target was down, if `change` ends an alert about several of its outages.
+fn downtime_of_series(board: &Board, change: &Change, names: Names<'_>) -> Option<String> {
+    let SubjectIndex::Target(target) = board.find_subject(&change.subject)? else { return None };
+    let uptime = board.targets[target].steadiness.uptime_within(change.previous_span())?;
+    let downtime = change.counted().checked_sub(uptime)?;
+    (change.was.condition == Condition::Down && !names.is_log()).then(|| names.length(downtime))
+}
+
+/// Returns a suffix with the downtime of each site whose series of losses `change` ends.
+fn describe_series_of_losses(
+    board: &Board,
+    target: TargetNo,
+    change: &Change,
+    names: Names<'_>,
+) -> String {
+    let mut clauses = Vec::new();
+    for (agent, site) in &board.targets[target].partial_outage.sites.by_agent {
+        let uptime = site.steadiness.uptime_within(change.previous_span());
+        let (Some(uptime), Some(loss)) = (uptime, site.finished.all().last()) else { continue };
+        if names.audience.has_agent(agent) && !names.is_log() {
+            let downtime = names.length(loss.span().length().saturating_sub(uptime));
+            clauses.push(format!("{downtime} from {}", names.site(agent.as_str())));
+        }
+    }
+    if clauses.is_empty() {
+        return String::new();
+    }
+    format!(
+        "; within that time, it was unreachable for {}",
+        format_list(&clauses, MAX_LISTED_NAMES)
+    )
 }
 
 /// Returns a suffix with the `site` of the only agent that checks a target, unless that says nothing.
@@ -498,9 +562,18 @@ fn describe_unaffected(
 }
 
 /// Describes an outage that was discovered only after it ended.
-fn describe_past_outage(name: &str, change: &Change, names: Names<'_>, zone: &Zone) -> String {
+fn describe_past_outage(
+    board: &Board,
+    name: &str,
+    change: &Change,
+    names: Names<'_>,
+    zone: &Zone,
+) -> String {
     let period = zone.local(change.was.since).through(zone.local(change.is.since));
     let mut duration = names.length(change.lasted().unwrap_or_default());
+    if let Some(downtime) = downtime_of_series(board, change, names) {
+        duration = format!("{downtime} within {duration}");
+    }
     if change.uncounted_ms > 0 {
         duration += ", not counting gaps";
     }

@@ -9,6 +9,7 @@ mod style;
 
 pub use change::{describe_observers, describe_slow_criteria};
 
+use crate::base::units::{format_spaced_length, millis};
 use crate::manager::board::{
     AlertSource, BoardView, Names, SubjectIndex, Wording, visible_problem,
 };
@@ -20,8 +21,8 @@ use crate::model::config::Selection;
 use crate::model::symptom::{LineCondition, LossPlace};
 use crate::model::wording::{FailedPart, Problem};
 use change::{
-    describe_change, describe_damping, describe_time, is_about_notice, lost_sites,
-    sites_of_past_loss, unstable_sites, visible_failure,
+    describe_change, describe_damping, describe_time, is_about_notice, is_between_losses,
+    lost_sites, sites_of_past_loss, unstable_sites, visible_failure,
 };
 use site::{SiteText, line_conditions};
 
@@ -79,9 +80,12 @@ impl Wording for BoardView<'_> {
                 unstable_sites(board, target, &event.change, names)
             }
             SubjectIndex::PartialOutage(_) => {
-                let losses = lost_sites(board, target, &event.change, audience).into_iter();
-                let losses = losses.filter(|loss| loss.until.is_some() == event.is.is_fine());
-                losses.map(|loss| names.site(loss.agent.as_str())).collect()
+                let mut losses = lost_sites(board, target, &event.change, audience);
+                losses.retain(|loss| loss.until.is_some() == event.is.is_fine());
+                if losses.iter().any(|loss| !is_between_losses(board, target, loss)) {
+                    losses.retain(|loss| !is_between_losses(board, target, loss));
+                }
+                losses.iter().map(|loss| names.site(loss.agent.as_str())).collect()
             }
             _ => Vec::new(),
         };
@@ -110,6 +114,13 @@ impl Wording for BoardView<'_> {
             let site = SiteText { board: self.board, agent, change, names, now: self.now };
             details = site.details();
             dated.was.since = site.summed_span().from;
+        }
+        let verdict = self.verdict(&change.subject, selection);
+        if let Some(since) =
+            verdict.announcement().and_then(|it| it.relapsed_at).filter(|_| !change.is_recovery())
+        {
+            let length = format_spaced_length(millis(self.now.since(since)));
+            details.push(format!("the latest outage has lasted {length}"));
         }
         details.extend(describe_damping(self.board, change));
         details.extend(describe_time(self.board, &dated, selection, self.now));

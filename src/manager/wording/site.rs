@@ -19,7 +19,7 @@ use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::config::BUILT_IN;
 use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
-use crate::model::symptom::{BySymptom, Grade, LineCondition, Symptom};
+use crate::model::symptom::{BySymptom, LineCondition, Symptom};
 use crate::model::{Name, PathEvidence, Wall};
 
 /// Maximum number of targets listed by name when reporting which targets an agent can't check.
@@ -274,7 +274,7 @@ impl SiteText<'_> {
             }
         }
         let site = &self.live().site;
-        if (change.grades().1 == Some(Grade::Mild) && site.mild.is_chronic)
+        if (change.grades().1.is_some() && site.mild.is_chronic)
             || (is.condition == Condition::Flapping && site.steadiness.notice.is_chronic)
         {
             details.push(

@@ -5,9 +5,7 @@ use std::time::Duration;
 
 use super::site::SiteText;
 use super::style::spaced_latency;
-use crate::manager::evaluate::site::{
-    DegradedPeriod, EPISODE_PAUSE, SiteOutage, Total, is_of_backup,
-};
+use crate::manager::evaluate::site::{DegradedPeriod, SiteOutage, Total, is_of_backup};
 use crate::model::alert::{Condition, Subject};
 use crate::model::maintenance::Span;
 use crate::model::symptom::{Extent, LossPlace, Symptom};
@@ -84,9 +82,7 @@ impl SiteText<'_> {
         let ends_outage = is_of_outages && change.was.condition != Condition::Flapping;
         let figures = describe_extents(line.noticeable_extents()).filter(|_| !ends_outage);
         let site = &self.live().site;
-        let has_failed_lately = site.down_since().is_some()
-            || site.recovered_at.is_some_and(|at| self.now.since(at) < EPISODE_PAUSE);
-        let state = if !is_of_outages && site.steadiness.has_problem() && has_failed_lately {
+        let state = if !is_of_outages && site.steadiness.has_problem() {
             format!("is {STILL_UNSTABLE}")
         } else if line.is_backup == Some(true) {
             "is on its backup line".to_string()
@@ -123,7 +119,7 @@ fn describe_extent(extent: Extent) -> Option<String> {
     })
 }
 
-/// Describes those of `periods` that have this `symptom`: the number of all drop-outs, or else the worst figure.
+/// Describes those of `periods` that have this `symptom`: the number of all drop-outs, or else the worst average.
 fn sum_up(periods: &[DegradedPeriod], symptom: Symptom) -> Option<String> {
     let mut extents = Vec::new();
     let mut drop_outs = 0;
@@ -137,5 +133,6 @@ fn sum_up(periods: &[DegradedPeriod], symptom: Symptom) -> Option<String> {
         return describe_extent(Extent::DropOuts(drop_outs));
     }
     let worst = describe_extent(*extents.iter().max_by_key(|extent| extent.severity())?)?;
-    Some(if extents.len() > 1 { format!("up to {worst}") } else { worst })
+    let scope = if extents.len() > 1 { " in the worst period" } else { "" };
+    Some(format!("{worst} on average{scope}"))
 }

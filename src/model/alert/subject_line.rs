@@ -51,6 +51,9 @@ impl AlertEvent {
                 "stable again"
             }
             Subject::Locations(_) if is_fine && !self.sites.is_empty() => "reachable again",
+            Subject::Locations(_) if self.why.is_none() && self.text.contains(STILL_UNSTABLE) => {
+                "reachable, but still unstable"
+            }
             Subject::Locations(_) if !self.sites.is_empty() => "unreachable",
             Subject::Line(_) if is_fine => "no longer poor",
             Subject::Line(_) => match self.problem {

@@ -89,3 +89,32 @@ fn a_week_of_nightly_reconnections_wakes_only_for_the_real_outage_and_at_once() 
         }
     });
 }
+
+#[test]
+#[ignore = "make suite NAME=days"]
+fn evenings_of_heavy_loss_are_one_episode_for_people_and_an_incident_each() {
+    simulate("", "", |site| {
+        for _ in 0..5 {
+            for percent in [5, 16, 5, 16] {
+                site.run(40 * MINUTE, &lossy(percent));
+            }
+            site.run(HOUR, &clean);
+            site.restart_manager();
+            site.run(20 * HOUR + 20 * MINUTE, &clean);
+        }
+        let told = site.told.iter().filter(|told| told.receiver == "phone" && told.second > DAY);
+        let later = Vec::from_iter(told.skip(1));
+        let texts = site.texts("phone");
+        assert!(
+            !later.is_empty() && later.iter().all(|it| it.event.text.contains("worse")),
+            "{texts:#?}"
+        );
+        assert!(later.windows(2).all(|pair| pair[1].second - pair[0].second >= DAY), "{texts:#?}");
+        let incidents =
+            site.told.iter().filter(|it| it.receiver == "pager" && it.event.is.is_fine());
+        assert!(incidents.count() >= 5, "{:#?}", site.texts("pager"));
+        site.run(3 * DAY, &clean);
+        assert!(site.texts("phone").last().unwrap().contains(RECOVERED));
+        println!("{:#?}", site.texts("phone")); // SCRATCH
+    });
+}

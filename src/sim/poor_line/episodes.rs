@@ -180,7 +180,37 @@ fn the_all_clear_sums_up_every_poor_period_whatever_restarts() {
             site.run(20 * MINUTE, &clean);
             assert_told(site, "phone", &[DEGRADED, RECOVERED]);
             assert_sums_up_poor_time(site);
-            assert_last_has(site, "in 5 periods, with up to 300 ms latency");
+            assert_last_has(
+                site,
+                "in 5 periods, with 300 ms latency on average in the worst period",
+            );
         });
     }
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn heavy_loss_that_comes_back_is_chronic_but_still_opens_incidents() {
+    simulate("", "", |site| {
+        for _ in 0..4 {
+            site.run(10 * MINUTE, &lossy(30));
+            site.run(HOUR, &clean);
+        }
+        assert_told(site, "phone", &[DEGRADED, RECOVERED, DEGRADED]);
+        assert_eq!(site.texts("pager").len(), 8, "{:#?}", site.texts("pager"));
+    });
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn the_all_clear_mentions_an_open_warning_however_old_its_outages_are() {
+    simulate("", "", |site| {
+        for _ in 0..3 {
+            site.run(60, &cut);
+            site.run(HOUR, &clean);
+        }
+        site.run(6 * MINUTE, &lossy(30));
+        site.run(8 * MINUTE, &clean);
+        assert_last_has(site, ", but is still unstable");
+    });
 }

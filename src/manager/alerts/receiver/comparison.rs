@@ -13,7 +13,7 @@ use crate::manager::alerts::coverage::{AgentReview, Observer, Review};
 use crate::manager::board::{AlertSource, BlindSpot, SiteReach, Visibility, VisibleTrouble};
 use crate::manager::evaluate::blindness::Blindness;
 use crate::manager::gate::urgency::{self, Stakes};
-use crate::manager::gate::{Announcement, Hold, Rule, Verdict};
+use crate::manager::gate::{Announcement, Hold, Rule, Verdict, delays};
 use crate::model::alert::{
     AlertEvent, Change, Condition, EventKind, Notification, PayloadFormat, Subject, TimedCondition,
     Urgency,
@@ -26,6 +26,17 @@ use crate::model::{Name, Wall};
 const SAME_TROUBLE_AFTER: Duration = Duration::from_secs(90);
 /// The number of targets that a recovery names as still down.
 const REMAINING_MAX: usize = 5;
+
+/// What has happened to a problem that a receiver knows, although its condition is the same.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Development {
+    /// It has become urgent, or another site has lost the target.
+    Worse,
+    /// It has come back since the last urgent message, and lasts.
+    Relapse,
+    /// A site has regained the target. That changes no incident, so only people are told.
+    Better,
+}
 
 impl Receiver {
     /// Returns the changes to report to the receiver. Considers every target, agent or other
@@ -61,7 +72,7 @@ impl Receiver {
             let notified = last_certain_notification(known, is, now);
             let difference = self
                 .difference(notified, last_outages.get(subject).copied(), is, now)
-                .or_else(|| self.has_developed(source, subject).then_some((notified.timed(), is)));
+                .or_else(|| self.development(source, subject).map(|_| (notified.timed(), is)));
             changes.extend(difference.map(|(was, is)| Change::new(subject.clone(), was, is)));
         }
         changes
@@ -158,26 +169,53 @@ impl Receiver {
         is.differs_from(known.timed()) || reminds
     }
 
-    /// Returns whether there is news about a problem that the receiver knows: it has become urgent, or
-    /// another site has lost or regained the target.
-    pub(super) fn has_developed(&self, source: &impl AlertSource, subject: &Subject) -> bool {
-        let Some(known) = self.state.notified.get(subject).filter(|known| !known.is_over()) else {
-            return false;
-        };
+    fn development(&self, source: &impl AlertSource, subject: &Subject) -> Option<Development> {
+        let known = self.state.notified.get(subject).filter(|known| !known.is_over())?;
         let current = self.verdict(source, subject).announcement();
-        current.is_some_and(|it| {
+        let has_become_urgent = current.is_some_and(|it| {
             it.is.condition == known.condition && known.is_exceeded_by(it.urgency)
-        }) || self
-            .site_reach(source, subject)
-            .is_some_and(|reach| reach.changed_at > Some(known.at))
+        });
+        let lost_at = self.site_reach(source, subject).and_then(|reach| reach.lost_at);
+        if has_become_urgent || lost_at > Some(known.at) {
+            Some(Development::Worse)
+        } else if current.and_then(|it| it.relapsed_at) > Some(known.alarmed_at()) {
+            Some(Development::Relapse)
+        } else {
+            let is_better = self.is_regained(source, subject, known) && !self.rule.has_incidents();
+            is_better.then_some(Development::Better)
+        }
+    }
+
+    /// Returns whether a site has regained the target since the `known` message about its loss.
+    fn is_regained(&self, source: &impl AlertSource, subject: &Subject, known: &Notified) -> bool {
+        self.site_reach(source, subject).and_then(|reach| reach.regained_at) > Some(known.at)
+    }
+
+    /// Returns whether there is more to say about a problem that the receiver knows than a reminder does.
+    pub(super) fn has_developed(&self, source: &impl AlertSource, subject: &Subject) -> bool {
+        self.development(source, subject).is_some_and(|it| it != Development::Relapse)
+    }
+
+    /// Returns whether an incident has paged for something that is over, and only a warning remains.
+    fn has_subsided(&self, source: &impl AlertSource, subject: &Subject, verdict: Verdict) -> bool {
+        let known = self.state.notified.get(subject).filter(|known| known.urgency().wakes());
+        let (Some(known), Some(latest)) = (known, verdict.latest()) else { return false };
+        let has_changed = latest.is.differs_from(known.timed())
+            || (verdict.hold().is_none() && self.is_regained(source, subject, known));
+        let is_warning = latest.urgency.max(latest.is.condition.urgency()) == Urgency::Warning;
+        self.rule.has_incidents() && has_changed && is_warning
     }
 
     /// Returns the gate's urgency for a `change`. A known problem stays as urgent as it was while the gate
     /// has no verdict or its evidence wavers, unless the user has lowered it.
     fn urgency(&self, source: &impl AlertSource, change: &Change) -> Urgency {
-        let Change { subject, is, .. } = change;
+        let Change { subject, was, is, .. } = change;
         let stakes = Stakes { is_minor: source.is_minor(subject), ..Stakes::default() };
         let plain = urgency::of(is.condition, stakes);
+        if !is.differs_from(*was) && self.development(source, subject) == Some(Development::Better)
+        {
+            return plain;
+        }
         let verdict = self.verdict(source, subject);
         let current = verdict
             .announcement()
@@ -258,6 +296,10 @@ impl Receiver {
         if let Some(notice) = verdict.notice().filter(|_| self.concerns(subject)) {
             return self.as_notice(subject, notice, verdict.hold().map(Hold::rule), now);
         }
+        // The incident is resolved first, and the warning then gets one of its own.
+        if self.concerns(subject) && self.has_subsided(source, subject, verdict) {
+            return verdict.known().map(|is| Condition::Fine.since(is.since));
+        }
         if let Some(current) = verdict.announcement() {
             // A site's series of outages is one problem, however each of them shows.
             let series = self.state.notified.get(subject).filter(|known| {
@@ -275,9 +317,10 @@ impl Receiver {
             let is_outdated = is.condition == Condition::Down && source.is_responding(subject);
             return (is_new_series || !is_outdated).then_some(is);
         }
-        // One site has regained a target, while nothing is known of another that had lost it.
-        if verdict.is_held_by(Rule::Unconfirmed) && self.has_developed(source, subject) {
-            return verdict.known();
+        // One site has regained a target, while another's loss is unconfirmed or its recovery has to last.
+        let is_waiting = verdict.is_held_by(Rule::Unconfirmed) || verdict.is_held_by(Rule::Damping);
+        if is_waiting && self.development(source, subject) == Some(Development::Better) {
+            return self.state.notified.get(subject).map(|known| known.timed());
         }
         if !self.rule.has_incidents() {
             return None;
@@ -332,7 +375,9 @@ impl Receiver {
             if !matches!(outage.subject, Subject::Target(_)) {
                 let is_visible = outage.subject.is_site()
                     || !source.event_for(outage.change.clone(), &self.part).sites.is_empty();
-                return is_long && is_visible && !self.state.knows_of(outage);
+                let is_known =
+                    self.state.knows_of(outage) || self.knows_as_chronic(source, &outage.subject);
+                return is_long && is_visible && !is_known;
             }
             let notified = self.state.notified.get(&outage.subject);
             let was_start_reported = notified.is_some_and(|notified| {
@@ -433,12 +478,14 @@ impl Receiver {
         differences: Vec<Change>,
         texts: &HashMap<Subject, String>,
         finished_outages: Vec<AlertEvent>,
+        now: Wall,
     ) -> (Vec<AlertEvent>, Vec<Change>) {
         let closes_incident = |change: &Change| self.rule.has_incidents() && change.is_recovery();
         let (wanted, unwanted): (Vec<Change>, Vec<Change>) =
             differences.into_iter().partition(|change| {
                 let is_moot = (change.is.condition == Condition::Gone && self.is_unheard(change))
-                    || self.only_confirms(change);
+                    || self.only_confirms(change)
+                    || self.is_usual_swing(source, change, now);
                 (self.wants(change.on) && !is_moot) || closes_incident(change)
             });
         let mut ranked = Vec::new();
@@ -546,6 +593,27 @@ impl Receiver {
         let notified = self.state.notified.get(&change.subject).filter(|known| !known.unsure);
         change.grades() == (Some(Grade::Mild), Some(Grade::Severe))
             && notified.is_some_and(|known| known.at.since(change.is.since) >= SAME_TROUBLE_AFTER)
+    }
+
+    /// Returns whether `subject` is a chronically poor line whose episode the receiver has been told of.
+    fn knows_as_chronic(&self, source: &impl AlertSource, subject: &Subject) -> bool {
+        self.state.notified.get(subject).is_some_and(|known| !known.unheard)
+            && self.verdict(source, subject).latest().is_some_and(|it| it.is_chronic)
+    }
+
+    /// Returns whether such a line has only become better, or worse for the second time in a day.
+    fn is_usual_swing(&self, source: &impl AlertSource, change: &Change, now: Wall) -> bool {
+        let is_usual = match change.grades() {
+            (Some(Grade::Severe), Some(Grade::Mild)) => true,
+            (Some(Grade::Mild), Some(Grade::Severe)) => {
+                self.last_told(&change.subject).is_some_and(|told| {
+                    told.condition == change.is.condition
+                        && now.since(told.at) < delays::CHRONIC_NEWS
+                })
+            }
+            _ => false,
+        };
+        is_usual && self.knows_as_chronic(source, &change.subject)
     }
 
     /// Returns whether the problem that `change` ends may be news to the person who reads it.

@@ -335,7 +335,7 @@ impl Receiver {
     ) {
         let News { differences, finished_outages, last_outage_no, texts, renewed, review } = news;
         let (mut events, unwanted) =
-            self.pick_events(source, differences, &texts, finished_outages);
+            self.pick_events(source, differences, &texts, finished_outages, now);
         for event in &mut events {
             if renewed.contains(&event.subject) {
                 event.text = self.state.last_summary(event);

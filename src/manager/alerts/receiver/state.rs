@@ -39,6 +39,8 @@ pub struct Notified {
     /// Whether [`AlertEvent::urgent`] was true, and whether it was false.
     pub(super) is_urgent: bool,
     pub(super) is_lowered: bool,
+    /// When the last urgent message was sent, if good news about a part of the problem has followed it.
+    alarmed_at: Option<Wall>,
     /// The ID of the e-mail that first reported the problem. Later e-mails are sent as replies to
     /// it.
     thread: Option<u64>,
@@ -104,7 +106,7 @@ times!(ReceiverState: notified, delivered_at, failing, not_before, latest, lates
     delivered, failing_ms, named_at, opened, server);
 
 object_fields!(Notified: condition, since, at, unsure or false, unheard or false,
-    is_urgent or false, is_lowered or false, thread);
+    is_urgent or false, is_lowered or false, alarmed_at, thread);
 
 impl Times for Notified {
     fn shift(&mut self, step: ClockStep) {
@@ -112,6 +114,7 @@ impl Times for Notified {
         timed.shift(step);
         self.since = timed.since;
         self.at.shift(step);
+        self.alarmed_at.shift(step);
     }
 }
 
@@ -125,6 +128,7 @@ impl Notified {
             unheard: false,
             is_urgent: false,
             is_lowered: false,
+            alarmed_at: None,
             thread: None,
         }
     }
@@ -150,6 +154,11 @@ impl Notified {
     /// Returns whether the same problem has to wake people anew now that it has this `urgency`.
     pub(super) fn is_exceeded_by(&self, urgency: Urgency) -> bool {
         self.urgency() < urgency && urgency.wakes()
+    }
+
+    /// Returns the time of the last message that was as urgent as the problem.
+    pub(super) fn alarmed_at(&self) -> Wall {
+        self.alarmed_at.unwrap_or(self.at)
     }
 
     pub(super) fn timed(self) -> TimedCondition {
@@ -254,7 +263,14 @@ impl ReceiverState {
         let current_events = message.events.iter().filter(|event| !event.is_past());
         for event in past_outages.chain(current_events) {
             let thread = self.thread_after(rule, message, &event.subject);
-            let notified = Notified { thread, ..Notified::of(event, message.at) };
+            let mut notified = Notified { thread, ..Notified::of(event, message.at) };
+            // The good news that one site has regained a target leaves the others' loss urgent.
+            if let Some(known) = self.notified.get(&event.subject) {
+                if known.is_urgent && event.urgent.is_none() && !event.is.differs_from(event.was) {
+                    notified.is_urgent = true;
+                    notified.alarmed_at = Some(known.alarmed_at());
+                }
+            }
             reported.insert(event.subject.clone(), notified);
         }
         reported

@@ -1312,10 +1312,10 @@ fn only_time_with_evidence_of_a_failure_counts() {
 #[test]
 fn a_lesser_problem_that_becomes_an_outage_is_escalated_until_its_recovery() {
     for (name, states, expected) in [
-        ("db", "slow, down, slow, down, up, down", "-++++-"),
+        ("db", "slow, down, slow, slow, down, up, down", "-++-++-"),
         ("db", "flapping, down, gone", "-++"),
         ("db", "slow, flapping, up", "---"),
-        ("db", "down, slow, up", "---"),
+        ("db", "down, slow, slow, up", "----"),
         ("agent", "trouble, away, uplink down, connected", "-+++"),
         ("agent", "away, uplink down, away, connected", "----"),
     ] {

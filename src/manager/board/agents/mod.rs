@@ -244,6 +244,8 @@ impl Agents {
             }
             let hold = gate::hold(&agent.facts(now), now);
             until = until.min(hold.and_then(gate::Hold::until).unwrap_or(until));
+            let reminds_at = agent.site.steadiness.reminds_at(agent.site.down_since());
+            until = until.min(reminds_at.filter(|at| now < *at).unwrap_or(until));
         }
         Some(until)
     }

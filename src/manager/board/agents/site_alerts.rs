@@ -257,6 +257,8 @@ impl SiteAlerts {
         };
         let is_over = self.episodes.follow(site.timeline, troubles, now);
         let fine = self.line.0.filter(|_| is_over)?;
+        // An episode that was only severe makes the next one chronic too.
+        self.mild.seen_at.get_or_insert(fine.since);
         let was = LineAlert::Degraded(Grade::Mild).since(fine.since);
         Some(Change::new(Subject::Line(site.name.clone()), was, fine))
     }
@@ -281,7 +283,7 @@ impl SiteAlerts {
                 self.has_pending = true;
                 return None;
             }
-            self.mild.supersede();
+            self.mild.supersede(latest.since);
             return Some(latest);
         }
         // Only a record starts a period of heavy loss, because it brings the figures. The keepalive keeps
@@ -291,23 +293,25 @@ impl SiteAlerts {
         }
 
         let was_open = self.mild.open_since.is_some();
-        self.follow_mild_symptoms(site, severe.last().map(|span| span.until), now);
+        let severe_until = severe.last().map_or(Wall(0), |span| span.until);
+        self.follow_mild_symptoms(site, severe_until, now);
         Some(match (self.mild.open_since, self.mild.seen_at) {
-            (Some(since), _) => LineAlert::Degraded(Grade::Mild).since(since),
+            (Some(since), _) => LineAlert::Degraded(Grade::Mild).since(since.max(severe_until)),
             (None, Some(seen_at)) if was_open => Condition::Fine.since(seen_at),
             (None, _) => latest,
         })
     }
 
     /// Passes the mild symptoms to the damper. Its alert begins no earlier than `severe_until`.
-    fn follow_mild_symptoms(&mut self, site: &SiteNow<'_>, severe_until: Option<Wall>, now: Wall) {
+    fn follow_mild_symptoms(&mut self, site: &SiteNow<'_>, severe_until: Wall, now: Wall) {
         self.symptoms.is_any_present = false;
+        self.mild.prolong(severe_until);
         for period in site.symptoms(Grade::Mild, now) {
             let is_news = match period.condition.symptom {
                 // The notice about flapping has said that already.
                 Symptom::DropOuts => self.flapping_since().is_none(),
                 // The last packets of heavy loss can pass for mild loss, although none is lost any more.
-                Symptom::Loss => !site.is_calm || Some(period.from) > severe_until,
+                Symptom::Loss => !site.is_calm || period.from > severe_until,
                 Symptom::Latency => true,
             };
             if !is_news && self.mild.open_since.is_none() {
@@ -315,7 +319,7 @@ impl SiteAlerts {
             }
             if period.is_present(now) {
                 self.symptoms.is_any_present = true;
-                self.mild.open(period.from.max(severe_until.unwrap_or_default()));
+                self.mild.open(period.from.max(severe_until));
             }
             self.mild.prolong(period.seen_at);
         }
@@ -437,6 +441,7 @@ impl SiteAlerts {
     pub(super) fn restore(&mut self, saved: &SavedSite) {
         self.known_from = saved.reviewed_until;
         self.steadiness.clone_from(&saved.steadiness);
+        self.steadiness.upgrade();
         self.steadiness.notice.open_since = saved.flapping_since;
         self.vanished_alone_at = saved.vanished_alone_at;
         self.vanished_at = saved.vanished_at;

@@ -40,10 +40,12 @@ pub(crate) struct LostSite {
     hold: Option<Hold>,
     /// Whether the site fails to reach the target, and that is not announced yet.
     is_pending: bool,
+    /// See [`Facts::relapsed_at`].
+    relapsed_at: Option<Wall>,
 }
 
 times!(LostSites: by_agent);
-times!(LostSite: latest, finished, steadiness, hold; is_pending);
+times!(LostSite: latest, finished, steadiness, hold, relapsed_at; is_pending);
 
 impl LostSites {
     pub fn latest(&self) -> impl Iterator<Item = &SiteLoss> {
@@ -69,7 +71,10 @@ impl LostSites {
     /// Returns whether anything can change without new results.
     pub(super) fn is_unsettled(&self) -> bool {
         self.by_agent.values().any(|site| {
-            site.is_pending || site.hold.is_some() || site.steadiness.notice.open_since.is_some()
+            site.is_pending
+                || site.hold.is_some()
+                || site.steadiness.notice.open_since.is_some()
+                || site.steadiness.series_since().is_some()
         })
     }
 
@@ -113,12 +118,27 @@ impl LostSites {
         has_changed
     }
 
-    /// Returns when one of the sites in `audience` was last found to have lost or regained the target.
-    pub fn changed_at(&self, audience: &Selection) -> Option<Wall> {
-        self.latest()
-            .filter(|loss| audience.has_agent(&loss.agent))
-            .map(|loss| loss.announced_at)
-            .max()
+    /// Returns when `target` recovered, if a site in `audience` that needs it has yet to reach it again,
+    /// and that loss is still to be announced.
+    pub fn left_behind_at(
+        &self,
+        evidence: Evidence<'_>,
+        target: TargetNo,
+        audience: &Selection,
+    ) -> Option<Wall> {
+        let rows = evidence.rows;
+        for (name, _) in
+            self.by_agent.iter().filter(|(name, site)| site.is_pending && audience.has_agent(name))
+        {
+            let row = site_row(rows, target, name)?;
+            let recovered_at = rows.target_timeline(target).outages().last()?.until;
+            let (_, lost_at) = rows.timeline(row).latest()?;
+            let is_cut_off = lost_at < recovered_at && rows[row].last_probe_failed();
+            if is_cut_off && is_urgent(evidence, row) {
+                return Some(recovered_at);
+            }
+        }
+        None
     }
 
     /// Summarises the losses of the sites in `audience` for the gate.
@@ -144,8 +164,8 @@ impl LostSites {
                 let is_failing = is_down || site.steadiness.keeps_failing();
                 is_confirmed |= is_failing && rows.target_timeline(target).responds();
                 is_any_damped |= !is_down && site.hold.is_some();
-                facts.stakes.is_like_outage |=
-                    is_failing && is_needed(rows, row) && agent.urgent != Some(false);
+                facts.stakes.is_like_outage |= is_failing && is_urgent(evidence, row);
+                facts.relapsed_at = facts.relapsed_at.max(site.relapsed_at);
             }
             sites.push((site, agent.muted));
         }
@@ -228,6 +248,7 @@ impl LostSite {
         let is_failing =
             timeline.state() == State::Down && rows.target_timeline(rows.target_of(row)).responds();
         self.hold = None;
+        self.relapsed_at = None;
         if is_regained {
             self.steadiness.recover(regained_at.unwrap_or_default(), now);
             self.steadiness.close_notice_if_quiet(now);
@@ -241,6 +262,7 @@ impl LostSite {
             let is_held = self.hold.is_some() || evidence.agent_of(row).muted.is_some();
             if let Some(from) = from.filter(|_| !is_held) {
                 self.steadiness.announce(from, now);
+                self.relapsed_at = self.steadiness.lasting_relapse(Some(from), now);
             }
         }
 
@@ -268,6 +290,12 @@ impl LostSite {
 fn site_row(rows: &Rows, target: TargetNo, agent: &Name) -> Option<RowNo> {
     rows.of_target(target)
         .find(|row| rows[*row].agent == *agent && rows[*row].role != Role::Viewpoint)
+}
+
+/// Returns whether the loss of the target in `row` would wake people.
+fn is_urgent(evidence: Evidence<'_>, row: RowNo) -> bool {
+    let agent = evidence.agent_of(row);
+    is_needed(evidence.rows, row) && agent.urgent != Some(false) && agent.muted.is_none()
 }
 
 /// Returns whether a site needs the target of `row`, or one that depends on it directly. It needs those

@@ -129,7 +129,10 @@ impl Targets {
         }
         for (name, (agent, loss)) in &saved.finished_losses {
             let Some(target) = find(name) else { continue };
-            self.targets[target].lost_site(agent).finished.push(*loss);
+            let site = self.targets[target].lost_site(agent);
+            site.finished.push(*loss);
+            // 0.8.0 saved no `loss_repeats`, which otherwise replace this.
+            site.steadiness.count(loss.span());
         }
         for (name, (agent, steadiness)) in &saved.loss_repeats {
             let Some(target) = find(name) else { continue };

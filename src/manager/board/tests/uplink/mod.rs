@@ -2,6 +2,7 @@
 //! means that the agent reports having no network.
 
 mod messages;
+mod promises;
 mod repeats;
 mod transcripts;
 

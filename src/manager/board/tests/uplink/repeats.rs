@@ -18,34 +18,40 @@ const FLEET: &str = r#"{"local":true,"defaults":{"interval":"10s"},
               {"name":"pager","body":"pagerduty","webhook":"http://pager/v2/enqueue?routing_key=k"}]}"#;
 const DAY: u64 = 86_400;
 
-fn site(agent: &str) -> Subject {
+pub(super) fn site(agent: &str) -> Subject {
     Subject::Agent(name(agent))
 }
 
-fn hub() -> [Subject; 2] {
+pub(super) fn hub() -> [Subject; 2] {
     [Subject::Locations(name("hub")), Subject::Target(name("hub"))]
 }
 
-fn events<'e>(estate: &'e Estate, receiver: &str) -> Vec<(Wall, &'e AlertEvent)> {
+pub(super) fn events<'e>(estate: &'e Estate, receiver: &str) -> Vec<(Wall, &'e AlertEvent)> {
     let messages = estate.messages.iter().filter(|message| message.alert.as_str() == receiver);
     messages.flat_map(|message| message.events.iter().map(|event| (message.at, event))).collect()
 }
 
-/// Checks the promise for the `subjects` of something that was down while `who` had one of `troubles`.
-fn check_promise(
+/// Checks the promises for the `subjects` of something that was down while `who` had one of `troubles`.
+pub(super) fn check_promise(
     estate: &Estate,
     (who, troubles): (&str, &[&str]),
     subjects: &[Subject],
     causes: &[Subject],
 ) {
-    let watched = Watched { outages: &estate.periods(who, troubles), subjects, causes };
+    let mut outages = estate.periods(who, troubles);
+    for cause in causes {
+        outages = outages.without(&estate.periods(cause.name().as_str(), &["cut"]));
+    }
+    let watched = Watched { outages: &outages, subjects, causes };
     for receiver in ["phone", "pager"] {
         // A pager is not sent the outages that were over within its `group_wait`, but they are announced.
         let mut told = events(estate, receiver);
         told.extend(events(estate, "phone").into_iter().filter(|(_, event)| event.is_past()));
         told.compact_sort_by_key(|(at, _)| *at);
-        if let Err(error) = promise::check(&watched, &told) {
-            panic!("{receiver}: {error}\n{}", estate.transcript);
+        for check in [promise::check, promise::check_good_news, promise::check_relapses] {
+            if let Err(error) = check(&watched, &told) {
+                panic!("{receiver}: {error}\n{}", estate.transcript);
+            }
         }
     }
 }
