@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::receiver::{Receiver, ReceiverState};
-use crate::base::json::{self, Field};
+use crate::base::json::Field;
 use crate::base::time_zone::Zone;
 use crate::manager::board::rounds::Rounds;
-use crate::manager::board::{Board, LinkState, Origin, SavedAnnouncements};
+use crate::manager::board::{Board, LinkState, Origin};
 use crate::manager::silences::Muted;
 use crate::model::alert::{AlertEvent, Condition};
 use crate::model::config::{Fleet, FleetGroup, KeyRule, Selection, parse_fleet};
@@ -296,16 +296,14 @@ impl World {
 
     /// Starts the manager from what it has saved and stored.
     fn restart_manager(&mut self) {
-        let saved = self.board.saved_announcements().json();
-        let saved = SavedAnnouncements::read(&json::parse(saved.as_bytes()).unwrap()).unwrap();
         let now = at(self.second);
-        self.board = Board::from_saved(saved);
-        self.board.set_fleet(&self.fleet, now);
+        let history = |agent: &Name| {
+            let site = self.sites.iter().find(|site| site.name == *agent).unwrap();
+            site.spool[..site.delivered].to_vec()
+        };
+        self.board =
+            self.board.restarted(&self.fleet, &self.board.stored_agents(now), &history, now);
         for site in &mut self.sites {
-            self.board.set_replay_start(&site.name, at(0));
-            for (epoch, record) in &site.spool[..site.delivered] {
-                self.board.replay_record(&site.name, *epoch, record, |at| at, now);
-            }
             site.link = LinkState::default();
         }
         self.rounds = Rounds::default();

@@ -458,24 +458,16 @@ mod tests {
 
     #[test]
     fn after_a_restart_conditions_are_unknown_until_agents_report() {
-        let mut before =
-            Play::new(&["a"], &["db", "gateway"], MAJORITY).anchored("a", &["gateway"]);
-        before.rows(10, "a", "++ x+ x+ x+");
-        let (announced, known) =
-            (before.board.saved_announcements(), before.board.row_states(&name("a")));
-        let db = Subject::Target(name("db"));
         let mut play = Play::new(&["a"], &["db", "gateway"], MAJORITY).anchored("a", &["gateway"]);
-        play.board = Board::from_saved(announced);
-        play.show(0);
-        play.link("a", 0, true);
-        for state in &known {
-            play.board.restore_row(&name("a"), state, Wall(0));
-        }
+        play.rows(10, "a", "++ x+ x+ x+");
+        let db = Subject::Target(name("db"));
+        play.restart(45);
+        play.link("a", 45, true);
         assert_eq!(condition(&play, &db, 50), None);
         // It is not known either whether the uplink is down.
         assert_eq!(condition(&play, &agent(), 50), None);
         play.one(60, "a", "gateway", true);
-        assert_eq!(condition(&play, &agent(), 60), Some(Condition::Fine.since(at(0))));
+        assert_eq!(condition(&play, &agent(), 60), Some(Condition::Fine.since(at(45))));
         play.one(60, "a", "db", false);
         assert_eq!(condition(&play, &db, 60), Some(Condition::Down.since(at(20))));
     }

@@ -31,6 +31,7 @@ mod facts;
 mod memory;
 mod networks;
 mod outages;
+mod restart;
 mod result_flow;
 pub mod rounds;
 mod rows;
@@ -74,6 +75,7 @@ pub(crate) use devices::{Devices, is_in_lan};
 pub use event::Event;
 use event::EventLog;
 pub(crate) use memory::RowMemory;
+pub(crate) use restart::{Replay, StoredAgent};
 use result_flow::ResultFlow;
 pub use rows::RowState;
 pub(crate) use rows::{LiveRow, Role, Rows, latest_failure, latest_result};
@@ -433,18 +435,10 @@ impl Board {
     }
 
     /// Restores the verdicts on an agent's doubts from before the manager restarted.
-    pub(crate) fn restore_verdicts(&mut self, agent: &Name, verdicts: &[Verdict]) {
+    fn restore_verdicts(&mut self, agent: &Name, verdicts: &[Verdict]) {
         if let Some(agent) = self.agents.get_mut(agent) {
             agent.history.doubts.verdicts = verdicts.to_vec();
             agent.history.mark_dirty();
-        }
-    }
-
-    /// Restores the last contact with an agent before the manager started, once its history has been
-    /// replayed. `was_away` is whether the manager had noticed that the agent was disconnected.
-    pub(crate) fn restore_contact(&mut self, agent: &Name, saved: Option<Wall>, was_away: bool) {
-        if let Some(agent) = self.agents.find(agent) {
-            self.agents.restore_contact(agent, saved, was_away);
         }
     }
 

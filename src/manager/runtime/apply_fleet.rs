@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::{Core, lock};
 use crate::base::error::{Error, Result};
+use crate::manager::board::{Board, Replay, StoredAgent};
 use crate::manager::collect::link::Link;
 use crate::manager::fleet_file;
 use crate::manager::store::agent_state::AgentState;
@@ -19,6 +20,38 @@ use crate::sys::files::{self, KeyFile};
 
 type Links = BTreeMap<Name, Arc<Link>>;
 
+fn stored_agent(link: &Link, lookback: Duration, now: Wall) -> StoredAgent {
+    let state = link.state();
+    StoredAgent {
+        name: link.name.clone(),
+        replay_from: state.resume_at(now).before(lookback),
+        last_contact: state.last_contact(),
+        was_away: link.has_open_absence(),
+        verdicts: state.verdicts,
+        rows: state.states,
+        memories: state.memories,
+        saved_at: state.saved,
+    }
+}
+
+/// Passes the stored records of the agent of `link` to `apply`, starting at the time `from`.
+fn read_history(
+    link: &Link,
+    from: Wall,
+    histories: &[(Name, Id, PathBuf)],
+    apply: &mut Replay<'_>,
+) -> Result<()> {
+    let state = link.state();
+    for (_, id, dir) in histories.iter().filter(|(name, ..)| *name == link.name) {
+        let clocks = Clocks::in_run_order(&state, *id);
+        replay::replay_period(dir, &clocks, Span { from, ..Span::ALL }, |epoch, record| {
+            apply(epoch, record, &|at| clocks.manager_time(epoch, record.seq, at));
+            link.advance_board_cursor(epoch, record.seq);
+        })?;
+    }
+    Ok(())
+}
+
 impl Core {
     /// Applies `fleet` to the board, the agents, the exports and the receivers. The caller must
     /// hold the lock on [`Core::file`].
@@ -30,7 +63,6 @@ impl Core {
 
         // Nothing can fail from here on.
         let evaluation = lock(&self.evaluation);
-        self.board().set_fleet(&fleet, self.now());
         self.replace_links(&fleet, &links);
         self.apply_renames(&fleet.catalogue);
         self.assign_heartbeat_secrets(&fleet);
@@ -119,11 +151,23 @@ impl Core {
         Link::start(self, name.clone(), agent.contact.clone(), key_file, state)
     }
 
-    /// Installs the new agent connection handlers, and stops those that are no longer needed. A
-    /// removed agent is told to stop probing, and the recent history of each added agent is
-    /// replayed to restore its target states.
+    /// Installs the new agent connection handlers, applies `fleet` to the board, and stops the handlers
+    /// that are no longer needed. A removed agent is told to stop probing.
     fn replace_links(&self, fleet: &Fleet, links: &Links) {
         let previous = std::mem::replace(&mut *lock(&self.links), links.clone());
+        let now = self.now();
+        let lookback = fleet.lookback();
+        let added = links.values().filter(|link| !previous.contains_key(&link.name));
+        let stored = Vec::from_iter(added.map(|link| stored_agent(link, lookback, now)));
+        let histories = replay::histories(self.data());
+        let read = |agent: &StoredAgent, apply: &mut Replay<'_>| {
+            let histories = histories.as_ref().map_err(Error::clone)?;
+            read_history(&links[&agent.name], agent.replay_from, histories, apply)
+        };
+        for notice in Board::resume(&|| self.board(), fleet, &stored, &read, now) {
+            self.notice(notice);
+        }
+
         for link in links_not_in(&previous, links) {
             // Treat the agent as renamed rather than removed if the new fleet has an agent at the
             // same address.
@@ -131,50 +175,6 @@ impl Core {
                 && links.values().any(|other| other.contact == link.contact);
             if is_renamed || links.contains_key(&link.name) { link.stop() } else { link.leave() }
         }
-        let histories = replay::histories(self.data());
-        let lookback = fleet.lookback();
-        for link in links.values().filter(|link| !previous.contains_key(&link.name)) {
-            let histories = histories.as_ref().map_err(Error::clone);
-            let replayed = histories.and_then(|all| self.replay_history(link, lookback, all));
-            if let Err(error) = replayed {
-                self.notice(format!("agent {}: its last hour was skipped: {error}", link.name));
-            }
-        }
-    }
-
-    /// Rebuilds an agent's in-memory target states from its recent history, and then restores its
-    /// last saved states.
-    fn replay_history(
-        &self,
-        link: &Link,
-        lookback: Duration,
-        histories: &[(Name, Id, PathBuf)],
-    ) -> Result<()> {
-        let agent = &link.name;
-        let state = link.state();
-        let was_away = link.has_open_absence();
-        let now = self.now();
-        let since = state.resume_at(now).before(lookback);
-        self.board().set_replay_start(agent, since);
-        for (_, id, dir) in histories.iter().filter(|(name, ..)| name == agent) {
-            let clocks = Clocks::in_run_order(&state, *id);
-            // Lock the shared state separately for each record, so that replaying up to an hour of
-            // history doesn't block other threads.
-            let period = Span { from: since, ..Span::ALL };
-            replay::replay_period(dir, &clocks, period, |epoch, record| {
-                let manager_time = |at| clocks.manager_time(epoch, record.seq, at);
-                self.board().replay_record(agent, epoch, record, manager_time, now);
-                link.advance_board_cursor(epoch, record.seq);
-            })?;
-        }
-        let mut board = self.board();
-        board.restore_verdicts(agent, &state.verdicts);
-        board.restore_contact(agent, state.last_contact(), was_away);
-        board.restore_memories(agent, &state.memories);
-        for row_state in &state.states {
-            board.restore_row(agent, row_state, state.saved);
-        }
-        Ok(())
     }
 
     /// Drops the recorded fleet changes that only affect times before `horizon`.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::base::json::{self, Field};
 use crate::manager::alerts::receiver::{Obstacle, Receiver, ReceiverState};
-use crate::manager::board::{Board, BoardView, LinkState, SavedAnnouncements};
+use crate::manager::board::{Board, BoardView, LinkState};
 use crate::manager::display::line::site_state;
 use crate::manager::silences::{Cause, Muted};
 use crate::manager::web::open_problems::{self, OpenProblem};
@@ -79,15 +79,12 @@ impl Chain {
 
     pub fn restart_manager(&mut self) {
         let now = at(self.second);
-        let saved: SavedAnnouncements = round_trip(&self.board.saved_announcements());
-        self.board = Board::from_saved(saved);
-        self.board.set_fleet(&self.fleet, now);
-        for agent in &self.fleet.agents {
-            self.board.set_replay_start(&agent.name, at(0));
-        }
-        for (agent, record) in &self.records {
-            self.board.replay_record(agent, EPOCH, record, |at| at, now);
-        }
+        let history = |agent: &Name| {
+            let own = self.records.iter().filter(|(name, _)| name == agent);
+            Vec::from_iter(own.map(|(_, record)| (EPOCH, record.clone())))
+        };
+        self.board =
+            self.board.restarted(&self.fleet, &self.board.stored_agents(now), &history, now);
         for (receiver, rule) in self.receivers.iter_mut().zip(&self.fleet.alerts) {
             let state: ReceiverState = round_trip(&receiver.state);
             *receiver = Receiver::new(rule.clone(), self.fleet.select(&rule.targets), state);

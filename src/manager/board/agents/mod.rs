@@ -91,7 +91,8 @@ impl Agents {
         self.stops.advance(contacts, now)
     }
 
-    /// See [`Board::restore_contact`](super::Board::restore_contact).
+    /// Restores the last contact with an agent before the manager started, once its history has been
+    /// replayed. `was_away` is whether the manager had noticed that the agent was disconnected.
     pub fn restore_contact(&mut self, index: AgentNo, saved: Option<Wall>, was_away: bool) {
         let agent = &mut self.agents[index];
         let at = saved.unwrap_or_default().max(agent.history.records.recorded_until());

@@ -46,11 +46,9 @@ fn events_warn_of_a_certificate_that_ends_soon() {
         assert_eq!(play.announced(), expected.into_iter().collect::<Vec<_>>(), "{second}");
     }
     // A restart repeats no event.
-    let mut again = Play::new(&["a"], &["web"], MAJORITY);
-    again.board = Board::from_saved(play.board.saved_announcements());
-    again.show(end + DAY);
-    assert_eq!(shows(&mut again, end + DAY, end, Some(Flaw::Expired)), [""; 0]);
-    let renewed = shows(&mut again, end + DAY + 10, end + 99 * DAY, None);
+    play.restart(end + DAY);
+    assert_eq!(shows(&mut play, end + DAY, end, Some(Flaw::Expired)), [""; 0]);
+    let renewed = shows(&mut play, end + DAY + 10, end + 99 * DAY, None);
     assert_eq!(renewed, ["certificate of web is valid until 11 May 1970"]);
 }
 

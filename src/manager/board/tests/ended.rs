@@ -73,9 +73,7 @@ fn an_outage_known_only_from_a_backlog_is_noted_once() {
     assert_eq!(play.ended(400).len(), 1);
     // A restart or a new fleet file does not note it again.
     play.show(401);
-    let announced = play.board.saved_announcements();
-    play.board = Board::from_saved(announced);
-    play.show(402);
+    play.restart(402);
     play.rows(410, "a", "+ +");
     assert_eq!(play.ended(500), ["web 10-40"]);
     assert_eq!(play.announced(), [""; 0]);
@@ -97,9 +95,7 @@ fn an_earlier_outage_does_not_end_one_that_was_saved_on_a_wrong_clock() {
         play.board.shift_times(-86_400_000);
 
         let now = 80 + 10 * meanwhile.len() as u64;
-        play.board = Board::from_saved(play.board.saved_announcements());
-        play.show(now);
-        play.board.set_replay_start(&name("a"), at(0));
+        play.restart_with(now, &[], |agent| agent.rows.clear());
         play.seq = 0;
         play.at_once(0, "a", &format!("+xxx++xxx{meanwhile}"));
         play.settle(now);
@@ -226,8 +222,12 @@ fn a_target_that_was_fine_before_a_restart_is_no_new_one() {
         play.rows(0, "a", "+");
         let announced = play.board.saved_announcements();
         assert_eq!(announced.targets, []);
-        play.board = if is_known { Board::from_saved(announced) } else { Board::default() };
-        play.show(5);
+        if is_known {
+            play.restart(5);
+        } else {
+            play.board = Board::default();
+            play.show(5);
+        }
         play.at_once(0, "a", "+xxx++");
         assert_eq!(play.ended(120), expected);
     }

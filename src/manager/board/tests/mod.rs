@@ -8,6 +8,7 @@ mod missed_turn;
 mod own_address;
 mod paused;
 mod places;
+mod restart;
 mod rows;
 mod sight;
 mod sites;

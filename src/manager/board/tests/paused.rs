@@ -130,16 +130,11 @@ fn results_from_before_a_pause_do_not_return_with_a_restart() {
     play.set_paused(45, 0, true);
     play.set_paused(55, 0, false);
 
-    play.board = Board::from_saved(play.board.saved_announcements());
-    play.show(60);
-    play.board.set_replay_start(&name("a"), at(0));
-    for (seq, second) in [(1, 20), (2, 30), (3, 40)] {
-        let failure = record(seq, second, "db", 1, Some("refused"));
-        play.board.replay_record(&name("a"), E, &failure, |at| at, at(60));
-    }
-    for state in &states {
-        play.board.restore_row(&name("a"), state, at(41));
-    }
+    let failures = [1, 2, 3].map(|seq| record(seq, 10 + 10 * seq, "db", 1, Some("refused")));
+    play.restart_with(60, &failures, |agent| {
+        agent.rows.clone_from(&states);
+        agent.saved_at = at(41);
+    });
     assert_eq!(play.verdict(61, "db"), State::Unknown);
 }
 
@@ -150,10 +145,7 @@ fn after_a_restart_a_result_lasts_as_long_as_the_interval_at_its_time() {
         let hourly = Some(Duration::from_secs(3600));
         play.edit(edited_at, |fleet| fleet.defaults.settings.interval = hourly);
 
-        play.board = Board::from_saved(play.board.saved_announcements());
-        play.show(200);
-        play.board.set_replay_start(&name("a"), at(8));
-        play.board.replay_record(&name("a"), E, &record(1, 10, "db", 1, None), |at| at, at(200));
+        play.restart_with(200, &[record(1, 10, "db", 1, None)], |agent| agent.replay_from = at(8));
         assert_eq!(play.verdict(201, "db"), expected, "{edited_at}");
     }
 }
@@ -286,10 +278,7 @@ fn an_outage_continues_across_a_pause_unless_the_target_was_up_afterwards() {
         play.set_paused(45, 0, true);
         assert_eq!(play.subject(&mut receiver, 45), "db paused");
         if is_restarted {
-            let saved = play.board.saved_announcements().json();
-            let saved = Field::read(&json::parse(saved.as_bytes()).unwrap()).unwrap();
-            play.board = Board::from_saved(saved);
-            play.show(100);
+            play.restart(100);
             play.link("a", 100, true);
         }
         play.set_paused(298, 0, false);

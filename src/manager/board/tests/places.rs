@@ -51,8 +51,8 @@ fn a_target_that_a_place_cannot_reach_for_ten_minutes_is_partly_up() {
 
     // A restart repeats nothing.
     let mut again = three();
-    again.board = Board::from_saved(play.board.saved_announcements());
-    again.show(65 * MINUTE);
+    let agents = play.board.stored_agents(at(65 * MINUTE));
+    again.board = play.board.restarted(&play.fleet, &agents, &|_| Vec::new(), at(65 * MINUTE));
     minutes(&mut again, 65..80, "++x");
     assert_eq!(again.announced(), [""; 0]);
 

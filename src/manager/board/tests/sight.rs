@@ -81,10 +81,7 @@ impl Scene {
         let saved = self.receiver.state.json();
         let kept = ReceiverState::read(&json::parse(saved.as_bytes()).unwrap()).unwrap();
         self.receiver = Receiver::new(self.receiver.rule.clone(), Default::default(), kept);
-        let saved = self.play.board.saved_announcements().json();
-        let announced = SavedAnnouncements::read(&json::parse(saved.as_bytes()).unwrap()).unwrap();
-        self.play.board = Board::from_saved(announced);
-        self.play.show(second);
+        self.play.restart(second);
         self.play.link("a", second, true);
     }
 }
@@ -224,13 +221,9 @@ fn a_sleeping_manager_counts_the_gap_neither_as_an_outage_nor_as_an_incident() {
     scene.play.board.agents.wake(at(30_001));
     scene.run(30_001..30_020, &[("a", "x+")]);
     // After a restart, the timeline no longer shows the gap.
-    let states = scene.play.board.row_states(&name("a"));
-    scene.restart(30_020);
-    scene.play.board.set_replay_start(&name("a"), at(30_015));
-    scene.probe(30_020, "a", "db", 'x');
-    for state in &states {
-        scene.play.board.restore_row(&name("a"), state, at(30_020));
-    }
+    let history = [record(scene.play.seq, 30_020, "db", 1_000, Some("timed out"))];
+    scene.play.restart_with(30_020, &history, |agent| agent.replay_from = at(30_015));
+    scene.play.link("a", 30_020, true);
     scene.run(30_021..30_100, &[("a", "++")]);
     assert_eq!(scene.told[0].1.began(), at(100));
     assert_eq!(scene.told(), ["30030 db up at a after 50 s"]);

@@ -493,8 +493,16 @@ impl Play {
     /// The manager is killed at second `from`, and starts again at `until` with its saved state.
     fn stop_between(&mut self, from: u64, until: u64) {
         self.settle(from);
-        self.board = Board::from_saved(self.board.saved_announcements());
-        self.show(until);
+        self.restart(until);
+    }
+
+    /// The same if the last contact that it has saved was at second 100.
+    fn stop_after_contact(&mut self, (from, until): (u64, u64), was_away: bool) {
+        self.settle(from);
+        self.restart_with(until, &[], |agent| {
+            agent.last_contact = Some(at(100));
+            agent.was_away = was_away;
+        });
     }
 
     /// Agent `a` connects at second 205, and delivers a doubt from second 100 to 200. It has lost the
@@ -611,8 +619,8 @@ fn after_a_restart_a_doubt_waits_for_a_witness_that_may_still_reconnect() {
 #[test]
 fn a_quick_restart_does_not_turn_a_disproved_doubt_into_an_outage_of_the_line() {
     let mut play = two_websites(&["a"]);
-    play.stop_between(135, 137);
-    play.board.restore_verdicts(&name("a"), &[Verdict::new(at(100), false)]);
+    play.settle(135);
+    play.restart_with(137, &[], |agent| agent.verdicts = vec![Verdict::new(at(100), false)]);
     play.link("a", 140, true);
     // The agent has added the manager to its doubt, because that refused a connection.
     let evidence = Some(PathEvidence::Networks);
@@ -663,8 +671,7 @@ fn a_quick_restart_of_the_manager_does_not_explain_a_long_absence() {
         ("the last contact was not saved", (280, 282), false, false),
     ] {
         let mut play = lost_branch(&["a"], "10.0.0.7");
-        play.stop_between(stop.0, stop.1);
-        play.board.restore_contact(&name("a"), Some(at(100)), was_away);
+        play.stop_after_contact(stop, was_away);
         play.link("a", stop.1, false);
         play.regain("a", E, 18, GUESSING);
         for second in (110..290).step_by(10) {
@@ -683,8 +690,7 @@ fn a_late_return_counts_from_the_managers_start_if_the_last_contact_was_not_save
         ("a long stop", (101, 220), false),
     ] {
         let mut play = lost_branch(&["a"], "10.0.0.7");
-        play.stop_between(stop.0, stop.1);
-        play.board.restore_contact(&name("a"), Some(at(100)), false);
+        play.stop_after_contact(stop, false);
         play.link("a", stop.1, false);
         play.regain("a", E, 18, GUESSING);
         for second in (110..290).step_by(10) {
@@ -709,8 +715,7 @@ fn a_restart_of_the_agent_does_not_explain_the_absence_that_follows_it() {
 #[test]
 fn the_time_away_counts_from_the_last_contact_before_a_restart() {
     let mut play = lost_branch(&["a"], "10.0.0.7");
-    play.stop_between(1000, 1002);
-    play.board.restore_contact(&name("a"), Some(at(100)), true);
+    play.stop_after_contact((1000, 1002), true);
     play.board.set_link(
         &name("a"),
         LinkState { since: at(1002), ..LinkState::default() },

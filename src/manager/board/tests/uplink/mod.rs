@@ -18,18 +18,9 @@ impl Play {
         self
     }
 
-    /// The manager restarts without a history. It remembers what was announced, and the state of each
-    /// row.
-    fn restart(&mut self, second: u64) {
-        let agents: Vec<Name> = self.fleet.agents.iter().map(|agent| agent.name.clone()).collect();
-        let known: Vec<_> = agents.iter().map(|agent| self.board.row_states(agent)).collect();
-        self.board = Board::from_saved(self.board.saved_announcements());
-        self.show(second);
-        for (agent, known) in agents.iter().zip(known) {
-            self.board.set_replay_start(agent, at(0));
-            known.iter().for_each(|known| self.board.restore_row(agent, known, Wall(0)));
-            self.link(agent.as_str(), second, true);
-        }
+    fn restart_and_connect(&mut self, second: u64) {
+        self.restart(second);
+        self.link("a", second, true);
         self.announced();
     }
 }
@@ -42,7 +33,7 @@ fn a_restart_reports_nothing_behind_a_target_that_is_still_down() {
         .depends("nas", &["router"]);
     play.rows(10, "a", "+++ xxx xxx xxx");
     assert_eq!(play.announced(), ["router down from a: connect: timed out"]);
-    play.restart(60);
+    play.restart_and_connect(60);
     for second in [61, 63, 66] {
         play.rows(second, "a", "xx.");
     }
@@ -62,7 +53,7 @@ fn a_restart_reports_nothing_while_an_anchor_is_still_down() {
     let mut play = Play::new(&["a"], &["db", "gateway"], MAJORITY).anchored("a", &["gateway"]);
     play.rows(10, "a", "++ xx xx xx");
     assert_eq!(play.announced(), ["agent a lost its uplink: gateway down"]);
-    play.restart(60);
+    play.restart_and_connect(60);
     for second in [61, 63, 66] {
         play.rows(second, "a", "x.");
     }
@@ -93,7 +84,7 @@ fn what_fails_while_an_agent_has_no_network_is_no_outage() {
         let mut play = Play::new(&["a"], &["db", "mail", "nas", "web"], MAJORITY).spread();
         play.rows(10, "a", rows);
         assert_eq!(play.announced(), expected, "{what}");
-        play.restart(200);
+        play.restart_and_connect(200);
         assert_eq!(play.announced(), [""; 0], "{what}");
     }
 }
@@ -172,12 +163,12 @@ fn a_restored_state_is_no_fact_for_alerts_until_an_agent_confirms_it() {
     for letters in ["+ + +", "x x x"] {
         let mut play = Play::new(&["a"], &["web"], MAJORITY);
         play.rows(10, "a", letters);
-        play.board = Board::from_saved(play.board.saved_announcements());
-        play.show(35);
-        for (seq, second) in [(1, 10), (2, 20), (3, 30)] {
-            let stored = record(seq, second, "web", 1_000, letters.contains('x').then_some("no"));
-            play.board.replay_record(&name("a"), E, &stored, |at| at, at(35));
-        }
+        let failure = letters.contains('x').then_some("no");
+        play.restart_with(
+            35,
+            &[1, 2, 3].map(|seq| record(seq, 10 * seq, "web", 1_000, failure)),
+            |_| {},
+        );
         play.link("a", 35, true);
         let is_fact = |play: &mut Play, second| {
             play.settle(second);

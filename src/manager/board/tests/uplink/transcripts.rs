@@ -155,8 +155,6 @@ struct Site {
     records: Vec<(Epoch, Record)>,
     delivered: usize,
     link: LinkState,
-    /// The verdicts that the manager has saved.
-    verdicts: Vec<Verdict>,
 }
 
 impl Site {
@@ -460,17 +458,14 @@ impl Estate {
 
     /// Rebuilds the board and the receivers from what the manager has stored.
     fn restart(&mut self, now: Wall) {
-        let saved = self.board.saved_announcements().json();
-        let saved = SavedAnnouncements::read(&json::parse(saved.as_bytes()).unwrap()).unwrap();
-        self.board = Board::from_saved(saved);
-        self.board.set_fleet(&self.fleet, now);
+        let history = |agent: &Name| {
+            let site = self.sites.iter().find(|site| site.name == agent.as_str()).unwrap();
+            site.records[..site.delivered].to_vec()
+        };
+        self.board =
+            self.board.restarted(&self.fleet, &self.board.stored_agents(now), &history, now);
         for site in &mut self.sites {
             let agent = name(&site.name);
-            self.board.set_replay_start(&agent, at(0));
-            self.board.restore_verdicts(&agent, &site.verdicts);
-            for (epoch, record) in &site.records[..site.delivered] {
-                self.board.replay_record(&agent, *epoch, record, |at| at, now);
-            }
             site.link =
                 LinkState { since: now, last_seen: site.link.last_seen, ..LinkState::default() };
             self.board.set_link(&agent, site.link.clone(), now);
@@ -505,11 +500,6 @@ impl Estate {
         let cause = (!patterns.is_empty()).then_some(Cause::Silence);
         self.board.settle(now, &Muted::always(cause, &patterns));
 
-        for site in &mut self.sites {
-            if let Some(verdicts) = self.board.take_changed_verdicts(&name(&site.name)) {
-                site.verdicts = verdicts;
-            }
-        }
         for event in self.board.events_after(self.last_event) {
             let times = event.change.as_ref().map_or(String::new(), |change| {
                 format!(" [{}, {}]", second_of(change.was.since), second_of(change.is.since))
