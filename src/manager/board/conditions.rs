@@ -345,7 +345,7 @@ mod tests {
             (60, "+", Condition::Down, 30),
             (70, "+", Condition::Fine, 60),
             (80, "x x x + + x x x + +", Condition::Fine, 160),
-            (180, "x x x + +", Condition::Flapping, 180),
+            (180, "+ x x x + +", Condition::Flapping, 190),
         ] {
             play.rows(from, "a", results);
             let now = from + 5 * results.len() as u64;

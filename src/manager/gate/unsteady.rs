@@ -479,7 +479,7 @@ mod tests {
         let mut subject = Steadiness { kind, outage_after, ..Steadiness::default() };
         for &(from, until) in outages {
             subject.close_notice_if_quiet(at(from));
-            (from..until).for_each(|second| subject.announce(at(from), at(second)));
+            (from + 1..until).for_each(|second| subject.announce(at(from), at(second)));
             let outage = Span { from: at(from), until: at(until) };
             // A site's records arrive after its recovery.
             if kind == Site && until - from < 30 {

@@ -115,6 +115,5 @@ fn evenings_of_heavy_loss_are_one_episode_for_people_and_an_incident_each() {
         assert!(incidents.count() >= 5, "{:#?}", site.texts("pager"));
         site.run(3 * DAY, &clean);
         assert!(site.texts("phone").last().unwrap().contains(RECOVERED));
-        println!("{:#?}", site.texts("phone")); // SCRATCH
     });
 }

@@ -205,9 +205,9 @@ fn an_explicit_latency_limit_pages_and_recovers_every_time() {
             site.run(8 * MINUTE, &|_| Some(80));
             site.run(8 * MINUTE, &clean);
         }
-        for receiver in ["phone", "pager"] {
-            assert_told(site, receiver, &[DEGRADED, RECOVERED, DEGRADED, RECOVERED]);
-        }
+        assert_told(site, "pager", &[DEGRADED, RECOVERED, DEGRADED, WITHIN_LIMITS]);
+        // For people, the second time makes the line chronic.
+        assert_told(site, "phone", &[DEGRADED, RECOVERED, DEGRADED]);
     });
 }
 

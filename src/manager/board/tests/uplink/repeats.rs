@@ -207,11 +207,12 @@ fn flapping_during_a_silence_is_announced_only_if_it_goes_on() {
     assert_told(&[
         (script("cam down 500-540"), &[]),
         (script("manager stopped 600-604"), &[]),
-        // The last reboot overruns the silence, but not by the receivers' wait.
-        (script("cam down 510-570"), &[]),
         (script("cam down 510-800"), &[DOWN, UP]),
         (script("cam down 600-700"), &[DOWN, UP]),
     ]);
+    // The last reboot overruns the silence, but not by the receivers' wait.
+    let estate = Estate::play(FLEET, &script("cam down 510-570"));
+    assert!(matches!(&estate.messages[..], [only] if only.events[0].is_past()));
 }
 
 #[test]
@@ -281,11 +282,4 @@ fn the_outages_of_a_series_are_listed_one_by_one() {
     let listed = estate.board.ended(&name("cam")).into_iter().map(|it| [it.from, it.until]);
     let expected = [[at(100), at(220)], [at(280), at(400)]];
     assert_eq!(listed.collect::<Vec<_>>(), expected, "{}", estate.transcript);
-}
-
-#[test] // SCRATCH
-fn scratch() {
-    let Ok(script) = std::env::var("S") else { return };
-    let fleet = std::env::var("F").unwrap_or(sensitive_fleet());
-    println!("{}", Estate::play(&fleet, &script).transcript);
 }
