@@ -83,7 +83,7 @@ pub fn check_good_news(
                 return Err(format!("woken at {at:?}, although it works: {}", event.text));
             }
         } else if event.is.differs_from(event.was) && open.remove(&event.subject) {
-            let since_end = Span { from: lately.from.min(event.is.since), ..lately };
+            let since_end = Span { from: lately.from.min(event.is.since), until: at.offset_by(1) };
             if open.is_empty() && watched.outages.covers(since_end) {
                 return Err(format!("closed at {at:?}, although it is down: {}", event.text));
             }

@@ -203,7 +203,7 @@ fn unique_subjects(site: &Site) -> Vec<String> {
 #[cfg(unix)]
 #[test]
 fn a_manager_killed_right_after_a_message_sends_no_wrong_ones() {
-    // A third outage would make it flapping.
+    // A third outage would cause the warning that it is unstable.
     let rounds = long(2, 1);
     let site = Site::new(1);
     let mut db = Service::start();
