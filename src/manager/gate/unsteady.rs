@@ -502,6 +502,7 @@ mod tests {
     fn an_outage_waits_if_it_is_a_repeat_until_its_downtime_adds_up() {
         let blinks = Vec::from_iter((0..8).map(|minute| (60 * minute, 60 * minute + 20)));
         let short = [(0, 60), (200, 250), (300, 320)];
+        let brief = [(0, 9), (50, 59), (100, 109)];
         for (what, kind, outage_after_s, outages, since, wait_s) in [
             ("a first outage", Site, None, &[][..], 500, 0),
             ("after a blink", Site, None, &[(0, 29)], 500, 0),
@@ -520,11 +521,11 @@ mod tests {
             ),
             ("repeats add up", Site, None, &short, 690, 99),
             ("but only within ten minutes", Site, None, &short, 691, 149),
-            ("after frequent blinks", Site, None, &[(0, 9), (50, 59), (100, 109)], 150, 41),
+            ("after frequent blinks", Site, None, &brief, 150, 41),
             ("a target's too", Target, None, &blinks[..3], 180, 41),
-            ("even with a lower threshold", Target, Some(1), &blinks[..3], 180, 41),
-            ("and much later", Target, Some(1), &blinks[..3], 2000, 41),
-            ("announced blinks add up", Target, Some(1), &blinks, 480, 20),
+            ("even with a lower threshold", Target, Some(30), &brief, 180, 41),
+            ("and much later", Target, Some(30), &brief, 2000, 41),
+            ("announced blinks add up", Target, Some(0), &blinks, 480, 20),
             ("a third outage", Target, None, &THREE[..2], 2000, 0),
             ("a fourth", Target, None, &THREE, 2060 + HOUR - 1, 180),
             ("an hour later", Target, None, &THREE, 2060 + HOUR, 0),

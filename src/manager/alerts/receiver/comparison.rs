@@ -230,7 +230,7 @@ impl Receiver {
     }
 
     /// Returns how to report the `notice` that a subject is unstable, which the gate may `hold`.
-    fn as_notice(
+    pub(super) fn as_notice(
         &self,
         subject: &Subject,
         notice: Announcement,
@@ -240,9 +240,7 @@ impl Receiver {
         let known = self.state.reported_condition(subject);
         let has_incidents = self.rule.has_incidents();
         let is_muted = matches!(hold, Some(Rule::Silence | Rule::Maintenance));
-        let was_urgent =
-            self.state.notified.get(subject).is_some_and(|known| known.urgency().wakes());
-        if known < Condition::Flapping || known == Condition::Partly || was_urgent {
+        if known < Condition::Flapping || known == Condition::Partly {
             // The worse incident is resolved first, so that the next outage pages again. A target's
             // outage always ends with its recovery.
             let is_merged = subject.is_site() && !has_incidents;

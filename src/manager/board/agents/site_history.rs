@@ -150,3 +150,116 @@ impl SiteHistory {
             })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::units::Family;
+    use crate::manager::board::tests::{E, at, record};
+    use crate::manager::evaluate::site::{DegradedPeriod, SiteCause};
+    use crate::model::stats::Ratio;
+    use crate::model::symptom::LossPlace;
+    use crate::model::{Doubt, PathState};
+
+    fn span(from: u64, until: u64) -> Span {
+        Span { from: at(from), until: at(until) }
+    }
+
+    fn doubt() -> Doubt {
+        Doubt { since: at(100), family: Family::Any, networks: 1, manager: false, evidence: None }
+    }
+
+    fn record_path(history: &mut SiteHistory, second: u64, doubt: Option<Doubt>) {
+        let path = PathState { doubt, ..PathState::default() };
+        let body = Body::Path { boot: "one".into(), up_ms: second * 1000, path };
+        history.apply_record(E, &Record { seq: second, at: at(second), body }, at(second));
+    }
+
+    /// Returns a history whose `timeline` was built and passed on in second 200.
+    fn built(doubt: Option<Doubt>, timeline: SiteTimeline) -> SiteHistory {
+        let mut history = SiteHistory::default();
+        record_path(&mut history, 110, doubt);
+        history.set_timeline(timeline, Vec::new(), at(200));
+        assert!(!history.is_settled());
+        assert!(history.take_new_faults(at(200)));
+        history
+    }
+
+    fn with_outage(span: Span, evidence: Option<PathEvidence>) -> SiteTimeline {
+        let outage = SiteOutage { evidence, ..SiteOutage::new(span, SiteCause::Line) };
+        SiteTimeline { outages: vec![outage], ..SiteTimeline::default() }
+    }
+
+    #[test]
+    fn a_timeline_is_rebuilt_after_a_minute_only_if_it_may_have_aged() {
+        let ongoing = Span { from: at(100), until: ONGOING };
+        let degraded =
+            vec![DegradedPeriod::of_heavy_loss(ongoing, LossPlace::Line, Ratio(1, 4), at(200))];
+        let mut probed = built(None, SiteTimeline::default());
+        probed.apply_record(E, &record(210, 210, "web", 1, None), at(210));
+        for (what, mut history, is_rebuilt) in [
+            ("a past outage", built(None, with_outage(span(100, 150), None)), false),
+            ("an ongoing one", built(None, with_outage(ongoing, None)), true),
+            ("a symptom", built(None, SiteTimeline { degraded, ..SiteTimeline::default() }), true),
+            ("a doubt", built(Some(doubt()), SiteTimeline::default()), true),
+            ("a new result", probed, true),
+        ] {
+            let found = [259, 260].map(|second| history.take_new_faults(at(second)));
+            assert_eq!(found, [false, is_rebuilt], "{what}");
+        }
+    }
+
+    #[test]
+    fn a_history_is_settled_unless_something_awaits_its_explanation() {
+        let quiet = || built(None, SiteTimeline::default());
+        assert!(quiet().is_settled() && !quiet().has_open_absence());
+        assert!(quiet().is_built_with(&[]) && !quiet().is_built_with(&[span(1, 2)]));
+        assert!(!built(Some(doubt()), SiteTimeline::default()).is_settled());
+
+        let lost = SiteHistory { lost_at: Some(at(150)), ..quiet() };
+        assert!(!lost.is_settled() && lost.has_open_absence());
+        assert!(SiteHistory { unsaved: Some(span(1, 2)), ..quiet() }.has_open_absence());
+
+        let mut doubted = built(Some(doubt()), SiteTimeline::default());
+        assert_eq!(doubted.doubts.take_due(doubted.records.doubts(), at(210)).len(), 1);
+        assert!(doubted.is_dirty());
+        // The end of the doubt is reviewed at once.
+        record_path(&mut doubted, 210, None);
+        assert_eq!(doubted.doubts.take_due(doubted.records.doubts(), at(210)).len(), 1);
+
+        let mut changed = quiet();
+        record_path(&mut changed, 210, None);
+        assert!(!changed.is_settled() && !changed.is_built_with(&[]));
+    }
+
+    #[test]
+    fn trouble_reaches_back_across_pauses_of_under_half_a_minute() {
+        let mut history = built(Some(doubt()), with_outage(span(179, 190), None));
+        record_path(&mut history, 150, None);
+        for (second, since) in [(140, 140), (150, 100), (219, 100), (220, 220)] {
+            assert_eq!(history.troubled_since(at(second)), at(since), "{second}");
+        }
+    }
+
+    #[test]
+    fn contact_with_another_place_refutes_only_a_presumed_cut() {
+        let outage = |evidence| built(None, with_outage(span(100, 150), evidence));
+        let doubting = |doubt| built(Some(doubt), SiteTimeline::default());
+        let presumed = Some(PathEvidence::Networks);
+        for (what, history, expected) in [
+            ("a dead router", outage(Some(PathEvidence::Gateway)), [true, true]),
+            ("a dead provider", outage(Some(PathEvidence::Provider)), [true, true]),
+            ("a presumed outage", outage(presumed), [true, false]),
+            ("no evidence", outage(None), [false, false]),
+            ("one lost network", doubting(doubt()), [false, false]),
+            ("two", doubting(Doubt { networks: 2, ..doubt() }), [true, false]),
+            ("a presumption", doubting(Doubt { evidence: presumed, ..doubt() }), [true, false]),
+            ("a lost manager", doubting(Doubt { manager: true, ..doubt() }), [true, true]),
+        ] {
+            let found =
+                [false, true].map(|in_contact| history.was_cut_off(span(110, 120), in_contact));
+            assert_eq!(found, expected, "{what}");
+            assert!(!history.was_cut_off(span(10, 20), false), "{what}");
+        }
+    }
+}

@@ -264,3 +264,139 @@ fn possible_resumptions(timeline: &Timeline, span: Span) -> Vec<Wall> {
 fn public_address(row: &LiveRow) -> Option<IpAddr> {
     row.address().filter(|_| row.is_public())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manager::board::LinkState;
+    use crate::manager::board::tests::{MAJORITY, Play, at, name};
+    use Testimony::{Absent, Awaited, Failed, Reached};
+
+    /// The results of the agent in doubt, which fail from second 100 on.
+    const LOST: &str = "++++++++++xxxx";
+    const FINE: &str = "++++++++++++++";
+
+    fn link(host: u8) -> LinkState {
+        let origin = Origin::new([198, 51, 100, host].into(), [192, 0, 2, 5].into(), None);
+        LinkState { connected: true, since: at(0), origin: Some(origin), ..LinkState::default() }
+    }
+
+    /// Returns a board on which `a` and a `witness` at another place have these `results` for a public
+    /// target, one for every ten seconds.
+    fn play(witness: &str, results: [&str; 2]) -> Play {
+        let mut play = Play::new(&["a", witness], &["web"], MAJORITY);
+        play.fleet.targets[0].address = "203.0.113.10:80".parse().unwrap();
+        play.show(0);
+        play.board.set_link(&name("a"), LinkState { last_seen: Some(at(95)), ..link(2) }, at(0));
+        if witness != "local" {
+            play.board.set_link(&name(witness), link(3), at(0));
+        }
+        for step in 0..results[0].len() {
+            for (agent, letters) in ["a", witness].into_iter().zip(results) {
+                play.rows(10 * step as u64, agent, &letters[step..=step]);
+            }
+        }
+        play
+    }
+
+    fn ongoing() -> DoubtedPeriod {
+        let doubt = Doubt {
+            since: at(100),
+            family: Family::Any,
+            networks: 1,
+            manager: false,
+            evidence: None,
+        };
+        DoubtedPeriod { doubt, span: Span { from: at(100), until: ONGOING }, recorded_at: at(110) }
+    }
+
+    fn ended(second: u64) -> DoubtedPeriod {
+        DoubtedPeriod { span: Span { from: at(100), until: at(second) }, ..ongoing() }
+    }
+
+    fn inquire(play: &Play, period: DoubtedPeriod) -> (Option<Testimony>, Presence) {
+        let found = compare(&play.board.agents, &play.board.rows, AgentNo(0), period);
+        (found.lost.first().map(|target| target.testimony), found.manager)
+    }
+
+    #[test]
+    fn a_target_is_lost_only_if_it_stopped_with_the_doubt() {
+        let mut of_ipv6 = ongoing();
+        of_ipv6.doubt.family = Family::V6;
+        for (what, results, period, is_lost) in [
+            ("it has stopped", LOST, ongoing(), true),
+            ("its probe still hangs", "++++++++++....", ongoing(), true),
+            ("it answers", FINE, ongoing(), false),
+            ("it stopped a little earlier", "++++++++xxxxxx", ongoing(), true),
+            ("it was down long before", "++++xxxxxxxxxx", ongoing(), false),
+            ("it had returned in between", "+++++xxx++xxxx", ongoing(), true),
+            ("it has another family", LOST, of_ipv6, false),
+            ("it was down in a past doubt", LOST, ended(130), true),
+            ("it was down at another time", "+xxx++++++++++", ended(130), false),
+        ] {
+            assert_eq!(inquire(&play("b", [results, FINE]), period).0.is_some(), is_lost, "{what}");
+        }
+    }
+
+    #[test]
+    fn a_witness_testifies_only_to_what_it_saw_during_the_doubt() {
+        let mut without_manager = ongoing();
+        without_manager.doubt.manager = true;
+        for (what, results, period, expected) in [
+            ("it answered throughout", FINE, ongoing(), Reached),
+            ("too early to rule out an outage", "+++++++++++++.", ongoing(), Awaited),
+            ("unless the manager is lost too", "++++++++++++..", without_manager, Reached),
+            ("the doubt was too short for that", FINE, ended(129), Absent),
+            ("it was just long enough", FINE, ended(130), Reached),
+            ("it is down", LOST, ended(130), Failed),
+            ("it has begun to fail", "++++++++++xx..", ongoing(), Failed),
+            ("which says nothing about the past", "++++++++++xx..", ended(130), Awaited),
+            ("it failed only before", "+++++++++x....", ongoing(), Awaited),
+            ("it failed only after a success", "++++++++++++x.", ongoing(), Awaited),
+            ("it has long been down there", "++++xxxxxxxxxx", ongoing(), Absent),
+            ("but has returned in time", "++++xxxxx+++++", ongoing(), Reached),
+        ] {
+            assert_eq!(inquire(&play("b", [LOST, results]), period).0, Some(expected), "{what}");
+        }
+    }
+
+    #[test]
+    fn an_absent_witness_is_awaited_only_if_the_manager_may_be_the_cause_and_nothing_is_urgent() {
+        let presumed = Some(PathEvidence::Networks);
+        for (is_manager_reached, evidence, mut period, expected) in [
+            (false, None, ongoing(), Awaited),
+            (true, None, ongoing(), Absent),
+            (false, presumed, ongoing(), Absent),
+            (false, presumed, ended(130), Awaited),
+        ] {
+            let mut play = play("b", [LOST, "++++++++++...."]);
+            play.board.set_link(&name("b"), LinkState { connected: false, ..link(3) }, at(130));
+            if is_manager_reached {
+                play.board.set_link(&name("a"), link(2), at(130));
+            }
+            period.doubt.evidence = evidence;
+            assert_eq!(inquire(&play, period).0, Some(expected), "{is_manager_reached} {period:?}");
+        }
+    }
+
+    #[test]
+    fn the_manager_was_present_if_a_connection_or_a_probe_crossed_its_line() {
+        for (since, last_seen, expected) in [
+            (100, 110, Presence::Present),
+            (101, 110, Presence::Unknown),
+            (100, 109, Presence::Unknown),
+        ] {
+            let mut play = play("b", [LOST, FINE]);
+            let link = LinkState { since: at(since), last_seen: Some(at(last_seen)), ..link(3) };
+            play.board.set_link(&name("b"), link, at(130));
+            assert_eq!(inquire(&play, ongoing()).1, expected, "{since} {last_seen}");
+        }
+        for (results, expected) in [(FINE, Presence::Present), (LOST, Presence::Unknown)] {
+            assert_eq!(
+                inquire(&play("local", [LOST, results]), ongoing()).1,
+                expected,
+                "{results}"
+            );
+        }
+    }
+}

@@ -560,3 +560,133 @@ fn current_condition(timeline: &Timeline) -> Option<TimedCondition> {
         (_, since) => Condition::Fine.since(since),
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manager::board::tests::{MAJORITY, Play, at};
+
+    const WEB: TargetNo = TargetNo(0);
+
+    fn span(from: u64, until: u64) -> Span {
+        Span { from: at(from), until: at(until) }
+    }
+
+    fn announced(condition: Condition, second: u64) -> LiveTarget {
+        LiveTarget {
+            announced: Announced(Some(condition.since(at(second)))),
+            ..LiveTarget::default()
+        }
+    }
+
+    #[test]
+    fn a_pause_ends_only_an_announced_outage_and_records_it_once() {
+        for (condition, paused_at, is_recorded, outages, gaps) in [
+            (Condition::Down, 200, false, 1, 1),
+            (Condition::Down, 200, true, 1, 1),
+            (Condition::Down, 99, false, 0, 1),
+            (Condition::Slow, 200, false, 0, 0),
+        ] {
+            let mut target = announced(condition, 100);
+            if is_recorded {
+                target.outages.record(span(100, 150), true, &mut 0);
+            }
+            target.suspend(at(paused_at));
+            assert_eq!((target.outages.all().len(), target.gaps.spans().len()), (outages, gaps));
+            assert_eq!(target.failing().count(), 0);
+        }
+    }
+
+    #[test]
+    fn only_the_end_of_an_outage_that_began_with_the_end_of_a_pause_reaches_back() {
+        let mut target = LiveTarget::default();
+        for outage in [span(10, 20), span(100, 200), span(250, 280)] {
+            target.outages.record(outage, false, &mut 0);
+        }
+        target.gaps.push(span(50, 60));
+        target.gaps.push(span(200, 300));
+        for (was, since, is, expected) in [
+            (Condition::Down, 250, Condition::Fine, 100),
+            (Condition::Down, 300, Condition::Fine, 250),
+            (Condition::Down, 301, Condition::Fine, 301),
+            (Condition::Down, 200, Condition::Fine, 200),
+            (Condition::Down, 60, Condition::Fine, 60),
+            (Condition::Down, 250, Condition::Down, 250),
+            (Condition::Slow, 250, Condition::Fine, 250),
+        ] {
+            let subject = Subject::Target(target.name.clone());
+            let mut change = Change::new(subject, was.since(at(since)), is.since(at(400)));
+            target.extend_across_pauses(&mut change);
+            assert_eq!(change.was.since, at(expected), "{was} {since} {is}");
+        }
+    }
+
+    #[test]
+    fn an_earlier_recovery_moves_only_the_condition_that_began_with_it() {
+        for (condition, since, expected) in
+            [(Condition::Fine, 200, 180), (Condition::Fine, 250, 250), (Condition::Down, 200, 200)]
+        {
+            let mut target = announced(condition, since);
+            target.outages.record(span(100, 200), true, &mut 0);
+            target.correct_last_recovery(&[span(100, 180)]);
+            assert_eq!(target.announced.since(condition), Some(at(expected)));
+        }
+    }
+
+    #[test]
+    fn the_announced_start_moves_only_past_an_outage_that_was_just_revealed() {
+        for (since, is_revealed, is_recorded, expected) in [
+            (50, true, false, 300),
+            (200, true, false, 200),
+            (50, false, false, 50),
+            (50, true, true, 50),
+        ] {
+            let mut target = announced(Condition::Down, since);
+            target.before_edit = is_revealed.then(Vec::new);
+            if is_recorded {
+                target.outages.record(span(100, 200), true, &mut 0);
+            }
+            target.correct_announced_start(&[span(100, 200), span(300, 400)]);
+            assert_eq!(target.announced.since(Condition::Down), Some(at(expected)));
+        }
+    }
+
+    #[test]
+    fn a_series_gets_one_number_when_its_recovery_has_lasted_unless_that_is_muted() {
+        for (muted, expected) in [(None, &[span(10, 120)][..]), (Some(Cause::Silence), &[])] {
+            let mut play = Play::new(&["a"], &["web"], MAJORITY);
+            play.fleet.targets[0].outage_after = Some(Duration::from_secs(60));
+            play.show(0);
+            play.rows(0, "a", "+ x x x x + + + x x x x +");
+            play.board.has_unsaved_times = false;
+            play.rows(130, "a", "+");
+            assert!(play.board.has_unsaved_times);
+            assert_eq!(play.board.targets.idle_until(), Some(at(720)));
+            assert_eq!(play.board.targets[WEB].failing().count(), 1);
+
+            play.muted = muted;
+            play.rows(140, "a", &"+ ".repeat(60));
+            assert_eq!(Vec::from_iter(play.board.targets[WEB].outages.after(0)), expected);
+        }
+    }
+
+    #[test]
+    fn a_target_remembers_when_it_was_unmuted_and_when_its_state_became_known() {
+        let mut play = Play::new(&["a"], &["web"], MAJORITY);
+        for (second, muted, unmuted_at) in [
+            (10, None, None),
+            (20, Some(Cause::Silence), None),
+            (30, Some(Cause::Maintenance), None),
+            (40, None, Some(at(40))),
+        ] {
+            play.muted = muted;
+            play.rows(second, "a", "+");
+            let target = &play.board.targets[WEB];
+            assert_eq!((target.unmuted_at, target.visible_at), (unmuted_at, Some(at(10))));
+        }
+        play.settle(200);
+        assert_eq!(play.board.targets[WEB].lost_at, Some(at(200)));
+        play.rows(300, "a", "+");
+        assert_eq!(play.board.targets[WEB].visible_at, Some(at(300)));
+    }
+}
