@@ -55,6 +55,8 @@ pub struct RowStatus {
     pub since: Option<Wall>,
     /// Whether this agent sees the target repeatedly going down and coming back up.
     pub flapping: bool,
+    /// The share of wrong answers and their error, if they make the target unstable. It is untrusted.
+    pub(crate) wrong_answers: Option<String>,
     /// When the latest probe started, on the agent's clock.
     pub at: Option<Wall>,
     /// The duration of the latest probe in microseconds, whether or not it succeeded. Always `None`
@@ -102,6 +104,8 @@ pub struct OverallStatus {
     /// recent results), an agent's time is that of its last result.
     pub since: Option<Wall>,
     pub flapping: bool,
+    /// Whether some agent often gets wrong answers between successes.
+    pub(crate) has_wrong_answers: bool,
     pub muted: Option<Cause>,
     /// Whether the target has `alerts=false`, which mutes it as a silence does.
     pub(crate) has_alerts_off: bool,
@@ -278,11 +282,15 @@ impl OverallStatus {
         }
     }
 
+    pub(crate) fn is_unstable(&self) -> bool {
+        self.flapping || self.has_wrong_answers
+    }
+
     /// Returns the state as people are told it.
     pub(crate) fn status(&self) -> Status {
         match self.state {
             _ if self.is_paused() => Status::Paused,
-            State::Up | State::Slow if self.flapping => Status::Unstable,
+            State::Up | State::Slow if self.is_unstable() => Status::Unstable,
             State::Up => Status::Up,
             State::Slow => Status::Slow,
             State::Down if self.has_alerts_off => Status::Off,
@@ -298,7 +306,8 @@ impl OverallStatus {
     /// Returns whether the target needs attention: it is flapping, down for some agents, or in any
     /// state other than up. Always returns `false` for a muted target.
     pub fn needs_attention(&self) -> bool {
-        self.muted.is_none() && (self.state != State::Up || self.flapping || self.is_partly_down)
+        self.muted.is_none()
+            && (self.state != State::Up || self.is_unstable() || self.is_partly_down)
     }
 }
 
@@ -309,6 +318,7 @@ impl RowStatus {
             state: self.state,
             since: self.since,
             flapping: self.flapping,
+            has_wrong_answers: self.wrong_answers.is_some(),
             is_excused: self.is_excused,
             is_failing: self.is_failing,
             is_partly_down: false,
@@ -373,7 +383,7 @@ impl Board {
         // The sort is stable, so targets of equal severity stay in name order.
         targets.compact_sort_by_key(|(_, overall)| {
             let severity =
-                if overall.flapping { overall.state.min(State::Slow) } else { overall.state };
+                if overall.is_unstable() { overall.state.min(State::Slow) } else { overall.state };
             (overall.concern(), severity, !overall.is_partly_down)
         });
 
@@ -568,6 +578,9 @@ fn row_status(board: &Board, row_no: RowNo, overall: OverallStatus, now: Wall) -
         state,
         since: row.since(state, timeline),
         flapping: timeline.flapping(now).is_some(),
+        wrong_answers: row
+            .wrong_answers(now)
+            .map(|it| with_cause(&it.describe_share(now), &it.error)),
         at: last.map(|last| last.at),
         us: last.filter(|_| !row.target.kind.is_heartbeat()).map(|last| last.us),
         why: row.failure(),
@@ -609,6 +622,7 @@ fn overall(board: &Board, target: TargetNo, now: Wall) -> OverallStatus {
         state,
         since,
         flapping: timeline.flapping(now).is_some(),
+        has_wrong_answers: rows.wrong_answers(target, now).next().is_some(),
         muted: live.muted,
         has_alerts_off: rows.has_alerts_off(target),
         is_waiting: rows.is_waiting(target),

@@ -17,7 +17,7 @@ use crate::model::wording::{
     Diagnosis, INTERNET_DOWN, INTERNET_OR_LAN_DOWN, LAN_DOWN, NO_CONTACT, NOT_MEASURED, Problem,
     Reason, SiteProblem, Status, WITHOUT_ALERTS,
 };
-use crate::model::{Name, Trust, Wall};
+use crate::model::{Name, Wall};
 
 old_names!(in_manager_display_locations);
 
@@ -354,6 +354,9 @@ pub(crate) fn reason(target: &TargetStatus<'_>) -> Option<String> {
         Status::Down | Status::Off if text.is_empty() => {
             Some("has just answered again".to_string())
         }
+        Status::Unstable if text.is_empty() => {
+            target.rows.iter().find_map(|row| row.wrong_answers.clone())
+        }
         _ if text.is_empty() => None,
         _ => Some(strip_connect_prefix(strip_excuse(text))),
     }
@@ -383,13 +386,16 @@ pub(crate) fn remarks(
     }
     if let Some(certificate) = target.certificate {
         let warning = format!("certificate {}", describe(certificate, now, zone));
-        if target.cert_due && !target.text.contains(&warning) {
+        // If only the trust is lost, the date would distract from that.
+        let is_only_distrusted = certificate.distrust().is_some()
+            && certificate.flaw.is_none()
+            && certificate.until.since(now) > certificate.default_warning_lead();
+        if target.cert_due && !is_only_distrusted && !target.text.contains(&warning) {
             remarks.push(warning);
         }
         // Mention an untrusted certificate only if there is no error, because an error would
         // already report it.
-        let trust = certificate.trust.filter(|_| target.text.is_empty());
-        let distrust = trust.filter(|trust| *trust != Trust::Trusted && !trust.is_inconclusive());
+        let distrust = certificate.distrust().filter(|_| target.text.is_empty());
         remarks.extend(distrust.map(|trust| format!("certificate {}", trust.description())));
     }
     remarks

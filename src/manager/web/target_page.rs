@@ -116,7 +116,10 @@ fn add_verdict(page: &mut Page, view: &View, status: &TargetStatus<'_>, target: 
     labels.extend(view.group(target).into_iter().chain(view.tags(target)).map(Name::to_string));
 
     let mut parts = Vec::new();
-    if let Some(since) = status.since {
+    // Wrong answers don't interrupt the time for which a target has been up.
+    if let Some(since) =
+        status.since.filter(|_| !(status.has_wrong_answers && status.state.responds()))
+    {
         parts.push(html!("For {}", format_elapsed_coarse(view.now.since(since))));
     }
     let mut notes = vec![notes_html(view, status)];

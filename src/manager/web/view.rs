@@ -610,6 +610,7 @@ fn anonymous_row(row: RowStatus, target: &Name) -> RowStatus {
         state: row.state,
         since: row.since,
         flapping: row.flapping,
+        wrong_answers: None,
         at: row.at,
         us,
         why: None,

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use super::site::SiteText;
 use super::style::{duration_suffix, has_one_site};
+use super::wrong_answers::describe_wrong_answers;
 use crate::base::text::{format_list, with_cause};
 use crate::base::time_zone::Zone;
 use crate::base::units::{AddressScope, format_duration, format_latency};
@@ -17,7 +18,7 @@ use crate::manager::board::{
     Board, LiveRow, MAX_LISTED_NAMES, Names, Role, Rows, SiteLoss, SubjectIndex, latest_failure,
     latest_result, rows_with_other_certificate,
 };
-use crate::manager::evaluate::certificate::describe;
+use crate::manager::evaluate::certificate::{describe, describe_lost_trust};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::packet_loss::highest_loss;
@@ -123,7 +124,10 @@ pub(super) fn describe_change(
         }
         Some(SubjectIndex::Certificate(target)) => {
             let certificate = visible_certificate(&board.rows, target, audience);
-            let status = certificate.map(|certificate| describe(&certificate, now, zone));
+            let status = certificate.map(|certificate| match board.rows.lost_trust(target) {
+                Some(_) => describe_lost_trust(&certificate, now, zone),
+                None => describe(&certificate, now, zone),
+            });
             format!("certificate of {name} {}", status.as_deref().unwrap_or("is no longer used"))
         }
         Some(SubjectIndex::PartialOutage(target)) if is_about_notice(change) => {
@@ -144,6 +148,10 @@ pub(super) fn describe_change(
         }
         Some(SubjectIndex::PartialOutage(target)) if condition == Condition::Partly => {
             format!("{name} up, but {}", describe_partial_outage(&board.rows, target, names))
+        }
+        Some(SubjectIndex::Target(target)) if condition == Condition::Flapping => {
+            describe_wrong_answers(board, target, name, names, now)
+                .unwrap_or_else(|| describe_target(board, target, name, change, names))
         }
         Some(SubjectIndex::Target(target) | SubjectIndex::PartialOutage(target)) => {
             describe_target(board, target, name, change, names)
@@ -397,6 +405,27 @@ fn zone_of<'b>(board: &'b Board, subject: &Subject, audience: &Selection) -> &'b
     board.zones.of(group)
 }
 
+/// Says from where a target is seen as it is in `rows`, in words that follow its condition.
+pub(super) fn describe_viewpoints(
+    board: &Board,
+    target: TargetNo,
+    rows: &[&LiveRow],
+    names: Names<'_>,
+) -> String {
+    let agents = names.sites(rows.iter().map(|row| &row.agent));
+    let total = board.rows.layout().rows_of(target).len();
+    match rows.len() {
+        // The target's state has changed again, but that has not been announced yet.
+        0 => String::new(),
+        count if count < total => {
+            format!(" from {} ({count} of {total})", format_list(&agents, MAX_LISTED_NAMES))
+        }
+        2.. => format!(" from all {total} agents"),
+        _ if names.is_log() => format!(" from {}", agents.concat()),
+        _ => describe_place(board, rows[0], &agents.concat()),
+    }
+}
+
 /// Describes a change in a target's condition, and names the agents whose results agree with
 /// the new condition.
 fn describe_target(
@@ -410,18 +439,7 @@ fn describe_target(
     if change.is.condition == Condition::Down && board.targets[target].vote_expires_at.is_some() {
         rows.extend(board.rows.absent_after(target, State::Down));
     }
-    let agents = names.sites(rows.iter().map(|row| &row.agent));
-    let total = board.rows.layout().rows_of(target).len();
-    let observers = match rows.len() {
-        // The target's state has changed again, but that has not been announced yet.
-        0 => String::new(),
-        count if count < total => {
-            format!(" from {} ({count} of {total})", format_list(&agents, MAX_LISTED_NAMES))
-        }
-        2.. => format!(" from all {total} agents"),
-        _ if names.is_log() => format!(" from {}", agents.concat()),
-        _ => describe_place(board, rows[0], &agents.concat()),
-    };
+    let observers = describe_viewpoints(board, target, &rows, names);
 
     let mut suffix = duration_suffix(change, names);
     if let Some(downtime) = downtime_of_series(board, change, names) {

@@ -121,7 +121,7 @@ static FORMS: [(&str, PayloadFormat); 8] = [
     ("alertmanager", PayloadFormat::Alertmanager),
 ];
 
-const TEAMS_HOSTS: [&str; 2] = [".logic.azure.com", ".environment.api.powerplatform.com"];
+const OLDER_TEAMS_DOMAIN: &str = ".logic.azure.com";
 
 impl PayloadFormat {
     /// Guesses the format from the URL's host name, falling back to JSON.
@@ -130,7 +130,7 @@ impl PayloadFormat {
             return format;
         }
         let host = url.address.host.to_string();
-        if TEAMS_HOSTS.iter().any(|end| host.ends_with(end)) {
+        if host.ends_with(OLDER_TEAMS_DOMAIN) {
             return PayloadFormat::Teams;
         }
         let form = FORMS.iter().find(|(word, _)| host.contains(word));

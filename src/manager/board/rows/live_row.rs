@@ -11,6 +11,7 @@ use std::time::Duration;
 use super::recent::RecentLatencies;
 use super::rotation::Rotation;
 use super::trust::TrustHistory;
+use super::wrong_answers::WrongAnswers;
 use crate::base::json::object_fields;
 use crate::base::units::AddressScope;
 use crate::manager::evaluate::blindness::{Blindness, LatestProbe};
@@ -118,6 +119,7 @@ pub struct LiveRow {
     pub is_dirty: bool,
     /// When to next check if the latest result has become too old to use.
     pub stale_timer_at: Option<Wall>,
+    pub(super) wrong_answers: WrongAnswers,
     pub recent: RecentLatencies,
     /// The end of the target's latest pause, which is [`Wall::LAST`] while it lasts, and zero if
     /// there has been none.
@@ -144,7 +146,7 @@ pub enum Role {
 }
 
 times!(LiveRow: timeline, present, backlog_from, last_run, last_seen, last_success_at, created_at,
-    started_at, usable_at, resumed_at, trust, own_address, reached_at;
+    started_at, usable_at, resumed_at, trust, own_address, reached_at, wrong_answers;
     agent, target, last, earlier_failure, certificate, rotation,
     resolved, note, reported, is_skipped, is_dirty, stale_timer_at, recent, has_alerts_off, outage_after, role);
 
@@ -217,6 +219,9 @@ impl LiveRow {
             _ if self.ignores(at) => {}
             RowUpdate::Timeline(record, sample) => {
                 self.apply_record(at.min(now), record);
+                if matches!(record, RowRecord::Result { .. }) {
+                    self.count_answer(at.min(now), sample);
+                }
                 if let Some(sample) = sample {
                     self.apply_sample(at.min(now), sample);
                 }

@@ -9,6 +9,7 @@ mod live_row;
 mod recent;
 mod rotation;
 mod trust;
+mod wrong_answers;
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ops::Index;

@@ -161,6 +161,7 @@ impl LiveTarget {
             }
             changes.extend(self.announced.update(Subject::Target(self.name.clone()), condition));
         }
+        self.follow_wrong_answers(target, round);
         self.follow_repeats(timeline, last_outage_no, now);
         if let Some(is) = self.announced.0 {
             let subject = Subject::Target(self.name.clone());
@@ -455,7 +456,9 @@ impl LiveTarget {
     ) -> Option<TimedCondition> {
         let certificate = rows.certificate(target)?;
         let warning_days = rows.rules(target).cert_days;
-        if let Some(since) = latest_warning(certificate, warning_days, now) {
+        let distrusted_at =
+            self.distrusted_at(rows, target, now).filter(|_| warning_days != Some(0));
+        if let Some(since) = latest_warning(certificate, warning_days, now).max(distrusted_at) {
             return Some(Condition::Certificate.since(since));
         }
         // Report no problem if the certificate is valid, or if the user has disabled certificate
@@ -465,6 +468,14 @@ impl LiveTarget {
         }
         let since = self.certificate.problem().map_or(now, |problem| problem.since);
         Some(Condition::Certificate.since(since))
+    }
+
+    /// Dates the warning about a certificate that has lost its trust. That is news even during a warning
+    /// about the previous one's expiry, as after a botched renewal.
+    fn distrusted_at(&self, rows: &Rows, target: TargetNo, now: Wall) -> Option<Wall> {
+        rows.lost_trust(target)?;
+        let announced = self.certificate.since(Condition::Certificate);
+        Some(announced.filter(|at| rows.was_distrusted_by(target, *at)).unwrap_or(now))
     }
 
     fn correct_last_recovery(&mut self, outages: &[Span]) {

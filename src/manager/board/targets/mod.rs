@@ -7,6 +7,7 @@ mod live_target;
 mod lost_sites;
 mod missed_turn;
 mod partial_outage;
+mod wrong_answers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Index;

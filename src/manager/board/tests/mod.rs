@@ -12,7 +12,9 @@ mod restart;
 mod rows;
 mod sight;
 mod sites;
+mod trust;
 mod uplink;
+mod wrong_answers;
 
 use super::*;
 use crate::manager::evaluate::timeline::Timeline;

@@ -1,0 +1,91 @@
+//! Tests the warning about a target that often gives wrong answers.
+
+use super::*;
+use crate::model::alert::Subject;
+
+/// Plays a letter every ten seconds: `+` succeeds, `w` is a wrong answer, `r` a refusal and `x` a timeout.
+fn answers(play: &mut Play, letters: &str) {
+    for letter in letters.chars() {
+        play.seq += 1;
+        let second = 10 * play.seq;
+        let mut record =
+            record(play.seq, second, "web", 1_000, (letter != '+').then_some("500 Oops"));
+        if let Body::Result(Sample { failure: Some(failure), .. }) = &mut record.body {
+            failure.why = match letter {
+                'w' => FailureKind::Mismatch,
+                'r' => FailureKind::Refused,
+                _ => FailureKind::Timeout,
+            };
+        }
+        play.board.record(&name("a"), E, &record, |at| at, at(second));
+        play.settle(second);
+    }
+}
+
+fn healthy() -> Play {
+    let mut play = Play::new(&["a"], &["web"], MAJORITY);
+    answers(&mut play, &"+".repeat(30));
+    play
+}
+
+fn has_warning(play: &Play) -> bool {
+    let view = BoardView { board: &play.board, now: at(10 * play.seq) };
+    view.withheld_fact(&Subject::Target(name("web")))
+        .is_some_and(|is| is.condition == Condition::Flapping)
+}
+
+#[test]
+fn five_wrong_answers_in_25_probes_outside_outages_cause_a_warning() {
+    for (letters, expected) in [
+        ("w+w+w+w+w+", true),
+        ("ww+xw+wx+w+", true),
+        ("w+++++w+++++w+++++w+++++w+", true),
+        ("w++++++w+++++w+++++w+++++w+", false),
+        ("w+w+w+w+", false),
+        ("x+r+x+r+x+r+x+r+x+r+x+r+", false),
+        ("w+w+w+w+wwwwww+w+w+++", false),
+        ("w+w+w+w+wwwwww+++w+", true),
+        ("w+w+w+w+w+xxxxxxxxxx+++", false),
+    ] {
+        let mut play = healthy();
+        answers(&mut play, letters);
+        assert_eq!(has_warning(&play), expected, "{letters}");
+    }
+}
+
+#[test]
+fn the_warning_has_the_share_and_the_error_and_ends_after_a_good_hour() {
+    let mut play = healthy();
+    answers(&mut play, &"w+".repeat(45));
+    let warning = "web flapping from a: 5 of the last 25 probes got a wrong answer: 500 Oops";
+    assert_eq!(play.announced(), [warning]);
+    let row = play.row(1_200, "a", "web");
+    assert!(row.overall.is_unstable() && !row.overall.flapping);
+    assert_eq!(row.wrong_answers.unwrap(), "12 of the last 25 probes got a wrong answer: 500 Oops");
+    answers(&mut play, &"+".repeat(359));
+    assert!(has_warning(&play));
+    answers(&mut play, "+");
+    assert!(!has_warning(&play));
+    assert_eq!(play.announced().len(), 1);
+    assert_eq!(play.board.timeline(&name("web")).unwrap().outages(), []);
+}
+
+#[test]
+fn wrong_answers_in_a_silence_cause_no_warning() {
+    let mut play = healthy();
+    play.muted = Some(Cause::Silence);
+    answers(&mut play, &"w+".repeat(9));
+    assert!(!has_warning(&play));
+}
+
+#[test]
+fn a_jobs_failures_are_no_wrong_answers() {
+    let mut play = Play::new(&["a"], &["web"], MAJORITY);
+    let text = br#"{"agents": [{"name": "a", "dials_in": true}],
+        "targets": [{"name": "web", "heartbeat": "1h", "agents": ["a"]}]}"#;
+    play.fleet = parse_fleet(text, KeyRule::Waived).unwrap();
+    play.show(0);
+    answers(&mut play, &"w+".repeat(9));
+    let target = play.board.rows.find_target(&name("web")).unwrap();
+    assert!(play.board.rows.wrong_answers(target, at(180)).next().is_none());
+}

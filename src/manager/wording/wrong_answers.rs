@@ -1,0 +1,34 @@
+//! Describes a target that is unstable because of wrong answers.
+
+use super::change::describe_viewpoints;
+use crate::base::text::with_cause;
+use crate::manager::board::{Board, LiveRow, Names};
+use crate::manager::evaluate::layout::TargetNo;
+use crate::model::alert::Condition;
+use crate::model::wording::Reason;
+use crate::model::{FailureKind, Wall};
+
+/// Returns the warning about `target`, which the reader calls `name`, or `None` if it gives no wrong answers.
+pub(super) fn describe_wrong_answers(
+    board: &Board,
+    target: TargetNo,
+    name: &str,
+    names: Names<'_>,
+    now: Wall,
+) -> Option<String> {
+    let rows: Vec<&LiveRow> =
+        board.rows.views_of(target).filter(|row| row.wrong_answers(now).is_some()).collect();
+    let episodes = rows
+        .iter()
+        .filter_map(|row| Some((names.audience.has_agent(&row.agent), row.wrong_answers(now)?)));
+    let (is_readable, episode) =
+        episodes.max_by_key(|(is_readable, it)| (*is_readable, it.seen_at))?;
+    let error: &str = if is_readable {
+        &episode.error
+    } else {
+        &Reason::without_details(FailureKind::Mismatch, &episode.error).text
+    };
+    let word = names.word(Condition::Flapping);
+    let observers = describe_viewpoints(board, target, &rows, names);
+    Some(with_cause(&format!("{name} {word}{observers}: {}", episode.describe_share(now)), error))
+}
