@@ -55,7 +55,16 @@ fn read_history(
 impl Core {
     /// Applies `fleet` to the board, the agents, the exports and the receivers. The caller must
     /// hold the lock on [`Core::file`].
-    pub(super) fn apply(self: &Arc<Core>, mut fleet: Fleet) -> Result<()> {
+    pub(super) fn apply(self: &Arc<Core>, fleet: Fleet) -> Result<()> {
+        self.apply_from(fleet, None)
+    }
+
+    /// Like [`Core::apply`]. `path` is the file from which `fleet` has just been read, if any.
+    pub(super) fn apply_from(
+        self: &Arc<Core>,
+        mut fleet: Fleet,
+        path: Option<&Path>,
+    ) -> Result<()> {
         fleet.set_invited(|agent| invitations::is_invited(self.data(), agent));
         self.assign_targets(&mut fleet);
         fleet.update_catalogue(self.now());
@@ -65,7 +74,7 @@ impl Core {
         let evaluation = lock(&self.evaluation);
         self.replace_links(&fleet, &links);
         self.apply_renames(&fleet.catalogue);
-        self.assign_heartbeat_secrets(&fleet);
+        self.assign_heartbeat_secrets(&fleet, path);
 
         // Make the fleet the current one first, so that any thread started for it sees it.
         self.set_fleet(fleet);
@@ -210,7 +219,7 @@ impl Core {
         let now = self.now();
         lock(&self.load_status).update(Some(error.clone()), now);
         let mut file = lock(&self.file);
-        if self.apply(fleet).is_err() {
+        if self.apply_from(fleet, Some(path)).is_err() {
             lock(&self.load_status).update(None, now);
             return Err(error);
         }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::{Core, lock};
 use crate::agent::heartbeat_route::HeartbeatRoute;
 use crate::base::error::Result;
+use crate::base::hint;
 use crate::manager::store::heartbeat_secrets::HeartbeatSecrets;
 use crate::model::config::{Fleet, FleetAgent, FleetTarget};
 use crate::model::heartbeat::{PATH_PREFIX, SecretHash, format_secret};
@@ -33,11 +34,10 @@ impl CurrentSecrets {
 }
 
 impl Core {
-    /// Assigns a URL secret to each heartbeat check in `fleet`, and revokes the secrets of all
-    /// other targets.
-    pub(super) fn assign_heartbeat_secrets(&self, fleet: &Fleet) {
+    /// Assigns a URL secret to each heartbeat check in `fleet`. See [`HeartbeatSecrets::for_fleet`].
+    pub(super) fn assign_heartbeat_secrets(&self, fleet: &Fleet, path: Option<&Path>) {
         let mut current = lock(&self.heartbeat_secrets);
-        let secrets = current.secrets.for_fleet(fleet, || self.generate_heartbeat_secret());
+        let secrets = current.secrets.for_fleet(fleet, path, || self.generate_heartbeat_secret());
         if secrets != current.secrets {
             *current = CurrentSecrets { secrets, is_saved: false };
         }
@@ -120,7 +120,10 @@ impl Core {
     /// can't yet. `page_url` is the URL of `path` below the fleet's `page.url`.
     fn describe_manager_url(&self, name: &Name, path: &str, page_url: Option<String>) -> String {
         let Some(address) = self.http_address() else {
-            return format!("{name} has no URL yet: restart the manager with {SHARED_HTTP}");
+            let from_menu = if hint::IS_IN_MENU.get() { LOCAL_HTTP_FROM_MENU } else { "" };
+            return format!(
+                "{name} has no URL yet: restart the manager with {SHARED_HTTP}{from_menu}"
+            );
         };
         let url = format!("http://{}{path}", listen::advertised_host(address));
         let alternative = match page_url.filter(|page_url| *page_url != url) {
@@ -163,6 +166,7 @@ impl Core {
 
 /// The options with which a program accepts check-ins from other hosts.
 const SHARED_HTTP: &str = "--http 0.0.0.0:65430 --http-token-file FILE";
+const LOCAL_HTTP_FROM_MENU: &str = "\nfor a job on this host, exit the menu and add --http 127.0.0.1:65430 to the command that it prints";
 
 /// The command for a check-in, which outlasts a restart of the receiver.
 const CURL: &str = "curl -fsS --retry 5 --retry-connrefused";

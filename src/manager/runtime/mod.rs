@@ -198,7 +198,7 @@ impl Core {
             self.load_catalogue(&mut fleet, &mut file)?;
         }
 
-        self.apply(fleet)?;
+        self.apply_from(fleet, Some(path))?;
         if file.path.is_some() {
             for change in self.fleet().changes_since(&before) {
                 self.notice(change);
