@@ -80,6 +80,7 @@ pub(super) fn split(
         }
         let found = kinds.iter().find_map(|it| find_entries("", document, it, &mut notes));
         let found = found.or_else(|| is_named_host(document).then(|| vec![document]));
+        let shared_interval = document.text_of(INTERVAL).filter(|_| is_json);
         // An inventory repeats the name of a host in each of its groups.
         let mut hosts = HashSet::new();
         for entry in found.unwrap_or_default() {
@@ -89,7 +90,7 @@ pub(super) fn split(
             {
                 let mut row = to_row(rows.len() + 1, entry, &mut notes);
                 if let Row::Cells(cells) = &mut row {
-                    cells.extend(interval_cell(entry, document, is_json, &mut notes));
+                    cells.extend(interval_cell(entry, shared_interval, is_json, &mut notes));
                 }
                 rows.push(row);
             }
@@ -103,15 +104,14 @@ pub(super) fn split(
     Ok((vec![rows], notes))
 }
 
-/// Returns a cell with the interval of `entry`. In JSON, the `document` may have one for all entries.
+/// Returns a cell with the interval of `entry`, or else the `shared` one of its document.
 fn interval_cell<'n>(
     entry: &'n Node,
-    document: &'n Node,
+    shared: Option<&'n str>,
     is_json: bool,
     notes: &mut Notes,
 ) -> Option<Cell<'n>> {
     let own = entry.text_of(INTERVAL).filter(|_| is_json || entry.get("tcp").is_some());
-    let shared = document.text_of(INTERVAL).filter(|_| is_json);
     let text = own.into_iter().chain(shared).find(|text| !text.is_empty())?;
     if !is_valid_interval(text, entry) {
         notes.add(INVALID_INTERVALS, text);
