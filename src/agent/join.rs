@@ -53,16 +53,16 @@ pub fn main(args: Vec<OsString>, run: impl FnOnce(&Path) -> Result<(), EarlyExit
         }
         let Invitation { agent, manager, .. } = &invitation;
         if !args.flag("--no-run") && joined::has_used(&dir, &invitation.line())? {
-            cli::print(&format!("this host has already joined as {agent}, and resumes\n"));
+            cli::print_message(&format!("this host has already joined as {agent}, and resumes\n"));
             return run(&dir).map(|()| ExitCode::SUCCESS);
         }
         join(&dir, &invitation)?;
         joined::save_used(&dir, &invitation.line())?;
-        cli::print(&format!("joined the manager at {manager} as {agent}\n"));
+        cli::print_message(&format!("joined the manager at {manager} as {agent}\n"));
         if let Some(replacement) = Replacement::read(&dir) {
             let how_to_empty =
                 format!("stop the agent and delete everything in {}", files::display_path(&dir));
-            cli::print(&describe_replacement(&replacement.former_name, &how_to_empty));
+            cli::print_message(&describe_replacement(&replacement.former_name, &how_to_empty));
         }
         if !args.flag("--no-run") {
             let command = hint::command("tcpmon-agent", &[]);

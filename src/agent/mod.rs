@@ -187,9 +187,9 @@ fn forget(dir: &Path, name: &Name) -> Result<()> {
     };
     let suffix = if config.forget(id)? { " and its configuration" } else { "" };
     managers.forget(id)?;
-    cli::print(&format!("forgot manager {name}{suffix}\n"));
+    cli::print_message(&format!("forgot manager {name}{suffix}\n"));
     if let Ok(Some(joined)) = joined::load(dir) {
-        cli::print(&format!(
+        cli::print_message(&format!(
             "this agent has joined {}, and will connect to it again; to end that, revoke the agent there\n",
             joined.manager
         ));

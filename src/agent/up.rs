@@ -72,7 +72,7 @@ fn up(args: &Args) -> Result<(), EarlyExit> {
     plan.carry_out(&|| readiness() != Readiness::NeedsRestart)?;
     if let Some(address) = plan.http_address().filter(|_| is_shared) {
         let address = listen::advertised_address(address);
-        cli::print(&format!(
+        cli::print_message(&format!(
             "jobs can check in at http://{address}/, without HTTPS; tcpmon-manager status NAME \
              prints a job's URL\n"
         ));
@@ -88,18 +88,20 @@ fn up(args: &Args) -> Result<(), EarlyExit> {
         RECONNECT_WAIT
     };
     if !joined::has_address(&plan.data) && !is_connected() {
-        cli::print("\nTo join a manager, run this on its host: sudo tcpmon-manager invite NAME\n");
+        cli::print_message(
+            "\nTo join a manager, run this on its host: sudo tcpmon-manager invite NAME\n",
+        );
     } else if service::wait_until(limit, &is_connected) {
         if let Some(Revision { owner, owner_name, .. }) = &former {
             if control::query_owner(&plan.data) == Some(*owner) {
-                cli::print(&(handover::describe_kept(owner_name) + "\n"));
+                cli::print_message(&(handover::describe_kept(owner_name) + "\n"));
                 return Ok(());
             }
-            cli::print(&(handover::describe_replaced(owner_name) + "\n"));
+            cli::print_message(&(handover::describe_replaced(owner_name) + "\n"));
         }
-        cli::print("connected to the manager\n");
+        cli::print_message("connected to the manager\n");
         if invitation.is_some() {
-            cli::print(
+            cli::print_message(
                 "\nNext, add this site's devices there, with the --group that you gave to invite:\n  sudo tcpmon-manager add NAME=HOST --group SITE\n",
             );
         }
@@ -108,7 +110,7 @@ fn up(args: &Args) -> Result<(), EarlyExit> {
         if is_joining {
             return Err(Error::new(text).into());
         }
-        cli::print(&(text + "\n"));
+        cli::print_message(&(text + "\n"));
     }
     Ok(())
 }
@@ -166,13 +168,13 @@ fn join_for_service(
         files::remove_dir(data)?;
     }
     let Some(output) = outcome? else {
-        cli::print(&format!("this host has already joined as {agent}\n"));
+        cli::print_message(&format!("this host has already joined as {agent}\n"));
         return Ok(None);
     };
-    cli::print(&format!("joined the manager at {manager} as {agent}\n"));
+    cli::print_message(&format!("joined the manager at {manager} as {agent}\n"));
     let former = json::parse(&output).ok().and_then(|value| Revision::read(&value).ok());
     if let Some(former) = &former {
-        cli::print(&join::describe_replacement(&former.owner_name, how_to_empty));
+        cli::print_message(&join::describe_replacement(&former.owner_name, how_to_empty));
     }
     Ok(former)
 }

@@ -5,7 +5,7 @@
 
 use std::cell::RefCell;
 use std::collections::HashSet;
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf, absolute};
 use std::sync::Arc;
 
@@ -26,6 +26,7 @@ use crate::sys::files::zoneinfo::ZoneLoader;
 use crate::sys::files::{
     self, Account, FileOperation, KeyFile, KeyHolder, OthersAccess, Owner, StateFile,
 };
+use crate::sys::terminal;
 
 old_names!(in_manager_fleet_file);
 
@@ -387,7 +388,7 @@ pub(crate) fn print_notice(line: &str) {
         static PRINTED: RefCell<HashSet<String>> = RefCell::default();
     }
     if PRINTED.with_borrow_mut(|printed| printed.insert(line.to_string())) {
-        let _ = writeln!(io::stderr(), "{}", text::escape(line));
+        terminal::print_on_stderr(&text::escape(line));
     }
 }
 

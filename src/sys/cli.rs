@@ -13,7 +13,7 @@ use std::process::ExitCode;
 
 use crate::base::error::{Error, tidy_os_message};
 use crate::base::text::{self, redact::redact_input};
-use crate::sys::log;
+use crate::sys::{log, terminal};
 
 /// Maximum width of the help text, in columns.
 const HELP_COLUMNS: usize = 80;
@@ -327,6 +327,11 @@ pub fn print(text: &str) {
     let _ = out.write_all(text.as_bytes()).and_then(|()| out.flush());
 }
 
+/// Like [`print()`], for sentences, which are wrapped on a terminal.
+pub(crate) fn print_message(text: &str) {
+    print(&terminal::fit(text));
+}
+
 /// Exits the process if writing the output failed. A broken pipe exits with code 0.
 pub fn exit_on_write_error(outcome: io::Result<()>) {
     match outcome {
@@ -357,9 +362,9 @@ pub fn run(
         Err(EarlyExit::Usage(text)) => (format!("{text}\nsee {} --help", program.name), 2),
         Err(EarlyExit::Failed(error)) => (error.to_string(), 1),
     };
-    let lines: String =
-        text.lines().map(|line| format!("{}: {}\n", program.name, text::escape(line))).collect();
-    let _ = std::io::stderr().lock().write_all(lines.as_bytes());
+    for line in text.lines() {
+        terminal::print_on_stderr(&format!("{}: {}", program.name, text::escape(line)));
+    }
     ExitCode::from(code)
 }
 

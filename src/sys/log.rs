@@ -1,16 +1,16 @@
 //! Logging to stderr, one timestamped line per event: `2026-11-24T20:01:02.345Z text`.
 //!
 //! Each line is a single write, so lines from different threads do not interleave. The text is
-//! escaped so that untrusted input cannot forge a log line. Write errors are ignored.
+//! escaped so that untrusted input cannot forge a log line. On a terminal, long lines are wrapped and
+//! indented. Write errors are ignored.
 
 use std::fmt::Display;
-use std::io::Write;
 use std::time::Duration;
 
 use crate::base::text;
 use crate::base::units;
 use crate::model::Mono;
-use crate::sys::clock;
+use crate::sys::{clock, terminal};
 
 /// Logs one line, prefixed with the current time.
 pub fn line(text: impl Display) {
@@ -22,8 +22,11 @@ fn write_line(text: &str) {
     if clock::simulated::log(text) {
         return;
     }
-    let line = format!("{} {}\n", units::timestamp(clock::wall()), text::escape(text));
-    let _ = std::io::stderr().lock().write_all(line.as_bytes());
+    terminal::print_on_stderr(&format!(
+        "{} {}",
+        units::timestamp(clock::wall()),
+        text::escape(text)
+    ));
 }
 
 /// A rate limiter for log messages that may come in floods.

@@ -8,9 +8,12 @@ pub mod encoding;
 pub(crate) mod hex;
 pub(crate) mod http;
 pub(crate) mod redact;
+mod sentences;
 pub mod table;
 
 use std::borrow::{Borrow, Cow};
+
+pub(crate) use sentences::wrap_sentences;
 
 old_names!(in_base_text);
 
@@ -103,22 +106,6 @@ pub fn fit(text: &str, columns: usize) -> String {
 /// spaces. A longer word stays whole. Each resulting line ends with a newline.
 pub(crate) fn wrap(line: &str, columns: usize, indent: usize) -> String {
     wrap_words(line.split_inclusive(' '), columns, indent)
-}
-
-/// Wraps each line of `text` that is wider than `columns`, but keeps commands whole so that they can
-/// be pasted. A command follows a colon or starts its line, and extends to the end of the line.
-pub(crate) fn wrap_sentences(text: &str, columns: usize) -> String {
-    let mut out = String::new();
-    for line in text.lines() {
-        let program = ["tcpmon-", "curl "].into_iter().filter_map(|name| line.find(name)).min();
-        let command_start = match program {
-            Some(at) => line[..at].rfind(": ").map_or(0, |colon| colon + 2),
-            None => line.len(),
-        };
-        let (sentence, command) = line.split_at(command_start);
-        out += &wrap_words(sentence.split_inclusive(' ').chain([command]), columns, 2);
-    }
-    out
 }
 
 fn wrap_words<'a>(words: impl Iterator<Item = &'a str>, columns: usize, indent: usize) -> String {

@@ -97,6 +97,16 @@ fn sentences_are_wrapped_but_commands_are_not() {
         ),
         ("run: '/my dir/tcpmon-agent' status", "run:\n  '/my dir/tcpmon-agent' status\n"),
         ("  sudo tcpmon-manager set a slow=1s", "  sudo tcpmon-manager set a slow=1s\n"),
+        (
+            "for that, type: set web address=h.lan:80",
+            "for that, type:\n  set web address=h.lan:80\n",
+        ),
+        (
+            "now run tcpmon-agent join KEY on the other host or here",
+            "now run\n  tcpmon-agent join KEY\n  on the other host\n  or here\n",
+        ),
+        ("run: set a 'title=b, c on d e f'", "run:\n  set a 'title=b, c on d e f'\n"),
+        ("tcpmon-agent up: /tcpmon-a/b is gone", "tcpmon-agent up:\n  /tcpmon-a/b is\n  gone\n"),
         ("the job runs: curl -fsS http://h/beat/x", "the job runs:\n  curl -fsS http://h/beat/x\n"),
     ] {
         assert_eq!(wrap_sentences(text, 20), expected);

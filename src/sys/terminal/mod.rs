@@ -4,13 +4,15 @@ mod input;
 mod screen;
 
 use std::env;
-use std::io::{self, IsTerminal};
+use std::io::{self, IsTerminal, Write};
+use std::sync::OnceLock;
 
 use crate::base::text::wrap_sentences;
 
 pub use input::{Lines, lines};
 pub use screen::Screen;
 
+const COLUMNS_DEFAULT: usize = 80;
 const ROWS_DEFAULT: usize = 24;
 /// The variable in which a process that relays a child's output passes on its terminal's width.
 pub(super) const RELAYED_COLUMNS: &str = "TCPMON_RELAYED_COLUMNS";
@@ -25,7 +27,7 @@ pub struct Size {
 ///
 /// This runs `stty`, or `mode` on Windows, because std cannot query the size without unsafe code.
 pub fn size() -> Size {
-    query_size().unwrap_or(Size { columns: 80, rows: ROWS_DEFAULT })
+    query_size(&io::stdout()).unwrap_or(Size { columns: COLUMNS_DEFAULT, rows: ROWS_DEFAULT })
 }
 
 /// Returns the width of the terminal that shows stdout, or `None` if the output goes elsewhere.
@@ -39,6 +41,21 @@ pub(crate) fn columns() -> Option<usize> {
 /// Wraps the sentences in `text` if stdout is shown on a terminal. Each line ends with a newline.
 pub(crate) fn fit(text: &str) -> String {
     wrap_sentences(text, columns().unwrap_or(usize::MAX))
+}
+
+/// Prints `text` and a newline on stderr in a single write, wrapped if that is a terminal. Write
+/// errors are ignored.
+pub(crate) fn print_on_stderr(text: &str) {
+    // Asking for the width starts a process, which is too slow for each line of a log.
+    static COLUMNS: OnceLock<usize> = OnceLock::new();
+    let stderr = io::stderr();
+    let lines = if stderr.is_terminal() {
+        let columns = || query_size(&stderr).map_or(COLUMNS_DEFAULT, |size| size.columns);
+        wrap_sentences(text, *COLUMNS.get_or_init(columns))
+    } else {
+        format!("{text}\n")
+    };
+    let _ = stderr.lock().write_all(lines.as_bytes());
 }
 
 /// Returns whether stdout is a terminal that interprets escape sequences.
@@ -55,10 +72,9 @@ pub(crate) fn can_draw() -> bool {
 }
 
 #[cfg(unix)]
-fn query_size() -> Option<Size> {
-    use std::os::fd::AsFd;
+fn query_size(stream: &dyn std::os::fd::AsFd) -> Option<Size> {
     use std::process::{Command, Stdio};
-    let terminal = io::stdout().as_fd().try_clone_to_owned().ok()?;
+    let terminal = stream.as_fd().try_clone_to_owned().ok()?;
     let output =
         Command::new("stty").arg("size").stdin(terminal).stderr(Stdio::null()).output().ok()?;
     let text = String::from_utf8(output.stdout).ok()?;
@@ -69,7 +85,7 @@ fn query_size() -> Option<Size> {
 }
 
 #[cfg(not(unix))]
-fn query_size() -> Option<Size> {
+fn query_size(_stream: &dyn Write) -> Option<Size> {
     // Parse the output of `mode` by position, because its labels are localized. The line and column
     // counts always come first.
     let text = super::child_process::output("mode.com", &["con"])?;
