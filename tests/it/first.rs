@@ -424,12 +424,13 @@ fn last_configuration(site: &Site, dir: &str, args: &[&str], input: &str) -> Str
     let done = run_with(&mut menu, input);
     let mut lines = done.code(0).stdout.lines().rev();
     let path = lines.find_map(|line| line.strip_prefix("Configuration: ")).unwrap_or_default();
-    let path = site.path(dir).join(path);
-    path.strip_prefix(site.path("")).unwrap().display().to_string()
+    // The temporary directory may be behind a symbolic link.
+    let path = site.path(dir).join(path).canonicalize().unwrap();
+    path.strip_prefix(site.path("").canonicalize().unwrap()).unwrap().display().to_string()
 }
 
 #[test]
-fn the_menu_resumes_the_file_that_it_used_last_in_the_same_directory() {
+fn the_menu_resumes_the_file_that_item_1_chose_in_the_same_directory() {
     let site = Site::new(0);
     for file in ["a/fleet.json", "a/other.json", "b/fleet.json", "c/notes.txt"] {
         fs::create_dir_all(site.path(file).parent().unwrap()).unwrap();
@@ -440,6 +441,8 @@ fn the_menu_resumes_the_file_that_it_used_last_in_the_same_directory() {
         ("a", &[], "1\nother.json\n", "a/other.json"),
         ("a", &[], "", "a/other.json"),
         ("a", &["--config", "fleet.json"], "", "a/fleet.json"),
+        ("a", &["--config", "other.json"], "", "a/other.json"),
+        ("a", &[], "", "a/fleet.json"),
         ("b", &[], "", "b/fleet.json"),
         ("c", &[], "", "b/fleet.json"),
     ] {
@@ -448,7 +451,7 @@ fn the_menu_resumes_the_file_that_it_used_last_in_the_same_directory() {
 }
 
 #[test]
-fn only_the_menu_accepts_a_list_as_its_configuration() {
+fn a_script_adds_the_list_that_it_starts_with_or_loads_it() {
     let site = Site::new(1);
     let (host, port) = (site.ports[0].ip(), site.ports[0].port());
     let list = format!(r#"{{"targets": [{{"name": "web", "host": "{host}", "port": {port}}}]}}"#);
@@ -457,7 +460,31 @@ fn only_the_menu_accepts_a_list_as_its_configuration() {
     assert!(fs::read_to_string(site.path("fleet.json")).unwrap().contains("web"));
     assert_eq!(fs::read_to_string(site.path("list.json")).unwrap(), list);
 
-    let path = site.path("list.json").display().to_string();
-    on_data(&site, &["serve", "--config", &path]).code(1).stderr_has("unknown key \"host\"");
-    run(program("tcpmon-manager").args(["validate", &path])).code(1);
+    assert_eq!(last_configuration(&site, "", &["--config", "list.json"], "2\n\n"), "list.json");
+    assert_eq!(last_configuration(&site, "", &[], ""), "fleet.json");
+    run(program("tcpmon-manager").arg("validate").arg(site.path("list.json"))).code(0);
+}
+
+#[test]
+fn commands_use_the_fleet_file_of_a_list_with_the_default_name() {
+    let site = Site::new(0);
+    let list = r#"[{"name": "web", "host": "127.0.0.1", "port": 1}]"#;
+    fs::write(site.path("fleet.json"), list).unwrap();
+    assert_eq!(last_configuration(&site, "", &[], "y\n"), "fleet-from-list.json");
+
+    let mut add = program("tcpmon-manager");
+    add.args(["add", "db=127.0.0.1:2", "--data", "manager"]).current_dir(site.path(""));
+    run(&mut add).code(0).stderr_has("using fleet-from-list.json");
+    assert!(fs::read_to_string(site.path("fleet-from-list.json")).unwrap().contains("db"));
+    assert_eq!(fs::read_to_string(site.path("fleet.json")).unwrap(), list);
+}
+
+#[test]
+fn a_piped_menu_waits_until_a_closed_port_is_down() {
+    let site = Site::new(0);
+    fs::write(site.path("fleet.json"), r#"{"targets": ["db 127.0.0.1:1"]}"#).unwrap();
+    let done = run_with(&mut site.manager(&[]), "3\n4\n");
+    let (_, results) = done.code(0).stdout.split_once("menu> 3").unwrap();
+    let row = results.lines().find(|line| line.starts_with("db ")).unwrap();
+    assert!(row.contains(" down "), "{results}");
 }

@@ -173,6 +173,7 @@ fn keys(name: &str, file: &str, path: &str, usual: &[Setting], but: &[Setting]) 
             let is_missing = missing.iter().any(|text| text.starts_with(&format!("\"{key}\" is ")));
             let default = match value.as_str() {
                 _ if is_missing => "required".to_string(),
+                _ if key == "name" => "[derived](fleet.md#other-spellings)".to_string(),
                 "-" | "{  }" => String::new(),
                 // These can replace another key, so they have no default.
                 _ if matches!(key.as_str(), "dials_in" | "from" | "to") => String::new(),

@@ -31,7 +31,7 @@ RUNS_AT_ONCE = 6
 SERVER_PORT = 7001
 FILES = {
     "fleet file": {"targets": [{"name": "web", "address": f"127.0.0.1:{SERVER_PORT}"}]},
-    "list": {"servers": [{"name": "web", "host": "127.0.0.1", "port": SERVER_PORT}]},
+    "list of servers": {"servers": [{"name": "web", "host": "127.0.0.1", "port": SERVER_PORT}]},
 }
 # The programs are built already, so cargo only has to say where they are.
 CARGO = """#!/bin/sh
@@ -130,7 +130,7 @@ def configure(tryout, kind):
         menu.answer("Target: ", "")
     else:
         (tryout.home / "config.json").write_text(json.dumps(FILES[kind]))
-        menu.answer("File to load", "config.json" if kind == "list" else "~/config.json")
+        menu.answer("File to load", "config.json" if kind == "list of servers" else "~/config.json")
     accept_defaults(menu)
     return menu
 
@@ -161,8 +161,10 @@ def follow_readme(tryout, order, kind):
     restarted_ms = time.time() * 1000
     tryout.make("run-manager").expect("Configuration: ")
     rig.wait_for(WAIT_S, "the saved results", lambda: len(tryout.results_between(stopped_ms, restarted_ms)) >= 3, pause=1)
-    if kind == "list" and json.loads((tryout.home / "config.json").read_text()) != FILES[kind]:
-        raise rig.Failure("the list was rewritten")
+    if kind == "list of servers":
+        (server,) = json.loads((tryout.home / "config.json").read_text())["servers"]
+        if server != {**FILES[kind]["servers"][0], "interval": "1s"}:
+            raise rig.Failure(f"the edit has not kept the file's spelling: {server}")
 
 
 def run(directory, order, kind):

@@ -7,12 +7,13 @@ use crate::base::error::{Error, Result};
 use crate::base::hint;
 use crate::base::time_zone::Zone;
 use crate::manager::command::control_client::{self, FLEET_FILE, LOAD, SERVICE_FLEET_FILE};
+use crate::manager::command::list_file::{FLEET_FROM_LIST, List};
 use crate::manager::fleet_file::{self, READ};
 use crate::manager::history::report::SINCE_DEFAULT;
 use crate::manager::silences;
 use crate::manager::store::invitations;
 use crate::model::Wall;
-use crate::model::config::{Fleet, KeyRule, Selection};
+use crate::model::config::{Fleet, KeyRule, Selection, parse_fleet};
 use crate::net::http::access;
 use crate::sys::cli::{Args, EarlyExit};
 use crate::sys::clock;
@@ -26,7 +27,7 @@ const MISSED_AFTER: Duration = Duration::from_secs(8);
 
 /// The help text of `--config` for commands that start a manager.
 pub const CONFIG: &str = "--config FILE  the fleet file (default: fleet.json in the current \
-     directory, or the file used last, which the menu prefers if it last ran in this directory)";
+     directory, or the file used last, which the menu prefers if item 1 chose it here)";
 /// The help text of `--config` for commands that work alongside a running manager.
 pub const CONFIG_IN_USE: &str = "--config FILE  the fleet file (default: the running manager's, \
      then fleet.json in the current directory, then the file used last)";
@@ -142,6 +143,8 @@ fn is_safe_for_root(path: &Path, supplier: &Owner) -> bool {
     }
     let text = READ.run(path, b"").ok().flatten().unwrap_or_default();
     String::from_utf8_lossy(&text).contains("\"targets\"")
+        || path == Path::new(SERVICE_FLEET_FILE)
+        || parse_fleet(&text, KeyRule::Waived).is_ok_and(|fleet| !fleet.targets.is_empty())
 }
 
 /// Returns the fleet file for a command that doesn't start a manager.
@@ -150,7 +153,10 @@ fn is_safe_for_root(path: &Path, supplier: &Owner) -> bool {
 /// [`startup_fleet_path`].
 pub fn fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
     match running_fleet_path(args) {
-        Some(path) if !args.flag("--config") => Ok(path),
+        Some(path) if !args.flag("--config") => {
+            mention_superseded_list(&path);
+            Ok(path)
+        }
         _ => startup_fleet_path(args),
     }
 }
@@ -217,14 +223,16 @@ pub fn startup_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
 
 /// Like [`startup_fleet_path`], but ignores `--config`.
 pub(super) fn default_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
+    let here = if superseded_list().is_some() { FLEET_FROM_LIST } else { FLEET_FILE };
     // Never load another user's file implicitly, because a fleet file can specify programs to run.
-    if files::exists(FLEET_FILE.as_ref()) && !files::is_trusted(FLEET_FILE.as_ref()) {
+    if files::exists(here.as_ref()) && !files::is_trusted(here.as_ref()) {
         let message =
-            "fleet.json here belongs to another user: if you trust it, name it with --config";
+            format!("{here} here belongs to another user: if you trust it, name it with --config");
         return Err(EarlyExit::Failed(Error::new(message)));
     }
+    mention_superseded_list(here.as_ref());
 
-    let mut candidates = vec![PathBuf::from(FLEET_FILE)];
+    let mut candidates = vec![PathBuf::from(here)];
     candidates.extend(last_fleet_path(args));
     if files::is_writable(SERVICE_FLEET_FILE.as_ref()) && !args.flag("--data") {
         candidates.push(SERVICE_FLEET_FILE.into());
@@ -248,6 +256,24 @@ pub(super) fn default_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
         hint::manager("add NAME=HOST:PORT"),
         control_client::service_hint("")
     )))
+}
+
+/// Returns `fleet.json` in the current directory if it is a list that has a fleet file of its own.
+pub(super) fn superseded_list() -> Option<List> {
+    let list = Path::new(FLEET_FILE);
+    if !Path::new(FLEET_FROM_LIST).is_file() || !files::is_trusted(list) {
+        return None;
+    }
+    List::read(list)
+}
+
+/// Tells the user if the default file at `path` stands in for a [`superseded_list`].
+pub(super) fn mention_superseded_list(path: &Path) {
+    if fleet_file::is_same_file(path, FLEET_FROM_LIST.as_ref()) && superseded_list().is_some() {
+        fleet_file::print_notice(&format!(
+            "using {FLEET_FROM_LIST}, which was made from the list {FLEET_FILE}; edits of that list have no effect"
+        ));
+    }
 }
 
 /// Returns the start and end of the period given by `--since` and `--until`, which are times

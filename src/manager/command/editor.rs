@@ -1,6 +1,5 @@
 //! Saves an edit to the fleet file, and waits until the manager that uses the file has applied it.
 
-use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -77,7 +76,7 @@ impl FleetEditor<'static> {
             !files::exists(&path) && !args::last_fleet_path(args).is_some_and(|it| it.is_file());
         let editor = FleetEditor::at(args, path);
         if let Some(warning) = is_lost.then(|| editor.new_fleet_warning()).flatten() {
-            let _ = writeln!(io::stderr(), "warning: {warning}");
+            fleet_file::print_notice(&format!("warning: {warning}"));
         }
         Ok(editor)
     }

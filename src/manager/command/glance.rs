@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::base::json::{self, Field, object_fields};
 use crate::base::text::{escape, limit_lines};
 use crate::base::units::format_latency;
-use crate::manager::board::{AgentStatus, Snapshot, TargetStatus};
+use crate::manager::board::{AgentStatus, Snapshot, State, TargetStatus};
 use crate::manager::command::editor::escaped_lines;
 use crate::manager::command::live::AskManager;
 use crate::manager::runtime::Core;
@@ -21,6 +21,8 @@ pub(super) const REQUEST: &str = "glance";
 const NAMES_MAX: usize = 40;
 /// How long to wait for first results. It allows for a probe that runs into the default timeout.
 const FIRST_RESULT_WAIT: Duration = Duration::from_secs(5);
+/// How long to wait for the further failures that make a target down.
+const CONFIRMATION_WAIT: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The brief status of one target.
@@ -34,9 +36,11 @@ pub(super) struct Glance {
     is_ok: bool,
     /// Whether an agent may still deliver the first success.
     is_awaited: bool,
+    /// Whether its state doesn't reflect its latest results yet.
+    is_unconfirmed: bool,
 }
 
-object_fields!(Glance: name, state, sites, result, is_ok, is_awaited);
+object_fields!(Glance: name, state, sites, result, is_ok, is_awaited, is_unconfirmed or false);
 
 impl Glance {
     fn of(target: &TargetStatus<'_>, snapshot: &Snapshot, fleet: &Fleet) -> Glance {
@@ -54,6 +58,12 @@ impl Glance {
             snapshot.agents.iter().any(|agent| agent.name == row.agent && may_deliver(agent))
         });
         let is_ok = success.is_some() || target.is_paused();
+        let is_probed = !target.is_paused() && !target.address.kind.is_heartbeat();
+        let is_unconfirmed = match target.state {
+            State::Unknown => !probed.is_empty(),
+            State::Up | State::Slow => !is_ok,
+            _ => false,
+        };
         let sites: BTreeSet<_> = target.rows.iter().map(|row| site_of(&row.agent, fleet)).collect();
         Glance {
             name: target.name.to_string(),
@@ -61,7 +71,19 @@ impl Glance {
             sites: sites.into_iter().collect(),
             result,
             is_ok,
-            is_awaited: is_pending && !is_ok && !target.address.kind.is_heartbeat(),
+            is_awaited: is_pending && !is_ok && is_probed,
+            is_unconfirmed: is_unconfirmed && is_probed,
+        }
+    }
+
+    /// Returns how long it is worth waiting for this target's state.
+    fn wait_limit(&self) -> Duration {
+        if self.is_unconfirmed {
+            CONFIRMATION_WAIT
+        } else if self.is_awaited || (self.is_ok && self.state == NOT_MEASURED) {
+            FIRST_RESULT_WAIT
+        } else {
+            Duration::ZERO
         }
     }
 }
@@ -91,21 +113,24 @@ pub(super) fn fetch(ask: &AskManager<'_>, names: &[&str]) -> Option<HashMap<Stri
     Some(glances.into_iter().map(|glance| (glance.name.clone(), glance)).collect())
 }
 
+/// Waits a few seconds until every target has a result, and longer until those that fail are down.
+pub(super) fn wait_for_states(ask: &AskManager<'_>) {
+    let started = clock::mono();
+    while let Some(glances) = fetch(ask, &[]) {
+        let waited = clock::mono().since(started);
+        if !glances.values().any(|glance| waited + POLL_INTERVAL < glance.wait_limit()) {
+            return;
+        }
+        clock::sleep(POLL_INTERVAL);
+    }
+}
+
 /// Like [`fetch`], but first waits a few seconds for those of the targets that have no result yet.
-/// Without `names`, it waits for all targets, and also until the manager has evaluated their successes.
-pub(super) fn wait_for_results(
-    ask: &AskManager<'_>,
-    names: &[&str],
-) -> Option<HashMap<String, Glance>> {
+fn wait_for_results(ask: &AskManager<'_>, names: &[&str]) -> Option<HashMap<String, Glance>> {
     let deadline = clock::mono().after(FIRST_RESULT_WAIT);
     loop {
         let glances = fetch(ask, names)?;
-        let is_awaited = match names {
-            [] => {
-                glances.values().any(|it| it.is_awaited || (it.is_ok && it.state == NOT_MEASURED))
-            }
-            _ => names.iter().filter_map(|name| glances.get(*name)).any(|it| it.is_awaited),
-        };
+        let is_awaited = names.iter().filter_map(|name| glances.get(*name)).any(|it| it.is_awaited);
         if !is_awaited || clock::mono() >= deadline {
             return Some(glances);
         }
@@ -139,25 +164,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn without_names_every_target_is_awaited() {
-        let is_ready = std::cell::Cell::new(false);
-        let ask = |_: &[&str]| {
-            let is_ok = is_ready.replace(true);
-            let members = format!(r#""is_ok":{is_ok},"is_awaited":{}"#, !is_ok);
-            Ok(format!(r#"[{{"name":"a","state":"up","sites":[],{members}}}]"#))
-        };
-        assert!(wait_for_results(&ask, &[]).unwrap()["a"].is_ok);
-    }
-
-    #[test]
-    fn without_names_a_success_is_awaited_until_it_shows_in_the_state() {
-        let is_ready = std::cell::Cell::new(false);
-        let ask = |_: &[&str]| {
-            let state = if is_ready.replace(true) { "up" } else { "not measured" };
-            let members = r#""sites":[],"is_ok":true,"is_awaited":false"#;
-            Ok(format!(r#"[{{"name":"a","state":"{state}",{members}}}]"#))
-        };
-        assert_eq!(wait_for_results(&ask, &[]).unwrap()["a"].state, "up");
+    fn a_state_is_awaited_for_a_limited_time_and_only_if_it_may_change() {
+        for (members, expected_s) in [
+            (r#""state":"up","is_ok":true,"is_awaited":false"#, 0),
+            (r#""state":"down","is_ok":false,"is_awaited":false"#, 0),
+            (r#""state":"not measured","is_ok":false,"is_awaited":true"#, 5),
+            (r#""state":"not measured","is_ok":true,"is_awaited":false"#, 5),
+            (r#""state":"up","is_ok":false,"is_awaited":false,"is_unconfirmed":true"#, 20),
+        ] {
+            let text = format!(r#"{{"name":"a","sites":[],{members}}}"#);
+            let glance = Glance::read(&json::parse(text.as_bytes()).unwrap()).unwrap();
+            assert_eq!(glance.wait_limit().as_secs(), expected_s, "{members}");
+        }
     }
 
     #[test]

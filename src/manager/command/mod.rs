@@ -15,6 +15,7 @@ pub mod export;
 mod glance;
 mod invite;
 pub mod keygen;
+mod list_file;
 mod listening;
 pub mod live;
 mod maintenance;
@@ -43,7 +44,7 @@ use std::process::ExitCode;
 
 use crate::base::text;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
-use crate::sys::{child_process, environment, files};
+use crate::sys::{child_process, environment, files, terminal};
 use editor::FleetEditor;
 
 old_names!(in_manager_command);
@@ -121,9 +122,22 @@ pub fn main(mut args: Vec<OsString>) -> ExitCode {
 
     cli::run(program, args, |args| {
         register_commands(&args);
-        cli::print(&command(&args)?);
+        cli::print(&fit_output(&args, command(&args)?, terminal::columns()));
         Ok(ExitCode::SUCCESS)
     })
+}
+
+/// Wraps the `output` of a command to a terminal's `columns`, unless it is a table or is data.
+fn fit_output(args: &Args, output: String, columns: Option<usize>) -> String {
+    let has_own_layout = args.flag("--json")
+        || matches!(
+            args.program.command(),
+            "status" | "watch" | "report" | "rehearse" | "audit" | "export" | "keygen"
+        );
+    match columns {
+        Some(columns) if !has_own_layout => text::wrap_sentences(&output, columns),
+        _ => output,
+    }
 }
 
 /// Makes the commands in hints keep the options of this command line that matter to them.

@@ -13,7 +13,8 @@ use crate::base::text::format_list;
 use crate::base::units::parse_size_at_least;
 use crate::manager::board::{AgentStatus, MAX_LISTED_NAMES, State};
 use crate::manager::command::args::{self, MONITORING, key_rule, startup_fleet_path};
-use crate::manager::command::menu::{Console, List, Menu, explain_refusal, first_file};
+use crate::manager::command::menu::first_file::{self, FirstFile, Start};
+use crate::manager::command::menu::{Console, Menu, explain_refusal};
 use crate::manager::command::{control_client, control_server, listening, shared_page, status};
 use crate::manager::history::archiver::{self, Duties};
 use crate::manager::history::pruning::prune_catalogue;
@@ -121,15 +122,16 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
     } else {
         Some(start_core(options)?)
     };
-    let mut path = first_file::find(args, core.is_some())?;
-    let mut list = None;
+    let start = Start { runs_manager: core.is_some(), is_terminal: io::stdin().is_terminal() };
+    let FirstFile { path, list } = first_file::find(args, start)?;
 
     if let Some(core) = &core {
         core.set_http_address(access.as_ref().map(|access| access.listen));
-        first_file::remember_directory(&data).unwrap_or_else(|error| core.notice_lines(&error));
-        if let Some(Err(error)) = files::exists(&path).then(|| core.load_at_startup(&path)) {
-            list = List::read(&path);
-            if list.is_none() {
+        if !first_file::was_used_last(args, &path) {
+            first_file::forget_choice(&data).unwrap_or_else(|error| core.notice_lines(&error));
+        }
+        if list.is_none() && files::exists(&path) {
+            if let Err(error) = core.load_at_startup(&path) {
                 core.notice_lines(&explain_refusal(error, &path));
             }
         }
@@ -138,15 +140,11 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
         let message = "--http, --listen: another manager is already running on this data directory";
         return Err(EarlyExit::Usage(message.to_string()));
     } else {
-        cli::print(&format!(
+        cli::print_message(&format!(
             "A manager is already running on {}.\n\
              This menu shows its results and changes its configuration.\n",
             data.display()
         ));
-        list = List::read(&path);
-    }
-    if let Some(list) = &list {
-        path = first_file::for_list(args, &list.path, core.is_some())?;
     }
 
     let awaited = RefCell::new(Vec::new());
@@ -166,11 +164,11 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
         key_rule: key_rule(args),
         core: core.as_ref(),
         ask: &ask,
-        confirms: io::stdin().is_terminal(),
+        confirms: start.is_terminal,
         zone: machine_zone(),
     };
     // Ignore write errors, so that a closed stdout ends the menu just like the end of input.
-    let _ = menu.run_with(list, &mut Console::new(&lines(io::stdin())?, &mut io::stdout()));
+    let _ = menu.run_with(list, &mut Console::on_stdout(&lines(io::stdin())?, &mut io::stdout()));
     Ok(String::new())
 }
 
@@ -213,7 +211,7 @@ pub fn serve(args: &Args) -> Result<String, EarlyExit> {
     core.watch_data_dir(control_server::listen)?;
     let path = startup_fleet_path(args)?;
     core.load_at_startup(&path)?;
-    first_file::forget_directory(core.data()).unwrap_or_else(log::line);
+    first_file::forget_choice(core.data()).unwrap_or_else(log::line);
     prune_catalogue(&core);
     container_restart::watch(core.data()).unwrap_or_else(log::line);
     start_listeners(&core, args, access)?;

@@ -15,7 +15,7 @@ use crate::manager::fleet_file::{
     KeyFiles, absolute_path, effective_key_rule, find_problems, list_problems, read_bytes,
 };
 use crate::model::config::edit::require_interface;
-use crate::model::config::{Fleet, Problem, scheme_problem};
+use crate::model::config::{Fleet, Problem, find_written, scheme_problem};
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::environment;
 
@@ -159,7 +159,7 @@ fn name_warnings(fleet: &Fleet) -> impl Iterator<Item = String> {
 /// because parsing discards the schemes.
 fn scheme_warnings(file: &[u8]) -> Vec<String> {
     let file = encoding::normalize(file);
-    let targets = json::parse(&file).ok().and_then(|fleet| fleet.get("targets")?.array());
+    let targets = json::parse(&file).ok().and_then(|fleet| find_written(fleet, "targets")?.array());
     let mut warnings = Vec::new();
     for (index, target) in targets.into_iter().flatten().enumerate() {
         let address = target.get("address").unwrap_or(target).str().unwrap_or_default();

@@ -25,6 +25,7 @@ mod parse_context;
 mod probe_modules;
 mod schema;
 mod script;
+mod synonyms;
 
 pub(crate) use agent::{HttpSecrets, restore_secrets, split_secrets};
 pub use agent::{agent_config_json, parse_agent_config};
@@ -36,6 +37,7 @@ pub use probe_modules::{
 };
 pub use schema::{Entry, settings};
 pub use script::{Exchange, RawStep, script_json};
+pub(crate) use synonyms::{TARGETS as TARGETS_KEYS, find_written};
 
 old_names!(in_model_config);
 

@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use std::fmt;
 
 use super::PROBLEMS_MAX;
+use super::synonyms::find_written;
 use crate::base::json::{self, Kind, Value, line_column};
 use crate::base::sort::CompactSort;
 use crate::base::text::{self, encoding};
@@ -254,13 +255,16 @@ pub fn locate_problems(text: &[u8], mut problems: Problems) -> Vec<Problem> {
 
 /// Returns the value at a path such as `agents[1].key_file`, or its nearest existing ancestor.
 fn find_by_path<'a>(root: Value<'a>, path: &str) -> Value<'a> {
+    if let Some(value) = path.strip_prefix("defaults.").and_then(|key| root.get(key)) {
+        return value;
+    }
     let mut current = root;
     for segment in path.split(['.', '[']) {
         let child = match segment.strip_suffix(']') {
             Some(index) => {
                 index.parse::<usize>().ok().and_then(|index| current.array()?.get(index).copied())
             }
-            None => current.get(segment),
+            None => find_written(current, segment),
         };
         let Some(child) = child else { break };
         current = child;

@@ -12,10 +12,10 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use super::parse_context::{KeyPath, ParseContext, quoted};
-use super::{duration_in_range, integer_in_range};
+use super::{duration_in_range, integer_in_range, synonyms};
 use crate::base::json::{self, Field, Kind, Value, quote};
 use crate::base::secret::{Template, Written};
-use crate::base::text::closest_match;
+use crate::base::text::{closest_match, related_match};
 use crate::base::units::{format_duration, parse_duration};
 use crate::model::Name;
 use crate::model::alert::{ServerUrl, UrlTemplate};
@@ -86,6 +86,8 @@ pub struct Keys<'s, 'v> {
     object: Option<ParseContext<'s, 'v>>,
     /// The first [`MEMBERS_MAX`] members of `object`.
     members: Vec<json::Member<'v>>,
+    /// Further keys that `object` may have, in place of those in `names`.
+    spellings: Vec<&'static str>,
     /// The keys and values that have been serialized so far.
     written: Vec<WrittenKey>,
     /// Whether to redact secrets, because the output is for display rather than for saving.
@@ -112,6 +114,39 @@ impl<'v> Keys<'_, 'v> {
         found.map(|member| member.value)
     }
 
+    /// Removes the member that has one of these `spellings`, and returns its key and value. Further
+    /// spellings of the same key are reported. [`Entry::keys`] then neither reads nor requires it.
+    pub(super) fn take(
+        &mut self,
+        spellings: &[&'static str],
+    ) -> Option<(&'static str, ParseContext<'_, 'v>)> {
+        let object = self.object.as_mut()?;
+        self.spellings.extend(spellings);
+        let mut found = None;
+        self.members.retain(|member| {
+            let Some(&key) = spellings.iter().find(|key| **key == member.key) else { return true };
+            match found {
+                Some((first, _)) if first != key => {
+                    object.problems.add(member.at, object.path, || {
+                        format!(
+                            "\"{key}\" and \"{first}\" are two spellings of one key; remove one"
+                        )
+                    })
+                }
+                _ => found = Some((key, member.value)),
+            }
+            false
+        });
+        found.map(|(key, value)| (key, object.child(key, value)))
+    }
+
+    /// Reports a problem with the object being parsed.
+    pub(super) fn problem(&mut self, text: &str) {
+        if let Some(object) = &mut self.object {
+            object.problem(text);
+        }
+    }
+
     /// Returns whether the output is for display, so that secrets must be redacted.
     pub(crate) fn hides_secrets(&self) -> bool {
         self.hides_secrets
@@ -134,8 +169,8 @@ impl<'v> Keys<'_, 'v> {
     pub fn require(&mut self, names: &'static [&'static str]) {
         self.always(names);
         for name in names {
-            if let (None, Some(object)) = (self.given(name), &mut self.object) {
-                object.problem(format!("\"{name}\" is missing"));
+            if self.given(name).is_none() && !self.spellings.contains(name) {
+                self.problem(&format!("\"{name}\" is missing"));
             }
         }
     }
@@ -207,7 +242,11 @@ impl<'v> Keys<'_, 'v> {
 
     /// Parses or serializes the `comment` key, which is preserved but has no effect.
     pub fn comment(&mut self, slot: &mut Option<String>) {
-        self.text::<String>("comment", slot, "text in quotes");
+        let expected = "text in quotes";
+        if let Some((_, mut cx)) = self.take(&synonyms::COMMENT) {
+            *slot = cx.string(expected, parsed);
+        }
+        self.text::<String>("comment", slot, expected);
     }
 
     pub fn name(&mut self, slot: &mut Name) {
@@ -256,9 +295,7 @@ impl<'v> Keys<'_, 'v> {
         slot: &mut impl KeyField<Duration>,
         range: RangeInclusive<Duration>,
     ) {
-        let expected = "a duration such as \"10s\"";
-        let parse = |text: &str| duration_in_range(parse_duration(text)?, range);
-        self.key(name, slot, |cx| cx.string(expected, parse), |it| quote(&format_duration(*it)));
+        self.key(name, slot, |cx| read_duration(cx, range), |it| quote(&format_duration(*it)));
     }
 
     /// Like [`Keys::duration`] for a limit that a plain 0 turns off.
@@ -334,6 +371,14 @@ fn read_secret<T: FromStr<Err = String>>(
     None
 }
 
+/// Reads a duration that is written with a unit.
+pub(super) fn read_duration(
+    cx: &mut ParseContext<'_, '_>,
+    range: RangeInclusive<Duration>,
+) -> Option<Duration> {
+    cx.string("a duration such as \"10s\"", |text| duration_in_range(parse_duration(text)?, range))
+}
+
 fn read_millis(cx: &mut ParseContext<'_, '_>, range: RangeInclusive<Duration>) -> Option<Duration> {
     let duration = match cx.value.u64() {
         Some(millis) => duration_in_range(Duration::from_millis(millis), range),
@@ -371,6 +416,12 @@ fn quoted_text(value: &impl Display) -> String {
 impl<'v> ParseContext<'_, 'v> {
     /// Parses this value as a `T`. If any problem is reported, the result may contain placeholders.
     pub fn entry<T: Entry>(&mut self) -> T {
+        self.entry_with(T::keys)
+    }
+
+    /// Like [`ParseContext::entry`], but reads the keys with `read`, which may [take](Keys::take)
+    /// some before it calls [`Entry::keys`].
+    pub(super) fn entry_with<T: Entry>(&mut self, read: fn(&mut T, &mut Keys<'_, '_>)) -> T {
         let mut item = T::default();
         if item.parse_shorthand(self) {
             return item;
@@ -380,7 +431,9 @@ impl<'v> ParseContext<'_, 'v> {
             return item;
         }
 
-        let names = self.read_keys(&mut item);
+        let mut keys = self.visitor();
+        read(&mut item, &mut keys);
+        let names = [keys.names, keys.spellings].concat();
         self.check_members(&names);
         item.check(self);
         item
@@ -389,6 +442,13 @@ impl<'v> ParseContext<'_, 'v> {
     /// Reads the values of this object into `item`, without checking how they combine. Returns the
     /// names of the keys that `item` can have.
     pub(super) fn read_keys<T: Entry>(&mut self, item: &mut T) -> Vec<&'static str> {
+        let mut keys = self.visitor();
+        item.keys(&mut keys);
+        keys.names
+    }
+
+    /// Returns a visitor that parses this object.
+    fn visitor(&mut self) -> Keys<'_, 'v> {
         let mut members = Vec::new();
         self.value.each_member(|member| {
             if members.len() < MEMBERS_MAX {
@@ -396,9 +456,7 @@ impl<'v> ParseContext<'_, 'v> {
             }
         });
         let object = ParseContext { value: self.value, path: self.path, problems: self.problems };
-        let mut keys = Keys { object: Some(object), members, ..Keys::default() };
-        item.keys(&mut keys);
-        keys.names
+        Keys { object: Some(object), members, ..Keys::default() }
     }
 
     /// Reports unknown and duplicate keys.
@@ -428,6 +486,12 @@ pub(super) fn write_secret<'t>(
 
 /// Parts of the keys that people try when they want no alerts about a target.
 const MUTING_STEMS: [&str; 6] = ["alert", "alarm", "notif", "mute", "silen", "quiet"];
+/// Keys that people try in a target, and that no other key can simply replace.
+const TARGET_REMEDIES: [(&str, &str); 3] = [
+    ("url", "write the whole target as \"NAME URL\""),
+    ("ports", "write one target for each \"port\""),
+    ("services", "write one target for each \"port\""),
+];
 
 pub(super) fn unknown_key_message(key: &str, names: &[&str]) -> String {
     let found = quoted(key);
@@ -440,12 +504,17 @@ pub(super) fn unknown_key_message(key: &str, names: &[&str]) -> String {
     if key == "alerts" || key == "defaults.alerts" {
         return format!("unknown key {found}: alerts=false can only be set on a target");
     }
-    match closest_match(key, names.iter().copied()) {
-        Some(name) => format!("unknown key {found}: did you mean \"{name}\"?"),
-        None => {
-            let names: Vec<_> = names.iter().copied().filter(|name| *name != "comment").collect();
-            format!("unknown key {found}; the keys here are {}", names.join(", "))
-        }
+    // Only a target in a file has the spelling `ip`. These remedies don't apply to `set`.
+    let remedy = TARGET_REMEDIES.iter().find(|(unknown, _)| *unknown == key);
+    if let Some((_, remedy)) = remedy.filter(|_| names.contains(&"ip")) {
+        return format!("unknown key {found}: {remedy}");
+    }
+    if let Some(name) = closest_match(key, names.iter().copied()) {
+        return format!("unknown key {found}: did you mean \"{name}\"?");
+    }
+    match related_match(key, names) {
+        Some(name) => format!("unknown key {found}: remove it, unless you meant \"{name}\""),
+        None => format!("unknown key {found}: remove it"),
     }
 }
 

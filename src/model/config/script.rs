@@ -105,12 +105,6 @@ impl Exchange {
         self.tls_mode().is_some()
     }
 
-    /// Returns the name of the preset, such as `ssh`, if the script is one.
-    pub(crate) fn preset_name(&self) -> Option<&'static str> {
-        let Some(FleetScript::Preset(preset)) = &self.script else { return None };
-        Some(preset.name)
-    }
-
     /// Returns the preset if it is `http` or `https`.
     pub(crate) fn http_preset(&self) -> Option<&Preset> {
         match &self.script {

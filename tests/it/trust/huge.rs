@@ -68,7 +68,7 @@ fn a_manager_needs_little_memory_for_a_broken_fleet_file() {
     let nested = format!("{}0{}", "[".repeat(25), "]".repeat(25));
     let cases = [
         Broken { start: r#"{"targets":["#, entry: "7", end: "]}", problem: "listed: 262,125" },
-        Broken { start: r#"{"targets":["#, entry: "{}", end: "]}", problem: "listed: 349,505" },
+        Broken { start: r#"{"targets":["#, entry: "{}", end: "]}", problem: "listed: 174,743" },
         Broken {
             start: r#"{"x":["#,
             entry: &nested,

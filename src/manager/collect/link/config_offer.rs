@@ -10,7 +10,9 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Inner, LEAVE_TIMEOUT, Link, NEVER, STACK_BYTES, lock, next_keepalive, only_reads};
+use super::{
+    Contact, Inner, LEAVE_TIMEOUT, Link, NEVER, STACK_BYTES, lock, next_keepalive, only_reads,
+};
 use crate::base::memory;
 use crate::model::config::FleetAgent;
 use crate::model::config::{self, Capabilities, Limitations};
@@ -162,7 +164,9 @@ impl Link {
     pub(super) fn end_after_leaving(&self, outcome: &str) {
         self.stop();
         let name = &self.name;
-        if !self.manager.fleet().catalogue.has_forgotten(name, self.manager.now()) {
+        if self.contact == Contact::BuiltIn {
+            self.manager.notice(format!("the manager's own agent is no longer used: {outcome}"));
+        } else if !self.manager.fleet().catalogue.has_forgotten(name, self.manager.now()) {
             self.manager.notice(format!("agent {name} was removed from the fleet: {outcome}"));
         }
     }

@@ -1,11 +1,9 @@
 //! `tcpmon-manager add -`: imports a list of targets.
 
-use std::collections::HashSet;
 use std::io::Read;
 
 use super::preview::SHOWN_TARGETS_MAX;
 use super::rows::{AddOutcome, add_rows_to};
-use super::{preview, update};
 use crate::base::error::{Context, Error, Result};
 use crate::base::text::{encoding, limit_lines};
 use crate::base::units::format_size;
@@ -48,33 +46,7 @@ pub(in crate::manager::command) fn add_list(
     group: Option<&Name>,
 ) -> Result<AddOutcome> {
     let list = parse_list(text, fleet, group).map_err(Error::new);
-    list.and_then(|list| add_parsed(fleet, list, &[], group)).map_err(|it| with_example(it, text))
-}
-
-/// Like [`add_list`], but also [`update`]s the targets that the list names, and finds those that it
-/// lacks. `listed_before` has the [`AddOutcome::listed`] names of the list that was loaded last.
-pub(in crate::manager::command) fn load_list(
-    fleet: &mut Fleet,
-    text: &str,
-    listed_before: &[Name],
-) -> Result<AddOutcome> {
-    let list = parse_list(text, fleet, None).map_err(|it| with_example(Error::new(it), text))?;
-    let namesakes = update::find_namesakes(fleet, &list);
-    let mut unlisted = update::find_unlisted(fleet, &list, &namesakes);
-    let mut edits = update::edits(fleet, &list, &namesakes);
-    edits.extend(update::renames(fleet, &list, &namesakes, listed_before));
-    let mut changes = fleet.set_targets(&edits)?;
-    // That key only repeats the rename.
-    changes.retain(|change| change.key != "was");
-
-    let mut outcome =
-        add_parsed(fleet, list, &namesakes, None).map_err(|it| with_example(it, text))?;
-    let present: HashSet<&Name> = outcome.present.iter().collect();
-    unlisted.retain(|target| !present.contains(&target.name));
-    outcome.changes = changes;
-    outcome.unlisted_lines = preview::listing(&unlisted, SHOWN_TARGETS_MAX);
-    outcome.unlisted = unlisted.into_iter().map(|target| target.name).collect();
-    Ok(outcome)
+    list.and_then(|list| add_parsed(fleet, list, group)).map_err(|it| with_example(it, text))
 }
 
 /// Appends the [`EXAMPLE`] to the refusal of a list in JSON.
@@ -82,14 +54,8 @@ fn with_example(error: Error, text: &str) -> Error {
     if is_json(text) { Error::new(format!("{error}\n{EXAMPLE}")) } else { error }
 }
 
-/// Adds the rows of `list`. `namesakes` may give each row the position of the target that it stands for.
-fn add_parsed(
-    fleet: &mut Fleet,
-    mut list: List,
-    namesakes: &[Option<usize>],
-    group: Option<&Name>,
-) -> Result<AddOutcome> {
-    let mut outcome = add_rows_to(fleet, &list.services, &list.traits, namesakes, group);
+fn add_parsed(fleet: &mut Fleet, mut list: List, group: Option<&Name>) -> Result<AddOutcome> {
+    let mut outcome = add_rows_to(fleet, &list.services, &list.traits, group);
     outcome.ignored = list.notes.into_lines();
     // If most lines of a list are valid, skip the invalid ones. Otherwise the input may not be a
     // list of targets at all.

@@ -7,7 +7,6 @@ mod rows;
 mod twins;
 mod typed;
 pub(super) mod undo;
-mod update;
 
 use std::collections::HashSet;
 use std::io::{self, IsTerminal};
@@ -19,17 +18,17 @@ use crate::base::hint;
 use crate::base::json::{self, Object};
 use crate::base::text::escape_lines;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA};
-use crate::manager::command::editor::{FleetEditor, JSON, heartbeat_names};
+use crate::manager::command::editor::{Caller, FleetEditor, JSON, heartbeat_names};
 use crate::manager::command::glance;
 use crate::model::Name;
 use crate::model::config::edit::Setting;
 use crate::model::config::{Fleet, FleetTarget, TARGETS_MAX};
 use crate::model::heartbeat::PATH_PREFIX;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
-use crate::sys::{clock, terminal};
+use crate::sys::clock;
 use preview::SHOWN_TARGETS_MAX;
 
-pub(super) use list::{EXAMPLE, add_list, load_list, read_list};
+pub(super) use list::{EXAMPLE, add_list, read_list};
 pub(super) use preview::dry_run;
 pub use rows::{AddOutcome, add_rows};
 pub(super) use typed::is_setting;
@@ -109,9 +108,12 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
     }
 
     let started = clock::wall();
+    let mut sentence = None;
     let edited = editor.edit(|fleet| {
         let outcome = add(fleet)?;
         let targets = if args.flag("--json") { named_targets(fleet, &outcome) } else { Vec::new() };
+        let is_brief = matches!(editor.caller, Caller::Menu { .. }) && fleet.is_single_site();
+        sentence = outcome.as_sentence(fleet).filter(|_| is_brief);
         Ok((outcome, targets))
     })?;
     let (outcome, targets) = &edited.output;
@@ -127,10 +129,13 @@ pub(super) fn run(args: &Args, editor: &FleetEditor<'_>) -> Result<String, Early
     } else {
         let urls = editor.heartbeat_urls(&outcome.heartbeats)?;
         let monitoring = editor.describe_monitoring(edited.is_changed);
-        let text = format!("{}: {outcome}\n{urls}{undo}{monitoring}", editor.path.display());
+        let text = match sentence {
+            Some(sentence) => format!("{sentence} {monitoring}{urls}"),
+            None => format!("{}: {outcome}\n{urls}{undo}{monitoring}", editor.path.display()),
+        };
         if io::stdout().is_terminal() && (io::stdin().is_terminal() || list.is_some()) {
-            cli::print(&terminal::fit(&escape_lines(&text)));
-            terminal::fit(&first_results(editor, outcome))
+            cli::print_message(&escape_lines(&text));
+            first_results(editor, outcome)
         } else {
             text
         }

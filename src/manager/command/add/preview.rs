@@ -21,7 +21,7 @@ pub(in crate::manager::command) fn dry_run(
     let (mut fleet, _) =
         fleet_file::revise(path, None, KeyRule::Waived, |fleet| Ok(fleet.clone()))?;
     let mut outcome = add(&mut fleet)?;
-    if !outcome.added.is_empty() || !outcome.changes.is_empty() {
+    if !outcome.added.is_empty() {
         fleet_file::check_edited(&fleet.to_json(), path, KeyRule::Waived)?;
     }
     outcome.list_new_targets(&fleet, usize::MAX);
@@ -47,7 +47,7 @@ pub(super) fn listing(targets: &[FleetTarget], limit: usize) -> Vec<String> {
 }
 
 /// Returns the target's address, or its URL without the parts that may be secret.
-fn masked_address(target: &FleetTarget) -> String {
+pub(super) fn masked_address(target: &FleetTarget) -> String {
     let address = target.full_address();
     let Some(preset) = target.exchange.http_preset() else { return address.to_string() };
     let login = if preset.user.is_some() { "…@" } else { "" };

@@ -10,10 +10,10 @@ use crate::base::hint;
 use crate::base::secret::Credentials;
 use crate::base::text::format_list;
 use crate::base::units::Host;
-use crate::model::config::edit::{Change, fail_on_problems, require_interface};
+use crate::model::config::edit::{fail_on_problems, require_interface};
 use crate::model::config::{
     BUILT_IN, Exchange, Fleet, FleetAgent, FleetTarget, NO_PORT, Placements, RowTraits,
-    SCHEMES_HINT, Service, SkipReason, USES_UDP, default_name_for, has_udp_scheme, quoted,
+    SCHEMES_HINT, Service, SkipReason, USES_UDP, default_name_for, has_udp_scheme, naming, quoted,
     scheme_problem, unspoken_scheme,
 };
 use crate::model::{CheckKind, Name, TargetAddress};
@@ -21,6 +21,7 @@ use crate::sys::container;
 
 const PING_HINT: &str =
     "to ping a host that has no port, give it the Type ping in a table, or write it as ping://HOST";
+const PINGED: &str = "checked with ping, because there is no port: {}";
 const RENAMED: &str = "a name can have only Latin letters, so {}, with the original as the title; to change a name, run";
 const CONTAINER_HINT: &str = "on a bridge, localhost is this container; to check its host, use the host's address in the LAN";
 const COLLISION_HINT: &str = "rows with the same address may be devices at different sites: give each row an existing group, or import each site with --group";
@@ -36,18 +37,10 @@ pub struct AddOutcome {
     pub(crate) added: Vec<String>,
     /// A line with the name and address of each new target.
     listing: Vec<String>,
-    /// What loading a list has changed in the targets that were present.
-    pub(in crate::manager::command) changes: Vec<Change>,
-    /// The targets without a group that a loaded list lacks.
-    pub(in crate::manager::command) unlisted: Vec<Name>,
-    /// A line with the name and address of each of those.
-    pub(super) unlisted_lines: Vec<String>,
     /// The new targets that were given to the built-in agent, because their site is no group.
     local: HashSet<Name>,
     /// For each input row whose target was already in the fleet, that target's name.
     pub(super) present: Vec<Name>,
-    /// The targets, new or present, that have the names of their rows.
-    pub(in crate::manager::command) listed: Vec<Name>,
     /// A note for each row whose target has another name, or a group that the row lacks.
     aliases: Vec<String>,
     /// One message for each input row that was skipped, with the reason.
@@ -103,12 +96,26 @@ impl AddOutcome {
         self.listing.iter().map(|line| format!("  {line}")).chain(self.hints()).collect()
     }
 
+    /// Returns one sentence for the whole outcome, if that is one new target of `fleet` and nothing
+    /// about it needs explaining. Its address already shows whether it is pinged.
+    pub(super) fn as_sentence(&self, fleet: &Fleet) -> Option<String> {
+        let is_alone = self.added.len() == 1 && self.present.is_empty();
+        let has_hints = self.hints().len() > usize::from(self.notes.contains_key(PINGED));
+        let target = fleet.targets.last().filter(|_| is_alone && !has_hints)?;
+        Some(format!("Added {} ({}).", target.name, preview::masked_address(target)))
+    }
+
+    /// Returns the lines that describe the targets of a list, and whatever else of it is ignored.
+    pub(in crate::manager::command) fn conversion_lines(&self) -> Vec<String> {
+        let skipped = self.skipped.iter().map(|reason| format!("left out: {reason}"));
+        self.brief_lines().into_iter().chain(skipped).collect()
+    }
+
     /// Records that `target` was added for `row`.
     fn record_added(&mut self, row: &Service, target: &FleetTarget) {
         let FleetTarget { name, address, kind, .. } = target;
         self.added.push(name.to_string());
-        self.listed.push(name.clone());
-        if let Some(typed) = row.names.first().filter(|typed| names::loses_letters(typed)) {
+        if let Some(typed) = row.names.first().filter(|typed| naming::loses_letters(typed)) {
             let text = format!("{RENAMED}: {}", hint::manager("set NAME name=NEW"));
             self.note(text, format!("{} is {name}", quoted(typed)));
         }
@@ -123,7 +130,7 @@ impl AddOutcome {
             );
         }
         if *kind == CheckKind::Ping {
-            self.note("checked with ping, because there is no port: {}", name);
+            self.note(PINGED, name);
         } else if kind.uses_tcp() && row.text.to_lowercase().contains("dns://") {
             self.note(format!("{{}} only checks that the TCP port is open; to send a query, add a name: dns://{address}/example.org"), name);
         }
@@ -157,7 +164,7 @@ impl AddOutcome {
                 let command = hint::manager(&format!("set NAME group={group}"));
                 self.note(format!("already present without a group: {{}}; if {group} has other devices at these addresses, import their rows with --group {group}; otherwise, run for each: {command}"), name);
             }
-            _ if names::fits(row, name) => self.listed.push(name.clone()),
+            _ if names::fits(row, name) => {}
             _ => self.aliases.push(format!("{label} (as {name})")),
         }
     }
@@ -169,13 +176,16 @@ impl AddOutcome {
         let added = &fleet.targets[first_new..];
         self.warnings.clear();
         if !added.is_empty() && !fleet.agents.iter().all(FleetAgent::is_built_in) {
+            let is_obvious = hint::IS_IN_MENU.get() && fleet.is_single_site();
             let mut fleet = fleet.clone();
             fleet.targets.drain(..first_new);
             fleet.inherit_group_agents();
             let placements = &mut placements.clone();
             placements.locate_host(&fleet, &|_| None);
             fleet.assign(Some(placements));
-            self.warnings = fleet.describe_all(fleet.targets.iter(), placements);
+            if !is_obvious {
+                self.warnings = fleet.describe_all(fleet.targets.iter(), placements);
+            }
             let exposed = fleet.exposure_warnings(&fleet.targets, None);
             self.warnings.extend(exposed.iter().map(|warning| format!("warning: {warning}")));
             self.site_hints = site_hints(&fleet, placements, self.is_dry_run);
@@ -209,27 +219,14 @@ impl AddOutcome {
 
 impl fmt::Display for AddOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let changed: HashSet<&str> = self.changes.iter().map(|it| it.entry.name.as_str()).collect();
-        let unchanged = self.present.iter().filter(|name| !changed.contains(name.as_str()));
-        write!(f, "{} added, ", self.added.len())?;
-        if !changed.is_empty() {
-            write!(f, "{} changed, ", changed.len())?;
-        }
-        write!(f, "{} already present", unchanged.count())?;
+        write!(f, "{} added, {} already present", self.added.len(), self.present.len())?;
         match self.skipped.len() {
             0 => {}
             1 => write!(f, ", 1 left out: {}", self.skipped[0])?,
             count => write!(f, ", {count} left out:\n  {}", self.skipped.join("\n  "))?,
         }
-        let changes: Vec<String> = self.changes.iter().map(Change::to_string).collect();
-        for (heading, lines) in [
-            ("new", &self.listing),
-            ("changed", &changes),
-            ("not in the list", &self.unlisted_lines),
-        ] {
-            if !lines.is_empty() {
-                write!(f, "\n{heading}:\n  {}", lines.join("\n  "))?;
-            }
+        if !self.listing.is_empty() {
+            write!(f, "\nnew:\n  {}", self.listing.join("\n  "))?;
         }
         self.hints().iter().chain(&self.site_hints).try_for_each(|hint| write!(f, "\n{hint}"))
     }
@@ -244,7 +241,7 @@ type TargetIndex = HashMap<String, Vec<usize>>;
 ///
 /// Rows that are invalid or unsupported are skipped, and are listed in the outcome.
 pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
-    let mut outcome = add_rows_to(fleet, rows, &RowTraits::default(), &[], None);
+    let mut outcome = add_rows_to(fleet, rows, &RowTraits::default(), None);
     outcome.list_new_targets(fleet, usize::MAX);
     outcome
 }
@@ -252,15 +249,12 @@ pub fn add_rows(fleet: &mut Fleet, rows: &[Service]) -> AddOutcome {
 /// Like [`add_rows`]. A row without a port is left out if, within its group, another row gives its host
 /// a port, or a target on that host has its name, or had it before a rename.
 ///
-/// `namesakes` may give each row the position of the target that it stands for.
-///
 /// One of the [`twins`] stands for the rows of one group, unless a row without a group matches it
 /// too. With `group`, the value of `--group`, the user says that the devices are at another site.
 pub(super) fn add_rows_to(
     fleet: &mut Fleet,
     rows: &[Service],
     traits: &RowTraits,
-    namesakes: &[Option<usize>],
     group: Option<&Name>,
 ) -> AddOutcome {
     let mut index = TargetIndex::new();
@@ -300,12 +294,6 @@ pub(super) fn add_rows_to(
                 found = Ok(RowTarget::Present(&fleet.targets[at]));
             } else {
                 outcome.remedies.insert(UNGROUPED_HINT);
-            }
-        }
-        if let Some(target) = namesakes.get(number).and_then(|at| Some(&fleet.targets[(*at)?])) {
-            // The user is told below if a target keeps a port that its row lacks.
-            if number < first_ping || target.kind == CheckKind::Ping {
-                found = Ok(RowTarget::Present(target));
             }
         }
         match found {
@@ -582,7 +570,7 @@ fn new_target<'f>(
     }
 
     let name = unused_name(&names, index, next_numbers).parse().map_err(SkipReason::Unparsable)?;
-    let title = row.names.first().and_then(|typed| names::title(typed));
+    let title = row.names.first().and_then(|typed| naming::title(typed));
     let target =
         FleetTarget { exchange, title, group: row.group.clone(), ..FleetTarget::at(name, address) };
     Ok(RowTarget::New(Box::new(target)))
@@ -590,7 +578,7 @@ fn new_target<'f>(
 
 /// Returns whether `target` has everything that a URL can express about the check `listed` in `row`.
 /// Settings that were added to it later, such as an expected text, make no difference.
-pub(super) fn has_check(target: &FleetTarget, row: &Service, listed: &Exchange) -> bool {
+fn has_check(target: &FleetTarget, row: &Service, listed: &Exchange) -> bool {
     let existing = &target.exchange;
     let (Some(old), Some(new)) = (existing.http_preset(), listed.http_preset()) else {
         let is_same_protocol = existing.tls == listed.tls && existing.script == listed.script;

@@ -9,7 +9,8 @@ use crate::base::error::{Context, Error, Result};
 use crate::base::text::format_list;
 use crate::manager::command::editor::{Caller, EditCommand, FleetEditor, heartbeat_names};
 use crate::manager::command::{
-    COMMANDS, add, invite, listening, live, maintenance, remove, set, synonym_hint, zone,
+    COMMANDS, add, fit_output, invite, listening, live, maintenance, remove, set, synonym_hint,
+    zone,
 };
 use crate::manager::fleet_file;
 use crate::model::config::KeyRule;
@@ -66,13 +67,15 @@ impl Menu<'_> {
             Ok(args) if !self.offer_to_listen(console, &args)? => return Ok(()),
             Ok(args) => match self.confirmation(&args) {
                 Ok(Some(question)) if !console.confirm(&question)? => return Ok(()),
-                Ok(_) => self.dispatch(console, &args),
+                Ok(_) => self
+                    .dispatch(console, &args)
+                    .map(|output| fit_output(&args, output, console.columns)),
                 Err(error) => Err(error.into()),
             },
             Err(exit) => Err(exit),
         };
         match outcome {
-            Ok(text) | Err(EarlyExit::Printed(text, _)) => console.print_lines(text.lines()),
+            Ok(text) | Err(EarlyExit::Printed(text, _)) => console.print_unwrapped(&text),
             Err(EarlyExit::Failed(error)) => console.print_error(&error),
             Err(EarlyExit::Usage(message)) => {
                 console.print_error(&Error::new(format!("{message}\nsee {} --help", words[0])))
@@ -194,7 +197,12 @@ impl Menu<'_> {
         let is_own_fleet = !args.flag("--config") && args.get("--data") == self.data.to_str();
         if let Some(command) = find_edit_command(name) {
             if is_own_fleet {
-                return command(args, &self.editor());
+                let before = self.core.map(|core| core.fleet());
+                let outcome = command(args, &self.editor());
+                if let Some((core, before)) = self.core.zip(before) {
+                    console.known_changes.extend(core.fleet().changes_since(&before));
+                }
+                return outcome;
             }
         } else if args.get("--data").is_some_and(|data| Owner::controlling(data.as_ref()).is_some())
         {

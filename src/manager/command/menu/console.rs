@@ -1,17 +1,25 @@
 //! The menu's prompts and output, and what it remembers of the user's answers.
 
+use std::collections::{HashSet, VecDeque};
 use std::io::{self, IsTerminal, Write};
 use std::path::PathBuf;
+use std::sync::mpsc::RecvTimeoutError;
 use std::time::Duration;
 
 use crate::base::error::{Error, Result};
 use crate::base::secret::HIDDEN;
 use crate::base::text::{self, redact::redact_input};
 use crate::sys::clock;
-use crate::sys::terminal::Lines;
+use crate::sys::terminal::{self, Lines};
 
 /// Lines that reach a terminal within this time of each other were pasted, because nobody types that fast.
 const PASTE_GAP: Duration = Duration::from_millis(50);
+/// How long to wait for a script's next line when reading ahead. The script may be waiting for output.
+const READ_AHEAD_WAIT: Duration = Duration::from_secs(1);
+/// Maximum number of lines that are read ahead.
+const READ_AHEAD_MAX: usize = 100;
+/// The columns that a prompt leaves for an answer such as `yes`.
+const ANSWER_COLUMNS: usize = 4;
 
 /// The menu's line-based input and output.
 pub struct Console<'a> {
@@ -21,8 +29,14 @@ pub struct Console<'a> {
     pub(super) echoes: bool,
     /// Whether the next input is a password, which must not be echoed.
     pub(super) hides_input: bool,
-    /// A line that was typed in the live view, and that the next prompt gets.
-    pub(super) typed_ahead: Option<String>,
+    /// The width of the terminal that shows the output, if there is one.
+    pub(super) columns: Option<usize>,
+    /// A line for the first prompt that was typed elsewhere, such as in the live view.
+    pub(super) chosen_item: Option<String>,
+    /// Lines that have been received, and that the next prompts get.
+    pub(super) unread: VecDeque<String>,
+    /// The manager's notices that would only repeat what the user has just done.
+    pub(super) known_changes: HashSet<String>,
     /// The directory whose files item 1 lists.
     pub(super) directory: PathBuf,
     /// The fleet files for which the user has declined this host's agent.
@@ -36,15 +50,37 @@ impl<'a> Console<'a> {
             out,
             echoes: !io::stdin().is_terminal(),
             hides_input: false,
-            typed_ahead: None,
+            columns: None,
+            chosen_item: None,
+            unread: VecDeque::new(),
+            known_changes: HashSet::new(),
             directory: ".".into(),
             without_agent: Vec::new(),
         }
     }
 
+    /// Like [`Console::new`], but wraps messages if stdout is a terminal.
+    pub(crate) fn on_stdout(lines: &'a Lines, out: &'a mut io::Stdout) -> Console<'a> {
+        Console { columns: terminal::columns(), ..Console::new(lines, out) }
+    }
+
     /// Prints one line, escaping any control characters.
     pub fn print_line(&mut self, line: &str) -> io::Result<()> {
-        writeln!(self.out, "{}", text::escape(line))
+        writeln!(self.out, "{}", self.fit(line, 0))
+    }
+
+    /// Prints text that has its own layout, such as JSON, without wrapping it.
+    pub(super) fn print_unwrapped(&mut self, text: &str) -> io::Result<()> {
+        text.lines().try_for_each(|line| writeln!(self.out, "{}", text::escape(line)))
+    }
+
+    /// Escapes `line`, and wraps it so that `margin` columns of the terminal stay free.
+    fn fit(&self, line: &str, margin: usize) -> String {
+        let line = text::escape(line);
+        let Some(columns) = self.columns else { return line.into_owned() };
+        let wrapped = text::wrap_sentences(&line, columns.saturating_sub(margin));
+        // A prompt ends with a space.
+        wrapped.trim_end().to_string() + &line[line.trim_end().len()..]
     }
 
     pub(super) fn print_lines(
@@ -95,16 +131,60 @@ impl<'a> Console<'a> {
         &mut self,
         prompt: &str,
         help: &[&str],
+        accepts_items: bool,
     ) -> io::Result<Option<String>> {
         let lines = Some(self.lines).filter(|_| !self.echoes);
         let asked_at = clock::mono();
-        let text = self.prompt(prompt, help, |first| {
+        let text = self.prompt_or_item(prompt, help, accepts_items, |first| {
             // An instant answer comes from a script, whose further lines are for later prompts.
             let lines = lines.filter(|_| clock::mono().since(asked_at) >= PASTE_GAP);
             let pasted = std::iter::from_fn(|| lines?.recv_timeout(PASTE_GAP).ok());
             Ok(pasted.fold(first.to_string(), |text, line| text + "\n" + &line))
         })?;
         Ok(text.filter(|text| !text.trim().is_empty()))
+    }
+
+    /// Like [`Console::prompt`]. If it `accepts_items`, the number of one goes back too, and becomes
+    /// the [`Console::chosen_item`].
+    pub(super) fn prompt_or_item<T>(
+        &mut self,
+        prompt: &str,
+        help: &[&str],
+        accepts_items: bool,
+        mut accept: impl FnMut(&str) -> Result<T>,
+    ) -> io::Result<Option<T>> {
+        let mut item = None;
+        let answer = self.prompt(prompt, help, |text| {
+            if accepts_items && is_item(text) {
+                item = Some(text.to_string());
+                return Ok(None);
+            }
+            accept(text).map(Some)
+        })?;
+        self.chosen_item = item;
+        Ok(answer.flatten())
+    }
+
+    /// Returns whether the rest of the input is `expected`, apart from empty lines. If it isn't, or
+    /// doesn't arrive at once, the next prompts still get all of it.
+    pub(super) fn skip_rest_if(&mut self, mut expected: &[&str]) -> bool {
+        while self.unread.len() < READ_AHEAD_MAX {
+            let line = match self.lines.recv_timeout(READ_AHEAD_WAIT) {
+                Ok(line) => line,
+                Err(RecvTimeoutError::Disconnected) if expected.is_empty() => {
+                    self.unread.clear();
+                    return true;
+                }
+                Err(_) => return false,
+            };
+            self.unread.push_back(line.clone());
+            match (line.trim(), expected) {
+                ("", _) => {}
+                (line, [next, later @ ..]) if line == *next => expected = later,
+                _ => return false,
+            }
+        }
+        false
     }
 
     /// Prompts repeatedly until `accept` succeeds. Returns `None` if the user goes back.
@@ -115,15 +195,17 @@ impl<'a> Console<'a> {
         mut accept: impl FnMut(&str) -> Result<T>,
     ) -> io::Result<Option<T>> {
         loop {
-            write!(self.out, "{}", text::escape(prompt))?;
+            write!(self.out, "{}", self.fit(prompt, ANSWER_COLUMNS))?;
             self.out.flush()?;
-            let typed_ahead = self.typed_ahead.take();
+            let typed_ahead = self.unread.pop_front();
             let is_shown = !self.echoes && typed_ahead.is_none();
             let Some(line) = typed_ahead.or_else(|| self.lines.recv().ok()) else {
                 // The input has ended without a newline, so terminate the prompt's line.
                 writeln!(self.out)?;
                 return Ok(None);
             };
+            // The terminal may have been resized meanwhile.
+            self.columns = self.columns.and_then(|_| terminal::columns());
             if !is_shown {
                 self.echo(&line)?;
             }
@@ -138,6 +220,11 @@ impl<'a> Console<'a> {
             }
         }
     }
+}
+
+/// Returns whether `text` is the number of one of the menu's items.
+pub(super) fn is_item(text: &str) -> bool {
+    matches!(text, "1" | "2" | "3" | "4")
 }
 
 /// Parses the answer to a question whose default is no.

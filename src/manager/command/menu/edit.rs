@@ -4,6 +4,7 @@
 use std::io;
 
 use super::commands::{find_edit_command, normalize};
+use super::console::is_item;
 use super::input::{HELP, Request, View, typed_setting};
 use super::mail::NewMailReceiver;
 use super::screen::{self, PAGE_ROWS};
@@ -18,7 +19,9 @@ use crate::model::config::edit::{Section, Selector, Setting};
 /// The state that the screen keeps from one line of input to the next.
 #[derive(Default)]
 struct Screen {
-    /// The entries as they were last listed.
+    /// Whether the entries have numbers. On a terminal, those would be mistaken for the menu's items.
+    is_numbered: bool,
+    /// The entries that numbers refer to.
     listed: Vec<Selector>,
     list_page: usize,
     /// The entry whose settings are shown, or `None` while the list is shown.
@@ -37,6 +40,27 @@ enum Redraw {
     No,
 }
 
+/// What a script has typed at this screen. Its numbers open entries and settings, unless all that
+/// remains of it is `4`, or `3` and `4`. That would edit nothing, so it means the menu's items.
+#[derive(Clone, Copy, PartialEq)]
+enum Script {
+    Started,
+    AfterThree,
+    /// It has typed `3` and `4`, and nothing else.
+    AfterFour,
+    Editing,
+}
+
+impl Script {
+    fn after(self, line: &str) -> Script {
+        match (self, line) {
+            (Script::Started, "3") => Script::AfterThree,
+            (Script::AfterThree, "4") => Script::AfterFour,
+            _ => Script::Editing,
+        }
+    }
+}
+
 impl Screen {
     fn view<'a>(&'a self, fleet: &'a Fleet) -> View<'a> {
         View { fleet, listed: &self.listed, selected: self.selected.as_ref() }
@@ -49,24 +73,22 @@ impl Screen {
         }
     }
 
-    /// Keeps the numbers on the screen valid after an edit, or asks for a redraw if they can't be.
+    /// Follows an edit, and asks for a redraw if the numbers on the screen are no longer valid.
     fn follow_edit(&mut self, before: &Fleet, after: &Fleet) -> Redraw {
-        let old = screen::all_entries(before);
-        let new = screen::all_entries(after);
-        if old.len() == new.len() {
-            let renames = old.iter().zip(&new).filter(|(was, is)| was != is && !new.contains(was));
-            for (was, is) in renames {
-                if let Some(listed) = self.listed.iter_mut().find(|listed| *listed == was) {
-                    *listed = is.clone();
-                }
-            }
-        }
+        // A script doesn't read the list, so its numbers are positions in the current file.
+        self.number_entries(after);
         let keys = self.numbered_keys(before);
         self.follow_rename(before, after);
         // Windows are known only by their positions.
         let is_renumbered =
             after.maintenance.len() < before.maintenance.len() || keys != self.numbered_keys(after);
         if is_renumbered { Redraw::Yes } else { Redraw::No }
+    }
+
+    fn number_entries(&mut self, fleet: &Fleet) {
+        if self.is_numbered {
+            self.listed = screen::all_entries(fleet);
+        }
     }
 
     /// Returns the keys of the selected entry in the order of their numbers.
@@ -98,30 +120,57 @@ impl Screen {
     fn render_list(&mut self, fleet: &Fleet, ask: &AskManager<'_>) -> String {
         let entries = screen::all_entries(fleet);
         self.list_page = self.list_page.min(entries.len().div_ceil(PAGE_ROWS) - 1);
-        self.listed = entries;
-        screen::list_page(fleet, &self.listed, self.list_page, ask)
+        self.number_entries(fleet);
+        screen::list_page(fleet, &entries, self.list_page, self.is_numbered, ask)
     }
 }
 
 impl Menu<'_> {
     /// Runs the "view and modify" screen until the user goes back.
     pub(super) fn edit(&self, console: &mut Console<'_>) -> io::Result<()> {
-        let mut screen = Screen::default();
+        let mut screen = Screen { is_numbered: !self.confirms, ..Screen::default() };
         let mut redraw = Redraw::Yes;
+        let mut script = Script::Started;
         loop {
             if redraw == Redraw::Yes && screen.typed_ahead.is_none() {
                 self.print_view(console, &mut screen)?;
             }
+            let accepts_items = self.confirms && screen.selected.is_none();
             let line = match screen.typed_ahead.take() {
                 Some(line) => Some(line),
                 None => console.prompt(&screen.prompt(), HELP, |text| Ok(text.to_string()))?,
             };
-            redraw = match line.filter(|line| !line.is_empty()) {
-                Some(line) => self.handle_line(console, &mut screen, &normalize(&line))?,
-                None if screen.selected.take().is_some() => Redraw::Yes,
-                None => return Ok(()),
+            let Some(line) = line.filter(|line| !line.is_empty()) else {
+                if screen.selected.take().is_none() {
+                    break;
+                }
+                redraw = Redraw::Yes;
+                continue;
             };
+            let means_item = match (script, &*line) {
+                _ if self.confirms => accepts_items && is_item(&line),
+                (Script::Started, "3") => console.skip_rest_if(&["4"]),
+                (Script::Started, "4") => console.skip_rest_if(&[]),
+                _ => false,
+            };
+            if means_item {
+                console.chosen_item = Some(line);
+                return Ok(());
+            }
+            script = script.after(&line);
+            redraw = self.handle_line(console, &mut screen, &normalize(&line))?;
         }
+
+        // A script that pauses between its lines shows only now that it meant the items.
+        let has_edited = screen.original.is_some();
+        if script == Script::AfterFour
+            && !has_edited
+            && console.unread.is_empty()
+            && console.skip_rest_if(&[])
+        {
+            console.chosen_item = Some("3".to_string());
+        }
+        Ok(())
     }
 
     /// Prints the selected entry's settings, or the list if no existing entry is selected.
@@ -168,10 +217,6 @@ impl Menu<'_> {
             return Ok(redraw);
         }
         let redraw = screen.follow_edit(&before, &after);
-        if !self.confirms {
-            // A script doesn't read the list, so its numbers are positions in the current file.
-            screen.listed = screen::all_entries(&after);
-        }
         let changed_alert = after.alerts.iter().find(|rule| !before.alerts.contains(rule));
         screen.original.get_or_insert(before);
         if let Some(rule) = changed_alert.filter(|_| offers_test) {

@@ -1,64 +1,81 @@
 //! Chooses the fleet file with which the menu starts.
 //!
 //! Like every command, the menu prefers `fleet.json` in the current directory to the file that was
-//! used last. But if it ran last in this very directory, it resumes that file, because the user has
-//! chosen it over `fleet.json` there.
+//! used last. But it resumes that file if the user has chosen it with item 1, in this very directory.
 
 use std::path::{Path, PathBuf};
 
-use super::List;
 use crate::base::error::Result;
 use crate::manager::command::args;
 use crate::manager::command::control_client::FLEET_FILE;
+use crate::manager::command::list_file::{FLEET_FROM_LIST, List};
 use crate::manager::fleet_file::{absolute_path, is_same_file};
 use crate::sys::cli::{Args, EarlyExit};
 use crate::sys::files::StateFile;
 
-/// The fleet file for a list that has the default name itself.
-const FLEET_FILE_FOR_LIST: &str = "fleet-from-list.json";
+/// How the menu was started.
+#[derive(Clone, Copy)]
+pub(in crate::manager::command) struct Start {
+    /// This is `false` if the menu attaches to a manager in another process.
+    pub runs_manager: bool,
+    pub is_terminal: bool,
+}
 
-/// Returns the file to open or, if there is none yet, to create. `starts_manager` is `false` if the
-/// menu attaches to a manager in another process.
-pub(in crate::manager::command) fn find(
-    args: &Args,
-    starts_manager: bool,
-) -> Result<PathBuf, EarlyExit> {
-    match args.get("--config") {
-        Some(path) => Ok(path.into()),
-        None => find_default(args, starts_manager),
+/// What the menu starts with.
+pub(in crate::manager::command) struct FirstFile {
+    /// The fleet file to open or, if there is none yet, to create.
+    pub path: PathBuf,
+    /// A list to ask about before any file is loaded.
+    pub list: Option<List>,
+}
+
+pub(in crate::manager::command) fn find(args: &Args, start: Start) -> Result<FirstFile, EarlyExit> {
+    let path = match args.get("--config") {
+        Some(path) => path.into(),
+        None => find_default(args, start)?,
+    };
+    if !start.is_terminal && start.runs_manager && !args.flag("--config") && resumed(args).is_none()
+    {
+        if let Some(list) = args::superseded_list() {
+            return Ok(FirstFile { path, list: Some(list) });
+        }
     }
-}
 
-/// Returns the fleet file that is to get the targets of the `list` that [`find`] has returned.
-pub(in crate::manager::command) fn for_list(
-    args: &Args,
-    list: &Path,
-    starts_manager: bool,
-) -> Result<PathBuf, EarlyExit> {
-    if starts_manager && list.ends_with(FLEET_FILE) {
-        return Ok(beside(list));
+    let list = List::read(&path).filter(|list| !(list.is_fleet_file && start.is_terminal));
+    if list.is_none() {
+        return Ok(FirstFile { path, list });
     }
-    find_default(args, starts_manager)
+    let destination = if start.runs_manager && path.ends_with(FLEET_FILE) {
+        path.with_file_name(FLEET_FROM_LIST)
+    } else {
+        find_default(args, start)?
+    };
+    // A file that was the configuration stays that, unless a script may be adding it to another.
+    let may_be_added =
+        !start.is_terminal && destination.is_file() && !is_same_file(&destination, &path);
+    if was_used_last(args, &path) && !may_be_added {
+        return Ok(FirstFile { path, list: None });
+    }
+    Ok(FirstFile { path: destination, list })
 }
 
-/// Returns `fleet_path`, unless that is a list, which must not be overwritten.
-pub(super) fn avoid_list(fleet_path: PathBuf) -> PathBuf {
-    if List::read(&fleet_path).is_some() { beside(&fleet_path) } else { fleet_path }
-}
-
-fn beside(list: &Path) -> PathBuf {
-    list.with_file_name(FLEET_FILE_FOR_LIST)
-}
-
-fn find_default(args: &Args, starts_manager: bool) -> Result<PathBuf, EarlyExit> {
-    let preferred = if starts_manager { resumed(args) } else { args::running_fleet_path(args) };
-    match preferred.map_or_else(|| args::default_fleet_path(args), Ok) {
+fn find_default(args: &Args, start: Start) -> Result<PathBuf, EarlyExit> {
+    let preferred = if start.runs_manager { resumed(args) } else { args::running_fleet_path(args) };
+    if let Some(path) = preferred {
+        args::mention_superseded_list(&path);
+        return Ok(path);
+    }
+    match args::default_fleet_path(args) {
         Err(EarlyExit::Usage(_)) => Ok(FLEET_FILE.into()),
         path => path,
     }
 }
 
-/// Returns the file that the menu used last, if it ran in the current directory then.
+pub(in crate::manager::command) fn was_used_last(args: &Args, path: &Path) -> bool {
+    args::last_fleet_path(args).is_some_and(|last| is_same_file(&last, path))
+}
+
+/// Returns the file that was used last, if item 1 has chosen it in the current directory.
 fn resumed(args: &Args) -> Option<PathBuf> {
     let directory: String = directory_file(&args::data_dir(args).ok()?).load().ok()??;
     let path = args::last_fleet_path(args).filter(|path| path.is_file())?;
@@ -66,13 +83,13 @@ fn resumed(args: &Args) -> Option<PathBuf> {
     (directory == current_directory() && !is_default).then_some(path)
 }
 
-/// Records that the menu runs in the current directory.
-pub(in crate::manager::command) fn remember_directory(data: &Path) -> Result<()> {
+/// Records that item 1 has chosen the file in use, in the current directory.
+pub(super) fn remember_choice(data: &Path) -> Result<()> {
     directory_file(data).save(&current_directory())
 }
 
 /// Records that the file that was used last is not the menu's choice.
-pub(in crate::manager::command) fn forget_directory(data: &Path) -> Result<()> {
+pub(in crate::manager::command) fn forget_choice(data: &Path) -> Result<()> {
     directory_file(data).remove()
 }
 

@@ -6,16 +6,16 @@
 //! | | a fleet without agents | a fleet with agents |
 //! |---|---|---|
 //! | a new file | adopts it | adopts it |
-//! | a loaded file | keeps one that is in use, and is offered a waiting one | is offered it, with no as the default |
+//! | a loaded file | is offered it | is offered it, with no as the default |
 //! | item 3 | is offered it | |
 //!
 //! A waiting agent may also be one that the fleet expects at another port. The menu then offers to
-//! correct that.
+//! correct that. A script gets no offers, so it never changes a file that it only loads.
 
 use std::io;
 use std::path::Path;
 
-use super::{Console, Menu};
+use super::{Console, Menu, parse_yes_or_no};
 use crate::base::text::format_list;
 use crate::base::units::HostPort;
 use crate::base::{hint, json};
@@ -110,7 +110,7 @@ impl Menu<'_> {
         } else {
             format!("Found the unused agent {} on this host.", agent.name)
         };
-        if occasion == Occasion::Created || (agent.is_in_use && !has_agents) {
+        if occasion == Occasion::Created {
             console.print_line(&format!("{found} It will probe these targets."))?;
         } else {
             console.print_line(&found)?;
@@ -171,14 +171,22 @@ impl Menu<'_> {
                 .print_line(&format!("To probe from it, type: {command}"))
                 .map(|()| false);
         }
-        let is_accepted = match question {
+        let (question, is_default) = match question {
             Question::TakeOver => {
-                console.offer("Let it probe, and save results while the manager is away?")?
+                ("Let it probe, and save results while the manager is away?", true)
             }
-            Question::ProbeToo => console.confirm("Probe from it too?")?,
-            Question::Follow => console.offer("Connect to it there?")?,
+            Question::ProbeToo => ("Probe from it too?", false),
+            Question::Follow => ("Connect to it there?", true),
         };
-        if !is_accepted {
+        let choices = if is_default { "[Y/n]" } else { "[y/N]" };
+        let prompt = format!("{question} This rewrites {}. {choices} ", path.display());
+        let answer = console.prompt_or_item(&prompt, &[], true, |text| match text {
+            "" => Ok(is_default),
+            _ => parse_yes_or_no(text),
+        })?;
+        let is_accepted = answer == Some(true);
+        // Somebody who starts item 1 again hasn't decided yet.
+        if !is_accepted && console.chosen_item.as_deref() != Some("1") {
             console.without_agent.push(absolute_path(path));
         }
         Ok(is_accepted)

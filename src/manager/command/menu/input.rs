@@ -15,12 +15,13 @@ use crate::base::text::redact::redact_input;
 use crate::manager::command::add::is_setting;
 use crate::manager::command::set::address_with_port;
 use crate::model::Name;
-use crate::model::config::Fleet;
 use crate::model::config::edit::{Section, Selector, Setting, SettingRow, is_target_key};
+use crate::model::config::{Fleet, naming};
 
 pub(super) const HELP: &[&str] = &[
-    "  NUMBER or NAME         show and change its settings",
+    "  NAME                   show and change its settings",
     "  NAME SETTING VALUE     such as: web interval 30s, web port 80, tv alerts false",
+    "  NAME name NEW          rename it",
     "  NAME=HOST:PORT         add a target; without :PORT, the host is pinged",
     "  list                   show the list or the settings again",
     "  remove NAME            remove a target, an agent, an alert or a window",
@@ -60,7 +61,7 @@ pub(super) enum Request {
 pub(super) struct View<'a> {
     pub fleet: &'a Fleet,
     /// The entries as they were last listed. Numbers refer to this list, even if another process
-    /// has changed the file since then.
+    /// has changed the file since then. It is empty on a terminal, where entries have no numbers.
     pub listed: &'a [Selector],
     /// The entry whose settings are shown, or `None` while the list is shown.
     pub selected: Option<&'a Selector>,
@@ -84,6 +85,14 @@ impl View<'_> {
             if is_number(first) || (self.is_key(entry, first) && !is_command) {
                 return self.parse_setting(entry, line);
             }
+        }
+
+        // The user's file may call a target `Web Server`, which is only its title.
+        let titled = self.fleet.targets.iter().find(|it| {
+            it.title.as_deref() == Some(line) && it.name.as_str() == naming::sanitize(line)
+        });
+        if let Some(target) = titled.filter(|_| self.listed.is_empty()) {
+            return Ok(Request::Open(Selector::new(Section::Target, target.name.as_str())));
         }
 
         // An entry takes precedence over a command with the same name, unless arguments follow.
@@ -329,6 +338,9 @@ impl View<'_> {
             }
             (Some(entry), _) => self.position(entry).map(|_| entry.clone()),
             (None, Some(entry)) => Ok(entry),
+            (None, None) if is_number(word) && self.listed.is_empty() => {
+                Err(format!("nothing is named {word}; type a name from the list").into())
+            }
             (None, None) if is_number(word) => Err(format!("nothing has the number {word}").into()),
             (None, None) if word.contains('.') => Err(format!(
                 "no target is named {}; to add one, type NAME=HOST",

@@ -4,20 +4,22 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::host_agent::{Occasion, dropped_agents};
-use super::import::{self, List};
-use super::{Console, Menu, commands, input};
+use super::import::{self, Named};
+use super::{Console, Menu, commands, first_file, input};
 use crate::base::error::{Error, Result};
+use crate::base::json::{self, Kind, Value};
 use crate::base::sort::CompactSort;
-use crate::base::{json, text};
+use crate::base::text;
+use crate::manager::command::list_file::List;
 use crate::manager::command::{add, args, control_client, editor};
 use crate::manager::fleet_file;
 use crate::model::Name;
 use crate::model::config::edit::{Section, Selector, Setting};
-use crate::model::config::{Fleet, FleetTarget, KeyRule, parse_fleet};
+use crate::model::config::{Fleet, FleetTarget, KeyRule, TARGETS_KEYS, parse_fleet};
 use crate::sys::files;
 
 const FILE_HELP: &str =
-    "Name a fleet file or a list of hosts, or add NAME=HOST:PORT to the current file.";
+    "Name a JSON file or a list of hosts, or add NAME=HOST:PORT to the current file.";
 const TARGETS_HELP: &str =
     "Type one target per line, as NAME=HOST:PORT. Finish with an empty line.";
 pub(super) const UNSAVED: &str = "No configuration was saved.";
@@ -25,6 +27,14 @@ pub(super) const UNSAVED: &str = "No configuration was saved.";
 const LISTED_FILES_MAX: usize = 10;
 /// Maximum number of JSON files to read in search of those.
 const INSPECTED_FILES_MAX: usize = 200;
+
+/// The outcome of naming a file in item 1.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Attempt {
+    Done,
+    /// The file needs a correction.
+    Faulty,
+}
 
 impl Menu<'_> {
     /// Prompts for a fleet file or a list, and loads it. A file that doesn't exist is created.
@@ -40,48 +50,63 @@ impl Menu<'_> {
             console.print_line(&format!("Files in this directory: {list}"))?;
         }
         let fleet_path = self.fleet_path();
-        // A script's empty line means the fleet file, whatever was loaded earlier.
-        let last_list = self.last_list().filter(|_| self.confirms);
-        let default = last_list.map_or_else(|| fleet_path.clone(), |list| list.path);
-        let prompt = format!("File to load or create [{}]: ", default.display());
-        let answer = console.prompt(&prompt, &[FILE_HELP], |text| {
-            parse_file_answer(text, if text.is_empty() { &default } else { &fleet_path })
-        })?;
-        let Some((path, target)) = answer else { return Ok(()) };
-
-        if !files::exists(&path) {
-            console.print_line(&format!("{} is a new file.", path.display()))?;
-            let typed = path.to_string_lossy();
-            if let Some(name) = text::closest_match(&typed, names.iter().map(String::as_str)) {
-                console
-                    .print_line(&format!("If you meant {name}, press Enter and start again."))?;
+        let mut default = fleet_path.clone();
+        loop {
+            let prompt = format!("File to load or create [{}]: ", default.display());
+            let answer = console.prompt_or_item(&prompt, &[FILE_HELP], self.confirms, |text| {
+                parse_file_answer(text, if text.is_empty() { &default } else { &fleet_path })
+            })?;
+            let Some((path, target)) = answer else { return Ok(()) };
+            if !files::exists(&path) {
+                console.print_lines(describe_new_file(&path, &names))?;
+                return self.create(console, &path, &target);
             }
-            return self.create(console, &path, &target);
+            // A script's next line is meant for the first prompt.
+            if self.open(console, &path, &target)? == Attempt::Done || !self.confirms {
+                return Ok(());
+            }
+            console
+                .print_line("Correct the file and press Enter, or name another. q goes back.")?;
+            default = path;
         }
-        if let Some(list) = List::read(&path).filter(|_| target.is_empty()) {
-            return self.import(console, &list);
+    }
+
+    /// Loads, converts or imports the existing file at `path`.
+    fn open(&self, console: &mut Console<'_>, path: &Path, target: &str) -> io::Result<Attempt> {
+        match List::read(path).filter(|_| target.is_empty() && !self.is_in_use(path)) {
+            Some(list) if !self.confirms => {
+                self.import(console, &list, Named::InItem).map(|()| Attempt::Done)
+            }
+            Some(list) if !list.is_fleet_file => self.convert(console, &list),
+            _ => self.load(console, path, target),
         }
-        self.load(console, &path, &target)
     }
 
     /// Loads the fleet file at `path`, after adding the `target` that the user has typed, if any.
-    fn load(&self, console: &mut Console<'_>, path: &Path, target: &str) -> io::Result<()> {
-        let changed = fleet_file::change(path, KeyRule::Waived, |fleet| {
-            Ok((add_line(fleet, target)?, fleet.targets.is_empty()))
-        });
-        let (lines, is_empty) = match changed {
-            Ok(changed) => changed,
-            Err(error) => return console.print_error(&explain_refusal(error, path)),
+    pub(super) fn load(
+        &self,
+        console: &mut Console<'_>,
+        path: &Path,
+        target: &str,
+    ) -> io::Result<Attempt> {
+        let checked = fleet_file::change(path, KeyRule::Waived, |fleet| add_line(fleet, target))
+            .and_then(|lines| Ok((lines, fleet_file::check(path, self.key_rule)?)));
+        let (lines, fleet) = match checked {
+            Ok(checked) => checked,
+            Err(error) => {
+                console.print_error(&explain_refusal(error, path))?;
+                return Ok(Attempt::Faulty);
+            }
         };
         console.print_lines(&lines)?;
-        if !self.use_file(console, path, Occasion::Loaded)? {
-            return Ok(());
+        if self.choose_file(console, path, Occasion::Loaded)? {
+            console.print_line(&format!("Loaded {}.", path.display()))?;
+            if fleet.targets.is_empty() {
+                console
+                    .print_line("It has no targets yet. To add one, type: add NAME=HOST:PORT")?;
+            }
         }
-        console.print_line(&format!("Loaded {}.", path.display()))?;
-        if is_empty {
-            console.print_line("It has no targets yet. To add one, type: add NAME=HOST:PORT")?;
-        }
-        Ok(())
+        Ok(Attempt::Done)
     }
 
     /// Creates a fleet file from the targets that the user types, and then opens the live view.
@@ -95,7 +120,9 @@ impl Menu<'_> {
         console.print_lines(save(first_target).unwrap_or_default())?;
         // The rows of a pasted table only make sense together with its headings.
         let mut table = String::new();
-        while let Some(text) = console.prompt_for_lines("Target: ", &[TARGETS_HELP])? {
+        while let Some(text) =
+            console.prompt_for_lines("Target: ", &[TARGETS_HELP], self.confirms)?
+        {
             if !table.is_empty() || import::starts_list(&text) {
                 table += &format!("{text}\n");
             } else {
@@ -117,16 +144,18 @@ impl Menu<'_> {
 
         let previous = self.core.map(|core| core.fleet());
         console.print_line(&format!("Saved {}.", path.display()))?;
-        let is_loaded = self.use_file(console, path, Occasion::Created)?;
+        if !self.choose_file(console, path, Occasion::Created)? {
+            return Ok(());
+        }
         let targets = fleet_file::read(path).map(|fleet| fleet.targets).unwrap_or_default();
         let has_urls = self.print_heartbeat_urls(console, &targets)?;
         let fleets = previous.zip(self.core.map(|core| core.fleet()));
         // A script's next line is meant to leave the results.
         let has_warning = self.confirms
             && fleets.is_some_and(|(previous, next)| !dropped_agents(&previous, &next).is_empty());
-        // The live view would clear the screen before the user can read an error, a heartbeat's URL,
+        // The live view would clear the screen before the user can read a heartbeat's URL,
         // the notes on a table or a warning about agents.
-        if is_loaded && !has_urls && !has_warning && table.is_empty() {
+        if !has_urls && !has_warning && table.is_empty() && console.chosen_item.is_none() {
             self.show_results(console);
         }
         Ok(())
@@ -151,6 +180,26 @@ impl Menu<'_> {
         Ok(())
     }
 
+    /// Like [`Menu::use_file`], for a file that item 1 has chosen, and that the menu will resume.
+    pub(super) fn choose_file(
+        &self,
+        console: &mut Console<'_>,
+        path: &Path,
+        occasion: Occasion,
+    ) -> io::Result<bool> {
+        let is_loaded = self.use_file(console, path, occasion)?;
+        if is_loaded {
+            self.remember_choice(console)?;
+        }
+        Ok(is_loaded)
+    }
+
+    pub(super) fn remember_choice(&self, console: &mut Console<'_>) -> io::Result<()> {
+        // The data directory of a manager in another process isn't the menu's to write to.
+        let Some(core) = self.core else { return Ok(()) };
+        first_file::remember_choice(core.data()).or_else(|error| console.print_error(&error))
+    }
+
     /// Makes the manager use the fleet file at `path`, and returns whether it does.
     ///
     /// The file gets this host's agent first. Otherwise, an agent that the previous file had would be
@@ -165,6 +214,7 @@ impl Menu<'_> {
         let previous = self.core.map(|core| core.fleet());
         let loaded = match fleet_file::check(path, self.key_rule) {
             Err(error) if self.core.is_some() => Err(error),
+            Ok(next) if !self.confirm_switch(console, path, &next)? => return Ok(false),
             _ => {
                 self.add_host_agent(console, path, occasion)?;
                 self.apply_file(path)
@@ -173,7 +223,11 @@ impl Menu<'_> {
         if let Err(error) = loaded {
             return console.print_error(&error).map(|()| false);
         }
-        if let Some(previous) = previous {
+        if let Some((core, previous)) = self.core.zip(previous) {
+            if !self.is_in_use(&previous_path) {
+                // That another file differs is no news.
+                console.known_changes.extend(core.fleet().changes_since(&previous));
+            }
             self.warn_of_dropped_agents(console, &previous_path, &previous)?;
         }
         Ok(true)
@@ -212,14 +266,40 @@ impl Menu<'_> {
     }
 }
 
+/// Says that there is no file at `path`, and which of the existing `names` the user may have meant.
+fn describe_new_file(path: &Path, names: &[String]) -> Vec<String> {
+    let typed = path.to_string_lossy();
+    let mut lines = vec![format!("{typed} is a new file.")];
+    if let Some(name) = text::closest_match(&typed, names.iter().map(String::as_str)) {
+        lines.push(format!("If you meant {name}, press Enter and start again."));
+    }
+    lines
+}
+
 /// Appends an example to the `error` that has kept the file at `path` from loading, if the file's
 /// content is at fault.
 pub(in crate::manager::command) fn explain_refusal(error: Error, path: &Path) -> Error {
-    let bytes = fleet_file::read_bytes(path);
-    if bytes.is_ok_and(|bytes| parse_fleet(&bytes, KeyRule::Waived).is_err()) {
-        return Error::new(format!("{error}\n{}", add::EXAMPLE));
+    let Ok(bytes) = fleet_file::read_bytes(path) else { return error };
+    let Err(problems) = parse_fleet(&bytes, KeyRule::Waived) else { return error };
+    // Correcting such a file key by key would only lead to further errors.
+    let has_unknown_keys = problems.iter().any(|problem| problem.path.is_empty());
+    if has_unknown_keys && json::parse(&bytes).is_ok_and(lacks_targets) {
+        let path = path.display();
+        return Error::new(format!(
+            "{path} needs a list called \"targets\", with an entry for each host and port\n{}",
+            add::EXAMPLE
+        ));
     }
-    error
+    Error::new(format!("{error}\n{}", add::EXAMPLE))
+}
+
+/// Returns whether `document` has no list of targets, not even under a misspelt key.
+fn lacks_targets(document: Value<'_>) -> bool {
+    let Some(members) = document.object() else { return false };
+    !members.iter().any(|member| {
+        member.value.kind() == Kind::Array
+            && text::closest_match(&member.key, TARGETS_KEYS.into_iter()).is_some()
+    })
 }
 
 /// Returns the names of the JSON files in `dir` that are lists or fleet files, even faulty ones.
@@ -231,7 +311,7 @@ pub(super) fn loadable_files(dir: &Path) -> Vec<String> {
     names.retain(|name| {
         let path = dir.join(name);
         let bytes = fleet_file::read_bytes(&path).unwrap_or_default();
-        json::parse(&bytes).is_ok_and(|value| value.get("targets").is_some())
+        json::parse(&bytes).is_ok_and(|value| value.kind() == Kind::Object && !lacks_targets(value))
             || parse_fleet(&bytes, KeyRule::Waived).is_ok_and(|fleet| fleet != Fleet::default())
             || List::read(&path).is_some()
     });

@@ -1,28 +1,30 @@
 //! The manager's interactive menu.
 //!
-//! The menu is line-based, so it behaves the same on a terminal and on a pipe. Every change is
+//! The menu is line-based, so a script can drive it through a pipe. Every change is
 //! validated against the whole fleet file and saved before it takes effect. User input and external
 //! text are escaped on output. `<`, `q`, `quit`, `exit` and end of input all go back one level.
 
 mod commands;
 mod console;
+mod convert;
 mod edit;
 pub(super) mod first_file;
 mod host_agent;
 mod import;
 mod input;
-mod last_list;
 mod load;
 mod mail;
 mod screen;
+mod switch;
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
 use crate::base::hint;
 use crate::base::time_zone::Zone;
+use crate::manager::command::list_file::List;
 use crate::manager::command::live::{self, AskManager, OtherInput};
 use crate::manager::command::{add, control_client, glance};
 use crate::manager::fleet_file;
@@ -32,7 +34,6 @@ use crate::sys::terminal;
 
 pub use console::Console;
 pub(super) use console::parse_yes_or_no;
-pub(super) use import::List;
 pub(super) use load::explain_refusal;
 
 const MAIN: [&str; 5] = [
@@ -82,7 +83,13 @@ impl Menu<'_> {
     /// Like [`Menu::run`], but first offers to load `list`.
     pub(super) fn run_with(&self, list: Option<List>, console: &mut Console<'_>) -> io::Result<()> {
         hint::IS_IN_MENU.set(true);
-        let offered = list.map_or(Ok(()), |list| self.import(console, &list));
+        let offered = match list {
+            Some(list) if self.confirms && self.core.is_some() => {
+                self.convert(console, &list).map(drop)
+            }
+            Some(list) => self.import(console, &list, import::Named::AtStart),
+            None => Ok(()),
+        };
         let outcome = offered.and_then(|()| self.run_items(console));
         hint::IS_IN_MENU.set(false);
         outcome.and_then(|()| self.print_exit_hint(console))
@@ -90,17 +97,20 @@ impl Menu<'_> {
 
     fn run_items(&self, console: &mut Console<'_>) -> io::Result<()> {
         loop {
-            if console.typed_ahead.is_none() {
-                self.print_overview(console)?;
+            match console.chosen_item.take() {
+                Some(line) => console.unread.push_front(line),
+                None => self.print_overview(console)?,
             }
             let choice = self.run_commands_until_choice(console)?;
-            let is_loaded = self.core.is_none_or(|core| core.fleet_path().is_some());
+            let is_loaded = self.is_loaded();
             match choice.as_deref() {
                 None | Some("4") => return Ok(()),
                 Some("2") if is_loaded => self.edit(console)?,
                 Some("3") if is_loaded => {
                     self.offer_agent_before_results(console)?;
-                    self.show_results(console);
+                    if console.chosen_item.is_none() {
+                        self.show_results(console);
+                    }
                 }
                 Some(_) => self.load_or_create(console)?,
             }
@@ -122,7 +132,7 @@ impl Menu<'_> {
     }
 
     fn parse_line(&self, text: &str) -> Result<MainInput> {
-        if matches!(text, "1" | "2" | "3" | "4") {
+        if console::is_item(text) {
             return Ok(MainInput::Item(text.to_string()));
         }
         let words = commands::split_words(&commands::normalize(text))?;
@@ -145,17 +155,12 @@ impl Menu<'_> {
     /// Shows the live view. On a terminal, a line that the view doesn't understand goes to the first
     /// prompt. In a script, any line only ends the view.
     fn show_results(&self, console: &mut Console<'_>) {
-        if !terminal::can_draw() {
-            // The results are printed only once.
-            glance::wait_for_results(self.ask, &[]);
+        if !self.confirms || !terminal::can_draw() {
+            // The results may be shown only once.
+            glance::wait_for_states(self.ask);
         }
         let other_input = if self.confirms { OtherInput::Returned } else { OtherInput::Ignored };
-        let watch_list = self.watch_last_list();
-        let ask = |words: &[&str]| {
-            watch_list();
-            (self.ask)(words)
-        };
-        console.typed_ahead = live::show(&ask, console.lines, None, other_input);
+        console.chosen_item = live::show(self.ask, console.lines, None, other_input);
     }
 
     /// Prints any new notices, the status summary and the main choices.
@@ -164,19 +169,20 @@ impl Menu<'_> {
         let summary =
             (self.ask)(&[control_client::SUMMARY]).unwrap_or_else(|error| error.to_string());
         // Take the notices last, because the summary may have waited for agents to send their results.
-        let mut notices = self.core.map(|core| core.take_notices()).unwrap_or_default();
-        let list = self.last_list();
-        // The live view may have logged the reminder, which may be outdated by now.
-        notices.retain(|notice| list.as_ref().is_none_or(|list| *notice != list.reminder()));
-        console.print_lines(notices)?;
+        self.print_notices(console)?;
         console.print_lines(summary.lines())?;
-        console.print_lines(list.filter(|list| list.has_changed).map(|list| list.reminder()))?;
+        if self.core.is_some_and(|core| core.load_error().is_some()) {
+            console.print_line("The file has a mistake, so its previous version is in use. Type status for details.")?;
+        }
         console.print_lines(MAIN)
     }
 
     /// Prints what the manager in this process has logged since the last call.
     fn print_notices(&self, console: &mut Console<'_>) -> io::Result<()> {
-        console.print_lines(self.core.map(|core| core.take_notices()).unwrap_or_default())
+        let mut notices = self.core.map(|core| core.take_notices()).unwrap_or_default();
+        notices.retain(|notice| !console.known_changes.contains(notice));
+        console.known_changes.clear();
+        console.print_lines(notices)
     }
 
     /// Tells the user what stops and what continues, and how to resume. Prints nothing if the
@@ -200,6 +206,14 @@ impl Menu<'_> {
             "Open this menu again to resume, or run the manager without it:",
             &format!("  {command}"),
         ])
+    }
+
+    fn is_loaded(&self) -> bool {
+        self.core.is_none_or(|core| core.fleet_path().is_some())
+    }
+
+    fn is_in_use(&self, path: &Path) -> bool {
+        self.is_loaded() && fleet_file::is_same_file(path, &self.fleet_path())
     }
 
     /// Returns the fleet file in use, or the default one to create.

@@ -1,5 +1,7 @@
 //! Renders the list of entries and the settings of one entry, for a terminal of 80 by 24.
 
+use std::ops::RangeInclusive;
+
 use crate::base::text::{self, display_width, table::table};
 use crate::manager::command::glance::{self, Glance};
 use crate::manager::command::live::AskManager;
@@ -12,10 +14,13 @@ pub(super) const PAGE_ROWS: usize = 15;
 const COLUMNS: usize = 80;
 /// The space between two columns of a table.
 const GAP: usize = 2;
-const LIST_CELL_COLUMNS: usize = 23;
+const LIST_TITLES: [&str; 7] = ["#", "", "NAME", "STATE", "SITE", "ADDRESS", "EVERY"];
+const NAME_COLUMN: usize = 2;
+/// The widths to which the other cells of the list may be shortened.
+const LIST_CELL_COLUMNS: RangeInclusive<usize> = 6..=40;
 const KEY_COLUMNS_MAX: usize = 22;
 const VALUE_COLUMNS_MAX: usize = 34;
-/// Keys that people often change, and that the first page shows whatever their numbers are. Adding
+/// Keys that people often change, and that the first page also shows, by name only. Adding
 /// them to [`common_keys`] would change the numbers that scripts rely on.
 const FIRST_PAGE_KEYS: [&str; 3] = ["timeout", "down_after", "alerts"];
 
@@ -42,6 +47,7 @@ pub(super) fn all_entries(fleet: &Fleet) -> Vec<Selector> {
 pub(super) fn listed_name(entry: &Selector) -> String {
     match entry.section {
         Section::Window => format!("window-{}", entry.name),
+        Section::Fleet => "general".to_string(),
         _ => entry.name.clone(),
     }
 }
@@ -51,6 +57,7 @@ pub(super) fn list_page(
     fleet: &Fleet,
     entries: &[Selector],
     page: usize,
+    is_numbered: bool,
     ask: &AskManager<'_>,
 ) -> String {
     let shown: Vec<_> = entries.iter().enumerate().skip(page * PAGE_ROWS).take(PAGE_ROWS).collect();
@@ -60,24 +67,44 @@ pub(super) fn list_page(
     for (position, entry) in shown {
         let first = entries.iter().position(|other| other.section == entry.section);
         let index = position - first.unwrap_or_default();
-        rows.push(list_row(fleet, position + 1, entry, index, glances.get(&entry.name)));
+        let mut row = list_row(fleet, position + 1, entry, index, glances.get(&entry.name));
+        // A plain name opens the first entry that has it.
+        if entries[..position].iter().any(|other| other.name == entry.name)
+            && entry.section != Section::Window
+        {
+            row[NAME_COLUMN] = entry.to_string();
+        }
+        rows.push(row);
     }
     let pages = entries.len().div_ceil(PAGE_ROWS);
-    let mut text = list_table(&rows);
-    text += "Type a number to change an entry, or NAME=HOST:PORT to add a target.\n";
+    let mut text = match (is_numbered, fleet.is_single_site()) {
+        (true, false) => list_table(&rows, LIST_TITLES),
+        (true, true) => list_table(&rows, ["#", "", "NAME", "STATE", "ADDRESS", "EVERY"]),
+        (false, false) => list_table(&rows, ["", "NAME", "STATE", "SITE", "ADDRESS", "EVERY"]),
+        (false, true) => list_table(&rows, ["", "NAME", "STATE", "ADDRESS", "EVERY"]),
+    };
+    text += "Type a name to change an entry, or NAME=HOST:PORT to add a target.\n";
     if pages > 1 {
         text += &format!("Page {} of {pages}: n, p. ", page + 1);
     }
     text + "Type list to refresh. Type ? for help. Enter goes back.\n"
 }
 
-/// Renders the rows of the list, and shortens the longest cells until they fit.
-fn list_table(rows: &[[String; 7]]) -> String {
+/// Renders the columns of the list that have these `titles`, and shortens the longest cells until they
+/// fit. Names stay whole, because the user has to type them.
+fn list_table<const N: usize>(rows: &[[String; 7]], titles: [&str; N]) -> String {
+    let indices =
+        titles.map(|title| LIST_TITLES.iter().position(|it| *it == title).expect("a title"));
     let mut text = String::new();
-    for columns in (1..=LIST_CELL_COLUMNS).rev() {
-        let cells: Vec<_> =
-            rows.iter().map(|row| row.each_ref().map(|it| shorten(it, columns))).collect();
-        text = table(["#", "", "NAME", "STATE", "SITE", "ADDRESS", "EVERY"], &cells);
+    for columns in LIST_CELL_COLUMNS.rev() {
+        let mut cells = Vec::new();
+        for row in rows {
+            cells.push(indices.map(|index| match index {
+                NAME_COLUMN => row[index].clone(),
+                _ => shorten(&row[index], columns),
+            }));
+        }
+        text = table(titles, &cells);
         if text.lines().all(|line| display_width(line) <= COLUMNS) {
             break;
         }
@@ -143,15 +170,17 @@ pub(super) fn numbered_settings(section: Section, rows: &[SettingRow]) -> Vec<Se
     [common, others].concat()
 }
 
-/// Splits `rows` into pages, and gives each row its number.
-fn settings_pages(section: Section, rows: &[SettingRow]) -> Vec<Vec<(usize, SettingRow)>> {
+/// Splits `rows` into pages, and gives each row its number, unless that would be out of sequence.
+fn settings_pages(section: Section, rows: &[SettingRow]) -> Vec<Vec<(Option<usize>, SettingRow)>> {
     let (common, others) = split_common(section, rows);
-    let leading = if common.is_empty() { PAGE_ROWS } else { common.len().min(PAGE_ROWS) };
-    let numbered = (1..).zip([common, others].concat());
-    let (first, rest): (Vec<_>, Vec<_>) = numbered.partition(|(number, row)| {
-        *number <= leading
-            || (section == Section::Target && FIRST_PAGE_KEYS.contains(&row.key.as_str()))
-    });
+    let leading = if common.is_empty() { others.len() } else { common.len() };
+    let mut first: Vec<_> = (1..).map(Some).zip([common, others].concat()).collect();
+    let rest = first.split_off(leading.min(PAGE_ROWS));
+    for (_, row) in &rest {
+        if section == Section::Target && FIRST_PAGE_KEYS.contains(&row.key.as_str()) {
+            first.push((None, row.clone()));
+        }
+    }
     [first].into_iter().chain(rest.chunks(PAGE_ROWS).map(<[_]>::to_vec)).collect()
 }
 
@@ -163,7 +192,8 @@ pub(super) fn settings_page(entry: &Selector, rows: &[SettingRow], page: usize) 
     for (number, row) in &pages[page] {
         let key = shorten(&row.key, KEY_COLUMNS_MAX);
         let value = shorten(&row.value, VALUE_COLUMNS_MAX);
-        cells.push([number.to_string(), key, value, summary(&row.description)]);
+        let number = number.map_or(String::new(), |number| number.to_string());
+        cells.push([number, key, value, summary(&row.description)]);
     }
 
     let titles = ["#", "SETTING", "VALUE", "MEANING"];
@@ -173,10 +203,13 @@ pub(super) fn settings_page(entry: &Selector, rows: &[SettingRow], page: usize) 
         left -= widths.fold(title.len(), usize::max) + GAP;
     }
     for [.., meaning] in &mut cells {
-        *meaning = shorten(meaning, left);
+        *meaning = shorten_between_words(meaning, left);
     }
 
-    let mut text = format!("Settings of {}", shorten(&entry.to_string(), VALUE_COLUMNS_MAX));
+    let mut text = match entry.section {
+        Section::Fleet => "General settings".to_string(),
+        _ => format!("Settings of {}", shorten(&entry.to_string(), VALUE_COLUMNS_MAX)),
+    };
     if pages.len() > 1 {
         text += &format!(", page {} of {} (type more)", page + 1, pages.len());
     }
@@ -190,6 +223,15 @@ pub(super) fn settings_page(entry: &Selector, rows: &[SettingRow], page: usize) 
 fn summary(description: &str) -> String {
     let ends = [": ", "; ", ". "].into_iter().filter_map(|separator| description.find(separator));
     description[..ends.min().unwrap_or(description.len())].replace('`', "")
+}
+
+/// Like [`shorten`], but leaves out a word that would be cut.
+fn shorten_between_words(text: &str, columns: usize) -> String {
+    let short = shorten(text, columns);
+    match short.strip_suffix('…').and_then(|start| start.rsplit_once(' ')) {
+        Some((words, _)) => format!("{words} …"),
+        None => short,
+    }
 }
 
 /// Escapes `text`, and cuts it off with an ellipsis if it takes more than `columns` columns.

@@ -34,9 +34,11 @@ mod groups;
 mod heartbeats;
 mod import;
 mod maintenance;
+pub(crate) mod naming;
 mod receivers;
 mod rules;
 mod settings;
+mod spellings;
 mod target_address;
 mod targets;
 mod validate;
@@ -55,7 +57,6 @@ pub(crate) use import::{
     Check, List, NO_PORT, RowTraits, USES_UDP, is_header_row, is_json, is_private, parse_list,
 };
 pub use import::{Service, SkipReason, parse_service_list};
-pub(crate) use settings::to_title;
 pub use settings::{Defaults, PageSettings, Settings};
 pub use target_address::default_target_name;
 pub(crate) use target_address::{
@@ -142,7 +143,7 @@ impl Entry for Fleet {
 /// Returns the problems found in individual settings. If there are none, returns any problems that
 /// involve several entries.
 pub fn parse_fleet(text: &[u8], rule: KeyRule) -> Result<Fleet, Vec<Problem>> {
-    let mut fleet: Fleet = parse(text, |cx| cx.entry())?;
+    let mut fleet = parse(text, spellings::read_fleet)?;
     fleet.inherit_group_agents();
     fleet.imply_built_in_agent();
     let problems = validate::validate(&fleet, rule);
@@ -155,7 +156,7 @@ pub fn parse_fleet(text: &[u8], rule: KeyRule) -> Result<Fleet, Vec<Problem>> {
 }
 
 /// Lays out the top-level keys of a fleet file and their JSON values.
-fn format_file(top_level: impl Iterator<Item = (&'static str, String)>) -> String {
+fn format_file<'k>(top_level: impl Iterator<Item = (&'k str, String)>) -> String {
     let mut members = Vec::new();
     for (name, json) in top_level {
         let label = format!("  {:<11} ", format!("\"{name}\":"));
@@ -213,6 +214,13 @@ impl Fleet {
     /// Returns the active agent called `name`.
     pub(crate) fn agent(&self, name: &Name) -> Option<&FleetAgent> {
         self.agents.iter().find(|agent| agent.name == *name)
+    }
+
+    /// Returns whether there is only one agent and no group, so that sites need no mention.
+    pub(crate) fn is_single_site(&self) -> bool {
+        self.all_agents().filter(|agent| !agent.is_implied).count() == 1
+            && self.groups.is_empty()
+            && self.targets.iter().all(|target| target.group.is_none())
     }
 
     /// Iterates over the active agents, and then the invited ones.

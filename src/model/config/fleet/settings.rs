@@ -186,7 +186,7 @@ fn read_page_url(cx: &mut ParseContext<'_, '_>) -> Option<HttpUrl> {
 }
 
 /// Shortens and cleans `text`, so that it is a valid title.
-pub(crate) fn to_title(text: &str) -> String {
+pub(super) fn to_title(text: &str) -> String {
     let visible = text.chars().map(|char| if needs_escaping(char) { ' ' } else { char });
     visible.take(TITLE_CHARS_MAX).collect::<String>().trim().to_string()
 }

@@ -1,6 +1,6 @@
-//! Tests loading a list into a fleet that has some of its targets, and the keys of JSON lists.
+//! Tests adding a list to a fleet that has some of its targets, and the keys of JSON lists.
 
-use crate::manager::command::add::{EXAMPLE, add_list, add_typed, load_list};
+use crate::manager::command::add::{EXAMPLE, add_list, add_typed};
 use crate::model::config::edit::{Section, Setting};
 use crate::model::config::{Fleet, KeyRule, parse_fleet};
 
@@ -16,106 +16,6 @@ fn describe(fleet: &Fleet) -> String {
         settings.map(|setting| setting.value).collect::<Vec<_>>().join(" ")
     });
     targets.collect::<Vec<_>>().join(", ")
-}
-
-/// Returns the targets after `list` has been loaded, and the names of those that it lacks.
-fn loaded(targets: &str, list: &str) -> (String, String) {
-    let mut fleet = fleet_of(targets);
-    let outcome = load_list(&mut fleet, list, &[]).expect(list);
-    parse_fleet(fleet.to_json().as_bytes(), KeyRule::Waived).expect(list);
-
-    let again = load_list(&mut fleet.clone(), list, &outcome.listed).unwrap();
-    assert!(again.added.is_empty() && again.changes.is_empty(), "{list}: {again}");
-    assert_eq!(again.unlisted, outcome.unlisted, "{list}");
-    (describe(&fleet), outcome.unlisted.join(" "))
-}
-
-#[test]
-fn a_target_follows_the_row_with_its_name() {
-    let web = r#"{"name": "web", "address": "h.lan:80", "slow": "1s"}"#;
-    let site =
-        r#"{"name": "web", "address": "h.lan:80", "script": {"preset": "http", "body": "Hi"}}"#;
-    for (targets, list, expected) in [
-        (web, "web=h.lan:81", "web h.lan:81 1s"),
-        (web, "web=i.lan:80", "web i.lan:80 1s"),
-        (
-            web,
-            r#"[{"name": "web", "host": "h.lan", "port": 80, "interval": 5}]"#,
-            "web h.lan:80 5s 1s",
-        ),
-        (web, "Name,Host,Port,Type\nweb,h.lan,22,ssh", "web h.lan:22 ssh 1s"),
-        (web, "web=ping://h.lan", "web ping://h.lan 1s"),
-        (site, "web=h.lan:81", "web h.lan:81 http Hi"),
-        (site, "web=http://h.lan:81/a", "web h.lan:81 http /a Hi"),
-        (r#""tv ping://h.lan""#, "tv=h.lan:80", "tv h.lan:80"),
-        (r#""tv ping://h.lan""#, "tv=10.0.0.9", "tv ping://10.0.0.9"),
-        (r#""a h.lan:1", "b h.lan:2""#, "a=h.lan:2\nb=h.lan:1", "a h.lan:2, b h.lan:1"),
-        (r#""a h.lan:1""#, "a=h.lan:2\nb=h.lan:1", "a h.lan:2, b h.lan:1"),
-        (r#""a h.lan:1", "a-b h.lan:2""#, "a=h.lan:2\na-b=h.lan:3", "a h.lan:2, a-b h.lan:3"),
-        (
-            web,
-            r#"[{"name": "www", "host": "h.lan", "port": 80, "interval": 5}]"#,
-            "web h.lan:80 5s 1s",
-        ),
-        // A row without a port doesn't take away the one that the user has added.
-        (web, "web=10.0.0.9\ndb=h.lan:1", "web 10.0.0.9:80 1s, db h.lan:1"),
-    ] {
-        assert_eq!(loaded(targets, list), (expected.to_string(), String::new()), "{list}");
-    }
-}
-
-#[test]
-fn a_target_that_only_resembles_a_row_stays_as_it_is() {
-    let two_ports = r#""web h.lan:80", "web-443 h.lan:443""#;
-    let ports =
-        |ports: &str| format!(r#"[{{"name": "web", "host": "h.lan", "ports": [{ports}]}}]"#);
-    let grouped = r#"{"name": "web", "address": "h.lan:80", "group": "shop"}"#;
-    let renamed = r#"{"name": "files", "address": "10.0.0.7:445", "was": "nas"}"#;
-    for (targets, list, expected, unlisted) in [
-        (two_ports, ports("443, 80"), "web h.lan:80, web-443 h.lan:443", ""),
-        (two_ports, ports("443"), "web h.lan:80, web-443 h.lan:443", "web"),
-        (
-            two_ports,
-            ports("80, 8443"),
-            "web h.lan:80, web-443 h.lan:443, web-8443 h.lan:8443",
-            "web-443",
-        ),
-        (grouped, "db=h.lan:1".into(), "web h.lan:80 shop, db h.lan:1", ""),
-        (grouped, "web=h.lan:81".into(), "web h.lan:80 shop, web-81 h.lan:81", ""),
-        (r#""www h.lan:80""#, "web=h.lan:80".into(), "www h.lan:80", ""),
-        (r#""h.lan:80""#, "h.lan:81".into(), "h.lan-80 h.lan:80, h.lan-81 h.lan:81", "h.lan-80"),
-        (renamed, "nas=10.0.0.7".into(), "files 10.0.0.7:445 nas", ""),
-        // A typo in a row is no reason to remove its target.
-        (
-            r#""a h.lan:1", "b h.lan:2", "c h.lan:3""#,
-            "Name,Host,Port\na,h.lan,1\nb,h.lan,2\nc,h.lan,70000".into(),
-            "a h.lan:1, b h.lan:2, c h.lan:3",
-            "",
-        ),
-    ] {
-        assert_eq!(loaded(targets, &list), (expected.to_string(), unlisted.to_string()), "{list}");
-    }
-}
-
-#[test]
-fn a_target_is_renamed_only_if_a_list_has_named_it() {
-    let mut fleet = fleet_of(r#""mine h.lan:2""#);
-    let listed = load_list(&mut fleet, "web=h.lan:1\ndb=h.lan:2", &[]).unwrap().listed;
-    let outcome = load_list(&mut fleet, "www=h.lan:1\nsql=h.lan:2", &listed).unwrap();
-    assert_eq!(describe(&fleet), "mine h.lan:2, www h.lan:1 web");
-    assert!(outcome.to_string().contains("changed:\n  www: name = www (was web)\nalready"));
-    assert!(outcome.unlisted.is_empty());
-}
-
-#[test]
-fn the_differences_are_shown() {
-    let mut fleet = fleet_of(r#""web h.lan:80", "same h.lan:1", "old h.lan:2""#);
-    let outcome = load_list(&mut fleet, "web=h.lan:81\nsame=h.lan:1\ndb=h.lan:3", &[]).unwrap();
-    let expected = "1 added, 1 changed, 1 already present\n\
-        new:\n  db  h.lan:3\n\
-        changed:\n  web: address = h.lan:81 (was h.lan:80)\n\
-        not in the list:\n  old  h.lan:2";
-    assert_eq!(outcome.to_string(), expected);
 }
 
 #[test]

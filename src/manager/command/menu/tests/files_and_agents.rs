@@ -9,7 +9,9 @@ use tempfile::TempDir;
 
 use crate::manager::board::LinkState;
 use crate::manager::command::control_client::FREE_AGENT;
-use crate::manager::command::menu::{Console, List, Menu, load};
+use crate::manager::command::list_file::List;
+use crate::manager::command::menu::{Console, Menu, load};
+use crate::manager::command::status;
 use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
 use crate::manager::shared::ManagerOptions;
@@ -18,6 +20,7 @@ use crate::model::config::{Contact, KeyRule};
 use crate::sys::terminal::lines;
 
 const ALONE: &str = r#"{"targets": ["nas 127.0.0.1:1"]}"#;
+const SERVERS: &str = r#"{"servers": [{"name": "web", "host": "127.0.0.1", "port": 4}]}"#;
 
 /// A directory with files, and a menu that runs there. `DIR` in its input and output stands for that
 /// directory.
@@ -49,7 +52,7 @@ impl Desk {
     fn run(&self, answers: &str) -> String {
         let ask = |words: &[&str]| match words {
             [FREE_AGENT, address] if self.has_waiting_agent => Ok(format!("agent lab {address}")),
-            ["status"] => Ok("(results)\n".to_string()),
+            ["status" | status::RESULTS_REQUEST, ..] => Ok("(results)\n".to_string()),
             _ => Ok(String::new()),
         };
         let menu = Menu {
@@ -91,59 +94,201 @@ impl Desk {
         core.board().set_link(&agent.parse().unwrap(), link, core.now());
     }
 
+    fn read(&self, file: &str) -> String {
+        fs::read_to_string(self.path(file)).unwrap()
+    }
+
+    fn secret_of(&self, heartbeat: &str) -> Option<String> {
+        self.core.as_ref().unwrap().heartbeat_secret(&heartbeat.parse().unwrap())
+    }
+
     fn agents_in(&self, file: &str) -> String {
         fleet_file::read(&self.path(file)).unwrap().names(Section::Agent).join(" ")
     }
 }
 
 #[test]
-fn a_list_updates_the_fleet_on_a_terminal_and_only_adds_in_a_pipe() {
-    let fleet = r#"{"targets": ["web 127.0.0.1:1", "old 127.0.0.1:2",
-        {"name": "far", "address": "127.0.0.1:3", "group": "shop"}]}"#;
-    let list = r#"{"servers": [{"name": "web", "host": "127.0.0.1", "port": 4}]}"#;
+fn a_file_in_other_spellings_is_the_configuration_unless_a_script_adds_it() {
     for (is_terminal, answers, expected) in [
-        (true, "|", "web=127.0.0.1:4 old=127.0.0.1:2 far=127.0.0.1:3"),
-        (true, "|y", "web=127.0.0.1:4 far=127.0.0.1:3"),
-        (true, "n", "web=127.0.0.1:1 old=127.0.0.1:2 far=127.0.0.1:3"),
-        (false, "|y", "web=127.0.0.1:1 old=127.0.0.1:2 far=127.0.0.1:3 web-4=127.0.0.1:4"),
+        (true, "", "web=127.0.0.1:4"),
+        (false, "y", "nas=127.0.0.1:1 web=127.0.0.1:4"),
+        (false, "", "nas=127.0.0.1:1 web=127.0.0.1:4"),
+        (false, "n", "nas=127.0.0.1:1"),
+        (false, "2", "web=127.0.0.1:4"),
+        (false, "3", "web=127.0.0.1:4"),
+        (false, "4", "web=127.0.0.1:4"),
     ] {
-        let desk = Desk { is_terminal, ..Desk::new(&[("fleet.json", fleet), ("list.json", list)]) };
+        let files = [("fleet.json", ALONE), ("list.json", SERVERS)];
+        let desk = Desk { is_terminal, ..Desk::new(&files) };
         let out = desk.run(&format!("1||1|DIR/list.json|{answers}"));
         assert_eq!(desk.monitored(), expected, "{out}");
-        assert_eq!(out.contains("web: address = 127.0.0.1:4 (was 127.0.0.1:1)"), is_terminal);
-        assert_eq!(fs::read_to_string(desk.path("list.json")).unwrap(), list);
+        assert_eq!(desk.read("list.json"), SERVERS);
+        assert_eq!(desk.read("fleet.json") == ALONE, !expected.contains(' '), "{out}");
+        assert_eq!(out.contains("menu> 3"), answers == "3", "{out}");
     }
 }
 
 #[test]
-fn a_removal_comes_after_the_agent_is_added_so_that_it_can_be_undone() {
-    let files = [("fleet.json", ALONE), ("list.csv", "Name,IP,Port\nweb,127.0.0.1,2")];
-    let desk = Desk { has_waiting_agent: true, ..Desk::new(&files) };
-    let out = desk.run("1|DIR/list.csv|||y");
-    assert_eq!(desk.monitored(), "web=127.0.0.1:2", "{out}");
-    assert!(out.contains("run in a shell: cp DIR/data/fleet.previous DIR/fleet.json\n"), "{out}");
+fn a_list_is_converted_into_a_file_of_its_own() {
+    let list = "Name,IP,Port,Owner\nweb,127.0.0.1,2,Anna";
+    let files = [("fleet.json", ALONE), ("lab-from-list.json", ALONE), ("lab.csv", list)];
+    let desk = Desk::new(&files);
+    desk.run("1||1|DIR/lab.csv|n");
+    assert_eq!(desk.monitored(), "nas=127.0.0.1:1");
 
-    let previous = fleet_file::read(&desk.path("data/fleet.previous")).unwrap();
-    assert_eq!(previous.names(Section::Target), ["nas", "web"]);
-    assert_eq!(previous.names(Section::Agent), ["lab"]);
+    let out = desk.run("1|DIR/lab.csv|");
+    assert_eq!(desk.monitored(), "web=127.0.0.1:2", "{out}");
+    for part in ["isn't JSON", "Owner", "isn't watched", "Saved DIR/lab-from-list-2.json"] {
+        assert!(out.contains(part), "{part}: {out}");
+    }
+    for (name, text) in files {
+        assert_eq!(desk.read(name), text);
+    }
 }
 
 #[test]
-fn an_edit_of_the_last_list_is_pointed_out_until_the_list_is_loaded_again() {
-    let notice = "list.txt has changed. To load it again, type 1.";
-    let desk = Desk::new(&[("list.txt", "web=127.0.0.1:1"), ("other.json", ALONE)]);
-    assert!(!desk.run("1|DIR/list.txt|").contains(notice));
-    fs::write(desk.path("list.txt"), "web=127.0.0.1:2").unwrap();
-    let out = desk.run("1||");
-    assert_eq!(desk.monitored(), "web=127.0.0.1:2", "{out}");
-    assert_eq!(out.matches(notice).count(), 1, "{out}");
+fn loading_a_list_again_replaces_the_targets_unless_edits_would_be_lost() {
+    for (edit, answer, expected) in [
+        ("set --fleet page.title=Lab", "", "db=127.0.0.1:3"),
+        ("1|DIR/fleet.json", "", "db=127.0.0.1:3"),
+        ("set web slow=1s", "", "web=127.0.0.1:2"),
+        ("add tv=127.0.0.1:4", "", "web=127.0.0.1:2 tv=127.0.0.1:4"),
+        ("add tv=127.0.0.1:4", "y", "db=127.0.0.1:3"),
+    ] {
+        let desk = Desk::new(&[("fleet.json", ALONE), ("lab.txt", "web=127.0.0.1:2")]);
+        desk.run(&format!("1|DIR/lab.txt||{edit}"));
+        fs::write(desk.path("lab.txt"), "db=127.0.0.1:3").unwrap();
+        let out = desk.run(&format!("1|DIR/lab.txt|{answer}"));
+        assert_eq!(desk.monitored(), expected, "{out}");
+        assert!(out.contains("Rewrite DIR/lab-from-list.json"), "{out}");
+        assert_eq!(desk.read("lab-from-list.json").contains("Lab"), edit.contains("Lab"));
+    }
+}
 
-    desk.run("1|db=127.0.0.1:3");
-    assert_eq!(desk.monitored(), "web=127.0.0.1:2 db=127.0.0.1:3");
-    fs::write(desk.path("list.txt"), "web=127.0.0.1:4").unwrap();
-    let out = desk.run("1|DIR/other.json|1|");
-    assert_eq!(out.matches(notice).count(), 1, "{out}");
+#[test]
+fn a_mistake_in_the_file_in_use_is_no_reason_to_convert_it() {
+    let desk = Desk::new(&[("my.json", SERVERS)]);
+    desk.run("1|DIR/my.json");
+    fs::write(desk.path("my.json"), SERVERS.replace("port", "prot")).unwrap();
+    let out = desk.run("1|");
+    assert!(out.contains("did you mean \"port\"?") && !out.contains("Convert"), "{out}");
+
+    assert!(desk.core.as_ref().unwrap().reload().is_err());
+    assert!(desk.run("4").contains("its previous version is in use"));
+}
+
+#[test]
+fn a_file_of_another_shape_gets_one_remedy_instead_of_one_for_each_key() {
+    for (text, expected) in [
+        (r#"{"web": "localhost:1", "db": "localhost:2"}"#, "needs a list called"),
+        (r#"{"Server": "localhost", "Port": 1}"#, "needs a list called"),
+        (r#"{"tragets": ["localhost:1"]}"#, r#"did you mean "targets"?"#),
+        (r#"{"agents": [{"name": "pi"}]}"#, "agents[0]"),
+    ] {
+        let out = Desk::new(&[("my.json", text)]).run("1|DIR/my.json");
+        assert!(out.contains(expected) && !out.contains("remove it"), "{out}");
+    }
+}
+
+#[test]
+fn a_terminal_asks_before_a_switch_that_could_do_harm() {
+    let receiver = r#"{"alerts": [{"name": "phone", "run": ["/n"]}]}"#;
+    for (first, second, warning) in [
+        (receiver, ALONE, Some("get no alerts: phone")),
+        (r#"{"targets": ["job heartbeat:1d"]}"#, ALONE, Some("for later: job")),
+        (r#"{"targets": ["nas 127.0.0.1:2"]}"#, ALONE, Some("their history: nas")),
+        (r#"{"targets": ["nas 127.0.0.1:1", "tv 127.0.0.1:2"]}"#, ALONE, None),
+        (receiver, receiver, None),
+    ] {
+        for is_terminal in [true, false] {
+            let desk = Desk { is_terminal, ..Desk::new(&[("a.json", first), ("b.json", second)]) };
+            let out = desk.run("1|DIR/a.json|1|DIR/b.json|");
+            let warning = warning.filter(|_| is_terminal);
+            assert_eq!(out.contains("Loaded DIR/b.json"), warning.is_none(), "{out}");
+            assert!(warning.is_none_or(|warning| out.contains(warning)), "{out}");
+        }
+    }
+}
+
+#[test]
+fn a_heartbeat_keeps_its_url_until_it_is_removed_from_its_own_file() {
+    let job = r#"{"targets": ["job heartbeat:1d"]}"#;
+    let other = r#"{"targets": ["other heartbeat:1d"]}"#;
+    let files = [("a.json", job), ("b.json", other), ("c.json", ALONE), ("copy.json", job)];
+    let desk = Desk { is_terminal: false, ..Desk::new(&files) };
+    desk.run("1|DIR/a.json");
+    let first = desk.secret_of("job").unwrap();
+    desk.run("1|DIR/b.json");
+    let second = desk.secret_of("other").unwrap();
+    assert!(first != second && desk.secret_of("job").is_none());
+
+    for (answers, name, secret) in [
+        ("1|DIR/c.json|1|DIR/a.json", "job", &first),
+        ("1|DIR/copy.json", "job", &first),
+        ("1|DIR/b.json", "other", &second),
+        ("set job name=task --config DIR/a.json|1|DIR/a.json", "task", &first),
+    ] {
+        let out = desk.run(answers);
+        assert_eq!(desk.secret_of(name).as_ref(), Some(secret), "{out}");
+    }
+    desk.run("remove task|1|DIR/c.json|1|DIR/a.json|add task=heartbeat:1d");
+    assert_ne!(desk.secret_of("task").unwrap(), first);
+}
+
+#[test]
+fn the_four_items_work_in_order_and_change_nothing() {
+    for (is_terminal, answers) in [(true, "2|3|4"), (false, "2|3|4"), (false, "2|3|||4|")] {
+        for text in [ALONE, SERVERS] {
+            let desk =
+                Desk { is_terminal, has_waiting_agent: true, ..Desk::new(&[("my.json", text)]) };
+            let out = desk.run(&format!("1|DIR/my.json|{answers}"));
+            assert!(out.contains("ADDRESS") && !out.contains("SETTING"), "{out}");
+            assert_eq!(out.matches("menu> 3").count(), 1, "{out}");
+            assert_eq!(desk.read("my.json"), text);
+            let words = out.to_lowercase().replace("fleet.json", "");
+            assert!(!words.contains("fleet") && !words.contains("site"), "{out}");
+        }
+    }
+}
+
+#[test]
+fn the_numbers_of_a_script_still_edit() {
+    let fleet =
+        r#"{"targets": ["a 127.0.0.1:1", "b 127.0.0.1:2", "c 127.0.0.1:3", "d 127.0.0.1:4"]}"#;
+    for (answers, edited) in [("3|4|1s", 2), ("3||4|4 1s|||4", 3), ("4|4|1s", 3)] {
+        let desk = Desk { is_terminal: false, ..Desk::new(&[("fleet.json", fleet)]) };
+        let out = desk.run(&format!("1||2|{answers}"));
+        let targets = fleet_file::read(&desk.path("fleet.json")).unwrap().targets;
+        assert_eq!(targets.iter().position(|it| it.settings.slow.is_some()), Some(edited), "{out}");
+        assert!(!out.contains("menu> 3"), "{out}");
+    }
+}
+
+#[test]
+fn on_a_terminal_a_number_names_no_file_and_a_faulty_file_is_asked_for_again() {
+    let desk = Desk::new(&[("bad.json", "{"), ("my.json", ALONE)]);
+    let out = desk.run("1|DIR/bad.json|2|3|4");
+    assert!(out.contains("create [DIR/bad.json]") && !out.contains("new file"), "{out}");
+    assert!(out.ends_with("menu> 4\n"), "{out}");
+    desk.run("1|DIR/bad.json|DIR/my.json");
     assert_eq!(desk.monitored(), "nas=127.0.0.1:1");
+}
+
+#[test]
+fn adding_a_target_at_a_single_site_takes_one_line_before_its_result() {
+    let desk = Desk::new(&[("fleet.json", ALONE)]);
+    let out = desk.run("1||tv=127.0.0.2");
+    let expected = "tv=127.0.0.2\nAdded tv (ping://127.0.0.2). Saved DIR/fleet.json.\nmenu>";
+    assert!(out.contains(expected), "{out}");
+}
+
+#[test]
+fn a_script_that_loads_a_file_writes_no_agent_into_it() {
+    let first = r#"{"agents": [{"name": "near", "address": "127.0.0.1:1"}], "targets": []}"#;
+    let desk = Desk { is_terminal: false, ..Desk::new(&[("a.json", first), ("b.json", ALONE)]) };
+    desk.pretend_connected("a.json", "near");
+    desk.run("1|DIR/b.json|");
+    assert_eq!(desk.read("b.json"), ALONE);
 }
 
 #[test]
@@ -156,7 +301,7 @@ fn a_mistyped_file_name_is_pointed_out() {
 #[test]
 fn a_list_with_the_default_name_is_not_overwritten() {
     let list = r#"{"targets": [{"name": "web", "host": "127.0.0.1", "port": 1}]}"#;
-    let desk = Desk::new(&[("fleet.json", list)]);
+    let desk = Desk { is_terminal: false, ..Desk::new(&[("fleet.json", list)]) };
     let out = desk.run("1||");
     assert_eq!(desk.monitored(), "web=127.0.0.1:1", "{out}");
     assert!(out.contains("Saved DIR/fleet-from-list.json."), "{out}");
@@ -164,7 +309,7 @@ fn a_list_with_the_default_name_is_not_overwritten() {
 }
 
 #[test]
-fn a_faulty_fleet_file_is_no_list() {
+fn a_file_with_the_keys_of_a_fleet_is_no_list() {
     let desk = Desk::new(&[]);
     for (text, is_list) in [
         (r#"{"targets": [{"name": "a", "address": "h:1", "slw": "1s"}]}"#, false),
@@ -183,7 +328,7 @@ fn a_faulty_fleet_file_is_no_list() {
     ] {
         fs::write(desk.path("home.json"), text).unwrap();
         assert_eq!(List::read(&desk.path("home.json")).is_some(), is_list, "{text}");
-        if !is_list {
+        if !is_list && fleet_file::read(&desk.path("home.json")).is_err() {
             assert!(desk.run("1|DIR/home.json").contains("a valid file looks like this"), "{text}");
         }
     }
@@ -253,7 +398,8 @@ fn a_waiting_agent_is_offered_to_a_loaded_fleet() {
 fn a_second_file_keeps_the_agent_on_this_host_and_warns_about_the_others() {
     let first = r#"{"agents": [{"name": "near", "address": "127.0.0.1:1"},
         {"name": "attic", "dials_in": true}], "targets": []}"#;
-    for (answers, file) in [("1|DIR/b.json", "b.json"), ("1|DIR/c.json|web=127.0.0.1:2|", "c.json")]
+    for (answers, file) in
+        [("1|DIR/b.json|", "b.json"), ("1|DIR/c.json|web=127.0.0.1:2|", "c.json")]
     {
         let desk = Desk::new(&[("a.json", first), ("b.json", ALONE)]);
         desk.pretend_connected("a.json", "near");

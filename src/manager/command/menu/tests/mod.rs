@@ -18,7 +18,7 @@ use super::load::UNSAVED;
 use super::*;
 use crate::base::text;
 use crate::manager::command::editor::FleetEditor;
-use crate::manager::command::{control_server, glance, set};
+use crate::manager::command::{control_server, glance, set, status};
 use crate::manager::shared::ManagerOptions;
 use crate::model::config::edit::{Section, Selector, Setting};
 use crate::model::config::parse_fleet;
@@ -59,7 +59,7 @@ fn run_menu(
         // The built-in agent may be connected by then or not.
         [control_client::SUMMARY] => Ok(ask(words)?.replace("(1 connected)", "(0 connected)")),
         [glance::REQUEST, ..] => Ok(GLANCES.to_string()),
-        ["status"] => Ok("(results)\n".to_string()),
+        ["status" | status::RESULTS_REQUEST, ..] => Ok("(results)\n".to_string()),
         [control_client::FREE_AGENT, _] => Ok(found.to_string()),
         _ => ask(words),
     };
@@ -103,7 +103,9 @@ fn transcript(answers: &str, found: &str) -> (String, Vec<(String, String)>) {
     let out = String::from_utf8(out).unwrap().replace(&place, "DIR");
     // What the link to an agent notices comes when it comes.
     let out = out.split_inclusive('\n').filter(|line| {
-        !line.starts_with("agent attic") && !line.contains(" was removed from the fleet: ")
+        !line.starts_with("agent attic")
+            && !line.contains(" was removed from the fleet: ")
+            && !line.contains(" is no longer used: ")
     });
     let out: String = out.collect();
     assert!(!out.contains('\x1b'), "{out:?}");

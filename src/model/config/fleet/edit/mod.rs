@@ -262,19 +262,6 @@ impl Fleet {
         created.map_err(|error| format!("{unknown}\n{}", about(&"to create it", &error)))
     }
 
-    /// Applies each setting to the target at its index, in order, and returns what has changed.
-    pub(crate) fn set_targets(
-        &mut self,
-        edits: &[(usize, Setting)],
-    ) -> Result<Vec<Change>, String> {
-        let before = self.clone();
-        for (index, setting) in edits {
-            self.set_entry(Section::Target, *index, std::slice::from_ref(setting), None)
-                .map_err(|error| about(&before.targets[*index].name, &error))?;
-        }
-        Ok(show::changes(&before, self, Section::Target))
-    }
-
     /// Applies `settings` to the last `count` targets, which `add` has just created.
     ///
     /// Fails unless the targets that were `present` already have these settings, because `add`

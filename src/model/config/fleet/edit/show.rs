@@ -7,6 +7,7 @@ use super::{Section, Selector, Setting};
 use crate::base::json::{self, Kind};
 use crate::base::secret::HIDDEN;
 use crate::base::sort::CompactSort;
+use crate::model::config::find_written;
 use crate::model::config::parse_context::Problem;
 use crate::model::config::schema::{Entry, redacted_members, settings};
 use crate::model::config::{Fleet, FleetTarget};
@@ -304,7 +305,7 @@ fn locate<'p>(text: &str, path: &'p str) -> Option<(Selector, &'p str)> {
     let (index, key) = rest.split_once(']')?;
     let index: usize = index.parse().ok()?;
     let (_, section) = LISTS.into_iter().find(|(name, _)| *name == list)?;
-    let entries = json::parse(text.as_bytes()).ok()?.get(list)?.array()?;
+    let entries = find_written(json::parse(text.as_bytes()).ok()?, list)?.array()?;
     let name = match entries.get(index)?.get("name") {
         Some(name) => name.str()?.to_string(),
         None => (index + 1).to_string(),

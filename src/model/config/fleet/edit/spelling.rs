@@ -6,12 +6,18 @@
 
 use std::collections::HashMap;
 
-use crate::base::json::{self, Kind, Value};
+use crate::base::json::{self, Kind, Member, Value};
 use crate::base::text::encoding;
 use crate::model::config::fleet::format_file;
-use crate::model::config::schema::{members_of, spaced_list, spaced_object};
+use crate::model::config::fleet::spellings::read_target;
+use crate::model::config::parse_context::parse;
+use crate::model::config::schema::{members_of, spaced_list, spaced_object, to_json_line};
+use crate::model::config::synonyms::{TOP_LEVEL_DEFAULTS, canonical_key, find_written};
 use crate::model::config::{Fleet, KeyRule, parse_fleet};
 use crate::model::http::compact_json;
+
+/// The keys of an object, each with the JSON of its value.
+type Members = Vec<(String, String)>;
 
 impl Fleet {
     /// Like [`Fleet::to_json`], but keeps the spelling that the file `original` has for everything
@@ -20,13 +26,10 @@ impl Fleet {
         let canonical = self.to_json();
         let original = encoding::normalize_json(original);
         let Ok(written) = json::parse(&original) else { return canonical };
-        let old_members: HashMap<_, _> = members_of(before).collect();
-        let text = format_file(members_of(self).map(|(key, new)| {
-            match (written.get(key), old_members.get(key)) {
-                (Some(written), Some(old)) => (key, merge_member(written, old, &new)),
-                _ => (key, new),
-            }
-        }));
+        let text = match &merge_top_level(written, before, self)[..] {
+            [(_, targets)] if written.kind() == Kind::Array => targets.replace('\n', "\n  ") + "\n",
+            members => format_file(members.iter().map(|(key, json)| (&**key, json.clone()))),
+        };
 
         // An old spelling could mean something else next to the new values.
         let is_equivalent = text == canonical
@@ -36,26 +39,66 @@ impl Fleet {
     }
 }
 
-/// Merges a top-level value. `old` and `new` are its canonical forms before and after the edit.
-fn merge_member(written: Value<'_>, old: &str, new: &str) -> String {
-    let Some(written) = written.array() else { return merge_text(written, old, new) };
-    let (Some(old), Some(new_lines)) = (entry_lines(old), entry_lines(new)) else {
-        return new.to_string();
-    };
-    if old.len() != written.len() {
-        return new.to_string();
+fn merge_top_level(file: Value<'_>, before: &Fleet, after: &Fleet) -> Members {
+    let top_level = file.object().unwrap_or_default();
+    let old_members: HashMap<_, _> = members_of(before).collect();
+    let mut members = Members::new();
+    for (key, new) in members_of(after) {
+        let Some(old) = old_members.get(key) else {
+            members.push((key.to_string(), new));
+            continue;
+        };
+        if key == "defaults" {
+            members.extend(merge_defaults(file, old, &new));
+            continue;
+        }
+        let merged = find_written(file, key).and_then(|written| match written.array() {
+            Some(entries) if key == "targets" => merge_list(&entries, old, &new, merge_target),
+            Some(entries) => merge_list(&entries, old, &new, merge_entry),
+            None => merge_entry(written, old, &new),
+        });
+        let spelling = top_level.iter().map(|it| &*it.key).find(|it| canonical_key(it) == key);
+        members.push((spelling.unwrap_or(key).to_string(), merged.unwrap_or(new)));
     }
+    members
+}
+
+/// Returns the top-level members for `defaults`, of which `file` may have some outside that object.
+fn merge_defaults(file: Value<'_>, old: &str, new: &str) -> Members {
+    let mut at_top = file.object().unwrap_or_default();
+    at_top.retain(|member| TOP_LEVEL_DEFAULTS.contains(&&*member.key));
+    let mut written = file.get("defaults").and_then(Value::object).unwrap_or_default();
+    written.extend(at_top.iter().cloned());
+
+    let merged = merge_members(&written, old, new).unwrap_or_default();
+    let (mut members, nested): (Members, Members) =
+        merged.into_iter().partition(|(key, _)| at_top.iter().any(|member| member.key == *key));
+    if !nested.is_empty() {
+        members.push(("defaults".to_string(), format_object(&nested)));
+    }
+    members
+}
+
+/// Merges each entry of a list. `old` and `new` are its canonical forms before and after the edit.
+/// Like the other functions here, it returns `None` if `new` has to be written as it is.
+fn merge_list(
+    written: &[Value<'_>],
+    old: &str,
+    new: &str,
+    merge_item: fn(Value<'_>, &str, &str) -> Option<String>,
+) -> Option<String> {
+    let old = entry_lines(old).filter(|old| old.len() == written.len())?;
     let positions: HashMap<&str, usize> = old.iter().copied().zip(0..).collect();
     let mut lines = Vec::new();
-    for (index, line) in new_lines.into_iter().enumerate() {
+    for (index, line) in entry_lines(new)?.into_iter().enumerate() {
         // An edited entry is still at its position, but an untouched one may have moved up.
-        let index = positions.get(line).copied().unwrap_or(index);
-        lines.push(match old.get(index) {
-            Some(old) => merge_text(written[index], old, line),
-            None => line.to_string(),
-        });
+        let merged = match positions.get(line) {
+            Some(position) => Some(one_line(written[*position])),
+            None => old.get(index).and_then(|old| merge_item(written[index], old, line)),
+        };
+        lines.push(merged.unwrap_or_else(|| line.to_string()));
     }
-    format!("[ {} ]", lines.join(",\n"))
+    Some(format!("[ {} ]", lines.join(",\n")))
 }
 
 /// Splits the canonical form of a list into its entries. Returns `None` if it is empty.
@@ -63,13 +106,45 @@ fn entry_lines(list: &str) -> Option<Vec<&str>> {
     Some(list.strip_prefix("[ ")?.strip_suffix(" ]")?.split(",\n").collect())
 }
 
-fn merge_text(written: Value<'_>, old: &str, new: &str) -> String {
-    let merged = match (json::parse(old.as_bytes()), json::parse(new.as_bytes())) {
-        // A shorthand such as "nas 10.0.0.7:445" is always expanded.
-        (Ok(old), Ok(new)) if written.kind() == Kind::Object => merge(written, old, new),
-        _ => None,
-    };
-    merged.unwrap_or_else(|| new.to_string())
+/// Like [`merge_entry`], unless that would change a name or title that the parser derives.
+fn merge_target(written: Value<'_>, old: &str, new: &str) -> Option<String> {
+    let merged = merge_entry(written, old, new)?;
+    let target = parse(merged.as_bytes(), read_target).ok()?;
+    (to_json_line(&target) == new).then_some(merged)
+}
+
+fn merge_entry(written: Value<'_>, old: &str, new: &str) -> Option<String> {
+    Some(format_object(&merge_members(&written.object()?, old, new)?))
+}
+
+/// Returns the members of `new`, in which those that equal `old` are replaced by the `written` ones.
+/// One value may have been written as several members, or as none.
+fn merge_members(written: &[Member<'_>], old: &str, new: &str) -> Option<Members> {
+    if old == new {
+        return Some(written.iter().map(as_written).collect());
+    }
+    let old = json::parse(old.as_bytes()).ok()?;
+    let mut members = Members::new();
+    for Member { key, value, .. } in json::parse_object(new.as_bytes()).ok()? {
+        let mut spellings = written.iter().filter(|member| canonical_key(&member.key) == key);
+        let old_value = old.get(&key);
+        if old_value.map(compact_json) == Some(compact_json(value)) {
+            members.extend(spellings.map(as_written));
+        } else {
+            let earlier = spellings.next().zip(old_value);
+            let merged = earlier.and_then(|(written, old)| merge(written.value, old, value));
+            members.push((key.to_string(), merged.unwrap_or_else(|| one_line(value))));
+        }
+    }
+    Some(members)
+}
+
+fn as_written(member: &Member<'_>) -> (String, String) {
+    (member.key.to_string(), one_line(member.value))
+}
+
+fn format_object(members: &Members) -> String {
+    spaced_object(members.iter().map(|(key, json)| (&**key, json.clone())))
 }
 
 /// Returns `new` with the spelling of `written` wherever it equals `old`, or `None` if that makes

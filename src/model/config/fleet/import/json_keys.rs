@@ -3,18 +3,15 @@
 //! In YAML, they stay unused, because they often mean something else there, such as the port
 //! mappings of a container.
 
-use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use super::super::spellings::PLAIN_INTERVALS;
 use super::yaml::Node;
 use super::{Role, Row};
 use crate::base::units::{parse_duration, parse_seconds};
 use crate::model::{INTERVAL_MAX, INTERVAL_MIN};
 
 pub(super) const INTERVAL: &str = "interval";
-/// The intervals that can be written without a unit. A larger number is probably in milliseconds.
-const PLAIN_INTERVALS: RangeInclusive<Duration> =
-    Duration::from_secs(1)..=Duration::from_secs(3600);
 
 /// Returns whether `text` is meant as JSON, whether or not it is valid.
 pub(crate) fn is_json(text: &str) -> bool {

@@ -1,0 +1,78 @@
+//! Recognises the files that the menu can import as lists of targets.
+//!
+//! Some of them are valid fleet files too. They still count as lists here, because scripts that were
+//! written for 0.9.0 answer a question about exactly these files.
+
+use std::path::{Path, PathBuf};
+
+use crate::base::error::Error;
+use crate::base::json::{self, Value};
+use crate::base::text::{closest_match, encoding};
+use crate::manager::fleet_file;
+use crate::model::config::{Fleet, is_json, parse_list};
+
+/// The fleet file that has the targets of a list with the default name, `fleet.json`.
+pub(super) const FLEET_FROM_LIST: &str = "fleet-from-list.json";
+/// The keys that give away a fleet file, even if they are misspelt.
+const FLEET_KEYS: [&str; 5] = ["targets", "agents", "alerts", "defaults", "maintenance"];
+/// The keys of a fleet file that a list may have too, unless its entries are under `targets`.
+const AMBIGUOUS_KEYS: [&str; 5] = ["groups", "export", "page", "zone", "local"];
+
+/// A file that is a list of targets.
+pub(super) struct List {
+    pub path: PathBuf,
+    pub text: String,
+    /// Whether it is also a valid fleet file.
+    pub is_fleet_file: bool,
+}
+
+impl List {
+    /// Reads the file at `path`, unless it can only be a fleet file.
+    pub(super) fn read(path: &Path) -> Option<List> {
+        let bytes = fleet_file::read_bytes(path).ok()?;
+        let text = encoding::utf8_or_latin1(&encoding::normalize(&bytes));
+        let is_fleet = match json::parse(&encoding::normalize_json(&bytes)) {
+            Ok(value) => has_fleet_keys(&value) && !is_list_under_targets(&value),
+            Err(_) => text.trim_start().starts_with('{') || text.contains("\"targets\""),
+        };
+        if is_fleet || text.trim().is_empty() {
+            return None;
+        }
+        let fleet = fleet_file::read(path).ok();
+        let is_json = path.extension().is_some_and(|extension| extension == "json");
+        let is_list = match &fleet {
+            Some(fleet) => !fleet.targets.is_empty() && has_entries(&text),
+            None => !is_json || has_entries(&text),
+        };
+        is_list.then(|| List { path: path.to_path_buf(), text, is_fleet_file: fleet.is_some() })
+    }
+
+    /// Returns what keeps a list in JSON from being a fleet file, which its author may want to correct.
+    pub(super) fn problems(&self) -> Option<Error> {
+        fleet_file::read(&self.path).err().filter(|_| is_json(&self.text))
+    }
+}
+
+/// Returns whether the importer understands `text` as JSON, or else finds a target in it.
+fn has_entries(text: &str) -> bool {
+    let Ok(list) = parse_list(text, &Fleet::default(), None) else { return false };
+    json::parse(text.as_bytes()).is_ok() || list.services.iter().any(|row| row.endpoint.is_ok())
+}
+
+fn is_fleet_key(key: &str) -> bool {
+    closest_match(key, FLEET_KEYS.into_iter()).is_some()
+}
+
+fn has_fleet_keys(document: &Value<'_>) -> bool {
+    document.object().into_iter().flatten().any(|member| is_fleet_key(&member.key))
+}
+
+/// Returns whether `targets` is the only fleet key of `document`, and all its entries have a `host`.
+fn is_list_under_targets(document: &Value<'_>) -> bool {
+    let members = document.object().unwrap_or_default();
+    let mut other_keys = members.iter().map(|member| &*member.key).filter(|key| *key != "targets");
+    let entries = document.get("targets").and_then(|it| it.array()).unwrap_or_default();
+    !other_keys.any(|key| is_fleet_key(key) || AMBIGUOUS_KEYS.contains(&key))
+        && !entries.is_empty()
+        && entries.iter().all(|entry| entry.get("host").is_some())
+}

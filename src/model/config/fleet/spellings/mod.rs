@@ -1,0 +1,204 @@
+//! Reads the other spellings that a fleet file may have, such as `servers` with a `host` and a `port`.
+//!
+//! Each function takes the members that have several spellings, and leaves the rest to the entry's own
+//! table of keys. The result is the same as for the canonical form, and problems point at what the
+//! user wrote. Commands such as `set` use only the tables, and so only the canonical keys.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use super::{Defaults, Fleet, FleetTarget, Settings, naming};
+use crate::base::json::Kind;
+use crate::base::units::{HostPort, parse_seconds};
+use crate::model::TargetAddress;
+use crate::model::config::parse_context::ParseContext;
+use crate::model::config::schema::{Entry, Keys, read_duration};
+use crate::model::config::{
+    INTERVAL, RETRIES, TARGETS_MAX, TIMEOUT, TIMEOUT_MIN, integer_in_range, synonyms,
+};
+
+/// The intervals that can be written without a unit. A larger number is probably in milliseconds.
+pub(super) const PLAIN_INTERVALS: RangeInclusive<Duration> =
+    Duration::from_secs(1)..=Duration::from_secs(3600);
+/// The same for timeouts.
+const PLAIN_TIMEOUTS: RangeInclusive<Duration> = TIMEOUT_MIN..=Duration::from_secs(60);
+
+/// Reads the top-level value of a fleet file.
+pub(super) fn read_fleet(cx: &mut ParseContext<'_, '_>) -> Fleet {
+    if cx.value.kind() == Kind::Array {
+        return Fleet { targets: read_targets(cx), ..Fleet::default() };
+    }
+    cx.entry_with(read_fleet_keys)
+}
+
+fn read_fleet_keys(fleet: &mut Fleet, keys: &mut Keys<'_, '_>) {
+    let at_top = synonyms::TOP_LEVEL_DEFAULTS.map(|key| keys.given(key).and(Some(key)));
+    if let Some((_, mut cx)) = keys.take(&["defaults"]) {
+        fleet.defaults = cx.entry_with(read_defaults_keys);
+        for key in at_top.into_iter().flatten() {
+            cx.problem_at_key(key, "this key is also at the top of the file; remove one");
+        }
+    }
+    take_durations(&mut fleet.defaults.settings, keys);
+    if let Some((_, mut cx)) = keys.take(&["retries"]) {
+        fleet.defaults.settings.retries = cx.or_report(integer_in_range(cx.value.u64(), RETRIES));
+    }
+    if let Some((_, mut cx)) = keys.take(&synonyms::TARGETS) {
+        fleet.targets = read_targets(&mut cx);
+    }
+    fleet.keys(keys);
+}
+
+fn read_defaults_keys(defaults: &mut Defaults, keys: &mut Keys<'_, '_>) {
+    take_durations(&mut defaults.settings, keys);
+    defaults.keys(keys);
+}
+
+fn read_targets(cx: &mut ParseContext<'_, '_>) -> Vec<FleetTarget> {
+    // After a problem, the file will be rejected, so keeping further targets would only cost memory.
+    cx.list(TARGETS_MAX, |item| Some(read_target(item)).filter(|_| item.problems.is_empty()))
+        .unwrap_or_default()
+}
+
+pub(super) fn read_target(cx: &mut ParseContext<'_, '_>) -> FleetTarget {
+    cx.entry_with(read_target_keys)
+}
+
+fn read_target_keys(target: &mut FleetTarget, keys: &mut Keys<'_, '_>) {
+    let label = keys
+        .take(&["name"])
+        .and_then(|(_, mut cx)| cx.string("a name in quotes", |text| Ok(text.to_string())));
+    if !target.has_timing_key(keys) {
+        if let Some(address) = take_address(keys) {
+            target.address = address.endpoint;
+            target.kind = address.kind;
+        }
+    }
+    if !target.has_timing_key(keys) {
+        take_durations(&mut target.settings, keys);
+    }
+    if let Some((key, mut cx)) = keys.take(&synonyms::PAUSED) {
+        let value = cx.or_report(cx.value.bool().ok_or("expected true or false"));
+        target.paused = if key == "paused" { value == Some(true) } else { value == Some(false) };
+    }
+    target.keys(keys);
+    set_name(target, &label.unwrap_or_default(), keys);
+}
+
+/// Names `target` as `add` would if the user called it `label`, which may be empty.
+fn set_name(target: &mut FleetTarget, label: &str, keys: &mut Keys<'_, '_>) {
+    if let Ok(name) = label.parse() {
+        target.name = name;
+        return;
+    }
+    let mut name = naming::sanitize(label);
+    if name.is_empty() {
+        name = naming::name_after(&target.full_address());
+    }
+    match name.parse() {
+        Ok(name) => target.name = name,
+        Err(_) => keys.problem("the address is too long to serve as a name; add a \"name\""),
+    }
+    if target.title.is_none() {
+        target.title = naming::title(label);
+    }
+}
+
+/// Reads the keys that together give a target's address.
+fn take_address(keys: &mut Keys<'_, '_>) -> Option<TargetAddress> {
+    let protocol = keys.take(&synonyms::PROTOCOL);
+    let is_tcp = protocol.is_some_and(|(_, mut cx)| cx.string("\"tcp\"", require_tcp).is_some());
+    let port = keys.take(&synonyms::PORT).map(|(_, mut cx)| read_port(&mut cx));
+    let has_url = keys.given("url").is_some();
+    let Some((key, mut cx)) = keys.take(&synonyms::ADDRESS) else {
+        // The message about that unknown key has the better remedy.
+        if !has_url {
+            keys.problem("\"address\" is missing");
+        }
+        return None;
+    };
+    let address = match port {
+        Some(port) => {
+            let host = cx.string("a host in quotes", parse_host)?.endpoint.host;
+            HostPort { host, port: port? }.into()
+        }
+        None if key == "address" => cx.string("HOST:PORT in quotes", parse_address)?,
+        None => cx.string("a host in quotes", |text| text.parse().or_else(|_| parse_host(text)))?,
+    };
+    if is_tcp && !address.kind.uses_tcp() {
+        keys.problem("a TCP check needs a host and a \"port\"");
+    }
+    Some(address)
+}
+
+fn require_tcp(protocol: &str) -> Result<(), String> {
+    let remedy = match &*protocol.to_ascii_lowercase() {
+        "tcp" => return Ok(()),
+        "ping" | "icmp" => "to ping the host, remove this key and any port",
+        "udp" => "UDP can't be checked",
+        _ => "for a protocol such as http or ssh, rename this key to \"script\"",
+    };
+    Err(format!("expected \"tcp\" ({remedy})"))
+}
+
+fn read_port(cx: &mut ParseContext<'_, '_>) -> Option<u16> {
+    let number = cx.value.u64().or_else(|| cx.value.str()?.parse().ok());
+    cx.or_report(integer_in_range(number, 1..=u16::MAX))
+}
+
+fn parse_address(text: &str) -> Result<TargetAddress, String> {
+    refuse_web_url(text)?;
+    text.parse()
+}
+
+/// Parses a host without a port, as the address that pings it.
+fn parse_host(text: &str) -> Result<TargetAddress, String> {
+    refuse_web_url(text)?;
+    if text.parse::<HostPort>().is_ok() {
+        return Err("expected the port either here or in \"port\"".to_string());
+    }
+    TargetAddress::ping(text).map_err(|_| "expected a host name or an IP address".to_string())
+}
+
+fn refuse_web_url(text: &str) -> Result<(), String> {
+    if text.starts_with("http://") || text.starts_with("https://") {
+        return Err("expected no URL (for that, write the whole target as \"NAME URL\")".into());
+    }
+    Ok(())
+}
+
+fn take_durations(settings: &mut Settings, keys: &mut Keys<'_, '_>) {
+    if let Some((_, mut cx)) = keys.take(&["interval"]) {
+        settings.interval = read_seconds_or_duration(&mut cx, PLAIN_INTERVALS, INTERVAL);
+    }
+    if let Some((_, mut cx)) = keys.take(&["timeout"]) {
+        settings.timeout = read_seconds_or_duration(&mut cx, PLAIN_TIMEOUTS, TIMEOUT);
+    }
+}
+
+/// Reads a number of seconds in the range `plain`, or a duration in the range `with_unit`.
+fn read_seconds_or_duration(
+    cx: &mut ParseContext<'_, '_>,
+    plain: RangeInclusive<Duration>,
+    with_unit: RangeInclusive<Duration>,
+) -> Option<Duration> {
+    let Kind::Number(number) = cx.value.kind() else { return read_duration(cx, with_unit) };
+    // The canonical form has no unit below a millisecond.
+    let duration = parse_seconds(number).filter(|it| it.subsec_micros() % 1000 == 0);
+    if duration.is_some_and(|duration| plain.contains(&duration)) {
+        return duration;
+    }
+    let max = plain.end().as_secs();
+    match cx.value.u64() {
+        Some(number @ 1..) => cx.problem(format!(
+            "a number means seconds, up to {max}; write \"{number}ms\" or \"{number}s\""
+        )),
+        _ => {
+            cx.unexpected(&format!("expected 1 to {max} seconds, or a duration such as \"500ms\""))
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests;

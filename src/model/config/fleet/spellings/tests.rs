@@ -1,0 +1,245 @@
+//! Tests that each spelling means the same as the canonical form, and survives edits.
+
+use crate::model::config::edit::{Section, Selector, Setting};
+use crate::model::config::{Fleet, KeyRule, parse_fleet};
+use crate::sys::clock::simulated::SeededRng;
+
+fn parse(text: &str) -> Fleet {
+    parse_fleet(text.as_bytes(), KeyRule::Waived).expect(text)
+}
+
+/// Histories are recorded under these names, so no row may ever change.
+#[test]
+fn derived_names_and_titles_are_frozen() {
+    for (members, name, title) in [
+        (r#""host": "db.lan", "port": 5432"#, "db.lan-5432", None),
+        (r#""ip": "10.0.0.7""#, "10.0.0.7-ping", None),
+        (r#""ip": "::1", "port": 22"#, "ip6--1-22", None),
+        (r#""host": "[fd00::7]", "port": "22""#, "fd00--7-22", None),
+        (r#""address": "dns://10.0.0.1/example.org""#, "10.0.0.1-dns", None),
+        (r#""heartbeat": "1d""#, "heartbeat-1d", None),
+        (r#""name": "", "host": "h:1""#, "h-1", None),
+        (r#""name": "-nas", "address": "h:1""#, "-nas", None),
+        (r#""name": "Web Server", "address": "h:1""#, "Web-Server", Some("Web Server")),
+        (r#""name": "Web Server", "ip": "h", "title": "Shop""#, "Web-Server", Some("Shop")),
+        (r#""name": "API (prod)", "host": "h""#, "API-prod", Some("API (prod)")),
+        (r#""name": "DNS 8.8.4.4", "host": "h""#, "DNS-8.8.4.4", Some("DNS 8.8.4.4")),
+        (r#""name": "Küche", "host": "h""#, "Kueche", Some("Küche")),
+        (r#""name": "Сервер 1", "host": "h", "port": 22"#, "h-22", Some("Сервер 1")),
+        (r#""name": "a\u001bb", "host": "h""#, "a-b", Some("a b")),
+    ] {
+        let target = &parse(&format!("[{{{members}}}]")).targets[0];
+        assert_eq!((target.name.as_str(), target.title.as_deref()), (name, title), "{members}");
+    }
+}
+
+#[test]
+fn what_is_ambiguous_or_unknown_is_refused_with_its_position_and_a_remedy() {
+    for (text, expected) in [
+        (r#"{"servers": [], "targets": []}"#, r#"1:17: "targets" and "servers" are two"#),
+        (r#"[{"host": "h", "ip": "::1"}]"#, r#"1:16: [0]: "ip" and "host" are two"#),
+        (r#"[{"ip": "h", "paused": true, "enabled": false}]"#, "two spellings"),
+        (r#"{"comment": "a", "description": "a"}"#, "two spellings"),
+        (r#"[{"ip": "h:1", "type": "tcp", "protocol": "tcp"}]"#, "two spellings"),
+        (r#"[{"ip": "h", "ip": "i"}]"#, "given twice"),
+        (r#"{"retries": 1, "defaults": {"retries": 1}}"#, "also at the top"),
+        (r#"[{"address": "h:1", "port": 2}]"#, "either here or in"),
+        (r#"[{"address": "h"}]"#, "expected HOST:PORT"),
+        (r#"[{"port": 1}]"#, r#""address" is missing"#),
+        (r#"{"hosts": [{"ip": "h", "port": 0}]}"#, "1:32: hosts[0].port: expected"),
+        (r#"[{"ip": "h", "port": "65536"}]"#, "from 1 to 65535"),
+        (r#"[{"ip": "10.0.0.256", "port": 1}]"#, "expected a host name"),
+        (r#"[{"ip": "h", "type": "tcp"}]"#, r#"needs a host and a "port""#),
+        (r#"[{"ip": "h", "port": 53, "type": "udp"}]"#, "UDP can't be checked"),
+        (r#"[{"ip": "h", "port": 80, "type": "http"}]"#, r#"rename this key to "script""#),
+        (r#"[{"ip": "h", "enabled": "no"}]"#, "expected true or false"),
+        (r#"[{"url": "https://h/"}]"#, r#""NAME URL""#),
+        (r#"[{"host": "https://h/"}]"#, r#""NAME URL""#),
+        (r#"{"interval": 5000}"#, r#"write "5000ms""#),
+        (r#"{"interval": 3601}"#, "up to 3600"),
+        (r#"{"interval": 0.5}"#, "1 to 3600 seconds"),
+        (r#"{"interval": 99, "timeout": 61}"#, "up to 60"),
+        (r#"{"timeout": 0}"#, "1 to 60 seconds"),
+        (r#"{"timeout": 11}"#, "1:13: defaults.timeout: the timeout is longer"),
+        (r#"[{"heartbeat": "1d", "interval": 5}]"#, r#"unknown key "interval""#),
+        (r#"[{"address": "heartbeat:1d", "timeout": 5}]"#, r#"unknown key "timeout""#),
+        (r#"[{"ip": "h", "prot": 1}]"#, r#"did you mean "port"?"#),
+        (r#"[{"ip": "h", "hostname": "i"}]"#, r#"unless you meant "host""#),
+        (r#"{"checkIntervalSeconds": 5}"#, r#"unless you meant "interval""#),
+        (r#"[{"ip": "h"}, {"host": "h"}]"#, r#"1:15: targets[1].name: "h-ping" is already"#),
+        (r#"{"hosts": ["a-b h:1", {"name": "a b", "ip": "i"}]}"#, "1:32: targets[1].name"),
+    ] {
+        let problems = parse_fleet(text.as_bytes(), KeyRule::Waived).expect_err(text);
+        assert_eq!(problems.len(), 1, "{problems:?}");
+        assert!(problems[0].to_string().contains(expected), "{text}: {}", problems[0]);
+    }
+}
+
+#[test]
+fn an_edited_target_keeps_the_spelling_of_its_other_keys() {
+    let original = r#"[{"name": "Web Server", "host": "h", "port": "80", "interval": 5}]"#;
+    let before = parse(original);
+    let mut edited = before.clone();
+    edited.set(&before.selector("Web-Server"), &[Setting::new("slow", "1s")], None).unwrap();
+    assert_eq!(
+        edited.to_json_as_written(original.as_bytes(), &before).trim_end(),
+        r#"[ { "name": "Web Server", "host": "h", "port": "80", "interval": 5, "slow": "1s" } ]"#
+    );
+}
+
+/// Members of an object in their canonical form, followed by other spellings. `#` stands for the
+/// number of the target.
+type Spellings = &'static [&'static str];
+
+const NAMES_AND_ADDRESSES: &[Spellings] = &[
+    &[
+        r#""name": "h#-80", "address": "h#:80""#,
+        r#""address": "h#:80""#,
+        r#""host": "h#", "port": 80"#,
+        r#""port": "80", "address": "h#", "type": "tcp""#,
+    ],
+    &[r#""name": "h#-ping", "address": "ping://h#""#, r#""host": "h#""#, r#""ip": "h#""#],
+    &[
+        r#""name": "Web-#", "title": "Web #", "address": "[::1]:65535""#,
+        r#""name": "Web #", "ip": "::1", "port": 65535, "protocol": "TCP""#,
+        r#""name": "Web #", "address": "[::1]:65535""#,
+    ],
+];
+const TARGET_SETTINGS: &[Spellings] = &[
+    &[r#""interval": "1h""#, r#""interval": 3600"#],
+    &[r#""timeout": "2s500ms""#, r#""timeout": 2.5"#],
+    &[r#""comment": "a""#, r#""description": "a""#],
+];
+const PAUSES: &[Spellings] =
+    &[&[r#""paused": true"#, r#""enabled": false"#], &[r#""paused": false"#, r#""enabled": true"#]];
+const FLEET_SETTINGS: &[Spellings] = &[
+    &[r#""comment": "b""#, r#""description": "b""#],
+    &[
+        r#""defaults": { "interval": "1m30s", "timeout": "1m", "retries": 2 }"#,
+        r#""defaults": { "interval": 90, "timeout": 60, "retries": 2 }"#,
+        r#""interval": 90, "timeout": 60, "retries": 2"#,
+        r#""interval": "90s", "defaults": { "timeout": 60, "retries": 2 }"#,
+    ],
+];
+const TARGET_EDITS: [&str; 8] = [
+    "name=new#",
+    "title=",
+    "title=T",
+    "address=i:#1",
+    "interval=7s",
+    "paused=",
+    "comment=",
+    "slow=1s",
+];
+const FLEET_EDITS: [&str; 4] =
+    ["defaults.interval=2m", "defaults.retries=", "defaults.slow=1s", "comment=c"];
+
+/// A list of JSON members or values, both in the canonical form and as somebody may write it.
+#[derive(Default)]
+struct Twins {
+    canonical: Vec<String>,
+    written: Vec<String>,
+}
+
+impl Twins {
+    fn push(&mut self, spellings: Spellings, rng: &mut SeededRng) {
+        self.canonical.push(spellings[0].to_string());
+        self.written.push(rng.one_of(spellings).to_string());
+    }
+
+    fn some_of(settings: &[Spellings], rng: &mut SeededRng) -> Twins {
+        let mut members = Twins::default();
+        for spellings in settings {
+            if rng.once_in(2) {
+                members.push(spellings, rng);
+            }
+        }
+        members
+    }
+}
+
+fn object(members: &[String]) -> String {
+    format!("{{ {} }}", members.join(", "))
+}
+
+fn random_targets(rng: &mut SeededRng) -> Twins {
+    let mut targets = Twins::default();
+    targets.push(&[r#"{ "name": "nas", "address": "nas:445" }"#, r#""nas nas:445""#], rng);
+    for number in ["1", "2", "3", "4"] {
+        let mut members = Twins::some_of(TARGET_SETTINGS, rng);
+        members.push(*rng.one_of(NAMES_AND_ADDRESSES), rng);
+        members.push(*rng.one_of(PAUSES), rng);
+        targets.canonical.push(object(&members.canonical).replace('#', number));
+        targets.written.push(object(&members.written).replace('#', number));
+    }
+    targets
+}
+
+/// Makes a random edit. `untouched` has the text of each target that no edit has changed yet.
+fn edit(fleet: &mut Fleet, untouched: &mut Vec<Option<String>>, step: u32, rng: &mut SeededRng) {
+    let index = rng.below(fleet.targets.len() as u64) as usize;
+    match rng.below(5) {
+        0 => {
+            fleet.targets.remove(index);
+            untouched.remove(index);
+        }
+        1 => {
+            fleet.targets.push(format!("added{step} h:1").parse().unwrap());
+            untouched.push(None);
+        }
+        2 => {
+            let settings = Setting::parse_all(&[rng.one_of(&FLEET_EDITS)]).unwrap();
+            fleet.set(&Selector::new(Section::Fleet, "fleet"), &settings, None).unwrap();
+        }
+        _ => {
+            let setting = rng.one_of(&TARGET_EDITS).replace('#', &step.to_string());
+            let target = fleet.selector(fleet.targets[index].name.as_str());
+            fleet.set(&target, &Setting::parse_all(&[setting]).unwrap(), None).unwrap();
+            untouched[index] = None;
+        }
+    }
+}
+
+#[test]
+fn a_random_spelling_equals_the_canonical_form_before_and_after_random_edits() {
+    for seed in 1..=crate::sim::runs(500) {
+        let rng = &mut SeededRng::new(seed);
+        let targets = random_targets(rng);
+        let mut top_level = Twins::some_of(FLEET_SETTINGS, rng);
+        let mut key = *rng.one_of(&["targets", "servers", "services", "hosts"]);
+        let mut text = format!("[{}]", targets.written.join(", "));
+        if top_level.written.is_empty() && rng.once_in(2) {
+            key = "";
+        } else {
+            top_level.written.push(format!(r#""{key}": {text}"#));
+            text = object(&top_level.written);
+        }
+        top_level.canonical.push(format!(r#""targets": [{}]"#, targets.canonical.join(", ")));
+        let mut fleet = parse(&object(&top_level.canonical));
+        assert_eq!(parse(&text), fleet, "seed {seed}: {text}");
+
+        let mut untouched: Vec<_> = targets.written.into_iter().map(Some).collect();
+        for step in 1..=4 {
+            edit(&mut fleet, &mut untouched, step, rng);
+            text = fleet.to_json_as_written(text.as_bytes(), &parse(&text));
+            assert_eq!(parse(&text), parse(&fleet.to_json()), "seed {seed}: {text}");
+            for kept in untouched.iter().flatten().map(String::as_str).chain([key]) {
+                assert!(text.contains(kept), "seed {seed}: {kept} is not in {text}");
+            }
+        }
+    }
+}
+
+#[test]
+fn defaults_at_the_top_stay_there() {
+    let original = r#"{"interval": 30, "timeout": 5, "servers": []}"#;
+    let before = parse(original);
+    let mut edited = before.clone();
+    let settings = Setting::parse_all(&["timeout=2s", "retries=3"]).unwrap();
+    edited.set(&Selector::new(Section::Defaults, "defaults"), &settings, None).unwrap();
+    let text = edited.to_json_as_written(original.as_bytes(), &before);
+    assert_eq!(
+        text.split_whitespace().collect::<String>(),
+        r#"{"interval":30,"timeout":"2s","defaults":{"retries":3},"servers":[]}"#
+    );
+}
