@@ -17,8 +17,8 @@ pub const HEIGHT: u64 = 180;
 const GRID_STEPS: u64 = 3;
 /// A spike is this many times as high as the rest of its line.
 const SPIKE_FACTOR: u64 = 3;
-/// The number of buckets that one spike may touch.
-const SPIKE_BUCKETS: usize = 2;
+/// The number of buckets that one spike may touch. A line's record can be longer than a bucket.
+const SPIKE_BUCKETS: usize = 3;
 /// The y coordinate of the mark on a spike.
 const SPIKE_MARK_Y: u64 = 9;
 const TIME_LABELS_MAX: u64 = 7;

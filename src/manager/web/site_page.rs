@@ -219,8 +219,14 @@ fn statistics(view: &View, agent: &AgentStatus, age: Duration) -> [Html; 5] {
     let latency = latency_tile("Latency now", p50_us, &notes.join(", "));
 
     let share = quality.loss().short_percent().map(Html::text).unwrap_or_default();
-    let note = if quality.is_unconfirmed() { "unconfirmed" } else { "" };
-    [day, week, month, latency, tile("Packet loss now", share, note)]
+    let note = if quality.is_unconfirmed() {
+        "unconfirmed"
+    } else if share.is_empty() {
+        ""
+    } else {
+        "last few minutes"
+    };
+    [day, week, month, latency, tile("Packet loss", share, note)]
 }
 
 /// Formats the latest incidents, newest first.

@@ -249,7 +249,8 @@ fn site_problems(view: &View, headline: Option<&SiteHeadline<'_>>) -> Html {
                 StateClass::Slow
             };
             let link = site_link(&agent.name, "", problem.sentence(agent.place()));
-            out += html!("<p class=\"problem marker {}\">{} {}</p>", class, link, facts);
+            let line = Html::join([link, facts], if since.is_some() { " " } else { " · " });
+            out += html!("<p class=\"problem marker {}\">{}</p>", class, line);
         } else if !facts.is_empty() {
             // On a phone, this follows the number of targets that are up.
             let state = if problem.is_outage() { "down " } else { "" };

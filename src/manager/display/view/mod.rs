@@ -20,6 +20,7 @@ use crate::manager::display::locations::{StateClass, class, strip_connect_prefix
 use crate::manager::display::tally::Tally;
 use crate::model::Wall;
 use crate::model::alert::{Change, Condition, EventKind, Subject};
+use crate::model::wording::Status;
 use crate::sys::terminal::Size;
 
 pub(crate) use brief::BriefStatus;
@@ -275,15 +276,25 @@ fn agent_notes(snapshot: &Snapshot, max_lines: usize) -> Vec<String> {
 }
 
 fn describe_event(event: &Event, snapshot: &Snapshot) -> (String, Style) {
+    let time = snapshot.zone.local(event.at).second();
+    if let Some(change) = event.change.as_ref().filter(|change| is_switched_off(change, snapshot)) {
+        return (format!("{time} {} {}", change.subject.name(), Status::Off), DIM);
+    }
     let style = match event.change.as_ref().map(|change| (change.is.condition, change.on)) {
         Some((Condition::Down, _)) => RED,
         Some((Condition::Fine, EventKind::Up | EventKind::Agent | EventKind::Partly)) => PLAIN,
         _ => YELLOW,
     };
-    let time = snapshot.zone.local(event.at).second();
     let text = event.change.as_ref().and_then(|change| reword(change, snapshot));
     let text = text.unwrap_or_else(|| strip_connect_prefix(&event.text));
     (format!("{time} {text}"), style)
+}
+
+/// Returns whether `change` begins an outage of a target that may be off.
+fn is_switched_off(change: &Change, snapshot: &Snapshot) -> bool {
+    let Subject::Target(name) = &change.subject else { return false };
+    change.is.condition == Condition::Down
+        && snapshot.rows.iter().any(|row| row.target == *name && row.overall.has_alerts_off)
 }
 
 /// Describes `change` in the words of the tables above it, or returns `None` if the log has the same.

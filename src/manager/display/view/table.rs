@@ -223,16 +223,17 @@ impl<'s> Table<'s> {
 /// The escaped text under a target's `WHY`.
 struct Notes {
     all: String,
-    /// The beginning of that text: the reason, and why no alert is sent.
+    /// The beginning of that text: the reason, and any silence or maintenance.
     essential: String,
 }
 
 impl Notes {
     fn new(target: &TargetStatus<'_>, index: &AgentIndex<'_>, snapshot: &Snapshot) -> Notes {
         let agents = index.of(target);
-        let mut notes = Vec::from_iter(describe_missing_agents(target, &agents));
+        // Without its agents, a target's last error says nothing about the present.
+        let cause = describe_missing_agents(target, &agents).or_else(|| reason(target));
         // The bare word would only repeat the cell before it.
-        notes.extend(reason(target).map(|text| {
+        let mut notes = Vec::from_iter(cause.map(|text| {
             if text == Reason::Refused.category() { format!("connection {text}") } else { text }
         }));
         if let Some(failed) = unconfirmed_failure(target) {
@@ -242,11 +243,8 @@ impl Notes {
 
         // For a target that is up, the error means little without the place that follows it.
         let mut essential = notes.len().min(if target.is_partly_down { 2 } else { 1 });
-        let is_obvious =
-            matches!(target.status(), Status::Paused | Status::Off | Status::Unreachable);
-        if let Some(cause) =
-            target.describe_muting().filter(|_| !is_obvious || target.is_silenced())
-        {
+        let is_marked = target.is_silenced() || target.counted_as() == Status::Maintenance;
+        if let Some(cause) = target.describe_muting().filter(|_| is_marked) {
             notes.insert(essential, cause.to_string());
             essential += 1;
         }

@@ -33,7 +33,7 @@ const RECENT: Duration = Duration::from_secs(300);
 /// The period that the current latency covers, and the shortest that the current loss does.
 const PRESENT: Duration = Duration::from_secs(60);
 /// The current loss reaches back until it rests on this many packets, so that it doesn't jump about.
-const PRESENT_PACKETS: u64 = 120;
+const PRESENT_PACKETS: u64 = 100;
 /// Fewer packets than this often all get through on a line with heavy loss.
 const CLEAN_PACKETS_MIN: u64 = 40;
 /// Maximum number of records kept for the current quality.
@@ -544,15 +544,16 @@ impl LineRecords {
         let recorded = self.recent.iter().rev().copied().filter(|(at, _)| *at > from);
         let mut packets = Ratio::default();
         for (at, quality) in [(now, unfinished)].into_iter().chain(recorded) {
-            if packets.1 >= PRESENT_PACKETS && now.since(at) >= PRESENT {
-                break;
-            }
+            // An older record only makes up the number, so that its loss fades out gradually.
+            let missing = PRESENT_PACKETS.saturating_sub(packets.1);
+            let sent =
+                if now.since(at) < PRESENT { quality.sent } else { quality.sent.min(missing) };
             // A record may have ended just after the loss began.
             let is_earlier =
                 quality.lost == 0 && part_after(&quality, at, from).ms < quality.ms / 2;
-            if !quality.unconfirmed && !is_earlier {
-                packets =
-                    Ratio(packets.0 + quality.lost.min(quality.sent), packets.1 + quality.sent);
+            if sent > 0 && !quality.unconfirmed && !is_earlier {
+                let share = Ratio(quality.lost.min(quality.sent), quality.sent).fraction();
+                packets = Ratio(packets.0 + (share * sent as f64).round() as u64, packets.1 + sent);
             }
         }
         packets
@@ -789,7 +790,8 @@ mod tests {
     fn a_lossy_line_shows_what_was_measured_lately() {
         for (situation, packets, hundredths) in [
             ("steady loss", &[(50, 6), (50, 6), (50, 6)][..], Some(1_200)),
-            ("a lucky minute", &[(50, 9), (50, 9), (50, 0)], Some(1_200)),
+            ("a lucky minute", &[(50, 9), (50, 9), (50, 0)], Some(900)),
+            ("a recent repair", &[(50, 9), (200, 40), (90, 0)], Some(200)),
             ("a cut", &[(50, 6), (50, 6), (0, 0), (0, 0)], Some(1_200)),
             ("a long cut", &[(50, 6), (0, 0), (0, 0), (0, 0), (0, 0), (0, 0), (5, 0)], None),
             ("a repair", &[(50, 9), (50, 9), (50, 0), (90, 0)], Some(0)),

@@ -495,7 +495,7 @@ fn no_figure_from_before_an_outage_is_shown_as_current() {
     for (situation, is_working) in [(Situation::Well, true), (Situation::Cut, false)] {
         let scene = Scene::new(home, 3, situation);
         let site = scene.page("/site/pi");
-        for text in ["Packet loss now 0%", "Latency now 14 ms"] {
+        for text in ["Packet loss 0% last few minutes", "Latency now 14 ms"] {
             assert_eq!(words(&site).contains(text), is_working, "{text}: {site}");
         }
         assert_eq!(scene.page("/target/wiki").contains("Recent p50"), is_working);
