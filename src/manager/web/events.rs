@@ -32,6 +32,8 @@ struct Ended<'v> {
     /// The time that they all lasted, and the start of the first.
     total: Duration,
     began: Wall,
+    /// The start of the next line about the same problem, or else the present.
+    until: Wall,
 }
 
 /// Formats the latest problems that have ended as list items, newest first. Each stands at the
@@ -49,11 +51,11 @@ pub fn recent(view: &View, sites: &[SiteReport]) -> Html {
         if is_restart || sites::is_listed(change, sites) {
             continue;
         }
-        let later = listed.iter_mut().find(|later| {
-            (&later.change.subject, later.words) == (&change.subject, words)
-                && later.change.is.since.since(change.is.since) < MERGED_WITHIN
-        });
-        match later {
+        let later = listed
+            .iter_mut()
+            .rfind(|later| (&later.change.subject, later.words) == (&change.subject, words));
+        let until = later.as_ref().map_or(view.now, |later| later.began);
+        match later.filter(|later| later.change.is.since.since(change.is.since) < MERGED_WITHIN) {
             Some(later) => {
                 later.count += 1;
                 later.total += change.counted();
@@ -65,6 +67,7 @@ pub fn recent(view: &View, sites: &[SiteReport]) -> Html {
                 count: 1,
                 total: change.counted(),
                 began: change.began(),
+                until,
             }),
         }
     }
@@ -72,10 +75,23 @@ pub fn recent(view: &View, sites: &[SiteReport]) -> Html {
 }
 
 fn item(view: &View, ended: &Ended<'_>) -> Html {
-    let Ended { change, words, count, total, began } = *ended;
+    let Ended { change, words, mut count, mut total, began, until } = *ended;
     let name = change.subject.name();
     let is_outage =
         matches!(change.subject, Subject::Target(_)) && change.was.condition == Condition::Down;
+    let mut outages = Vec::new();
+    if is_outage {
+        let span = Span { from: began.min(until), until };
+        outages = view.outages(Some(name), span).unwrap_or_default();
+        outages.retain(|outage| outage.from < until);
+    }
+    // Repeated outages may share one event or have none, but the history has each of them.
+    let finished = Vec::from_iter(outages.iter().filter(|outage| outage.until.is_some()));
+    if finished.len() > count {
+        count = finished.len();
+        total = Duration::from_millis(finished.iter().map(|outage| outage.ms).sum());
+    }
+
     let was_off = is_outage && view.find(name.as_str()).is_some_and(|it| it.overall.has_alerts_off);
     let mut text = if was_off { format!("was {}", Status::Off) } else { words.to_string() };
     let length = format_spaced_length(millis(total));
@@ -93,12 +109,8 @@ fn item(view: &View, ended: &Ended<'_>) -> Html {
     } else {
         target_link(view, name, "marker")
     };
-    if is_outage && view.operator.is_some() {
-        let span = Span { from: began, ..change.previous_span() };
-        let outages = view.outages(Some(name), span).unwrap_or_default();
-        let causes = BTreeSet::from_iter(outages.iter().filter_map(describe_cause));
-        text = with_cause(&text, &format_list(&Vec::from_iter(causes), CAUSES_MAX));
-    }
+    let causes = BTreeSet::from_iter(outages.iter().rev().take(count).filter_map(describe_cause));
+    text = with_cause(&text, &format_list(&Vec::from_iter(causes), CAUSES_MAX));
     if let Some(site) = view.site_of(name).filter(|_| !is_site) {
         text += &format!(" · at {site}");
     }
