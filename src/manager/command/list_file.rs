@@ -6,10 +6,10 @@
 use std::path::{Path, PathBuf};
 
 use crate::base::error::Error;
-use crate::base::json::{self, Value};
+use crate::base::json::{self, Kind, Value};
 use crate::base::text::{closest_match, encoding};
 use crate::manager::fleet_file;
-use crate::model::config::{Fleet, is_json, parse_list};
+use crate::model::config::{Fleet, KeyRule, TARGETS_KEYS, is_json, parse_fleet, parse_list};
 
 /// The fleet file that has the targets of a list with the default name, `fleet.json`.
 pub(super) const FLEET_FROM_LIST: &str = "fleet-from-list.json";
@@ -49,8 +49,32 @@ impl List {
 
     /// Returns what keeps a list in JSON from being a fleet file, which its author may want to correct.
     pub(super) fn problems(&self) -> Option<Error> {
-        fleet_file::read(&self.path).err().filter(|_| is_json(&self.text))
+        describe_problems(&self.path).filter(|_| is_json(&self.text))
     }
+}
+
+/// Returns what keeps the content of the file at `path` from being a fleet file, if anything does.
+pub(super) fn describe_problems(path: &Path) -> Option<Error> {
+    let bytes = fleet_file::read_bytes(path).ok()?;
+    let problems = parse_fleet(&bytes, KeyRule::Waived).err()?;
+    // Correcting a file of another shape key by key would only lead to further errors.
+    let has_unknown_keys = problems.iter().any(|problem| problem.path.is_empty());
+    if has_unknown_keys && json::parse(&bytes).is_ok_and(lacks_targets) {
+        return Some(Error::new(format!(
+            "{} has another shape: rewrite it as a list called \"targets\", with one name and address for each port, and leave out its other keys",
+            path.display()
+        )));
+    }
+    Some(fleet_file::list_problems(path, problems))
+}
+
+/// Returns whether `document` has no list of targets, not even under a misspelt key.
+pub(super) fn lacks_targets(document: Value<'_>) -> bool {
+    let Some(members) = document.object() else { return false };
+    !members.iter().any(|member| {
+        member.value.kind() == Kind::Array
+            && closest_match(&member.key, TARGETS_KEYS.into_iter()).is_some()
+    })
 }
 
 /// Returns whether the importer understands `text` as JSON, or else finds a target in it.

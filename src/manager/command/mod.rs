@@ -88,7 +88,7 @@ const SYNONYMS: &[(&[&str], &str)] = &[
     (&["unmute"], "unsilence"),
     (&["disable", "suspend"], "pause"),
     (&["enable", "unpause"], "resume"),
-    (&["edit", "change", "modify", "update", "rename", "config", "get"], "set"),
+    (&["edit", "change", "modify", "update", "config", "get"], "set"),
     (&["delete", "del", "rm"], "remove"),
     (&["list", "ls", "show"], "status"),
     (&["start", "run", "daemon"], "serve"),
@@ -177,6 +177,7 @@ fn unknown_command(name: &str) -> EarlyExit {
 fn synonym_hint(word: &str) -> Option<String> {
     let hint = match word {
         "join" => "run tcpmon-agent join on the agent's host",
+        "rename" => "did you mean set? set NAME name=NEW renames a target",
         "stop" => {
             "pause NAME stops probing a target; to stop the manager, press Ctrl-C where it runs, \
              or stop its service"

@@ -39,7 +39,7 @@ pub const SILENCE: Program = Program {
         JSON,
         DATA,
     ],
-    more: "A PATTERN is a target's name (* matches any characters), a target's address, \
+    more: "A PATTERN is a target's name (* matches any characters), its address or unique title, \
            group:NAME, which includes the group's agents, or agent:NAME for a site without its \
            devices. The name of a SITE covers its internet, its agent and its devices, which \
            status SITE lists; so does a group that only names a site. Quote wildcards in the \

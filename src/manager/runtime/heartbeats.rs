@@ -8,6 +8,7 @@ use super::{Core, lock};
 use crate::agent::heartbeat_route::HeartbeatRoute;
 use crate::base::error::Result;
 use crate::base::hint;
+use crate::manager::fleet_file::absolute_path;
 use crate::manager::store::heartbeat_secrets::HeartbeatSecrets;
 use crate::model::config::{Fleet, FleetAgent, FleetTarget};
 use crate::model::heartbeat::{PATH_PREFIX, SecretHash, format_secret};
@@ -120,10 +121,7 @@ impl Core {
     /// can't yet. `page_url` is the URL of `path` below the fleet's `page.url`.
     fn describe_manager_url(&self, name: &Name, path: &str, page_url: Option<String>) -> String {
         let Some(address) = self.http_address() else {
-            let from_menu = if hint::IS_IN_MENU.get() { LOCAL_HTTP_FROM_MENU } else { "" };
-            return format!(
-                "{name} has no URL yet: restart the manager with {SHARED_HTTP}{from_menu}"
-            );
+            return self.describe_missing_url(name);
         };
         let url = format!("http://{}{path}", listen::advertised_host(address));
         let alternative = match page_url.filter(|page_url| *page_url != url) {
@@ -141,6 +139,20 @@ impl Core {
                 .map_or(String::new(), |warning| format!("\n{warning}")),
         };
         format!("{name}: end the job with {CURL} {url}/$?{alternative}")
+    }
+
+    /// Says how to get a URL for the heartbeat `name` while this manager serves no HTTP.
+    fn describe_missing_url(&self, name: &Name) -> String {
+        let remedy = format!("{name} has no URL yet: restart the manager with {SHARED_HTTP}");
+        let Some(path) = self.fleet_path().filter(|_| hint::IS_IN_MENU.get()) else {
+            return remedy;
+        };
+        let path = absolute_path(&path);
+        let options = ["--http", LOCAL_HTTP, "--config", &path.to_string_lossy()];
+        let command = hint::command("tcpmon-manager", &options);
+        format!(
+            "{remedy}\nfor a job on this host, exit and run: {command}\nthen type: status {name}"
+        )
     }
 
     /// Like [`Core::describe_manager_url`], for a job that checks in with `agent`.
@@ -166,7 +178,8 @@ impl Core {
 
 /// The options with which a program accepts check-ins from other hosts.
 const SHARED_HTTP: &str = "--http 0.0.0.0:65430 --http-token-file FILE";
-const LOCAL_HTTP_FROM_MENU: &str = "\nfor a job on this host, exit the menu and add --http 127.0.0.1:65430 to the command that it prints";
+/// An address for check-ins from this host, which needs no token.
+const LOCAL_HTTP: &str = "127.0.0.1:65430";
 
 /// The command for a check-in, which outlasts a restart of the receiver.
 const CURL: &str = "curl -fsS --retry 5 --retry-connrefused";

@@ -486,8 +486,11 @@ pub(super) fn write_secret<'t>(
 
 /// Parts of the keys that people try when they want no alerts about a target.
 const MUTING_STEMS: [&str; 6] = ["alert", "alarm", "notif", "mute", "silen", "quiet"];
-/// Keys that people try in a target, and that no other key can simply replace.
-const TARGET_REMEDIES: [(&str, &str); 3] = [
+/// Keys that people try in a target, and for which the most similar key would be bad advice.
+const TARGET_REMEDIES: [(&str, &str); 6] = [
+    ("id", "remove it"),
+    ("label", "did you mean \"name\"?"),
+    ("server", "did you mean \"host\"?"),
     ("url", "write the whole target as \"NAME URL\""),
     ("ports", "write one target for each \"port\""),
     ("services", "write one target for each \"port\""),
@@ -508,6 +511,9 @@ pub(super) fn unknown_key_message(key: &str, names: &[&str]) -> String {
     let remedy = TARGET_REMEDIES.iter().find(|(unknown, _)| *unknown == key);
     if let Some((_, remedy)) = remedy.filter(|_| names.contains(&"ip")) {
         return format!("unknown key {found}: {remedy}");
+    }
+    if matches!(key, "port" | "ports") && names.contains(&"hosts") {
+        return format!("unknown key {found}: give each target its own \"host\" and \"port\"");
     }
     if let Some(name) = closest_match(key, names.iter().copied()) {
         return format!("unknown key {found}: did you mean \"{name}\"?");

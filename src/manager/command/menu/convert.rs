@@ -11,13 +11,16 @@ use super::load::Attempt;
 use super::{Console, Menu, explain_refusal};
 use crate::base::crc32::crc32;
 use crate::base::error::{Error, Result};
+use crate::base::json::{self, Value};
 use crate::base::text::limit_lines;
 use crate::base::units::pluralize;
 use crate::manager::command::add::{self, AddOutcome};
 use crate::manager::command::control_client::FLEET_FILE;
 use crate::manager::command::list_file::{FLEET_FROM_LIST, List};
 use crate::manager::fleet_file::{self, absolute_path, base_dir, is_same_file};
+use crate::model::CheckKind;
 use crate::model::config::Fleet;
+use crate::model::http::compact_json;
 use crate::sys::files;
 
 const COMMENT_START: &str = "converted from ";
@@ -128,6 +131,11 @@ fn replace_targets(fleet: &mut Fleet, list: &List, path: &Path) -> Result<AddOut
     if outcome.added.is_empty() {
         return Err(Error::new(format!("{} has no targets", list.path.display())));
     }
+    // Such targets would be up whatever happens to the services that the user has listed.
+    let is_only_pinged = fleet.targets.iter().all(|target| target.kind == CheckKind::Ping);
+    if is_only_pinged && json::parse(list.text.as_bytes()).is_ok_and(has_port) {
+        return Err(Error::new("a conversion would check none of its ports"));
+    }
     outcome.is_from_menu = true;
 
     // A relative path stays right if both files move.
@@ -137,6 +145,16 @@ fn replace_targets(fleet: &mut Fleet, list: &List, path: &Path) -> Result<AddOut
         fleet.comment = Some(format!("{COMMENT_START}{source}{CHECKSUM_START}{}", checksum(fleet)));
     }
     Ok(outcome)
+}
+
+/// Returns whether `value` has a number under the key `port` or `ports`, at any depth.
+fn has_port(value: Value<'_>) -> bool {
+    let mut members = value.object().into_iter().flatten();
+    value.array().into_iter().flatten().any(has_port)
+        || members.any(|member| match &*member.key {
+            "port" | "ports" => compact_json(member.value).contains(|it| matches!(it, '1'..='9')),
+            _ => has_port(member.value),
+        })
 }
 
 fn is_conversion_of(path: &Path, source: &Path) -> bool {

@@ -7,15 +7,15 @@ use super::host_agent::{Occasion, dropped_agents};
 use super::import::{self, Named};
 use super::{Console, Menu, commands, first_file, input};
 use crate::base::error::{Error, Result};
-use crate::base::json::{self, Kind, Value};
+use crate::base::json::{self, Kind};
 use crate::base::sort::CompactSort;
 use crate::base::text;
-use crate::manager::command::list_file::List;
+use crate::manager::command::list_file::{List, describe_problems, lacks_targets};
 use crate::manager::command::{add, args, control_client, editor};
 use crate::manager::fleet_file;
 use crate::model::Name;
 use crate::model::config::edit::{Section, Selector, Setting};
-use crate::model::config::{Fleet, FleetTarget, KeyRule, TARGETS_KEYS, parse_fleet};
+use crate::model::config::{Fleet, FleetTarget, KeyRule, parse_fleet};
 use crate::sys::files;
 
 const FILE_HELP: &str =
@@ -279,27 +279,10 @@ fn describe_new_file(path: &Path, names: &[String]) -> Vec<String> {
 /// Appends an example to the `error` that has kept the file at `path` from loading, if the file's
 /// content is at fault.
 pub(in crate::manager::command) fn explain_refusal(error: Error, path: &Path) -> Error {
-    let Ok(bytes) = fleet_file::read_bytes(path) else { return error };
-    let Err(problems) = parse_fleet(&bytes, KeyRule::Waived) else { return error };
-    // Correcting such a file key by key would only lead to further errors.
-    let has_unknown_keys = problems.iter().any(|problem| problem.path.is_empty());
-    if has_unknown_keys && json::parse(&bytes).is_ok_and(lacks_targets) {
-        let path = path.display();
-        return Error::new(format!(
-            "{path} needs a list called \"targets\", with an entry for each host and port\n{}",
-            add::EXAMPLE
-        ));
+    match describe_problems(path) {
+        Some(problems) => Error::new(format!("{problems}\n{}", add::EXAMPLE)),
+        None => error,
     }
-    Error::new(format!("{error}\n{}", add::EXAMPLE))
-}
-
-/// Returns whether `document` has no list of targets, not even under a misspelt key.
-fn lacks_targets(document: Value<'_>) -> bool {
-    let Some(members) = document.object() else { return false };
-    !members.iter().any(|member| {
-        member.value.kind() == Kind::Array
-            && text::closest_match(&member.key, TARGETS_KEYS.into_iter()).is_some()
-    })
 }
 
 /// Returns the names of the JSON files in `dir` that are lists or fleet files, even faulty ones.

@@ -180,13 +180,27 @@ fn a_mistake_in_the_file_in_use_is_no_reason_to_convert_it() {
 #[test]
 fn a_file_of_another_shape_gets_one_remedy_instead_of_one_for_each_key() {
     for (text, expected) in [
-        (r#"{"web": "localhost:1", "db": "localhost:2"}"#, "needs a list called"),
-        (r#"{"Server": "localhost", "Port": 1}"#, "needs a list called"),
+        (r#"{"web": "localhost:1", "db": "localhost:2"}"#, "has another shape"),
+        (r#"{"Server": "localhost", "Port": 1}"#, "has another shape"),
         (r#"{"tragets": ["localhost:1"]}"#, r#"did you mean "targets"?"#),
         (r#"{"agents": [{"name": "pi"}]}"#, "agents[0]"),
     ] {
         let out = Desk::new(&[("my.json", text)]).run("1|DIR/my.json");
         assert!(out.contains(expected) && !out.contains("remove it"), "{out}");
+    }
+}
+
+#[test]
+fn a_list_is_not_converted_if_that_would_lose_all_its_ports() {
+    for (text, expected) in [
+        (r#"{"hosts": ["127.0.0.2"], "ports": [22]}"#, ""),
+        (r#"[{"name": "a", "host": "127.0.0.2", "services": [{"port": 22}]}]"#, ""),
+        (r#"[{"name": "a", "host": "127.0.0.2", "ports": [22]}]"#, "a=127.0.0.2:22"),
+        (r#"[{"name": "a", "host": "127.0.0.2", "port": null}]"#, "a=ping://127.0.0.2"),
+    ] {
+        let desk = Desk::new(&[("my.json", text)]);
+        let out = desk.run("1|DIR/my.json|");
+        assert_eq!(desk.monitored(), expected, "{out}");
     }
 }
 

@@ -55,6 +55,8 @@ fn what_is_ambiguous_or_unknown_is_refused_with_its_position_and_a_remedy() {
         (r#"[{"ip": "h", "enabled": "no"}]"#, "expected true or false"),
         (r#"[{"url": "https://h/"}]"#, r#""NAME URL""#),
         (r#"[{"host": "https://h/"}]"#, r#""NAME URL""#),
+        (r#"{"hosts": [], "ports": [22]}"#, "give each target its own"),
+        (r#"[{"ip": "h", "ports": [22]}]"#, "one target for each"),
         (r#"{"interval": 5000}"#, r#"write "5000ms""#),
         (r#"{"interval": 3601}"#, "up to 3600"),
         (r#"{"interval": 0.5}"#, "1 to 3600 seconds"),
@@ -167,8 +169,8 @@ fn random_targets(rng: &mut SeededRng) -> Twins {
     targets.push(&[r#"{ "name": "nas", "address": "nas:445" }"#, r#""nas nas:445""#], rng);
     for number in ["1", "2", "3", "4"] {
         let mut members = Twins::some_of(TARGET_SETTINGS, rng);
-        members.push(*rng.one_of(NAMES_AND_ADDRESSES), rng);
-        members.push(*rng.one_of(PAUSES), rng);
+        members.push(rng.one_of::<Spellings>(NAMES_AND_ADDRESSES), rng);
+        members.push(rng.one_of::<Spellings>(PAUSES), rng);
         targets.canonical.push(object(&members.canonical).replace('#', number));
         targets.written.push(object(&members.written).replace('#', number));
     }
