@@ -544,10 +544,11 @@ impl LineRecords {
         let recorded = self.recent.iter().rev().copied().filter(|(at, _)| *at > from);
         let mut packets = Ratio::default();
         for (at, quality) in [(now, unfinished)].into_iter().chain(recorded) {
-            // An older record only makes up the number, so that its loss fades out gradually.
+            // Older packets only make up the number, so that their loss fades out gradually.
             let missing = PRESENT_PACKETS.saturating_sub(packets.1);
-            let sent =
-                if now.since(at) < PRESENT { quality.sent } else { quality.sent.min(missing) };
+            let present_ms = part_after(&quality, at, now.before(PRESENT)).ms;
+            let present = Ratio(present_ms, quality.ms).fraction() * quality.sent as f64;
+            let sent = quality.sent.min(missing.max(present as u64));
             // A record may have ended just after the loss began.
             let is_earlier =
                 quality.lost == 0 && part_after(&quality, at, from).ms < quality.ms / 2;
@@ -813,6 +814,15 @@ mod tests {
             let summary = records.current_quality(degraded(0, 0), minute(packets.len() as u64 + 1));
             assert_eq!(summary.loss().hundredths(), hundredths, "{situation}");
         }
+    }
+
+    #[test]
+    fn only_the_last_minute_of_a_record_counts_towards_the_present_loss() {
+        let mut records = LineRecords::default();
+        records.apply(&LineEvidence::Quality(quality(200, 40).into()), minute(2), 0);
+        let unfinished = LineQuality { ms: 45_000, ..quality(150, 0) };
+        let summary = records.current_quality(unfinished, minute(2).after(Duration::from_secs(45)));
+        assert_eq!(summary.loss().hundredths(), Some(500));
     }
 
     #[test]
