@@ -300,8 +300,11 @@ impl LiveRow {
         if let (Some(known), Some(new)) = (self.certificate.as_deref(), presented.flatten()) {
             self.rotation.record(known, new, sample.at);
         }
-        if let Some(certificate) = presented.flatten().filter(|_| sample.ok()) {
-            self.trust.record_success(certificate, at);
+        if let Some(certificate) = presented.flatten() {
+            self.trust.record_shown(certificate, at);
+        }
+        if sample.ok() {
+            self.trust.record_success();
         }
         let standing = self.rotation.standing(sample.at).or(presented.flatten());
         if let Some(new) = standing.filter(|new| Some(*new) != self.certificate.as_deref()) {

@@ -18,12 +18,14 @@ const CLOCK_TOLERANCE: Duration = Duration::from_secs(3);
 pub(crate) struct TrustHistory {
     /// When the target got that address. An earlier certificate may have been another server's.
     moved_at: Option<Wall>,
+    /// When the latest certificate was shown, if it is trusted. That counts once a probe succeeds.
+    shown_at: Option<Wall>,
     first_trusted_at: Option<Wall>,
     distrusted_since: Option<Wall>,
 }
 
-times!(TrustHistory: moved_at, first_trusted_at, distrusted_since);
-object_fields!(TrustHistory: first_trusted_at, distrusted_since; moved_at);
+times!(TrustHistory: moved_at, shown_at, first_trusted_at, distrusted_since);
+object_fields!(TrustHistory: first_trusted_at, distrusted_since; moved_at, shown_at);
 
 impl TrustHistory {
     pub(super) fn set_moved_at(&mut self, moved_at: Option<Wall>) {
@@ -34,14 +36,17 @@ impl TrustHistory {
         self.first_trusted_at > self.moved_at
     }
 
-    /// Records the certificate that a successful probe was shown at `at`.
-    pub(super) fn record_success(&mut self, certificate: &Certificate, at: Wall) {
+    /// Records the certificate that a probe was shown at `at`. Later results don't repeat it.
+    pub(super) fn record_shown(&mut self, certificate: &Certificate, at: Wall) {
         // A portal may have a trusted certificate, but only for its own name.
-        if certificate.trust == Some(Trust::Trusted)
-            && certificate.flaw.is_none()
-            && !self.was_trusted()
-        {
-            self.first_trusted_at = Some(at);
+        let is_trusted = certificate.trust == Some(Trust::Trusted) && certificate.flaw.is_none();
+        self.shown_at = is_trusted.then_some(at);
+    }
+
+    pub(super) fn record_success(&mut self) {
+        let shown_at = self.shown_at.take();
+        if !self.was_trusted() {
+            self.first_trusted_at = shown_at;
         }
     }
 

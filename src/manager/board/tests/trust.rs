@@ -1,13 +1,14 @@
 //! Tests the warning about a certificate that is no longer trusted.
 
 use super::*;
-use crate::model::{Certificate, Flaw, Tls, Trust};
+use crate::model::{Certificate, Failure, FailureKind, Flaw, Tls, Trust};
 
 const LOST: &str = "certificate of web is no longer trusted, because it is self-signed";
 
 /// Plays a word every ten seconds, with a letter for each agent: `t` is trusted, `e` also expires soon, `p`
 /// is trusted for another name, `s` is self-signed, `i` lacks its intermediate, `n` finds no root store,
-/// and `.` is no result. Returns the events about the certificate.
+/// `f` is trusted in a failed probe, `=` is a success that omits the unchanged certificate, and `.` is no
+/// result. Returns the events about the certificate.
 fn shows(play: &mut Play, from: u64, words: &str) -> Vec<String> {
     for (second, word) in (from..).step_by(10).zip(words.split(' ')) {
         for (agent, letter) in ["a", "b"].into_iter().zip(word.chars()) {
@@ -34,6 +35,13 @@ fn shows(play: &mut Play, from: u64, words: &str) -> Vec<String> {
                     cipher: String::new(),
                     certificate,
                 }));
+                if letter == 'f' {
+                    sample.failure =
+                        Some(Failure { why: FailureKind::Timeout, text: String::new() });
+                } else if letter == '=' {
+                    sample.tls = None;
+                    sample.phases.tls = Some(500);
+                }
             }
             play.board.record(&name(agent), E, &record, |at| at, at(second));
             play.settle(second);
@@ -57,6 +65,8 @@ fn only_a_loss_of_trust_that_no_agent_contradicts_is_announced() {
         ("tn sn", &[LOST]),
         ("tt s. s. s. s. ss", &[LOST]),
         ("tt ss .t .t", &[LOST, "is valid"]),
+        ("f = s", &[LOST]),
+        ("f s", &[]),
         ("s s i t", &[]),
         ("s p s", &["another name", "is valid"]),
         ("t n t", &[]),
