@@ -312,7 +312,13 @@ fn reword(change: &Change, snapshot: &Snapshot) -> Option<String> {
     let site = snapshot.agents.iter().find(|it| subject.is_site() && it.name == *subject.name());
     let name = site.map_or(subject.name().as_str(), |site| site.short_title());
     let part = if matches!(subject, Subject::Line(_)) { "connection " } else { "" };
-    let mut text = format!("{name}: {part}{}", is.condition.plain_name(subject));
+    let state = match (subject, was.condition, is.condition) {
+        // The site may have been up all along, if it was the manager's line that failed.
+        (Subject::Agent(_), Condition::Away, Condition::Fine) => "in contact again",
+        (Subject::Line(_), _, Condition::Fine) => "back to normal",
+        _ => is.condition.plain_name(subject),
+    };
+    let mut text = format!("{name}: {part}{state}");
     if is.is_fine() {
         text += &format!(" after {}", format_incident_length(change.counted()));
     }

@@ -708,3 +708,16 @@ fn the_view_of_a_single_agent_has_no_fleet_site_or_revision() {
         assert!(["fleet", "site", "revision"].iter().all(|word| !text.contains(word)), "{text}");
     }
 }
+
+#[test]
+fn the_end_of_a_lost_contact_claims_no_outage() {
+    let change = Change {
+        on: EventKind::Agent,
+        subject: Subject::Agent(name("boat")),
+        was: Condition::Away.since(ago(120)),
+        is: Condition::Fine.since(NOW),
+        uncounted_ms: 0,
+    };
+    let text = reword(&change, &Board::default().snapshot(NOW));
+    assert_eq!(text.unwrap(), "boat: in contact again after 2m");
+}
