@@ -532,6 +532,13 @@ impl crate::net::link::protocol::handshake::Secrets {
     }
 }
 
+impl crate::manager::evaluate::timeline::Timeline {
+    /// Returns whether the target was flapping just before the outage that started at `outage`.
+    pub fn flapped_before(&self, outage: crate::model::Wall) -> bool {
+        self.flapping(crate::model::Wall(outage.0.saturating_sub(1))).is_some()
+    }
+}
+
 impl crate::manager::evaluate::health::Health {
     /// Returns all stored timestamps.
     #[doc(hidden)]

@@ -175,11 +175,6 @@ impl Timeline {
         if burst_ms <= FLAP_WINDOW_MS && stable_ms < burst_ms { Some(first) } else { None }
     }
 
-    /// Returns whether the target was flapping just before the outage that started at `outage`.
-    pub fn flapped_before(&self, outage: Wall) -> bool {
-        self.flapping(Wall(outage.0.saturating_sub(1))).is_some()
-    }
-
     /// Yields the first observed state and then every switch between up and down, as `(time,
     /// is_down)`.
     fn transitions(&self) -> impl Iterator<Item = (Wall, bool)> + '_ {

@@ -10,10 +10,11 @@ use std::time::Duration;
 
 use super::site::SiteText;
 use super::style::{duration_suffix, has_one_site};
+use super::viewpoints::describe_viewpoints;
 use super::wrong_answers::describe_wrong_answers;
 use crate::base::text::{format_list, with_cause};
 use crate::base::time_zone::Zone;
-use crate::base::units::{AddressScope, format_duration, format_latency};
+use crate::base::units::{format_duration, format_latency};
 use crate::manager::board::{
     Board, LiveRow, MAX_LISTED_NAMES, Names, Role, Rows, SiteLoss, SubjectIndex, latest_failure,
     latest_result, rows_with_other_certificate,
@@ -25,10 +26,10 @@ use crate::manager::evaluate::packet_loss::highest_loss;
 use crate::manager::evaluate::timeline::periods_in;
 use crate::manager::gate::delays;
 use crate::model::alert::{Change, Condition, Subject, Urgency};
-use crate::model::config::{BUILT_IN, Selection};
+use crate::model::config::Selection;
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
-use crate::model::wording::{Closure, MANAGERS_SITE, NOT_MEASURED, Reason, STILL_UNSTABLE};
+use crate::model::wording::{Closure, NOT_MEASURED, Reason, STILL_UNSTABLE};
 use crate::model::{Certificate, Failure, Rules, Wall};
 
 const SHORT_ONES_OMITTED: &str = "further short outages are not reported";
@@ -405,27 +406,6 @@ fn zone_of<'b>(board: &'b Board, subject: &Subject, audience: &Selection) -> &'b
     board.zones.of(group)
 }
 
-/// Says from where a target is seen as it is in `rows`, in words that follow its condition.
-pub(super) fn describe_viewpoints(
-    board: &Board,
-    target: TargetNo,
-    rows: &[&LiveRow],
-    names: Names<'_>,
-) -> String {
-    let agents = names.sites(rows.iter().map(|row| &row.agent));
-    let total = board.rows.layout().rows_of(target).len();
-    match rows.len() {
-        // The target's state has changed again, but that has not been announced yet.
-        0 => String::new(),
-        count if count < total => {
-            format!(" from {} ({count} of {total})", format_list(&agents, MAX_LISTED_NAMES))
-        }
-        2.. => format!(" from all {total} agents"),
-        _ if names.is_log() => format!(" from {}", agents.concat()),
-        _ => describe_place(board, rows[0], &agents.concat()),
-    }
-}
-
 /// Describes a change in a target's condition, and names the agents whose results agree with
 /// the new condition.
 fn describe_target(
@@ -510,18 +490,6 @@ fn describe_series_of_losses(
         "; within that time, it was unreachable for {}",
         format_list(&clauses, MAX_LISTED_NAMES)
     )
-}
-
-/// Returns a suffix with the `site` of the only agent that checks a target, unless that says nothing.
-fn describe_place(board: &Board, row: &LiveRow, site: &str) -> String {
-    let is_job = row.target.kind.is_heartbeat();
-    let is_device = row.scope() == Some(AddressScope::Private);
-    // A job that reports to the manager, or a server that only it checks, can be anywhere.
-    let is_anywhere = row.agent.as_str() == BUILT_IN && !is_device;
-    if has_one_site(board) || is_anywhere || site == MANAGERS_SITE {
-        return String::new();
-    }
-    format!(" {} {site}", if is_device || is_job { "at" } else { "from" })
 }
 
 /// Describes how the agents' results for `target` differ. For example, if the agent `attic`

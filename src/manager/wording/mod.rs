@@ -6,6 +6,7 @@ mod site_alert;
 mod site_episode;
 mod site_log;
 mod style;
+mod viewpoints;
 mod wrong_answers;
 
 pub use change::{describe_observers, describe_slow_criteria};

@@ -1,6 +1,6 @@
 //! Describes a target that is unstable because of wrong answers.
 
-use super::change::describe_viewpoints;
+use super::viewpoints::describe_viewpoints;
 use crate::base::text::with_cause;
 use crate::manager::board::{Board, LiveRow, Names};
 use crate::manager::evaluate::layout::TargetNo;
