@@ -145,7 +145,7 @@ fn the_silence_of_a_site_survives_a_restart_in_a_form_that_older_releases_ignore
     assert!(saved.contains(r#""silences":[]"#), "{saved}");
 
     let (_manager, http) = serve(&site, &args);
-    let is_muted = |path| get_with(http, path, &[BEARER]).body.contains("class=\"verdict muted\"");
+    let is_muted = |path| get_with(http, path, &[BEARER]).body.contains("no alerts (silenced)");
     until("the site is muted", || is_muted("/site/attic").then_some(()));
     assert!(!is_muted("/target/t1"));
     let lifted = ask(http, "DELETE /api/v1/silences?target=agent:attic", &[BEARER], "");
