@@ -390,9 +390,11 @@ pub(crate) struct LineRecords {
     recent: VecDeque<(Wall, LineQuality)>,
     /// When the agent restarted, unless it has confirmed since then that the line is degraded.
     restarted_at: Option<Wall>,
+    /// When the agent last started.
+    started_at: Option<Wall>,
 }
 
-times!(LineRecords: degraded, coverage, addresses, lans, traces, recent, restarted_at);
+times!(LineRecords: degraded, coverage, addresses, lans, traces, recent, restarted_at, started_at);
 
 impl LineRecords {
     /// Applies a record from the time `at`. `offset_ms` converts its other times to the manager's
@@ -419,6 +421,7 @@ impl LineRecords {
 
     pub(super) fn restart(&mut self, at: Wall) {
         self.restarted_at = Some(at);
+        self.started_at = Some(at);
         self.coverage.end(at);
     }
 
@@ -541,6 +544,8 @@ impl LineRecords {
     /// Counts the lost and the sent packets of as few confirmed records after `from` as give a steady
     /// figure. An outage has no packets, so it doesn't dilute the loss.
     fn latest_packets(&self, unfinished: LineQuality, from: Wall, now: Wall) -> Ratio {
+        // A restart loses the unfinished record, so those before it are no longer the latest.
+        let from = from.max(self.started_at.unwrap_or_default());
         let recorded = self.recent.iter().rev().copied().filter(|(at, _)| *at > from);
         let mut packets = Ratio::default();
         for (at, quality) in [(now, unfinished)].into_iter().chain(recorded) {
@@ -823,6 +828,17 @@ mod tests {
         let unfinished = LineQuality { ms: 45_000, ..quality(150, 0) };
         let summary = records.current_quality(unfinished, minute(2).after(Duration::from_secs(45)));
         assert_eq!(summary.loss().hundredths(), Some(500));
+    }
+
+    #[test]
+    fn a_restart_of_the_agent_revives_no_loss() {
+        let mut records = LineRecords::default();
+        records.apply(&LineEvidence::Quality(quality(130, 17).into()), minute(2), 0);
+        records.restart(minute(3));
+        for (lost, hundredths) in [(0, 0), (2, 2_000)] {
+            let summary = records.current_quality(quality(10, lost), minute(4));
+            assert_eq!(summary.loss().hundredths(), Some(hundredths));
+        }
     }
 
     #[test]
