@@ -447,7 +447,7 @@ fn a_company_opens_only_the_groups_with_a_problem() {
         (Situation::Away, "No contact with shop-01", 1),
         (Situation::Degraded, "Internet at shop-01 is poor", 0),
         (Situation::MissedBackup, "backup</a> is down", 0),
-        (Situation::Muted, "121 targets are up", 0),
+        (Situation::Muted, "laptop-01</a> is down", 1),
     ] {
         let page = Scene::new(company, 3, situation).page("/");
         assert_has(part(&page, "<h2", "</h2>"), &[headline]);
