@@ -25,6 +25,10 @@ pub fn check_announced<'e>(
     let mut periods = Vec::new();
     let mut ongoing = None;
     for event in events.filter(|event| event.subject.clone().renamed(first_name) == subject) {
+        // A recovery may give only the times of a later outage that followed without a message.
+        if event.is.condition == Condition::Down && event.is.since == outage.from {
+            return Ok(());
+        }
         if is_bad(event.was.condition) {
             periods.push(event.previous_span());
         }
