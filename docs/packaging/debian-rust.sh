@@ -24,8 +24,9 @@ if [ ! -x "$cache/rustc" ] || [ ! -d "$cache/debian/usr/lib/rustlib/src/rust/lib
     rm -rf "$cache/debs" "$cache/lists" "$cache/archives"
     mkdir -p "$cache/debian/usr/lib/rustlib/src"
     ln -sfn "../../../src/$(basename "$cache/debian/usr/src/rustc-$version".*)" "$cache/debian/usr/lib/rustlib/src/rust"
+    # Unlike dash, bash passes on variables with a hyphen in their name, such as those for the programs under test.
     cat >"$cache/rustc.new" <<END
-#!/bin/sh
+#!/bin/bash
 LD_LIBRARY_PATH=$cache/debian/usr/lib/x86_64-linux-gnu exec $cache/debian/usr/bin/rustc "\$@"
 END
     chmod 755 "$cache/rustc.new"
