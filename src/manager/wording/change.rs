@@ -277,9 +277,17 @@ pub(super) fn describe_damping(board: &Board, change: &Change) -> Option<String>
         }
         _ => return None,
     };
-    let wait = steadiness.recovery_wait(Span { until: Wall::LAST, ..steadiness.open_alert()? });
-    (wait == delays::WINDOW)
-        .then(|| "it keeps failing, so the all-clear may wait for ten good minutes".to_string())
+    let alert = steadiness.open_alert()?;
+    let waits_after = |length| {
+        steadiness.recovery_wait(Span { until: alert.from.after(length), ..alert })
+            == delays::WINDOW
+    };
+    let text = if waits_after(Duration::ZERO) {
+        "it keeps failing, so the all-clear may wait for ten good minutes"
+    } else {
+        "it keeps failing, so if this lasts three minutes, the all-clear will wait for ten good minutes"
+    };
+    waits_after(delays::DOWNTIME).then(|| text.to_string())
 }
 
 /// Returns the sites in the audience whose finished loss of `target` is the subject of `change`.
@@ -313,7 +321,8 @@ fn describe_lost_sites(
     if ongoing.is_empty() {
         let sites = list_sites(&ended, names);
         return format!("{name} is reachable again from {sites}{}", duration_suffix(change, names))
-            + &describe_series_of_losses(board, target, change, names);
+            + &describe_series_of_losses(board, target, change, names)
+            + &describe_longer_cuts(board, target, change, names);
     }
 
     let (unstable, cut_off): (Vec<&SiteLoss>, Vec<&SiteLoss>) =
@@ -431,6 +440,7 @@ fn describe_target(
     }
     if change.is.is_fine() && !rows.is_empty() {
         suffix.extend(describe_failing_sites(board, target, names));
+        suffix += &describe_longer_cuts(board, target, change, names);
     }
     match change.is.condition {
         Condition::Down if rows.is_empty() && board.targets[target].steadiness.keeps_failing() => {
@@ -490,6 +500,35 @@ fn describe_series_of_losses(
         "; within that time, it was unreachable for {}",
         format_list(&clauses, MAX_LISTED_NAMES)
     )
+}
+
+/// Returns a suffix with the sites that were cut off for clearly longer than a `recovery` says, because
+/// an outage of the target and a loss of their own followed each other.
+fn describe_longer_cuts(
+    board: &Board,
+    target: TargetNo,
+    recovery: &Change,
+    names: Names<'_>,
+) -> String {
+    let rows = &board.rows;
+    let period = recovery.previous_span();
+    let tolerance = delays::BLINK.max(rows.rules(target).interval * 2);
+    let mut clauses = Vec::new();
+    for index in rows.layout().rows_of(target) {
+        let row = &rows[index];
+        let Some(cut) = rows.timelines().row(index).outages().pop() else { continue };
+        let is_longer = cut.until < Wall::LAST
+            && cut.overlap(period).is_some()
+            && cut.length() > period.length() + tolerance;
+        if is_longer && row.role != Role::Viewpoint && names.audience.has_agent(&row.agent) {
+            let length = names.length(cut.length());
+            clauses.push(format!("{length} from {}", names.site(row.agent.as_str())));
+        }
+    }
+    if clauses.is_empty() || names.is_log() || rows.layout().rows_of(target).count() == 1 {
+        return String::new();
+    }
+    format!("; in all, it was unreachable for {}", format_list(&clauses, MAX_LISTED_NAMES))
 }
 
 /// Describes how the agents' results for `target` differ. For example, if the agent `attic`

@@ -238,7 +238,7 @@ fn an_alert_says_if_its_all_clear_will_wait() {
         let events = events(&estate, "phone");
         let warns = [Subject::Target(name("cam")), site("cabin")].map(|subject| {
             let mut own = events.iter().filter(|(_, event)| event.subject == subject);
-            own.any(|(_, event)| event.text.contains("the all-clear may wait"))
+            own.any(|(_, event)| event.text.contains("wait for ten good minutes"))
         });
         assert_eq!(warns, expected, "{script}\n{}", estate.transcript);
     }
