@@ -239,7 +239,7 @@ impl Receiver {
         }
         self.follow_fleet(source, manager, now);
         let mut news = self.find_news(source, now);
-        if self.continue_grouping(&news, now) {
+        if self.continue_grouping(source, &news, now) {
             self.hold_back(&mut news, now);
         } else {
             self.waiting_since = None;
@@ -451,7 +451,7 @@ impl Receiver {
 
     /// Returns whether to hold back the next message until the `group_wait` delay and any quiet
     /// hours have passed, and starts that delay if necessary. Watchdog (`alive`) messages are never delayed.
-    fn continue_grouping(&mut self, news: &News, now: Wall) -> bool {
+    fn continue_grouping(&mut self, source: &impl AlertSource, news: &News, now: Wall) -> bool {
         let has_non_watchdog_events = !news.finished_outages.is_empty()
             || news.differences.iter().any(|change| change.on != EventKind::Alive);
         if self.rule.on == [EventKind::Alive] || !has_non_watchdog_events {
@@ -481,6 +481,10 @@ impl Receiver {
                 };
                 self.due_at = self.due_at.min(outlasted_at.max(since.after(wait)));
             }
+        }
+        if let Some(at) = self.may_wake_at(source, &news.differences) {
+            // The limit keeps one blink after another from holding back the other news.
+            self.due_at = at.clamp(self.due_at, self.due_at.after(self.rule.group_wait));
         }
         for until in self.paused_until.into_iter().chain(self.quiet_until(now)) {
             self.due_at = self.due_at.max(until);

@@ -84,6 +84,41 @@ fn an_outage_lasts_until_each_site_is_back_or_has_its_own_alert() {
 }
 
 #[test]
+fn a_recovery_says_for_how_long_a_late_site_was_cut_off() {
+    for (back_at, total) in [(410, None), (480, Some("6 min 20 s")), (700, Some("10 min"))] {
+        let script =
+            format!("hub@north down 100-400, hub@south down 100-400, hub@west down 100-{back_at}");
+        let estate = Estate::play(FLEET, &script);
+        let told = events(&estate, "phone").into_iter().find_map(|(_, event)| {
+            let (_, rest) = event.text.split_once("in all, it was unreachable for ")?;
+            Some(rest.split_once(" from west")?.0)
+        });
+        assert_eq!(told, total, "{}", estate.transcript);
+    }
+}
+
+#[test]
+fn a_short_outage_does_not_make_good_news_urgent() {
+    let fleet = FLEET.replace(r#""run":["a"]"#, r#""run":["a"],"group_wait":"1m""#);
+    let estate = Estate::play(&fleet, "erp down 100-400, till down 440-480, end 700");
+    let told = events(&estate, "phone").into_iter().map(|(_, it)| it.subject.name().as_str());
+    assert_eq!(Vec::from_iter(told), ["erp", "erp"], "{}", estate.transcript);
+}
+
+#[test]
+fn good_news_does_not_delay_an_outage() {
+    let told_at = |script: &str| {
+        let estate = Estate::play(FLEET, script);
+        let mut told = events(&estate, "pager").into_iter();
+        told.find(|(_, it)| it.subject.name().as_str() == "till").unwrap().0
+    };
+    for from in [410, 420, 430] {
+        let alone = format!("till down {from}-600");
+        assert!(told_at(&format!("erp down 100-400, {alone}")) <= told_at(&alone), "{from}");
+    }
+}
+
+#[test]
 fn a_warning_that_follows_an_outage_resolves_its_incident() {
     assert_states(&[
         ("till down 100-300, till slow 300-500", "down!, slow, up", "down!, up, slow, up"),
