@@ -212,6 +212,28 @@ fn unmeasured_targets(view: &BoardView<'_>, fleet: &Fleet) -> Vec<OpenProblem> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::config::{KeyRule, parse_fleet};
+
+    #[test]
+    fn a_problem_has_the_group_of_its_target_or_the_only_one_of_its_site() {
+        let text = br#"{"agents":[{"name":"shop","dials_in":true},{"name":"shared","dials_in":true}],
+            "groups":[{"name":"acme","agents":["shop","shared"]},{"name":"bakery","agents":["shared"]}],
+            "targets":[{"name":"erp","address":"10.0.0.7:80","group":"bakery"}]}"#;
+        let fleet = parse_fleet(text, KeyRule::Waived).unwrap();
+        for (kind, target, agent, group) in [
+            (Kind::SiteDown, None, "shop", Some("acme")),
+            (Kind::SiteDown, None, "shared", None),
+            (Kind::SiteLostTarget, Some("erp"), "shop", Some("bakery")),
+        ] {
+            let target = target.map(|name| name.parse().unwrap());
+            let problem = OpenProblem { kind, target, agent: agent.parse().ok(), urgency: None };
+            let mut out = Exposition::default();
+            write(&mut out, &[problem], &fleet);
+            let text = out.finish();
+            let label = text.split_once("group=\"").and_then(|(_, rest)| rest.split('"').next());
+            assert_eq!(label, group, "{text}");
+        }
+    }
 
     #[test]
     fn the_rules_and_their_documentation_have_every_problem() {
