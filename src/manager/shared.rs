@@ -57,6 +57,10 @@ const FIRST_KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 const SYNCS_MAX: usize = 1000;
 /// The descriptors for an agent's link and history, or for a delivery to a receiver.
 const DESCRIPTORS_PER_PEER: usize = 4;
+/// The default of [`ManagerOptions::flush`].
+pub(crate) const FLUSH_DEFAULT: Duration = Duration::from_secs(15);
+/// The same for remote agents, whose own copies don't share a power cut with the manager's.
+pub(crate) const REMOTE_FLUSH_DEFAULT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone)]
 pub struct ManagerOptions {
@@ -82,6 +86,8 @@ type PageServer = dyn Fn(Arc<Access>) -> Result<SocketAddr> + Send + Sync;
 
 pub struct Shared {
     pub options: ManagerOptions,
+    /// Replaces [`ManagerOptions::flush`] for remote agents. It is set unless `--flush` was given.
+    pub(crate) remote_flush: OnceLock<Duration>,
     pub identity: Identity,
     /// A random value that identifies this process.
     instance: Id,
@@ -154,6 +160,7 @@ impl Shared {
             syncers: Pool::new("sync", STACK_BYTES, SYNCS_MAX),
             retaining: Mutex::default(),
             history_limit: files::disk_quota(data, options.history_limit),
+            remote_flush: OnceLock::new(),
             listens_on: OnceLock::new(),
             token_file: OnceLock::new(),
             serve_page: OnceLock::new(),

@@ -42,8 +42,8 @@ pub const MONITORING: &[&str] = &[
     "--name NAME  the name by which agents know this manager (default: the host name)",
     "--listen ADDR  listen for connections from agents on this IP:PORT; port 0 picks a free port",
     "--take-over  replace configurations on agents that belong to another manager",
-    "--flush D  maximum delay before received results are written to disk; agents keep their \
-     copy until then (default: 15s)",
+    "--flush D  maximum delay before received results are synced to disk; agents keep their \
+     copy until then (default: 1m, or 15s for the embedded agent)",
     "--history-limit SIZE  maximum size of the history; to stay below it, old results are \
      summarised and eventually deleted (default: 1GiB)",
     access::HTTP,

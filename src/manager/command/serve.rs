@@ -19,7 +19,9 @@ use crate::manager::command::{control_client, control_server, listening, shared_
 use crate::manager::history::archiver::{self, Duties};
 use crate::manager::history::pruning::prune_catalogue;
 use crate::manager::runtime::{Core, accept_agents};
-use crate::manager::shared::{HISTORY_LIMIT_MIN, ManagerOptions};
+use crate::manager::shared::{
+    FLUSH_DEFAULT, HISTORY_LIMIT_MIN, ManagerOptions, REMOTE_FLUSH_DEFAULT,
+};
 use crate::manager::web;
 use crate::model::Name;
 use crate::model::config::{FleetAgent, KeyRule};
@@ -120,7 +122,7 @@ pub fn menu(args: &Args) -> Result<String, EarlyExit> {
     } else if files::is_locked(&data)? {
         None
     } else {
-        Some(start_core(options)?)
+        Some(start_core(args, options)?)
     };
     let start = Start { runs_manager: core.is_some(), is_terminal: io::stdin().is_terminal() };
     let FirstFile { path, list } = first_file::find(args, start)?;
@@ -205,7 +207,7 @@ fn wait_for_agents(core: &Core) {
 /// Runs the manager without the menu. Returns only if it fails to start.
 pub fn serve(args: &Args) -> Result<String, EarlyExit> {
     let access = Access::read(args)?;
-    let core = start_core(parse_options(args)?)?;
+    let core = start_core(args, parse_options(args)?)?;
     core.set_http_address(access.as_ref().map(|access| access.listen));
     let last_event = core.board().last_event();
     core.watch_data_dir(control_server::listen)?;
@@ -262,7 +264,9 @@ fn parse_options(args: &Args) -> Result<ManagerOptions, EarlyExit> {
         data: args::data_dir(args)?,
         name: name.unwrap_or_else(|| host::name("manager")),
         take_over: args.flag("--take-over"),
-        flush: args.value("--flush", |text| parse_flush_delay(FLUSH_MAX, text))?,
+        flush: args
+            .parsed("--flush", |text| parse_flush_delay(FLUSH_MAX, text))?
+            .unwrap_or(FLUSH_DEFAULT),
         history_limit: args
             .value("--history-limit", |text| parse_size_at_least(HISTORY_LIMIT_MIN, text))?,
         key_rule: key_rule(args),
@@ -270,8 +274,11 @@ fn parse_options(args: &Args) -> Result<ManagerOptions, EarlyExit> {
     })
 }
 
-fn start_core(options: ManagerOptions) -> Result<Arc<Core>> {
+fn start_core(args: &Args, options: ManagerOptions) -> Result<Arc<Core>> {
     let core = Core::start(ManagerOptions { listen: listening::address(&options)?, ..options })?;
+    if !args.flag("--flush") {
+        core.remote_flush.get_or_init(|| REMOTE_FLUSH_DEFAULT);
+    }
     // Agents can trigger retention before the archiver has started.
     core.archive.is_catching_up.store(true, Ordering::Relaxed);
     Ok(core)

@@ -199,6 +199,12 @@ impl History {
         SegmentHeader { last, totals, ..SegmentHeader::new(self.agent, epoch, order) }
     }
 
+    /// Returns the last sequence number that is already synced, if `epoch` is being written.
+    pub(crate) fn synced_cursor(&self, epoch: Epoch) -> Option<u64> {
+        let durable = self.writer.as_ref()?.durable;
+        (durable.epoch == epoch).then_some(durable.last)
+    }
+
     /// Syncs the records of `epoch` to disk and returns the last sequence number (see
     /// [`History::cursor`]). The records up to that number can then be acknowledged to the agent.
     pub fn durable_cursor(&mut self, epoch: Epoch, trust: SyncTrust) -> Result<u64> {

@@ -9,8 +9,8 @@ use crate::model::{Mono, micros};
 use crate::sys::clock;
 
 /// How long a record may remain unacknowledged on a working connection. A manager syncs successful
-/// results every 15 s, and a slow disk takes up to 10 s more.
-const ACKED_WITHIN: Duration = Duration::from_secs(27);
+/// results once a minute, and a slow disk takes up to 10 s more.
+const ACKED_WITHIN: Duration = Duration::from_secs(72);
 /// A manager must notice within this time that its disk works again.
 const TRIED_WITHIN: Duration = Duration::from_secs(10);
 /// A board must show an agent's latest result within this time, whatever the state of the disk.

@@ -22,7 +22,7 @@ use crate::manager::history::report::{self, Report};
 use crate::manager::history::trends::Trends;
 use crate::manager::history::window::Outage;
 use crate::manager::runtime::Core;
-use crate::manager::shared::ManagerOptions;
+use crate::manager::shared::{FLUSH_DEFAULT, ManagerOptions, REMOTE_FLUSH_DEFAULT};
 use crate::manager::silences::SilenceRequest;
 use crate::manager::store::clock_correction::Clocks;
 use crate::manager::store::replay;
@@ -47,7 +47,7 @@ impl ManagerOptions {
             data: data.to_path_buf(),
             name: "main".parse().expect("a name"),
             take_over: false,
-            flush: Duration::from_secs(15),
+            flush: FLUSH_DEFAULT,
             history_limit: u64::MAX,
             key_rule: KeyRule::Required,
             listen: None,
@@ -87,6 +87,7 @@ impl SimManager {
         let options =
             ManagerOptions { name, take_over, history_limit, ..ManagerOptions::of_test(data) };
         let core = Core::assemble(options, None)?;
+        core.remote_flush.get_or_init(|| REMOTE_FLUSH_DEFAULT);
         core.load(fleet)?;
         let now = clock::mono();
         Ok(SimManager {

@@ -138,9 +138,9 @@ impl SendWindow {
     /// whose answer proves that all earlier data has arrived. The caller must send that request,
     /// and call [`SendWindow::end_probe`] when the peer answers.
     ///
-    /// This is needed because a manager whose disk has failed still displays the records that it
-    /// receives, but doesn't acknowledge them. Without window probes, the send window would stay
-    /// full and that manager would stop getting new results.
+    /// This is needed because a manager displays records at once, but acknowledges them only after
+    /// its next fsync, or never if its disk has failed. Without window probes, the send window would
+    /// stay full and that manager would stop getting new results.
     pub(crate) fn start_probe(&mut self, now: Mono) -> bool {
         let (Some(oldest), Some(newest)) = (self.batches.front(), self.batches.back()) else {
             return false;

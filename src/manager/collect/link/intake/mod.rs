@@ -3,12 +3,15 @@
 //!
 //! This code never waits for the disk. It hands all disk work to [`Store`].
 
+mod unsynced;
+
 use std::collections::{HashSet, VecDeque};
 use std::convert::Infallible;
 use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::unsynced::Unsynced;
 use super::store::Store;
 use super::{BACKLOG_SYNC_INTERVAL, Contact, Inner, Link, NEVER, SYNC_INTERVAL, lock};
 use crate::base::error::{Error, Result};
@@ -34,9 +37,6 @@ const RUNS_MAX: usize = 16_384;
 /// Maximum number of records in a batch. `BATCH_BYTES` also limits the batch's size in bytes.
 const BATCH_LINES: usize = 256;
 const BATCH_BYTES: usize = 256 * 1024;
-/// Number of unsynced bytes that triggers an early fsync. It must stay below the agent's send
-/// window, which shrinks to 12 KiB when acknowledgements are late.
-const UNSYNCED_MAX: usize = 8 * 1024;
 /// The built-in agent is told when data arrives from a remote agent, because that shows that the
 /// host's network works. This is the minimum interval between such notifications.
 const DELIVERY_SPACING: Duration = Duration::from_millis(500);
@@ -56,8 +56,9 @@ pub(super) struct Intake {
     lines: String,
     /// When the next fsync is due.
     sync_at: Option<Mono>,
-    /// Bytes received since the last fsync.
-    unsynced: usize,
+    /// Whether this session has had an fsync.
+    has_synced: bool,
+    unsynced: Unsynced,
     /// The arrival times of the agent's recent keepalives and configuration replies, used for rate
     /// limiting.
     control_message_times: VecDeque<Mono>,
@@ -77,7 +78,8 @@ impl Intake {
             batch: Vec::new(),
             lines: String::new(),
             sync_at: None,
-            unsynced: 0,
+            has_synced: false,
+            unsynced: Unsynced::default(),
             control_message_times: VecDeque::new(),
             names: NameInterner::default(),
             addresses: LineAddresses::default(),
@@ -142,7 +144,7 @@ impl Intake {
                 _ => Ok(()),
             };
         }
-        self.unsynced += line.len();
+        self.unsynced.add(line.len());
         if line.starts_with(b"{\"seq\":") {
             self.record(line)?;
             if self.batch.len() >= BATCH_LINES || self.lines.len() >= BATCH_BYTES {
@@ -277,16 +279,32 @@ impl Intake {
         self.link.publish();
     }
 
-    /// Schedules the next fsync. It is due within the `--flush` interval, or sooner if many records
-    /// are waiting. While the agent delivers a backlog, fsyncs are more frequent, but are spaced
+    /// Returns the regular time between fsyncs.
+    ///
+    /// A session's first fsync gets no extra time, because an agent that has had no acknowledgement
+    /// suspects its path of dropping large packets.
+    fn sync_interval(&self) -> Duration {
+        let manager = &self.link.manager;
+        let may_wait = self.has_synced && self.link.contact != Contact::BuiltIn;
+        manager.remote_flush.get().copied().filter(|_| may_wait).unwrap_or(manager.options.flush)
+    }
+
+    /// Schedules the next fsync. It is due within the regular interval, or sooner if the agent would
+    /// have to wait. While the agent delivers a backlog, fsyncs are more frequent, but are spaced
     /// out so that they normally take at most a fifth of the time.
     fn schedule_sync(&mut self) {
         let inner = lock(&self.link.inner);
         let now = clock::mono();
-        let delay = match (inner.shown.to_fetch, self.unsynced) {
-            (0, ..UNSYNCED_MAX) => time_to_common_sync(now, self.link.manager.options.flush),
-            (0, _) => SYNC_INTERVAL,
-            _ => BACKLOG_SYNC_INTERVAL.max(inner.sync_took * 4).min(SYNC_INTERVAL),
+        // Every release that lists its capabilities also probes its window.
+        if inner.listed_capabilities.is_some() && self.link.contact != Contact::BuiltIn {
+            self.unsynced.end_batch(now);
+        }
+        let delay = if inner.shown.to_fetch > 0 {
+            BACKLOG_SYNC_INTERVAL.max(inner.sync_took * 4).min(SYNC_INTERVAL)
+        } else if self.unsynced.may_fill_window() {
+            SYNC_INTERVAL
+        } else {
+            time_to_common_sync(now, self.sync_interval())
         };
         let at = now.after(delay);
         self.sync_at = Some(self.sync_at.map_or(at, |scheduled| scheduled.min(at)));
@@ -310,7 +328,8 @@ impl Intake {
         self.flush();
         if self.store.try_begin_sync() {
             self.sync_at = None;
-            self.unsynced = 0;
+            self.has_synced = true;
+            self.unsynced = Unsynced::default();
             self.store.run(|store| store.sync());
         } else {
             self.sync_at = Some(now.after(SYNC_INTERVAL));

@@ -622,6 +622,7 @@ fn while_a_sync_takes_long_new_results_count_at_once_and_are_acknowledged_later(
     say(&mut session, &beat(vec![EpochRange { epoch, first: 1, last: 0 }], false)).unwrap();
     say(&mut session, &Message::Epoch(epoch)).unwrap();
     session.say();
+    lock(&session.link.inner).listed_capabilities = None;
     disk::with(|disk| disk.slow_down(Path::new(DATA), Duration::from_secs(2)));
     disk::took();
     let mut acknowledged = Vec::new();
@@ -642,7 +643,7 @@ fn while_a_sync_takes_long_new_results_count_at_once_and_are_acknowledged_later(
             _ => None,
         }));
     }
-    // A sync begins once there are 8 KiB, and takes two seconds.
+    // For an agent without window probes, a sync begins once there are 8 KiB, and takes two seconds.
     assert_eq!(acknowledged, [(71, 51), (123, 103)]);
 }
 
@@ -685,5 +686,63 @@ fn records_that_arrive_at_different_times_are_synced_together() {
         let delay =
             super::time_to_common_sync(Mono(arrived_s * 1_000_000), Duration::from_secs(15));
         assert_eq!(arrived_s + delay.as_secs(), synced_s);
+    }
+}
+
+/// Starts a session with an agent that has a `backlog` of this many records.
+fn resumed_session(manager: &SimManager, backlog: u64) -> SimLink {
+    let mut session = begin(manager, "greedy", 7);
+    let range = EpochRange { epoch: Epoch(1), first: 1, last: backlog };
+    say(&mut session, &beat(vec![range], false)).unwrap();
+    say(&mut session, &Message::Epoch(range.epoch)).unwrap();
+    session.say();
+    session
+}
+
+#[test]
+fn a_remote_history_is_synced_once_a_minute_unless_its_agent_would_stall() {
+    for (case, per_second, backlog, has_probes, expected) in [
+        ("quiet", 1, 0, true, [15, 60, 120]),
+        ("several windows a minute", 8, 0, true, [15, 60, 120]),
+        ("no window probes", 8, 0, false, [7, 14, 21]),
+        ("too fast for window probes", 13, 0, true, [5, 10, 15]),
+        ("a backlog", 1, 1000, true, [2, 4, 6]),
+    ] {
+        let (_time, _disk) = (time::start(1), disk::start());
+        let mut manager = manager(u64::MAX);
+        let mut session = resumed_session(&manager, backlog);
+        lock(&session.link.inner).listed_capabilities = has_probes.then(Capabilities::default);
+        let mut acknowledged_at = Vec::new();
+        for second in 1..=120 {
+            time::set_mono(Mono(second * 1_000_000));
+            for seq in (second - 1) * per_second + 1..=second * per_second {
+                send(&mut session, seq);
+            }
+            session.settle().unwrap();
+            manager.end_syncs(clock::mono());
+            if session.say().contains(r#""msg":"ack""#) {
+                acknowledged_at.push(second);
+            }
+        }
+        assert_eq!(acknowledged_at[..3], expected, "{case}");
+    }
+}
+
+#[test]
+fn only_a_window_probe_is_answered_without_a_sync() {
+    let (_time, _disk) = (time::start(1), disk::start());
+    let manager = manager(u64::MAX);
+    let mut session = resumed_session(&manager, 0);
+    (1..=3).for_each(|seq| send(&mut session, seq));
+    for (compared, synced) in [(0, 0), (2, 3)] {
+        let epochs = vec![EpochRange { epoch: Epoch(1), first: 1, last: 3 }];
+        let status =
+            Status { epochs, compare: Some((Epoch(1), compared).into()), ..Status::default() };
+        say(&mut session, &Message::Beat { at: Wall(0), status: Some(status) }).unwrap();
+        let answer = session.say().lines().find_map(|line| match Message::parse(line.as_bytes()) {
+            Ok(Message::Resume(cursors)) => Some(cursors[0].seq),
+            _ => None,
+        });
+        assert_eq!(answer, Some(synced));
     }
 }

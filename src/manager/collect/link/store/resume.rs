@@ -147,7 +147,12 @@ fn resume_cursor(
     if let Some(fork) = status.forks.iter().find(|fork| fork.epoch == epoch) {
         history.begin_after(epoch, fork.after)?;
     }
-    let seq = history.durable_cursor(epoch, trust)?;
+    // A window probe asks about record 0, and needs only an answer.
+    let is_probe = status.compare.as_ref().is_some_and(|it| it.epoch == epoch && it.seq == 0);
+    let seq = match history.synced_cursor(epoch) {
+        Some(seq) if is_probe => seq,
+        _ => history.durable_cursor(epoch, trust)?,
+    };
 
     // Check whether this is the agent's current run, which is the last one in its list.
     if status.epochs.last() == Some(range) {
