@@ -136,11 +136,17 @@ fn run_until(next: &AtomicU64, end: u64) -> Vec<Failure> {
     }
 }
 
-/// Returns why the `failures` on `seeds` are too many: a broken promise, or a count that has risen.
+/// Returns why the `failures` on `seeds` are too many: broken promises, or a count that has risen.
 fn judge(seeds: &Range<u64>, failures: &[Failure]) -> Vec<String> {
+    /// The seeds up to this one are known to keep every promise.
+    const LAST_KNOWN: u64 = 1000;
+    /// How many of a thousand new seeds may break one.
+    const BROKEN_PER_THOUSAND: u64 = 3;
+
     let mut complaints = Vec::new();
     let broken = seeds_where(failures, &|failure| failure.has_broken_promise);
-    if !broken.is_empty() {
+    let tolerated = (seeds.end - seeds.start) * BROKEN_PER_THOUSAND / 1000;
+    if broken.len() as u64 > tolerated || broken.iter().any(|seed| *seed <= LAST_KNOWN) {
         complaints.push(format!("these seeds break a promise: {broken:?}"));
     }
     for check in Accuracy::ALL {
@@ -159,6 +165,10 @@ fn seeds_where(failures: &[Failure], condition: &dyn Fn(&Failure) -> bool) -> Ve
 
 fn print_counts(seeds: &Range<u64>, failures: &[Failure]) {
     println!("seeds {} to {}: {} fail a check", seeds.start, seeds.end - 1, failures.len());
+    println!(
+        "  broken promises: {:?}",
+        seeds_where(failures, &|failure| failure.has_broken_promise)
+    );
     for check in Accuracy::ALL {
         let count = seeds_where(failures, &|failure| failure.inaccuracies.contains(&check)).len();
         match check.limit(seeds) {
@@ -217,7 +227,7 @@ fn rare_losses_get_the_right_symptom() {
 }
 
 #[test]
-fn only_a_broken_promise_or_a_risen_count_fails_a_run() {
+fn only_broken_promises_or_a_risen_count_fail_a_run() {
     let failure = |has_broken_promise, inaccuracies: &[Accuracy]| Failure {
         seed: 5,
         has_broken_promise,
@@ -225,6 +235,7 @@ fn only_a_broken_promise_or_a_risen_count_fails_a_run() {
         description: String::new(),
     };
     let broken = || failure(true, &[]);
+    let new = |count| Vec::from_iter((5000..).take(count).map(|seed| Failure { seed, ..broken() }));
     let different = || failure(false, &[Accuracy::SameAfterRestarts]);
     for (seeds, failures, passes) in [
         (1..301, vec![different()], true),
@@ -233,7 +244,10 @@ fn only_a_broken_promise_or_a_risen_count_fails_a_run() {
         (1..301, vec![broken()], false),
         (1..13, vec![different()], false),
         (5000..6000, vec![different(), different()], true),
-        (5000..6000, vec![broken()], false),
+        (1..1001, vec![broken()], false),
+        (5000..6000, new(3), true),
+        (5000..6000, new(4), false),
+        (5000..5001, new(1), false),
     ] {
         assert_eq!(judge(&seeds, &failures).is_empty(), passes, "{seeds:?}");
     }

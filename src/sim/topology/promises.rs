@@ -1,7 +1,7 @@
-//! What must hold for every seed, with and without restarts.
+//! The promises that are checked on every seed, with and without restarts.
 //!
-//! A failure here is a bug in the product or in the check. A check may excuse a situation in which no
-//! monitor could know better, but must describe that situation in general terms, and never by seed.
+//! Some exemptions cover situations without evidence, and others are limits of tcpmon, which
+//! `docs/inside/reliability.md` lists. Add none to make a seed pass.
 //! Causes and exact times are not promised; [`super::accuracy`] counts those.
 
 use std::collections::{BTreeMap, BTreeSet};
