@@ -28,7 +28,7 @@ OPENRC_SCRIPTS = $(if $(DESTDIR),,$(if $(wildcard /run/openrc),/etc/init.d/tcpmo
 # With DESTDIR, the files are for another machine, so the services of this one are left alone.
 SERVICES = $(if $(DESTDIR),:,sh docs/packaging/services.sh)
 
-.PHONY: help rust build programs run-server run-agent run-manager demo drill test crypto stale check suite suites bench install uninstall static deb agent manager dist clean
+.PHONY: help rust build programs run-server run-agent run-manager demo drill test tmpdir crypto stale check suite suites bench install uninstall static deb agent manager dist clean
 
 # What a newcomer runs prints only its results, not each command.
 .SILENT: build run-server run-agent run-manager demo test crypto install uninstall
@@ -113,8 +113,9 @@ drill: build ## stops a test target and an agent, and times each alert; ARGS=MS 
 # /dev/shm is skipped if it is too small (64 MB in Docker) or mounted noexec.
 MEMORY = $(shell grep -q ' /dev/shm [^ ]* [^ ]*noexec' /proc/mounts 2>/dev/null || \
     df -Pk /dev/shm 2>/dev/null | awk '$$6 == "/dev/shm" && $$4 > 1048576 { print $$6 }')
+TCPMON_TMPDIR ?= $(MEMORY)
 
-TESTS = $(if $(MEMORY),TMPDIR=$(MEMORY)) RUST_TEST_THREADS=8 $(CARGO) test
+TESTS = $(if $(TCPMON_TMPDIR),TMPDIR='$(TCPMON_TMPDIR)') RUST_TEST_THREADS=8 $(CARGO) test
 LIBRARY_TESTS = $(TESTS) --profile quick --lib
 PROGRAM_TESTS = $(TESTS) --profile quick --test it
 # The examples in the library's docs use the build that the programs' tests have made.
@@ -132,6 +133,10 @@ test: ## runs the tests that need only Rust; ARGS= selects some
 	$(if $(ARGS),:,$(EXAMPLE_TESTS)) || echo 'this part failed: examples'; \
 	$(if $(ARGS),:,$(MAKE_COMMAND) --no-print-directory crypto) || echo 'this part failed: cryptography'; \
 	} | sh tests/count.sh
+
+# Prints the directory in which the tests keep their data.
+tmpdir:
+	@echo '$(or $(TCPMON_TMPDIR),$(TMPDIR),/tmp)'
 
 # Tests the cryptography again with the optimisation level of the small builds.
 crypto:
