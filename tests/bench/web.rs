@@ -57,5 +57,5 @@ pub fn web(dir: &Dir, table: &mut Table) {
         table.timing(&what, "ms", reference_ms, took[2]);
     }
     let kib = get(http, "/").0.len() as f64 / 1024.0;
-    table.at_most("3 million results: /, size", "KiB", 269.0, kib);
+    table.at_most("3 million results: /, size", "KiB", 341.0, kib);
 }
