@@ -190,7 +190,10 @@ fn the_end_of_heavy_loss_is_no_all_clear_while_the_line_is_slow() {
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn loss_that_turns_out_to_be_heavy_is_announced_once() {
     simulate("", "", |site| {
-        site.run(30 * MINUTE, &lossy(11));
+        // One second in every nine is lost. Purely random loss can really be mild for its first minutes.
+        site.run(30 * MINUTE, &|second| {
+            (SeededRng::new(second / 9).below(9) != second % 9).then_some(20)
+        });
         site.run(8 * MINUTE, &clean);
         assert_told(site, "phone", &[DEGRADED, RECOVERED]);
         assert_told(site, "pager", &[DEGRADED, RECOVERED]);
