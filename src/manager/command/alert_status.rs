@@ -137,8 +137,14 @@ fn describe_told(subject: &Subject, told: &Notified, now: Wall) -> String {
         (Subject::Coverage(_), _) => "cannot check targets",
         (_, condition) => condition.plain_name(subject),
     };
-    let urgency = if told.urgency().wakes() { ", urgent" } else { "" };
-    format!("{state} {} ago{urgency}", format_age(now.since(told.at)))
+    let remark = if told.unsure {
+        ", but the delivery failed"
+    } else if told.urgency().wakes() {
+        ", urgent"
+    } else {
+        ""
+    };
+    format!("{state} {} ago{remark}", format_age(now.since(told.at)))
 }
 
 fn describe_obstacle(
@@ -198,4 +204,21 @@ fn describe_rule(rule: Rule, subject: &Subject, fleet: &Fleet) -> String {
 
 fn time_left(until: Wall, now: Wall) -> String {
     format_age(until.since(now).max(Duration::from_secs(1)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_abandoned_message_is_not_shown_as_delivered() {
+        let subject = Subject::Target("db".parse().unwrap());
+        let mut told = Notified::new(Condition::Down.since(Wall(0)), Wall(0));
+        assert_eq!(describe_told(&subject, &told, Wall(300_000)), "down 5m ago, urgent");
+        told.unsure = true;
+        assert_eq!(
+            describe_told(&subject, &told, Wall(300_000)),
+            "down 5m ago, but the delivery failed"
+        );
+    }
 }

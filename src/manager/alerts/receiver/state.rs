@@ -33,7 +33,7 @@ pub struct Notified {
     pub at: Wall,
     /// Whether a message was abandoned without confirmation, so that the receiver may or may not
     /// have seen it.
-    pub(super) unsure: bool,
+    pub(crate) unsure: bool,
     /// Whether no message about the problem is known to have arrived.
     pub(super) unheard: bool,
     /// Whether [`AlertEvent::urgent`] was true, and whether it was false.
@@ -119,7 +119,7 @@ impl Times for Notified {
 }
 
 impl Notified {
-    pub(super) fn new(TimedCondition { condition, since }: TimedCondition, at: Wall) -> Notified {
+    pub(crate) fn new(TimedCondition { condition, since }: TimedCondition, at: Wall) -> Notified {
         Notified {
             condition,
             since,
