@@ -229,20 +229,9 @@ impl Receiver {
         current.map(|it| it.urgency).max(known.map(Notified::urgency)).unwrap_or(plain)
     }
 
-    /// If only new outages of targets make the `changes` urgent, returns when the oldest will have
-    /// lasted for `group_wait`. A blink would otherwise wake people whenever other news is due.
-    pub(super) fn may_wake_at(
-        &self,
-        source: &impl AlertSource,
-        changes: &[Change],
-    ) -> Option<Wall> {
-        let urgent =
-            changes.iter().filter(|it| self.wants(it.on) && self.urgency(source, it).wakes());
-        let starts = urgent.map(|Change { was, is, .. }| {
-            (is.condition == Condition::Down && was.condition != Condition::Down)
-                .then_some(is.since)
-        });
-        starts.min().flatten().map(|since| since.after(self.rule.group_wait))
+    /// Returns whether `change` would make a message to this receiver urgent.
+    pub(super) fn wakes(&self, source: &impl AlertSource, change: &Change) -> bool {
+        self.wants(change.on) && self.urgency(source, change).wakes()
     }
 
     /// Returns how to report the `notice` that a subject is unstable, which the gate may `hold`.

@@ -24,7 +24,7 @@ mod outcomes;
 mod recipients;
 mod state;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -110,6 +110,9 @@ pub struct Receiver {
     /// When the current `group_wait` period ends. Changes during this period are collected into one
     /// message.
     due_at: Wall,
+    /// When each unreported outage of a target was noticed. This is `None` while the board isn't being
+    /// compared, which is before the first observation and during a delivery.
+    noticed_at: Option<BTreeMap<Subject, Wall>>,
     /// When the receiver first observed the board, if it has the state of an earlier run.
     resumed_at: Option<Wall>,
     /// The end of the pause that follows a large message.
@@ -141,7 +144,7 @@ pub struct Receiver {
     incident_at: Option<Wall>,
 }
 
-times!(Receiver: state, waiting_since, due_at, resumed_at, paused_until, delivery, disabled,
+times!(Receiver: state, waiting_since, due_at, noticed_at, resumed_at, paused_until, delivery, disabled,
     repaired_at, save_at, incident_at, observed_at; rule, part, zone, routing, is_unsent, is_overtaken,
     is_offline, is_rejecting, is_unreachable, is_failure_past);
 
@@ -447,18 +450,49 @@ impl Receiver {
         self.state.in_flight = Some(message);
         self.delivery = Delivery::Waiting { until: now };
         self.is_unsent = true;
+        self.noticed_at = None;
+    }
+
+    /// Records when the new outages of targets in `news` were noticed. If nothing else is urgent,
+    /// returns the earliest of those times.
+    fn notice_outages(
+        &mut self,
+        source: &impl AlertSource,
+        news: &News,
+        now: Wall,
+    ) -> Option<Wall> {
+        let mut noticed_at = BTreeMap::new();
+        let mut is_urgent_anyway = false;
+        for change in news.differences.iter().filter(|change| self.wakes(source, change)) {
+            if change.is.condition == Condition::Down && change.was.condition != Condition::Down {
+                let at = match &self.noticed_at {
+                    Some(known) => known.get(&change.subject).copied(),
+                    None => self.waiting_since,
+                };
+                noticed_at.insert(change.subject.clone(), at.unwrap_or(now));
+            } else {
+                is_urgent_anyway = true;
+            }
+        }
+        let earliest = self.noticed_at.insert(noticed_at).values().min().copied();
+        earliest.filter(|_| !is_urgent_anyway)
     }
 
     /// Returns whether to hold back the next message until the `group_wait` delay and any quiet
     /// hours have passed, and starts that delay if necessary. Watchdog (`alive`) messages are never delayed.
     fn continue_grouping(&mut self, source: &impl AlertSource, news: &News, now: Wall) -> bool {
+        let noticed_at = self.notice_outages(source, news, now);
         let has_non_watchdog_events = !news.finished_outages.is_empty()
             || news.differences.iter().any(|change| change.on != EventKind::Alive);
         if self.rule.on == [EventKind::Alive] || !has_non_watchdog_events {
             return false;
         }
         let since = *self.waiting_since.get_or_insert(now);
-        self.due_at = since.after(self.rule.group_wait);
+        // Lesser news must not cut an outage's own wait short, or a blink would wake people. The limit
+        // keeps one blink after another from holding back that news.
+        let start =
+            noticed_at.map_or(since, |at| at.clamp(since, since.after(self.rule.group_wait)));
+        self.due_at = start.after(self.rule.group_wait);
         // A site's problem is noticed long after it began, so count its wait from the beginning. Do
         // the same for an outage from before a restart, or repeated restarts would hold it back.
         let restarted_at = self.resumed_at.filter(|at| since < at.after(self.rule.group_wait));
@@ -481,10 +515,6 @@ impl Receiver {
                 };
                 self.due_at = self.due_at.min(outlasted_at.max(since.after(wait)));
             }
-        }
-        if let Some(at) = self.may_wake_at(source, &news.differences) {
-            // The limit keeps one blink after another from holding back the other news.
-            self.due_at = at.clamp(self.due_at, self.due_at.after(self.rule.group_wait));
         }
         for until in self.paused_until.into_iter().chain(self.quiet_until(now)) {
             self.due_at = self.due_at.max(until);

@@ -1664,3 +1664,30 @@ fn severe_loss_is_news_unless_it_began_well_before_the_message_about_mild_loss()
         assert_eq!(play.until(120).len(), count, "{began}");
     }
 }
+
+#[test]
+fn lesser_news_waits_for_a_new_outage_but_urgent_news_does_not() {
+    for script in [
+        "1 web slow:
+         20 cam down:
+         45 cam up:
+         46: web slow<up",
+        "1 web slow:
+         20 cam down:
+         50:
+         51: cam down<up, web slow<up",
+        "1 db down:
+         20 cam down:
+         31:
+         32: cam down<up, db down<up",
+        // The wait is limited, even if outages keep overlapping.
+        "1 web slow:
+         20 cam down:
+         40 db down:
+         45 cam up:
+         61:
+         62: db down<up, web slow<up",
+    ] {
+        play(AlertRule { group_wait: Duration::from_secs(30), ..rule() }, script);
+    }
+}

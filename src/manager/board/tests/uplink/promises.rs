@@ -99,14 +99,15 @@ fn a_recovery_says_for_how_long_a_late_site_was_cut_off() {
 
 #[test]
 fn a_short_outage_does_not_make_good_news_urgent() {
-    let fleet = FLEET.replace(r#""run":["a"]"#, r#""run":["a"],"group_wait":"1m""#);
-    let estate = Estate::play(&fleet, "erp down 100-400, till down 440-480, end 700");
-    let told = events(&estate, "phone").into_iter().map(|(_, it)| it.subject.name().as_str());
-    assert_eq!(Vec::from_iter(told), ["erp", "erp"], "{}", estate.transcript);
+    for outage in ["400-430", "410-440"] {
+        let estate = Estate::play(FLEET, &format!("erp down 100-400, till down {outage}, end 700"));
+        let told = events(&estate, "pager").into_iter().map(|(_, it)| it.subject.name().as_str());
+        assert_eq!(Vec::from_iter(told), ["erp", "erp"], "{}", estate.transcript);
+    }
 }
 
 #[test]
-fn good_news_does_not_delay_an_outage() {
+fn good_news_neither_delays_nor_hastens_an_outage() {
     let told_at = |script: &str| {
         let estate = Estate::play(FLEET, script);
         let mut told = events(&estate, "pager").into_iter();
@@ -114,7 +115,7 @@ fn good_news_does_not_delay_an_outage() {
     };
     for from in [410, 420, 430] {
         let alone = format!("till down {from}-600");
-        assert!(told_at(&format!("erp down 100-400, {alone}")) <= told_at(&alone), "{from}");
+        assert_eq!(told_at(&format!("erp down 100-400, {alone}")), told_at(&alone), "{from}");
     }
 }
 
