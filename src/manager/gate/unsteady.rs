@@ -670,4 +670,10 @@ mod tests {
             assert_eq!(target.has_problem(), !has_message);
         }
     }
+
+    #[test]
+    fn an_outage_does_not_reopen_the_notice_about_old_blinks() {
+        let site = after(Site, None, &[(0, 9), (50, 59), (100, 109), (10 * HOUR, 11 * HOUR)]);
+        assert_eq!(site.notice.open_since, None);
+    }
 }

@@ -1691,3 +1691,130 @@ fn lesser_news_waits_for_a_new_outage_but_urgent_news_does_not() {
         play(AlertRule { group_wait: Duration::from_secs(30), ..rule() }, script);
     }
 }
+
+/// Returns the selection of a customer who has the target `db` and the agent `shop`.
+fn customer() -> Selection {
+    let text = br#"{"agents":[{"name":"shop","dials_in":true},{"name":"agent","dials_in":true}],
+        "groups":[{"name":"acme","agents":["shop"]}],
+        "targets":[{"name":"db","address":"h:1","group":"acme"},{"name":"web","address":"h:2","agents":["agent"]}]}"#;
+    parse_fleet(text, KeyRule::Waived).unwrap().select(&["group:acme".parse().unwrap()])
+}
+
+#[test]
+fn a_receiver_hears_of_the_monitoring_itself_only_as_far_as_it_subscribes() {
+    let receiver = |rule, part| Receiver::new(rule, part, ReceiverState::default());
+    let receivers = [
+        receiver(rule(), Selection::default()),
+        receiver(rule(), customer()),
+        receiver(AlertRule { on: vec![EventKind::Down], ..rule() }, Selection::default()),
+    ];
+    for (subject, expected) in [
+        (Subject::Receiver(name("chat")), [true, false, false]),
+        (Subject::Receiver(name("ops")), [false, false, false]),
+        (Subject::Certificate(name("db")), [true, true, false]),
+    ] {
+        assert_eq!(receivers.each_ref().map(|it| it.concerns(&subject)), expected, "{subject:?}");
+    }
+
+    let world = World { unchecked: Some((name("agent"), name("db"))), ..World::default() };
+    let others = coverage::other_agents();
+    let spots = receivers.each_ref().map(|it| {
+        it.blind_spots(&world, &others).pop().map(|spot| (spot.agent.as_str(), spot.reason))
+    });
+    let anonymous = (others.as_str(), Blindness::CannotProbe.description());
+    assert_eq!(spots, [Some(("agent", "no ping")), Some(anonymous), None]);
+    let is_ignored = receivers.map(|it| it.visibility(&world, &name("web")) == Visibility::Removed);
+    assert_eq!(is_ignored, [false, true, true]);
+}
+
+#[test]
+fn an_incident_is_closed_if_its_target_leaves_the_selection_in_an_unknown_state() {
+    let mut play =
+        play(rule_with_format(PayloadFormat::PagerDuty), "1 web down:\n5 web unknown: web down<up");
+    play.receiver.part = customer();
+    assert_eq!(play.until(6).len(), 1);
+    assert_eq!(play.tries[1].1.events[0].is.condition, Condition::Gone);
+}
+
+#[test]
+fn a_message_is_overtaken_by_a_muted_problem_but_not_by_an_unknown_state() {
+    for (told, then, is_overtaken) in [
+        ("db down", "db muted", true),
+        ("db down", "db unknown", false),
+        ("db up", "db muted", false),
+    ] {
+        let mut play = play(rule(), &format!("1 db slow:\n2 {told}: db slow<up"));
+        play.until(3);
+        play.change(then);
+        let found = play.receiver.is_no_longer_true(&play.world, &play.tries[1].1, at(4));
+        assert_eq!(found, is_overtaken, "{told}, {then}");
+    }
+}
+
+#[test]
+fn a_message_about_unchecked_targets_is_overtaken_once_they_are_checked() {
+    let mut play = Play::new(rule());
+    play.line = Line::Away;
+    play.world.unchecked = Some((name("agent"), name("db")));
+    play.world.visibility = Some(Visibility::Lost);
+    play.until(2);
+    assert!(!play.receiver.is_no_longer_true(&play.world, &play.tries[0].1, at(3)));
+    play.world.visibility = Some(Visibility::Visible(at(3)));
+    assert!(play.receiver.is_no_longer_true(&play.world, &play.tries[0].1, at(3)));
+}
+
+#[test]
+fn a_new_warning_comes_before_an_urgent_reminder() {
+    let rule = AlertRule { repeat: Some(Duration::from_secs(60)), ..rule() };
+    play(rule, "0 db down:\n60 web slow: db down<up\n61: web slow<up, db down<down");
+}
+
+#[test]
+fn an_older_outage_from_a_backlog_does_not_repeat_the_current_one() {
+    let mut play = play(rule(), "100 db down:\n101: db down<up");
+    play.world.ended.push(outage("db", 10, 50));
+    assert_eq!(play.receiver.differences(&play.world, &play.world.ended, at(102)), []);
+}
+
+#[test]
+fn only_the_end_of_an_outage_that_may_be_unheard_of_is_told_in_the_past_tense() {
+    for (problem, end, text) in
+        [("down", "up", "as it was"), ("down", "slow", "as it is"), ("slow", "up", "as it is")]
+    {
+        let mut play = play(chat(), &format!("0 away:\n1 db {problem}:\n25 db {end}:\n26 back:"));
+        play.until(60);
+        assert_eq!(play.tries.last().unwrap().1.events[0].text, text, "{problem} {end}");
+    }
+}
+
+#[test]
+fn a_past_outage_of_a_site_is_left_out_if_the_current_one_covers_it() {
+    for (away_since, count) in [(10, 1), (60, 2)] {
+        let mut play = Play::new(rule());
+        play.until(100);
+        play.world.set(subject("agent"), Condition::Away, away_since);
+        let cut = Change { subject: subject("agent"), ..outage("agent", 20, 50).change };
+        play.world.ended.push(play.world.event(cut));
+        play.until(101);
+        assert_eq!(play.tries[0].1.events.len(), count, "{away_since}");
+    }
+}
+
+#[test]
+fn an_escalated_incident_leaves_room_for_its_second_request() {
+    let mut play =
+        play(rule_with_format(PayloadFormat::PagerDuty), "1 db slow:\n2 db down: db slow<up");
+    assert_eq!(play.receiver.events_max(), 20);
+    play.until(3);
+    assert_eq!(play.receiver.events_max(), 10);
+}
+
+#[test]
+fn a_source_without_a_gate_opens_a_warning_after_a_recovery() {
+    let script = "1 db down:
+        2 db up: db down<up
+        3 db flapping: db up<down 1s
+        4: db flapping<up";
+    let play = play(rule_with_format(PayloadFormat::PagerDuty), script);
+    assert!(play.world.verdict(&subject("db"), &Selection::default()).notice().is_some());
+}

@@ -269,7 +269,8 @@ fn public_address(row: &LiveRow) -> Option<IpAddr> {
 mod tests {
     use super::*;
     use crate::manager::board::LinkState;
-    use crate::manager::board::tests::{MAJORITY, Play, at, name};
+    use crate::manager::board::tests::{E, MAJORITY, Play, at, name};
+    use crate::manager::evaluate::site::{SiteCause, SiteOutage};
     use Testimony::{Absent, Awaited, Failed, Reached};
 
     /// The results of the agent in doubt, which fail from second 100 on.
@@ -398,5 +399,44 @@ mod tests {
                 "{results}"
             );
         }
+    }
+
+    #[test]
+    fn a_witness_with_a_backlog_is_awaited() {
+        let mut play = play("b", [LOST, FINE]);
+        play.board.agents[AgentNo(1)].awaited_record = Some((E, 999));
+        assert_eq!(inquire(&play, ongoing()).0, Some(Awaited));
+    }
+
+    #[test]
+    fn only_what_the_manager_reaches_without_its_line_is_at_its_place() {
+        for (witness, evidence, results, is_at_home) in [
+            ("local", PathEvidence::Provider, FINE, true),
+            ("local", PathEvidence::Networks, FINE, true),
+            ("local", PathEvidence::Provider, LOST, false),
+            ("b", PathEvidence::Provider, FINE, false),
+        ] {
+            let mut play = play(witness, [LOST, results]);
+            let cut = SiteOutage::new(ongoing().span, SiteCause::Line);
+            play.board.agents[AgentNo(1)].history.timeline.outages =
+                vec![SiteOutage { evidence: Some(evidence), ..cut }];
+            let found = compare(&play.board.agents, &play.board.rows, AgentNo(0), ongoing());
+            let target = &found.lost[0];
+            assert_eq!(
+                (target.testimony, target.is_at_home),
+                (Absent, is_at_home),
+                "{witness} {results}"
+            );
+        }
+    }
+
+    #[test]
+    fn the_managers_own_address_is_at_its_place_even_without_a_built_in_agent() {
+        let play = play("b", [LOST, FINE]);
+        let agents = &play.board.agents;
+        let rows = &play.board.rows;
+        let inquiry =
+            Inquiry { agents, rows, agent: &agents[AgentNo(0)], period: ongoing(), built_in: None };
+        assert!(inquiry.is_at_home(Ipv4Addr::LOCALHOST.into()));
     }
 }

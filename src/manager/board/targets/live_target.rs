@@ -700,4 +700,68 @@ mod tests {
         play.rows(300, "a", "+");
         assert_eq!(play.board.targets[WEB].visible_at, Some(at(300)));
     }
+
+    /// Returns a board whose only target has these results, one for every ten seconds from second 10.
+    fn played(results: &str) -> Play {
+        let mut play = Play::new(&["a"], &["web"], MAJORITY);
+        play.rows(10, "a", results);
+        play
+    }
+
+    #[test]
+    fn a_failed_probe_holds_the_denial_of_an_outage_but_not_its_end() {
+        let play = played("+ + x");
+        let muted = Muted::always(None, &[]);
+        let round = Round { evidence: play.board.evidence(), muted: &muted, now: at(30) };
+        let timeline = play.board.rows.target_timeline(WEB);
+        for (down_since, is_held) in [(20, true), (5, false)] {
+            let target = announced(Condition::Down, down_since);
+            let facts = target.new_response(timeline, WEB, Condition::Fine.since(at(10)), round);
+            assert_eq!(facts.awaits_results, is_held, "{down_since}");
+        }
+    }
+
+    #[test]
+    fn only_the_end_of_a_slow_period_may_have_to_last() {
+        let play = played("+ +");
+        for (was, is, expected) in [
+            (Condition::Slow, Condition::Fine, true),
+            (Condition::Slow, Condition::Slow, false),
+            (Condition::Down, Condition::Fine, false),
+        ] {
+            let facts = announced(was, 0).fast_again(&play.board.rows, WEB, is.since(at(10)));
+            assert_eq!(facts.is_some(), expected, "{was} {is}");
+        }
+    }
+
+    #[test]
+    fn a_problem_that_was_closed_unmeasured_ends_with_a_later_recovery() {
+        let play = played("x x x + +");
+        for (closed_at, expected) in [(35, Condition::Fine), (45, Condition::Gone)] {
+            let target = announced(Condition::Gone, closed_at);
+            let is = Condition::Fine.since(at(40));
+            let found = target.unless_unconfirmed(&play.board.rows, WEB, is, None, at(50));
+            assert_eq!(found.condition, expected);
+        }
+    }
+
+    #[test]
+    fn an_alert_needs_a_current_outage_that_no_rule_holds_and_ends_with_its_closure() {
+        let mut play = played("x x x");
+        let down = play.board.rows.target_timeline(WEB).clone();
+        play.settle(200);
+        let stale = play.board.rows.target_timeline(WEB);
+        let hold = hold_change(&NewState { awaits_results: true, ..NewState::default() }, at(200));
+        for (timeline, hold, is_open) in
+            [(&down, None, true), (&down, hold, false), (stale, None, false)]
+        {
+            let mut target = LiveTarget { hold, ..LiveTarget::default() };
+            target.follow_repeats(timeline, &mut 0, at(200));
+            assert_eq!(target.steadiness.has_problem(), is_open);
+
+            target.announced = Announced(Some(Condition::Gone.since(at(200))));
+            target.follow_repeats(stale, &mut 0, at(200));
+            assert!(!target.steadiness.has_problem());
+        }
+    }
 }

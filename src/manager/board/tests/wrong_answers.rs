@@ -64,6 +64,10 @@ fn the_warning_has_the_share_and_the_error_and_ends_after_a_good_hour() {
     assert_eq!(row.wrong_answers.unwrap(), "12 of the last 25 probes got a wrong answer: 500 Oops");
     answers(&mut play, &"+".repeat(359));
     assert!(has_warning(&play));
+    let now = at(10 * play.seq);
+    let web = play.board.rows.find_target(&name("web")).unwrap();
+    let share = play.board.rows.wrong_answers(web, now).next().unwrap().describe_share(now);
+    assert!(share.starts_with("up to 13 of 25 probes"), "{share}");
     answers(&mut play, "+");
     assert!(!has_warning(&play));
     assert_eq!(play.announced().len(), 1);

@@ -269,6 +269,7 @@ impl ArchivedTimeline {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::config::{KeyRule, parse_fleet};
     use State::{Down, Stale, Up};
 
     fn span(from: u64, until: u64) -> Span {
@@ -367,5 +368,23 @@ mod tests {
             }
             assert_eq!(Vec::from_iter(recorder.certificates.iter().map(|it| it.at.0)), expected);
         }
+    }
+
+    #[test]
+    fn forgetting_a_group_erases_when_its_target_was_at_the_agents_own_address() {
+        let [before, after] = ["acme", "bolt"].map(|group| {
+            let text = format!(
+                r#"{{"targets":[{{"name":"web","address":"h:80","group":"{group}"}},
+                {{"name":"db","address":"h:81","group":"acme"}}]}}"#
+            );
+            parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap()
+        });
+        let now = Wall(1_763_820_000_000);
+        let moved = before.migrated().updated(&after, now);
+        let catalogue = moved.forgetting(&["group:acme".parse().unwrap()], &[], now.offset_by(1));
+        let day = span(10, 20);
+        let mut row = DayRow { own_address: Spans::new(vec![day]), ..row(day, Up) };
+        row.erase_forgotten(catalogue.listed(&row.target).unwrap(), day);
+        assert!(row.own_address.is_empty());
     }
 }

@@ -207,3 +207,41 @@ fn tunnels_that_return_in_any_order_keep_the_promise_about_good_news() {
         }
     }
 }
+
+#[test]
+fn a_tunnel_is_announced_as_back_while_another_lost_site_is_away() {
+    let estate =
+        Estate::play(FLEET, "hub@north down 100-900, hub@south down 100-600, north off 400-900");
+    let mut told = events(&estate, "phone").into_iter();
+    let news = told.find(|(_, event)| event.text.contains("reachable again from south"));
+    assert!(
+        news.is_some_and(|(sent, event)| sent < at(700) && !event.urgency().wakes()),
+        "{}",
+        estate.transcript
+    );
+}
+
+#[test]
+fn a_site_with_repeated_cuts_needs_attention_for_its_line() {
+    let mut estate = Estate::play(FLEET, "west cut 100-150+300-350");
+    let agents = estate.board.snapshot(at(500)).agents;
+    let west = agents.iter().find(|agent| agent.name == name("west")).unwrap();
+    assert!(west.needs_attention());
+    assert_eq!(west.instability.and_then(|it| it.part).map(|part| part.as_str()), Some("line"));
+}
+
+#[test]
+fn a_rehearsal_does_not_skip_the_reminder_about_a_site() {
+    // The last cut recurs without a pause, so it outlasts the run.
+    let Estate { board, .. } = Estate::play(FLEET, "west cut 100-200+300-550, west cut 800-810/10");
+    let idle_until = board.agents.idle_until(&board.rows);
+    assert!(idle_until.is_some_and(|until| until <= at(1310)), "{idle_until:?}");
+}
+
+#[test]
+fn a_chronically_poor_line_is_called_worse_once_a_day() {
+    let estate =
+        Estate::play(FLEET, "west congested 100-700+3000-6000, west lossy 3800-4200+5200-5600");
+    let worse = events(&estate, "phone").into_iter().filter(|(_, it)| it.text.contains("worse"));
+    assert_eq!(worse.count(), 1, "{}", estate.transcript);
+}

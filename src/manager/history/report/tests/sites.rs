@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use super::*;
+use crate::manager::history::report::part::Row;
 use crate::manager::history::window::OlderFiles;
 use crate::manager::runtime::Core;
 use crate::manager::shared::ManagerOptions;
@@ -431,5 +432,18 @@ fn a_long_table_of_addresses_has_only_the_last_change_of_each_day() {
         assert_eq!(html.matches("<td>192.0.2.").count(), rows, "{count}");
         let summaries = html.matches(&format!("the last of {count} changes that day")).count();
         assert_eq!([summaries, html.matches("that day").count()], [usize::from(rows == 1); 2]);
+    }
+}
+
+#[test]
+fn a_device_without_a_group_stands_under_the_only_site_that_reaches_it() {
+    for (is_shared, heading) in [(false, "attic"), (true, "Other targets")] {
+        let data = tempfile::tempdir().unwrap();
+        probe(&mut history(data.path(), 7, "attic"), 1_000, 0, true);
+        probe(&mut history(data.path(), 8, "cellar"), 1_000, 0, is_shared);
+        let report = run(data.path(), &fleet(), SINCE, NOW).unwrap();
+        let target = report.targets.iter().find(|it| it.name.as_str() == "web").unwrap();
+        let section = report.headings.section(Row { target, part: &target.parts[0] });
+        assert_eq!(report.headings.of_section(section), heading);
     }
 }
