@@ -50,6 +50,7 @@ use crate::sys::environment;
 use crate::sys::files::{self, Owner};
 use crate::sys::log;
 use crate::sys::notifier::Notifier;
+use crate::sys::terminal;
 use crate::sys::threads::{Pool, STACK_BYTES, lock};
 
 use active_config::ActiveConfig;
@@ -74,6 +75,7 @@ pub const PROGRAMS: &[&Program] = &[&PROGRAM, &plugin::PROGRAM, &join::PROGRAM, 
 /// Runs the program. `args` excludes the program name.
 pub fn main(mut args: Vec<OsString>) -> ExitCode {
     child_process::hand_process_one_to_shell();
+    terminal::wrap_stderr();
     files::handle_delegation(
         &mut args,
         &[control_socket::CONTROL_REQUEST, join::JOIN, files::STORE_SECRET],

@@ -1,7 +1,7 @@
 //! Logging to stderr, one timestamped line per event: `2026-11-24T20:01:02.345Z text`.
 //!
 //! Each line is a single write, so lines from different threads do not interleave. The text is
-//! escaped so that untrusted input cannot forge a log line. On a terminal, long lines are wrapped and
+//! escaped so that untrusted input cannot forge a log line. On a terminal, long lines may be wrapped and
 //! indented. Write errors are ignored.
 
 use std::fmt::Display;

@@ -100,6 +100,7 @@ const SYNONYMS: &[(&[&str], &str)] = &[
 /// Runs `tcpmon-manager`. `args` excludes the program name.
 pub fn main(mut args: Vec<OsString>) -> ExitCode {
     child_process::hand_process_one_to_shell();
+    terminal::wrap_stderr();
     files::handle_delegation(&mut args, owner::DELEGATED_OPERATIONS);
     if args.first().is_some_and(|word| word == "help") {
         args.remove(0);

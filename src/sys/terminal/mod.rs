@@ -17,6 +17,8 @@ const ROWS_DEFAULT: usize = 24;
 /// The variable in which a process that relays a child's output passes on its terminal's width.
 pub(super) const RELAYED_COLUMNS: &str = "TCPMON_RELAYED_COLUMNS";
 
+static STDERR_WRAPPER: OnceLock<fn(&str) -> String> = OnceLock::new();
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Size {
     pub columns: usize,
@@ -43,19 +45,26 @@ pub(crate) fn fit(text: &str) -> String {
     wrap_sentences(text, columns().unwrap_or(usize::MAX))
 }
 
-/// Prints `text` and a newline on stderr in a single write, wrapped if that is a terminal. Write
-/// errors are ignored.
-pub(crate) fn print_on_stderr(text: &str) {
+/// Makes [`print_on_stderr`] wrap its text if stderr is a terminal.
+///
+/// A program has to ask for this, because the code would make `tcpmon-server` a fifth larger.
+pub(crate) fn wrap_stderr() {
+    if io::stderr().is_terminal() {
+        STDERR_WRAPPER.get_or_init(|| fit_to_stderr);
+    }
+}
+
+fn fit_to_stderr(text: &str) -> String {
     // Asking for the width starts a process, which is too slow for each line of a log.
     static COLUMNS: OnceLock<usize> = OnceLock::new();
-    let stderr = io::stderr();
-    let lines = if stderr.is_terminal() {
-        let columns = || query_size(&stderr).map_or(COLUMNS_DEFAULT, |size| size.columns);
-        wrap_sentences(text, *COLUMNS.get_or_init(columns))
-    } else {
-        format!("{text}\n")
-    };
-    let _ = stderr.lock().write_all(lines.as_bytes());
+    let columns = || query_size(&io::stderr()).map_or(COLUMNS_DEFAULT, |size| size.columns);
+    wrap_sentences(text, *COLUMNS.get_or_init(columns))
+}
+
+/// Prints `text` and a newline on stderr in a single write. Write errors are ignored.
+pub(crate) fn print_on_stderr(text: &str) {
+    let lines = STDERR_WRAPPER.get().map_or_else(|| format!("{text}\n"), |wrap| wrap(text));
+    let _ = io::stderr().lock().write_all(lines.as_bytes());
 }
 
 /// Returns whether stdout is a terminal that interprets escape sequences.
