@@ -50,7 +50,7 @@ pub fn card(dir: &Dir, table: &mut Table) {
     table.at_most(
         &format!("card: the manager of five sites writes{baseline}"),
         "MB a day",
-        1_100.0,
+        620.0,
         value,
     );
 }
