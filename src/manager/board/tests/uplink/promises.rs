@@ -223,7 +223,7 @@ fn a_tunnel_is_announced_as_back_while_another_lost_site_is_away() {
 
 #[test]
 fn a_site_with_repeated_cuts_needs_attention_for_its_line() {
-    let mut estate = Estate::play(FLEET, "west cut 100-150+300-350");
+    let estate = Estate::play(FLEET, "west cut 100-150+300-350");
     let agents = estate.board.snapshot(at(500)).agents;
     let west = agents.iter().find(|agent| agent.name == name("west")).unwrap();
     assert!(west.needs_attention());
