@@ -12,6 +12,7 @@ use std::time::Duration;
 use crate::agent::embedded::EmbeddedAgent;
 use crate::agent::heartbeat_route::HeartbeatRoute;
 use crate::base::error::{Error, Result};
+use crate::base::memory;
 use crate::base::time_zone::Zone;
 use crate::base::units::HostPort;
 use crate::manager::board::Board;
@@ -460,6 +461,7 @@ impl Shared {
                 self.report_failure(error.to_string());
             }
         }
+        memory::release(announced.outages);
     }
 
     /// Returns the sequence number of the last finished outage that is on disk.

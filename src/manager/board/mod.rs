@@ -225,6 +225,7 @@ impl Board {
             self.targets.restore(&self.rows, &saved, |name| catalogue.current_name(name, named_at));
             self.is_resuming = true;
             self.agents.restore(&saved);
+            crate::base::memory::release(saved.outages);
         }
     }
 

@@ -141,10 +141,16 @@ impl StateFile {
     /// Like [`StateFile::save`], for state that must be saved even on a full disk. The value is then
     /// written over the first line of a preallocated spare file, and the result is `false`.
     pub fn save_with_spare(&self, value: &impl Field) -> Result<bool> {
-        let text = value.json() + "\n";
+        let line = (value.json() + "\n").into_bytes();
+        let saved = self.save_line_with_spare(&line);
+        memory::release(line);
+        saved
+    }
+
+    fn save_line_with_spare(&self, line: &[u8]) -> Result<bool> {
         let spare = self.spare_path();
-        if let Err(error) = self.save_bytes(text.as_bytes()) {
-            if error.is_disk_full() && disk::overwrite(&spare, text.as_bytes()).is_ok() {
+        if let Err(error) = self.save_bytes(line) {
+            if error.is_disk_full() && disk::overwrite(&spare, line).is_ok() {
                 return Ok(false);
             }
             return Err(error);
@@ -152,9 +158,11 @@ impl StateFile {
 
         // Make sure that the spare file is large enough. Also clear its first line, so that the
         // next load reads the main file instead.
-        if stamp(&spare).is_none_or(|spare| spare.bytes < text.len() as u64 * 5 / 4) {
-            let filler = format!("\n{}", placeholder(text.len() * 2 + SPARE_BYTES_MIN));
-            let _ = replace(&spare, filler.as_bytes());
+        if stamp(&spare).is_none_or(|spare| spare.bytes < line.len() as u64 * 5 / 4) {
+            let mut filler = placeholder(line.len() * 2 + SPARE_BYTES_MIN).into_bytes();
+            filler.insert(0, b'\n');
+            let _ = replace(&spare, &filler);
+            memory::release(filler);
         } else if read_prefix(&spare, 0).is_ok_and(|first_byte| first_byte != b"\n") {
             let _ = disk::overwrite(&spare, b"\n");
         }
@@ -166,7 +174,9 @@ impl StateFile {
     pub fn load_with_spare<T: Field>(&self) -> Result<Option<T>> {
         let spare = read_bounded(&self.spare_path(), self.bytes_max).unwrap_or_default();
         let line = spare.split(|byte| *byte == b'\n').next().unwrap_or_default();
-        parse_json(line).map(Some).or_else(|_| self.load())
+        let parsed = parse_json(line);
+        memory::release(spare);
+        parsed.map(Some).or_else(|_| self.load())
     }
 
     fn spare_path(&self) -> PathBuf {

@@ -15,6 +15,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ops::Index;
 use std::time::Duration;
 
+use crate::base::memory;
 use crate::manager::evaluate::behind_line::NetworkFaults;
 use crate::manager::evaluate::certificate::worst;
 use crate::manager::evaluate::fleet_timelines::{FleetTimelines, take_due};
@@ -72,7 +73,9 @@ impl Rows {
         rename: impl Fn(&Name) -> Name,
         now: Wall,
     ) -> BTreeSet<Name> {
-        let mut old_rows = HashMap::with_capacity(self.rows.len());
+        // Rows are large, so they wait in a list, whose memory can be released, unlike that of a map.
+        let mut old_rows = Vec::with_capacity(self.rows.len());
+        let mut old_indices = HashMap::with_capacity(self.rows.len());
         let mut relocated = BTreeSet::new();
         for row in self.rows.drain(..) {
             let name = rename(&row.target.name);
@@ -81,7 +84,8 @@ impl Rows {
             {
                 relocated.insert(name);
             } else {
-                old_rows.insert((row.agent.clone(), name), row);
+                old_indices.insert((row.agent.clone(), name), old_rows.len());
+                old_rows.push(Some(row));
             }
         }
         let grouped: HashSet<&Name> = fleet.groups.iter().flat_map(|group| &group.agents).collect();
@@ -89,7 +93,8 @@ impl Rows {
             let is_site = lost_target::is_site(name, grouped.iter().copied());
             self.rows.reserve(entries.len());
             for (monitored, entry) in fleet.monitored(&entries).zip(&entries) {
-                let old_row = old_rows.remove(&(name.clone(), entry.name.clone()));
+                let old_index = old_indices.get(&(name.clone(), entry.name.clone()));
+                let old_row = old_index.and_then(|index| old_rows[*index].take());
                 let role = role(entry, monitored.rules.now.down_when, is_site);
                 let mut row = match old_row {
                     Some(row) if row.is_paused() == entry.paused => row.reconfigured(monitored),
@@ -113,7 +118,8 @@ impl Rows {
                 self.rows.push(row);
             }
         }
-        drop(old_rows);
+        drop(old_indices);
+        memory::release(old_rows);
         self.rows.shrink_to_fit();
         self.rows.sort_by_cached_key(|row| (row.target.name.clone(), row.agent.clone()));
         self.layout = FleetLayout::new(
