@@ -153,27 +153,37 @@ impl HeavyLoss<'_> {
         let gateway = self.share_of(&self.window.gateway, from.max(since))?;
         let origin =
             locate(self.hosts, &affected, gateway, router.unwrap_or(RouterShare::Unknown))?;
-        (router.is_some() || origin.place != LossPlace::ManagerPath).then_some(origin)
+        if origin.place != LossPlace::ManagerPath {
+            return Some(origin);
+        }
+        // The span that proves the loss is often one in which the manager was unlucky and the router
+        // lucky. So only enough of the router's packets, from the whole loss, can clear the line.
+        let router = self.share_of(&self.window.router, since)?;
+        let [_, to_router] = self.counts(since);
+        if router != RouterShare::Shares && self.awaits_more(to_router) {
+            return None;
+        }
+        locate(self.hosts, &affected, gateway, router)
+    }
+
+    /// Returns whether a router has had only a few packets, and there is still time for more.
+    fn awaits_more(&self, count: Count) -> bool {
+        (1..2 * TELLING_SENT_MIN).contains(&count.sent)
+            && self.now.since(self.suspected_at) < 2 * PLACING_MAX
     }
 
     /// Compares a router's `samples` with those of the hosts `from` that time on. Returns `None` while
     /// more pings are worth waiting for.
     fn share_of(&self, samples: &[Sample], from: Mono) -> Option<RouterShare> {
         let count = count_loss(sent_from(samples, from));
-        let waited = self.now.since(self.suspected_at);
-        let is_overdue = waited >= PLACING_MAX;
+        let is_overdue = self.now.since(self.suspected_at) >= PLACING_MAX;
         let lost_min = if is_overdue { CONFIRMING_LOST_MIN } else { 2 * CONFIRMING_LOST_MIN };
         let rate = count_loss(sent_from(&self.window.hosts, from)).rate();
         match RouterShare::of_loss(count, rate, lost_min) {
             RouterShare::Shares if is_unlimited(samples) => Some(RouterShare::Shares),
             RouterShare::Clean => Some(RouterShare::Clean),
             // The devices that stand in for a gateway get too few packets to be judged that soon.
-            _ if count.lost > 0
-                && count.sent < 2 * TELLING_SENT_MIN
-                && waited < 2 * PLACING_MAX =>
-            {
-                None
-            }
+            _ if count.lost > 0 && self.awaits_more(count) => None,
             _ => (is_overdue || count.sent == 0).then_some(RouterShare::Unknown),
         }
     }

@@ -229,6 +229,17 @@ fn loss_is_placed_at_the_first_hop_that_shares_it() {
     }
 }
 
+/// Just above the threshold, the router's packets sometimes get through by chance.
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn a_lossy_line_is_rarely_taken_for_the_path_to_the_manager() {
+    let line =
+        Line { lossy_hop: Hop::Line, loss: (13, 100..u64::MAX), length_s: 600, ..branch(&[]) };
+    let is_misplaced = |seed: &u64| line.run(*seed).place() == Some(LossPlace::ManagerPath);
+    let misplaced = Vec::from_iter((0..200).filter(is_misplaced));
+    assert!(misplaced.len() <= 10, "{misplaced:?}");
+}
+
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn one_lossy_target_stays_unconfirmed() {
