@@ -5,7 +5,7 @@ use std::fs;
 use std::time::Duration;
 
 use tcpmon::base::units::format_count;
-use tcpmon::sys::clock;
+use tcpmon::sys::{clock, files};
 
 use crate::fake::Waiting;
 use crate::manager::{age, fill, run, serve, targets};
@@ -37,11 +37,14 @@ pub fn edits(_: &Dir, table: &mut Table) {
         for _ in 0..9 {
             for (text, least) in [&unedited, &edited].into_iter().zip(&mut least) {
                 fs::write(&path, text).expect("write the catalogue");
+                // The manager would restore the previous run's edits from this copy.
+                files::remove(&data.join("fleet.superseded")).expect("remove the copy");
                 for (least, measured) in least.iter_mut().zip(measure(&dir)) {
                     *least = measured.min(*least);
                 }
                 let loaded = fs::read_to_string(&path).expect("read the catalogue");
-                assert!(loaded == *text, "the edits must be valid, and lead to the current fleet");
+                let added = loaded.strip_prefix(text).expect("the edits must be valid");
+                assert!(added.is_empty(), "the edits must lead to the current fleet: {added:.999}");
             }
         }
         for (no, goal) in [1.2, memory_goal, 1.2].into_iter().enumerate() {
