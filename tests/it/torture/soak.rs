@@ -87,6 +87,16 @@ impl Soak {
         }
     }
 
+    /// Ends the first third. A manager's first edits take a few MiB, which later ones reuse, so they
+    /// must not be left to chance in the time that is compared.
+    fn end_warm_up(&mut self) {
+        self.is_first_third = false;
+        for targets in [TARGETS - 20, TARGETS, TARGETS - 20, TARGETS] {
+            fleet(&self.site, &self.links, targets, self.interval);
+            run(&mut self.site.reading_command(&["reload"])).code(0);
+        }
+    }
+
     fn measure(&mut self) {
         let agents = NAMES.iter().zip(&self.agents);
         for (name, program) in agents.chain([(&"manager", &self.manager)]) {
@@ -230,7 +240,9 @@ fn random_faults_lose_no_records_and_leak_no_resources() {
     let mut soak = Soak::new(interval);
     let began = Instant::now();
     while began.elapsed() < Duration::from_secs(seconds) {
-        soak.is_first_third = began.elapsed() < Duration::from_secs(seconds / 3);
+        if soak.is_first_third && began.elapsed() >= Duration::from_secs(seconds / 3) {
+            soak.end_warm_up();
+        }
         soak.fault(&mut dice, every);
         soak.measure();
     }
