@@ -235,6 +235,14 @@ fn the_records_of_an_undone_fork_return() {
     run(config).unwrap_or_else(|violation| panic!("{violation}"));
 }
 
+/// In this run, a stalled connection delays a record, which then waits for the next sync.
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn a_delayed_record_is_acknowledged_after_the_next_sync() {
+    let config = RunConfig { seed: 10_000_148, duration: Duration::from_secs(3600) };
+    run(config).unwrap_or_else(|violation| panic!("{violation}"));
+}
+
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_same_seed_repeats_a_run() {

@@ -15,7 +15,7 @@ const ACKED_WITHIN: Duration = Duration::from_secs(72);
 const TRIED_WITHIN: Duration = Duration::from_secs(10);
 /// A board must show an agent's latest result within this time, whatever the state of the disk.
 const SHOWN_WITHIN: Duration = Duration::from_secs(12);
-/// How long a connection has to be quick before this is checked, in microseconds.
+/// How long a connection has to be quick before its board is checked, in microseconds.
 const SETTLED_US: u64 = 30_000_000;
 
 impl Fleet {
@@ -82,12 +82,12 @@ impl Fleet {
                 let mut ranges = agent.ranges_for(&self.managers[m].name);
                 let current = ranges.pop().map(|(range, _)| range.epoch);
                 let behind = ranges.iter().any(|(range, _)| acked(range.epoch) < range.last);
-                if !works || behind || !wire.is_quick_since(Mono(now.0.saturating_sub(SETTLED_US)))
-                {
+                // The wait for a sync begins when a record arrives, which a stalled connection delays.
+                let long_ago = Mono(now.0.saturating_sub(micros(ACKED_WITHIN)));
+                if !works || behind || !wire.is_quick_since(long_ago) {
                     continue;
                 }
                 let acked = current.map_or(0, acked);
-                let long_ago = Mono(now.0.saturating_sub(micros(ACKED_WITHIN)));
                 let due = self.truth.record_times.last_before(agent.epoch(), long_ago);
                 if let Some(due) = due.filter(|due| *due > acked) {
                     return Err(format!(
