@@ -67,7 +67,10 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             failures.retain(|span| {
                 incidents.covers(*span)
                     && lost_target::applies_to(target.rules.at(span.from).down_when)
-                    && lost_target::is_site(agent, self.scope.catalogue.grouped_agents(span.from))
+                    && lost_target::is_site(
+                        agent,
+                        self.scope.catalogue.grouped_agents(agent, span.from),
+                    )
             });
             if !failures.is_empty() {
                 all.push((target, failures));

@@ -14,7 +14,7 @@ pub(super) mod reading;
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -923,8 +923,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     pub(crate) fn sites(&self, window: Span, selection: &Selection, now: Wall) -> Vec<SiteReport> {
         let current = self.fleet.agents.iter().map(|agent| &agent.name);
         let current: Vec<&Name> = current.filter(|name| self.scope.has_agent(name)).collect();
+        let listed: HashSet<&Name> = current.iter().copied().collect();
         let mut former: Vec<&Name> =
-            self.replays.keys().filter(|name| !current.contains(name)).collect();
+            self.replays.keys().filter(|name| !listed.contains(name)).collect();
         former.retain(|name| !self.scope.catalogue.has_forgotten(name, now));
         former.compact_sort();
 

@@ -66,6 +66,12 @@ impl Catalogue {
                 // before this change.
                 let history = self.groups.entry(name.clone());
                 history.or_insert_with(|| vec![(Wall(0), Vec::new())]).push((from, agents.clone()));
+                for agent in agents {
+                    let groups = self.groups_by_agent.entry(agent.clone()).or_default();
+                    if !groups.contains(name) {
+                        groups.push(name.clone());
+                    }
+                }
                 self.reuse_name(name, at);
             }
             Change::GroupRenamed { from: old, to: new } => self.rename_group(old, new, at),

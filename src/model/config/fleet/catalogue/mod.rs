@@ -86,6 +86,8 @@ pub struct Catalogue {
     defaults: Dated<Settings>,
     /// The agents of each group.
     groups: HashMap<Name, Dated<Vec<Name>>>,
+    /// The groups that each agent has ever belonged to.
+    groups_by_agent: HashMap<Name, Vec<Name>>,
     /// The history of each agent's membership in the fleet. `None` marks a period in which the
     /// agent was not a member.
     agents: BTreeMap<Name, Dated<Option<Membership>>>,
@@ -451,7 +453,7 @@ impl Catalogue {
     /// Returns whether, during `period`, `agent` was a member of any group in `selection`.
     pub(crate) fn was_member(&self, selection: &Selection, agent: &Name, period: Span) -> bool {
         let mut selected =
-            self.groups.keys().filter(|group| selection.matches((agent, Some(*group))));
+            self.groups_with(agent).filter(|group| selection.matches((agent, Some(*group))));
         selected.any(|group| self.members(group, period).any(|member| member == agent))
     }
 
@@ -509,9 +511,16 @@ impl Catalogue {
         groups.flat_map(|group| self.members(group, Span::ALL).map(move |agent| (group, agent)))
     }
 
-    /// Iterates over the agents that belonged to a group `at` that time.
-    pub(crate) fn grouped_agents(&self, at: Wall) -> impl Iterator<Item = &Name> {
-        let all = self.groups.values().flat_map(|members| eras(Some(members)));
+    /// Iterates over the groups that `agent` has ever belonged to.
+    fn groups_with(&self, agent: &Name) -> impl Iterator<Item = &Name> {
+        self.groups_by_agent.get(agent).into_iter().flatten()
+    }
+
+    /// Iterates over the agents that belonged to a group `at` that time, with repeats. The groups of
+    /// the `sought` agent come first, so that a search for it ends early.
+    pub(crate) fn grouped_agents(&self, sought: &Name, at: Wall) -> impl Iterator<Item = &Name> {
+        let own = self.groups_with(sought).filter_map(|group| self.groups.get(group));
+        let all = own.chain(self.groups.values()).flat_map(|members| eras(Some(members)));
         all.filter(move |(era, _)| era.contains(at)).flat_map(|(_, agents)| agents)
     }
 
