@@ -91,9 +91,9 @@ impl Soak {
     /// must not be left to chance in the time that is compared.
     fn end_warm_up(&mut self) {
         self.is_first_third = false;
-        for targets in [TARGETS - 20, TARGETS, TARGETS - 20, TARGETS] {
-            fleet(&self.site, &self.links, targets, self.interval);
-            run(&mut self.site.reading_command(&["reload"])).code(0);
+        for added in TARGETS..TARGETS + 4 {
+            fleet(&self.site, &self.links, added + 1, self.interval);
+            self.manager.stderr.line(&format!("t{added} was added"));
         }
     }
 
