@@ -35,7 +35,7 @@ TOKEN = "a-token-for-the-benchmark"
 VIEW_LIFETIME_S = 0.55
 # A question is repeated up to three times while it has cost less than this, and the cheapest run counts.
 REPEAT_BELOW_MS = 4_000
-BACKGROUND_THREADS = ("link-", "judge", "keeper", "trends")
+BACKGROUND_THREADS = ("link-", "judge", "keeper", "trends", "archive")
 # By default, glibc keeps up to 64 MiB of freed memory, which would hide all that a question needs in a small fleet.
 RETURN_FREED_MEMORY = {"MALLOC_TRIM_THRESHOLD_": "131072"}
 
