@@ -88,11 +88,13 @@ impl Holds {
 
     /// Adds a `rule` that applies until `end`, if there is one and it hasn't passed.
     pub fn until(self, rule: Rule, end: Option<Wall>) -> Holds {
+        if end <= Some(self.now) {
+            return self;
+        }
         let mutes =
             matches!(rule, Rule::Silence | Rule::Maintenance | Rule::Unconfirmed | Rule::Lull);
         let until = end.filter(|end| *end < Wall::LAST);
-        let applies = end > Some(self.now);
-        self.and(applies.then_some(Hold { rule, until, mutes }))
+        self.and([Hold { rule, until, mutes }])
     }
 
     /// Adds a `rule` that applies for `delay` after `start`, if there is one.

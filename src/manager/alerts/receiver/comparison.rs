@@ -68,11 +68,15 @@ impl Receiver {
         last_outages.extend(finished_outages.iter().map(|outage| (&outage.subject, outage)));
         let mut changes = Vec::new();
         for (subject, known) in subjects {
-            let Some(is) = self.wanted_condition(source, subject, now) else { continue };
+            let verdict = self.verdict(source, subject);
+            let Some(is) = self.wanted_condition(source, subject, verdict, now) else { continue };
             let notified = last_certain_notification(known, is, now);
             let difference = self
                 .difference(notified, last_outages.get(subject).copied(), is, now)
-                .or_else(|| self.development(source, subject).map(|_| (notified.timed(), is)));
+                .or_else(|| {
+                    let development = self.development_since(source, subject, known?, verdict);
+                    development.map(|_| (notified.timed(), is))
+                });
             changes.extend(difference.map(|(was, is)| Change::new(subject.clone(), was, is)));
         }
         changes
@@ -114,16 +118,18 @@ impl Receiver {
                 let mut incidents = self.state.incidents_in_flight.iter();
                 incidents.any(|open| open.agent == *agent && open.ended_at(&visibility).is_some())
             }
-            subject => match self.wanted_condition(source, subject, now) {
-                Some(is) => is.condition != event.is.condition,
-                // The news that an agent has its network again may be held back.
-                None if event.is.condition == Condition::UplinkDown
-                    && !source.is_offline(subject.name()) =>
-                {
-                    true
+            subject => {
+                match self.wanted_condition(source, subject, self.verdict(source, subject), now) {
+                    Some(is) => is.condition != event.is.condition,
+                    // The news that an agent has its network again may be held back.
+                    None if event.is.condition == Condition::UplinkDown
+                        && !source.is_offline(subject.name()) =>
+                    {
+                        true
+                    }
+                    None => !event.is_recovery() && source.withheld_fact(subject).is_some(),
                 }
-                None => !event.is_recovery() && source.withheld_fact(subject).is_some(),
-            },
+            }
         })
     }
 
@@ -170,8 +176,22 @@ impl Receiver {
     }
 
     fn development(&self, source: &impl AlertSource, subject: &Subject) -> Option<Development> {
-        let known = self.state.notified.get(subject).filter(|known| !known.is_over())?;
-        let current = self.verdict(source, subject).announcement();
+        let known = self.state.notified.get(subject)?;
+        self.development_since(source, subject, known, self.verdict(source, subject))
+    }
+
+    /// Compares the `known` message about `subject` with the gate's current `verdict`.
+    fn development_since(
+        &self,
+        source: &impl AlertSource,
+        subject: &Subject,
+        known: &Notified,
+        verdict: Verdict,
+    ) -> Option<Development> {
+        if known.is_over() {
+            return None;
+        }
+        let current = verdict.announcement();
         let has_become_urgent = current.is_some_and(|it| {
             it.is.condition == known.condition && known.is_exceeded_by(it.urgency)
         });
@@ -198,12 +218,15 @@ impl Receiver {
 
     /// Returns whether an incident has paged for something that is over, and only a warning remains.
     fn has_subsided(&self, source: &impl AlertSource, subject: &Subject, verdict: Verdict) -> bool {
+        if !self.rule.has_incidents() {
+            return false;
+        }
         let known = self.state.notified.get(subject).filter(|known| known.urgency().wakes());
         let (Some(known), Some(latest)) = (known, verdict.latest()) else { return false };
         let has_changed = latest.is.differs_from(known.timed())
             || (verdict.hold().is_none() && self.is_regained(source, subject, known));
         let is_warning = latest.urgency.max(latest.is.condition.urgency()) == Urgency::Warning;
-        self.rule.has_incidents() && has_changed && is_warning
+        has_changed && is_warning
     }
 
     /// Returns the gate's urgency for a `change`. A known problem stays as urgent as it was while the gate
@@ -289,13 +312,13 @@ impl Receiver {
     ///
     /// A slow target counts as up unless the receiver subscribes to `slow`, and so does a line with
     /// mild symptoms if the receiver would open an incident.
-    pub(super) fn wanted_condition(
+    fn wanted_condition(
         &self,
         source: &impl AlertSource,
         subject: &Subject,
+        verdict: Verdict,
         now: Wall,
     ) -> Option<TimedCondition> {
-        let verdict = self.verdict(source, subject);
         if let Some(notice) = verdict.notice().filter(|_| self.concerns(subject)) {
             return self.as_notice(subject, notice, verdict.hold().map(Hold::rule), now);
         }
@@ -305,13 +328,13 @@ impl Receiver {
         }
         if let Some(current) = verdict.announcement() {
             // A site's series of outages is one problem, however each of them shows.
-            let series = self.state.notified.get(subject).filter(|known| {
-                [known.timed(), current.is]
-                    .iter()
-                    .all(|it| it.condition.is_site_outage() && it.since == known.since)
-            });
-            if let Some(known) = series.filter(|_| self.concerns(subject)) {
-                return (!verdict.is_held_by(Rule::Damping)).then_some(known.timed());
+            if current.is.condition.is_site_outage() && self.concerns(subject) {
+                let series = self.state.notified.get(subject).filter(|known| {
+                    known.condition.is_site_outage() && known.since == current.is.since
+                });
+                if let Some(known) = series {
+                    return (!verdict.is_held_by(Rule::Damping)).then_some(known.timed());
+                }
             }
             // A target that responds is only called down to announce its series.
             let is_new_series = verdict.is_held_by(Rule::Damping)
