@@ -250,7 +250,9 @@ impl AlertSource for BoardView<'_> {
                 changes.push(Change::past_period(Subject::Locations(target.name.clone()), span));
             }
         }
-        changes.extend(agents.iter().flat_map(|agent| agent.site.finished_after(&agent.name, no)));
+        for agent in agents.recovered_after(no) {
+            changes.extend(agent.site.finished_after(&agent.name, no));
+        }
         let mut events = Vec::from_iter(changes.into_iter().map(|change| self.event(change)));
         events.compact_sort_by_key(|event| event.began());
         events

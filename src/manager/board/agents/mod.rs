@@ -43,6 +43,8 @@ pub(crate) struct Agents {
     indexes: ByName<AgentNo>,
     /// The agents that each round evaluates: all of them, except those at rest in a rehearsal.
     active: BTreeSet<AgentNo>,
+    /// An upper bound on the numbers of each site's finished periods.
+    last_outage_nos: Vec<u64>,
     /// When the manager's host last woke from sleep.
     woke_at: Option<Wall>,
     pub stops: Stops,
@@ -54,7 +56,8 @@ pub(crate) struct Agents {
     pub is_unsaved: bool,
 }
 
-times!(Agents: agents, woke_at, stops; indexes, active, own, is_rehearsal, is_unsaved);
+times!(Agents: agents, woke_at, stops; indexes, active, last_outage_nos, own, is_rehearsal,
+    is_unsaved);
 
 impl Index<AgentNo> for Agents {
     type Output = LiveAgent;
@@ -82,6 +85,7 @@ impl Agents {
             self.agents.push(agent);
             self.indexes.insert(entry.name.clone(), no);
         }
+        self.last_outage_nos = vec![u64::MAX; self.agents.len()];
         self.activate_all();
     }
 
@@ -138,6 +142,12 @@ impl Agents {
     /// Returns the agents that need evaluation, which include all that have a problem.
     pub fn active(&self) -> impl Iterator<Item = &LiveAgent> {
         self.active.iter().map(|agent| &self.agents[*agent])
+    }
+
+    /// Returns the agents whose sites may have a finished period with a sequence number greater than `no`.
+    pub fn recovered_after(&self, no: u64) -> impl Iterator<Item = &LiveAgent> {
+        let bounds = self.agents.iter().zip(&self.last_outage_nos);
+        bounds.filter(move |(_, last_no)| **last_no > no).map(|(agent, _)| agent)
     }
 
     pub fn activate_all(&mut self) {

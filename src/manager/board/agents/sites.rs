@@ -94,6 +94,7 @@ impl Agents {
             let site = self.current(rows, &self[index], own_line.as_ref(), now);
             changes.extend(alerts.evaluate(&site, last_no, now));
             self.agents[index].site = alerts;
+            self.last_outage_nos[index] = *last_no;
 
             let problem = self.problem(&self[index], now);
             let agent = &mut self.agents[index];
