@@ -71,6 +71,8 @@ pub(crate) struct SiteIncident<'s> {
     pub length: Duration,
     pub trace: &'s [Hop],
     lost: Option<&'s LostTargets>,
+    /// The last sign of the incident, if it is mild loss.
+    pub(super) mild_loss_seen_at: Option<Wall>,
 }
 
 impl SiteIncident<'_> {
@@ -198,12 +200,14 @@ impl SiteReport {
                 length: outage.length(),
                 trace: if was_off { &[] } else { self.trace(outage.span()) },
                 lost: None,
+                mild_loss_seen_at: None,
             });
         }
         for degraded in &self.degraded {
             let kind = IncidentKind::Degraded(degraded.condition, degraded.extent());
             incidents.push(SiteIncident {
                 trace: self.trace_of(degraded),
+                mild_loss_seen_at: degraded.is_mild_loss().then_some(degraded.seen_at),
                 ..period(self, kind, degraded.span(), end)
             });
         }
@@ -250,6 +254,7 @@ fn period(site: &SiteReport, kind: IncidentKind, span: Span, end: Wall) -> SiteI
         length: span.until.min(end).since(span.from),
         trace: &[],
         lost: None,
+        mild_loss_seen_at: None,
     }
 }
 

@@ -92,6 +92,10 @@ impl DegradedPeriod {
         self.condition.is_heavy_loss()
     }
 
+    pub fn is_mild_loss(&self) -> bool {
+        self.condition.symptom == Symptom::Loss && !self.is_heavy_loss()
+    }
+
     /// Ends an ongoing period at the time at which its symptom was last seen.
     fn end(&mut self) {
         self.until = self.until.min(self.seen_at.max(self.from));
@@ -185,8 +189,7 @@ impl DegradedPeriods {
                 period.end();
             }
             let next_heavy = heavy_loss.iter().find(|heavy| period.noticed_at < heavy.until);
-            let is_mild_loss = period.condition.symptom == Symptom::Loss && !period.is_heavy_loss();
-            if let Some(heavy) = next_heavy.filter(|_| is_mild_loss) {
+            if let Some(heavy) = next_heavy.filter(|_| period.is_mild_loss()) {
                 let continues_loss = heavy_loss.iter().any(|earlier| {
                     earlier.until <= period.noticed_at && period.from <= earlier.until
                 });

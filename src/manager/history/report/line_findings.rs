@@ -177,8 +177,18 @@ impl<'r> LineFindings<'r> {
     }
 
     fn poor_ms_of(&self, incident: &SiteIncident<'_>) -> u64 {
-        let Span { from, until } = incident.span();
+        let Span { from, until } = self.span_of_figure(incident);
         self.poor.time.overlap_ms(from, until)
+    }
+
+    /// Returns the time to which the figure of `incident` applies. Mild loss stays open for a while
+    /// after its last sign, and what has been measured since then is not part of its figure.
+    fn span_of_figure(&self, incident: &SiteIncident<'_>) -> Span {
+        let whole = incident.span();
+        let Some(seen_at) = incident.mild_loss_seen_at else { return whole };
+        let rest = Span { from: seen_at.clamp(whole.from, whole.until), ..whole };
+        let is_measured = self.report.samples.during([rest]).loss().1 > 0;
+        if is_measured { Span { until: rest.from, ..whole } } else { whole }
     }
 
     /// Returns the quality while the internet was poor. Incidents of loss count with their own figures,
@@ -189,7 +199,7 @@ impl<'r> LineFindings<'r> {
         let mut lost_ms = 0.0;
         for incident in &self.symptoms {
             if let IncidentKind::Degraded(_, Extent::Loss(loss @ Ratio(_, 1..))) = incident.kind {
-                spans.push(incident.span());
+                spans.push(self.span_of_figure(incident));
                 lost_ms += loss.fraction() * self.poor_ms_of(incident) as f64;
             }
         }

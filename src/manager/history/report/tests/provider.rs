@@ -3,6 +3,7 @@
 use super::*;
 use crate::base::json;
 use crate::base::units::format_spaced_length;
+use crate::manager::evaluate::site::ONGOING;
 use crate::manager::history::report::hours::{HourState, grid};
 use crate::manager::history::report::line_findings::LineFindings;
 use crate::model::line::{GatewayQuality, LineEvidence, LineLatency, LineQuality, LossPlace};
@@ -189,6 +190,45 @@ fn the_average_loss_follows_from_the_poor_and_the_other_times() {
     assert_has(&report, &[Format::Text], &["800ms  8.0%"]);
     let average = report.sites[0].quality.unwrap().loss().fraction();
     assert!((average - 0.08 / 12.0).abs() < 1e-4, "{average}");
+}
+
+#[test]
+fn an_open_incident_does_not_spread_its_loss_over_clean_minutes() {
+    let began = Wall(NOW.0 / DAY * DAY - 4 * RECORD);
+    let last_seen = Wall(began.0 + 2 * RECORD);
+    let condition =
+        LineCondition { grade: Grade::Mild, ..LineCondition::heavy_loss(LossPlace::Line) };
+    let quality = |at: Wall| {
+        let mut quality = evenings(Wall(0), LossPlace::Line);
+        quality.symptoms[Symptom::Loss] = (at > began).then(|| SymptomRecord {
+            condition,
+            began_ms_ago: at.0 - began.0,
+            seen_ms_ago: at.0.saturating_sub(last_seen.0),
+            amount: 80_000,
+        });
+        quality
+    };
+    let open_report = |recorded_until: Wall| {
+        let mut report = report(1, "UTC", &|at| (at <= recorded_until).then(|| quality(at)));
+        report.sites[0].degraded[0].until = ONGOING;
+        report
+    };
+    let clean_since = open_report(NOW);
+    assert_has(
+        &clean_since,
+        &[Format::Html],
+        &["after 20 min, with 8.0% packet loss (for 10 min of it)."],
+    );
+    assert_has(
+        &clean_since,
+        &[Format::Json],
+        &[r#""duration_ms":1200000,"p50_us":20000,"loss":0.04,"#],
+    );
+
+    // Minutes that have not been recorded yet are no sign of a recovery.
+    let unrecorded = open_report(last_seen);
+    assert_has(&unrecorded, &[Format::Html], &["with 8.0% packet loss."]);
+    assert_has(&unrecorded, &[Format::Json], &[r#""p50_us":20000,"loss":0.08,"#]);
 }
 
 #[test]
