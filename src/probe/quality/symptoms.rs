@@ -297,11 +297,24 @@ impl SymptomWatch {
         } else if is_sought {
             match detector.detect().filter(|_| !self.limit.is_undecided()) {
                 Some((sighting, origin)) => {
-                    let condition = LineCondition::heavy_loss(origin.place);
+                    let place = self.settled_origin(Symptom::Loss, origin).place;
+                    let condition = LineCondition::heavy_loss(place);
                     self.set_heavy_loss(Episode { condition, sighting }, window);
                 }
                 None => self.suspicion = detector.suspect(),
             }
+        }
+    }
+
+    /// Returns the origin of `symptom`, given the one that has just been `found`. The path to the manager
+    /// is also blamed when the router's few pings show nothing, but that moves no ongoing episode.
+    fn settled_origin(&self, symptom: Symptom, found: Origin) -> Origin {
+        let is_guess = found.place == LossPlace::ManagerPath && !found.is_beyond_provider;
+        match self.episodes[symptom] {
+            Some(Episode { condition, .. }) if is_guess => {
+                Origin { place: condition.place, ..found }
+            }
+            _ => found,
         }
     }
 
@@ -384,13 +397,8 @@ impl SymptomWatch {
             Symptom::DropOuts => drop_outs::detect(window, gaps, hosts, from),
             Symptom::Latency => self.latency.detect(from),
         };
-        if let Some((new, Origin { place, is_beyond_provider })) = detected {
-            // The router gets too few pings to overturn the place of the heavy loss that this continues.
-            let continues_heavy_loss = self.episodes[symptom]
-                .is_some_and(|episode| Some(episode.sighting.since) == self.heavy_loss_until);
-            if continues_heavy_loss && place == LossPlace::ManagerPath {
-                return;
-            }
+        if let Some((new, found)) = detected {
+            let Origin { place, is_beyond_provider } = self.settled_origin(symptom, found);
             let condition = LineCondition { symptom, place, is_beyond_provider, grade };
             let sighting = self.episodes[symptom].map_or(new, |episode| episode.sighting);
             self.episodes[symptom] = Some(Episode { condition, sighting });

@@ -37,6 +37,17 @@ impl Log {
         })
     }
 
+    /// Returns the successive places of mild or heavy loss.
+    fn places_of_loss(&self) -> Vec<LossPlace> {
+        let mut places = Vec::new();
+        for (_, Quality { figures, degraded }) in &self.qualities {
+            let mild = figures.symptoms[Symptom::Loss].map(|it| it.condition.place);
+            places.extend(degraded.map(|_| figures.place).or(mild));
+        }
+        places.dedup();
+        places
+    }
+
     /// Returns the symptoms that were ever recorded, apart from heavy loss.
     fn symptoms(&self) -> Vec<Symptom> {
         let mut found = Symptom::ALL.to_vec();
@@ -255,6 +266,38 @@ fn two_symptoms_at_once_are_not_taken_for_heavy_loss() {
         (log.symptoms().len(), log.qualities.iter().any(|(_, quality)| quality.degraded.is_some()))
     });
     assert_eq!(verdicts, [(2, false), (0, false)]);
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn steady_loss_stays_on_the_line_once_it_is_placed_there() {
+    // The higher loss sometimes becomes severe.
+    for per_mille in [35, 80] {
+        let trouble = only(|packet| packet.to >= Point::Router, loss(per_mille));
+        for seed in 0..20 {
+            let places = Site { seed, length_s: 3000, ..BARE }.run(&trouble).places_of_loss();
+            let has_stayed = matches!(places[..], [LossPlace::Line] | [_, LossPlace::Line]);
+            assert!(has_stayed, "{per_mille} {seed}: {places:?}");
+        }
+    }
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn a_clean_router_usually_moves_loss_to_the_path_to_the_manager() {
+    let on_line = only(|packet| packet.to >= Point::Router, loss(50));
+    for per_mille in [60, 300] {
+        let on_path = only(|packet| packet.to >= Point::Manager, loss(per_mille));
+        let trouble =
+            |packet: Packet| if packet.second < 900 { on_line(packet) } else { on_path(packet) };
+        let logs = (0..20).map(|seed| Site { seed, length_s: 3000, ..BARE }.run(&trouble));
+        let moved = logs
+            .filter(|log| {
+                log.places_of_loss().ends_with(&[LossPlace::Line, LossPlace::ManagerPath])
+            })
+            .count();
+        assert!(moved >= 15, "{per_mille}: {moved}");
+    }
 }
 
 #[test]
