@@ -22,7 +22,7 @@ use crate::model::line::{
     HOPS_MAX, Hop, LineAddresses, LineEvidence, LineQuality, LineStatus, LossPlace,
 };
 use crate::model::maintenance::Span;
-use crate::model::stats::Ratio;
+use crate::model::stats::{Ratio, Spans};
 use crate::model::symptom::{
     BySymptom, Extent, Grade, LineCondition, Symptom, SymptomSettings, slow_above_us,
 };
@@ -172,7 +172,8 @@ impl CurrentLine {
             .last()
             .map(|period| period.from)
             .or(unfinished.and_then(|quality| quality.degraded));
-        let degraded_since = others.iter().map(|period| period.from).chain(lossy_since).min();
+        let oldest_symptom = others.iter().map(|period| period.from).chain(lossy_since).min();
+        let degraded_since = oldest_symptom.map(|from| records.poor_since(from, now));
         let (state, since) = match link.offline_since {
             _ if !link.is_connected || link.is_lan_down => (LineState::Unknown, None),
             Some(since) => (LineState::Down, Some(since)),
@@ -428,11 +429,7 @@ impl LineRecords {
     fn apply_quality(&mut self, quality: &LineQuality, at: Wall, offset_ms: i64) {
         let length = Duration::from_millis(quality.ms);
         let follows_gap = self.unmeasured_since(at).is_some();
-        self.degraded.apply(
-            &quality.symptoms,
-            at,
-            follows_gap.then(|| at.before(length.min(RECENT))),
-        );
+        self.degraded.apply(quality, at, follows_gap.then(|| at.before(length.min(RECENT))));
         if let Some(since) = quality.degraded {
             let earliest = if follows_gap { at.before(length) } else { Wall(0) };
             self.begin_heavy_loss(since.offset_by(offset_ms).clamp(earliest, at), quality.place);
@@ -478,6 +475,12 @@ impl LineRecords {
     /// Returns the degraded periods as of `now`.
     pub(super) fn degraded(&self, now: Wall) -> Vec<DegradedPeriod> {
         self.degraded.all(self.unmeasured_since(now).is_none())
+    }
+
+    /// Returns since when the line has been poor without a break, given a symptom that began at `from`.
+    fn poor_since(&self, from: Wall, now: Wall) -> Wall {
+        let poor = Spans::new(self.degraded(now).iter().map(DegradedPeriod::span).collect());
+        poor.iter().find(|span| span.contains(from)).map_or(from, |span| span.from)
     }
 
     /// Returns the periods on the path to the manager, each up to the last time that it was measured.
@@ -626,6 +629,7 @@ mod tests {
 
     use super::*;
     use crate::model::line::LineLatency;
+    use crate::model::symptom::SymptomRecord;
 
     fn minute(number: u64) -> Wall {
         Wall(number * 60_000)
@@ -709,6 +713,35 @@ mod tests {
             }
             let now = minute(script.len() as u64);
             assert_eq!(minutes(&degraded_spans(&records, now)), expected, "{script}");
+        }
+    }
+
+    /// Mild loss is seen from minute 1 to 5, and heavy loss begins in minute 7.
+    #[test]
+    fn heavy_loss_continues_mild_loss_that_has_not_ended() {
+        for (has_ended, periods, since) in [(false, "1-7 7-", 1), (true, "1-5 7-", 7)] {
+            let mut mild = quality(100, 5);
+            mild.symptoms[Symptom::Loss] = Some(SymptomRecord {
+                condition: LineCondition {
+                    grade: Grade::Mild,
+                    ..LineCondition::heavy_loss(LossPlace::Line)
+                },
+                began_ms_ago: 240_000,
+                seen_ms_ago: 0,
+                amount: 50_000,
+            });
+            let heavy = LineQuality { degraded: Some(minute(7)), ..quality(100, 30) };
+            let mut records = LineRecords::default();
+            records.apply_quality(&mild, minute(5), 0);
+            if has_ended {
+                records.apply_quality(&quality(100, 0), minute(6), 0);
+            }
+            records.apply_quality(&heavy, minute(8), 0);
+            assert_eq!(minutes(&degraded_spans(&records, minute(8))), periods);
+
+            let status = Some(LineStatus { quality: Some(heavy), ..LineStatus::default() });
+            let link = LineLink { is_connected: true, status, ..LineLink::default() };
+            assert_eq!(CurrentLine::new(&records, link, &[], minute(8)).since, Some(minute(since)));
         }
     }
 

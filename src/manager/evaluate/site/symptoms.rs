@@ -7,10 +7,11 @@ use super::ONGOING;
 use crate::base::json::object_fields;
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::Wall;
+use crate::model::line::LineQuality;
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
 use crate::model::symptom::{
-    BySymptom, Extent, Grade, LineCondition, LossPlace, PER_MILLION, Symptom, SymptomRecord,
+    Extent, Grade, LineCondition, LossPlace, PER_MILLION, Symptom, SymptomRecord,
 };
 
 /// Mild loss that began less than this before heavy loss was only the first sign of that.
@@ -109,14 +110,9 @@ pub(super) struct DegradedPeriods(Vec<DegradedPeriod>);
 times!(DegradedPeriods: 0);
 
 impl DegradedPeriods {
-    /// Applies the `symptoms` of a record from the time `at`. A new period begins no earlier than
+    /// Applies the symptoms in the `quality` from the time `at`. A new period begins no earlier than
     /// `measured_from`, if the line had not been measured for a long time before that.
-    pub fn apply(
-        &mut self,
-        symptoms: &BySymptom<SymptomRecord>,
-        at: Wall,
-        measured_from: Option<Wall>,
-    ) {
+    pub fn apply(&mut self, quality: &LineQuality, at: Wall, measured_from: Option<Wall>) {
         if measured_from.is_some() {
             self.0.iter_mut().for_each(DegradedPeriod::end);
         }
@@ -126,9 +122,16 @@ impl DegradedPeriods {
                 .iter_mut()
                 .rfind(|period| period.condition.symptom == symptom && !period.is_heavy_loss());
             let Some(SymptomRecord { condition, began_ms_ago, seen_ms_ago, amount }) =
-                symptoms[symptom]
+                quality.symptoms[symptom]
             else {
-                last.into_iter().for_each(DegradedPeriod::end);
+                match last {
+                    // Heavy loss has replaced the mild loss, so there was no recovery between them.
+                    Some(period) if symptom == Symptom::Loss && quality.degraded.is_some() => {
+                        period.until = period.until.min(at);
+                    }
+                    Some(period) => period.end(),
+                    None => {}
+                }
                 continue;
             };
             // Heavy loss has keys of its own in a record.
