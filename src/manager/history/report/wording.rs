@@ -34,6 +34,24 @@ const UNANSWERED: &str =
     "because no public host answered, and it is not known whether they or the line had failed";
 const UNANSWERED_REMEDY: &str = "Public targets in three networks tell these apart.";
 
+/// Describes the average quality of a site's line, and says where else any trouble in it arose.
+fn describe_average_quality(site: &SiteReport) -> Option<String> {
+    let quality = site.quality.as_ref()?;
+    let was_poor = |place| site.degraded.iter().any(|period| period.condition.place == place);
+    let mut places = Vec::new();
+    if was_poor(LossPlace::Lan) && blame_lan(quality).is_none() {
+        places.push("in the LAN");
+    }
+    if was_poor(LossPlace::ManagerPath) {
+        places.push("on the path to the manager");
+    }
+    let mut text = describe_quality(quality)?;
+    if !places.is_empty() {
+        text += &format!("; this includes trouble that arose {}", places.join(" and "));
+    }
+    Some(text)
+}
+
 impl Report {
     pub(super) fn local(&self, at: Wall) -> LocalTime<'_> {
         self.request.zone.local(at)
@@ -78,12 +96,7 @@ impl Report {
             facts.extend(only.public.map(|address| ("Public address", address.to_string())));
             facts.extend(only.provider.map(|address| ("Provider's router", address.to_string())));
         }
-        let quality = site.quality.as_ref().and_then(describe_quality);
-        let includes_lan = site.degraded.iter().any(|it| it.condition.place == LossPlace::Lan)
-            && site.quality.as_ref().and_then(blame_lan).is_none();
-        let caveat =
-            if includes_lan { "; this includes trouble that arose in the LAN" } else { "" };
-        facts.extend(quality.map(|text| ("Average quality", text + caveat)));
+        facts.extend(describe_average_quality(site).map(|text| ("Average quality", text)));
         if let Some((us, at)) = self.highest_latency(site) {
             facts.push((
                 "Highest latency",

@@ -332,6 +332,25 @@ fn the_average_says_when_its_loss_arose_in_the_lan() {
 }
 
 #[test]
+fn the_average_names_the_trouble_that_was_not_the_lines() {
+    use LossPlace::{Lan, Line, ManagerPath};
+    for (places, expected) in [
+        ([Line, Line], None),
+        ([Line, Lan], Some("in the LAN")),
+        ([ManagerPath, ManagerPath], Some("on the path to the manager")),
+        ([Lan, ManagerPath], Some("in the LAN and on the path to the manager")),
+    ] {
+        let quality = |at: Wall| {
+            let place = places[(at.0 / DAY % 2) as usize];
+            Some(LineQuality { gateway: None, ..evenings(at, place) })
+        };
+        let text = report(2, "UTC", &quality).text();
+        let caveat = text.lines().find_map(|it| it.split_once("includes trouble that arose "));
+        assert_eq!(caveat.map(|(_, places)| places), expected, "{text}");
+    }
+}
+
+#[test]
 fn good_poor_down_and_unknown_time_add_up_to_the_period() {
     for seed in 0..crate::sim::scaled(5, 200) {
         let dice = |at: Wall, times| SeededRng::new(at.0 + 100 * seed + times).once_in(times);
