@@ -537,6 +537,15 @@ fn a_receiver_gets_messages_only_about_its_own_targets() {
 }
 
 #[test]
+fn the_outage_of_a_site_is_closed_when_the_site_leaves_the_receiver() {
+    let text = br#"{"groups":[{"name":"shop"}],"targets":["web h:1"]}"#;
+    let fleet = parse_fleet(text, KeyRule::Waived).unwrap();
+    let mut play = play(rule(), "1 agent away:\n5: agent away<connected");
+    play.receiver.part = fleet.select(&["group:shop".parse().unwrap()]);
+    assert_eq!(play.until(9), ["agent gone<away 0s"]);
+}
+
+#[test]
 fn muted_or_unknown_targets_are_reported_afterwards() {
     play(
         rule(),
