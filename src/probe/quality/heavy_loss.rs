@@ -19,7 +19,8 @@ pub(super) const RECOVERY: Duration = Duration::from_secs(300);
 /// The time spans in which loss is sought. The short ones find a high loss quickly, and the longest is
 /// for a host that can't ping.
 const SPANS: [Duration; 5] =
-    [Duration::from_secs(30), MINUTE, Duration::from_secs(120), RECOVERY, Duration::from_secs(600)];
+    [Duration::from_secs(30), MINUTE, Duration::from_secs(120), RECOVERY, LONGEST_SPAN];
+const LONGEST_SPAN: Duration = Duration::from_secs(600);
 
 /// The share of the threshold from which loss is suspected.
 const SUSPICION_SHARE: f64 = 0.7;
@@ -28,6 +29,9 @@ const SUSPICION_SHARE: f64 = 0.7;
 const LIKELY_EVIDENCE_MIN: f64 = 1.5;
 const PROVEN_EVIDENCE_MIN: f64 = 5.0;
 const NEAR_SHARE: f64 = 0.8;
+/// The evidence that proves it on a line that was already lossy, and the earlier losses that make it so.
+const WORSENED_EVIDENCE_MIN: f64 = 9.0;
+const ALREADY_LOST_MIN: u64 = 12;
 /// The evidence needed that a pinged host's loss is above a fifth of the threshold.
 const HOST_EVIDENCE_MIN: f64 = 8.0;
 /// The losses with which a point confirms the loss of the others.
@@ -146,7 +150,7 @@ impl HeavyLoss<'_> {
         let is_at_router = router == Some(RouterShare::Shares);
         let [to_hosts, to_router] = self.counts(from);
         let pooled = if is_at_router { to_hosts + to_router } else { to_hosts };
-        if !self.is_above_threshold(pooled, PROVEN_EVIDENCE_MIN) {
+        if !self.is_above_threshold(pooled, self.evidence_needed(to_hosts)) {
             return None;
         }
         let affected = self.affected_hosts(from, is_at_router)?;
@@ -164,6 +168,14 @@ impl HeavyLoss<'_> {
             return None;
         }
         locate(self.hosts, &affected, gateway, router)
+    }
+
+    /// Returns the evidence that a span needs, given its packets `to_hosts`. On a steadily lossy line, some
+    /// short span soon looks bad by chance, so one that leaves out many earlier losses needs more.
+    fn evidence_needed(&self, to_hosts: Count) -> f64 {
+        let [longest, _] = self.counts(self.now.before(LONGEST_SPAN));
+        let was_lossy = longest.lost >= to_hosts.lost + ALREADY_LOST_MIN;
+        if was_lossy { WORSENED_EVIDENCE_MIN } else { PROVEN_EVIDENCE_MIN }
     }
 
     /// Returns whether a router has had only a few packets, and there is still time for more.

@@ -5,6 +5,8 @@ use crate::model::symptom::{Grade, LineCondition, Symptom};
 
 /// The second in which the trouble begins.
 const ONSET: u64 = 300;
+/// The second after that in which a loss may rise.
+const RISE: u64 = 900;
 
 #[derive(Debug, Clone, Copy)]
 struct Site {
@@ -35,6 +37,11 @@ impl Log {
                 heavy.or(figures.symptoms.values().next().map(|it| it.condition))?,
             ))
         })
+    }
+
+    /// Returns the second in which the loss first became heavy.
+    fn heavy_at(&self) -> Option<u64> {
+        self.qualities.iter().find_map(|(second, it)| it.degraded.map(|_| second - ONSET))
     }
 
     /// Returns the successive places of mild or heavy loss.
@@ -86,6 +93,10 @@ impl Site {
 
 fn loss(per_mille: u64) -> impl Fn(Packet) -> Option<u64> {
     move |packet| (packet.dice >= per_mille).then_some(0)
+}
+
+fn rising_loss(before: u64, after: u64) -> impl Fn(Packet) -> Option<u64> {
+    move |packet| loss(if packet.second < RISE { before } else { after })(packet)
 }
 
 fn delay(ms: u64) -> impl Fn(Packet) -> Option<u64> {
@@ -270,14 +281,35 @@ fn two_symptoms_at_once_are_not_taken_for_heavy_loss() {
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
-fn steady_loss_stays_on_the_line_once_it_is_placed_there() {
-    // The higher loss sometimes becomes severe.
-    for per_mille in [35, 80] {
-        let trouble = only(|packet| packet.to >= Point::Router, loss(per_mille));
+fn steady_loss_below_the_threshold_rarely_becomes_severe() {
+    let logs = (0..60).map(|seed| Site { seed, length_s: 3000, ..BARE }.run(&on_line(loss(80))));
+    let severe = logs.filter_map(|log| log.heavy_at()).count();
+    assert!(severe <= 3, "{severe} of 60");
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn loss_above_the_threshold_soon_becomes_severe_even_after_mild_loss() {
+    for (before, after, median_max_s) in [(0, 150, 180), (60, 200, 150), (60, 400, 60)] {
+        let trouble = on_line(rising_loss(before, after));
+        let logs = (0..99).map(|seed| Site { seed, length_s: RISE + 900, ..BARE }.run(&trouble));
+        let mut seconds = Vec::from_iter(logs.map(|log| log.heavy_at().expect("never severe")));
+        seconds.sort_unstable();
+        let median = seconds[seconds.len() / 2];
+        assert!((RISE..=RISE + median_max_s).contains(&median), "{before}, {after}: {seconds:?}");
+    }
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn loss_stays_on_the_line_once_it_is_placed_there() {
+    // The last loss becomes severe.
+    for (before, after) in [(35, 35), (80, 80), (60, 150)] {
+        let trouble = on_line(rising_loss(before, after));
         for seed in 0..20 {
             let places = Site { seed, length_s: 3000, ..BARE }.run(&trouble).places_of_loss();
             let has_stayed = matches!(places[..], [LossPlace::Line] | [_, LossPlace::Line]);
-            assert!(has_stayed, "{per_mille} {seed}: {places:?}");
+            assert!(has_stayed, "{before}, {after}, seed {seed}: {places:?}");
         }
     }
 }
