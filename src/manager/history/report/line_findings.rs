@@ -13,10 +13,12 @@ use crate::manager::history::sites::SiteReport;
 use crate::model::line::{GatewayQuality, LossPlace};
 use crate::model::maintenance::Span;
 use crate::model::stats::{Ratio, Spans};
-use crate::model::symptom::{Extent, Symptom};
+use crate::model::symptom::{Extent, Grade, Symptom};
 use crate::model::{PathEvidence, RouterState, Wall};
 
 const DAY_MS: u64 = 86_400_000;
+/// Steady mild loss can pause for this long by chance.
+const CHANCE_PAUSE_MAX_MS: u64 = 300_000;
 
 pub(super) const METHOD: &str = "How this was measured: a device at the site times round trips to \
     public hosts, and to the site's own router. Latency is the median for the nearest public host, \
@@ -82,6 +84,9 @@ impl<'r> LineFindings<'r> {
                 _ => others.push(incident),
             }
         }
+        // A poor line makes name lookups fail too, so those failures aren't set apart from it.
+        let poor_periods = Spans::new(symptoms.iter().map(SiteIncident::span).collect());
+        others.retain(|it| it.kind != IncidentKind::Unresolved || !poor_periods.covers(it.span()));
         let inside = others.iter().filter(|incident| is_inside(incident.kind));
         LineFindings {
             report,
@@ -142,27 +147,22 @@ impl<'r> LineFindings<'r> {
         ))
     }
 
-    /// Describes the poor period that has the worst incident, with each of its symptoms.
+    /// Describes the poor period that has the worst incident, with each symptom and grade in it.
     fn describe_worst_poor(&self) -> Option<String> {
         let began = worst(&self.symptoms)?.from;
         let period = self.poor.periods.iter().find(|period| period.contains(began))?;
         let incidents = self.symptoms.iter().filter(|incident| period.contains(incident.from));
-        let usual_us = self.site.quality.and_then(|quality| quality.usual_us());
         let ms = self.poor.time.overlap_ms(period.from, period.until);
         let mut extents = Vec::new();
         for symptom in Symptom::ALL {
-            let alike = incidents.clone().filter(|incident| incident.symptom() == Some(symptom));
-            let Some(incident) = alike.max_by_key(|incident| incident.harm()) else { continue };
-            let IncidentKind::Degraded(_, extent) = incident.kind else { continue };
-            let mut text = extent.describe().unwrap_or_else(|| symptom.name().to_string());
-            if let Some(us) = usual_us.filter(|us| extent.is_well_above(*us)) {
-                text += &format!(" instead of the usual {}", format_latency(us));
+            for grade in [Grade::Severe, Grade::Mild] {
+                let alike = incidents.clone().filter(|incident| match incident.kind {
+                    IncidentKind::Degraded(how, _) => (how.symptom, how.grade) == (symptom, grade),
+                    _ => false,
+                });
+                let worst = alike.max_by_key(|incident| incident.harm());
+                extents.extend(worst.and_then(|incident| self.describe_extent(incident, ms)));
             }
-            let own_ms = self.poor_ms_of(incident);
-            if own_ms < ms - ms / 20 {
-                text += &format!(" (for {} of it)", format_spaced_length(own_ms));
-            }
-            extents.push(text);
         }
         let has_ended = incidents.clone().all(|incident| incident.until.is_some());
         let times = self.describe_times(period.from, ms, has_ended);
@@ -172,6 +172,23 @@ impl<'r> LineFindings<'r> {
             if incidents.clone().any(|incident| incident.symptom() == Some(Symptom::DropOuts)) {
                 text += " The drop-outs include the short outages.";
             }
+        }
+        Some(text)
+    }
+
+    /// Describes the figure of `incident`, with its length if it fills only part of a period of `period_ms`.
+    fn describe_extent(&self, incident: &SiteIncident<'_>, period_ms: u64) -> Option<String> {
+        let IncidentKind::Degraded(how, extent) = incident.kind else { return None };
+        let mut text = extent.describe().unwrap_or_else(|| how.symptom.name().to_string());
+        let usual_us = self.site.quality.and_then(|quality| quality.usual_us());
+        if let Some(us) = usual_us.filter(|us| extent.is_well_above(*us)) {
+            text += &format!(" instead of the usual {}", format_latency(us));
+        }
+        let whole_ms = self.poor.time.overlap_ms(incident.from, incident.span().until);
+        let seen_ms = self.poor_ms_of(incident);
+        let own_ms = if whole_ms > seen_ms + CHANCE_PAUSE_MAX_MS { seen_ms } else { whole_ms };
+        if own_ms < period_ms - period_ms / 20 {
+            text += &format!(" (for {} of it)", format_spaced_length(own_ms));
         }
         Some(text)
     }

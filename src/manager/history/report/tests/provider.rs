@@ -3,10 +3,11 @@
 use super::*;
 use crate::base::json;
 use crate::base::units::format_spaced_length;
-use crate::manager::evaluate::site::ONGOING;
+use crate::manager::evaluate::site::{DegradedPeriod, ONGOING};
 use crate::manager::history::report::hours::{HourState, grid};
 use crate::manager::history::report::line_findings::LineFindings;
 use crate::model::line::{GatewayQuality, LineEvidence, LineLatency, LineQuality, LossPlace};
+use crate::model::stats::Ratio;
 use crate::model::symptom::{Grade, LineCondition, Symptom, SymptomRecord};
 use crate::model::{PathEvidence, PathFault, PathState};
 use crate::sys::clock::simulated::SeededRng;
@@ -184,6 +185,29 @@ fn a_poor_period_has_the_loss_of_its_incident() {
 }
 
 #[test]
+fn a_short_time_of_severe_loss_is_named_beside_long_mild_loss() {
+    let mut report = report(1, "UTC", &|at| Some(congested(at)));
+    let from = report.sites[0].degraded[0].until;
+    let span = Span { from, until: Wall(from.0 + 3 * RECORD) };
+    let severe = DegradedPeriod::of_heavy_loss(span, LossPlace::Line, Ratio(20, 100), span.until);
+    report.sites[0].degraded.push(severe);
+    let both = "with 20% packet loss (for 15 min of it) and 8.0% packet loss (for 2 h of it)";
+    assert_has(&report, &[Format::Html], &["poor once", both]);
+}
+
+#[test]
+fn lookups_that_fail_only_on_a_poor_line_are_not_set_apart_from_it() {
+    for (until_hour, is_set_apart) in [(19, false), (20, true)] {
+        let mut report = report(1, "UTC", &|at| Some(congested(at)));
+        let [from, until] = [18, until_hour].map(|hour| Wall(report.since.0 + hour * HOUR));
+        report.sites[0].unresolved.push(Span { from, until });
+        let text = report.text();
+        assert!(text.contains("no name server responded"), "{text}");
+        assert_eq!(text.contains("not counted against the line"), is_set_apart, "{text}");
+    }
+}
+
+#[test]
 fn the_average_loss_follows_from_the_poor_and_the_other_times() {
     // The single minutes show no loss, but the incident has 8 % for two of the 24 hours.
     let report = report(1, "UTC", &|at| Some(LineQuality { lost: 0, ..congested(at) }));
@@ -224,6 +248,11 @@ fn an_open_incident_does_not_spread_its_loss_over_clean_minutes() {
         &[Format::Json],
         &[r#""duration_ms":1200000,"p50_us":20000,"loss":0.04,"#],
     );
+
+    // Steady mild loss has short pauses too.
+    let mut pausing = open_report(NOW);
+    pausing.sites[0].degraded[0].seen_at = Wall(pausing.until.0 - 240 * S);
+    assert_has(&pausing, &[Format::Html], &["after 20 min, with 8.0% packet loss."]);
 
     // Minutes that have not been recorded yet are no sign of a recovery.
     let unrecorded = open_report(last_seen);
