@@ -49,16 +49,22 @@ impl SiteText<'_> {
         }
         let working = history.working_time(span);
         let unmeasured = history.unmeasured_time(span);
+        let total_of = |periods: &[DegradedPeriod]| {
+            let symptoms = Vec::from_iter(periods.iter().map(|it| (it.condition.place, it.span())));
+            Total::of_symptoms(&symptoms, &working, &unmeasured)
+        };
+        let format_total = |total: &Total| self.names.length(Duration::from_millis(total.ms()));
+        let length_of = |period| format_total(&total_of(&[period]));
         let mut clauses = Vec::new();
         for (part, alike) in by_part {
-            let symptoms = Vec::from_iter(alike.iter().map(|it| (it.condition.place, it.span())));
-            let total = Total::of_symptoms(&symptoms, &working, &unmeasured);
-            let length = self.names.length(Duration::from_millis(total.ms()));
-            let mut clause = format!("the {part} was poor for {length}");
+            let total = total_of(&alike);
+            let mut clause = format!("the {part} was poor for {}", format_total(&total));
             if let count @ 2.. = total.count() {
                 clause += &format!(" in {count} periods");
             }
-            let extents = Vec::from_iter(Symptom::ALL.iter().filter_map(|it| sum_up(&alike, *it)));
+            let extents = Vec::from_iter(
+                Symptom::ALL.iter().filter_map(|it| sum_up(&alike, *it, &length_of)),
+            );
             if !extents.is_empty() {
                 clause += &format!(", with {}", extents.join(" and "));
             }
@@ -119,20 +125,28 @@ fn describe_extent(extent: Extent) -> Option<String> {
     })
 }
 
-/// Describes those of `periods` that have this `symptom`: the number of all drop-outs, or else the worst average.
-fn sum_up(periods: &[DegradedPeriod], symptom: Symptom) -> Option<String> {
-    let mut extents = Vec::new();
+/// Describes those of `periods` that have this `symptom`: the number of all drop-outs, or else the worst
+/// average. If there are several, `length_of` says how long the worst one lasted.
+fn sum_up(
+    periods: &[DegradedPeriod],
+    symptom: Symptom,
+    length_of: &dyn Fn(DegradedPeriod) -> String,
+) -> Option<String> {
+    let mut averaged = Vec::new();
     let mut drop_outs = 0;
     for period in periods.iter().filter(|period| period.condition.symptom == symptom) {
         match period.extent() {
             Extent::DropOuts(count) => drop_outs += count,
-            extent => extents.push(extent),
+            _ => averaged.push(*period),
         }
     }
     if drop_outs > 0 {
         return describe_extent(Extent::DropOuts(drop_outs));
     }
-    let worst = describe_extent(*extents.iter().max_by_key(|extent| extent.severity())?)?;
-    let scope = if extents.len() > 1 { " in the worst period" } else { "" };
-    Some(format!("{worst} on average{scope}"))
+    let worst = *averaged.iter().max_by_key(|period| period.extent().severity())?;
+    let mut text = format!("{} on average", describe_extent(worst.extent())?);
+    if averaged.len() > 1 {
+        text += &format!(" in the worst {}", length_of(worst));
+    }
+    Some(text)
 }

@@ -68,6 +68,10 @@ fn loss_that_falls_to_a_mild_level_is_one_episode_and_resolves_the_incident() {
         site.run(25 * MINUTE, &clean);
         assert_eq!(starts_and_ends(site), (1, 1), "{seed}: {:#?}", site.texts("phone"));
         assert_last_has(site, RECOVERED);
+        let report = site.report();
+        let severe = report.sites[0].degraded.iter().find(|it| it.is_heavy_loss()).unwrap();
+        let length = format_spaced_length(severe.until.0 - severe.from.0);
+        assert_last_has(site, &format!("loss on average in the worst {length};"));
         assert_sums_up_poor_time(site);
     });
 }
@@ -182,7 +186,7 @@ fn the_all_clear_sums_up_every_poor_period_whatever_restarts() {
             assert_sums_up_poor_time(site);
             assert_last_has(
                 site,
-                "in 5 periods, with 300 ms latency on average in the worst period",
+                "in 5 periods, with 300 ms latency on average in the worst 20 min",
             );
         });
     }
