@@ -724,7 +724,13 @@ impl AgentStatus {
         if self.loss.hundredths()? < 100 {
             return None;
         }
-        Some(format!("{} packet loss", self.loss.short_percent()?))
+        let caveat = if self.has_unconfirmed_loss() { " (unconfirmed)" } else { "" };
+        Some(format!("{} packet loss{caveat}", self.loss.short_percent()?))
+    }
+
+    /// Returns whether a line that counts as up shows loss that may be the fault of its only far end.
+    pub(crate) fn has_unconfirmed_loss(&self) -> bool {
+        self.line.state == LineState::Up && self.line.quality.is_unconfirmed() && self.loss.0 > 0
     }
 
     /// Returns whether the agent has a problem that needs attention. This doesn't cover

@@ -182,7 +182,7 @@ fn describe_trouble(view: &View, row: &SiteRow<'_>) -> Html {
     if !agent.is_connected() || agent.needs_attention() {
         parts.push(Html::text(truncate(&further_notes(agent, view.now).join(", "), TEXT_LEN_MAX)));
     }
-    if agent.line.state == LineState::Unknown {
+    if agent.line.state == LineState::Unknown || agent.has_unconfirmed_loss() {
         parts.extend(current_loss(agent).map(Html::text));
     }
     for incident in row.incidents.iter().filter(|incident| incident.is_ongoing_loss()) {

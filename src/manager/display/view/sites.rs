@@ -70,6 +70,9 @@ fn line_cells(agent: &AgentStatus, now: Wall) -> [String; 4] {
         state += &format!(" for {}", format_age(now.since(since)));
     }
     state.extend(agent.name_symptoms().map(|names| format!(": {names}")));
+    if agent.has_unconfirmed_loss() {
+        state += ", loss unconfirmed";
+    }
     state.extend(agent.describe_muting().map(|cause| format!(", {cause}")));
     let latency = quality.latency().map(|latency| format_latency(latency.p50_us));
     [latency, agent.line.usual_us.map(format_latency), quality.loss().short_percent(), Some(state)]

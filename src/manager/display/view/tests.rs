@@ -10,6 +10,7 @@ use crate::manager::evaluate::site::LineState;
 use crate::manager::silences::Cause;
 use crate::manager::silences::Muted;
 use crate::model::config::{KeyRule, parse_fleet};
+use crate::model::line::LineQuality;
 use crate::model::record::{Body, Record};
 use crate::model::wording::assert_plain;
 use crate::model::{
@@ -498,6 +499,22 @@ fn status_and_the_live_view_show_a_degraded_line_and_a_backup_line() {
     let notes = format!("{:?}", sites::live_lines(&snapshot, 2, 80));
     assert!(notes.contains("and 1 more site\""), "{notes}");
     assert!(notes.contains(" internet poor") && notes.contains(" on the backup line"), "{notes}");
+}
+
+#[test]
+fn status_says_when_only_one_far_end_shows_the_loss() {
+    for (lost, unconfirmed, is_marked) in [(7, true, true), (7, false, false), (0, true, false)] {
+        let mut snapshot = home().snapshot(NOW);
+        let agent = &mut snapshot.agents[0];
+        let minute = LineQuality { ms: 60_000, sent: 100, ..LineQuality::default() };
+        agent.line.state = LineState::Up;
+        agent.line.quality.add(&LineQuality { lost, unconfirmed, ..minute });
+        agent.loss = agent.line.quality.loss();
+        let status = tables(&snapshot, &[], &[], usize::MAX);
+        for text in ["% packet loss (unconfirmed)", "up, loss unconfirmed"] {
+            assert_eq!(status.contains(text), is_marked, "{text}: {status}");
+        }
+    }
 }
 
 #[test]
