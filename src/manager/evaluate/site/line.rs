@@ -742,6 +742,11 @@ mod tests {
             let status = Some(LineStatus { quality: Some(heavy), ..LineStatus::default() });
             let link = LineLink { is_connected: true, status, ..LineLink::default() };
             assert_eq!(CurrentLine::new(&records, link, &[], minute(8)).since, Some(minute(since)));
+
+            records.apply_quality(&quality(100, 0), minute(9), 0);
+            for now in [9, 60].map(minute) {
+                assert_eq!(minutes(&degraded_spans(&records, now)), format!("{periods}9"));
+            }
         }
     }
 

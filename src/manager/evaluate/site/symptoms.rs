@@ -99,7 +99,9 @@ impl DegradedPeriod {
 
     /// Ends an ongoing period at the time at which its symptom was last seen.
     fn end(&mut self) {
-        self.until = self.until.min(self.seen_at.max(self.from));
+        if self.until == ONGOING {
+            self.until = self.seen_at.max(self.from);
+        }
     }
 }
 
