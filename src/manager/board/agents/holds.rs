@@ -94,7 +94,7 @@ impl Agents {
                 .timeline
                 .restart_explaining(Span { from: is.since, until: now }, true)
                 .map(|at| timeline.grace_end(at)),
-            // Name servers often return later than the line.
+            // Name servers often return later than the line, and a lossy line drops their answers.
             Condition::Trouble if agent.has_only_unresolved_names() => {
                 timeline.lookups_due_at(is.since)
             }

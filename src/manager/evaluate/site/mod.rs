@@ -414,9 +414,13 @@ impl SiteTimeline {
         super::downtime::grace_end(from, cuts, STARTS_WITHIN)
     }
 
-    /// If an outage preceded the failure of the name servers that was noticed `at` that time, returns
-    /// until when they may take to return.
+    /// If packet loss or an earlier outage can explain the failure of the name servers that was noticed
+    /// `at` that time, returns until when they may take to return.
     pub(crate) fn lookups_due_at(&self, at: Wall) -> Option<Wall> {
+        let mut losses = self.degraded.iter().filter(|it| it.condition.symptom == Symptom::Loss);
+        if losses.any(|period| period.span().contains(at)) {
+            return Some(self.grace_end(at));
+        }
         let failed_at = self.unresolved_at(at).map_or(at, |failure| failure.from);
         let outage =
             self.incidents().into_iter().rfind(|it| it.from <= failed_at.after(SIGNIFICANT))?;

@@ -283,3 +283,17 @@ fn the_outages_of_a_series_are_listed_one_by_one() {
     let expected = [[at(100), at(220)], [at(280), at(400)]];
     assert_eq!(listed.collect::<Vec<_>>(), expected, "{}", estate.transcript);
 }
+
+#[test]
+fn name_servers_get_a_grace_period_only_while_the_line_loses_packets() {
+    let told_at = |script: &str| {
+        let estate = Estate::play(FLEET, &format!("{script}, end 1200"));
+        let mut events = events(&estate, "phone").into_iter();
+        events.find(|(_, event)| event.is.condition == Condition::Trouble).map(|(at, _)| at)
+    };
+    let promptly = told_at("cabin nodns 700-790").unwrap();
+    assert_eq!(told_at("cabin lossy 100-1100, cabin nodns 700-790"), None);
+    assert_eq!(told_at("cabin lossy 100-300, cabin nodns 700-790"), Some(promptly));
+    let lasting = told_at("cabin lossy 100-1100, cabin nodns 700-1000").unwrap();
+    assert!(lasting.since(promptly).as_secs() <= 120, "{lasting:?} {promptly:?}");
+}
