@@ -322,20 +322,6 @@ impl<'r> LineFindings<'r> {
         phases
     }
 
-    /// Returns the loss over all [phases](Self::phases), if an incident of loss has a figure of its own in them.
-    pub fn average_loss(&self) -> Option<Ratio> {
-        self.symptoms.iter().find(|incident| incident.symptom() == Some(Symptom::Loss))?;
-        let mut lost_ms = 0.0;
-        let mut measured_ms = 0;
-        for Phase { ms, quality, .. } in self.phases() {
-            if let loss @ Ratio(_, 1..) = quality.loss() {
-                lost_ms += loss.fraction() * ms as f64;
-                measured_ms += ms;
-            }
-        }
-        (measured_ms > 0).then_some(Ratio(lost_ms.ceil() as u64, measured_ms))
-    }
-
     /// Writes the members of the JSON object `line`.
     pub fn write(&self, o: &mut Object<'_>) {
         let quality = self.site.quality.unwrap_or_default();

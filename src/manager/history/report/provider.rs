@@ -9,7 +9,6 @@ use std::time::Duration;
 use super::account::{PendingAgent, dropped_records};
 use super::finality::due_until;
 use super::ledger::LISTED_MIN_MS;
-use super::line_findings::LineFindings;
 use super::wording::sender_lines;
 use super::{Audience, Replayed, Report, ReportRequest};
 use crate::base::error::Result;
@@ -48,7 +47,7 @@ pub(crate) fn build(
     let mut site = history.site_report(agent, window, &Selection::default(), evaluated_at);
     site.retain_target_names(&|_| false);
     lost.extend(site.deleted.iter());
-    let mut report = Report {
+    Ok(Report {
         audience: Audience::Provider,
         samples: history.take_line_samples(),
         sender: sender_lines(fleet),
@@ -61,23 +60,10 @@ pub(crate) fn build(
         due_until: due_until(fleet, window.until),
         has_lost_results: Spans::new(lost).overlap_ms(window.from, window.until) >= LISTED_MIN_MS,
         ..Report::empty(request)
-    };
-    report.settle_average_loss();
-    Ok(report)
+    })
 }
 
 impl Report {
-    /// Gives a provider's document the average loss that follows from its table of poor and other times.
-    /// Incidents have more exact figures than the single minutes, from which the average is first taken.
-    pub(super) fn settle_average_loss(&mut self) {
-        let Some(loss) =
-            self.is_for_provider().then(|| LineFindings::new(self).average_loss()).flatten()
-        else {
-            return;
-        };
-        self.sites[0].quality = self.sites[0].quality.map(|quality| quality.with_loss(loss));
-    }
-
     /// Returns the uptime and the outages of `site`. For its provider, they are those of the line alone.
     pub(super) fn site_uptime(&self, site: &SiteReport) -> Uptime {
         if self.is_for_provider() { site.line_uptime() } else { site.uptime_counting(|_| true) }

@@ -181,7 +181,6 @@ impl Report {
                 }
             }
         }
-        self.settle_average_loss();
     }
 
     /// Returns whether the report is on one site, and has no targets.

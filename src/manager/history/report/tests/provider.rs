@@ -208,12 +208,17 @@ fn lookups_that_fail_only_on_a_poor_line_are_not_set_apart_from_it() {
 }
 
 #[test]
-fn the_average_loss_follows_from_the_poor_and_the_other_times() {
-    // The single minutes show no loss, but the incident has 8 % for two of the 24 hours.
-    let report = report(1, "UTC", &|at| Some(LineQuality { lost: 0, ..congested(at) }));
+fn the_average_loss_is_the_mean_of_the_records_weighted_by_time() {
+    // The incident has 8 %. The records of its two hours have 6 %, of ten times as many pings.
+    let report = report(1, "UTC", &|at| {
+        let quality = congested(at);
+        let is_poor = quality.symptoms[Symptom::Loss].is_some();
+        let (lost, sent) = if is_poor { (18, 300) } else { (0, 30) };
+        Some(LineQuality { lost, sent, ..quality })
+    });
     assert_has(&report, &[Format::Text], &["800ms  8.0%"]);
     let average = report.sites[0].quality.unwrap().loss().fraction();
-    assert!((average - 0.08 / 12.0).abs() < 1e-4, "{average}");
+    assert!((average - 0.06 / 12.0).abs() < 1e-4, "{average}");
 }
 
 #[test]
