@@ -7,7 +7,7 @@
 use crate::base::json::{Kind, Reader};
 
 const KEY: &str = "status";
-const FAILURE_WORDS: [&str; 4] = ["down", "error", "fail", "failed"];
+const FAILURE_WORDS: [&str; 5] = ["down", "error", "fail", "failed", "failure"];
 
 /// Returns the word with which `body` reports a failure, if it does. The body may be cut short.
 pub(super) fn reported_failure(body: &[u8]) -> Option<&'static str> {
@@ -80,6 +80,8 @@ mod tests {
     fn a_top_level_status_can_report_a_failure() {
         for (body, word) in [
             ("status=down", "down"),
+            ("status=failure", "failure"),
+            (r#"{"status": "FAILURE"}"#, "failure"),
             ("msg=disk 93% full&Status=FAIL\n", "fail"),
             ("status=error&msg=why?\nno idea", "error"),
             (r#"{"steps": [{"status": "ok"}], "code": 1, "status": "failed"}"#, "failed"),
@@ -99,6 +101,9 @@ mod tests {
             "failed",
             "status=up&last_status=down&state=down",
             "status=downloaded",
+            "status=failures",
+            "status=false",
+            "status=success&on=failure",
             "status=failed\nretrying\nstatus=ok",
             "step 1\nstatus=failed",
             "sent a=1&status=error&b=2",
