@@ -19,7 +19,7 @@ use crate::manager::evaluate::site::{
 use crate::model::Wall;
 use crate::model::line::Hop;
 use crate::model::maintenance::Span;
-use crate::model::stats::{Ratio, Spans};
+use crate::model::stats::Ratio;
 use crate::model::symptom::{Extent, LineCondition, Symptom};
 use crate::model::wording::{INTERNET_DOWN, LAN_DOWN, NO_CONTACT, POWER_CUT_OR_REBOOT};
 
@@ -81,6 +81,19 @@ impl SiteIncident<'_> {
         Span { from: self.from, until: self.from.after(self.length) }
     }
 
+    /// Returns the same without the time between the losses of a series.
+    pub fn parts(&self) -> Vec<Span> {
+        match self.lost {
+            Some(lost) => lost.losses.within(self.span()).collect(),
+            None => vec![self.span()],
+        }
+    }
+
+    /// Returns the total length of the [parts](Self::parts).
+    pub fn affected_for(&self) -> Duration {
+        self.parts().into_iter().map(Span::length).sum()
+    }
+
     pub fn symptom(&self) -> Option<Symptom> {
         match self.kind {
             IncidentKind::Degraded(condition, _) => Some(condition.symptom),
@@ -108,7 +121,7 @@ impl SiteIncident<'_> {
             IncidentKind::Degraded(_, extent) => extent.severity(),
             IncidentKind::Backup => 0,
         };
-        self.length.as_millis() * u128::from(severity.max(1))
+        self.affected_for().as_millis() * u128::from(severity.max(1))
     }
 
     /// Describes the incident with its evidence, as in
@@ -147,9 +160,9 @@ impl SiteIncident<'_> {
 
     /// Counts the losses of a target that make up the incident, as in `5 times, 6m40s in total`, if there are several.
     fn describe_series(&self) -> Option<String> {
-        let losses = Spans::new(self.lost?.losses.within(self.span()).collect());
-        let count = losses.iter().count();
-        (count > 1).then(|| format!("{count} times, {} in total", format_length(losses.total_ms())))
+        let count = self.parts().len();
+        let total = format_length(millis(self.affected_for()));
+        (count > 1).then(|| format!("{count} times, {total} in total"))
     }
 
     /// Lists the hops that replied, as in `path: 1 192.168.1.1, 2 198.51.100.1`. Returns `None` if

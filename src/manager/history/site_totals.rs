@@ -21,7 +21,9 @@ pub(super) fn total_of(incidents: &[SiteIncident<'_>]) -> Total {
     }));
     let mut total = Total::of_symptoms(&symptoms, &first.site.working, &first.site.unmeasured);
     for incident in incidents.iter().filter(|incident| incident.symptom().is_none()) {
-        total.add(incident.span());
+        for part in incident.parts() {
+            total.add(part);
+        }
     }
     total
 }

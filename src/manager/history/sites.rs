@@ -83,7 +83,7 @@ impl SiteReport {
                 .outages
                 .iter()
                 .any(|outage| outage.from < window.until && window.until < outage.until),
-            degraded: clip_symptoms(&timeline.degraded, window),
+            degraded: clip_symptoms(&timeline.symptoms_besides_outages(), window),
             backup: clip(&timeline.backup, window),
             unresolved: clip(&timeline.unresolved, window),
             traces: timeline.traces.clone(),

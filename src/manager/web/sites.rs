@@ -205,7 +205,7 @@ fn describe_trouble(view: &View, row: &SiteRow<'_>) -> Html {
             "{}: {} for {} from {}{}",
             which,
             worst.kind.label(),
-            format_spaced_length(millis(worst.length)),
+            format_spaced_length(millis(worst.affected_for())),
             time_element(worst.from, view.now, &view.zone),
             extent.unwrap_or_default()
         ));

@@ -39,7 +39,7 @@ impl SiteText<'_> {
             return Vec::new();
         }
         let mut by_part: BTreeMap<&str, Vec<DegradedPeriod>> = BTreeMap::new();
-        for period in history.degraded.iter().filter_map(|period| period.within(span)) {
+        for period in history.symptoms_besides_outages().iter().filter_map(|it| it.within(span)) {
             let place = period.condition.place;
             let is_backup = is_of_backup(place, period.span(), &history.backup);
             by_part

@@ -6,6 +6,7 @@ use crate::base::units::format_spaced_length;
 use crate::manager::evaluate::site::DegradedPeriod;
 use crate::manager::history::sites::SiteReport;
 use crate::model::stats::Spans;
+use crate::model::symptom::Extent;
 
 fn lossy_with_seed(percent: u64, seed: u64) -> impl Fn(u64) -> Option<u64> {
     let rng = std::cell::RefCell::new(SeededRng::new(1000 * seed + percent));
@@ -216,5 +217,25 @@ fn the_all_clear_mentions_an_open_warning_however_old_its_outages_are() {
         site.run(6 * MINUTE, &lossy(30));
         site.run(8 * MINUTE, &clean);
         assert_last_has(site, ", but is still unstable");
+    });
+}
+
+#[test]
+fn short_cuts_are_summed_up_as_outages_or_as_drop_outs_but_not_as_both() {
+    with_seeds(|site, seed| {
+        let mut dice = SeededRng::new(seed + 1);
+        for _ in 0..4 {
+            site.run(18 + dice.below(8), &cut);
+            site.run(50 + dice.below(50), &clean);
+        }
+        site.run(2 * MINUTE, &clean);
+        let report = site.report();
+        let SiteReport { outages, degraded, .. } = &report.sites[0];
+        let drop_outs = degraded.iter().map(|period| match period.extent() {
+            Extent::DropOuts(count) => count as usize,
+            other => panic!("{other:?}"),
+        });
+        let listed = outages.len() + drop_outs.sum::<usize>();
+        assert!((2..=4).contains(&listed), "seed {seed}: {outages:?} {degraded:?}");
     });
 }

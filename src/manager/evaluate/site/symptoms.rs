@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::ONGOING;
+use super::{ONGOING, SIGNIFICANT, SiteOutage};
 use crate::base::json::object_fields;
 use crate::manager::evaluate::timeline::keep_latest;
 use crate::model::Wall;
@@ -16,6 +16,8 @@ use crate::model::symptom::{
 
 /// Mild loss that began less than this before heavy loss was only the first sign of that.
 const SAME_ONSET_WITHIN: Duration = Duration::from_secs(120);
+/// Fewer drop-outs than this are no symptom.
+const DROP_OUTS_MIN: u64 = 3;
 
 /// A period in which a line had one symptom.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,6 +66,18 @@ impl DegradedPeriod {
     pub fn within(&self, span: Span) -> Option<DegradedPeriod> {
         let Span { from, until } = self.span().overlap(span)?;
         Some(DegradedPeriod { from, until, ..*self })
+    }
+
+    /// Returns the period without the short ones among `outages`, which the agent counts as drop-outs too.
+    /// Returns `None` if they are most of its drop-outs, and the rest would be no symptom.
+    pub(super) fn besides(&self, outages: &[SiteOutage]) -> Option<DegradedPeriod> {
+        if self.condition.symptom != Symptom::DropOuts {
+            return Some(*self);
+        }
+        let short = outages.iter().filter(|it| it.is_of_network() && it.length() < SIGNIFICANT);
+        let listed = short.filter_map(|outage| outage.within(self.span())).count() as u64;
+        let amount = self.amount.saturating_sub(listed);
+        (amount >= DROP_OUTS_MIN.min(listed)).then_some(DegradedPeriod { amount, ..*self })
     }
 
     /// Returns whether the symptom has been seen recently, rather than only waiting to be declared over.
@@ -248,7 +262,7 @@ pub(super) fn splice(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::manager::evaluate::site::SiteTimeline;
+    use crate::manager::evaluate::site::{SiteCause, SiteTimeline};
 
     fn heavy(from_s: u64, until_s: u64) -> DegradedPeriod {
         let span = Span { from: Wall(from_s * 1000), until: Wall(until_s * 1000) };
@@ -263,6 +277,25 @@ mod tests {
 
     fn seconds(periods: &[DegradedPeriod]) -> Vec<(u64, u64)> {
         periods.iter().map(|period| (period.from.0 / 1000, period.until.0 / 1000)).collect()
+    }
+
+    #[test]
+    fn a_short_outage_is_not_counted_as_a_drop_out_too() {
+        let cuts = [(98, 118), (170, 195), (310, 326), (380, 402)];
+        for (symptom, amount, outages, expected) in [
+            (Symptom::DropOuts, 4, &cuts[..], None),
+            (Symptom::DropOuts, 6, &cuts, None),
+            (Symptom::DropOuts, 7, &cuts, Some(3)),
+            (Symptom::DropOuts, 3, &cuts[..1], Some(2)),
+            (Symptom::DropOuts, 3, &[(10, 30), (150, 190), (200, 300), (500, 520)], Some(3)),
+            (Symptom::Latency, 4, &cuts, Some(4)),
+        ] {
+            let outage =
+                |&(from, until)| SiteOutage::new(heavy(from, until).span(), SiteCause::Line);
+            let period = DegradedPeriod { amount, ..mild(symptom, 100, 400) };
+            let rest = period.besides(&Vec::from_iter(outages.iter().map(outage)));
+            assert_eq!(rest.map(|it| it.amount), expected, "{amount} {outages:?}");
+        }
     }
 
     #[test]

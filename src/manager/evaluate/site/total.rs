@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use super::{SiteOutage, SiteTimeline};
+use super::{DegradedPeriod, SiteOutage, SiteTimeline};
 use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
@@ -54,6 +54,11 @@ impl Total {
 }
 
 impl SiteTimeline {
+    /// Returns the periods of all symptoms, without the drop-outs that are listed as outages.
+    pub fn symptoms_besides_outages(&self) -> Vec<DegradedPeriod> {
+        self.degraded.iter().filter_map(|period| period.besides(&self.outages)).collect()
+    }
+
     /// Returns the time within `window` in which the agent ran and the site had no outage.
     pub fn up_time(&self, window: Span) -> Spans {
         let down = Spans::new(self.outages.iter().map(SiteOutage::span).collect());

@@ -169,9 +169,6 @@ impl<'r> LineFindings<'r> {
         let mut text = format!(" The worst poor period {times}, with {}.", extents.join(" and "));
         if self.down.time.overlap_ms(period.from, period.until) > 0 {
             text += " That length leaves out the time in which the internet was down.";
-            if incidents.clone().any(|incident| incident.symptom() == Some(Symptom::DropOuts)) {
-                text += " The drop-outs include the short outages.";
-            }
         }
         Some(text)
     }

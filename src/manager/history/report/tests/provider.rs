@@ -3,7 +3,9 @@
 use super::*;
 use crate::base::json;
 use crate::base::units::format_spaced_length;
-use crate::manager::evaluate::site::{DegradedPeriod, ONGOING};
+use crate::manager::evaluate::site::{
+    DegradedPeriod, ONGOING, SiteCause, SiteOutage, SiteTimeline,
+};
 use crate::manager::history::report::hours::{HourState, grid};
 use crate::manager::history::report::line_findings::LineFindings;
 use crate::model::line::{GatewayQuality, LineEvidence, LineLatency, LineQuality, LossPlace};
@@ -154,22 +156,37 @@ fn a_congestion_counts_once_without_its_downtime_and_names_both_symptoms() {
 }
 
 #[test]
-fn only_a_period_with_drop_outs_says_that_they_include_its_outages() {
+fn short_outages_are_not_listed_again_as_a_poor_period() {
     let with_drop_outs = |at| {
         let mut quality = congested(at);
-        quality.symptoms[Symptom::DropOuts] = quality.symptoms[Symptom::Latency].map(|slow| {
-            let condition = LineCondition { symptom: Symptom::DropOuts, ..slow.condition };
-            SymptomRecord { condition, amount: 9, ..slow }
-        });
+        quality.symptoms[Symptom::Loss] = None;
+        quality.symptoms[Symptom::DropOuts] =
+            quality.symptoms[Symptom::Latency].take().map(|slow| {
+                let condition = LineCondition { symptom: Symptom::DropOuts, ..slow.condition };
+                SymptomRecord { condition, amount: 4, ..slow }
+            });
         Some(quality)
     };
-    let fault = |at: Wall| (at.0 % DAY == 18 * HOUR).then(|| cut(at));
-    let says_so = |quality: &dyn Fn(Wall) -> Option<LineQuality>| {
-        let text = report_with_faults(1, "UTC", quality, &fault).render(Format::Html);
-        text.contains("The drop-outs include the short outages.")
-    };
-    assert!(says_so(&with_drop_outs));
-    assert!(!says_so(&|at| Some(congested(at))));
+    let mut report = report(1, "UTC", &with_drop_outs);
+    let period = report.sites[0].degraded[0];
+    let window = Span { from: report.since, until: report.until };
+    for (starts_s, expected) in [
+        (&[0, 70, 190, 280][..], "down 4 times, for 1 min 20 s in total."),
+        (&[70], "with 3 drop-outs"),
+    ] {
+        let outages = starts_s.iter().map(|second| {
+            let from = period.from.offset_by(second * 1000);
+            SiteOutage::new(Span { from, until: from.offset_by(20_000) }, SiteCause::Line)
+        });
+        let timeline = SiteTimeline {
+            running: vec![window],
+            outages: outages.collect(),
+            degraded: vec![period],
+            ..SiteTimeline::default()
+        };
+        report.sites[0] = SiteReport::new(report.sites[0].name.clone(), &timeline, window);
+        assert_has(&report, &[Format::Text, Format::Html, Format::Json], &[expected]);
+    }
 }
 
 #[test]
