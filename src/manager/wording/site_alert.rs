@@ -12,7 +12,7 @@ use crate::manager::evaluate::site::{SiteCause, SiteOutage};
 use crate::model::alert::{Condition, Subject};
 use crate::model::config::BUILT_IN;
 use crate::model::symptom::{Grade, LossPlace};
-use crate::model::wording::leading_site;
+use crate::model::wording::{POWER_CUT_OR_REBOOT, leading_site};
 
 const INTERNET: &str = "Internet";
 const UNKNOWN_CAUSE: &str = "the cause is not known";
@@ -134,10 +134,12 @@ impl SiteText<'_> {
         let mut clauses = if self.change.ends_site_outage() {
             let outages = self.ended_outages();
             let news = format!("{} is back, but unstable", self.culprit(&outages));
+            let news = with_power_cut(news, &outages);
             self.with_causes(self.with_remainder(news, "and"), &outages)
         } else {
             let outages = self.outages_since(self.change.is.since);
-            self.with_causes(format!("{} is unstable", self.culprit(&outages)), &outages)
+            let news = format!("{} is unstable", self.culprit(&outages));
+            self.with_causes(with_power_cut(news, &outages), &outages)
         };
         if self.change.was.condition == Condition::Trouble {
             clauses.push("the agent works again".to_string());
@@ -172,15 +174,12 @@ impl SiteText<'_> {
             return clauses;
         }
 
-        let mut news = if self.change.is_past() {
+        let news = if self.change.is_past() {
             format!("{culprit} was down{}", self.lasted("for"))
         } else {
             format!("{culprit} is back{}", self.lasted("after"))
         };
-        let longest = outages.iter().max_by_key(|outage| outage.length());
-        if longest.is_some_and(|outage| outage.cause == SiteCause::Host) {
-            news += ": power cut or reboot";
-        }
+        let news = with_power_cut(news, &outages);
         let conjunction = if self.change.is_past() { "and" } else { "but" };
         let news = self.with_remainder(news, conjunction);
         if let [Cause { first, length, .. }] = &self.causes(&outages)[..] {
@@ -251,6 +250,14 @@ impl SiteText<'_> {
                 .map(|us| format!("the usual latency is {}", spaced_latency(us))),
         );
         clauses
+    }
+}
+
+/// Adds the cause to the `news` about `outages` if the longest of them was a power cut.
+fn with_power_cut(news: String, outages: &[SiteOutage]) -> String {
+    match outages.iter().max_by_key(|outage| outage.length()) {
+        Some(longest) if longest.cause == SiteCause::Host => with_cause(&news, POWER_CUT_OR_REBOOT),
+        _ => news,
     }
 }
 

@@ -350,6 +350,9 @@ impl SiteAlerts {
         // A missed keepalive may be the start of the next outage.
         self.steadiness.recover(since, if site.is_overdue { since } else { now });
         let Some(span) = outage else { return };
+        if self.is_rest_of_power_cut(site.timeline, incidents, span) {
+            return;
+        }
         // The records have the exact times, unless only the contact was lost.
         let mut parts: Vec<Span> =
             incidents.iter().filter_map(|incident| incident.overlap(span)).collect();
@@ -359,6 +362,22 @@ impl SiteAlerts {
         for part in parts {
             self.steadiness.record(part, now);
         }
+    }
+
+    /// Returns whether the outage that the manager has `seen` is only the end of a power cut, as after its
+    /// own. That has yet to be recorded as a whole.
+    fn is_rest_of_power_cut(
+        &self,
+        timeline: &SiteTimeline,
+        incidents: &[Span],
+        seen: Span,
+    ) -> bool {
+        let Some(whole) = incidents.iter().find(|it| it.overlap(seen).is_some()) else {
+            return false;
+        };
+        let unseen = timeline.outages_within(Span { from: whole.from, until: seen.from });
+        unseen.iter().any(|outage| outage.cause == SiteCause::Host)
+            && !self.finished[0].contains(whole)
     }
 
     /// Records what the gate has made of the ongoing outage, if there is one.

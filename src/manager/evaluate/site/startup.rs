@@ -123,6 +123,7 @@ pub(super) fn continues(previous: &SiteOutage, next: &SiteOutage) -> bool {
 
 /// Extends each outage of the host or the router by the faults that end in time to be its startup.
 pub(super) fn join_startups(mut outages: Vec<SiteOutage>) -> Vec<SiteOutage> {
+    blame_router_after_boot(&mut outages);
     // First the router, which starts after the host and the switch.
     let mut had_failed = false;
     outages.dedup_by(|next, previous| {
@@ -143,6 +144,24 @@ pub(super) fn join_startups(mut outages: Vec<SiteOutage>) -> Vec<SiteOutage> {
         is_startup
     });
     outages.chunk_by(continues).flat_map(join_line).collect()
+}
+
+/// Gives the router any short outage of the line between the host's boot and the router's outage. The agent
+/// dates the two faults separately, so the line can seem to have failed first, if only by a millisecond.
+fn blame_router_after_boot(outages: &mut Vec<SiteOutage>) {
+    for index in (2..outages.len()).rev() {
+        let Some(&[host, line, router]) = outages.get(index - 2..=index) else { continue };
+        if host.cause == SiteCause::Host
+            && continues(&host, &line)
+            && line.is_of_line()
+            && line.length() < SIGNIFICANT
+            && continues(&line, &router)
+            && router.router == Some(RouterState::Down)
+        {
+            outages[index].from = line.from;
+            outages.remove(index - 1);
+        }
+    }
 }
 
 /// Joins the line's outage to the first restart in an uninterrupted `series`, if the line failed with
@@ -197,4 +216,33 @@ pub(super) fn name_server_failures(
     let explained = Spans::new(explained.collect());
     let parts = unresolved.into_iter().flat_map(|span| subtract(span, &down));
     parts.filter(|part| !explained.covers(Span { until: part.until.min(now), ..*part })).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use SiteCause::{Host, Lan, Line};
+
+    #[test]
+    fn a_line_that_is_dated_just_before_the_starting_router_belongs_to_the_power_cut() {
+        for (earlier_ms, back_s, expected) in [
+            (1, 200, &[(Host, 200)][..]),
+            (4_000, 270, &[(Host, 270)]),
+            (1, 300, &[(Host, 160), (Line, 300)]),
+            (40_000, 270, &[(Host, 100), (Line, 140), (Lan, 160), (Line, 270)]),
+        ] {
+            let outage = |cause, from, until, router| SiteOutage {
+                router,
+                ..SiteOutage::new(Span { from: Wall(from), until: Wall(until) }, cause)
+            };
+            let joined = join_startups(vec![
+                outage(Host, 0, 100_000, None),
+                outage(Line, 100_000, 100_000 + earlier_ms, None),
+                outage(Lan, 100_000 + earlier_ms, 160_000, Some(RouterState::Down)),
+                outage(Line, 160_000, back_s * 1000, Some(RouterState::Up)),
+            ]);
+            let ends = joined.iter().map(|outage| (outage.cause, outage.until.0 / 1000));
+            assert_eq!(Vec::from_iter(ends), expected, "{earlier_ms} {back_s}");
+        }
+    }
 }
