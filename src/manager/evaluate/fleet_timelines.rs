@@ -21,7 +21,7 @@ use super::own_address::Voter;
 use super::quorum::target_state;
 use super::site::SiteContext;
 use super::suppression::{Suppression, suppressed, suppressions};
-use super::timeline::{StateChange, Timeline};
+use super::timeline::{StateChange, Timeline, periods_in};
 use crate::model::maintenance::Span;
 use crate::model::{DownWhen, Rules, Versioned, Wall};
 
@@ -219,7 +219,7 @@ impl FleetTimelines {
         }
     }
 
-    /// Re-evaluates a target. If its timeline has changed, marks its dependents as dirty.
+    /// Re-evaluates a target. If its timeline or its excuses have changed, marks its dependents as dirty.
     fn update_target(&mut self, layout: &FleetLayout, target: TargetNo, now: Wall) {
         let target_layout = &layout.targets[target];
         let TargetLayout { rules, parents, children, .. } = target_layout;
@@ -230,8 +230,11 @@ impl FleetTimelines {
             // An outage counts only while the dependency was configured.
             parent_outages.push(outages.filter_map(|outage| outage.within(era)).collect());
         }
+        let mut has_new_excuses = false;
         for row in layout.rows_of(target) {
-            let due = self.suppress(row, target_layout, layout.agents[row], &parent_outages, now);
+            let before = self.suppressed[row].take();
+            let due = self.suppress(layout, row, target_layout, &parent_outages, now);
+            has_new_excuses |= self.suppressed[row] != before;
             self.rechecks.extend(due.map(|at| (at, target)));
         }
 
@@ -245,7 +248,7 @@ impl FleetTimelines {
             let state_at = |at| self.count_votes(layout, target, at, &|row| self.row(row).at(at));
             combine_with(&rows, rules.changes().chain(bounds).collect(), &state_at)
         };
-        if timeline != self.targets[target] {
+        if has_new_excuses || timeline != self.targets[target] {
             self.dirty_ranks.extend(children.iter().map(|child| layout.targets[*child].rank));
             self.targets[target] = timeline;
         }
@@ -266,15 +269,42 @@ impl FleetTimelines {
         outages
     }
 
+    /// Returns the periods within `era` in which `agent` failed to reach `target`, but that is excused.
+    ///
+    /// The servers behind a tunnel share its excuse. They are seen to return a little later, so their own
+    /// grace can run out first.
+    fn excused_failures(
+        &self,
+        layout: &FleetLayout,
+        target: TargetNo,
+        agent: AgentNo,
+        era: Span,
+    ) -> Vec<Suppression> {
+        let Some(row) = layout.rows_of(target).find(|row| layout.agents[*row] == agent) else {
+            return Vec::new();
+        };
+        let unknown = periods_in(&self.row(row).changes, &[State::Unknown]);
+        let interval = |at| layout.targets[target].rules.at(at).interval;
+        let mut excused = Vec::new();
+        for failure in suppressions(&self.measured[row], interval) {
+            for span in unknown.within(failure.span) {
+                let is_start = span.from == failure.span.from;
+                let last_answer = if is_start { failure.last_answer } else { span.from };
+                excused.extend(Suppression { last_answer, span }.within(era));
+            }
+        }
+        excused
+    }
+
     /// Recomputes which failures of the agent-target pair `row` are suppressed, because the agent's
     /// uplink or one of the target's dependencies (`parents`) was down.
     ///
     /// Returns the time, if any, at which this must be called again even if no new results arrive.
     fn suppress(
         &mut self,
+        layout: &FleetLayout,
         row: RowNo,
         target: &TargetLayout,
-        agent: AgentNo,
         parents: &[Vec<Suppression>],
         now: Wall,
     ) -> Option<Wall> {
@@ -283,6 +313,7 @@ impl FleetTimelines {
         if !self.measured[row].has_failed() {
             return None;
         }
+        let agent = layout.agents[row];
         let NetworkFaults { cuts, lan, interruptions, doubts, lans } = &self.faults[agent];
         let candidate = self.candidate(target, row);
         let mut timeline = self.measured[row].clone();
@@ -326,6 +357,17 @@ impl FleetTimelines {
         }
         if let Some(changes) = span_cuts(&timeline, &target.rules, interruptions) {
             timeline.changes = changes.into();
+        }
+        if target.uses_network && !cuts.is_empty() {
+            let state = timeline.state();
+            for &(parent, era) in &target.parents {
+                let mut failures = self.excused_failures(layout, parent, agent, era);
+                failures.retain(|it| candidate.needs_line(lans.as_ref(), it.span.from));
+                suppress(&mut timeline, &failures, State::Unknown);
+            }
+            if timeline.state() != state {
+                self.excused.insert(row);
+            }
         }
         for outages in parents {
             suppress(&mut timeline, outages, State::Unreachable);

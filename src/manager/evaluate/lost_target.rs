@@ -1,6 +1,9 @@
 //! Finds the periods in which a site couldn't reach a shared target that others could.
 //!
 //! The target's own timeline doesn't show them, because it was up. They are incidents of the site.
+//!
+//! Only the time in which others reached the target decides whether there is an incident. The times that
+//! people read are those of the site's [whole failures](whole_failures).
 
 use std::time::Duration;
 
@@ -53,6 +56,12 @@ pub(crate) fn losses(failures: impl Iterator<Item = Span>, reached: &Spans) -> V
         );
     }
     losses
+}
+
+/// Returns those of a site's `failures` that include one of its [`losses`].
+pub(crate) fn whole_failures(failures: impl Iterator<Item = Span>, reached: &Spans) -> Spans {
+    let has_loss = |failure: &Span| !losses([*failure].into_iter(), reached).is_empty();
+    Spans::new(failures.filter(has_loss).collect())
 }
 
 /// Returns the incidents among the sorted `losses`: those that have lasted for long enough, and each
@@ -125,6 +134,12 @@ impl SiteRow<'_> {
             });
         }
         own
+    }
+
+    /// Returns the start of the failure that was going on `at` that time, whatever its cause was at first.
+    pub fn failed_since(&self, at: Wall) -> Wall {
+        let failure = self.failures(self.row).into_iter().find(|failure| failure.contains(at));
+        failure.map_or(at, |failure| failure.from)
     }
 
     pub fn has_lost_dependency(&self) -> bool {

@@ -15,29 +15,34 @@ use crate::model::stats::{ResultAccumulator, Spans};
 const WITNESSES_MAX: usize = 3;
 
 impl<C: ResultAccumulator> HistoryWindow<C> {
-    /// Returns the losses of an agent's site within `periods`, oldest first. Those that overlap are
-    /// joined, because a failed VPN takes several targets with it.
+    /// Returns the losses of an agent's site within `periods` that concern `window`, oldest first. Those
+    /// that overlap are joined, because a failed VPN takes several targets with it.
     pub(super) fn lost_targets(
         &self,
         agent: &Name,
+        window: Span,
         periods: &Spans,
         selection: &Selection,
     ) -> Vec<LostTargets> {
         let mut all = Vec::new();
         for (target, failures) in self.site_failures(agent) {
-            let losses = lost_target::losses(failures.into_iter(), &self.reached(target));
+            let reached = self.reached(target);
+            let losses = lost_target::losses(failures.iter().copied(), &reached);
             let incidents = lost_target::incidents(&losses, self.updated_at).intersection(periods);
-            let losses = Spans::new(losses);
+            let whole =
+                lost_target::whole_failures(failures.into_iter(), &reached).intersection(periods);
             for span in incidents.iter() {
-                if span.until.min(self.updated_at).since(span.from) < lost_target::SITE_LOSS_MIN {
+                let length = span.until.min(self.updated_at).since(span.from);
+                if length < lost_target::SITE_LOSS_MIN || span.overlap(window).is_none() {
                     continue;
                 }
                 let (name, group) = target.name_and_group_at(span.from);
                 let may_name = group.is_none() || selection.spans_of(target).contains(span.from);
+                let losses = Vec::from_iter(whole.iter().filter(|it| it.overlap(span).is_some()));
                 all.push(LostTargets {
-                    span,
+                    span: losses.iter().copied().fold(span, Span::hull),
                     names: Vec::from_iter(may_name.then(|| name.clone())),
-                    losses: Spans::new(losses.within(span).collect()),
+                    losses: Spans::new(losses),
                 });
             }
         }

@@ -22,6 +22,7 @@ use crate::manager::board::{
 use crate::manager::evaluate::certificate::{describe, describe_lost_trust};
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
+use crate::manager::evaluate::lost_target;
 use crate::manager::evaluate::packet_loss::highest_loss;
 use crate::manager::evaluate::timeline::periods_in;
 use crate::manager::gate::delays;
@@ -30,7 +31,7 @@ use crate::model::config::Selection;
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
 use crate::model::wording::{Closure, NOT_MEASURED, Reason, STILL_UNSTABLE};
-use crate::model::{Certificate, Failure, Rules, Wall};
+use crate::model::{Certificate, Failure, Name, Rules, Wall};
 
 const SHORT_ONES_OMITTED: &str = "further short outages are not reported";
 
@@ -278,16 +279,9 @@ pub(super) fn describe_damping(board: &Board, change: &Change) -> Option<String>
         _ => return None,
     };
     let alert = steadiness.open_alert()?;
-    let waits_after = |length| {
-        steadiness.recovery_wait(Span { until: alert.from.after(length), ..alert })
-            == delays::WINDOW
-    };
-    let text = if waits_after(Duration::ZERO) {
-        "it keeps failing, so the all-clear may wait for ten good minutes"
-    } else {
-        "it keeps failing, so if this lasts three minutes, the all-clear will wait for ten good minutes"
-    };
-    waits_after(delays::DOWNTIME).then(|| text.to_string())
+    let least_wait = steadiness.recovery_wait(Span { until: alert.from, ..alert });
+    (least_wait == delays::WINDOW)
+        .then(|| "it keeps failing, so the all-clear may wait for ten good minutes".to_string())
 }
 
 /// Returns the sites in the audience whose finished loss of `target` is the subject of `change`.
@@ -321,8 +315,7 @@ fn describe_lost_sites(
     if ongoing.is_empty() {
         let sites = list_sites(&ended, names);
         return format!("{name} is reachable again from {sites}{}", duration_suffix(change, names))
-            + &describe_series_of_losses(board, target, change, names)
-            + &describe_longer_cuts(board, target, change, names);
+            + &describe_series_of_losses(board, target, change, names);
     }
 
     let (unstable, cut_off): (Vec<&SiteLoss>, Vec<&SiteLoss>) =
@@ -440,7 +433,6 @@ fn describe_target(
     }
     if change.is.is_fine() && !rows.is_empty() {
         suffix.extend(describe_failing_sites(board, target, names));
-        suffix += &describe_longer_cuts(board, target, change, names);
     }
     match change.is.condition {
         Condition::Down if rows.is_empty() && board.targets[target].steadiness.keeps_failing() => {
@@ -489,7 +481,9 @@ fn describe_series_of_losses(
         let uptime = site.steadiness.uptime_within(change.previous_span());
         let (Some(uptime), Some(loss)) = (uptime, site.finished.all().last()) else { continue };
         if names.audience.has_agent(agent) && !names.is_log() {
-            let downtime = names.length(loss.span().length().saturating_sub(uptime));
+            let counted = loss.span().length().saturating_sub(uptime);
+            let measured = time_without(&board.rows, target, agent, loss.span());
+            let downtime = names.length(counted.max(measured));
             clauses.push(format!("{downtime} from {}", names.site(agent.as_str())));
         }
     }
@@ -502,33 +496,13 @@ fn describe_series_of_losses(
     )
 }
 
-/// Returns a suffix with the sites that were cut off for clearly longer than a `recovery` says, because
-/// an outage of the target and a loss of their own followed each other.
-fn describe_longer_cuts(
-    board: &Board,
-    target: TargetNo,
-    recovery: &Change,
-    names: Names<'_>,
-) -> String {
-    let rows = &board.rows;
-    let period = recovery.previous_span();
-    let tolerance = delays::BLINK.max(rows.rules(target).interval * 2);
-    let mut clauses = Vec::new();
-    for index in rows.layout().rows_of(target) {
-        let row = &rows[index];
-        let Some(cut) = rows.timelines().row(index).outages().pop() else { continue };
-        let is_longer = cut.until < Wall::LAST
-            && cut.overlap(period).is_some()
-            && cut.length() > period.length() + tolerance;
-        if is_longer && row.role != Role::Viewpoint && names.audience.has_agent(&row.agent) {
-            let length = names.length(cut.length());
-            clauses.push(format!("{length} from {}", names.site(row.agent.as_str())));
-        }
-    }
-    if clauses.is_empty() || names.is_log() || rows.layout().rows_of(target).count() == 1 {
-        return String::new();
-    }
-    format!("; in all, it was unreachable for {}", format_list(&clauses, MAX_LISTED_NAMES))
+/// Returns for how long the site of `agent` failed to reach `target` during its `loss`, as far as the
+/// timelines reach back. Unlike the gate's sum, this includes any part of a failure that had another cause.
+fn time_without(rows: &Rows, target: TargetNo, agent: &Name, loss: Span) -> Duration {
+    let own = rows.layout().rows_of(target).filter(|row| rows[*row].agent == *agent);
+    let failures = own.flat_map(|row| lost_target::failures(&rows.timelines().row(row).changes));
+    let reached = lost_target::reached(&rows.timelines().target(target).changes);
+    lost_target::whole_failures(failures, &reached).within(loss).map(Span::length).sum()
 }
 
 /// Describes how the agents' results for `target` differ. For example, if the agent `attic`

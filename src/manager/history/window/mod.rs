@@ -946,7 +946,7 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         let periods = periods.without(&self.scope.catalogue.interruptions(agent));
         let timeline = self.site(agent, now).restricted(&periods);
         let mut report = SiteReport::new(agent.clone(), &timeline, window);
-        for mut loss in self.lost_targets(agent, &periods, selection) {
+        for mut loss in self.lost_targets(agent, window, &periods, selection) {
             // The timeline of a target's overall state ends with the period.
             if loss.span.until >= window.until {
                 loss.span.until = Wall::LAST;

@@ -2,9 +2,11 @@
 //! means that the agent reports having no network.
 
 mod messages;
+mod power_cuts;
 mod promises;
 mod repeats;
 mod transcripts;
+mod tunnels;
 
 use super::*;
 

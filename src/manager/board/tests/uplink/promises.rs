@@ -84,20 +84,6 @@ fn an_outage_lasts_until_each_site_is_back_or_has_its_own_alert() {
 }
 
 #[test]
-fn a_recovery_says_for_how_long_a_late_site_was_cut_off() {
-    for (back_at, total) in [(410, None), (480, Some("6 min 20 s")), (700, Some("10 min"))] {
-        let script =
-            format!("hub@north down 100-400, hub@south down 100-400, hub@west down 100-{back_at}");
-        let estate = Estate::play(FLEET, &script);
-        let told = events(&estate, "phone").into_iter().find_map(|(_, event)| {
-            let (_, rest) = event.text.split_once("in all, it was unreachable for ")?;
-            Some(rest.split_once(" from west")?.0)
-        });
-        assert_eq!(told, total, "{}", estate.transcript);
-    }
-}
-
-#[test]
 fn a_short_outage_does_not_make_good_news_urgent() {
     for outage in ["400-430", "410-440"] {
         let estate = Estate::play(FLEET, &format!("erp down 100-400, till down {outage}, end 700"));

@@ -228,11 +228,12 @@ fn flapping_wakes_people_only_for_the_downtime_that_they_have_chosen() {
 }
 
 #[test]
-fn an_alert_says_if_its_all_clear_will_wait() {
+fn an_alert_mentions_a_late_all_clear_only_if_that_is_already_decided() {
     for (script, expected) in [
         ("cam down 100-400, cabin cut 100-400", [false, false]),
         ("cam down 100-200, cam down 900-1200", [false, false]),
-        ("cam down 100-200, cam down 400-700, cabin cut 100-200, cabin cut 400-700", [true, true]),
+        ("cam down 100-200, cam down 400-700, cabin cut 100-200, cabin cut 400-700", [false, true]),
+        ("cam down 100-140/80, cabin cut 100-124/50, end 700", [true, true]),
     ] {
         let estate = Estate::play(FLEET, script);
         let events = events(&estate, "phone");

@@ -193,8 +193,9 @@ impl Site {
         let agent = name(&self.name);
         let targets = fleet.targets.iter().filter(|it| it.probed_by(&agent) && !it.paused);
         let targets: Vec<&FleetTarget> = targets.collect();
+        let interval = fleet.defaults.settings.interval.unwrap();
         if !self.is_running {
-            self.start(&targets, second);
+            self.start(&targets, interval, second);
         }
         let path = self.path_state(script, &targets, second);
         if std::mem::replace(&mut self.path, path) != path {
@@ -202,12 +203,12 @@ impl Site {
             self.put(second, Body::Path { boot, up_ms, path });
         }
         self.measure_line(script, second);
-        if second % 10 == 0 && !script.has(&self.name, &["rejected"], second) {
+        if second % interval.as_secs() == 0 && !script.has(&self.name, &["rejected"], second) {
             targets.iter().for_each(|target| self.probe(script, target, second));
         }
     }
 
-    fn start(&mut self, targets: &[&FleetTarget], second: u64) {
+    fn start(&mut self, targets: &[&FleetTarget], interval: Duration, second: u64) {
         self.is_running = true;
         self.epoch += 1;
         self.started_at = second;
@@ -219,7 +220,6 @@ impl Site {
         self.put(second, Body::Clock { boot, up_ms });
         for FleetTarget { name, address, .. } in targets {
             let (target, address) = (name.clone(), address.clone());
-            let interval = Duration::from_secs(10);
             self.put(second, Body::Began { target, address, interval, resumed: self.epoch > 1 });
         }
     }
@@ -374,7 +374,11 @@ impl Site {
         self.link.to_fetch = (self.records.len() - self.delivered) as u64;
         self.link.path = Some(self.path);
         self.link.line = Some(self.line);
-        let is_known = !self.was_in_doubt || second >= self.started_at + DETECTION_S;
+        // After an outage of its LAN, an agent doesn't report a working network until a far end replies.
+        let awaits_line =
+            has("cut") && script.has(&self.name, &["lan"], second.saturating_sub(DETECTION_S));
+        let is_known =
+            !awaits_line && (!self.was_in_doubt || second >= self.started_at + DETECTION_S);
         self.link.offline = fault.map(|fault| fault.since).or(is_known.then_some(Wall(0)));
         self.link.spool_error = if has("full") { "disk full" } else { "" }.to_string();
         self.link.unresolved = has("nodns").into();

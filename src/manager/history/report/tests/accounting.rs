@@ -3,8 +3,10 @@
 use super::*;
 use crate::base::json;
 use crate::base::time_zone::Zone;
+use crate::base::units::format_length;
 use crate::base::units::parse_utc;
 use crate::manager::history::report::ledger::TimeTotals;
+use crate::manager::history::site_totals;
 use crate::manager::store::agent_state::history_dir;
 use crate::manager::store::replay::replay_period;
 use crate::model::record::GapReason;
@@ -511,6 +513,35 @@ fn a_site_lists_the_shared_targets_that_it_alone_lost() {
             let told: Vec<String> = report.sites.iter().flat_map(losses).collect();
             let nameless = expected.map(|text| text.replace("nas; ", "").replace(": nas", ""));
             assert_eq!(told, nameless.as_slice(), "{own}");
+        }
+    }
+}
+
+#[test]
+fn every_report_sums_up_the_whole_time_in_which_a_site_lacked_a_target() {
+    for (own, other, expected) in [
+        ("uuddddddddduuuuu", "uuddddduuuuuuuuu", "once (9m)"),
+        ("uuddddddddduuuuu", "uuuuuuddddduuuuu", "once (9m)"),
+        ("uuddddddddddduuu", "uuuuudddduuuuuuu", "once (11m)"),
+        ("uuddduuudddduuuu", "uuuuuuuuuuuuuuuu", "2 times (7m)"),
+        ("uuddduuudddduuuu", "uuddduuuuuuuuuuu", "once (4m)"),
+    ] {
+        let dir = tempfile::tempdir().unwrap();
+        let data = dir.path();
+        let from = ago(600 * MINUTE);
+        let window = Span { from, until: Wall(from.0 + 16 * MINUTE) };
+        write_script(data, 7, "attic", from, own);
+        write_script(data, 8, "cellar", from, other);
+        made::note(data);
+        let groups = r#","groups":[{"name":"shop","agents":["attic"]}]"#;
+        let fleet = site_fleet(&["attic", "cellar"], groups);
+
+        let report = report_on(data, &fleet, from, window.until);
+        let alone = site_history(data, &fleet, &report.sites[0].name, window, Vec::new()).unwrap();
+        for site in [&report.sites[0], &alone] {
+            let incidents = site.incidents(window.until);
+            let summary = site_totals::summarise(&incidents, &|_| "lost", format_length);
+            assert_eq!(summary, format!("lost {expected}"), "{own} {other}");
         }
     }
 }
