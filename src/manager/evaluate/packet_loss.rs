@@ -60,6 +60,8 @@ pub struct Loss {
     /// represents the most recent one.
     retransmitted: u128,
     count: u32,
+    /// How many of those followed the last excused probe. Only they are held against the target.
+    unexcused_count: u32,
     /// The normal connect time, estimated from the fastest connections. Some hosts always take more
     /// than a second, so a slow connection alone doesn't prove that a packet was lost.
     baseline_us: u64,
@@ -100,15 +102,27 @@ impl Loss {
         self.unanswered = 0;
     }
 
+    /// Returns the estimate after a probe that failed on the agent's side. The figure stays, but the
+    /// earlier losses can no longer make it high, because they were probably the line's too.
+    pub(super) fn excused(self) -> Loss {
+        Loss { retransmitted: self.retransmitted, count: self.count, ..Loss::default() }
+    }
+
+    /// Counts the losses among the latest `count` connections or requests.
+    fn lost_among_latest(&self, count: u32) -> u32 {
+        self.retransmitted.checked_shl(WINDOW_LEN - count).unwrap_or(0).count_ones()
+    }
+
     fn push(&mut self, is_lost: bool) {
         self.retransmitted = (self.retransmitted << 1) | u128::from(is_lost);
         self.count = (self.count + 1).min(WINDOW_LEN);
+        self.unexcused_count = (self.unexcused_count + 1).min(WINDOW_LEN);
         self.last_count = (self.last_count + 1).min(WINDOW_LEN);
     }
 
     /// Records a connection that took `us` microseconds to establish.
     pub fn record_connect(&mut self, us: u64) {
-        let baseline_us = if self.count == 0 { us } else { self.baseline_us };
+        let baseline_us = if self.unexcused_count == 0 { us } else { self.baseline_us };
         let is_retransmitted = us >= (baseline_us + RETRANSMITTED_US).max(INITIAL_RTO_US);
         self.push(is_retransmitted);
         // Let the baseline connect time fall immediately but rise only slowly. It must be able to
@@ -123,8 +137,7 @@ impl Loss {
         if self.last_count == 1 {
             return Ratio(self.retransmitted as u64 & 1, 1);
         }
-        let bits = self.retransmitted.checked_shl(WINDOW_LEN - self.last_count).unwrap_or(0);
-        Ratio(bits.count_ones().into(), self.last_count.into())
+        Ratio(self.lost_among_latest(self.last_count).into(), self.last_count.into())
     }
 
     /// Returns the fraction of recent connections or requests that lost a packet.
@@ -139,7 +152,7 @@ impl Loss {
     /// avoid flapping, it stays high until that number falls below half of the threshold.
     pub fn update_is_high(&mut self, percent: u32) -> bool {
         let scale = if self.is_high { 200 } else { 100 };
-        self.is_high = self.retransmitted.count_ones() * scale >= percent * WINDOW_LEN;
+        self.is_high = self.lost_among_latest(self.unexcused_count) * scale >= percent * WINDOW_LEN;
         self.is_high
     }
 }

@@ -186,7 +186,7 @@ impl RowTimeline {
     /// unknown, and only later results are used to decide the next state.
     pub fn record_unknown(&mut self, at: Wall) {
         self.mark_stale_if_overdue(at);
-        self.health = Health::default();
+        self.health = Health { loss: self.health.loss.excused(), ..Health::default() };
         self.push_change(at, State::Unknown);
         self.set_last(at);
     }
@@ -673,6 +673,28 @@ mod tests {
             row.apply_record(Wall(2_000), success);
             assert_eq!(row.take_changed(is_expired), is_expired);
             assert!(row.take_changed(!is_expired));
+        }
+    }
+
+    #[test]
+    fn an_excused_probe_keeps_the_figure_for_loss_but_does_not_blame_the_target() {
+        for interval_s in [10, 300] {
+            for (is_line_lossy, expected) in [(true, State::Up), (false, State::Slow)] {
+                let interval = Duration::from_secs(interval_s);
+                let rules = Rules { interval, loss: Some(10), ..Rules::default() };
+                let mut row = RowTimeline::new(Span::ALL, rules.into(), None);
+                for number in 1..=109 {
+                    let packets = Some(Measurement::Answered(u32::from(number % 2 == 0)));
+                    let record = if number == 10 || (is_line_lossy && number % 10 == 0) {
+                        RowRecord::Unknown
+                    } else {
+                        RowRecord::Result { answered_us: Some(1_000), packets }
+                    };
+                    row.apply_record(Wall(number * interval_s * 1_000), record);
+                    assert!(number < 2 || row.loss().share().fraction() >= 0.2, "{number}");
+                }
+                assert_eq!(row.decided().unwrap().0, expected);
+            }
         }
     }
 }
