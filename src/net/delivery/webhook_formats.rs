@@ -92,6 +92,10 @@ const DISCORD: ChatFormat = ChatFormat {
     link_suffix: None,
 };
 
+/// The same with the flag `SUPPRESS_NOTIFICATIONS`, which is 4096.
+const SILENT_DISCORD: ChatFormat =
+    ChatFormat { suffix: r#","allowed_mentions":{"parse":[]},"flags":4100}"#, ..DISCORD };
+
 /// The message format of Telegram's `sendMessage` method. It omits `parse_mode`, so that Telegram
 /// treats the message as plain text.
 const TELEGRAM: ChatFormat = ChatFormat {
@@ -102,6 +106,10 @@ const TELEGRAM: ChatFormat = ChatFormat {
     suffix: r#","link_preview_options":{"is_disabled":true}}"#,
     link_suffix: None,
 };
+
+/// The same for a notification without sound.
+const SILENT_TELEGRAM: ChatFormat =
+    ChatFormat { prefix: r#"{"disable_notification":true,"text":"#, ..TELEGRAM };
 
 /// The message format for Microsoft Teams: an Adaptive Card of at most 28 KB. The card's
 /// `RichTextBlock` element supports neither line breaks nor Markdown (see "Text features" in the
@@ -140,6 +148,7 @@ pub fn build_requests(
     };
     let content_type = find_header(headers, "Content-Type").unwrap_or(default_type);
     let mut url = url.clone();
+    let is_info = message.urgency() == Urgency::Info;
     let bodies = match payload_format {
         PayloadFormat::Json => vec![message.json()],
         PayloadFormat::Slack => vec![chat(message, SLACK)],
@@ -152,12 +161,14 @@ pub fn build_requests(
             // Request API version 10, because unversioned URLs report retry delays in milliseconds
             // (see "API Versioning" in Discord's documentation).
             url.target = url.target.replace("/api/webhooks/", "/api/v10/webhooks/").into();
-            vec![chat(message, DISCORD)]
+            vec![chat(message, if is_info { SILENT_DISCORD } else { DISCORD })]
         }
         PayloadFormat::Teams => vec![chat(message, TEAMS)],
         PayloadFormat::Telegram => {
+            let has_own_choice = query_value(&url, "disable_notification").is_some();
+            let format = if is_info && !has_own_choice { SILENT_TELEGRAM } else { TELEGRAM };
             let fields = take_query_as_fields(&mut url, &[]);
-            vec![prepend_fields(&fields, &chat(message, TELEGRAM))]
+            vec![prepend_fields(&fields, &chat(message, format))]
         }
         PayloadFormat::PagerDuty => {
             let fields = take_query_as_fields(&mut url, &[]);
@@ -227,10 +238,15 @@ fn defuse_links(text: &str) -> String {
     text.replace("](", "]\u{200b}(")
 }
 
-/// Returns the line that follows the text. It names the manager, because several may post to the same
+/// Returns the line that follows the text. It names the sender, because several may post to the same
 /// channel.
 pub(super) fn signature(message: &Notification) -> String {
-    format!("\nSent by {}", message.manager)
+    // Only an agent reports a manager's absence, and it gives its own name as that of the alert.
+    let is_from_agent = message.events.iter().any(|event| {
+        matches!(event.subject, Subject::Manager(_))
+            && [event.was.condition, event.is.condition].contains(&Condition::Away)
+    });
+    format!("\nSent by {}", if is_from_agent { &message.alert } else { &message.manager })
 }
 
 /// Builds a chat message with the subject, one line per event, and the signature.
@@ -678,7 +694,8 @@ pub(super) mod tests {
                 let text = text_at(&body, "content", 2_000);
                 let mut text = text.chars();
                 assert_eq!(at(&body, "allowed_mentions.parse").array(), Some(Vec::new()));
-                assert_eq!(at(&body, "flags").u64(), Some(1 << 2));
+                // A webhook may set `SUPPRESS_EMBEDS` and `SUPPRESS_NOTIFICATIONS`.
+                assert_eq!(at(&body, "flags").u64().unwrap() & !(1 << 12), 1 << 2);
                 let mut shown = String::new();
                 while let Some(char) = text.next() {
                     assert!(!"*_~`|<[".contains(char), "{shown}{char}");
@@ -1243,5 +1260,43 @@ pub(super) mod tests {
             out.push(char);
         }
         out
+    }
+
+    #[test]
+    fn news_of_a_missing_manager_is_signed_by_the_agent() {
+        let back = MISSED.replace(r#""away","was":"connected""#, r#""connected","was":"away""#);
+        for (event, sender) in [(MISSED, "attic"), (&back, "attic"), (ALIVE, "hq"), (AWAY, "hq")] {
+            let message = Notification { alert: "attic".parse().unwrap(), ..message(&[event]) };
+            assert_eq!(signature(&message), format!("\nSent by {sender}"), "{event}");
+        }
+    }
+
+    #[test]
+    fn discord_and_telegram_are_silent_only_if_every_event_is_info() {
+        let past = UP.replace(r#""kind":"up""#, r#""kind":"down""#);
+        for (message, is_silent) in [
+            (message(&[UP]), true),
+            (message(&[UP, &past]), true),
+            (message(&[DOWN, UP]), false),
+            (message(&[HOSTILE, UP]), false),
+            (Notification { test: true, ..message(&[UP]) }, false),
+        ] {
+            for (form, flag) in [
+                (PayloadFormat::Discord, r#""flags":4100"#),
+                (PayloadFormat::Telegram, r#""disable_notification":true"#),
+            ] {
+                let body = posted(&message, &form).body;
+                parse(body.as_bytes()).expect(&body);
+                assert_eq!(body.contains(flag), is_silent, "{body}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_choice_of_sound_in_the_url_for_telegram_is_kept() {
+        let url = "http://10.0.0.2/?chat_id=1&disable_notification=false".parse().unwrap();
+        let body = &build_requests(&message(&[UP]), &url, &PayloadFormat::Telegram, &[])[0].body;
+        assert_eq!(body.matches("disable_notification").count(), 1, "{body}");
+        assert!(body.contains(r#""disable_notification":"false""#), "{body}");
     }
 }
