@@ -5,12 +5,19 @@
 //! indented. Write errors are ignored.
 
 use std::fmt::Display;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crate::base::text;
 use crate::base::units;
 use crate::model::Mono;
 use crate::sys::{clock, terminal};
+
+/// Maximum number of lines that wait for the end of a [`Pause`], which may last for weeks.
+const BACKLOG_LINES_MAX: usize = 100;
+
+/// The lines that wait, or `None` if the log is not paused.
+static BACKLOG: Mutex<Option<Backlog>> = Mutex::new(None);
 
 /// Logs one line, prefixed with the current time.
 pub fn line(text: impl Display) {
@@ -22,11 +29,73 @@ fn write_line(text: &str) {
     if clock::simulated::log(text) {
         return;
     }
-    terminal::print_on_stderr(&format!(
-        "{} {}",
-        units::timestamp(clock::wall()),
-        text::escape(text)
-    ));
+    let line = format!("{} {}", units::timestamp(clock::wall()), text::escape(text));
+    match &mut *lock_backlog() {
+        Some(backlog) => backlog.push(line),
+        None => terminal::print_on_stderr(&line),
+    }
+}
+
+/// Logs `reason` even during a [`Pause`], and exits with code 1.
+pub(crate) fn exit_with(reason: impl Display) -> ! {
+    resume();
+    line(reason);
+    std::process::exit(1);
+}
+
+/// Holds back the log while something else draws on the terminal. Dropping it prints the lines.
+pub(crate) struct Pause(());
+
+impl Pause {
+    pub fn begin() -> Pause {
+        lock_backlog().get_or_insert_default();
+        Pause(())
+    }
+}
+
+impl Drop for Pause {
+    fn drop(&mut self) {
+        resume();
+    }
+}
+
+pub(crate) fn is_paused() -> bool {
+    lock_backlog().is_some()
+}
+
+fn resume() {
+    let mut backlog = lock_backlog();
+    for line in backlog.take().unwrap_or_default().into_lines() {
+        terminal::print_on_stderr(&line);
+    }
+}
+
+fn lock_backlog() -> MutexGuard<'static, Option<Backlog>> {
+    BACKLOG.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The latest lines of a paused log, and the number of earlier ones.
+#[derive(Default)]
+struct Backlog {
+    lines: Vec<String>,
+    skipped: u64,
+}
+
+impl Backlog {
+    fn push(&mut self, line: String) {
+        if self.lines.len() == BACKLOG_LINES_MAX {
+            self.lines.remove(0);
+            self.skipped += 1;
+        }
+        self.lines.push(line);
+    }
+
+    fn into_lines(mut self) -> Vec<String> {
+        if self.skipped > 0 {
+            self.lines.insert(0, format!("earlier log lines that were skipped: {}", self.skipped));
+        }
+        self.lines
+    }
 }
 
 /// A rate limiter for log messages that may come in floods.
@@ -76,5 +145,18 @@ mod tests {
         assert_eq!([log(0), log(1), log(2), log(59_999)], [one.clone(), one.clone(), None, None]);
         assert_eq!(log(60_000), Some("x; 2 more such lines were skipped".to_string()));
         assert_eq!([log(60_001), log(60_002)], [one, None]);
+    }
+
+    #[test]
+    fn a_paused_log_keeps_its_latest_lines_and_counts_the_others() {
+        for (count, first) in
+            [(100, ["1", "2"]), (150, ["earlier log lines that were skipped: 50", "51"])]
+        {
+            let mut backlog = Backlog::default();
+            (1..=count).for_each(|number| backlog.push(number.to_string()));
+            let lines = backlog.into_lines();
+            assert_eq!(lines[..2], first);
+            assert_eq!(lines.last(), Some(&count.to_string()));
+        }
     }
 }

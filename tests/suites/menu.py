@@ -180,6 +180,35 @@ def run(directory, order, kind):
     rig.check(f"{', '.join(order)}, with a {kind}", problem is None, problem)
 
 
+def check_log_waits_for_the_view(directory):
+    """An alert's program complains while the live view is open."""
+    tryout = Tryout(directory)
+    done = directory / "done"
+    script = f"echo out of paper >&2; touch {done}"
+    fleet = {"defaults": {"interval": "1s"}, **FILES["fleet file"], "alerts": [{"name": "noisy", "run": ["/bin/sh", "-c", script], "group_wait": "0s"}]}
+    (directory / "config.json").write_text(json.dumps(fleet))
+    try:
+        server = tryout.make("run-server", f"LISTEN=127.0.0.1:{SERVER_PORT}")
+        server.expect("listening on")
+        menu = tryout.make("run-manager")
+        menu.answer("menu> ", "1")
+        menu.answer("File to load", "config.json")
+        accept_defaults(menu)
+        menu.type("3")
+        menu.expect(r"web +up ")
+        server.close()
+        rig.wait_for(WAIT_S, "the alert", done.exists)
+        # A later frame shows that everything before it has been read.
+        menu.position = len(menu.output)
+        menu.expect(r"web +down ")
+        rig.check("nothing writes into the live view", b"out of paper" not in menu.output, menu.output[-1000:])
+        menu.type("")
+        menu.expect("out of paper")
+    finally:
+        for terminal in tryout.terminals:
+            terminal.close()
+
+
 def main():
     directory = rig.begin("menu")
     (directory / "cargo").write_text(CARGO)
@@ -187,6 +216,7 @@ def main():
     runs = itertools.product(itertools.permutations(["server", "agent", "manager"]), ["typed target", *FILES])
     with ThreadPoolExecutor(RUNS_AT_ONCE) as pool:
         futures = [pool.submit(run, directory / str(number), *each) for number, each in enumerate(runs)]
+        futures.append(pool.submit(check_log_waits_for_the_view, directory / "log"))
     for future in futures:
         future.result()
     rig.finish()

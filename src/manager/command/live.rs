@@ -6,7 +6,7 @@
 //! The standard library can't wait for input and for state changes at the same time, so the view
 //! polls: it redraws after each short wait for input. Ctrl-C is safe at any time; see [`Screen`].
 
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 use std::sync::mpsc::RecvTimeoutError;
 use std::time::Duration;
 
@@ -16,8 +16,8 @@ use crate::base::time_zone::Zone;
 use crate::base::units::format_age;
 use crate::manager::command::control_client::FRAME;
 use crate::manager::command::status::RESULTS_REQUEST;
-use crate::sys::clock;
 use crate::sys::terminal::{Lines, Screen, can_draw, size};
+use crate::sys::{clock, log};
 
 const FRAME_INTERVAL: Duration = Duration::from_millis(250);
 /// Number of frames between terminal size checks.
@@ -51,6 +51,7 @@ pub(super) fn show(
 ) -> Option<String> {
     let out = io::stdout();
     let last_line = if can_draw() {
+        let _pause = io::stderr().is_terminal().then(log::Pause::begin);
         draw_frames(ask, lines, zone, other_input, out)
     } else {
         print_once(ask, lines, out)

@@ -7,9 +7,9 @@
 //! A program that exceeds the timeout is killed along with its process group, so it cannot block
 //! the caller. If it exits in time, any background processes that it started keep running.
 
-use std::io::{self, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf, absolute};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, ChildStderr, Command, Stdio};
 use std::time::Duration;
 
 use super::webhook_formats::value;
@@ -20,9 +20,11 @@ use crate::base::text;
 use crate::base::units::format_duration;
 use crate::model::alert::{Notification, PLACEHOLDERS};
 use crate::sys::child_process::{kill, wait};
-use crate::sys::clock;
 use crate::sys::threads::{self, STACK_BYTES};
+use crate::sys::{clock, log};
 
+/// Maximum length of a line that is logged for a program. A longer one is split.
+const LOGGED_BYTES_MAX: u64 = 1_024;
 /// Maximum length of an environment variable's value. Longer values are truncated, to stay well
 /// below the 128 KiB at which Linux refuses to execute a program.
 const VARIABLE_BYTES_MAX: usize = 16 * 1024;
@@ -74,6 +76,10 @@ fn start(program: &str, args: &[String], message: &Notification, dir: &Path) -> 
     #[cfg(unix)]
     std::os::unix::process::CommandExt::process_group(&mut command, 0);
     command.stdin(Stdio::piped()).stdout(Stdio::null());
+    // The program must not write into the live view either.
+    if log::is_paused() {
+        command.stderr(Stdio::piped());
+    }
     let mut child = command.spawn().map_err(|error| explain_spawn_error(error, &path, dir))?;
 
     let stdin = child.stdin.take();
@@ -86,7 +92,22 @@ fn start(program: &str, args: &[String], message: &Notification, dir: &Path) -> 
     })
     .inspect_err(|_| kill(&mut child))
     .map_err(io::Error::other)?;
+    if let Some(stderr) = child.stderr.take() {
+        threads::start("alert-stderr", STACK_BYTES, move || log_lines(stderr))
+            .inspect_err(|_| kill(&mut child))
+            .map_err(io::Error::other)?;
+    }
     Ok(child)
+}
+
+/// Logs what a program writes on `stderr`, until that is closed.
+fn log_lines(stderr: ChildStderr) {
+    let mut reader = BufReader::new(stderr);
+    let mut line = Vec::new();
+    while let Ok(1..) = reader.by_ref().take(LOGGED_BYTES_MAX).read_until(b'\n', &mut line) {
+        log::line(String::from_utf8_lossy(&line).trim_end());
+        line.clear();
+    }
 }
 
 /// Replaces misleading OS errors with their likely cause.

@@ -59,11 +59,10 @@ fn restart_when_needed(counter: &StateFile) -> Result<()> {
         return counter.remove();
     }
     counter.save(&restarts.saturating_add(1))?;
-    log::line(
+    log::exit_with(
         "this container was started while its host had no name server; exiting, so that it is \
          restarted with one",
     );
-    std::process::exit(1);
 }
 
 fn delay_after(restarts: u64) -> Duration {

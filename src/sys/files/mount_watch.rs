@@ -40,15 +40,15 @@ pub fn watch_data_dir(
                 // directory, so restart with the data on that disk.
                 Some(_) if original_device.is_some() && parent_device(&dir) == original_device => {
                     log::line(format_args!("a disk was mounted at {dir_name}; restarting"));
-                    exit_with(&restart(&dir));
+                    log::exit_with(restart(&dir));
                 }
                 _ => continue,
             }
             match try_lock(&dir) {
                 Ok(Some(new_lock)) => lock = new_lock,
-                Ok(None) => {
-                    exit_with(&format!("data directory {dir_name} is in use by another process"))
-                }
+                Ok(None) => log::exit_with(format!(
+                    "data directory {dir_name} is in use by another process"
+                )),
                 Err(_) => continue,
             }
             match on_return() {
@@ -73,11 +73,6 @@ fn parent_device(dir: &Path) -> Option<u64> {
     // parent directories.
     let canonical = dir.canonicalize().ok()?;
     canonical.ancestors().skip(1).map(device).find(|device| *device != own).flatten()
-}
-
-fn exit_with(reason: &dyn std::fmt::Display) -> ! {
-    log::line(reason);
-    std::process::exit(1);
 }
 
 /// Fails if the ID stored in the data directory `dir` differs from `id`. This can happen when the
