@@ -56,7 +56,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
 }
 
 /// Writes the records that fall within `window` and belong to the targets in `selection`.
-/// Unparsable records are skipped.
+/// Unparsable records are skipped, as are those about a site that was removed with its data.
 pub(in crate::manager) fn write_records(
     data: &Path,
     fleet: &Fleet,
@@ -74,6 +74,7 @@ pub(in crate::manager) fn write_records(
         }
         let mut matcher = HistoryMatcher::new(&dir, &agent, &catalogue);
         let clocks = Clocks::load(data, &agent, id)?;
+        let forgotten_until = catalogue.agent_forgotten_until(&agent).unwrap_or_default();
         let mut names = NameInterner::default();
         replay::lines(&dir, &clocks, window.from, |epoch, line| {
             let Ok(mut record) = Record::parse_checked(line, &mut names) else {
@@ -81,7 +82,8 @@ pub(in crate::manager) fn write_records(
             };
             let at = clocks.manager_time(epoch, record.seq, record.at);
             matcher.observe(epoch, &record, at);
-            if !window.contains(at) {
+            let is_about_site = matches!(record.body, Body::Line { .. } | Body::Path { .. });
+            if !window.contains(at) || (is_about_site && at < forgotten_until) {
                 return;
             }
             if let Body::Summary { of: summaries, .. } = &mut record.body {

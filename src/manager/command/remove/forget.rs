@@ -240,12 +240,23 @@ pub(crate) fn handle_forget(core: &Arc<Core>, words: &[&str]) -> Result<String> 
     // An agent has one history for each machine that it has run on. They are sorted by its name.
     deleted.dedup();
     kept.dedup();
-    Ok(describe_outcome(core.data(), &hidden, &deleted, &kept))
+    let mut former_sites = kept.clone();
+    former_sites.retain(|agent| {
+        names.iter().any(|name| name.as_str() == *agent && before.agent(name).is_none())
+    });
+    Ok(describe_outcome(core.data(), &hidden, &deleted, &kept, &former_sites))
 }
 
 /// Says which targets' results were `hidden`, which agents' histories were `deleted`, and which
-/// were `kept` although they contain hidden results.
-fn describe_outcome(data: &Path, hidden: &[String], deleted: &[&str], kept: &[&str]) -> String {
+/// were `kept` although they contain hidden results. `former_sites` are those of the last that
+/// were removed themselves.
+fn describe_outcome(
+    data: &Path,
+    hidden: &[String],
+    deleted: &[&str],
+    kept: &[&str],
+    former_sites: &[&str],
+) -> String {
     let list = |names: &[&str]| format_list(names, LISTED_NAMES_MAX);
     let mut text = String::new();
     if !hidden.is_empty() {
@@ -261,6 +272,12 @@ fn describe_outcome(data: &Path, hidden: &[String], deleted: &[&str], kept: &[&s
             "  the hidden results in the history of {}, until they expire, because they share files with other results\n  \
              the measurements of those agents' clocks, which are needed to read the other results\n",
             list(kept)
+        );
+    }
+    if !former_sites.is_empty() {
+        text += &format!(
+            "  the public address, the routers and the traces of the site of {}, hidden too, until those results expire\n",
+            list(former_sites)
         );
     }
     text += &format!(

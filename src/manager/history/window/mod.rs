@@ -944,7 +944,10 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
     ) -> SiteReport {
         let periods = self.site_periods(agent, selection);
         let periods = periods.without(&self.scope.catalogue.interruptions(agent));
-        let timeline = self.site(agent, now).restricted(&periods);
+        let mut timeline = self.site(agent, now).restricted(&periods);
+        // An earlier agent of this name may have been removed with its data.
+        let forgotten_until = self.scope.catalogue.agent_forgotten_until(agent).unwrap_or_default();
+        timeline.traces.retain(|trace| trace.at >= forgotten_until);
         let mut report = SiteReport::new(agent.clone(), &timeline, window);
         for mut loss in self.lost_targets(agent, window, &periods, selection) {
             // The timeline of a target's overall state ends with the period.
@@ -972,6 +975,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
         for replay in self.replays_of(agent).filter(|replay| replay.has_line_evidence()) {
             report.quality.get_or_insert_default().merge(&replay.line.total(&covered));
             for (period, addresses) in timeline::periods(&replay.addresses()) {
+                if period.from < forgotten_until {
+                    continue;
+                }
                 // An agent that was off when the period began has shown no address yet.
                 let seen = timeline.running.iter().find_map(|span| {
                     Span { until: span.until.offset_by(1), ..*span }

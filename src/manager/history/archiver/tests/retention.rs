@@ -1,6 +1,7 @@
 //! Tests what retention takes from the records and the archive.
 
 use super::*;
+use crate::manager::command::export;
 use crate::model::config::{KeyRule, parse_fleet};
 use crate::model::line::LineEvidence;
 use crate::model::{Epoch, Failure, FailureKind};
@@ -197,6 +198,7 @@ fn a_former_customers_records_and_address_go_when_others_of_that_age_have_gone()
     let mut data = Data::new(&world, None);
     data.archive();
     assert!(is_stored(&data.path().join("archive"), "192.0.2.77"));
+    assert!(exported(&data).contains("192.0.2.77"));
 
     let text = r#"{"agents":[{"name":"cellar","address":"127.0.0.1:2"}],"defaults":{"interval":"5m","down_after":3},
         "targets":[{"name":"web","address":"203.0.113.1:80"}]}"#;
@@ -207,6 +209,11 @@ fn a_former_customers_records_and_address_go_when_others_of_that_age_have_gone()
     let web = data.fleet.select(&["web".parse().unwrap()]);
     let shared = |data: &Data| data.report(hours(0, 96), &web).render(Format::Json);
     let expected = shared(&data);
+    let records = exported(&data);
+    assert!(!records.contains("192.0.2.77"));
+    for (agent, kept) in [("attic", r#""target":"web""#), ("cellar", r#""quality""#)] {
+        assert!(records.lines().any(|line| line.contains(agent) && line.contains(kept)), "{agent}");
+    }
 
     let core = data.manager(1 << 30);
     let before = record_bytes_of(&data, Id(1));
@@ -232,6 +239,36 @@ fn a_former_customers_records_and_address_go_when_others_of_that_age_have_gone()
         );
         assert_same(&expected, &shared(&data), 0, &[], "the shared target");
     }
+}
+
+#[test]
+fn a_new_agent_does_not_inherit_the_address_of_a_forgotten_one_of_its_name() {
+    let _time = time::start(1);
+    let mut world = World::calm();
+    for (_, body) in world.runs[..3].iter_mut().flat_map(|run| &mut run.records) {
+        if let Body::Line { evidence: LineEvidence::Addresses(addresses), .. } = body {
+            addresses.public = Some([192, 0, 2, 77].into());
+        }
+    }
+    let mut data = Data::new(&world, None);
+    let has_address = |data: &Data| {
+        let report = data.report(hours(0, 12), &Selection::default());
+        format!("{:?}", report.sites).contains("192.0.2.77")
+    };
+    assert!(has_address(&data));
+
+    let removed = data.fleet.catalogue.updated(&Fleet::default(), END);
+    let forgotten = removed.forgetting(&[], &[name("attic")], END);
+    let catalogue = Arc::new(forgotten).updated(&data.fleet, END.offset_by(1_000));
+    data.fleet = Arc::new(Fleet { catalogue, ..Fleet::clone(&data.fleet) });
+    assert!(!has_address(&data) && !exported(&data).contains("192.0.2.77"));
+}
+
+fn exported(data: &Data) -> String {
+    let mut out = Vec::new();
+    let all = Selection::default();
+    export::write_records(data.path(), &data.fleet, &all, hours(0, 12), &mut out).unwrap();
+    String::from_utf8(out).unwrap()
 }
 
 #[test]
