@@ -1,6 +1,6 @@
 //! The lists of outages, maintenance and gaps, which the text and the HTML report both show.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use super::Report;
 use super::account::PartialOutage;
@@ -63,6 +63,9 @@ impl Report {
         let power_cuts = power_cuts.collect();
         let mut entries = Vec::new();
         for part in self.outage_parts().into_iter().flatten() {
+            if part.row.part.is_shown_as_off {
+                continue;
+            }
             let is_end_unknown = part.row.totals(last_moment).unobserved_ms > 0;
             let no_end = if is_end_unknown { "end not measured" } else { self.describe_no_end() };
             let span = Span { from: part.from, until: self.until };
@@ -78,8 +81,13 @@ impl Report {
     }
 
     pub(super) fn partial_outage_entries(&self) -> Vec<Entry<'_>> {
+        let off = self.rows().filter(|row| row.part.is_shown_as_off);
+        let off: HashMap<_, _> = off.map(|row| (&row.target.name, &row.part.existed)).collect();
         let mut entries = Vec::new();
         for PartialOutage { target, agent, span, cause } in &self.partial_outages {
+            if off.get(target).is_some_and(|existed| existed.contains(span.from)) {
+                continue;
+            }
             let kind = format!("from {agent}: {}", describe_failure(cause.as_ref()));
             let title = self.title_of(target.as_str()).to_string();
             let mut entry = Entry::new(*span, vec![target.as_str()], title, kind);
@@ -93,10 +101,16 @@ impl Report {
 
     /// Returns the sentence that replaces an empty list of outages.
     pub(super) fn describe_no_outage(&self) -> &'static str {
-        if self.partial_outages.is_empty() {
-            "No outage of a target was observed."
-        } else {
-            "No target was down overall, but there were failures from some places."
+        let was_any_off = !self.outages.is_empty();
+        match (self.partial_outage_entries().is_empty(), was_any_off) {
+            (true, false) => "No outage of a target was observed.",
+            (true, true) => "No outage of a target that must be on was observed.",
+            (false, false) => {
+                "No target was down overall, but there were failures from some places."
+            }
+            (false, true) => {
+                "No target that must be on was down overall, but there were failures from some places."
+            }
         }
     }
 

@@ -28,6 +28,8 @@ pub(super) struct TargetPart {
     pub lost_ms: u64,
     /// Whether the target is still in this group, and has `alerts=false`.
     pub may_be_off: bool,
+    /// Whether text and HTML show its downtime as time off, which is in no list and no total.
+    pub is_shown_as_off: bool,
 }
 
 /// A part together with its target: one row of a table.
@@ -81,6 +83,7 @@ pub(super) fn split(
             lost_ms: accountant.lost_ms(target, &existed),
             group: group.cloned(),
             may_be_off: false,
+            is_shown_as_off: false,
             tags: known.tags_in(group, window.until.max(catalogue.started())).to_vec(),
             existed,
             stats,
@@ -97,11 +100,21 @@ pub(super) fn split(
 pub(super) fn mark_optional(targets: &mut [TargetReport], fleet: &Fleet) {
     let optional = fleet.targets.iter().filter(|target| target.has_alerts_off);
     let groups: HashMap<_, _> = optional.map(|target| target.name_and_group()).collect();
-    for target in targets {
+    for target in targets.iter_mut() {
         for part in &mut target.parts {
             part.may_be_off = groups.get(&target.label) == Some(&part.group.as_ref());
         }
     }
+    // A report on such targets alone was requested to see when they were off.
+    let has_required = targets.iter().flat_map(|it| &it.parts).any(|part| !part.may_be_off);
+    for part in targets.iter_mut().flat_map(|target| &mut target.parts) {
+        part.is_shown_as_off = has_required && part.may_be_off && part.goal.is_none();
+    }
+}
+
+/// Returns those of `rows` that count towards the total of a group, a site or a tag.
+pub(super) fn counted_rows<'r>(rows: &[Row<'r>]) -> Vec<Row<'r>> {
+    rows.iter().copied().filter(|row| !row.part.is_shown_as_off).collect()
 }
 
 pub(super) fn sum_of(rows: &[Row<'_>]) -> ReportStats {

@@ -1,14 +1,14 @@
 //! Formats a report as plain text: first what happened, and then the figures.
 
 use std::cmp::Reverse;
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 use super::goal::{Verdict, uptime_digits};
 use super::hours::{grid, grid_text};
 use super::ledger::LISTED_MIN_MS;
 use super::line_findings::{LineFindings, METHOD};
 use super::lists::Entry;
-use super::part::{Row, sum_of};
+use super::part::{Row, counted_rows, sum_of};
 use super::wording::describe_no_incident;
 use super::{Audience, Report, ReportStats, UnobservedRule};
 use crate::base::sort::CompactSort;
@@ -62,13 +62,13 @@ impl Report {
         out.extend(self.describe_site_trouble().map(|text| format!("\n{}\n", escape(&text))));
         let folded = self.without_short_lived();
         let listed = folded.as_ref().map_or(self, |(report, _)| report);
-        if self.outages.is_empty() && !self.is_for_provider() {
+        if self.outage_entries().is_empty() && !self.is_for_provider() {
             out += &format!("\n{}\n", self.describe_no_outage());
         }
         out += &self.list_table("OUTAGE", listed.outage_entries(), width);
         out += &self.list_table("PARTIAL OUTAGE", listed.partial_outage_entries(), width);
         out += &listed.site_sections(width);
-        out += &listed.stats_tables(width);
+        out += &self.stats_tables(listed.rows(), width);
         out += &self.goal_table(listed.rows(), width);
         out += &listed.time_table(width);
         out += &listed.site_table(width);
@@ -131,7 +131,13 @@ impl Report {
 
     fn label(&self, row: Row<'_>) -> String {
         let title = self.row_title(row);
-        if row.target.removed { format!("{title} (removed)") } else { title }
+        if row.target.removed {
+            format!("{title} (removed)")
+        } else if row.part.is_shown_as_off {
+            format!("{title} (may be off)")
+        } else {
+            title
+        }
     }
 
     /// Formats the heading, with the customer, the exact period and the time zone.
@@ -149,17 +155,50 @@ impl Report {
         format!("{heading}: {}", self.describe_period())
     }
 
-    /// Formats the tables of targets, groups and tags.
-    fn stats_tables(&self, width: usize) -> String {
+    /// Formats the table of the `listed` targets, and those of all groups and tags.
+    fn stats_tables<'r>(&self, listed: impl Iterator<Item = Row<'r>>, width: usize) -> String {
+        let mut by_group: BTreeMap<&Name, Vec<Row<'_>>> = BTreeMap::new();
+        let mut by_tag: BTreeMap<&Name, Vec<Row<'_>>> = BTreeMap::new();
+        for row in self.rows() {
+            if let Some(group) = &row.part.group {
+                by_group.entry(group).or_default().push(row);
+            }
+            for tag in &row.target.tags {
+                by_tag.entry(tag).or_default().push(row);
+            }
+        }
         let targets =
-            self.rows().map(|row| self.stats_row(&self.label(row), &row.part.stats, row.part.goal));
-        let groups = self.groups.iter().map(|(name, stats)| {
-            self.stats_row(self.headings.of_group(name), stats, self.group_goals.get(name).copied())
+            listed.map(|row| self.stats_row(&self.label(row), &row.part.stats, row.part.goal));
+        let groups = self.groups.iter().filter_map(|(name, all)| {
+            let goal = self.group_goals.get(name).copied();
+            self.total_row(self.headings.of_group(name), all, by_group.get(name)?, goal)
         });
-        let tags = self.tags.iter().map(|(name, stats)| self.stats_row(name.as_str(), stats, None));
+        let tags = self
+            .tags
+            .iter()
+            .filter_map(|(name, all)| self.total_row(name.as_str(), all, by_tag.get(name)?, None));
         stats_table("TARGET", targets.collect(), width)
             + &stats_table("GROUP", groups.collect(), width)
             + &stats_table("TAG", tags.collect(), width)
+    }
+
+    /// Formats the total of a group's or a tag's `rows`, which is `all` unless some are shown as off.
+    /// Returns `None` if they all are.
+    fn total_row(
+        &self,
+        name: &str,
+        all: &ReportStats,
+        rows: &[Row<'_>],
+        goal: Option<Goal>,
+    ) -> Option<[String; 11]> {
+        let counted = counted_rows(rows);
+        if counted.is_empty() {
+            None
+        } else if counted.len() < rows.len() {
+            Some(self.stats_row(&format!("{name} (must be on)"), &sum_of(&counted), goal))
+        } else {
+            Some(self.stats_row(name, all, goal))
+        }
     }
 
     /// Formats one row for `stats_table`. A missing value is shown as a dash.

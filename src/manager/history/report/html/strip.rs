@@ -7,7 +7,6 @@ use crate::base::html::{Html, html};
 use crate::base::keyword::words;
 use crate::base::time_zone::Date;
 use crate::base::units::pluralize;
-use crate::manager::history::report::ledger::TimeTotals;
 use crate::manager::history::report::part::Row;
 use crate::manager::history::report::{Report, UnobservedRule};
 use crate::model::maintenance::Span;
@@ -31,6 +30,8 @@ words! {
         Outage = "bar-partial",
         /// The target was down for at least a tenth of the time.
         Down = "bar-down",
+        /// A target that may be off was, for any part of the day.
+        Off = "bar-off",
         Maintenance = "bar-maintenance",
         PartlyUnobserved = "bar-partly-measured",
         Unobserved = "bar-unmeasured",
@@ -39,13 +40,16 @@ words! {
 
 impl Bar {
     /// Returns the bar for a day, or `None` if the target did not exist then.
-    fn for_day(time: TimeTotals, rule: UnobservedRule) -> Option<Bar> {
+    fn for_day(row: Row<'_>, day: Span, rule: UnobservedRule) -> Option<Bar> {
+        let time = row.totals(day);
         let down_ms = match rule {
             UnobservedRule::Ignore => time.down_ms,
             UnobservedRule::Down => time.down_ms + time.unobserved_ms,
         };
         if time.total_ms() == 0 {
             None
+        } else if down_ms > 0 && row.part.is_shown_as_off {
+            Some(Bar::Off)
         } else if down_ms > 0 && down_ms * 10 >= time.up_ms + down_ms {
             Some(Bar::Down)
         } else if down_ms > 0 {
@@ -66,6 +70,7 @@ impl Bar {
             Bar::Up => "up",
             Bar::Outage => "outage",
             Bar::Down => "down a tenth of the day or more",
+            Bar::Off => "off for all or part of the day",
             Bar::Maintenance => "maintenance",
             Bar::PartlyUnobserved => "partly measured",
             Bar::Unobserved => "not measured",
@@ -125,14 +130,14 @@ impl Calendar {
     pub fn strip(&self, row: Row<'_>) -> Html {
         let mut paths = BTreeMap::<Bar, String>::new();
         let mut failed_days = 0;
-        let days = self.days.iter().map(|(_, span)| Bar::for_day(row.totals(*span), self.rule));
+        let days = self.days.iter().map(|(_, span)| Bar::for_day(row, *span, self.rule));
         let mut x = 0;
         for run in days.collect::<Vec<_>>().chunk_by(|a, b| a == b) {
             let width = run.len() * PITCH;
             if let Some(bar) = run[0] {
                 *paths.entry(bar).or_default() += &format!("M{x} 10h{width}");
             }
-            if matches!(run[0], Some(Bar::Outage | Bar::Down)) {
+            if matches!(run[0], Some(Bar::Outage | Bar::Down | Bar::Off)) {
                 failed_days += run.len();
             }
             x += width;
@@ -143,9 +148,10 @@ impl Calendar {
             content += html!("<path class=\"{}\" d=\"{}\"/>", bar.as_str(), data);
         }
         html!(
-            "<svg role=\"img\" aria-label=\"{} with downtime\" class=\"strip\" viewBox=\"0 0 {} 20\" \
+            "<svg role=\"img\" aria-label=\"{} with {}\" class=\"strip\" viewBox=\"0 0 {} 20\" \
              preserveAspectRatio=\"none\">{}</svg>",
             pluralize(failed_days, "day"),
+            if row.part.is_shown_as_off { "time off" } else { "downtime" },
             self.positions() * PITCH,
             content
         )
@@ -153,9 +159,10 @@ impl Calendar {
 }
 
 /// Formats the HTML legend that explains each style of bar.
-pub(super) fn legend() -> Html {
+pub(super) fn legend(report: &Report) -> Html {
+    let has_off = report.rows().any(|row| row.part.is_shown_as_off);
     let mut items = Html::default();
-    for bar in Bar::ALL {
+    for bar in Bar::ALL.into_iter().filter(|bar| *bar != Bar::Off || has_off) {
         items += html!(
             "<li><svg aria-hidden=\"true\" viewBox=\"0 0 6 20\"><path class=\"{}\" d=\"M0 10h6\"/></svg>{}</li>",
             bar.as_str(),

@@ -8,7 +8,7 @@ use crate::base::html::{Html, element, html};
 use crate::base::units::{format_count, pluralize};
 use crate::manager::history::report::goal::Verdict;
 use crate::manager::history::report::headings::Section;
-use crate::manager::history::report::part::Row;
+use crate::manager::history::report::part::{Row, counted_rows};
 use crate::manager::history::report::{Report, ReportStats};
 use crate::model::Goal;
 
@@ -47,11 +47,19 @@ impl Report {
                     Section::Group(group) => self.assess_group(group).unzip(),
                     Section::Site(_) | Section::Others => (None, None),
                 };
+                let counted = counted_rows(rows);
+                let members = match counted.len() {
+                    0 => format!("{} that may be off", pluralize(rows.len(), "target")),
+                    count if count < rows.len() => {
+                        format!("{} that must be on", pluralize(count, "target"))
+                    }
+                    count => pluralize(count, "target"),
+                };
                 body += html!(
                     "<tr class=\"group\"><th scope=\"rowgroup\">{}</th>{}<td>{}</td></tr>\n",
                     self.headings.of_section(part),
-                    select(self.cells(&sum_of(rows), goal, verdict.flatten(), None), &columns),
-                    pluralize(rows.len(), "target")
+                    select(self.cells(&sum_of(&counted), goal, verdict.flatten(), None), &columns),
+                    members
                 );
             }
             for &row in rows {
@@ -63,13 +71,17 @@ impl Report {
         }
         let has_goals = self.rows().any(|row| row.part.goal.is_some());
         let introduction = intro(if has_goals { VERDICTS_EXPLAINED } else { "" });
-        section("Targets", introduction + legend() + element("table class=\"targets\"", content))
+        section(
+            "Targets",
+            introduction + legend(self) + element("table class=\"targets\"", content),
+        )
     }
 
     fn row_header(&self, row: Row<'_>) -> Html {
         let note = match row.target {
             target if target.removed => html!(" <i>(removed)</i>"),
             target if target.has_moved() => html!(" <i>(moved)</i>"),
+            _ if row.part.is_shown_as_off => html!(" <i>(may be off)</i>"),
             _ if self.is_exempt(row) => html!(" <i>(not counted)</i>"),
             _ => Html::default(),
         };

@@ -432,3 +432,41 @@ fn the_uptime_of_the_targets_that_must_be_on_comes_first() {
         assert_has(&words(&alike), &["Uptime 75.00% average of 2 targets Outages"]);
     }
 }
+
+#[test]
+fn a_sleeping_device_is_in_no_list_or_total_unless_it_has_a_goal_or_its_own_report() {
+    let data = probed(&[("till", |_| false), ("printer", |left| left > 600), ("tv", |_| true)]);
+    let report = |printer_keys: &str, pattern: &str| {
+        let keys = format!(
+            r#""targets":[{{"name":"till","address":"w:80","group":"acme","tags":["shop"]}},
+            {{"name":"printer","address":"w:81","group":"acme","tags":["shop"],{printer_keys}}},
+            {{"name":"tv","address":"w:82","group":"toys","alerts":false}}]"#
+        );
+        let fleet = fleet_after(&[(2_000, keys)]);
+        operators(data.path(), &fleet, PERIOD, &fleet.select(&[pattern.parse().unwrap()]))
+    };
+    let asleep = report(r#""alerts":false"#, "*");
+    let no_outage = "No outage of a target that must be on";
+    assert_has(
+        &words(&asleep),
+        &[no_outage, "acme 100%", "printer (may be off) 50.00% 1", "1 target that may be off"],
+    );
+    assert_has(&asleep.render(Format::Html), &["with time off"]);
+    let text = asleep.text();
+    assert_has(&text, &[no_outage, "printer (may be off)"]);
+    for total in ["acme (must be on)", "shop (must be on)"] {
+        let line = text.lines().find(|line| line.starts_with(total)).expect(&text);
+        assert!(!line.contains("75.00"), "{text}");
+    }
+
+    let required = report(r#""alerts":true"#, "*");
+    assert_eq!(asleep.json(), required.json());
+    assert_eq!(asleep.outages_csv(), required.outages_csv());
+
+    let with_goal = report(r#""alerts":false,"goal":99"#, "*");
+    assert_has(&words(&with_goal), &["acme 75.00%"]);
+    for report in [required, with_goal, report(r#""alerts":false"#, "printer")] {
+        let listed = Vec::from_iter(report.outage_entries().into_iter().map(|it| it.targets));
+        assert_eq!(listed, ["printer"]);
+    }
+}
