@@ -11,7 +11,9 @@ use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_incident_length, format_length};
 use crate::manager::board::{AgentStatus, Board, Devices, RowStatus, Snapshot, State};
 use crate::manager::command::alert_status::alert_table;
-use crate::manager::display::line::{describe_quality, is_lan_down, line_facts, line_hints};
+use crate::manager::display::line::{
+    GOOD_AGAIN, describe_quality, describe_recovery, is_lan_down, line_facts, line_hints,
+};
 use crate::manager::display::view::targets_table;
 use crate::manager::evaluate::site::LineState;
 use crate::manager::history::report::site_history;
@@ -230,10 +232,14 @@ fn current_state(
         LineState::Up if agent.has_unstable_line() => Status::Unstable.to_string(),
         state => state.to_string(),
     };
-    if let Some(since) = agent.line.since {
-        line += &format!(" for {}", format_age(now.since(since)));
+    if let Some(recovery) = describe_recovery(agent, now, format_age) {
+        line = format!("{GOOD_AGAIN} {recovery}");
+    } else {
+        if let Some(since) = agent.line.since {
+            line += &format!(" for {}", format_age(now.since(since)));
+        }
+        line.extend(agent.line.describe_symptoms().map(|text| format!(", now with {text}")));
     }
-    line.extend(agent.line.describe_symptoms().map(|text| format!(", now with {text}")));
     if agent.line.is_backup == Some(true) {
         line += ", on the backup line";
     }

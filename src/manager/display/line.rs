@@ -2,15 +2,18 @@
 
 use std::cmp::Reverse;
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use crate::base::sort::CompactSort;
+use crate::base::text::capitalise;
 use crate::base::units::format_latency;
 use crate::manager::board::AgentStatus;
 use crate::manager::evaluate::site::{LineState, QualitySummary};
+use crate::model::Wall;
 use crate::model::line::LossPlace;
 use crate::model::symptom::LineCondition;
 use crate::model::wording::{
-    INTERNET_DOWN, LAN_DOWN, NO_CONTACT, NOT_MEASURED, SiteProblem, Status,
+    INTERNET_DOWN, LAN_DOWN, NO_CONTACT, NOT_MEASURED, SiteProblem, Status, describe_part,
 };
 
 use super::locations::StateClass;
@@ -24,6 +27,9 @@ const EXPLAINING: RangeInclusive<f64> = 0.5..=2.0;
 
 const USUAL_LATENCY: &str = "Usual latency";
 const LOOKUPS: &str = "Name lookups";
+
+/// What screens call a poor line that only waits for its all-clear.
+pub(crate) const GOOD_AGAIN: &str = "good again";
 
 /// What the operator can do about a line that is not measured.
 pub(crate) const REMEDY: &str =
@@ -96,6 +102,34 @@ fn has_no_name_server(agent: &AgentStatus) -> bool {
     matches!(agent.site_problem(), Some((SiteProblem::NoNameServer, _)))
 }
 
+/// Returns since when a site's line has been good, if the wait for its all-clear is the worst problem.
+pub(crate) fn good_since(agent: &AgentStatus) -> Option<Wall> {
+    agent
+        .line
+        .good_since
+        .filter(|_| matches!(agent.site_problem(), Some((SiteProblem::Poor(_), _))))
+}
+
+/// Returns the words that follow [`GOOD_AGAIN`] if that applies, as in `for 8m, after packet loss`.
+pub(crate) fn describe_recovery(
+    agent: &AgentStatus,
+    now: Wall,
+    format_age: fn(Duration) -> String,
+) -> Option<String> {
+    let age = format_age(now.since(good_since(agent)?));
+    Some(format!("for {age}, after {}", agent.name_symptoms()?))
+}
+
+/// Returns the sentence about the `problem` of a site.
+pub(crate) fn problem_sentence(agent: &AgentStatus, problem: SiteProblem) -> String {
+    match problem {
+        SiteProblem::Poor(part) if good_since(agent).is_some() => {
+            capitalise(&describe_part(part, agent.place(), GOOD_AGAIN))
+        }
+        _ => problem.sentence(agent.place()),
+    }
+}
+
 /// Returns the state of a site in a few words, which name the part that is at fault.
 pub(crate) fn site_state(agent: &AgentStatus) -> &'static str {
     match agent.line.state {
@@ -107,6 +141,7 @@ pub(crate) fn site_state(agent: &AgentStatus) -> &'static str {
         _ if has_no_name_server(agent) => "cannot resolve names",
         LineState::Unknown => NOT_MEASURED,
         LineState::Down => INTERNET_DOWN,
+        LineState::Degraded if good_since(agent).is_some() => GOOD_AGAIN,
         LineState::Degraded => agent.line.place().label(),
         LineState::Up if agent.line.is_backup == Some(true) => "on the backup line",
         LineState::Up if agent.has_unstable_line() => Status::Unstable.as_str(),

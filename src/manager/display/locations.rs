@@ -380,7 +380,24 @@ pub(crate) fn remarks(
         let within = target.rows.iter().map(|row| row.first_within).min();
         remarks.extend(within.map(|wait| format!("first result within {}", format_duration(wait))));
     }
+    remarks.extend(certificate_remarks(target, now, zone));
+    remarks
+}
 
+/// Returns whether a warning about a target's certificate is open, even if it is silenced.
+pub(crate) fn has_certificate_warning(target: &OverallStatus) -> bool {
+    (target.cert_due || target.has_other_certificate)
+        && !target.has_alerts_off
+        && !target.is_paused()
+}
+
+/// Returns those of the [`remarks`] that are about the certificate.
+pub(crate) fn certificate_remarks(
+    target: &TargetStatus<'_>,
+    now: Wall,
+    zone: &Zone,
+) -> Vec<String> {
+    let mut remarks = Vec::new();
     if target.has_other_certificate {
         remarks.push(Problem::CertificateDiffers.describe().to_string());
     }

@@ -13,8 +13,8 @@ use crate::base::time_zone::Zone;
 use crate::manager::board::{State, TargetStatus};
 use crate::manager::display::chart_axes::format_ms;
 use crate::manager::display::locations::{
-    StateClass, class, current_latency, describe_missing_agents, reason, remarks,
-    strip_connect_prefix,
+    StateClass, certificate_remarks, class, current_latency, describe_missing_agents,
+    has_certificate_warning, reason, remarks, strip_connect_prefix,
 };
 use crate::manager::history::trends::Bar;
 use crate::manager::history::uptime::Uptime;
@@ -53,8 +53,12 @@ pub fn target_link(view: &View, target: &Name, css_class: &str) -> Html {
     link(css_class, &format!("target/{target}"), view.title_of(target))
 }
 
-/// Formats a link from the status page to the page of an agent's site.
-pub fn site_link(agent: &Name, css_class: &str, text: impl ToHtml) -> Html {
+/// Formats a link from the status page to the page of an agent's site. Only the operator may open
+/// that, so others get a placeholder that leads nowhere.
+pub fn site_link(view: &View, agent: &Name, css_class: &str, text: impl ToHtml) -> Html {
+    if view.operator.is_none() {
+        return html!("<a class=\"{}\">{}</a>", css_class, text);
+    }
     link(css_class, &format!("site/{agent}"), text)
 }
 
@@ -110,10 +114,14 @@ pub fn describe_excuse(view: &View, status: &TargetStatus<'_>) -> Option<String>
     describe_missing_agents(status, &view.agents)
 }
 
-/// Formats a target's [`own_notes`], as a warning if the target is up.
+/// Formats a target's [`own_notes`]. If the target is up, they are a warning, unless they only describe
+/// a certificate that causes none.
 pub fn notes_html(view: &View, status: &TargetStatus<'_>) -> Html {
-    let notes = Html::text(own_notes(view, status).join(" · "));
-    let is_warning = class(status) == StateClass::Up && !notes.is_empty();
+    let notes = own_notes(view, status);
+    let is_harmless = !has_certificate_warning(status)
+        && notes == certificate_remarks(status, view.now, &view.zone);
+    let is_warning = class(status) == StateClass::Up && !notes.is_empty() && !is_harmless;
+    let notes = Html::text(notes.join(" · "));
     if is_warning { element("b class=\"slow\"", &notes) } else { notes }
 }
 
@@ -226,39 +234,42 @@ pub struct UptimeSummary {
     pub since: Option<Wall>,
     day: Uptime,
     pub month: Uptime,
-    /// In a sum, the month of the targets that must be on.
-    pub required_month: Uptime,
+    /// Whether this is a sum that leaves out the time off of some targets.
+    pub omits_time_off: bool,
 }
 
 impl UptimeSummary {
     /// Returns a target's uptime as seen by `agent`, or by all agents if that is `None`.
     pub fn new(view: &View, target: &Name, agent: Option<&Name>) -> UptimeSummary {
         let [day, month] = [1, 30].map(|days| view.uptime(target, agent, days));
-        UptimeSummary {
-            since: view.history_start(target),
-            day,
-            month,
-            required_month: Uptime::default(),
-        }
+        UptimeSummary { since: view.history_start(target), day, month, omits_time_off: false }
     }
 
-    /// Returns the combined uptime of `targets`.
+    /// Returns the combined uptime of `targets`. Those that may be off count only if no other has results.
     pub fn sum<'n>(view: &View, targets: impl Iterator<Item = &'n Name>) -> UptimeSummary {
-        let mut sum = UptimeSummary::default();
+        let mut all = UptimeSummary::default();
+        let mut required = UptimeSummary::default();
         for target in targets {
             let part = UptimeSummary::new(view, target, None);
+            all.add(&part);
             if view.find(target.as_str()).is_some_and(|target| !target.overall.has_alerts_off) {
-                sum.required_month.merge(&part.month);
+                required.add(&part);
             }
-            sum.since = sum.since.into_iter().chain(part.since).min();
-            sum.day.merge(&part.day);
-            sum.month.merge(&part.month);
-            // Drop the lists of outages, which can be long. Only the total downtime is needed.
-            sum.day.outages.clear();
-            sum.month.outages.clear();
-            sum.required_month.outages.clear();
         }
-        sum
+        if required.month.known_ms == 0 {
+            return all;
+        }
+        let omits_time_off = required.month.down_ms < all.month.down_ms;
+        UptimeSummary { since: all.since, omits_time_off, ..required }
+    }
+
+    fn add(&mut self, part: &UptimeSummary) {
+        self.since = self.since.into_iter().chain(part.since).min();
+        self.day.merge(&part.day);
+        self.month.merge(&part.month);
+        // Drop the lists of outages, which can be long. Only the total downtime is needed.
+        self.day.outages.clear();
+        self.month.outages.clear();
     }
 }
 

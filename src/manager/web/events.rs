@@ -105,7 +105,7 @@ fn item(view: &View, ended: &Ended<'_>) -> Html {
 
     let is_site = change.subject.is_site();
     let link = if is_site {
-        site_link(name, "marker", leading_site(view.site_title(name.as_str())))
+        site_link(view, name, "marker", leading_site(view.site_title(name.as_str())))
     } else {
         target_link(view, name, "marker")
     };

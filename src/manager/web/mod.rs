@@ -15,6 +15,7 @@ mod latency_chart;
 mod metrics;
 pub(crate) mod open_problems;
 mod outages;
+mod own_sites;
 mod page;
 mod problems;
 mod public_names;

@@ -104,13 +104,25 @@ impl Page {
         tag: &'static str,
         children: &[(&'static str, Html)],
     ) {
+        let element = self.register_live_element(id, class, tag, children);
+        self.html += element;
+    }
+
+    /// Like [`Page::add_live_element`], but returns the element for the caller to place.
+    pub(super) fn register_live_element(
+        &mut self,
+        id: &str,
+        class: &str,
+        tag: &'static str,
+        children: &[(&'static str, Html)],
+    ) -> Html {
         self.cells.insert((id.to_string(), 0), class.to_string());
         let mut inner_html = Html::default();
         for (index, (child_tag, content)) in (1..).zip(children) {
             inner_html += element(child_tag, content);
             self.cells.insert((id.to_string(), index), content.clone().into_string());
         }
-        self.html += html!("<{} id=\"{}\" class=\"{}\">{}</{}>", tag, id, class, inner_html, tag);
+        html!("<{} id=\"{}\" class=\"{}\">{}</{}>", tag, id, class, inner_html, tag)
     }
 }
 

@@ -9,9 +9,12 @@ use super::components::{format_elapsed, optional, own_notes, target_link};
 use super::{ListedTarget, View};
 use crate::base::html::{Html, html};
 use crate::base::sort::CompactSort;
+use crate::base::units::pluralize;
 use crate::manager::board::TargetStatus;
 use crate::manager::display::chart_axes::format_ms;
-use crate::manager::display::locations::{Cell, LocationMatrix, MatrixRow, class, reason};
+use crate::manager::display::locations::{
+    Cell, LocationMatrix, MatrixRow, certificate_remarks, class, has_certificate_warning, reason,
+};
 use crate::model::Name;
 use crate::model::wording::{Reason, SILENCED};
 
@@ -23,6 +26,8 @@ const PHONE_PROBLEMS_MAX: usize = 4;
 const PROBLEM_NAMES_MAX: usize = 100;
 /// Maximum number of columns for locations in the table.
 const LOCATIONS_MAX: usize = 4;
+/// Maximum number of warnings about certificates that are described.
+const CERTIFICATES_MAX: usize = 3;
 
 /// Formats `problems`, worst and newest first, and silenced ones last. The target `in_headline` is not named again.
 pub fn describe(view: &View, mut problems: Vec<&ListedTarget>, in_headline: Option<&Name>) -> Html {
@@ -47,6 +52,32 @@ pub fn describe(view: &View, mut problems: Vec<&ListedTarget>, in_headline: Opti
     } else {
         lines + table + names
     }
+}
+
+/// Formats the open warnings about the certificates of targets that have no other problem, with
+/// silenced ones last.
+pub fn describe_certificates(view: &View) -> Html {
+    let mut targets = Vec::from_iter(&view.targets);
+    targets.retain(|it| has_certificate_warning(&it.overall) && !it.overall.has_problem());
+    targets.compact_sort_by_key(|target| target.overall.muted.is_some());
+    let (described, others) = targets.split_at(targets.len().min(CERTIFICATES_MAX));
+
+    let mut out = Html::default();
+    for rows in view.rows(described) {
+        let Some(status) = TargetStatus::from_rows(rows.iter()) else { continue };
+        let mut facts = certificate_remarks(&status, view.now, &view.zone);
+        // After a restart, the warning may be known before the certificate is.
+        if facts.is_empty() {
+            facts.push("certificate warning".to_string());
+        }
+        facts.extend(status.describe_muting().map(str::to_string));
+        let link = target_link(view, status.name, "");
+        out += html!("<p class=\"problem marker slow\">{} {}</p>", link, facts.join(" · "));
+    }
+    if !others.is_empty() {
+        out += html!("<p>and {}</p>", pluralize(others.len(), "more certificate warning"));
+    }
+    out
 }
 
 /// Formats a line such as `nas at Home · down for 4 min · no answer`.

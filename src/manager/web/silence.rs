@@ -22,11 +22,17 @@ pub fn add_buttons(page: &mut Page, view: &View, offer: &Offer<'_>) {
         return;
     }
     let until_up = offer.has_until_up.then(|| element("button data-for=\"up\"", "until up"));
+    let until_up = page.register_live_element(
+        "until-up",
+        "",
+        "span",
+        &[("span", until_up.unwrap_or_default())],
+    );
     page.html += html!(
         include_str!("silence.html"),
         target = offer.pattern,
         heading = offer.heading,
-        until_up = until_up.unwrap_or_default()
+        until_up = until_up
     );
 }
 

@@ -21,7 +21,9 @@ use crate::base::text::capitalise;
 use crate::base::units::{format_spaced_length, millis};
 use crate::manager::board::{AgentStatus, RowStatus};
 use crate::manager::display::chart_axes::format_ms;
-use crate::manager::display::line::{line_class, line_facts, line_hints};
+use crate::manager::display::line::{
+    describe_recovery, line_class, line_facts, line_hints, problem_sentence,
+};
 use crate::manager::display::line_chart;
 use crate::manager::display::locations::{StateClass, class};
 use crate::manager::evaluate::site::LineState;
@@ -109,15 +111,19 @@ fn add_verdict(page: &mut Page, view: &View, agent: &AgentStatus, loss: Option<&
         None | Some((SiteProblem::LostTarget, _)) => {
             capitalise(&describe_part(LossPlace::Line, agent.place(), state))
         }
-        Some((problem, _)) => problem.sentence(agent.place()),
+        Some((problem, _)) => problem_sentence(agent, problem),
     };
     let heading = Html::text(heading);
 
     let mut parts = Vec::new();
-    if let Some(since) = agent.line.since {
-        parts.push(format!("For {}", format_elapsed_coarse(view.now.since(since))));
+    if let Some(recovery) = describe_recovery(agent, view.now, format_elapsed_coarse) {
+        parts.push(capitalise(&recovery));
+    } else {
+        if let Some(since) = agent.line.since {
+            parts.push(format!("For {}", format_elapsed_coarse(view.now.since(since))));
+        }
+        parts.extend(agent.line.describe_symptoms().map(|text| format!("now with {text}")));
     }
-    parts.extend(agent.line.describe_symptoms().map(|text| format!("now with {text}")));
     parts.extend(loss.map(SiteIncident::describe));
     parts.extend(further_notes(agent, view.now));
     parts.extend(agent.describe_muting().map(|cause| format!("no alerts ({cause})")));

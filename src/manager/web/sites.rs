@@ -18,7 +18,7 @@ use crate::base::units::{format_spaced_length, millis, pluralize};
 use crate::manager::board::AgentStatus;
 use crate::manager::display::chart_axes::format_ms;
 use crate::manager::display::line::{
-    REMEDY, current_loss, has_problem, line_class, site_rank, site_state,
+    REMEDY, current_loss, good_since, has_problem, line_class, site_rank, site_state,
 };
 use crate::manager::display::locations::StateClass;
 use crate::manager::evaluate::site::{LineState, SiteOutage};
@@ -46,6 +46,7 @@ pub fn recent(view: &View) -> Vec<SiteReport> {
 }
 
 struct SiteRow<'v> {
+    id: String,
     agent: &'v AgentStatus,
     /// The site's history in the last month, and in the time of its bars if that is longer.
     month: &'v SiteReport,
@@ -63,12 +64,18 @@ pub fn add_rows(page: &mut Page, table: &Table<'_>, sites: &[SiteReport]) {
         .map(|all| HashMap::<_, _>::from_iter(all.iter().map(|site| (&site.name, site))));
     let unknown = SiteReport::default();
     let mut rows = Vec::new();
-    for agent in &view.agents {
+    for (index, agent) in view.lines().iter().enumerate() {
         let month = months.get(&agent.name).copied().unwrap_or(&unknown);
         let history = longer.get(&agent.name).copied().unwrap_or(month);
         let mut incidents = history.incidents(view.now);
         incidents.retain(|incident| incident.until.is_none_or(|until| until > shown.from));
-        rows.push(SiteRow { agent, month, history, incidents });
+        // A group knows its site by the title, which may not include the agent's name.
+        let id = if view.operator.is_some() {
+            format!("w-{}", agent.name)
+        } else {
+            format!("w-{index}")
+        };
+        rows.push(SiteRow { id, agent, month, history, incidents });
     }
     rows.sort_by_cached_key(|row| {
         (site_rank(row.agent), Reverse(row.incidents.iter().map(SiteIncident::harm).sum::<u128>()))
@@ -150,7 +157,7 @@ fn add_row(page: &mut Page, table: &Table<'_>, row: &SiteRow<'_>) {
     let cells = [
         (
             "div class=\"marker\"",
-            html!("{} {}", site_link(&agent.name, "", leading_site(&agent.title)), state),
+            html!("{} {}", site_link(view, &agent.name, "", leading_site(&agent.title)), state),
         ),
         ("span class=\"round-trip\"", Html::join(now.into_iter().chain(usual), " ")),
         ("span", loss.unwrap_or_default()),
@@ -158,7 +165,7 @@ fn add_row(page: &mut Page, table: &Table<'_>, row: &SiteRow<'_>) {
         ("span class=\"strip\"", site_strip(history, agent.line.state, table.scale, view.now)),
         ("p class=\"notes\"", describe_trouble(view, row)),
     ];
-    page.add_live_element(&format!("w-{}", agent.name), &format!("site {class}"), "div", &cells);
+    page.add_live_element(&row.id, &format!("site {class}"), "div", &cells);
 }
 
 /// Returns the notes on an agent, except the one that only repeats the state of its site.
@@ -177,9 +184,13 @@ fn describe_trouble(view: &View, row: &SiteRow<'_>) -> Html {
             LossPlace::Line | LossPlace::ManagerPath => "",
         };
         let since = time_element(period.from, view.now, &view.zone);
-        parts.push(html!("{}{} since {}", period.condition.symptom.name(), place, since));
+        let when = match good_since(agent) {
+            Some(end) => html!("from {} to {}", since, time_element(end, view.now, &view.zone)),
+            None => html!("since {}", since),
+        };
+        parts.push(html!("{}{} {}", period.condition.symptom.name(), place, when));
     }
-    if !agent.is_connected() || agent.needs_attention() {
+    if view.operator.is_some() && (!agent.is_connected() || agent.needs_attention()) {
         parts.push(Html::text(truncate(&further_notes(agent, view.now).join(", "), TEXT_LEN_MAX)));
     }
     if agent.line.state == LineState::Unknown || agent.has_unconfirmed_loss() {
@@ -241,9 +252,11 @@ pub fn add_outages(page: &mut Page, view: &View, sites: &[SiteReport]) {
     let items: Html = listed.map(|(site, outage)| outage_item(view, site, outage)).collect();
     let mut content = element("h2", "Site outages") + element("ul class=\"events\"", &items);
     if outages.len() > OUTAGES_MAX {
-        let omitted = outages.len() - OUTAGES_MAX;
-        let link = element("a href=\"api/v1/outages?sites=true\"", format!("{omitted} more"));
-        content += html!("<p>and {}</p>", link);
+        let mut more = html!("{} more", outages.len() - OUTAGES_MAX);
+        if view.operator.is_some() {
+            more = element("a href=\"api/v1/outages?sites=true\"", more);
+        }
+        content += html!("<p>and {}</p>", more);
     }
     page.add_live_element("site-outages", "section", "section", &[("section", content)]);
 }
@@ -258,7 +271,7 @@ fn outage_item(view: &View, site: &SiteReport, outage: &SiteOutage) -> Html {
         text += ", ongoing";
         class = StateClass::Down;
     }
-    let name = site_link(&site.name, "marker", leading_site(&site.title));
+    let name = site_link(view, &site.name, "marker", leading_site(&site.title));
     list_item(class, name, time_element(outage.from, view.now, &view.zone), text)
 }
 

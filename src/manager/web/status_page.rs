@@ -57,7 +57,7 @@ pub fn render(view: &View, query: &Query) -> Page {
     verdict::add(&mut page, &table, query, &total);
 
     let sites = sites::recent(view);
-    if !view.agents.is_empty() && !query.has_filter() && query.page == 1 {
+    if !view.lines().is_empty() && !query.has_filter() && query.page == 1 {
         sites::add_rows(&mut page, &table, &sites);
     }
     if !view.targets.is_empty() {
@@ -71,6 +71,8 @@ pub fn render(view: &View, query: &Query) -> Page {
         }
         let content = failing_receivers(&operator.core.receivers.all());
         page.add_live_element("receivers", "section", "section", &[("div", content)]);
+    }
+    if view.operator.is_some() || !view.lines().is_empty() {
         sites::add_outages(&mut page, view, &sites);
     }
 

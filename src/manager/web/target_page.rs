@@ -55,7 +55,8 @@ pub fn render(view: &View, query: &Query, name: &str) -> Result<Page> {
     add_verdict(&mut page, view, &status, target);
     let pattern = Pattern::of_target(status.name);
     if !status.has_alerts_off {
-        let offer = Offer { heading: "Silence", pattern: &pattern, has_until_up: true };
+        let has_until_up = !status.state.responds();
+        let offer = Offer { heading: "Silence", pattern: &pattern, has_until_up };
         silence::add_buttons(&mut page, view, &offer);
     }
     silence::add_current(&mut page, view, &[pattern], silence::covering(view, &status));

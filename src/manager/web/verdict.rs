@@ -13,7 +13,7 @@ use crate::base::sort::CompactSort;
 use crate::base::text::capitalise;
 use crate::base::units::pluralize;
 use crate::manager::board::{AgentStatus, State};
-use crate::manager::display::line::worst_first;
+use crate::manager::display::line::{describe_recovery, problem_sentence, worst_first};
 use crate::manager::display::locations::{self, StateClass};
 use crate::manager::display::tally::Tally;
 use crate::model::Name;
@@ -33,7 +33,7 @@ pub fn add(page: &mut Page, table: &Table<'_>, query: &Query, total: &UptimeSumm
     let site_headline = site_headline(view);
     let headline = if let Some(SiteHeadline { text, colour, site }) = &site_headline {
         let text = match site {
-            Some(site) => site_link(site, "", text),
+            Some(site) => site_link(view, site, "", text),
             None => filter_link(query, StateClass::Unreachable, "", text),
         };
         Headline { colour: *colour, text, status: None, only_target: None }
@@ -71,6 +71,7 @@ pub fn add(page: &mut Page, table: &Table<'_>, query: &Query, total: &UptimeSumm
         } else {
             targets + sites
         };
+        details += problems::describe_certificates(view);
     }
     let beside = ("nav aria-label=\"Show only\"", counts);
     page.add_verdict(headline.colour, headline.text, beside, rejection_notice(view) + details);
@@ -148,7 +149,7 @@ impl SiteHeadline<'_> {
         let (problem, _) = agent.site_problem()?;
         let colour = if problem.is_outage() { StateClass::Down } else { StateClass::Slow };
         Some(SiteHeadline {
-            text: problem.sentence(agent.place()),
+            text: problem_sentence(agent, problem),
             colour,
             site: Some(&agent.name),
         })
@@ -176,9 +177,10 @@ fn site_headline(view: &View) -> Option<SiteHeadline<'_>> {
 /// Considers the problems of one `concern`. Returns that of a site if it explains why results are missing,
 /// or while no target has one. An outage of the manager's own site comes first, because it hides the rest.
 fn site_headline_among(view: &View, concern: Concern) -> Option<SiteHeadline<'_>> {
-    let operator =
-        view.operator.as_ref().filter(|_| !view.targets.is_empty() || is_own_site_down(view))?;
-    let mut sites = worst_first(&view.agents);
+    if view.targets.is_empty() && !is_own_site_down(view) {
+        return None;
+    }
+    let mut sites = worst_first(view.lines());
     sites.retain(|agent| {
         agent.is_muted == (concern == Concern::QuietProblem)
             && !agent.is_in_maintenance
@@ -194,10 +196,10 @@ fn site_headline_among(view: &View, concern: Concern) -> Option<SiteHeadline<'_>
         StateClass::Slow => SiteHeadline::of(down.next()?),
         StateClass::Unreachable => {
             let affected = targets.filter(|target| target.class() == StateClass::Unreachable);
-            let affected: Vec<_> = affected.map(|target| operator.config(target)).collect();
+            let affected: Vec<_> = affected.collect();
             let mut lost: Vec<&AgentStatus> =
-                view.agents.iter().filter(|agent| agent.is_lost).collect();
-            lost.retain(|agent| affected.iter().any(|target| target.probed_by(&agent.name)));
+                view.lines().iter().filter(|agent| agent.is_lost).collect();
+            lost.retain(|agent| affected.iter().any(|target| view.is_probed_by(target, agent)));
             if lost.iter().any(|agent| agent.name.as_str() == BUILT_IN) {
                 lost.retain(|agent| agent.managers_outage.is_none());
             }
@@ -220,7 +222,7 @@ fn is_own_site_down(view: &View) -> bool {
 /// Formats a line for each site that has a problem, worst first. The site in the `headline` is not
 /// named again, nor are those that only an outage of the manager's site hides.
 fn site_problems(view: &View, headline: Option<&SiteHeadline<'_>>) -> Html {
-    let mut sites: Vec<_> = worst_first(&view.agents)
+    let mut sites: Vec<_> = worst_first(view.lines())
         .into_iter()
         .filter(|agent| agent.managers_outage.is_none())
         .filter_map(|agent| Some((agent.site_problem()?, agent)))
@@ -233,7 +235,8 @@ fn site_problems(view: &View, headline: Option<&SiteHeadline<'_>>) -> Html {
         let elapsed = since.map(|since| format_elapsed_coarse(view.now.since(since)));
         let mut facts = Vec::from_iter(elapsed.map(|elapsed| format!("for {elapsed}")));
         facts.extend(agent.line.describe_symptoms());
-        let mut facts = vec![Html::text(facts.join(", now with "))];
+        let recovery = describe_recovery(agent, view.now, format_elapsed_coarse);
+        let mut facts = vec![Html::text(recovery.unwrap_or_else(|| facts.join(", now with ")))];
         if let (SiteProblem::Unstable(_), Some(instability)) = (problem, agent.instability) {
             let time = time_element(instability.last_failed_at, view.now, &view.zone);
             facts.push(html!("last failed at {}", time));
@@ -248,7 +251,7 @@ fn site_problems(view: &View, headline: Option<&SiteHeadline<'_>>) -> Html {
             } else {
                 StateClass::Slow
             };
-            let link = site_link(&agent.name, "", problem.sentence(agent.place()));
+            let link = site_link(view, &agent.name, "", problem_sentence(agent, problem));
             let line = Html::join([link, facts], if since.is_some() { " " } else { " · " });
             out += html!("<p class=\"problem marker {}\">{}</p>", class, line);
         } else if !facts.is_empty() {
@@ -288,18 +291,15 @@ fn summary(table: &Table<'_>, total: &UptimeSummary) -> Html {
         html!("Add a target: <code>{}</code>", command)
     } else if table.has_short_history() {
         html!("Watching for {}{}.", format_elapsed_coarse(table.age), from_locations(view))
-    } else if total.required_month.known_ms > 0
-        && total.required_month.down_ms < total.month.down_ms
-    {
-        html!(
-            "{} uptime of the targets that must be on in {}; {} including those that may be off",
-            format_uptime(&total.required_month),
-            format_window(30, table.age),
-            format_uptime(&total.month)
-        )
     } else {
-        // The operator also sees the uptime of each site.
-        let whose = if view.operator.is_some() { " of the targets" } else { "" };
+        let whose = if total.omits_time_off {
+            " of the targets that must be on"
+        } else if view.lines().is_empty() {
+            ""
+        } else {
+            // The page also has the uptime of each line.
+            " of the targets"
+        };
         html!("{} uptime{} in {}", format_uptime(&total.month), whose, format_window(30, table.age))
     };
     element("p", &text)
@@ -316,13 +316,13 @@ fn problem_targets(view: &View) -> Vec<&ListedTarget> {
     problems
 }
 
-/// Returns whether a target has no results because all of its agents have no contact or no network.
+/// Returns whether a target has no results because all of its visible agents have no contact or no network.
 fn has_lost_agents(view: &View, target: &ListedTarget) -> bool {
-    let Some(operator) = &view.operator else { return false };
     let mut agents =
-        view.agents.iter().filter(|agent| operator.config(target).probed_by(&agent.name));
+        view.lines().iter().filter(|agent| view.is_probed_by(target, agent)).peekable();
     matches!(target.overall.state, State::Stale | State::Unknown)
         && !target.overall.is_paused()
+        && agents.peek().is_some()
         && agents.all(|agent| agent.is_lost)
 }
 

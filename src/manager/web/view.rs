@@ -3,12 +3,13 @@
 //! Pages, badges, the feed and reports are rendered from a [`View`] and nothing else. The fleet,
 //! the board and the history are private to this module, so a renderer can't show what the view
 //! withholds. Only the operator sees addresses, agents, sites, error messages and certificates,
-//! except that a group's report includes its own sites.
+//! except that a group's page and report include the lines of its own sites.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 
 use super::components::UptimeSummary;
+use super::own_sites::lines_of_group;
 use super::page::Page;
 use super::public_names::{DisplayNames, Position};
 use super::query::Query;
@@ -53,6 +54,8 @@ pub struct View {
     pub targets: Vec<ListedTarget>,
     /// The visible agents.
     pub agents: Vec<AgentStatus>,
+    /// What a group may see of the sites that it has to itself.
+    own_lines: Vec<AgentStatus>,
     /// The recent changes of visible targets and agents, oldest first.
     pub changes: Vec<Change>,
     /// What only the operator may see, or `None` for any other audience.
@@ -180,6 +183,10 @@ impl View {
             manager_id: core.identity.id,
             manager_started: web.started,
             targets,
+            own_lines: match grant {
+                Grant::Group(group) => lines_of_group(&agents, group, &names.fleet.catalogue),
+                Grant::Everything | Grant::Public => Vec::new(),
+            },
             agents: if is_operator { agents } else { Vec::new() },
             changes,
             operator,
@@ -213,6 +220,15 @@ impl View {
     pub fn title_of<'a>(&'a self, name: &'a Name) -> &'a str {
         let target = self.find_by_display_name(name.as_str());
         target.and_then(|target| self.config(target).title.as_deref()).unwrap_or(name.as_str())
+    }
+
+    /// Returns the agents whose lines the status page shows.
+    pub(super) fn lines(&self) -> &[AgentStatus] {
+        if self.operator.is_some() { &self.agents } else { &self.own_lines }
+    }
+
+    pub(super) fn is_probed_by(&self, target: &ListedTarget, agent: &AgentStatus) -> bool {
+        self.config(target).probed_by(&agent.name)
     }
 
     /// Returns what people call the site of `agent`.
@@ -480,10 +496,27 @@ impl View {
 
     /// Returns the availability of the visible sites within `window`.
     pub fn sites(&self, window: Span) -> Vec<SiteReport> {
-        match self.operator {
-            Some(_) => self.trends.lock_data().past.sites(window, &Selection::default(), self.now),
-            None => Vec::new(),
+        match &self.grant {
+            Grant::Everything => {
+                self.trends.lock_data().past.sites(window, &Selection::default(), self.now)
+            }
+            Grant::Group(group) => self
+                .own_lines
+                .iter()
+                .filter_map(|agent| self.own_site(agent, group, window))
+                .collect(),
+            Grant::Public => Vec::new(),
         }
+    }
+
+    /// Returns the history of a site for the part of `window` in which `group` has had it to itself.
+    fn own_site(&self, agent: &AgentStatus, group: &Name, window: Span) -> Option<SiteReport> {
+        let from = self.names.fleet.catalogue.exclusive_since(&agent.name, group)?;
+        let window = window.overlap(Span { from, ..Span::ALL })?;
+        let past = &self.trends.lock_data().past;
+        let mut site = past.site_report(&agent.name, window, &self.part, self.now);
+        site.retain_target_names(&|name| self.names.public_names.contains_key(name));
+        Some(site.without_addresses())
     }
 
     /// Returns the history of a site in the last `days` days. Fails with status 404 if the audience

@@ -154,7 +154,13 @@ impl Agents {
             status,
             origin: agent.origin().and_then(Origin::public_address),
         };
-        CurrentLine::new(&agent.history.records.line, link, &agent.main_line.now, now)
+        let mut line =
+            CurrentLine::new(&agent.history.records.line, link, &agent.main_line.now, now);
+        // An outage leaves no sign in the line's quality.
+        if let Some(outage) = agent.history.timeline.outages.last() {
+            line.good_since = line.good_since.map(|since| since.max(outage.until.min(now)));
+        }
+        line
     }
 
     /// Returns whether an outage of its own site or of the manager's keeps `agent` from giving results.

@@ -10,7 +10,9 @@ use crate::base::units::{format_age, format_count};
 use crate::base::{hint, text};
 use crate::manager::alerts::receiver::Receiver;
 use crate::manager::board::{AgentStatus, Snapshot, TargetStatus};
-use crate::manager::display::line::{current_loss, has_problem, worst_first};
+use crate::manager::display::line::{
+    GOOD_AGAIN, current_loss, good_since, has_problem, worst_first,
+};
 use crate::manager::exporter::ExportRow;
 use crate::model::Wall;
 
@@ -179,6 +181,9 @@ fn agent_row(agent: &AgentStatus, now: Wall) -> [String; 4] {
     let mut state = Vec::from_iter(agent.is_connected().then(|| "connected".to_string()));
     state.extend(agent.notes(now));
     state.extend(agent.line_notes());
+    if let Some(since) = good_since(agent) {
+        state.push(format!("but {GOOD_AGAIN} for {}", format_age(now.since(since))));
+    }
     state.extend(current_loss(agent));
     [agent.name.to_string(), ago(last_seen, now), revision.to_string(), state.join(", ")]
 }

@@ -12,7 +12,9 @@ use crate::base::text;
 use crate::base::text::table::{fitted_table, following_table};
 use crate::base::units::{format_age, format_latency, pluralize};
 use crate::manager::board::{AgentStatus, Devices, Snapshot, TargetStatus};
-use crate::manager::display::line::{has_problem, line_class, site_state, worst_first};
+use crate::manager::display::line::{
+    describe_recovery, has_problem, line_class, site_state, worst_first,
+};
 use crate::manager::display::tally::Tally;
 use crate::model::config::Fleet;
 use crate::model::wording::{NO_CONTACT, NOT_MEASURED};
@@ -66,10 +68,14 @@ pub(super) fn is_line_known(agent: &AgentStatus) -> bool {
 fn line_cells(agent: &AgentStatus, now: Wall) -> [String; 4] {
     let quality = agent.line.quality;
     let mut state = site_state(agent).to_string();
-    if let Some((_, Some(since))) = agent.site_problem() {
-        state += &format!(" for {}", format_age(now.since(since)));
+    if let Some(recovery) = describe_recovery(agent, now, format_age) {
+        state += &format!(" {recovery}");
+    } else {
+        if let Some((_, Some(since))) = agent.site_problem() {
+            state += &format!(" for {}", format_age(now.since(since)));
+        }
+        state.extend(agent.name_symptoms().map(|names| format!(": {names}")));
     }
-    state.extend(agent.name_symptoms().map(|names| format!(": {names}")));
     if agent.has_unconfirmed_loss() {
         state += ", loss unconfirmed";
     }

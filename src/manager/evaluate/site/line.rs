@@ -44,6 +44,8 @@ const CONFIRMED_WITHIN: Duration = Duration::from_secs(300);
 const RECOVERY: Duration = Duration::from_secs(300);
 /// The part of that wait whose records have none of the earlier losses. A loss is recorded a little late.
 const RECOVERED_FOR: Duration = Duration::from_secs(270);
+/// How long the symptoms must have been absent before screens call the line good again.
+const GOOD_FOR_MIN: Duration = Duration::from_secs(90);
 /// People notice a loss of this many hundredths of a percent, if it is that of several packets.
 const NOTICEABLE_LOSS: u64 = 250;
 const NOTICEABLE_LOST_MIN: u64 = 3;
@@ -67,6 +69,8 @@ pub(crate) struct CurrentLine {
     pub state: LineState,
     /// When the line went down or degraded. It is `None` in the other states.
     pub since: Option<Wall>,
+    /// Since when a degraded line has been good, while it only waits for its all-clear.
+    pub good_since: Option<Wall>,
     /// The present figures, which every display and message uses. They are empty unless the line works.
     pub quality: QualitySummary,
     /// The same for the path to a manager at a private address, if nothing else can be measured.
@@ -208,6 +212,9 @@ impl CurrentLine {
         CurrentLine {
             state,
             since,
+            good_since: records
+                .good_since(&symptoms, &measured, now)
+                .filter(|_| state == LineState::Degraded),
             quality: if is_line { measured } else { QualitySummary::default() },
             manager_path: if is_line { QualitySummary::default() } else { measured },
             symptoms: if state == LineState::Degraded { symptoms } else { BySymptom::default() },
@@ -481,6 +488,39 @@ impl LineRecords {
     fn poor_since(&self, from: Wall, now: Wall) -> Wall {
         let poor = Spans::new(self.degraded(now).iter().map(DegradedPeriod::span).collect());
         poor.iter().find(|span| span.contains(from)).map_or(from, |span| span.from)
+    }
+
+    /// Returns when the last of the open `symptoms` was seen, if that was a while ago and the `present`
+    /// figures are good. This is only for display, and ends nothing.
+    fn good_since(
+        &self,
+        symptoms: &BySymptom<DegradedPeriod>,
+        present: &QualitySummary,
+        now: Wall,
+    ) -> Option<Wall> {
+        let (recorded_at, latest) = self.recent.back()?;
+        let latencies = present.latency().zip(latest.usual_us);
+        let is_slow = latencies.is_some_and(|(it, usual_us)| it.p50_us > slow_above_us(usual_us));
+        let Ratio(lost, sent) = present.loss();
+        if is_slow || lost > 0 || sent == 0 {
+            return None;
+        }
+        let mut since = None;
+        for period in symptoms.values() {
+            // Minutes pass between drop-outs even while they continue.
+            if period.condition.symptom == Symptom::DropOuts && period.is_present(now) {
+                return None;
+            }
+            let seen_at = if period.is_heavy_loss() {
+                let lossy = self.recent.iter().rfind(|(_, quality)| quality.lost > 0);
+                let (at, _) = lossy.or(self.recent.front())?;
+                period.from.max(*at)
+            } else {
+                period.seen_at
+            };
+            since = since.max(Some(seen_at));
+        }
+        since.filter(|since| recorded_at.since(*since) >= GOOD_FOR_MIN)
     }
 
     /// Returns the periods on the path to the manager, each up to the last time that it was measured.
@@ -1011,6 +1051,57 @@ mod tests {
             };
             let line = CurrentLine::new(&LineRecords::default(), link, &[], minute(2));
             assert_eq!(line.quality, QualitySummary::default());
+        }
+    }
+
+    /// Each letter is a minute: `x` has the symptom, and `.` is clean. The last one has no record yet.
+    #[test]
+    fn a_line_that_awaits_its_all_clear_has_been_good_since_its_last_symptom() {
+        for (symptom, grade, script, expected) in [
+            (Symptom::Loss, Grade::Mild, "xxxxx........", Some(5)),
+            (Symptom::Loss, Grade::Mild, "xxxxx..", None),
+            (Symptom::Loss, Grade::Mild, "xxxxx.......x", None),
+            (Symptom::Loss, Grade::Mild, "xxxxx...x....", Some(9)),
+            (Symptom::Loss, Grade::Severe, "xxxxx....", Some(5)),
+            (Symptom::Loss, Grade::Severe, "xxxxx...x", None),
+            (Symptom::Latency, Grade::Mild, "xxxxx....", Some(5)),
+            (Symptom::Latency, Grade::Mild, "xxxxx...x", None),
+            (Symptom::Latency, Grade::Mild, "xxxxxxxxx", None),
+            (Symptom::DropOuts, Grade::Mild, "x..x....", None),
+            (Symptom::DropOuts, Grade::Mild, "x..x........", Some(4)),
+        ] {
+            let condition =
+                LineCondition { symptom, grade, ..LineCondition::heavy_loss(LossPlace::Line) };
+            let now = minute(script.len() as u64);
+            let mut records = LineRecords::default();
+            let mut status = LineStatus::default();
+            let mut seen_ms_ago = 0;
+            for (number, letter) in (1..).zip(script.chars()) {
+                let (lost, p50_us) = match (letter, symptom) {
+                    ('.', _) => (0, 16_000),
+                    (_, Symptom::Latency) => (0, 800_000),
+                    _ => (6, 16_000),
+                };
+                seen_ms_ago = if letter == '.' { seen_ms_ago + 60_000 } else { 0 };
+                let latency = Some(LineLatency { p50_us, ..LineLatency::default() });
+                let mut quality =
+                    LineQuality { latency, usual_us: Some(16_000), ..quality(60, lost) };
+                if condition.is_heavy_loss() {
+                    quality.degraded = Some(minute(0));
+                } else {
+                    let began_ms_ago = number * 60_000;
+                    quality.symptoms[symptom] =
+                        Some(SymptomRecord { condition, began_ms_ago, seen_ms_ago, amount: 1 });
+                }
+                if minute(number) < now {
+                    records.apply_quality(&quality, minute(number), 0);
+                }
+                status.quality = Some(quality);
+            }
+            let link = LineLink { is_connected: true, status: Some(status), ..LineLink::default() };
+            let line = CurrentLine::new(&records, link, &[], now);
+            assert_eq!(line.state, LineState::Degraded);
+            assert_eq!(line.good_since, expected.map(minute), "{condition:?} {script}");
         }
     }
 }

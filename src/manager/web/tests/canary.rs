@@ -234,7 +234,7 @@ fn mixed_patterns(customer: &str) -> [String; 2] {
     patterns
 }
 
-/// Removes the name of the holder's own site, which a report may show.
+/// Removes the name of the holder's own site, which its report and its status page may show.
 fn without_own_site(report: &str, holder: &str) -> String {
     let name = format!("{holder}-{INTERNAL}");
     // Other markers continue with a dash.
@@ -613,8 +613,8 @@ impl<'w> World<'w> {
                     // Badges and errors repeat the name that the client sent.
                     let repeats_name = !name.is_empty() && !body.contains("<footer>");
                     let body = if repeats_name { body.replace(name, "") } else { body };
-                    let is_report = *route == "/report";
-                    let body = if is_report { without_own_site(&body, holder) } else { body };
+                    let shows_sites = matches!(*route, "/" | "/report");
+                    let body = if shows_sites { without_own_site(&body, holder) } else { body };
                     self.record_output(format!("{holder} web"), &body);
                 }
             }

@@ -25,7 +25,7 @@ use crate::manager::store::replay::tests::made::{NOW, ago, result};
 use crate::model::config::{KeyRule, parse_fleet};
 use crate::model::record::{Body, Record};
 use crate::model::wording::assert_plain;
-use crate::model::{Certificate, Epoch, Mono, Tls};
+use crate::model::{Certificate, Epoch, Mono, Tls, Trust};
 use crate::sys::clock::simulated as time;
 use crate::sys::files;
 
@@ -117,6 +117,34 @@ fn a_target_whose_certificate_ends_soon_counts_as_up() {
     ] {
         assert!(page.contains(text), "{text}: {page}");
     }
+}
+
+#[test]
+fn only_a_certificate_with_an_open_warning_is_amber_and_in_the_banner() {
+    let page = page_of("", "/", 10, &[None; 2], |board| {
+        let mut body = result("t1", ago(S), true);
+        let Body::Result(sample) = &mut body else { unreachable!() };
+        let certificate = Some(Certificate {
+            until: NOW.after(Duration::from_secs(900 * 86_400)),
+            from: None,
+            issuer: String::new(),
+            flaw: None,
+            trust: Some(Trust::SelfSigned),
+            redirect: None,
+        });
+        sample.tls =
+            Some(Box::new(Tls { version: String::new(), cipher: String::new(), certificate }));
+        let record = Record { seq: 603, at: ago(S), body };
+        board.replay_record(&"attic".parse().unwrap(), Epoch(1), &record, |at| at, NOW);
+        board.settle(NOW, &Muted::never());
+    });
+    let banner = words(part(&page, "id=\"verdict\"", "</section>"));
+    assert!(
+        banner.contains("t0 certificate ends in 12 days") && !banner.contains("t1"),
+        "{banner}"
+    );
+    let row = part(&page, "id=\"t-t1\"", "</tr>");
+    assert!(row.contains("self-signed") && !row.contains("slow"), "{row}");
 }
 
 #[test]

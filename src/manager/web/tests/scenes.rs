@@ -7,12 +7,15 @@ use std::fmt::Write;
 use super::super::simulated::ask_with_token;
 use super::golden::OPERATOR_TOKEN;
 use super::*;
+use crate::manager::command::status;
 use crate::manager::silences::Cause;
 use crate::manager::store::replay::tests::made::{self, ONE_SEGMENT, called, epoch, start};
 use crate::model::config::FleetTarget;
 use crate::model::heartbeat::JobRun;
 use crate::model::line::{LineAddresses, LineEvidence, LineLatency, LineQuality, LineStatus};
+use crate::model::symptom::{LineCondition, LossPlace, Symptom, SymptomRecord};
 use crate::model::{Failure, FailureKind, Id, PathEvidence, PathFault, PathState};
+use crate::sys::cli;
 
 const MINUTE: u64 = 60;
 const HOUR: u64 = 60 * MINUTE;
@@ -41,6 +44,8 @@ enum Situation {
     /// The first site was disconnected for hours, and has just delivered its results.
     Late,
     Degraded,
+    /// The first site's line has lost nothing for ten minutes, but still counts as poor.
+    Repaired,
     MissedBackup,
     FailedBackup,
     Muted,
@@ -243,7 +248,15 @@ impl Scene {
                 let is_first = left == hours * HOUR;
                 let is_degraded =
                     situation == Situation::Degraded && *id == 1 && left < 40 * MINUTE;
-                let quality = line_quality(*id, is_degraded);
+                let mut quality = line_quality(*id, is_degraded);
+                if situation == Situation::Repaired && *id == 1 && left < 40 * MINUTE {
+                    quality.symptoms[Symptom::Loss] = Some(SymptomRecord {
+                        condition: LineCondition::heavy_loss(LossPlace::Line),
+                        began_ms_ago: (40 * MINUTE - left) * S,
+                        seen_ms_ago: STEP.saturating_sub(left) * S,
+                        amount: 50_000,
+                    });
+                }
                 let is_cut = situation == Situation::Cut && *id == 1 && left <= CUT_FOR;
                 let cut = PathFault { since: ago(CUT_FOR * S), evidence: PathEvidence::Networks };
                 let path = PathState { line: is_cut.then_some(cut), ..PathState::default() };
@@ -321,9 +334,21 @@ impl Scene {
         Scene { web, label, _data: dir }
     }
 
+    /// Returns the content of the status page for the public, or for a group.
+    fn page_for(&self, group: Option<&str>) -> String {
+        let grant = group.map_or(Grant::Public, |group| Grant::Group(made::name(group)));
+        let request = Request::parse(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
+        let query = Query::from_request(&request);
+        let reply = page::document(&self.web.view(&grant), &query, true).ok().unwrap();
+        self.content(&format!("/for/{}", group.unwrap_or("public")), reply)
+    }
+
     /// Returns the markup of a page's content.
     fn page(&self, path: &str) -> String {
-        let reply = ask_with_token(&self.web, path, Some(OPERATOR_TOKEN));
+        self.content(path, ask_with_token(&self.web, path, Some(OPERATOR_TOKEN)))
+    }
+
+    fn content(&self, path: &str, reply: Reply) -> String {
         assert_eq!(reply.status, 200, "{path}");
         let page = String::from_utf8(reply.body).unwrap();
         if let Some(dir) = std::env::var_os("TCPMON_PAGES") {
@@ -504,4 +529,93 @@ fn no_figure_from_before_an_outage_is_shown_as_current() {
         let p50 = part(part(&page, "id=\"t-wiki\"", "</tr>"), "class=\"p50\">", "<");
         assert_eq!(!p50.is_empty(), is_working, "{p50}");
     }
+}
+
+/// Returns the fleet file of two customers, who have a site each, and share a third agent.
+fn customers() -> String {
+    r#"{"defaults":{"interval":"10m","down_after":1,"up_after":1},"page":{"title":"Customers"},
+    "agents":[{"name":"pi-1","dials_in":true,"note":"circuit 4711"},{"name":"pi-2","dials_in":true},
+              {"name":"hub","dials_in":true}],
+    "groups":[{"name":"bakery","title":"Bakery","agents":["pi-1"]},
+              {"name":"florist","agents":["pi-2","hub"]},{"name":"hosted","agents":["hub"]}],
+    "targets":[{"name":"till","address":"192.168.1.7:80","group":"bakery"},
+               {"name":"orders","address":"orders.example.org:443","group":"bakery"},
+               {"name":"shop","address":"shop.example.org:443","group":"florist"}]}"#
+        .to_string()
+}
+
+#[test]
+fn a_group_sees_the_line_of_its_own_site_and_no_other() {
+    let _time = time::start(1);
+    for (situation, class, headline) in [
+        (Situation::Well, "verdict up", "All 2 targets are up"),
+        (Situation::Degraded, "verdict slow", "Internet at Bakery is poor"),
+        (Situation::Repaired, "verdict slow", "Internet at Bakery is good again"),
+        (Situation::Cut, "verdict down", "Internet at Bakery is down"),
+        (Situation::Away, "verdict slow", "No contact with Bakery"),
+    ] {
+        let scene = Scene::new(customers, 4, situation);
+        let own = scene.page_for(Some("bakery"));
+        assert_has(&own, &[class, headline, "<h2>Internet</h2>"]);
+        for hidden in ["site/", "api/", "pi-", "hub", "4711", "203.0.113", "198.51.100"] {
+            assert!(!own.contains(hidden), "{hidden} in {own}");
+        }
+        let other = scene.page_for(Some("florist"));
+        assert_has(&other, &["verdict up", "pi-2"]);
+        assert!(!other.contains("hub") && !other.contains("Bakery"), "{other}");
+        for page in [scene.page_for(Some("hosted")), scene.page_for(None)] {
+            assert!(!page.contains("Internet") && !page.contains("Bakery"), "{page}");
+        }
+    }
+}
+
+#[test]
+fn a_group_that_takes_over_an_agent_does_not_see_its_earlier_trouble() {
+    let _time = time::start(1);
+    let scene = Scene::new(customers, 4, Situation::Away);
+    let moved = customers()
+        .replace(r#"["pi-1"]"#, r#"["hub"]"#)
+        .replace(r#"["pi-2","hub"]"#, r#"["pi-1"]"#);
+    let file = scene.web.core.data().join("fleet.json");
+    files::replace(&file, moved.as_bytes()).unwrap();
+    scene.web.core.load(&file).unwrap();
+    time::set_mono(clock::mono().after(Duration::from_secs(30)));
+    let page = scene.page_for(Some("florist"));
+    assert_has(&page, &["No contact with florist", "for less than a minute"]);
+    assert!(!part(&page, "id=\"w-0\"", "</svg>").contains("bar-up"), "{page}");
+    assert!(!scene.page_for(Some("bakery")).contains("Internet"));
+}
+
+#[test]
+fn every_screen_says_since_when_a_repaired_line_has_been_good() {
+    let _time = time::start(1);
+    let scene = Scene::new(home, 2, Situation::Repaired);
+    for path in ["/", "/site/pi"] {
+        assert_has(
+            &scene.page(path),
+            &["Internet at pi is good again", "10 min, after packet loss"],
+        );
+    }
+    for words in [vec![], vec!["agent:pi".into()]] {
+        let args = cli::parse(&status::PROGRAM, words).unwrap();
+        let text = status::handle_status(&scene.web.core, &args).unwrap();
+        assert_has(&text, &["good again for 10m, after packet loss"]);
+    }
+}
+
+#[test]
+fn the_banner_and_a_group_have_one_uptime_without_what_may_be_off() {
+    let _time = time::start(1);
+    let page = Scene::new(two_houses, 72, Situation::Well).page("/");
+    let banner = words(part(&page, "id=\"verdict\"", "</section>"));
+    assert!(banner.ends_with("uptime of the targets that must be on in 3 days"), "{banner}");
+    assert_has(&words(part(&page, "id=\"g-mum\"", "</summary>")), &["100% 100%"]);
+}
+
+#[test]
+fn a_silence_until_up_is_offered_only_for_a_target_that_is_not_up() {
+    let _time = time::start(1);
+    let scene = Scene::new(home, 2, Situation::DeviceDown);
+    assert!(scene.page("/target/nas").contains("until up"));
+    assert!(!scene.page("/target/router").contains("until up"));
 }

@@ -58,7 +58,7 @@ fn the_api_lists_the_outages_of_sites_only_when_asked() {
 }
 
 #[test]
-fn only_the_full_page_shows_sites() {
+fn only_the_operator_and_its_own_group_see_the_outages_of_a_site() {
     let _time = time::start(1);
     let dir = tempfile::tempdir().unwrap();
     let web = after_a_power_cut(dir.path());
@@ -76,7 +76,8 @@ fn only_the_full_page_shows_sites() {
         let view = web.view(&Grant::Group(name(group)));
         let page = cached_page(&view, &Query::from_request(&request)).ok().unwrap();
         let html = page.html.clone().into_string();
-        assert!(!html.contains("-pi") && !html.contains("power cut or reboot"), "{html}");
+        assert!(!html.contains("-pi"), "{html}");
+        assert_eq!(html.contains("power cut or reboot"), group == "north", "{html}");
     }
 }
 

@@ -533,6 +533,20 @@ impl Catalogue {
         spans.windows(2).any(|pair| pair[1].from < pair[0].until)
     }
 
+    /// Returns since when `agent` has been in `group` and in no other, or `None` if it isn't now.
+    pub(crate) fn exclusive_since(&self, agent: &Name, group: &Name) -> Option<Wall> {
+        let own = self.membership(&Selection::of_group(group), agent);
+        let mut since = own.iter().next_back().filter(|span| span.until == NEVER)?.from;
+        for other in self.groups_with(agent).filter(|other| *other != group) {
+            for (era, agents) in eras(self.groups.get(other)) {
+                if agents.contains(agent) {
+                    since = since.max(era.until);
+                }
+            }
+        }
+        (since < NEVER).then_some(since)
+    }
+
     /// Iterates over the agents that a group had during `period`, possibly with repeats.
     fn members(&self, group: &Name, period: Span) -> impl Iterator<Item = &Name> + use<'_> {
         let all = eras(self.groups.get(group));
