@@ -113,8 +113,10 @@ pub(super) fn invitation(args: &Args) -> Result<Invitation, EarlyExit> {
 fn join(dir: &Path, invitation: &Invitation) -> Result<()> {
     files::ensure_dir(dir)?;
     let _lock = files::try_lock(dir)?.ok_or_else(|| {
+        let spare = super::second_agent::spare_directory(dir).unwrap_or_else(|| "DIR".to_string());
+        let second = hint::command("tcpmon-agent join", &["INVITATION", "--data", &spare]);
         Error::new(format!(
-            "an agent is already running on {}: stop it first, or use a different --data; for a service, run sudo tcpmon-agent up 'tcpmon:...' instead",
+            "an agent is already running on {}: stop it first; for a service, run sudo tcpmon-agent up 'tcpmon:...' instead; for a second agent, run: {second}",
             files::display_path(dir)
         ))
     })?;

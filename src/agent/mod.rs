@@ -23,6 +23,7 @@ mod replacement;
 mod rollbacks;
 mod routine;
 mod run_log;
+mod second_agent;
 mod spool;
 mod up;
 
@@ -48,6 +49,7 @@ use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::clock;
 use crate::sys::environment;
 use crate::sys::files::{self, Owner};
+use crate::sys::host;
 use crate::sys::log;
 use crate::sys::notifier::Notifier;
 use crate::sys::terminal;
@@ -201,8 +203,14 @@ fn forget(dir: &Path, name: &Name) -> Result<()> {
 
 /// Runs the agent until the process is killed. Returns only if startup fails.
 fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
-    let dir_lock = files::open_data_dir(dir)?;
-    let listener = options.listen.map(listen::bind).transpose()?;
+    let dir_lock = files::open_data_dir(dir)
+        .map_err(|error| second_agent::explain_directory(error, dir, options.listen))?;
+    let listener = match options.listen.map(listen::bind).transpose() {
+        Err(error) if options.keys.is_none() && options.listen.is_some_and(is_default_address) => {
+            return Err(second_agent::explain_port(error, dir));
+        }
+        outcome => outcome?,
+    };
     let managers = std::mem::take(&mut options.managers);
     let web = options.web.take();
     let alert = options.alert.take();
@@ -223,7 +231,7 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
             let address = listen::local_addr(listener)?;
             cli::print(&format!("listening on {address}\n"));
             if agent.keys.is_none() {
-                log_next_steps(&agent, address);
+                log_next_steps(&agent, dir, address);
             }
         }
         None => cli::print("not listening: this agent connects to its managers\n"),
@@ -253,24 +261,38 @@ fn run(dir: &Path, mut options: AgentOptions) -> Result<()> {
     Ok(())
 }
 
+fn is_default_address(address: SocketAddr) -> bool {
+    AgentOptions::with_defaults(None).is_ok_and(|options| options.listen == Some(address))
+}
+
 /// Tells the user how to give an agent without a key, which listens on `address`, to a manager.
-fn log_next_steps(agent: &Agent, address: SocketAddr) {
+fn log_next_steps(agent: &Agent, dir: &Path, address: SocketAddr) {
     let is_new = lock(&agent.config).revision.is_none();
     if is_new {
         log::line(format_args!("no manager joined yet: {JOIN_HINT}"));
     }
-    let is_default = AgentOptions::with_defaults(None).is_ok_and(|it| it.listen == Some(address));
-    let command = format!("set agent:{} address={address}", agent.name);
+    if !address.ip().is_loopback() {
+        return;
+    }
+    let is_default = is_default_address(address);
+    let mut name = agent.name.clone();
+    if name == host::name("agent") {
+        if is_new {
+            let special_port = (!is_default).then_some(address.port());
+            second_agent::choose_alias(dir, &name, special_port).unwrap_or_else(log::line);
+        }
+        name = second_agent::load_alias(dir).unwrap_or(name);
+    }
+    let command = format!("set agent:{name} address={address}");
     match (is_new, is_default) {
-        _ if !address.ip().is_loopback() => {}
         (true, true) => log::line("for a manager on this host, type 1 in its menu instead"),
         (true, false) => log::line(format_args!(
             "for a manager on this host, type this in its menu instead: {command}"
         )),
-        (false, false) => log::line(format_args!(
+        (false, true) if name == agent.name => {}
+        (false, _) => log::line(format_args!(
             "if the manager still has another address for this agent, type this in its menu: {command}"
         )),
-        (false, true) => {}
     }
 }
 
