@@ -57,6 +57,8 @@ pub(crate) const NEVER_UP: &str = "never up";
 pub(super) const NEW_SINCE: &str = "new since";
 /// Request for the URLs of the named heartbeats, one per line.
 pub(crate) const HEARTBEAT_URLS: &str = "heartbeat urls";
+/// Request for the address on which the manager accepts agents. The response is empty if it has none.
+pub(super) const LISTEN_ADDRESS: &str = "listen address";
 /// Request to create an invitation for an agent.
 pub const INVITE: &str = "invite";
 /// Request to revoke an agent's keys and disconnect it.

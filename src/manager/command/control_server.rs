@@ -12,8 +12,8 @@ use crate::base::json::{self, Field};
 use crate::model::Name;
 
 use crate::manager::command::control_client::{
-    FORGET, FRAME, FREE_AGENT, HAS_DATA, HEARTBEAT_URLS, INVITE, LOAD, NEVER_UP, NEW_SINCE, REVOKE,
-    SUMMARY, TOKEN_FILE,
+    FORGET, FRAME, FREE_AGENT, HAS_DATA, HEARTBEAT_URLS, INVITE, LISTEN_ADDRESS, LOAD, NEVER_UP,
+    NEW_SINCE, REVOKE, SUMMARY, TOKEN_FILE,
 };
 use crate::manager::command::remove::{self, forget};
 use crate::manager::command::{
@@ -65,6 +65,7 @@ pub(super) fn handle_request(core: &Arc<Core>, words: &[&str]) -> Result<String>
         [INVITE, agent, address @ ..] => {
             invite::handle_invite(core, agent, address.first().copied())
         }
+        [LISTEN_ADDRESS] => Ok(core.listens_on.get().map(ToString::to_string).unwrap_or_default()),
         [REVOKE, agent] => invite::handle_revoke(core, &agent.parse()?).map(|()| String::new()),
         [TOKEN_FILE] => {
             Ok(core.token_file.get().map_or(String::new(), |file| file.display().to_string()))

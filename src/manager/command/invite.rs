@@ -9,8 +9,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::base::error::{Error, Result};
-use crate::base::json;
 use crate::base::units::{AddressScope, Host, HostPort};
+use crate::base::{hint, json};
 use crate::manager::command::args::{self, CONFIG_IN_USE, DATA, fleet_path};
 use crate::manager::command::control_client;
 use crate::manager::command::editor::{FleetEditor, JSON};
@@ -24,7 +24,7 @@ use crate::model::maintenance::AGENT;
 use crate::net::listen;
 use crate::sys::cli::{self, Args, EarlyExit, Program};
 use crate::sys::files::{self, FileOperation};
-use crate::sys::{clock, container};
+use crate::sys::{clock, container, terminal};
 
 /// What stands for the invitation in a command.
 const PLACEHOLDER: &str = "INVITATION";
@@ -85,6 +85,9 @@ pub fn invite(args: &Args) -> Result<String, EarlyExit> {
     if let Some(warning) = container::unknown_host_warning().filter(|_| address.is_none()) {
         let _ = writeln!(io::stderr(), "{warning}\nthen invite {name} again");
     }
+    if let Some(warning) = check_listener(&data, &invitation) {
+        terminal::print_on_stderr(&warning);
+    }
     if !args.flag("--json") {
         return Ok(describe_joining(&name, &invitation));
     }
@@ -96,6 +99,30 @@ pub fn invite(args: &Args) -> Result<String, EarlyExit> {
             .str("command", &join_command(&invitation))
             .field("expires", &clock::wall().after(invitations::VALID_FOR));
     }))
+}
+
+/// Returns the [`ip_version_warning`] for an invitation of the running manager.
+fn check_listener(data: &Path, invitation: &str) -> Option<String> {
+    let Invitation { manager, .. } = invitation.parse().ok()?;
+    let invited_to = manager.literal()?.ip();
+    // A manager of an earlier release doesn't know this request.
+    let bound = control_client::send_request(data, &[control_client::LISTEN_ADDRESS]).ok()??;
+    ip_version_warning(bound.parse().ok()?, invited_to)
+}
+
+/// Returns a warning if a listener at `bound` lacks the IP version of `invited_to`. That is no error,
+/// because a proxy may translate between the two.
+fn ip_version_warning(bound: SocketAddr, invited_to: IpAddr) -> Option<String> {
+    let (version, any) = match (invited_to.to_canonical(), bound.ip().to_canonical()) {
+        (IpAddr::V6(_), IpAddr::V4(_)) => ("IPv6", "[::]"),
+        (IpAddr::V4(_), IpAddr::V6(ip)) if !ip.is_unspecified() => ("IPv4", "0.0.0.0"),
+        _ => return None,
+    };
+    let address = hint::quote(&format!("{any}:{}", bound.port()));
+    Some(format!(
+        "warning: the invitation has an {version} address, but the manager listens only on {bound}; \
+         restart it with --listen {address} (with make: LISTEN={address})"
+    ))
 }
 
 fn join_command(invitation: &str) -> String {
@@ -470,6 +497,21 @@ mod tests {
             assert_eq!(load("both.key"), ([false, true], false), "{is_running}");
             files::replace(&data.join("keys/attic.revoked"), b"damaged").unwrap();
             assert_eq!(load("both.key").0, [false, false]);
+        }
+    }
+
+    #[test]
+    fn only_an_ip_version_that_the_listener_lacks_draws_a_warning() {
+        for (bound, invited_to, warns) in [
+            ("0.0.0.0:5", "2001:db8::5", true),
+            ("[2001:db8::5]:5", "192.0.2.5", true),
+            ("0.0.0.0:5", "192.0.2.5", false),
+            ("0.0.0.0:5", "::ffff:192.0.2.5", false),
+            ("[::]:5", "2001:db8::5", false),
+            ("[::]:5", "192.0.2.5", false),
+        ] {
+            let warning = ip_version_warning(bound.parse().unwrap(), invited_to.parse().unwrap());
+            assert_eq!(warning.is_some(), warns, "{bound} {invited_to}");
         }
     }
 
