@@ -370,16 +370,35 @@ fn warn_if_exposed(
     secrets: &WrittenSecrets<'_>,
     reader: Option<OutsideReader>,
 ) -> bool {
-    if secrets.is_empty() || !OthersAccess::of(path).can_read() {
-        return false;
-    }
-    let shown = path.display();
-    let remedy = reader.map_or_else(|| format!("chmod o= {shown}"), |reader| reader.remedy(path));
-    let entries = text::format_list(&secrets.entries(), LISTED_ENTRIES_MAX);
-    print_notice(&format!(
-        "warning: {shown} is readable by all users, and may contain a secret in {entries}: {remedy}"
-    ));
+    let Some(warning) = describe_exposure(path, secrets, reader) else { return false };
+    print_notice(&format!("warning: {warning}"));
     true
+}
+
+/// Returns a warning if all users can read the file at `path`, and its `fleet` has a secret that is
+/// more than a possible one. `data` is the data directory of the manager that needs to read it.
+pub(crate) fn exposure_warning(fleet: &Fleet, path: &Path, data: Option<&Path>) -> Option<String> {
+    let secrets = Some(WrittenSecrets::of(fleet)).filter(WrittenSecrets::has_certain)?;
+    describe_exposure(path, &secrets, OutsideReader::of(path, data))
+}
+
+fn describe_exposure(
+    path: &Path,
+    secrets: &WrittenSecrets<'_>,
+    reader: Option<OutsideReader>,
+) -> Option<String> {
+    if secrets.is_empty() || !OthersAccess::of(path).can_read() {
+        return None;
+    }
+    let shown = path.to_string_lossy();
+    let remedy = match reader {
+        Some(reader) => reader.remedy(path),
+        None => format!("chmod o= {}", hint::quote(&shown)),
+    };
+    let entries = text::format_list(&secrets.entries(), LISTED_ENTRIES_MAX);
+    Some(format!(
+        "{shown} is readable by all users, and may contain a secret in {entries}: {remedy}"
+    ))
 }
 
 /// Prints a line on stderr, but only once, because one command may make several edits.
@@ -631,6 +650,16 @@ pub(crate) fn update_missing_marker(data: &Path, path: &Path) {
 /// Returns the file that stores the path of the most recently used fleet file.
 pub fn last_path_file(data: &Path) -> PathBuf {
     data.join("fleet")
+}
+
+/// Reads a `file` in the data directory `data`, as the owner of that directory.
+pub(crate) fn read_record(data: &Path, file: &Path) -> Option<Vec<u8>> {
+    // Reject anything but a regular file, because opening a named pipe would block. If root is
+    // reading another user's directory, leave this check to `READ.run` below.
+    if Owner::controlling(data).is_none() && !file.is_file() {
+        return None;
+    }
+    READ.run(file, b"").ok()?
 }
 
 /// Returns the file that stores a copy of the last applied fleet file.

@@ -9,6 +9,7 @@ mod clock_step;
 pub mod evaluate;
 pub mod fleet_file;
 pub mod silences;
+mod webhook_format;
 
 pub(crate) mod gate;
 

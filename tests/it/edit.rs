@@ -262,8 +262,8 @@ fn a_new_webhook_gets_the_format_of_its_service_and_an_old_one_a_hint() {
         (&format!("a {mail}"), "", ""),
         ("a smtp= from= to= webhook=https://gotify.lan/message", "gotify", ""),
         ("e webhook=https://api.pushover.net/1/messages.json?token=t&user=u", "pushover", ""),
-        ("b webhook=https://ntfy.sh/a body=json", "", ""),
-        ("b webhook=https://ntfy.sh/b", "", "set alert:b body=ntfy"),
+        ("b webhook=https://ntfy.sh/a body=json", "json", ""),
+        ("b webhook=https://ntfy.sh/b", "json", "set alert:b body=ntfy"),
         ("c webhook=https://slack-bridge.lan/", "", "gets the format json"),
         (
             "f webhook=http://127.0.0.1:9/message?token=t",

@@ -480,6 +480,39 @@ fn commands_use_the_fleet_file_of_a_list_with_the_default_name() {
 }
 
 #[test]
+fn a_choice_on_a_terminal_lasts_for_all_commands_in_its_directory() {
+    for chosen in ["fleet.json", "other.json"] {
+        let site = Site::new(0);
+        fs::create_dir(site.path("b")).unwrap();
+        for file in ["fleet.json", "other.json", "b/fleet.json"] {
+            let list = r#"[{"name": "web", "host": "127.0.0.1", "port": 1}]"#;
+            fs::write(site.path(file), list).unwrap();
+        }
+        assert_eq!(last_configuration(&site, "", &[], "y\n"), "fleet-from-list.json");
+        last_configuration(&site, "", &[], &format!("1\n{chosen}\n4\n"));
+        // On a terminal, the menu would also have written this.
+        let record = format!("{:?}", [site.path(""), site.path(chosen)]);
+        fs::write(site.path("manager/menu.choice"), record).unwrap();
+
+        let command = |word: &str, dir: &str| {
+            let mut command = program("tcpmon-manager");
+            command.args([word, "--data"]).arg(site.path("manager")).current_dir(site.path(dir));
+            command
+        };
+        Running::start(&mut command("serve", "")).stderr.line("monitoring");
+        run(&mut command("validate", "")).code(0).stdout_has(&format!("{chosen}: ok"));
+        assert!(run(&mut command("validate", "b")).stdout.starts_with("fleet.json: ok"));
+        assert_eq!(last_configuration(&site, "", &[], ""), chosen);
+
+        let imported = last_configuration(&site, "", &["--config", "fleet.json"], "y\n");
+        assert_eq!(imported, "fleet-from-list.json");
+        if chosen == "fleet.json" {
+            assert_eq!(last_configuration(&site, "", &[], ""), chosen);
+        }
+    }
+}
+
+#[test]
 fn a_piped_menu_waits_until_a_closed_port_is_down() {
     let site = Site::new(0);
     fs::write(site.path("fleet.json"), r#"{"targets": ["db 127.0.0.1:1"]}"#).unwrap();

@@ -176,6 +176,63 @@ fn the_commands_that_start_and_add_an_agent_keep_its_directory_and_address() {
 }
 
 #[test]
+fn a_second_agent_starts_and_is_added_beside_the_first() {
+    let site = Site::new(1);
+    let mut command = program("tcpmon-agent");
+    command.args(["--listen", "127.0.0.1:0"]).env("PATH", PATH);
+    command.env("STATE_DIRECTORY", dir(&site).join("agent"));
+    let mut first = Running::start(&mut command);
+    first.listening();
+    let start = hint(run(&mut command).code(1), "second agent with: ");
+    let mut second = Running::start(&mut shell(&site, &start));
+
+    run(&mut manager(&site, &["add", &format!("web={}", site.ports[0])])).code(0);
+    let mut menu = Running::start(&mut manager(&site, &[]));
+    for agent in [&mut first, &mut second] {
+        menu.send(agent.stderr.line("in its menu").rsplit_once(": ").unwrap().1);
+        agent.stderr.line("applied: 1 target");
+    }
+    run(&mut manager(&site, &["validate"])).stdout_has("ok: 3 agents");
+}
+
+#[test]
+fn a_webhook_without_the_body_of_its_service_is_pointed_out() {
+    const WARNING: &str = r#"give it "body": "ntfy""#;
+    let site = Site::new(0);
+    // The proxy keeps the test message on this host.
+    let fleet = format!(
+        r#"{{"alerts": [{{"name": "a", "webhook": "http://ntfy.invalid/a", "proxy": "http://{}:9"}}]}}"#,
+        own_loopback()
+    );
+    fs::write(dir(&site).join("fleet.json"), fleet).unwrap();
+    run(&mut manager(&site, &["validate"])).code(0).stdout_has(WARNING);
+    run(&mut manager(&site, &["alert", "test", "a"])).code(1).stderr_has(WARNING);
+    Running::start(&mut manager(&site, &["serve"])).stderr.line(WARNING);
+
+    for (setting, warns) in
+        [("body=json", false), ("repeat=1h", false), ("body=", true), ("body=ntfy", false)]
+    {
+        run(&mut manager(&site, &["set", "alert:a", setting])).code(0);
+        let validated = run(&mut manager(&site, &["validate"]));
+        assert_eq!(validated.stdout.contains(WARNING), warns, "{setting}: {validated}");
+    }
+}
+
+#[test]
+fn validate_says_how_to_protect_a_password() {
+    let site = Site::new(0);
+    let path = dir(&site).join("fleet.json");
+    let validate = || run(manager(&site, &["validate"]).arg(&path));
+    fs::write(&path, r#"[{"url": "https://me:${PASSWORD}@h/?format=json"}]"#).unwrap();
+    fs::set_permissions(&path, std::os::unix::fs::PermissionsExt::from_mode(0o644)).unwrap();
+    assert!(!validate().code(0).stdout.contains("readable"));
+
+    fs::write(&path, r#"[{"name": "web", "url": "https://me:hunter2@h/"}]"#).unwrap();
+    run(&mut shell(&site, &hint(validate().code(0), "a secret in web: "))).code(0);
+    assert!(!validate().code(0).stdout.contains("readable"));
+}
+
+#[test]
 fn the_commands_on_the_page_and_in_status_reach_the_running_manager() {
     let site = Site::new(1);
     // This agent never runs.

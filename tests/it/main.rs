@@ -26,6 +26,7 @@ mod http_checks;
 mod identity;
 mod kinds;
 mod protocol;
+#[cfg(unix)]
 mod readme;
 mod reference;
 mod rehearse;

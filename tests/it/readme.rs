@@ -3,11 +3,12 @@
 //! [`guide`](super::guide) runs the README's commands, and the suite `menu` follows the tryout on
 //! terminals.
 
+use std::fs;
 use std::net::SocketAddr;
 
 use tcpmon::manager::command::control_client::{FRAME, send_request};
 
-use super::support::{Site, own_loopback, run, until};
+use super::support::{Running, Site, own_loopback, program, run, until};
 
 const README: &str = include_str!("../../README.md");
 
@@ -52,21 +53,32 @@ fn the_menu_opens_as_shown() {
 #[test]
 fn the_file_gives_the_live_view_that_is_shown() {
     let site = Site::new(1);
-    let (_agent, address) = site.agent("laptop", "127.0.0.1:0");
+    // This host may have no `ping`.
+    let ping = site.path("ping");
+    fs::write(&ping, "#!/bin/sh\necho '64 bytes from 127.0.0.1: seq=0 ttl=64 time=0.05 ms'")
+        .unwrap();
+    fs::set_permissions(&ping, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
+    let mut command = program("tcpmon-agent");
+    command
+        .args(["--listen", "127.0.0.1:0", "--name", "laptop", "--data"])
+        .arg(site.path("laptop"));
+    let mut agent = Running::start(command.env("PATH", site.path("")));
+    let address = agent.listening();
     let closed = SocketAddr::from((own_loopback(), 9));
     // The menu adds this key when it finds an agent on the default port, which a test can't use.
     let agents = format!(r#"{{ "agents": [ {{ "name": "laptop", "address": "{address}" }} ],"#);
     let fleet = block_with(r#""targets""#)
-        .replace(r#"127.0.0.1:9""#, &format!(r#"{closed}""#))
+        .replace("127.0.0.1:9", &closed.to_string())
         .replace("127.0.0.1:65433", &site.ports[0].to_string())
         .replacen('{', &agents, 1);
     site.write_fleet(&fleet);
     let _manager = site.serve(&[]);
 
-    let frame = until("the states of both targets", || {
+    let frame = until("the states of all targets", || {
         let frame = send_request(&site.path("manager"), &[FRAME, "0", "80", "24", ""]).unwrap()?;
         let frame = frame.replace(CURSOR_HOME, "").replace(ERASE_REST_OF_LINE, "");
-        let is_decided = shows_state(&frame, "web", "up") && shows_state(&frame, "db", "down");
+        let states = [("web", "up"), ("shop", "down"), ("self", "up")];
+        let is_decided = states.iter().all(|(target, state)| shows_state(&frame, target, state));
         is_decided.then_some(frame)
     });
     // The README leaves out the events and the footer at the bottom of the screen.

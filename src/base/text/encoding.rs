@@ -76,6 +76,32 @@ pub fn normalize_json(bytes: &[u8]) -> Cow<'_, [u8]> {
     Cow::Owned(out.into_bytes())
 }
 
+/// Like [`normalize_json`], but also replaces the comma after the last item of a list or an object
+/// with a space.
+pub(crate) fn normalize_handwritten_json(bytes: &[u8]) -> Cow<'_, [u8]> {
+    let mut text = normalize_json(bytes);
+    let mut is_in_string = false;
+    let mut is_escaped = false;
+    let mut follows_value = false;
+    // The position of the previous token, if that is a comma after a value.
+    let mut comma = None;
+    for index in 0..text.len() {
+        let byte = text[index];
+        if is_in_string {
+            is_in_string = is_escaped || byte != b'"';
+            is_escaped = !is_escaped && byte == b'\\';
+        } else if !byte.is_ascii_whitespace() {
+            if let (Some(position), b']' | b'}') = (comma, byte) {
+                text.to_mut()[position] = b' ';
+            }
+            comma = (byte == b',' && follows_value).then_some(index);
+            follows_value = !matches!(byte, b'[' | b'{' | b',' | b':');
+            is_in_string = byte == b'"';
+        }
+    }
+    text
+}
+
 /// Decodes a file that holds a single value, such as a token, and strips surrounding whitespace and
 /// quotes.
 pub fn single_value(bytes: &[u8]) -> String {

@@ -12,8 +12,8 @@ use crate::base::json;
 use crate::base::units::format_latency;
 use crate::manager::command::args::{CONFIG_IN_USE, DATA, data_dir, fleet_path};
 use crate::manager::command::{control_client, owner};
-use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
+use crate::manager::{fleet_file, webhook_format};
 use crate::model::alert::{
     AlertEvent, AlertRule, Change, Condition, DeliveryMethod, Notification, PayloadFormat, Subject,
 };
@@ -60,7 +60,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         let attempt = test_notification(&fleet, rule, host::name("manager")).into();
         let start = clock::mono();
         let result = deliver(&Resolver::default(), rule, &attempt, &fleet.base);
-        let text = describe_result(rule, result, start);
+        let text = describe_result(&fleet, rule, result, start);
         Ok(render(args, text.context(|| "tested without a running manager".into())?))
     })
 }
@@ -92,7 +92,7 @@ pub fn handle_test(core: &Arc<Core>, name: &str) -> Result<String> {
     let start = clock::mono();
     let result = deliver(&core.resolver, rule, &attempt, &fleet.base);
     core.receivers.record_test(core, &attempt, &result);
-    match describe_result(rule, result, start) {
+    match describe_result(&fleet, rule, result, start) {
         Err(error) if matches!(rule.way, DeliveryMethod::Run(_)) => {
             Err(Error::new(format!("{error}; see the manager's log for the program's output")))
         }
@@ -110,11 +110,16 @@ fn find_rule<'f>(fleet: &'f Fleet, name: &str) -> Result<&'f AlertRule> {
 /// Formats the result of sending a test alert, or returns the error if the delivery failed. `start`
 /// is when the delivery began.
 fn describe_result(
+    fleet: &Fleet,
     rule: &AlertRule,
     result: Result<Receipt, DeliveryError>,
     start: Mono,
 ) -> Result<String> {
-    let receipt = result.map_err(|failed| failed.error)?;
+    let format_warning = webhook_format::missing_body_warning(rule, &fleet.base);
+    let receipt = result.map_err(|failed| match &format_warning {
+        Some(warning) => Error::new(format!("{}\n{WARNING}{warning}", failed.error)),
+        None => failed.error,
+    })?;
     let elapsed = format_latency(micros(clock::mono().since(start)));
 
     let is_pagerduty = rule.form() == Some(&PayloadFormat::PagerDuty);
@@ -125,7 +130,7 @@ fn describe_result(
             if refused.is_temporary { "a real alert would be retried" } else { "check \"to\"" };
         out += &format!("{WARNING}{refused}; {hint}\n");
     }
-    if let Some(warning) = receipt.warning {
+    for warning in receipt.warning.into_iter().chain(format_warning.as_deref()) {
         out += &format!("{WARNING}{warning}\n");
     }
     Ok(out)

@@ -6,6 +6,7 @@ use std::time::Duration;
 use crate::base::error::{Error, Result};
 use crate::base::hint;
 use crate::base::time_zone::Zone;
+use crate::manager::command::chosen_file;
 use crate::manager::command::control_client::{self, FLEET_FILE, LOAD, SERVICE_FLEET_FILE};
 use crate::manager::command::list_file::{FLEET_FROM_LIST, List};
 use crate::manager::fleet_file::{self, READ};
@@ -26,11 +27,12 @@ old_names!(in_manager_command_args);
 const MISSED_AFTER: Duration = Duration::from_secs(8);
 
 /// The help text of `--config` for commands that start a manager.
-pub const CONFIG: &str = "--config FILE  the fleet file (default: fleet.json in the current \
-     directory, or the file used last, which the menu prefers if item 1 chose it here)";
+pub const CONFIG: &str = "--config FILE  the fleet file (default: the one chosen in the menu in \
+     this directory, then fleet.json here, then the file used last)";
 /// The help text of `--config` for commands that work alongside a running manager.
 pub const CONFIG_IN_USE: &str = "--config FILE  the fleet file (default: the running manager's, \
-     then fleet.json in the current directory, then the file used last)";
+     then the one chosen in the menu in this directory, then fleet.json here, then the file used \
+     last)";
 pub const DATA: &str = "--data DIR  the data directory, which holds the history (default: the \
      service's, or ~/.local/state/tcpmon/manager)";
 pub const INSECURE: &str = "--insecure  allow keyless links beyond loopback; anyone on the \
@@ -120,13 +122,7 @@ pub(super) fn last_fleet_path(args: &Args) -> Option<PathBuf> {
 
 /// Like [`last_fleet_path`], but without the check, so the caller must not trust the result.
 fn recorded_fleet_path(data: &Path) -> Option<PathBuf> {
-    let file = fleet_file::last_path_file(data);
-    // Reject anything but a regular file, because opening a named pipe would block. If root is
-    // reading another user's directory, leave this check to `READ.run` below.
-    if Owner::controlling(data).is_none() && !file.is_file() {
-        return None;
-    }
-    let stored = READ.run(&file, b"").ok()??;
+    let stored = fleet_file::read_record(data, &fleet_file::last_path_file(data))?;
     Some(String::from_utf8(stored).ok()?.into())
 }
 
@@ -154,7 +150,7 @@ fn is_safe_for_root(path: &Path, supplier: &Owner) -> bool {
 pub fn fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
     match running_fleet_path(args) {
         Some(path) if !args.flag("--config") => {
-            mention_superseded_list(&path);
+            mention_superseded_list(args, &path);
             Ok(path)
         }
         _ => startup_fleet_path(args),
@@ -211,8 +207,10 @@ fn check_manager_has_file(data: &Path, path: &Path) -> Result<()> {
 
 /// Returns the fleet file that a manager would load at startup.
 ///
-/// Without `--config`, it tries `fleet.json` in the current directory, then the most recently used
-/// file. When run as root, it also falls back to the system service's fleet file, which is not
+/// Without `--config`, it tries the file that was chosen on a terminal in the current directory, then
+/// `fleet.json` there, and then the most recently used file.
+///
+/// When run as root, it also falls back to the system service's fleet file, which is not
 /// recorded as used until the service has started once.
 pub fn startup_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
     match args.get("--config") {
@@ -223,14 +221,24 @@ pub fn startup_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
 
 /// Like [`startup_fleet_path`], but ignores `--config`.
 pub(super) fn default_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
-    let here = if superseded_list().is_some() { FLEET_FROM_LIST } else { FLEET_FILE };
+    let here = if superseded_list(args).is_some() { FLEET_FROM_LIST } else { FLEET_FILE };
+    let chosen = chosen_fleet_path(args);
+    if let Some(path) = chosen.filter(|path| !fleet_file::is_same_file(path, here.as_ref())) {
+        if files::exists(here.as_ref()) {
+            fleet_file::print_notice(&format!(
+                "using {}, which was chosen in the menu, instead of {here}",
+                path.display()
+            ));
+        }
+        return Ok(path);
+    }
     // Never load another user's file implicitly, because a fleet file can specify programs to run.
     if files::exists(here.as_ref()) && !files::is_trusted(here.as_ref()) {
         let message =
             format!("{here} here belongs to another user: if you trust it, name it with --config");
         return Err(EarlyExit::Failed(Error::new(message)));
     }
-    mention_superseded_list(here.as_ref());
+    mention_superseded_list(args, here.as_ref());
 
     let mut candidates = vec![PathBuf::from(here)];
     candidates.extend(last_fleet_path(args));
@@ -258,18 +266,35 @@ pub(super) fn default_fleet_path(args: &Args) -> Result<PathBuf, EarlyExit> {
     )))
 }
 
-/// Returns `fleet.json` in the current directory if it is a list that has a fleet file of its own.
-pub(super) fn superseded_list() -> Option<List> {
+/// Returns the file that item 1 has chosen on a terminal in the current directory. Unless that is
+/// `fleet.json`, the choice counts only while it is also the file that was used last.
+pub(super) fn chosen_fleet_path(args: &Args) -> Option<PathBuf> {
+    let chosen = chosen_file::read(&data_dir(args).ok()?)?;
+    let mut candidates = [FLEET_FILE.into()].into_iter().chain(last_fleet_path(args));
+    candidates.find(|path: &PathBuf| path.is_file() && fleet_file::is_same_file(path, &chosen))
+}
+
+/// Returns whether the user has chosen a file other than the conversion of `fleet.json`.
+pub(super) fn is_conversion_overruled(args: &Args) -> bool {
+    chosen_fleet_path(args)
+        .is_some_and(|path| !fleet_file::is_same_file(&path, FLEET_FROM_LIST.as_ref()))
+}
+
+/// Returns `fleet.json` in the current directory if it is a list whose conversion is used in its place.
+pub(super) fn superseded_list(args: &Args) -> Option<List> {
     let list = Path::new(FLEET_FILE);
-    if !Path::new(FLEET_FROM_LIST).is_file() || !files::is_trusted(list) {
+    if !Path::new(FLEET_FROM_LIST).is_file()
+        || !files::is_trusted(list)
+        || is_conversion_overruled(args)
+    {
         return None;
     }
     List::read(list)
 }
 
 /// Tells the user if the default file at `path` stands in for a [`superseded_list`].
-pub(super) fn mention_superseded_list(path: &Path) {
-    if fleet_file::is_same_file(path, FLEET_FROM_LIST.as_ref()) && superseded_list().is_some() {
+pub(super) fn mention_superseded_list(args: &Args, path: &Path) {
+    if fleet_file::is_same_file(path, FLEET_FROM_LIST.as_ref()) && superseded_list(args).is_some() {
         fleet_file::print_notice(&format!(
             "using {FLEET_FROM_LIST}, which was made from the list {FLEET_FILE}; edits of that list have no effect"
         ));

@@ -9,7 +9,9 @@ use crate::base::error::Error;
 use crate::base::json::{self, Kind, Value};
 use crate::base::text::{closest_match, encoding};
 use crate::manager::fleet_file;
-use crate::model::config::{Fleet, KeyRule, TARGETS_KEYS, is_json, parse_fleet, parse_list};
+use crate::model::config::{
+    Fleet, KeyRule, TARGETS_GUESSES, TARGETS_KEYS, is_json, parse_fleet, parse_list,
+};
 
 /// The fleet file that has the targets of a list with the default name, `fleet.json`.
 pub(super) const FLEET_FROM_LIST: &str = "fleet-from-list.json";
@@ -31,7 +33,7 @@ impl List {
     pub(super) fn read(path: &Path) -> Option<List> {
         let bytes = fleet_file::read_bytes(path).ok()?;
         let text = encoding::utf8_or_latin1(&encoding::normalize(&bytes));
-        let is_fleet = match json::parse(&encoding::normalize_json(&bytes)) {
+        let is_fleet = match json::parse(&encoding::normalize_handwritten_json(&bytes)) {
             Ok(value) => has_fleet_keys(&value) && !is_list_under_targets(&value),
             Err(_) => text.trim_start().starts_with('{') || text.contains("\"targets\""),
         };
@@ -59,7 +61,8 @@ pub(super) fn describe_problems(path: &Path) -> Option<Error> {
     let problems = parse_fleet(&bytes, KeyRule::Waived).err()?;
     // Correcting a file of another shape key by key would only lead to further errors.
     let has_unknown_keys = problems.iter().any(|problem| problem.path.is_empty());
-    if has_unknown_keys && json::parse(&bytes).is_ok_and(lacks_targets) {
+    let text = encoding::normalize_handwritten_json(&bytes);
+    if has_unknown_keys && json::parse(&text).is_ok_and(lacks_targets) {
         return Some(Error::new(format!(
             "{} has another shape: rewrite it as a list called \"targets\", with one name and address for each port, and leave out its other keys",
             path.display()
@@ -73,7 +76,7 @@ pub(super) fn lacks_targets(document: Value<'_>) -> bool {
     let Some(members) = document.object() else { return false };
     !members.iter().any(|member| {
         member.value.kind() == Kind::Array
-            && closest_match(&member.key, TARGETS_KEYS.into_iter()).is_some()
+            && closest_match(&member.key, TARGETS_KEYS.into_iter().chain(TARGETS_GUESSES)).is_some()
     })
 }
 

@@ -7,6 +7,7 @@ pub mod alert;
 mod alert_status;
 pub mod args;
 pub mod audit;
+mod chosen_file;
 pub mod control_client;
 mod control_server;
 mod editor;
@@ -36,7 +37,6 @@ mod tokens;
 mod up;
 pub mod validate;
 mod watch;
-mod webhook_format;
 mod zone;
 
 use std::ffi::OsString;

@@ -12,10 +12,12 @@ use crate::manager::command::args::{
 use crate::manager::command::control_client::{TOKEN_FILE, send_request};
 use crate::manager::command::tokens;
 use crate::manager::fleet_file::{
-    KeyFiles, absolute_path, effective_key_rule, find_problems, list_problems, read_bytes,
+    KeyFiles, absolute_path, effective_key_rule, exposure_warning, find_problems, list_problems,
+    read_bytes,
 };
-use crate::model::config::edit::require_interface;
-use crate::model::config::{Fleet, Problem, find_written, scheme_problem};
+use crate::manager::webhook_format::missing_body_warning;
+use crate::model::alert::DeliveryMethod;
+use crate::model::config::{Fleet, Problem, find_written, require_interface, scheme_problem};
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::environment;
 
@@ -99,10 +101,15 @@ fn check(args: &Args, path: &Path, bytes: &[u8]) -> Result<ValidFile, Vec<Proble
     warnings.extend(fleet.anchor_warnings());
     warnings.extend(fleet.cron_zone_warnings());
     warnings.extend(fleet.window_zone_warnings());
-    warnings.extend(scheme_warnings(bytes));
+    warnings.extend(scheme_warnings(bytes, &fleet));
     let effect = "is disabled if the manager has the same environment as this command";
     warnings.extend(fleet.environment_warnings(&environment::variable, effect));
     warnings.extend(fleet.alerts.iter().filter_map(|rule| rule.placeholder_warning()));
+    for rule in &fleet.alerts {
+        if !args.flag(NO_SECRETS) || !matches!(rule.way, DeliveryMethod::WebhookFile { .. }) {
+            warnings.extend(missing_body_warning(rule, &fleet.base));
+        }
+    }
     warnings.extend(fleet.credential_warnings());
     if !args.flag(NO_SECRETS) {
         warnings.extend(tokens::file_warnings(&fleet));
@@ -113,6 +120,7 @@ fn check(args: &Args, path: &Path, bytes: &[u8]) -> Result<ValidFile, Vec<Proble
     warnings.extend(fleet.misspelt_groups().into_values());
     warnings.extend(fleet.withheld_site_warnings());
     warnings.extend(fleet.secret_warnings());
+    warnings.extend(exposure_warning(&fleet, path, data_dir(args).ok().as_deref()));
     Ok(ValidFile { fleet, warnings })
 }
 
@@ -155,16 +163,20 @@ fn name_warnings(fleet: &Fleet) -> impl Iterator<Item = String> {
     })
 }
 
-/// Warns about URL schemes that are misspelled or need UDP in the targets of a fleet file. This needs the raw file,
-/// because parsing discards the schemes.
-fn scheme_warnings(file: &[u8]) -> Vec<String> {
-    let file = encoding::normalize(file);
+/// Warns about URL schemes that are misspelled, need UDP or check less than they suggest. This needs the
+/// raw `file` of `fleet`, because parsing discards the schemes.
+fn scheme_warnings(file: &[u8], fleet: &Fleet) -> Vec<String> {
+    let file = encoding::normalize_handwritten_json(file);
     let targets = json::parse(&file).ok().and_then(|fleet| find_written(fleet, "targets")?.array());
     let mut warnings = Vec::new();
     for (index, target) in targets.into_iter().flatten().enumerate() {
-        let address = target.get("address").unwrap_or(target).str().unwrap_or_default();
+        let address =
+            target.get("address").or(target.get("url")).unwrap_or(target).str().unwrap_or_default();
         if let Some(problem) = scheme_problem(&address) {
             warnings.push(format!("targets[{index}]: {problem}"));
+        }
+        if address.starts_with("dns://") && fleet.targets[index].kind.uses_tcp() {
+            warnings.push(format!("targets[{index}] only checks that the TCP port is open; to send a query, write dns://SERVER/NAME"));
         }
     }
     warnings

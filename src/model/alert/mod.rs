@@ -212,6 +212,8 @@ pub struct AlertRule {
     /// The targets that this receiver is notified about.
     pub targets: Vec<Pattern>,
     pub way: DeliveryMethod,
+    /// Whether the fleet file gives a webhook `"body": "json"`, although that is the default.
+    pub(crate) is_json_explicit: bool,
     /// Additional headers for a webhook's requests.
     pub(crate) headers: Vec<HeaderTemplate>,
     pub(crate) proxy: Option<UrlTemplate<ProxyUrl>>,

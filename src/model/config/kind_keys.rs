@@ -8,7 +8,7 @@ use crate::base::units::HostPort;
 use crate::model::{CheckKind, TargetAddress};
 
 /// The keys that only a TCP target can have.
-const TCP_KEYS: [&str; 5] = ["want", "tls", "server_name", "cert", "script"];
+pub(super) const TCP_KEYS: [&str; 5] = ["want", "tls", "server_name", "cert", "script"];
 
 /// Parses or serializes the `address` key, which determines both the endpoint and the kind of
 /// check.

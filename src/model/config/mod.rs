@@ -26,6 +26,7 @@ mod probe_modules;
 mod schema;
 mod script;
 mod synonyms;
+mod unknown_keys;
 
 pub(crate) use agent::{HttpSecrets, restore_secrets, split_secrets};
 pub use agent::{agent_config_json, parse_agent_config};
@@ -38,6 +39,7 @@ pub use probe_modules::{
 pub use schema::{Entry, settings};
 pub use script::{Exchange, RawStep, script_json};
 pub(crate) use synonyms::{TARGETS as TARGETS_KEYS, find_written};
+pub(crate) use unknown_keys::TARGETS_GUESSES;
 
 old_names!(in_model_config);
 

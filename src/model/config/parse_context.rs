@@ -244,7 +244,7 @@ pub fn parse<T>(
 
 /// Lists problems that were found after parsing, locating each one in `text` by its key path.
 pub fn locate_problems(text: &[u8], mut problems: Problems) -> Vec<Problem> {
-    let text = encoding::normalize_json(text);
+    let text = encoding::normalize_handwritten_json(text);
     if let Ok(root) = json::parse(&text) {
         for (offset, problem) in &mut problems.collected {
             *offset = find_by_path(root, &problem.path).at;

@@ -11,11 +11,11 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::time::Duration;
 
-use super::parse_context::{KeyPath, ParseContext, quoted};
+use super::parse_context::{KeyPath, ParseContext};
+use super::unknown_keys::unknown_key_message;
 use super::{duration_in_range, integer_in_range, synonyms};
 use crate::base::json::{self, Field, Kind, Value, quote};
 use crate::base::secret::{Template, Written};
-use crate::base::text::{closest_match, related_match};
 use crate::base::units::{format_duration, parse_duration};
 use crate::model::Name;
 use crate::model::alert::{ServerUrl, UrlTemplate};
@@ -482,46 +482,6 @@ pub(super) fn write_secret<'t>(
     hides_secrets: bool,
 ) -> String {
     if hides_secrets { quote(&kind(text).shown()) } else { quote(text) }
-}
-
-/// Parts of the keys that people try when they want no alerts about a target.
-const MUTING_STEMS: [&str; 6] = ["alert", "alarm", "notif", "mute", "silen", "quiet"];
-/// Keys that people try in a target, and for which the most similar key would be bad advice.
-const TARGET_REMEDIES: [(&str, &str); 6] = [
-    ("id", "remove it"),
-    ("label", "did you mean \"name\"?"),
-    ("server", "did you mean \"host\"?"),
-    ("url", "write the whole target as \"NAME URL\""),
-    ("ports", "write one target for each \"port\""),
-    ("services", "write one target for each \"port\""),
-];
-
-pub(super) fn unknown_key_message(key: &str, names: &[&str]) -> String {
-    let found = quoted(key);
-    let is_target = names.contains(&"paused");
-    if is_target && MUTING_STEMS.iter().any(|stem| key.to_lowercase().contains(stem)) {
-        return format!(
-            "unknown key {found}: did you mean \"alerts\"? alerts=false turns them off"
-        );
-    }
-    if key == "alerts" || key == "defaults.alerts" {
-        return format!("unknown key {found}: alerts=false can only be set on a target");
-    }
-    // Only a target in a file has the spelling `ip`. These remedies don't apply to `set`.
-    let remedy = TARGET_REMEDIES.iter().find(|(unknown, _)| *unknown == key);
-    if let Some((_, remedy)) = remedy.filter(|_| names.contains(&"ip")) {
-        return format!("unknown key {found}: {remedy}");
-    }
-    if matches!(key, "port" | "ports") && names.contains(&"hosts") {
-        return format!("unknown key {found}: give each target its own \"host\" and \"port\"");
-    }
-    if let Some(name) = closest_match(key, names.iter().copied()) {
-        return format!("unknown key {found}: did you mean \"{name}\"?");
-    }
-    match related_match(key, names) {
-        Some(name) => format!("unknown key {found}: remove it, unless you meant \"{name}\""),
-        None => format!("unknown key {found}: remove it"),
-    }
 }
 
 /// Serializes `item` and returns the visitor that holds the output.

@@ -12,12 +12,15 @@ pub(super) const PAUSED: [&str; 2] = ["paused", "enabled"];
 pub(super) const PORT: [&str; 1] = ["port"];
 pub(super) const PROTOCOL: [&str; 2] = ["type", "protocol"];
 
+/// A spelling of `address` in a target, but a key of its own in `page`.
+pub(super) const URL: &str = "url";
+
 /// The keys of `defaults` that may be at the top level instead.
 pub(super) const TOP_LEVEL_DEFAULTS: [&str; 3] = ["interval", "timeout", "retries"];
 
 /// Returns the canonical key whose value `key` gives, in whole or in part.
 pub(super) fn canonical_key(key: &str) -> &str {
-    if PORT.contains(&key) || PROTOCOL.contains(&key) {
+    if PORT.contains(&key) || PROTOCOL.contains(&key) || key == URL {
         return ADDRESS[0];
     }
     let lists: [&[&str]; 4] = [&TARGETS, &ADDRESS, &COMMENT, &PAUSED];

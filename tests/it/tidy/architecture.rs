@@ -24,6 +24,7 @@ const LAYERS: [Layers; 2] = [
             "silences",
             "pins",
             "fleet_file",
+            "webhook_format",
             "evaluate",
             "gate",
             "board",

@@ -2,13 +2,16 @@
 
 use std::io::Read;
 
+use super::LISTED_NAMES_MAX;
 use super::preview::SHOWN_TARGETS_MAX;
 use super::rows::{AddOutcome, add_rows_to};
 use crate::base::error::{Context, Error, Result};
-use crate::base::text::{encoding, limit_lines};
+use crate::base::text::{encoding, format_list, limit_lines};
 use crate::base::units::format_size;
 use crate::model::Name;
-use crate::model::config::{FLEET_BYTES_MAX, Fleet, List, is_json, parse_list};
+use crate::model::config::{
+    DisabledRows, FLEET_BYTES_MAX, Fleet, List, is_json, parse_list, parse_list_with,
+};
 
 /// Maximum number of errors that are shown for input that is mostly unreadable.
 const ERRORS_MAX: usize = 10;
@@ -19,7 +22,9 @@ const HEADINGS_HINT: &str = "to have a column used, head it Name, IP, Host, URL,
 /// What follows the refusal of a file. The example is valid both as a list and as a fleet file.
 pub(in crate::manager::command) const EXAMPLE: &str = r#"a valid file looks like this:
 { "targets": [
-    { "name": "web", "address": "192.168.1.7:80", "interval": "10s" }
+    { "name": "nas", "address": "192.168.1.7:445", "interval": "10s" },
+    { "name": "web", "address": "https://example.org/health" },
+    { "name": "router", "address": "ping://192.168.1.1" }
 ] }"#;
 
 /// Reads a list of targets to import, and decodes it as text. Fails if the input exceeds
@@ -47,6 +52,23 @@ pub(in crate::manager::command) fn add_list(
 ) -> Result<AddOutcome> {
     let list = parse_list(text, fleet, group).map_err(Error::new);
     list.and_then(|list| add_parsed(fleet, list, group)).map_err(|it| with_example(it, text))
+}
+
+/// Like [`add_list`], but replaces the targets of `fleet`, and pauses those that the list has disabled.
+pub(in crate::manager::command) fn convert_list(
+    fleet: &mut Fleet,
+    text: &str,
+) -> Result<AddOutcome> {
+    fleet.targets.clear();
+    let list = parse_list_with(text, fleet, None, DisabledRows::Pause)?;
+    let mut outcome = add_parsed(fleet, list, None)?;
+    let paused = fleet.targets.iter().filter(|target| target.paused);
+    let names: Vec<&str> = paused.map(|target| target.name.as_str()).collect();
+    if !names.is_empty() {
+        let names = format_list(&names, LISTED_NAMES_MAX);
+        outcome.ignored.push(format!("paused, because the list has them disabled: {names}"));
+    }
+    Ok(outcome)
 }
 
 /// Appends the [`EXAMPLE`] to the refusal of a list in JSON.

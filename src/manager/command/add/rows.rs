@@ -8,13 +8,13 @@ use super::{LISTED_NAMES_MAX, names, preview, twins};
 use crate::base::error::Result;
 use crate::base::hint;
 use crate::base::secret::Credentials;
-use crate::base::text::format_list;
+use crate::base::text::{format_list, limit_lines};
 use crate::base::units::Host;
-use crate::model::config::edit::{fail_on_problems, require_interface};
+use crate::model::config::edit::fail_on_problems;
 use crate::model::config::{
-    BUILT_IN, Exchange, Fleet, FleetAgent, FleetTarget, NO_PORT, Placements, RowTraits,
-    SCHEMES_HINT, Service, SkipReason, USES_UDP, default_name_for, has_udp_scheme, naming, quoted,
-    scheme_problem, unspoken_scheme,
+    BUILT_IN, Exchange, Fleet, FleetAgent, FleetTarget, NO_PORT, PROBLEMS_MAX, Placements,
+    RowTraits, SCHEMES_HINT, Service, SkipReason, USES_UDP, default_name_for, has_udp_scheme,
+    naming, quoted, require_interface, scheme_problem, unspoken_scheme,
 };
 use crate::model::{CheckKind, Name, TargetAddress};
 use crate::sys::container;
@@ -107,7 +107,9 @@ impl AddOutcome {
 
     /// Returns the lines that describe the targets of a list, and whatever else of it is ignored.
     pub(in crate::manager::command) fn conversion_lines(&self) -> Vec<String> {
-        let skipped = self.skipped.iter().map(|reason| format!("left out: {reason}"));
+        let mut skipped =
+            Vec::from_iter(self.skipped.iter().map(|reason| format!("left out: {reason}")));
+        limit_lines(&mut skipped, PROBLEMS_MAX, |count| format!("left out: {count} more"));
         self.brief_lines().into_iter().chain(skipped).collect()
     }
 
@@ -285,6 +287,7 @@ pub(super) fn add_rows_to(
     }
     for (number, (row, position)) in rows.iter().zip(ungrouped).enumerate() {
         let is_local = traits.is_local(row);
+        let schedule = traits.schedule(number);
         let mut found =
             new_target(row, is_local, &row_names, fleet, &index, &mut next_numbers, first_new);
         let is_new_in_group = row.group.is_some() && matches!(found, Ok(RowTarget::New(_)));
@@ -300,6 +303,11 @@ pub(super) fn add_rows_to(
             Ok(RowTarget::Present(target)) => {
                 let is_repeated = !row.is_named && !listed.insert(target.name.clone());
                 outcome.record_present(row, target, is_repeated);
+                // A disabled row must not pause another one that has taken over its address.
+                let position = index[target.name.as_str()][0];
+                if position >= first_new {
+                    fleet.targets[position].paused &= schedule.is_paused;
+                }
             }
             Ok(_)
                 if number >= first_ping
@@ -316,8 +324,9 @@ pub(super) fn add_rows_to(
             Ok(RowTarget::New(mut target)) => {
                 listed.insert(target.name.clone());
                 if !target.kind.is_heartbeat() {
-                    target.settings.interval = traits.interval(number);
+                    target.settings.interval = schedule.interval;
                 }
+                target.paused = schedule.is_paused;
                 if is_local {
                     target.agents = Some(vec![BUILT_IN.parse().expect("a valid name")]);
                     outcome.local.insert(target.name.clone());

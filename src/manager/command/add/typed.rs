@@ -5,8 +5,10 @@ use std::net::IpAddr;
 
 use crate::base::text::QUOTES;
 use crate::model::TargetAddress;
-use crate::model::config::edit::{is_target_key, parse_typed_address};
-use crate::model::config::{Check, Exchange, Service, SkipReason, parse_service_list};
+use crate::model::config::edit::is_target_key;
+use crate::model::config::{
+    Check, Exchange, Service, SkipReason, parse_service_list, parse_typed_address,
+};
 use crate::model::cron::Cron;
 
 const EXPECTED: &str = "expected NAME=HOST:PORT such as \"nas=10.0.0.7:443\"";

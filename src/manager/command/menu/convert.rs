@@ -12,14 +12,14 @@ use super::{Console, Menu, explain_refusal};
 use crate::base::crc32::crc32;
 use crate::base::error::{Error, Result};
 use crate::base::json::{self, Value};
-use crate::base::text::limit_lines;
+use crate::base::text::{encoding, limit_lines};
 use crate::base::units::pluralize;
 use crate::manager::command::add::{self, AddOutcome};
 use crate::manager::command::control_client::FLEET_FILE;
 use crate::manager::command::list_file::{FLEET_FROM_LIST, List};
 use crate::manager::fleet_file::{self, absolute_path, base_dir, is_same_file};
 use crate::model::CheckKind;
-use crate::model::config::Fleet;
+use crate::model::config::{Fleet, KeyRule, PROBLEMS_MAX, refines_check};
 use crate::model::http::compact_json;
 use crate::sys::files;
 
@@ -35,7 +35,8 @@ impl Menu<'_> {
         let path = self.conversion_path(&list.path, &console.directory);
         let earlier = fleet_file::read(&path).ok();
         let problems = list.problems();
-        let preview = match replace_targets(&mut earlier.clone().unwrap_or_default(), list, &path) {
+        let mut converted = earlier.clone().unwrap_or_default();
+        let preview = match replace_targets(&mut converted, list, &path) {
             Ok(outcome) => outcome,
             Err(error) => {
                 console
@@ -43,9 +44,14 @@ impl Menu<'_> {
                 return Ok(Attempt::Faulty);
             }
         };
+        if let Err(error) = fleet_file::check_edited(&converted.to_json(), &path, KeyRule::Waived) {
+            let source = list.path.display();
+            console.print_error(&Error::new(format!("{source} can't be converted: {error}")))?;
+            return Ok(Attempt::Faulty);
+        }
         console.print_lines(describe(&list.path, problems.as_ref(), &preview))?;
 
-        if !agrees(console, &path, earlier.as_ref())? {
+        if !agrees(console, list, &path, earlier.as_ref())? {
             console.print_line("Nothing was changed.")?;
             return match earlier {
                 Some(_) if !self.is_loaded() => self.load(console, &path, ""),
@@ -110,30 +116,52 @@ fn describe(source: &Path, problems: Option<&Error>, preview: &AddOutcome) -> Ve
     lines
 }
 
-/// Asks whether to write the file at `path`, which has the `earlier` conversion if there is one.
-fn agrees(console: &mut Console<'_>, path: &Path, earlier: Option<&Fleet>) -> io::Result<bool> {
+/// Asks whether to write the file at `path`, which has the `earlier` conversion if there is one. The
+/// default is no if anything would be lost.
+fn agrees(
+    console: &mut Console<'_>,
+    list: &List,
+    path: &Path,
+    earlier: Option<&Fleet>,
+) -> io::Result<bool> {
     let path = path.display();
-    let Some(earlier) = earlier else {
-        return console.offer(&format!("Convert it into the new file {path}?"));
-    };
-    let question = format!("Rewrite {path} to replace its targets?");
-    if read_comment(earlier).is_some_and(|(_, saved)| saved == checksum(earlier)) {
-        return console.offer(&question);
+    let mut losses = Vec::new();
+    if has_member(list, refines_check) {
+        losses.push(
+            "Without the ignored keys, these targets would check less than you wrote.".to_string(),
+        );
     }
-    console.print_line(&format!("Your later edits of the targets in {path} would be lost."))?;
-    console.confirm(&question)
+    if earlier.is_some_and(is_edited) {
+        losses.push(format!("Your later edits of the targets in {path} would be lost."));
+    }
+    console.print_lines(&losses)?;
+    let question = match earlier {
+        Some(_) => format!("Rewrite {path} to replace its targets?"),
+        None => format!("Convert it into the new file {path}?"),
+    };
+    if losses.is_empty() { console.offer(&question) } else { console.confirm(&question) }
+}
+
+fn is_edited(conversion: &Fleet) -> bool {
+    read_comment(conversion).is_none_or(|(_, saved)| saved != checksum(conversion))
+}
+
+/// Shortens `error` to as many lines as `validate` would print.
+fn limit_errors(error: Error) -> Error {
+    let mut lines = error.to_string().lines().map(str::to_string).collect();
+    limit_lines(&mut lines, PROBLEMS_MAX, |count| format!("and {count} more"));
+    Error::new(lines.join("\n"))
 }
 
 /// Gives `fleet`, whose file is at `path`, the targets of `list` and no others.
 fn replace_targets(fleet: &mut Fleet, list: &List, path: &Path) -> Result<AddOutcome> {
-    fleet.targets.clear();
-    let mut outcome = add::add_list(fleet, &list.text, None)?;
+    let mut outcome = add::convert_list(fleet, &list.text).map_err(limit_errors)?;
     if outcome.added.is_empty() {
         return Err(Error::new(format!("{} has no targets", list.path.display())));
     }
     // Such targets would be up whatever happens to the services that the user has listed.
     let is_only_pinged = fleet.targets.iter().all(|target| target.kind == CheckKind::Ping);
-    if is_only_pinged && json::parse(list.text.as_bytes()).is_ok_and(has_port) {
+    if is_only_pinged && has_member(list, is_port) {
         return Err(Error::new("a conversion would check none of its ports"));
     }
     outcome.is_from_menu = true;
@@ -147,14 +175,23 @@ fn replace_targets(fleet: &mut Fleet, list: &List, path: &Path) -> Result<AddOut
     Ok(outcome)
 }
 
-/// Returns whether `value` has a number under the key `port` or `ports`, at any depth.
-fn has_port(value: Value<'_>) -> bool {
+/// Tests the key and the value of a member of a JSON object.
+type MemberTest = fn(&str, Value<'_>) -> bool;
+
+/// Returns whether `list` is JSON, and has such a member at any depth.
+fn has_member(list: &List, is_wanted: MemberTest) -> bool {
+    let text = encoding::normalize_handwritten_json(list.text.as_bytes());
+    json::parse(&text).is_ok_and(|document| contains_member(document, is_wanted))
+}
+
+fn contains_member(value: Value<'_>, is_wanted: MemberTest) -> bool {
     let mut members = value.object().into_iter().flatten();
-    value.array().into_iter().flatten().any(has_port)
-        || members.any(|member| match &*member.key {
-            "port" | "ports" => compact_json(member.value).contains(|it| matches!(it, '1'..='9')),
-            _ => has_port(member.value),
-        })
+    value.array().into_iter().flatten().any(|item| contains_member(item, is_wanted))
+        || members.any(|it| is_wanted(&it.key, it.value) || contains_member(it.value, is_wanted))
+}
+
+fn is_port(key: &str, value: Value<'_>) -> bool {
+    matches!(key, "port" | "ports") && compact_json(value).contains(|it| matches!(it, '1'..='9'))
 }
 
 fn is_conversion_of(path: &Path, source: &Path) -> bool {

@@ -1,7 +1,7 @@
 //! Chooses the fleet file with which the menu starts.
 //!
-//! Like every command, the menu prefers `fleet.json` in the current directory to the file that was
-//! used last. But it resumes that file if the user has chosen it with item 1, in this very directory.
+//! Like every command, the menu prefers the file that was chosen on a terminal in this directory, and
+//! then `fleet.json`. Unlike the others, it also resumes a file that a script has loaded here with item 1.
 
 use std::path::{Path, PathBuf};
 
@@ -36,11 +36,16 @@ pub(in crate::manager::command) fn find(args: &Args, start: Start) -> Result<Fir
     };
     if !start.is_terminal && start.runs_manager && !args.flag("--config") && resumed(args).is_none()
     {
-        if let Some(list) = args::superseded_list() {
+        if let Some(list) = args::superseded_list(args) {
             return Ok(FirstFile { path, list: Some(list) });
         }
     }
 
+    if !args.flag("--config")
+        && args::chosen_fleet_path(args).is_some_and(|chosen| is_same_file(&chosen, &path))
+    {
+        return Ok(FirstFile { path, list: None });
+    }
     let list = List::read(&path).filter(|list| !(list.is_fleet_file && start.is_terminal));
     if list.is_none() {
         return Ok(FirstFile { path, list });
@@ -62,7 +67,7 @@ pub(in crate::manager::command) fn find(args: &Args, start: Start) -> Result<Fir
 fn find_default(args: &Args, start: Start) -> Result<PathBuf, EarlyExit> {
     let preferred = if start.runs_manager { resumed(args) } else { args::running_fleet_path(args) };
     if let Some(path) = preferred {
-        args::mention_superseded_list(&path);
+        args::mention_superseded_list(args, &path);
         return Ok(path);
     }
     match args::default_fleet_path(args) {
@@ -80,7 +85,10 @@ fn resumed(args: &Args) -> Option<PathBuf> {
     let directory: String = directory_file(&args::data_dir(args).ok()?).load().ok()??;
     let path = args::last_fleet_path(args).filter(|path| path.is_file())?;
     let is_default = is_same_file(&path, FLEET_FILE.as_ref());
-    (directory == current_directory() && !is_default).then_some(path)
+    // A script's import into this file is no choice.
+    let is_overruled =
+        is_same_file(&path, FLEET_FROM_LIST.as_ref()) && args::is_conversion_overruled(args);
+    (directory == current_directory() && !is_default && !is_overruled).then_some(path)
 }
 
 /// Records that item 1 has chosen the file in use, in the current directory.

@@ -16,7 +16,7 @@ use std::io;
 use std::path::Path;
 
 use super::{Console, Menu, parse_yes_or_no};
-use crate::base::text::format_list;
+use crate::base::text::{encoding, format_list};
 use crate::base::units::HostPort;
 use crate::base::{hint, json};
 use crate::manager::board::MAX_LISTED_NAMES;
@@ -287,7 +287,8 @@ fn unused_name(fleet: &Fleet, name: Name) -> Name {
 /// Returns whether the file has the key `local`, which a parsed fleet doesn't tell from the default.
 fn enables_built_in(path: &Path) -> bool {
     let bytes = fleet_file::read_bytes(path).unwrap_or_default();
-    json::parse(&bytes).is_ok_and(|document| document.get("local").is_some())
+    json::parse(&encoding::normalize_handwritten_json(&bytes))
+        .is_ok_and(|document| document.get("local").is_some())
 }
 
 /// Returns the names of the agents that `previous` has and `next` lacks, apart from the built-in one.

@@ -11,7 +11,7 @@ use crate::base::json::{self, Kind};
 use crate::base::sort::CompactSort;
 use crate::base::text;
 use crate::manager::command::list_file::{List, describe_problems, lacks_targets};
-use crate::manager::command::{add, args, control_client, editor};
+use crate::manager::command::{add, args, chosen_file, control_client, editor};
 use crate::manager::fleet_file;
 use crate::model::Name;
 use crate::model::config::edit::{Section, Selector, Setting};
@@ -22,11 +22,15 @@ const FILE_HELP: &str =
     "Name a JSON file or a list of hosts, or add NAME=HOST:PORT to the current file.";
 const TARGETS_HELP: &str =
     "Type one target per line, as NAME=HOST:PORT. Finish with an empty line.";
+const TARGETS_EXAMPLE: &str =
+    "A URL works too: web=https://example.org/health, or tv=ping://192.168.1.9";
 pub(super) const UNSAVED: &str = "No configuration was saved.";
 /// Maximum number of files that item 1 names.
 const LISTED_FILES_MAX: usize = 10;
 /// Maximum number of JSON files to read in search of those.
 const INSPECTED_FILES_MAX: usize = 200;
+/// Maximum size of each of them. Parsing larger ones would delay the prompt.
+const INSPECTED_BYTES_MAX: u64 = 1 << 20;
 
 /// The outcome of naming a file in item 1.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -114,7 +118,7 @@ impl Menu<'_> {
     /// `first_target` is the target that the user already typed at the previous prompt, or an empty
     /// string if there is none.
     fn create(&self, console: &mut Console<'_>, path: &Path, first_target: &str) -> io::Result<()> {
-        console.print_line(TARGETS_HELP)?;
+        console.print_lines([TARGETS_HELP, TARGETS_EXAMPLE])?;
         // Save each target immediately, so that nothing is lost if the input ends.
         let save = |line: &str| self.change_file(path, |fleet| add_line(fleet, line));
         console.print_lines(save(first_target).unwrap_or_default())?;
@@ -190,6 +194,10 @@ impl Menu<'_> {
         let is_loaded = self.use_file(console, path, occasion)?;
         if is_loaded {
             self.remember_choice(console)?;
+            if let Some(core) = self.core.filter(|_| self.confirms) {
+                chosen_file::save(core.data(), path)
+                    .or_else(|error| console.print_error(&error))?;
+            }
         }
         Ok(is_loaded)
     }
@@ -288,17 +296,22 @@ pub(in crate::manager::command) fn explain_refusal(error: Error, path: &Path) ->
 /// Returns the names of the JSON files in `dir` that are lists or fleet files, even faulty ones.
 pub(super) fn loadable_files(dir: &Path) -> Vec<String> {
     let mut names = files::list_dir(dir).unwrap_or_default();
-    names.retain(|name| name.ends_with(".json") && dir.join(name).is_file());
+    names.retain(|name| name.ends_with(".json") && is_small_file(&dir.join(name)));
     names.compact_sort();
     names.truncate(INSPECTED_FILES_MAX);
     names.retain(|name| {
         let path = dir.join(name);
         let bytes = fleet_file::read_bytes(&path).unwrap_or_default();
+        let bytes = text::encoding::normalize_handwritten_json(&bytes);
         json::parse(&bytes).is_ok_and(|value| value.kind() == Kind::Object && !lacks_targets(value))
             || parse_fleet(&bytes, KeyRule::Waived).is_ok_and(|fleet| fleet != Fleet::default())
             || List::read(&path).is_some()
     });
     names
+}
+
+fn is_small_file(path: &Path) -> bool {
+    path.metadata().is_ok_and(|file| file.is_file() && file.len() <= INSPECTED_BYTES_MAX)
 }
 
 /// Parses the user's answer to the prompt for a fleet file. The answer is either a path, or a

@@ -6,9 +6,9 @@ use crate::base::secret::Environment;
 use crate::base::text::encoding;
 use crate::base::units::{HttpUrl, URL_LEN_MAX};
 use crate::manager::command::editor::FleetEditor;
-use crate::manager::command::webhook_format::{self, Advice};
 use crate::manager::command::{secret_file, set};
 use crate::manager::fleet_file::{self, READ};
+use crate::manager::webhook_format::{self, Advice};
 use crate::model::alert::{AlertRule, DeliveryMethod, Endpoint, PayloadFormat};
 use crate::model::config::Fleet;
 use crate::model::config::edit::{Section, Selector, Setting};
@@ -96,7 +96,10 @@ pub(super) fn add_and_test(
     let fleet = fleet_file::read(&editor.path)?;
     let existing = fleet.alerts.iter().find(|rule| webhook.is_used_by(rule, &fleet, environment));
     if let Some(rule) = existing {
-        if let Some(Advice::Hint(hint)) = webhook_format::advise(Some(rule), rule, &fleet.base) {
+        // The test itself warns about JSON.
+        let advice = webhook_format::advise(Some(rule), rule, &fleet.base)
+            .filter(|_| rule.form() != Some(&PayloadFormat::Json));
+        if let Some(Advice::Hint(hint)) = advice {
             super::print(&hint);
         }
         return ask(&["alert", "test", rule.name.as_str()]);
@@ -105,8 +108,10 @@ pub(super) fn add_and_test(
     let name = webhook.unused_name(&fleet);
     let entry = Selector::new(Section::Alert, &name);
     let file = secret_file::save(editor, &name, "url", &webhook.url)?;
-    let settings =
-        [Setting::new("webhook_file", &file), Setting::new("body", &webhook.format.to_string())];
+    let mut settings = vec![Setting::new("webhook_file", &file)];
+    if webhook.format != PayloadFormat::Json {
+        settings.push(Setting::new("body", &webhook.format.to_string()));
+    }
     set::apply(editor, |_| vec![entry.clone()], &settings)?;
     let mut outcome = ask(&["alert", "test", &name]).or_else(|error| {
         editor.edit(|fleet| Ok(fleet.remove(&[entry.to_string()])?))?;

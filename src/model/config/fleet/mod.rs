@@ -15,7 +15,7 @@ use super::{
 };
 use crate::base::hint;
 use crate::base::secret::Environment;
-use crate::base::text::format_list;
+use crate::base::text::{encoding, format_list};
 use crate::base::time_zone::Zone;
 use crate::model::alert::AlertRule;
 use crate::model::influx::ExportRule;
@@ -54,13 +54,16 @@ pub(crate) use catalogue::{
 };
 pub use groups::{FleetGroup, Selection};
 pub(crate) use import::{
-    Check, List, NO_PORT, RowTraits, USES_UDP, is_header_row, is_json, is_private, parse_list,
+    Check, DisabledRows, List, NO_PORT, RowTraits, USES_UDP, is_header_row, is_json, is_private,
+    parse_list, parse_list_with,
 };
 pub use import::{Service, SkipReason, parse_service_list};
 pub use settings::{Defaults, PageSettings, Settings};
+pub(crate) use spellings::refines_check;
 pub use target_address::default_target_name;
 pub(crate) use target_address::{
-    SCHEMES_HINT, default_name_for, has_udp_scheme, scheme_problem, unspoken_scheme,
+    SCHEMES_HINT, default_name_for, has_udp_scheme, parse_typed_address, require_interface,
+    scheme_problem, unspoken_scheme,
 };
 pub use targets::FleetTarget;
 pub(crate) use written_secrets::WrittenSecrets;
@@ -143,7 +146,7 @@ impl Entry for Fleet {
 /// Returns the problems found in individual settings. If there are none, returns any problems that
 /// involve several entries.
 pub fn parse_fleet(text: &[u8], rule: KeyRule) -> Result<Fleet, Vec<Problem>> {
-    let mut fleet = parse(text, spellings::read_fleet)?;
+    let mut fleet = parse(&encoding::normalize_handwritten_json(text), spellings::read_fleet)?;
     fleet.inherit_group_agents();
     fleet.imply_built_in_agent();
     let problems = validate::validate(&fleet, rule);

@@ -26,6 +26,8 @@ const REPEAT: RangeInclusive<Duration> = Duration::from_secs(60)..=Duration::fro
 const GROUP_WAIT: RangeInclusive<Duration> = Duration::ZERO..=Duration::from_secs(600);
 
 const PROXY_DESCRIPTION: &str = "the HTTP proxy to connect through: `http://HOST:PORT`";
+/// The keys of which a receiver has exactly one.
+pub(super) const METHOD_KEYS: [&str; 4] = ["run", "webhook", "webhook_file", "smtp"];
 /// The keys that have no meaning without `smtp`.
 const MAIL_KEYS: [&str; 5] = ["password", "password_file", "from", "to", "cert"];
 
@@ -138,6 +140,7 @@ impl Default for AlertRule {
             name: Name::default(),
             on: DEFAULT_EVENTS.to_vec(),
             is_on_given: false,
+            is_json_explicit: false,
             targets: vec![Pattern::any()],
             way: DeliveryMethod::Run(Vec::new()),
             headers: Vec::new(),
@@ -164,9 +167,14 @@ impl Entry for AlertRule {
         keys.describe("the targets to alert on: names or patterns");
         keys.string_list("targets", &mut self.targets, PATTERNS_MAX, TARGETS_EXPECTED);
 
+        if self.is_json_explicit {
+            keys.always(&["body"]);
+        }
         let mut method = MethodKeys::new(self.way.clone());
         method.visit(keys);
         self.way = method.into_method();
+        self.is_json_explicit |=
+            keys.given("body").is_some() && self.form() == Some(&PayloadFormat::Json);
         keys.describe("additional headers for a webhook");
         keys.headers("headers", &mut self.headers);
         keys.describe(PROXY_DESCRIPTION);
@@ -222,7 +230,7 @@ impl Entry for AlertRule {
 
 /// Checks that a receiver has one delivery method, and no keys that belong to another.
 fn check_method_keys(object: &mut ParseContext<'_, '_>) {
-    let mut methods = vec!["run", "webhook", "webhook_file", "smtp"];
+    let mut methods = METHOD_KEYS.to_vec();
     methods.retain(|key| object.value.get(key).is_some());
     let [method] = methods[..] else {
         object.problem(

@@ -1,10 +1,12 @@
 //! Parsing of target addresses as users write them: `HOST:PORT`, or a URL, whose scheme and path
 //! also determine the kind of check and the script.
 
+use std::net::IpAddr;
+
 use crate::base::secret::{split_login, split_user_info};
 use crate::base::text::{closest_match, truncate};
 use crate::base::units::{
-    HostPort, encode_non_ascii, host_to_ascii, percent_encode, refuse_variable_in_host,
+    Host, HostPort, encode_non_ascii, host_to_ascii, percent_encode, refuse_variable_in_host,
 };
 use crate::model::config::http::{check_path, set_login};
 use crate::model::config::script::{Exchange, FleetScript, TlsMode};
@@ -153,7 +155,7 @@ fn scheme_defaults(name: &str) -> SchemeDefaults {
     SchemeDefaults::default()
 }
 
-/// A protocol for which there is a preset, as named by the type column of a list.
+/// A protocol for which there is a preset, as named by the type of a target or a row.
 #[derive(Clone, Copy)]
 pub(super) struct PresetScheme {
     preset: &'static str,
@@ -170,6 +172,13 @@ pub(super) fn preset_scheme(name: &str) -> Option<PresetScheme> {
 impl PresetScheme {
     pub fn is_usual_port(self, port: &str) -> bool {
         port.parse() == Ok(self.port)
+    }
+
+    /// Returns whether `exchange` checks this protocol or its TLS variant.
+    pub fn describes(self, exchange: &Exchange) -> bool {
+        let Some(FleetScript::Preset(preset)) = &exchange.script else { return false };
+        let is_same = preset.name == self.preset || (self.preset == "http" && preset.is_http());
+        is_same && (exchange.uses_tls() || !self.uses_tls)
     }
 
     /// Returns the check for this protocol at `port`. People also write `HTTP` or `IMAP` for the
@@ -206,6 +215,26 @@ pub fn parse_address(text: &str) -> Result<(TargetAddress, Exchange), String> {
     }
     let (endpoint, exchange) = parse_url(&scheme, rest)?;
     Ok((endpoint.into(), exchange))
+}
+
+/// Parses an address or a URL that a user typed. Unlike [`parse_address`], it refuses
+/// addresses that are valid but unlikely to check what the user means.
+pub(crate) fn parse_typed_address(text: &str) -> Result<(TargetAddress, Exchange), String> {
+    if let Some(message) = scheme_problem(text) {
+        return Err(message);
+    }
+    let (address, exchange) = parse_address(&protect_passwords(text))?;
+    require_interface(&address.endpoint.host)?;
+    Ok((address, exchange))
+}
+
+/// Fails for a link-local address without its interface, because no probe could reach it.
+pub(crate) fn require_interface(host: &Host) -> Result<(), String> {
+    if matches!(host, Host::Ip(IpAddr::V6(ip)) if ip.is_unicast_link_local()) {
+        return Err("expected a link-local address with its interface, such as [fe80::7%eth0]:22"
+            .to_string());
+    }
+    Ok(())
 }
 
 /// Parses a host and a port that are given separately. If `host` is itself `HOST:PORT` or a URL,

@@ -76,7 +76,7 @@ fn yaml_has_neither_ports_nor_intervals() {
 #[test]
 fn refused_json_gets_an_example_that_works_as_a_list_and_as_a_fleet_file() {
     let (_, example) = EXAMPLE.split_once('\n').unwrap();
-    assert_eq!(example.lines().count(), 3);
+    assert_eq!(example.lines().count(), 5);
     let mut fleet = Fleet::default();
     add_list(&mut fleet, example, None).unwrap();
     assert_eq!(fleet.targets, parse_fleet(example.as_bytes(), KeyRule::Required).unwrap().targets);

@@ -11,7 +11,7 @@ use crate::manager::board::LinkState;
 use crate::manager::command::control_client::FREE_AGENT;
 use crate::manager::command::list_file::List;
 use crate::manager::command::menu::{Console, Menu, load};
-use crate::manager::command::status;
+use crate::manager::command::{chosen_file, status};
 use crate::manager::fleet_file;
 use crate::manager::runtime::Core;
 use crate::manager::shared::ManagerOptions;
@@ -205,6 +205,66 @@ fn a_list_is_not_converted_if_that_would_lose_all_its_ports() {
 }
 
 #[test]
+fn only_a_conversion_pauses_disabled_servers() {
+    let json = r#"[{"id": 1, "name": "a", "ip": "127.0.0.2", "enabled": false},
+        {"id": 2, "name": "b", "ip": "127.0.0.1", "port": 1, "enabled": true}]"#;
+    let table = "Name,IP,Port,Enabled\na,127.0.0.1,1,no\nb,127.0.0.1,2,yes\nc,127.0.0.1,3,";
+    let reused = "Name,IP,Port,Enabled\na,127.0.0.1,1,no\nb,127.0.0.1,1,yes";
+    for (list, is_terminal, expected) in
+        [(json, true, "a"), (table, true, "a"), (reused, true, ""), (json, false, "")]
+    {
+        let desk = Desk { is_terminal, ..Desk::new(&[("list", list)]) };
+        let out = desk.run("1|DIR/list|");
+        let fleet = desk.core.as_ref().unwrap().fleet();
+        let paused = fleet.targets.iter().filter(|it| it.paused).map(|it| it.name.as_str());
+        assert!(!fleet.targets.is_empty(), "{out}");
+        assert_eq!(paused.collect::<String>(), expected, "{out}");
+        assert_eq!(out.contains("paused, because"), !expected.is_empty(), "{out}");
+    }
+}
+
+#[test]
+fn a_conversion_that_weakens_a_check_is_not_the_default() {
+    let list = r#"[{"name": "a", "host": "127.0.0.1", "port": 1, "path": "/health"}]"#;
+    for (answer, expected) in [("", ""), ("y", "a=127.0.0.1:1")] {
+        let desk = Desk::new(&[("my.json", list)]);
+        let out = desk.run(&format!("1|DIR/my.json|{answer}"));
+        assert_eq!(desk.monitored(), expected, "{out}");
+    }
+}
+
+#[test]
+fn a_conversion_limits_its_errors() {
+    let refused: String = (1..200).map(|port| format!("u{port},127.0.0.1,{port}/udp\n")).collect();
+    for usable in ["", "web,127.0.0.1,80\n"] {
+        let list = format!("Name,IP,Port\n{usable}{refused}");
+        let out = Desk::new(&[("list.csv", &list)]).run("1|DIR/list.csv|n");
+        assert_eq!(out.matches("uses UDP").count(), 20, "{out}");
+    }
+}
+
+#[test]
+fn a_conversion_that_could_not_be_saved_is_not_offered() {
+    let desk = Desk::new(&[("lab.txt", "web=127.0.0.1:2")]);
+    desk.run("1|DIR/lab.txt||set --fleet page.hide=web");
+    fs::write(desk.path("lab.txt"), "db=127.0.0.1:3").unwrap();
+    let out = desk.run("1|DIR/lab.txt");
+    assert!(out.contains("can't be converted") && !out.contains("Rewrite"), "{out}");
+}
+
+#[test]
+fn only_a_choice_on_a_terminal_is_recorded_for_commands() {
+    for is_terminal in [true, false] {
+        let desk = Desk { is_terminal, ..Desk::new(&[("my.json", ALONE)]) };
+        desk.run("1|DIR/my.json");
+        assert_eq!(
+            chosen_file::read(&desk.path("data")),
+            is_terminal.then(|| desk.path("my.json"))
+        );
+    }
+}
+
+#[test]
 fn a_terminal_asks_before_a_switch_that_could_do_harm() {
     let receiver = r#"{"alerts": [{"name": "phone", "run": ["/n"]}]}"#;
     for (first, second, warning) in [
@@ -358,6 +418,7 @@ fn only_fleet_files_and_lists_are_named() {
         ("dashboard.json", r#"{"panels": [{"targets": []}]}"#),
         ("package.json", r#"{"name": "app", "version": "1.0.0"}"#),
         ("empty.json", "{}"),
+        ("large.json", &(ALONE.to_string() + &" ".repeat(2 << 20))),
         ("notes.txt", "targets"),
     ]);
     fs::create_dir(desk.path("folder.json")).unwrap();

@@ -23,13 +23,14 @@ use crate::base::json::quote;
 use crate::base::text::closest_match;
 use crate::model::Name;
 use crate::model::config::parse_context::quoted;
-use crate::model::config::schema::{Entry, to_json_line, unknown_key_message};
+use crate::model::config::schema::{Entry, to_json_line};
+use crate::model::config::unknown_keys::unknown_key_message;
 use draft::Draft;
 
 pub(crate) use remove::Removed;
 pub(crate) use select::{Section, Selector, fail_on_problems};
 pub(crate) use show::{Change, SettingRow, describe_problem};
-pub(crate) use target::{is_target_key, parse_typed_address, require_interface};
+pub(crate) use target::is_target_key;
 
 /// A key and the value that a user typed for it. An empty value restores the default.
 #[derive(Debug, Clone, PartialEq, Eq)]

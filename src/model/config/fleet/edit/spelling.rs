@@ -16,6 +16,9 @@ use crate::model::config::synonyms::{TOP_LEVEL_DEFAULTS, canonical_key, find_wri
 use crate::model::config::{Fleet, KeyRule, parse_fleet};
 use crate::model::http::compact_json;
 
+/// The keys of a target that a URL can set.
+const CHECK_KEYS: [&str; 3] = ["address", "tls", "script"];
+
 /// The keys of an object, each with the JSON of its value.
 type Members = Vec<(String, String)>;
 
@@ -24,7 +27,7 @@ impl Fleet {
     /// that is the same as in `before`, which is that file's fleet.
     pub(crate) fn to_json_as_written(&self, original: &[u8], before: &Fleet) -> String {
         let canonical = self.to_json();
-        let original = encoding::normalize_json(original);
+        let original = encoding::normalize_handwritten_json(original);
         let Ok(written) = json::parse(&original) else { return canonical };
         let text = match &merge_top_level(written, before, self)[..] {
             [(_, targets)] if written.kind() == Kind::Array => targets.replace('\n', "\n  ") + "\n",
@@ -107,8 +110,22 @@ fn entry_lines(list: &str) -> Option<Vec<&str>> {
 }
 
 /// Like [`merge_entry`], unless that would change a name or title that the parser derives.
+///
+/// A URL or a type stands for several [`CHECK_KEYS`]. If the edit has changed any of those, they are
+/// all written in the canonical form, so that no old path or password stays behind.
 fn merge_target(written: Value<'_>, old: &str, new: &str) -> Option<String> {
-    let merged = merge_entry(written, old, new)?;
+    let mut members = written.object()?;
+    if let Some(merged) = merge_if_same_target(&members, old, new) {
+        return Some(merged);
+    }
+    let canonical = json::parse_object(old.as_bytes()).ok()?;
+    members.retain(|member| !CHECK_KEYS.contains(&canonical_key(&member.key)));
+    members.extend(canonical.into_iter().filter(|member| CHECK_KEYS.contains(&&*member.key)));
+    merge_if_same_target(&members, old, new)
+}
+
+fn merge_if_same_target(written: &[Member<'_>], old: &str, new: &str) -> Option<String> {
+    let merged = format_object(&merge_members(written, old, new)?);
     let target = parse(merged.as_bytes(), read_target).ok()?;
     (to_json_line(&target) == new).then_some(merged)
 }
@@ -126,7 +143,8 @@ fn merge_members(written: &[Member<'_>], old: &str, new: &str) -> Option<Members
     let old = json::parse(old.as_bytes()).ok()?;
     let mut members = Members::new();
     for Member { key, value, .. } in json::parse_object(new.as_bytes()).ok()? {
-        let mut spellings = written.iter().filter(|member| canonical_key(&member.key) == key);
+        let mut spellings =
+            written.iter().filter(|member| member.key == key || canonical_key(&member.key) == key);
         let old_value = old.get(&key);
         if old_value.map(compact_json) == Some(compact_json(value)) {
             members.extend(spellings.map(as_written));

@@ -1,15 +1,10 @@
-//! Edits a target, whose typed keys differ from those in the file in two ways: `address` accepts a
+//! Edits a target, whose typed keys differ from the canonical ones in two ways: `address` accepts a
 //! URL, and the options of a preset need no `script.` in front.
-
-use std::net::IpAddr;
 
 use super::draft::{Draft, is_json, table_key};
 use super::{Setting, has_key};
 use crate::base::json::quote;
-use crate::base::units::Host;
-use crate::model::config::fleet::target_address::{
-    parse_address, protect_passwords, scheme_problem,
-};
+use crate::model::config::fleet::target_address::parse_typed_address;
 use crate::model::config::script::{Exchange, FleetScript, TlsMode};
 use crate::model::config::{Fleet, FleetTarget};
 use crate::model::script::preset::Preset;
@@ -19,26 +14,6 @@ use crate::model::{CheckKind, TargetAddress};
 const ADDRESS_KEYS: [&str; 3] = ["address", "heartbeat", "cron"];
 const SCRIPT: &str = "script";
 const PRESET: &str = "preset";
-
-/// Parses an address or a URL that a user typed. Unlike the fleet file's parser, it refuses
-/// addresses that are valid but unlikely to check what the user means.
-pub(crate) fn parse_typed_address(text: &str) -> Result<(TargetAddress, Exchange), String> {
-    if let Some(message) = scheme_problem(text) {
-        return Err(message);
-    }
-    let (address, exchange) = parse_address(&protect_passwords(text))?;
-    require_interface(&address.endpoint.host)?;
-    Ok((address, exchange))
-}
-
-/// Fails for a link-local address without its interface, because no probe could reach it.
-pub(crate) fn require_interface(host: &Host) -> Result<(), String> {
-    if matches!(host, Host::Ip(IpAddr::V6(ip)) if ip.is_unicast_link_local()) {
-        return Err("expected a link-local address with its interface, such as [fe80::7%eth0]:22"
-            .to_string());
-    }
-    Ok(())
-}
 
 /// Returns whether `key` is a key of a probed target or of its preset.
 pub(crate) fn is_target_key(key: &str) -> bool {

@@ -7,6 +7,7 @@
 
 use std::collections::HashSet;
 
+use super::disabled::{DisabledRows, switch_cells};
 use super::heading::is_label_id;
 use super::json_keys::{INTERVAL, is_valid_interval};
 use super::notes::{SKIPPED, UNUSED};
@@ -62,6 +63,7 @@ pub(super) fn split(
     documents: &[Node],
     is_ansible: bool,
     is_json: bool,
+    disabled: DisabledRows,
 ) -> Result<(Vec<Table<'_>>, Notes), String> {
     let is_ansible = is_ansible || documents.iter().any(|it| it.get("all").is_some());
     // In a Prometheus configuration, the other objects with a URL are not what it monitors.
@@ -91,6 +93,9 @@ pub(super) fn split(
                 let mut row = to_row(rows.len() + 1, entry, &mut notes);
                 if let Row::Cells(cells) = &mut row {
                     cells.extend(interval_cell(entry, shared_interval, is_json, &mut notes));
+                    if disabled == DisabledRows::Pause {
+                        cells.extend(switch_cells(entry));
+                    }
                 }
                 rows.push(row);
             }

@@ -11,6 +11,7 @@
 
 mod blocks;
 mod cells;
+mod disabled;
 mod document;
 mod groups;
 mod guesses;
@@ -43,6 +44,7 @@ use heading::{Role, heads_names};
 use notes::Notes;
 use words::trim_markup;
 
+pub(crate) use disabled::DisabledRows;
 pub(crate) use groups::is_private;
 pub(crate) use json_keys::is_json;
 pub(crate) use table::is_header_row;
@@ -122,14 +124,21 @@ pub(crate) struct RowTraits {
     /// The names that say what a device is for, and so don't identify it.
     pub shared_names: BTreeSet<String>,
     local_hosts: BTreeSet<String>,
-    /// The interval of each service, in the same order.
-    intervals: Vec<Option<Duration>>,
+    /// The schedule of each service, in the same order.
+    schedules: Vec<Schedule>,
+}
+
+/// When a list wants a service to be probed.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Schedule {
+    pub interval: Option<Duration>,
+    pub is_paused: bool,
 }
 
 impl RowTraits {
-    /// Returns the interval that the list gives the service at `index`.
-    pub fn interval(&self, index: usize) -> Option<Duration> {
-        *self.intervals.get(index)?
+    /// Returns the schedule that the list gives the service at `index`.
+    pub fn schedule(&self, index: usize) -> Schedule {
+        self.schedules.get(index).copied().unwrap_or_default()
     }
 
     /// Returns whether `row` has a private address at a site that is no group, such as head office.
@@ -237,7 +246,7 @@ impl FromStr for FleetTarget {
 /// Detects the format of `list` and returns the services in it. A list whose structure is not
 /// understood gives one unparsable service.
 pub fn parse_service_list(list: &str) -> Vec<Service> {
-    match read(list, &Groups::default(), Origin::Paste) {
+    match read(list, &Groups::default(), Origin::Paste, DisabledRows::Probe) {
         Ok(list) => list.services,
         Err(error) => vec![Service::with_name("", "", Err(error))],
     }
@@ -249,12 +258,27 @@ pub fn parse_service_list(list: &str) -> Vec<Service> {
 ///
 /// Fails if the structure of the list is not understood.
 pub(crate) fn parse_list(text: &str, fleet: &Fleet, group: Option<&Name>) -> Result<List, String> {
-    let list = read(&blocks::flatten(text)?, &Groups::new(fleet, group), Origin::Import)?;
+    parse_list_with(text, fleet, group, DisabledRows::Probe)
+}
+
+/// Like [`parse_list`], with a choice of what happens to the rows that the list has switched off.
+pub(crate) fn parse_list_with(
+    text: &str,
+    fleet: &Fleet,
+    group: Option<&Name>,
+    disabled: DisabledRows,
+) -> Result<List, String> {
+    let list = read(&blocks::flatten(text)?, &Groups::new(fleet, group), Origin::Import, disabled)?;
     Ok(pings::add(list))
 }
 
 /// Runs the first three stages.
-fn read(text: &str, groups: &Groups, origin: Origin) -> Result<List, String> {
+fn read(
+    text: &str,
+    groups: &Groups,
+    origin: Origin,
+    disabled: DisabledRows,
+) -> Result<List, String> {
     let mut text = text::without_fences(text);
     let mut list = List::default();
     let mut documents;
@@ -267,7 +291,8 @@ fn read(text: &str, groups: &Groups, origin: Origin) -> Result<List, String> {
         if is_json {
             documents.iter_mut().for_each(json_keys::join_ports);
         }
-        let (found, notes) = document::split(&documents, text.contains("ansible_"), is_json)?;
+        let (found, notes) =
+            document::split(&documents, text.contains("ansible_"), is_json, disabled)?;
         tables = found.into_iter().map(|table| (table, None)).collect();
         list.notes = notes;
     } else {
@@ -281,13 +306,15 @@ fn read(text: &str, groups: &Groups, origin: Origin) -> Result<List, String> {
         list.notes.merge(notes);
         for row in table {
             let interval = json_keys::interval(&row);
+            let is_paused =
+                disabled == DisabledRows::Pause && disabled::read(&row, &mut list.notes);
             let (services, notes) = row::read(row.clone(), groups, origin);
             guesses.observe(&row, &services);
             if interval.is_some() {
                 list.notes.add(notes::USED, json_keys::INTERVAL);
             }
             list.services.extend(services);
-            list.traits.intervals.resize(list.services.len(), interval);
+            list.traits.schedules.resize(list.services.len(), Schedule { interval, is_paused });
             list.notes.merge(notes);
         }
         list.guesses.extend(guesses.into_lines());

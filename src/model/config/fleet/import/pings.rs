@@ -11,7 +11,7 @@ use super::{Exchange, List, NO_HOST, NO_PORT, Service, TargetAddress};
 pub(super) fn add(mut list: List) -> List {
     // An inventory gives a host's address once, and only its name in further groups.
     let names: HashSet<String> = list.services.iter().filter_map(own_name).cloned().collect();
-    let mut rows: Vec<_> = list.services.drain(..).zip(list.traits.intervals.drain(..)).collect();
+    let mut rows: Vec<_> = list.services.drain(..).zip(list.traits.schedules.drain(..)).collect();
     rows.retain(|(service, _)| {
         if lacks_port(service) && is_no_device(&service.text) {
             list.notes.add(
@@ -24,7 +24,7 @@ pub(super) fn add(mut list: List) -> List {
     });
 
     rows.sort_by_cached_key(|(service, _)| lacks_port(service));
-    (list.services, list.traits.intervals) = rows.into_iter().unzip();
+    (list.services, list.traits.schedules) = rows.into_iter().unzip();
     for service in list.services.iter_mut().filter(|service| lacks_port(service)) {
         service.endpoint = match TargetAddress::ping(&service.text) {
             Ok(address) => Ok((address, Exchange::default())),

@@ -4,18 +4,22 @@
 //! table of keys. The result is the same as for the canonical form, and problems point at what the
 //! user wrote. Commands such as `set` use only the tables, and so only the canonical keys.
 
+mod address;
+mod hints;
+
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::{Defaults, Fleet, FleetTarget, Settings, naming};
 use crate::base::json::Kind;
-use crate::base::units::{HostPort, parse_seconds};
-use crate::model::TargetAddress;
+use crate::base::units::parse_seconds;
 use crate::model::config::parse_context::ParseContext;
 use crate::model::config::schema::{Entry, Keys, read_duration};
 use crate::model::config::{
     INTERVAL, RETRIES, TARGETS_MAX, TIMEOUT, TIMEOUT_MIN, integer_in_range, synonyms,
 };
+
+pub(crate) use hints::refines_check;
 
 /// The intervals that can be written without a unit. A larger number is probably in milliseconds.
 pub(super) const PLAIN_INTERVALS: RangeInclusive<Duration> =
@@ -28,7 +32,9 @@ pub(super) fn read_fleet(cx: &mut ParseContext<'_, '_>) -> Fleet {
     if cx.value.kind() == Kind::Array {
         return Fleet { targets: read_targets(cx), ..Fleet::default() };
     }
-    cx.entry_with(read_fleet_keys)
+    let fleet = cx.entry_with(read_fleet_keys);
+    hints::explain_alerts_of_fleet(cx);
+    fleet
 }
 
 fn read_fleet_keys(fleet: &mut Fleet, keys: &mut Keys<'_, '_>) {
@@ -61,7 +67,10 @@ fn read_targets(cx: &mut ParseContext<'_, '_>) -> Vec<FleetTarget> {
 }
 
 pub(super) fn read_target(cx: &mut ParseContext<'_, '_>) -> FleetTarget {
-    cx.entry_with(read_target_keys)
+    let target = cx.entry_with(read_target_keys);
+    hints::explain_misplaced_options(&target, cx);
+    hints::explain_alerts_of_target(cx);
+    target
 }
 
 fn read_target_keys(target: &mut FleetTarget, keys: &mut Keys<'_, '_>) {
@@ -69,9 +78,10 @@ fn read_target_keys(target: &mut FleetTarget, keys: &mut Keys<'_, '_>) {
         .take(&["name"])
         .and_then(|(_, mut cx)| cx.string("a name in quotes", |text| Ok(text.to_string())));
     if !target.has_timing_key(keys) {
-        if let Some(address) = take_address(keys) {
+        if let Some((address, exchange)) = address::take_check(keys) {
             target.address = address.endpoint;
             target.kind = address.kind;
+            target.exchange = exchange;
         }
     }
     if !target.has_timing_key(keys) {
@@ -104,69 +114,6 @@ fn set_name(target: &mut FleetTarget, label: &str, keys: &mut Keys<'_, '_>) {
     }
 }
 
-/// Reads the keys that together give a target's address.
-fn take_address(keys: &mut Keys<'_, '_>) -> Option<TargetAddress> {
-    let protocol = keys.take(&synonyms::PROTOCOL);
-    let is_tcp = protocol.is_some_and(|(_, mut cx)| cx.string("\"tcp\"", require_tcp).is_some());
-    let port = keys.take(&synonyms::PORT).map(|(_, mut cx)| read_port(&mut cx));
-    let has_url = keys.given("url").is_some();
-    let Some((key, mut cx)) = keys.take(&synonyms::ADDRESS) else {
-        // The message about that unknown key has the better remedy.
-        if !has_url {
-            keys.problem("\"address\" is missing");
-        }
-        return None;
-    };
-    let address = match port {
-        Some(port) => {
-            let host = cx.string("a host in quotes", parse_host)?.endpoint.host;
-            HostPort { host, port: port? }.into()
-        }
-        None if key == "address" => cx.string("HOST:PORT in quotes", parse_address)?,
-        None => cx.string("a host in quotes", |text| text.parse().or_else(|_| parse_host(text)))?,
-    };
-    if is_tcp && !address.kind.uses_tcp() {
-        keys.problem("a TCP check needs a host and a \"port\"");
-    }
-    Some(address)
-}
-
-fn require_tcp(protocol: &str) -> Result<(), String> {
-    let remedy = match &*protocol.to_ascii_lowercase() {
-        "tcp" => return Ok(()),
-        "ping" | "icmp" => "to ping the host, remove this key and any port",
-        "udp" => "UDP can't be checked",
-        _ => "for a protocol such as http or ssh, rename this key to \"script\"",
-    };
-    Err(format!("expected \"tcp\" ({remedy})"))
-}
-
-fn read_port(cx: &mut ParseContext<'_, '_>) -> Option<u16> {
-    let number = cx.value.u64().or_else(|| cx.value.str()?.parse().ok());
-    cx.or_report(integer_in_range(number, 1..=u16::MAX))
-}
-
-fn parse_address(text: &str) -> Result<TargetAddress, String> {
-    refuse_web_url(text)?;
-    text.parse()
-}
-
-/// Parses a host without a port, as the address that pings it.
-fn parse_host(text: &str) -> Result<TargetAddress, String> {
-    refuse_web_url(text)?;
-    if text.parse::<HostPort>().is_ok() {
-        return Err("expected the port either here or in \"port\"".to_string());
-    }
-    TargetAddress::ping(text).map_err(|_| "expected a host name or an IP address".to_string())
-}
-
-fn refuse_web_url(text: &str) -> Result<(), String> {
-    if text.starts_with("http://") || text.starts_with("https://") {
-        return Err("expected no URL (for that, write the whole target as \"NAME URL\")".into());
-    }
-    Ok(())
-}
-
 fn take_durations(settings: &mut Settings, keys: &mut Keys<'_, '_>) {
     if let Some((_, mut cx)) = keys.take(&["interval"]) {
         settings.interval = read_seconds_or_duration(&mut cx, PLAIN_INTERVALS, INTERVAL);
@@ -176,21 +123,26 @@ fn take_durations(settings: &mut Settings, keys: &mut Keys<'_, '_>) {
     }
 }
 
-/// Reads a number of seconds in the range `plain`, or a duration in the range `with_unit`.
+/// Reads a number of seconds in the range `plain`, which may be in quotes, or a duration in the range
+/// `with_unit`.
 fn read_seconds_or_duration(
     cx: &mut ParseContext<'_, '_>,
     plain: RangeInclusive<Duration>,
     with_unit: RangeInclusive<Duration>,
 ) -> Option<Duration> {
-    let Kind::Number(number) = cx.value.kind() else { return read_duration(cx, with_unit) };
+    let number = match cx.value.kind() {
+        Kind::Number(number) => number.into(),
+        Kind::String(text) if parse_seconds(&text).is_some() => text,
+        _ => return read_duration(cx, with_unit),
+    };
     // The canonical form has no unit below a millisecond.
-    let duration = parse_seconds(number).filter(|it| it.subsec_micros() % 1000 == 0);
+    let duration = parse_seconds(&number).filter(|it| it.subsec_micros() % 1000 == 0);
     if duration.is_some_and(|duration| plain.contains(&duration)) {
         return duration;
     }
     let max = plain.end().as_secs();
-    match cx.value.u64() {
-        Some(number @ 1..) => cx.problem(format!(
+    match number.parse::<u64>() {
+        Ok(number @ 1..) => cx.problem(format!(
             "a number means seconds, up to {max}; write \"{number}ms\" or \"{number}s\""
         )),
         _ => {

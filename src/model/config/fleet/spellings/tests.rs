@@ -1,5 +1,6 @@
 //! Tests that each spelling means the same as the canonical form, and survives edits.
 
+use crate::manager::command::add::{add_rows, parse_typed_targets};
 use crate::model::config::edit::{Section, Selector, Setting};
 use crate::model::config::{Fleet, KeyRule, parse_fleet};
 use crate::sys::clock::simulated::SeededRng;
@@ -43,18 +44,48 @@ fn what_is_ambiguous_or_unknown_is_refused_with_its_position_and_a_remedy() {
         (r#"[{"ip": "h:1", "type": "tcp", "protocol": "tcp"}]"#, "two spellings"),
         (r#"[{"ip": "h", "ip": "i"}]"#, "given twice"),
         (r#"{"retries": 1, "defaults": {"retries": 1}}"#, "also at the top"),
-        (r#"[{"address": "h:1", "port": 2}]"#, "either here or in"),
-        (r#"[{"address": "h"}]"#, "expected HOST:PORT"),
+        (r#"[{"address": "h:1", "port": 2}]"#, r#"port 1, but "port" is 2"#),
+        (r#"[{"address": "h"}]"#, r#"HOST:PORT such as "h:443", or "ping://h""#),
         (r#"[{"port": 1}]"#, r#""address" is missing"#),
         (r#"{"hosts": [{"ip": "h", "port": 0}]}"#, "1:32: hosts[0].port: expected"),
         (r#"[{"ip": "h", "port": "65536"}]"#, "from 1 to 65535"),
         (r#"[{"ip": "10.0.0.256", "port": 1}]"#, "expected a host name"),
         (r#"[{"ip": "h", "type": "tcp"}]"#, r#"needs a host and a "port""#),
         (r#"[{"ip": "h", "port": 53, "type": "udp"}]"#, "UDP can't be checked"),
-        (r#"[{"ip": "h", "port": 80, "type": "http"}]"#, r#"rename this key to "script""#),
         (r#"[{"ip": "h", "enabled": "no"}]"#, "expected true or false"),
-        (r#"[{"url": "https://h/"}]"#, r#""NAME URL""#),
-        (r#"[{"host": "https://h/"}]"#, r#""NAME URL""#),
+        (r#"[{"url": "h:80"}]"#, "with its scheme"),
+        (r#"[{"address": "h/health"}]"#, "with its scheme"),
+        (r#"[{"url": "htps://h:1"}]"#, "did you mean https://"),
+        (r#"[{"url": "http://h", "host": "h"}]"#, "gives the address too"),
+        (r#"[{"host": "h", "script": "ssh"}]"#, "needs a port"),
+        (r#"[{"address": "h", "tls": true}]"#, "needs a port"),
+        (r#"[{"host": "h", "type": "printer"}]"#, "or a preset"),
+        (r#"[{"host": "h", "port": 7, "type": "ping"}]"#, "a ping has no port"),
+        (r#"[{"address": "h:1", "type": "icmp"}]"#, "a ping has no port"),
+        (r#"[{"url": "ping://h", "port": 7}]"#, "has no port"),
+        (r#"[{"url": "http://h", "port": 8080}]"#, "means port 80"),
+        (r#"[{"url": "http://h", "type": "https"}]"#, "contradicts"),
+        (r#"[{"url": "imap://h", "type": "imaps"}]"#, "contradicts"),
+        (r#"[{"url": "http://h", "type": "ping"}]"#, "contradicts"),
+        (r#"[{"url": "ping://h", "type": "ssh"}]"#, "contradicts"),
+        (r#"[{"url": "http://h/a", "script": "http"}]"#, r#""path": "/a""#),
+        (r#"[{"ip": "h", "type": "ssh", "script": "ftp"}]"#, r#""address": "h:22""#),
+        (r#"[{"url": "imaps://h", "tls": "starttls"}]"#, r#"already sets "tls""#),
+        (r#"[{"url": "https://h", "tls": false}]"#, r#"already sets "tls""#),
+        (r#"[{"url": "http://h", "want": "closed"}]"#, "requires an open port"),
+        (r#"[{"url": "redis://:hunter2@h"}]"#, "only HTTP checks use a password"),
+        (r#"[{"url": "postgres://h/db?password=hunter2"}]"#, r#""address": "h:5432""#),
+        (r#"[{"url": "http://me:hunter2@h/?key=hunter2", "script": "ssh"}]"#, "long form"),
+        (r#"[{"url": "ssh://h", "password": "hunter2"}]"#, "only an HTTP check"),
+        (r#"[{"address": "h:1", "status": "active"}]"#, "only an HTTP check"),
+        (r#"{"monitors": []}"#, r#"did you mean "targets"?"#),
+        (r#"{"checks": []}"#, r#"did you mean "targets"?"#),
+        (r#"{"agents": [{"name": "a", "address": "h:1", "url": "http://h"}]}"#, "unknown key"),
+        (r#"{"timeout": "2000"}"#, r#"write "2000ms""#),
+        ("[,]", "not valid JSON"),
+        (r#"["h:1",,]"#, "not valid JSON"),
+        ("[\"h:1\", // web\n]", "does not allow comments"),
+        (r#"[{"ip": "h",}, {"ip": "h"},]"#, "1:16: targets[1].name"),
         (r#"{"hosts": [], "ports": [22]}"#, "give each target its own"),
         (r#"[{"ip": "h", "ports": [22]}]"#, "one target for each"),
         (r#"{"interval": 5000}"#, r#"write "5000ms""#),
@@ -66,7 +97,7 @@ fn what_is_ambiguous_or_unknown_is_refused_with_its_position_and_a_remedy() {
         (r#"[{"heartbeat": "1d", "interval": 5}]"#, r#"unknown key "interval""#),
         (r#"[{"address": "heartbeat:1d", "timeout": 5}]"#, r#"unknown key "timeout""#),
         (r#"[{"ip": "h", "prot": 1}]"#, r#"did you mean "port"?"#),
-        (r#"[{"ip": "h", "hostname": "i"}]"#, r#"unless you meant "host""#),
+        (r#"[{"ip": "h", "host_name": "i"}]"#, r#"unless you meant "host""#),
         (r#"{"checkIntervalSeconds": 5}"#, r#"unless you meant "interval""#),
         (r#"[{"ip": "h"}, {"host": "h"}]"#, r#"1:15: targets[1].name: "h-ping" is already"#),
         (r#"{"hosts": ["a-b h:1", {"name": "a b", "ip": "i"}]}"#, "1:32: targets[1].name"),
@@ -74,6 +105,103 @@ fn what_is_ambiguous_or_unknown_is_refused_with_its_position_and_a_remedy() {
         let problems = parse_fleet(text.as_bytes(), KeyRule::Waived).expect_err(text);
         assert_eq!(problems.len(), 1, "{problems:?}");
         assert!(problems[0].to_string().contains(expected), "{text}: {}", problems[0]);
+        assert!(!problems[0].text.contains("hunter2"), "{}", problems[0]);
+    }
+}
+
+/// Returns the end of the hint about `text`, from where it says `start`.
+fn hint(text: &str, start: &str) -> String {
+    let problems = parse_fleet(text.as_bytes(), KeyRule::Waived).expect_err(text);
+    let mut hints = problems.iter().filter_map(|it| Some(&it.text[it.text.find(start)?..]));
+    hints.next().unwrap_or_else(|| panic!("{text}: {problems:?}")).to_string()
+}
+
+#[test]
+fn the_hint_about_a_misplaced_option_gives_the_intended_check() {
+    let meant = r#"[{"ip": "h:443", "script": {"preset": "https", "path": "/a", "status": 204}}]"#;
+    for text in [
+        r#"[{"url": "https://h/a", "expected_status": 204}]"#,
+        r#"[{"url": "https://h/a", "expect": {"statusCode": 204}}]"#,
+        r#"[{"url": "https://h", "healthPath": "/a", "expect": 204}]"#,
+        r#"[{"address": "h:443", "path": "a", "status": 204}]"#,
+        r#"[{"host": "h", "type": "https", "path": "/a", "status_code": [204]}]"#,
+        r#"[{"host": "h:443", "script": {"preset": "https", "status": 204}, "path": "/a"}]"#,
+    ] {
+        assert_eq!(parse(&format!("[{{{}}}]", hint(text, "\"address\": "))), parse(meant));
+    }
+    let secrets = r#"[{"url": "http://h", "password": "hunter2", "path": "/?key=hunter2"}]"#;
+    assert!(!hint(secrets, "write the whole").contains("hunter2"));
+}
+
+#[test]
+fn alerts_of_the_wrong_shape_get_a_valid_receiver() {
+    for (text, expected) in [
+        (r#"{"alert": "https://ntfy.sh/hunter2"}"#, r#""body": "ntfy""#),
+        (r#"{"alerts": ["https://hooks.slack.com/hunter2"]}"#, r#""body": "slack""#),
+        (r#"{"alerts": {"webhook": "https://h/hunter2"}}"#, r#"URL" }"#),
+        (r#"{"alerts": [{"name": "a", "url": "https://h/"}]}"#, "webhook"),
+        (r#"{"notify": {"email": "me@example.org"}}"#, "smtp"),
+        (r#"[{"ip": "h", "alert": "https://ntfy.sh/a"}]"#, "ntfy"),
+    ] {
+        let example = hint(text, "\"alerts\": [");
+        assert!(example.contains(expected) && !example.contains("hunter2"), "{example}");
+        assert_eq!(parse(&format!("{{{example}}}")).alerts.len(), 1);
+    }
+    let other_mistake = br#"{"alerts": [{"name": "a", "run": ["/n"], "repeat": 0}]}"#;
+    assert_eq!(parse_fleet(other_mistake, KeyRule::Waived).unwrap_err().len(), 1);
+}
+
+#[test]
+fn an_edit_of_a_check_leaves_nothing_of_its_old_url() {
+    let original = r#"{"targets": [{"name": "a", "url": "http://me:old@h/", "interval": 300,},]}"#;
+    let before = parse(original);
+    for setting in ["password=new", "password=", "script=", "address=http://me:new@h/"] {
+        let mut edited = before.clone();
+        edited.set(&before.selector("a"), &Setting::parse_all(&[setting]).unwrap(), None).unwrap();
+        let text = edited.to_json_as_written(original.as_bytes(), &before);
+        assert!(!text.contains("old") && text.contains("300"), "{text}");
+        assert_eq!(parse(&text).to_json(), edited.to_json());
+    }
+}
+
+#[test]
+fn commas_in_strings_are_no_trailing_commas() {
+    assert_eq!(parse(r#"{"comment": ",] \",} \\", }"#).comment.unwrap(), r#",] ",} \"#);
+}
+
+#[test]
+fn a_random_address_in_an_object_gives_the_same_target_as_add() {
+    const SCHEMES: [&str; 12] = [
+        "",
+        "http://",
+        "HTTPS://",
+        "https://me:p%40,w@",
+        "tcp://",
+        "tls://",
+        "imaps://",
+        "postgres://me@",
+        "ping://",
+        "dns://",
+        "snmp://",
+        "htps://",
+    ];
+    for seed in 1..=crate::sim::runs(2000) {
+        let rng = &mut SeededRng::new(seed);
+        let scheme = *rng.one_of(&SCHEMES);
+        let host = *rng.one_of(&["h", "10.0.0.7", "[fd00::7]", "bücher.example"]);
+        let port = *rng.one_of(&["", ":443", ":8080", ":0"]);
+        let path = *rng.one_of(&["", "", "/", "/example.org", "/a?b=c,d#e"]);
+        let address = format!("{scheme}{host}{port}{path}");
+        let key = *rng.one_of(&["address", "host", "ip", "url"]);
+        if address == host || (key == "url" && scheme.is_empty()) {
+            continue;
+        }
+
+        let mut added = Fleet::default();
+        add_rows(&mut added, &parse_typed_targets(&[format!("a={address}")]));
+        let text = format!(r#"[{{"name": "a", "{key}": "{address}"}}]"#);
+        let loaded = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap_or_default();
+        assert_eq!(loaded.to_json(), added.to_json(), "seed {seed}: {text}");
     }
 }
 
@@ -100,7 +228,28 @@ const NAMES_AND_ADDRESSES: &[Spellings] = &[
         r#""host": "h#", "port": 80"#,
         r#""port": "80", "address": "h#", "type": "tcp""#,
     ],
-    &[r#""name": "h#-ping", "address": "ping://h#""#, r#""host": "h#""#, r#""ip": "h#""#],
+    &[
+        r#""name": "h#-ping", "address": "ping://h#""#,
+        r#""host": "h#""#,
+        r#""ip": "h#""#,
+        r#""address": "h#", "type": "ICMP""#,
+        r#""url": "ping://h#", "type": "ping""#,
+    ],
+    &[
+        r#""name": "h#-443", "address": "h#:443", "script": { "preset": "https", "path": "/a" }"#,
+        r#""address": "https://h#/a""#,
+        r#""url": "https://h#/a", "type": "http""#,
+        r#""host": "https://h#/a", "port": 443, "protocol": "tcp""#,
+    ],
+    &[
+        r#""name": "h#-993", "address": "h#:993", "tls": true, "script": "imap""#,
+        r#""url": "imaps://h#""#,
+        r#""url": "tls://h#:993", "script": "imap""#,
+        r#""url": "imap://h#:993", "tls": true"#,
+        r#""address": "h#", "type": "imaps""#,
+        r#""host": "h#", "port": 993, "type": "IMAP""#,
+        r#""address": "h#:993", "type": "tcp", "tls": true, "script": "imap""#,
+    ],
     &[
         r#""name": "Web-#", "title": "Web #", "address": "[::1]:65535""#,
         r#""name": "Web #", "ip": "::1", "port": 65535, "protocol": "TCP""#,
@@ -108,14 +257,15 @@ const NAMES_AND_ADDRESSES: &[Spellings] = &[
     ],
 ];
 const TARGET_SETTINGS: &[Spellings] = &[
-    &[r#""interval": "1h""#, r#""interval": 3600"#],
-    &[r#""timeout": "2s500ms""#, r#""timeout": 2.5"#],
+    &[r#""interval": "1h""#, r#""interval": 3600"#, r#""interval": "3600""#],
+    &[r#""timeout": "2s500ms""#, r#""timeout": 2.5"#, r#""timeout": "2.5""#],
     &[r#""comment": "a""#, r#""description": "a""#],
 ];
 const PAUSES: &[Spellings] =
     &[&[r#""paused": true"#, r#""enabled": false"#], &[r#""paused": false"#, r#""enabled": true"#]];
 const FLEET_SETTINGS: &[Spellings] = &[
     &[r#""comment": "b""#, r#""description": "b""#],
+    &[r#""page": { "url": "https://h/" }"#, r#""page": { "url": "https://h/", }"#],
     &[
         r#""defaults": { "interval": "1m30s", "timeout": "1m", "retries": 2 }"#,
         r#""defaults": { "interval": 90, "timeout": 60, "retries": 2 }"#,
@@ -123,7 +273,9 @@ const FLEET_SETTINGS: &[Spellings] = &[
         r#""interval": "90s", "defaults": { "timeout": 60, "retries": 2 }"#,
     ],
 ];
-const TARGET_EDITS: [&str; 8] = [
+const TARGET_EDITS: [&str; 10] = [
+    "script=",
+    "address=http://i/#",
     "name=new#",
     "title=",
     "title=T",
@@ -133,8 +285,8 @@ const TARGET_EDITS: [&str; 8] = [
     "comment=",
     "slow=1s",
 ];
-const FLEET_EDITS: [&str; 4] =
-    ["defaults.interval=2m", "defaults.retries=", "defaults.slow=1s", "comment=c"];
+const FLEET_EDITS: [&str; 5] =
+    ["page.title=T", "defaults.interval=2m", "defaults.retries=", "defaults.slow=1s", "comment=c"];
 
 /// A list of JSON members or values, both in the canonical form and as somebody may write it.
 #[derive(Default)]
@@ -209,7 +361,8 @@ fn a_random_spelling_equals_the_canonical_form_before_and_after_random_edits() {
         let targets = random_targets(rng);
         let mut top_level = Twins::some_of(FLEET_SETTINGS, rng);
         let mut key = *rng.one_of(&["targets", "servers", "services", "hosts"]);
-        let mut text = format!("[{}]", targets.written.join(", "));
+        let comma = *rng.one_of(&["", ","]);
+        let mut text = format!("[{}{comma}]", targets.written.join(", "));
         if top_level.written.is_empty() && rng.once_in(2) {
             key = "";
         } else {

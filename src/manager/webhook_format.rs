@@ -5,11 +5,13 @@
 use std::path::Path;
 
 use crate::base::hint;
+use crate::base::secret::Environment;
 use crate::base::text::encoding;
 use crate::base::units::HttpUrl;
 use crate::manager::fleet_file::READ;
 use crate::model::alert::{AlertRule, DeliveryMethod, Endpoint, PayloadFormat};
 use crate::model::config::edit::{Setting, with_settings};
+use crate::sys::environment;
 
 /// Returns the list of everything that `body` can be.
 pub(super) fn choices() -> String {
@@ -27,10 +29,11 @@ pub(super) enum Advice {
 pub(super) fn advise(old: Option<&AlertRule>, rule: &AlertRule, base: &Path) -> Option<Advice> {
     let name = &rule.name;
     let format = rule.form()?;
-    let url = url_of(rule, base)?;
+    let url = url_of(rule, base, &|_| None)?;
     let old = old.filter(|old| old.form().is_some());
-    let is_same_host =
-        old.and_then(|old| url_of(old, base)).is_some_and(|it| it.address.host == url.address.host);
+    let is_same_host = old
+        .and_then(|old| url_of(old, base, &|_| None))
+        .is_some_and(|it| it.address.host == url.address.host);
     let current = format.name().map_or("its template".into(), |it| format!("the format {it}"));
     let verb = if old.is_some() { "keeps" } else { "gets" };
     let entry = format!("alert:{name}");
@@ -66,10 +69,25 @@ pub(super) fn advise(old: Option<&AlertRule>, rule: &AlertRule, base: &Path) -> 
     Some(Advice::Hint(format!("{name} {verb} {current}, but its URL is for {service}; {remedy}")))
 }
 
-/// Returns a webhook's URL. A digit stands in for each variable, whose value only the manager knows.
-fn url_of(rule: &AlertRule, base: &Path) -> Option<HttpUrl> {
+/// Returns a warning if `rule` has no `body`, and so sends JSON to a service with a format of its own.
+pub(super) fn missing_body_warning(rule: &AlertRule, base: &Path) -> Option<String> {
+    if rule.is_json_explicit || rule.form() != Some(&PayloadFormat::Json) {
+        return None;
+    }
+    let service = PayloadFormat::of_service(&url_of(rule, base, &environment::variable)?)?;
+    Some(format!(
+        "alert {} sends raw JSON to {service}; give it \"body\": \"{service}\", or \"body\": \"json\" if that is intended",
+        rule.name
+    ))
+}
+
+/// Returns a webhook's URL. A digit stands in for each variable that `environment` lacks, because
+/// only the manager may know its value.
+fn url_of(rule: &AlertRule, base: &Path, environment: Environment<'_>) -> Option<HttpUrl> {
     let endpoint: Endpoint<HttpUrl> = match &rule.way {
-        DeliveryMethod::Webhook { url, .. } => url.resolve(&|_| Some("1".to_string())).ok()?,
+        DeliveryMethod::Webhook { url, .. } => {
+            url.resolve(&|name| environment(name).or_else(|| Some("1".to_string()))).ok()?
+        }
         DeliveryMethod::WebhookFile { file, .. } => {
             let path = Some(base.join(file)).filter(|path| path.is_file())?;
             encoding::single_value(&READ.run(&path, b"").ok()??).parse().ok()?
