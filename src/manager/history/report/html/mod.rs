@@ -215,6 +215,11 @@ fn section(title: &str, content: Html) -> Html {
     html!("<section><h2>{}</h2>{}</section>\n", title, content)
 }
 
+/// Formats a section whose table scrolls sideways on a narrow screen, for which a keyboard needs the focus.
+fn wide_section(title: &str, content: Html) -> Html {
+    html!("<section tabindex=\"0\"><h2>{}</h2>{}</section>\n", title, content)
+}
+
 fn figure(label: &str, value: impl ToHtml, note: &str) -> Html {
     html!("<div><dt>{}</dt><dd><strong>{}</strong>{}</dd></div>", label, value, note)
 }

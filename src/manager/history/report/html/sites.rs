@@ -2,7 +2,7 @@
 //! something happened.
 
 use super::list::{DaySummary, ENTRIES_MAX};
-use super::{dash, figure, intro, length_or, percent_html, section, table};
+use super::{dash, figure, intro, length_or, percent_html, section, table, wide_section};
 use crate::base::html::{Html, definitions, element, html};
 use crate::base::units::{format_count, format_latency, format_spaced_length, millis};
 use crate::manager::history::report::lists::Entry;
@@ -55,7 +55,7 @@ impl Report {
         let table = table("sites", &titles, rows);
         let text = "A site is down while its internet line, its local network or its monitoring is. \
              A target that could not be checked then counts as not measured.";
-        section("Sites", intro(text) + table) + sections
+        wide_section("Sites", intro(text) + table) + sections
     }
 
     fn site_row(&self, site: &SiteReport, incidents: &[SiteIncident<'_>]) -> Html {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::strip::{Calendar, legend};
-use super::{dash, intro, length_html, percent_html, section, sum_of};
+use super::{dash, intro, length_html, percent_html, section, sum_of, wide_section};
 use crate::base::html::{Html, element, html};
 use crate::base::units::{format_count, pluralize};
 use crate::manager::history::report::goal::Verdict;
@@ -71,7 +71,7 @@ impl Report {
         }
         let has_goals = self.rows().any(|row| row.part.goal.is_some());
         let introduction = intro(if has_goals { VERDICTS_EXPLAINED } else { "" });
-        section(
+        wide_section(
             "Targets",
             introduction + legend(self) + element("table class=\"targets\"", content),
         )

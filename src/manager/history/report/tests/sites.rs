@@ -72,7 +72,7 @@ fn every_agent_is_a_site_with_its_outages_and_availability() {
     assert!(report.text().contains("power cut or reboot once (2m30s)"), "{}", report.text());
     assert!(report.outages.is_empty());
     let html = report.render(Format::Html);
-    let (headline, _) = html.split_once("<section>").unwrap();
+    let (headline, _) = html.split_once("<section").unwrap();
     assert!(
         headline.contains("Site outages") && headline.contains("4 min 10 s in total"),
         "{html}"
