@@ -50,6 +50,7 @@ pub use path::{PathEvidence, PathFault, PathState};
 pub use rules::{CERT_DAYS_DEFAULT, DownWhen, MonitoredTarget, Rules, Until, Versioned};
 pub use sample::{Failure, FailureKind, Phases, Sample};
 pub(crate) use sample::{FailureDetail, INITIAL_RTO_US, Measurement};
+pub(crate) use target::RECOVERY_INTERVAL;
 pub use target::{ProbeSettings, Recheck, SettingsInterner, Target, Want};
 
 old_names!(in_model);

@@ -37,7 +37,22 @@ pub struct ProbeSettings {
     pub recheck: Recheck,
 }
 
+/// How soon the agent notices and confirms a recovery, unless the user has chosen a longer time.
+pub(crate) const RECOVERY_INTERVAL: Duration = Duration::from_secs(30);
+
 impl ProbeSettings {
+    /// Returns the longest time between the probes that look for a recovery or confirm one.
+    pub(crate) fn recovery_interval(&self) -> Duration {
+        let after = self.recheck.after;
+        if after.is_zero() || self.kind.is_heartbeat() {
+            self.interval
+        } else if after.as_millis() == Recheck::default_after(self.interval).as_millis() {
+            RECOVERY_INTERVAL
+        } else {
+            RECOVERY_INTERVAL.max(after)
+        }
+    }
+
     /// Returns whether a probe exchanges any data with the server after it has connected.
     pub(crate) fn has_exchange(&self) -> bool {
         !self.script.steps.is_empty() || matches!(self.kind, CheckKind::Http(_))
@@ -92,6 +107,16 @@ pub struct Recheck {
     pub after: Duration,
     /// The number of extra probes to run when a target's result differs from its previous result.
     pub times: u32,
+}
+
+impl Recheck {
+    /// Returns the default of [`Recheck::after`] for a target with this `interval`.
+    pub(crate) fn default_after(interval: Duration) -> Duration {
+        /// The number of rechecks that fit into an interval.
+        const PER_INTERVAL: u32 = 4;
+        const SHORTEST: Duration = Duration::from_secs(1);
+        SHORTEST.max(interval / PER_INTERVAL)
+    }
 }
 
 words! {

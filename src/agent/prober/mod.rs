@@ -34,7 +34,7 @@ use crate::net::resolve::Resolver;
 use crate::probe::allowance::{self, Allowance};
 use crate::probe::heartbeat::Inbox;
 use crate::probe::path::{Checkpoint, PathMonitor, PathSummary};
-use crate::probe::schedule::{Demand, Job, Schedule};
+use crate::probe::schedule::{Demand, Job, Outcome, Schedule};
 use crate::probe::{self, ProbeOutcome, ProbeRequest};
 use crate::sys::budget::{self, Permit};
 use crate::sys::clock;
@@ -463,7 +463,7 @@ impl Prober {
                 pool.unresolved.remove(&job.target.name);
             }
             record_connect_outcome(&mut pool, job, &mut sample, now);
-            pool.schedule.finish(job, sample.ok(), now);
+            pool.schedule.finish_with(job, Outcome::of(&sample), now);
             if !self.heartbeats.is_provisional(&job.target) {
                 self.record_or_defer(&mut pool, job, sample, now);
             }

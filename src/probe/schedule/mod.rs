@@ -6,7 +6,8 @@
 //!
 //! Probes deviate from the grid for four reasons:
 //!
-//! - A result that differs from the previous one is confirmed by a few rechecks.
+//! - A result that differs from the previous one is confirmed by a few rechecks, which also look
+//!   for the recovery of a target with a long interval.
 //! - If a target does not respond, other hosts are probed early, to distinguish a failure of the
 //!   target from a failure of the agent's network.
 //! - Probes slow down where a firewall may limit the connection rate.
@@ -14,6 +15,7 @@
 
 mod extra_probes;
 mod rate_limit;
+mod rechecks;
 mod waiting;
 
 use std::cmp::Reverse;
@@ -31,6 +33,8 @@ use crate::model::{INTERVAL_MAX, Mono, Name, Target, micros, millis};
 
 pub(crate) use rate_limit::ConnectOutcome;
 use rate_limit::{PortLoad, Ports};
+pub(crate) use rechecks::Outcome;
+use rechecks::Rechecks;
 pub(crate) use waiting::Demand;
 
 /// Maximum time until the first probe of a new target, however long its interval.
@@ -97,16 +101,13 @@ struct Slot {
     /// The time of the next probe; `None` while one is running.
     due: Option<Mono>,
     is_first: bool,
-    /// Whether the last probe succeeded.
-    was_ok: bool,
     /// Whether the last probe took less than [`QUICK_MAX`].
     was_quick: bool,
     demand: Demand,
     /// Whether a probe is queued for the budget. `due` is then the next tick that it would miss.
     is_waiting: bool,
 
-    /// The number of extra probes still to be made to confirm a change of state.
-    rechecks: u32,
+    rechecks: Rechecks,
     /// The combined probe rate of all targets that share this target's host and port. `None` for
     /// loopback targets and for checks that don't use TCP, which are not rate-limited.
     port: Option<PortLoad>,
@@ -381,6 +382,11 @@ impl Schedule {
     /// recheck. Queues an event if rate limiting has changed the target's interval, or if the probe
     /// took so long that later ones must be skipped.
     pub fn finish(&mut self, job: &Job, is_ok: bool, now: Mono) {
+        self.finish_with(job, if is_ok { Outcome::Success } else { Outcome::OtherFailure }, now);
+    }
+
+    /// Like [`Schedule::finish`], for a caller that knows how the probe has failed.
+    pub(crate) fn finish_with(&mut self, job: &Job, outcome: Outcome, now: Mono) {
         let index = job.slot;
         let Some(slot) = &mut self.slots[index] else {
             return;
@@ -391,7 +397,7 @@ impl Schedule {
         self.events.extend(slot.announce_interval(interval));
 
         let tick = slot.next_tick(job.due);
-        if let Some(at) = slot.schedule_recheck(is_ok, job, tick, now) {
+        if let Some(at) = slot.schedule_recheck(outcome, job, tick, now) {
             if slot.port.is_none_or(|port| self.ports.try_spend(port, at)) {
                 self.set_due(index, at);
                 return;
@@ -444,12 +450,11 @@ impl Slot {
             phase: now.after(offset(hash, target.interval)),
             due: Some(now.after(offset(hash, target.interval.min(spread)))),
             is_first: true,
-            was_ok: true,
             was_quick: false,
             demand: Demand::default(),
             is_waiting: false,
 
-            rechecks: 0,
+            rechecks: Rechecks::default(),
             port,
             refusals: 0,
             is_backing_off: false,
@@ -483,9 +488,9 @@ impl Slot {
 
     /// Returns the class in which the target's next probe competes for the budget.
     fn class(&self) -> Class {
-        if self.rechecks > 0 {
+        if self.rechecks.remaining > 0 {
             Class::Confirming
-        } else if !self.was_ok {
+        } else if self.rechecks.was_ok == Some(false) {
             Class::Failing
         } else if self.was_quick {
             Class::Quick
@@ -508,21 +513,19 @@ impl Slot {
         }
     }
 
-    /// Records whether a probe succeeded, and returns the time of an extra probe (a recheck) to
-    /// confirm that result, if one is needed.
+    /// Records the outcome of a probe, and returns the time of a recheck if one is needed.
     ///
-    /// Rechecks start when a target switches between success and failure, or when its first probe
-    /// fails. A recheck is skipped if it might not finish before the next regular probe, which is
-    /// due at `tick`.
-    fn schedule_recheck(&mut self, is_ok: bool, job: &Job, tick: Mono, now: Mono) -> Option<Mono> {
-        let recheck = self.target.recheck;
-        let has_changed = std::mem::replace(&mut self.was_ok, is_ok) != is_ok;
-        self.rechecks = if has_changed { recheck.times } else { self.rechecks.saturating_sub(1) };
-        if self.rechecks == 0 || recheck.after.is_zero() {
-            return None;
-        }
-
-        let at = job.due.after(recheck.after).max(now);
+    /// A recheck is skipped if it might not finish before the next regular probe, which is due at
+    /// `tick`.
+    fn schedule_recheck(
+        &mut self,
+        outcome: Outcome,
+        job: &Job,
+        tick: Mono,
+        now: Mono,
+    ) -> Option<Mono> {
+        let wait = self.rechecks.record(outcome, &self.target, now)?;
+        let at = job.due.after(wait).max(now);
         let duration = self.target.timeout.min(RECHECK_TAKES.max(now.since(job.started)));
         (at < tick && tick.since(at) >= duration).then_some(at)
     }

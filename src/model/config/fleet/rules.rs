@@ -4,14 +4,9 @@ use std::time::Duration;
 
 use super::{Catalogue, Fleet, FleetTarget, Settings};
 use crate::model::{
-    CERT_DAYS_DEFAULT, MonitoredTarget, Recheck, Rules, Target, Versioned, Wall, Want,
+    CERT_DAYS_DEFAULT, MonitoredTarget, RECOVERY_INTERVAL, Recheck, Rules, Target, Versioned, Wall,
+    Want,
 };
-
-/// Lower bound on the default time between rechecks, the extra probes that confirm a state change.
-const RECHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
-/// The default number of rechecks per probe interval. Rechecks are extra probes that confirm a
-/// state change.
-const RECHECKS_PER_INTERVAL: u32 = 4;
 
 /// Lower bound on the result of [`Fleet::lookback`].
 const LOOKBACK_MIN: Duration = Duration::from_secs(3600);
@@ -84,6 +79,10 @@ impl Fleet {
             // `slow` is shown as it is configured, even for a closed port that ignores it.
             let rules = rules(self.settings_of(target), Want::Open);
             shown.settings = as_settings(&self.resolved(target), rules);
+            if let Some(chosen) = self.settings_of(target).retry_interval {
+                // Hide the millisecond that `recheck_of` may have added.
+                shown.settings.retry_interval = shown.settings.retry_interval.min(Some(chosen));
+            }
             shown.settings.urgent_by_default = Some(self.is_urgent_by_default());
             shown.settings.outage_after_by_default = self.outage_after(None);
             return shown;
@@ -101,8 +100,15 @@ impl Fleet {
     /// state. Rechecks are disabled unless they would be more frequent than the regular probes.
     pub(super) fn recheck_of(&self, target: &FleetTarget) -> Recheck {
         let rules = self.rules_of(target);
-        let default = RECHECK_INTERVAL_MIN.max(rules.interval / RECHECKS_PER_INTERVAL);
-        let after = self.settings_of(target).retry_interval.unwrap_or(default);
+        let default = Recheck::default_after(rules.interval);
+        let after = match self.settings_of(target).retry_interval {
+            // The agent recognises a chosen value by its difference from the default. A key for that
+            // would make older agents reject their configuration.
+            Some(chosen) if chosen == default && chosen > RECOVERY_INTERVAL => {
+                chosen + Duration::from_millis(1)
+            }
+            chosen => chosen.unwrap_or(default),
+        };
         if after >= rules.interval {
             return Recheck::default();
         }
