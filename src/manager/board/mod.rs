@@ -31,6 +31,7 @@ mod facts;
 mod memory;
 mod networks;
 mod outages;
+mod perspective;
 mod restart;
 mod result_flow;
 pub mod rounds;
@@ -75,6 +76,7 @@ pub(crate) use devices::{Devices, is_in_lan};
 pub use event::Event;
 use event::EventLog;
 pub(crate) use memory::RowMemory;
+pub(crate) use perspective::Perspective;
 pub(crate) use restart::{Replay, StoredAgent};
 use result_flow::ResultFlow;
 pub use rows::RowState;
@@ -456,9 +458,8 @@ impl Board {
     /// 5. The targets, whose alerts depend on all of the above.
     fn run_round(&mut self, now: Wall, muted: &Muted<'_>) {
         self.has_unsaved_times |= self.agents.record_running(now);
-        let mut targets = self.targets.take_due(now);
         self.agents.update_faults(&mut self.rows, now);
-        targets.append(&mut self.rows.update_timelines(now));
+        let mut targets = self.rows.update_timelines(now);
         if self.agents.settle_doubts(&self.rows, now) {
             self.agents.update_faults(&mut self.rows, now);
             targets.append(&mut self.rows.update_timelines(now));
@@ -478,6 +479,7 @@ impl Board {
         if std::mem::take(&mut self.is_resuming) {
             self.targets.resume(Evidence { rows: &self.rows, agents: &self.agents });
         }
+        targets.append(&mut self.targets.take_due(now));
         for target in targets {
             let evidence = Evidence { rows: &self.rows, agents: &self.agents };
             let evaluation = self.targets.evaluate(target, Round { evidence, muted, now });

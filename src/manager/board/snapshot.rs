@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::event::Event;
 use super::titles::Names;
-use super::{Board, LinkState, LiveAgent, Rows};
+use super::{Board, LinkState, LiveAgent, Perspective, Rows};
 use crate::base::sort::CompactSort;
 use crate::base::text::with_cause;
 use crate::base::time_zone::Zone;
@@ -372,14 +372,31 @@ impl<'a> TargetStatus<'a> {
 impl Board {
     /// Returns a snapshot with the details of all targets.
     pub fn snapshot(&self, now: Wall) -> Snapshot {
-        self.snapshot_page(now, 0, usize::MAX)
+        self.snapshot_for(Perspective::Measured, now)
     }
 
-    /// Returns a snapshot with the details of at most `count` targets, starting at index `first` in
-    /// display order. The totals still cover all targets.
+    pub(crate) fn snapshot_for(&self, perspective: Perspective, now: Wall) -> Snapshot {
+        self.partial_snapshot(perspective, now, 0, usize::MAX)
+    }
+
+    /// Returns a snapshot for a screen, with the details of at most `count` targets, starting at index
+    /// `first` in display order. The totals still cover all targets.
     pub fn snapshot_page(&self, now: Wall, first: usize, count: usize) -> Snapshot {
-        let mut targets: Vec<(TargetNo, OverallStatus)> =
-            self.targets.all().map(|target| (target, overall(self, target, now))).collect();
+        self.partial_snapshot(Perspective::Screen, now, first, count)
+    }
+
+    fn partial_snapshot(
+        &self,
+        perspective: Perspective,
+        now: Wall,
+        first: usize,
+        count: usize,
+    ) -> Snapshot {
+        let mut targets: Vec<(TargetNo, OverallStatus)> = self
+            .targets
+            .all()
+            .map(|target| (target, overall(self, target, perspective, now)))
+            .collect();
         // The sort is stable, so targets of equal severity stay in name order.
         targets.compact_sort_by_key(|(_, overall)| {
             let severity =
@@ -389,7 +406,11 @@ impl Board {
 
         let mut rows = Vec::new();
         for &(target, overall) in targets.iter().skip(first).take(count) {
-            rows.extend(self.rows.of_target(target).map(|row| row_status(self, row, overall, now)));
+            rows.extend(
+                self.rows
+                    .of_target(target)
+                    .map(|row| row_status(self, row, overall, perspective, now)),
+            );
         }
 
         let (agents, events) = self.agents_and_events(now);
@@ -416,20 +437,38 @@ impl Board {
         (agent_statuses(self, now), self.events.after(0))
     }
 
-    /// Returns the overall status of each of `targets`, with `None` for unknown names.
+    /// Returns the overall status that screens show for each of `targets`, with `None` for unknown names.
     pub fn states<'n>(
         &self,
         targets: impl Iterator<Item = &'n Name>,
         now: Wall,
     ) -> Vec<Option<OverallStatus>> {
-        targets.map(|name| Some(overall(self, self.rows.find_target(name)?, now))).collect()
+        targets
+            .map(|name| Some(overall(self, self.rows.find_target(name)?, Perspective::Screen, now)))
+            .collect()
     }
 
     /// Returns one status for each agent that probes `target`. Each includes a copy of `overall`,
     /// the target's combined status. The result is empty if there is no such target.
     pub fn rows_of(&self, target: &Name, overall: OverallStatus, now: Wall) -> Vec<RowStatus> {
-        self.rows_named(target).map(|row| row_status(self, row, overall, now)).collect()
+        self.rows_named(target)
+            .map(|row| row_status(self, row, overall, Perspective::Screen, now))
+            .collect()
     }
+
+    /// Like [`Board::rows_of`], but with the [measured](Perspective::Measured) states.
+    pub(crate) fn measured_rows_of(&self, name: &Name, now: Wall) -> Vec<RowStatus> {
+        let Some(target) = self.rows.find_target(name) else { return Vec::new() };
+        let overall = overall(self, target, Perspective::Measured, now);
+        let rows = self.rows.of_target(target);
+        rows.map(|row| row_status(self, row, overall, Perspective::Measured, now)).collect()
+    }
+}
+
+/// Returns whether screens say that there is no contact with `agent`.
+pub(super) fn is_out_of_contact(agent: &LiveAgent, now: Wall) -> bool {
+    let link = agent.link.as_ref();
+    link.is_some_and(|link| !link.connected && now.since(link.since) >= MIN_DISCONNECTED_TIME)
 }
 
 /// Returns the status of each agent, in fleet file order.
@@ -441,10 +480,6 @@ fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
         let line = board.agents.line(agent.no, now);
         let loss = board.rows.probed_by(agent.no).map(|row| row.current().loss().share());
         let path = agent.path().filter(|_| agent.is_connected());
-        let is_away = agent
-            .link
-            .as_ref()
-            .is_some_and(|link| !link.connected && now.since(link.since) >= MIN_DISCONNECTED_TIME);
         agents.push(AgentStatus {
             name: agent.name.clone(),
             title: names.site(agent.name.as_str()).to_string(),
@@ -453,7 +488,7 @@ fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
             link: agent.link.clone(),
             uplink_down: agent.uplink_down,
             has_reported: agent.newest.is_some() || agent.awaited_record.is_some(),
-            is_lost: agent.uplink_down.is_some() || is_away,
+            is_lost: agent.uplink_down.is_some() || is_out_of_contact(agent, now),
             loss: if line.state == LineState::Unknown { loss.sum() } else { line.quality.loss() },
             blindness: blindness.remove(&agent.name).unwrap_or_default(),
             is_guessing: path.is_some_and(|path| path.guessing)
@@ -504,9 +539,8 @@ fn instability(agent: &LiveAgent, now: Wall) -> Option<Instability> {
 }
 
 /// Returns whether a row has no state because a site's internet or LAN is down, or was just now.
-fn is_excused(board: &Board, row: RowNo) -> bool {
+fn is_excused(board: &Board, row: RowNo, state: State) -> bool {
     let rows = &board.rows;
-    let state = rows.timeline(row).state();
     matches!(state, State::Stale | State::Unknown)
         && !rows[row].is_paused()
         && !rows[row].target.kind.is_heartbeat()
@@ -524,8 +558,8 @@ fn is_failing(board: &Board, row: RowNo) -> bool {
 
 /// Returns what an unreachable `row` depends on. A dependency that is unreachable itself is replaced by
 /// its own.
-fn dependencies(Board { rows, titles, .. }: &Board, row: RowNo) -> Vec<Dependency> {
-    if rows.timeline(row).state() != State::Unreachable {
+fn dependencies(Board { rows, titles, .. }: &Board, row: RowNo, state: State) -> Vec<Dependency> {
+    if state != State::Unreachable {
         return Vec::new();
     }
     let mut found = Vec::new();
@@ -564,10 +598,16 @@ fn needs_anchors(rows: &Rows, agent: &LiveAgent) -> bool {
 
 /// Returns the status of the agent-target pair `row_no`, with a copy of `overall`, the target's
 /// combined status.
-fn row_status(board: &Board, row_no: RowNo, overall: OverallStatus, now: Wall) -> RowStatus {
+fn row_status(
+    board: &Board,
+    row_no: RowNo,
+    overall: OverallStatus,
+    perspective: Perspective,
+    now: Wall,
+) -> RowStatus {
     let row = &board.rows[row_no];
     let timeline = board.rows.timeline(row_no);
-    let state = timeline.state();
+    let state = perspective.row_state(board, row_no, now);
     let last = row.last.as_ref();
     RowStatus {
         target: row.target.name.clone(),
@@ -589,9 +629,9 @@ fn row_status(board: &Board, row_no: RowNo, overall: OverallStatus, now: Wall) -
         recent: row.recent.to_vec(),
         certificate: row.certificate.as_deref().cloned(),
         last_run: row.last_run,
-        is_excused: is_excused(board, row_no),
+        is_excused: is_excused(board, row_no, state),
         is_failing: is_failing(board, row_no),
-        dependencies: dependencies(board, row_no),
+        dependencies: dependencies(board, row_no, state),
         next_due: match (row.target.kind.timing(), row.last_run) {
             _ if row.is_paused() => None,
             (Some(timing), Some(run)) => timing.next_due(run.at),
@@ -603,14 +643,13 @@ fn row_status(board: &Board, row_no: RowNo, overall: OverallStatus, now: Wall) -
 }
 
 /// Returns a target's status, combined across all its agents.
-fn overall(board: &Board, target: TargetNo, now: Wall) -> OverallStatus {
+fn overall(board: &Board, target: TargetNo, perspective: Perspective, now: Wall) -> OverallStatus {
     let rows = &board.rows;
     let live = &board.targets[target];
     let timeline = rows.target_timeline(target);
-    let state = timeline.state();
-    let rows_in = |state: State| {
-        rows.of_target(target).filter(move |row| rows.timeline(*row).state() == state)
-    };
+    let state = perspective.target_state(board, target, now);
+    let state_of = |row| perspective.row_state(board, row, now);
+    let rows_in = |state: State| rows.of_target(target).filter(move |row| state_of(*row) == state);
     let since = match timeline.latest() {
         Some((latest, since)) if latest == state => Some(since),
         _ => rows_in(state).filter_map(|row| rows[row].since(state, rows.timeline(row))).max(),
@@ -627,7 +666,7 @@ fn overall(board: &Board, target: TargetNo, now: Wall) -> OverallStatus {
         has_alerts_off: rows.has_alerts_off(target),
         is_waiting: rows.is_waiting(target),
         is_excused: matches!(state, State::Stale | State::Unknown)
-            && rows.of_target(target).any(|row| is_excused(board, row)),
+            && rows.of_target(target).any(|row| is_excused(board, row, state_of(row))),
         is_failing: rows.of_target(target).any(|row| is_failing(board, row)),
         has_other_certificate: live.partial_outage.has_other_certificate(rows, target),
         is_partly_down: state.responds() && has_down_row,

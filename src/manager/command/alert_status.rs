@@ -189,6 +189,7 @@ fn describe_rule(rule: Rule, subject: &Subject, fleet: &Fleet) -> String {
         Rule::Dependency => return format!("behind {}", parents.join(", ")),
         Rule::Uncertain => "waiting for results that confirm it",
         Rule::Grace => "it gets time to return after a site's outage",
+        Rule::OldResult => "waiting for the next probe, because it may have recovered",
         Rule::AbsentVote => "the agents that saw it fail have no results",
         Rule::Partial => "only some agents fail, which has to last",
         Rule::Damping => "the trouble keeps returning, so the all-clear waits",

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::base::json::{self, Field, object_fields};
 use crate::base::text::{escape, limit_lines};
 use crate::base::units::format_latency;
-use crate::manager::board::{AgentStatus, Snapshot, State, TargetStatus};
+use crate::manager::board::{AgentStatus, Perspective, Snapshot, State, TargetStatus};
 use crate::manager::command::editor::escaped_lines;
 use crate::manager::command::live::AskManager;
 use crate::manager::runtime::Core;
@@ -97,7 +97,7 @@ fn site_of(agent: &Name, fleet: &Fleet) -> String {
 }
 
 pub(super) fn handle_request(core: &Core, names: &[&str]) -> String {
-    let snapshot = core.snapshot(core.now());
+    let snapshot = core.snapshot_for(Perspective::Screen, core.now());
     let fleet = core.fleet();
     let mut targets = snapshot.targets();
     targets.retain(|target| names.is_empty() || names.contains(&target.name.as_str()));

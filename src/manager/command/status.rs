@@ -12,7 +12,7 @@ use crate::base::text::table::fitted_table;
 use crate::base::text::{display_width, escape, format_list, wrap_sentences};
 use crate::base::time_zone::Zone;
 use crate::base::units::{format_age, format_incident_length, pluralize};
-use crate::manager::board::{AgentStatus, Snapshot, State, TargetStatus};
+use crate::manager::board::{AgentStatus, Perspective, Snapshot, State, TargetStatus};
 use crate::manager::command::alert_status::alert_table;
 use crate::manager::command::args::{self, DATA, JSON};
 use crate::manager::command::site_status::{other_devices_note, site_status, unknown_agent};
@@ -131,7 +131,7 @@ pub fn summary(core: &Core) -> String {
     let Some(path) = core.fleet_path() else {
         return format!("No configuration is loaded{}.", control_client::service_hint(""));
     };
-    let snapshot = core.snapshot(core.now());
+    let snapshot = core.snapshot_for(Perspective::Screen, core.now());
     let mut unhealthy = snapshot.targets_by_severity();
     unhealthy.retain(|target| target.has_problem());
     unhealthy.truncate(SUMMARY_TARGETS_MAX);
@@ -163,7 +163,7 @@ pub fn handle_status(core: &Core, args: &Args) -> Result<String> {
 /// Like [`handle_status`], but leaves out sites and revisions if there is one agent and no group.
 pub(super) fn handle_results(core: &Core, args: &Args) -> Result<String> {
     let fleet = core.fleet();
-    let snapshot = core.snapshot(core.now());
+    let snapshot = core.snapshot_for(Perspective::Screen, core.now());
     if snapshot.agents.len() + snapshot.invited.len() > 1 || !fleet.groups.is_empty() {
         return handle_status(core, args);
     }
@@ -185,7 +185,8 @@ pub(super) fn handle_within(core: &Core, args: &Args, rows: Option<usize>) -> Re
         };
     }
 
-    let mut snapshot = core.snapshot(core.now());
+    let perspective = if args.flag("--json") { Perspective::Measured } else { Perspective::Screen };
+    let mut snapshot = core.snapshot_for(perspective, core.now());
     snapshot.zone = command_zone(args, &core.fleet())?;
     let receivers = core.receivers.all();
     let exports = core.exports.rows();

@@ -325,6 +325,12 @@ impl RowTimeline {
         self.health.decided
     }
 
+    /// Returns whether the latest result counted as slow, whatever the debounced state is.
+    pub(crate) fn is_last_result_slow(&self) -> bool {
+        // The recent results are cleared when they end an outage.
+        matches!(self.health.recent.back().copied().or(self.decided()), Some((State::Slow, _)))
+    }
+
     /// Returns the packet loss estimate.
     pub fn loss(&self) -> &Loss {
         &self.health.loss

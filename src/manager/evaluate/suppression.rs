@@ -80,6 +80,12 @@ pub fn suppressions(cause: &Timeline, interval: impl Fn(Wall) -> Duration) -> Ve
     outages
 }
 
+/// Returns how long a target must stay down after its uplink or dependency has recovered, for that to be
+/// an outage of its own.
+pub(crate) fn min_outage(rules: &Rules) -> Duration {
+    rules.interval.saturating_mul(rules.down_after)
+}
+
 /// Returns the state changes of `timeline` as of `now`. Wherever an uplink or dependency outage in
 /// `causes` explains why the target is down, the state is changed to `replacement`.
 ///
@@ -102,11 +108,7 @@ pub fn suppressed(
             continue;
         }
 
-        // A target may still be down after its agent's uplink or its dependency has recovered.
-        // Treat that as an outage of the target itself only if the target stays down for another
-        // `min_outage`.
-        let Rules { interval, down_after, .. } = rules.at(period.from);
-        let min_outage = interval.saturating_mul(*down_after);
+        let min_outage = min_outage(rules.at(period.from));
 
         // The end of the latest uplink or dependency outage found so far that overlaps the target's
         // outage.

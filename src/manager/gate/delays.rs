@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::manager::evaluate::downtime;
 use crate::manager::evaluate::lost_target::SITE_LOSS_MIN;
 use crate::manager::evaluate::site::{EPISODE_PAUSE, SIGNIFICANT, STARTS_WITHIN};
+use crate::model::ProbeSettings;
 use crate::net::link::protocol::KEEPALIVE_INTERVAL_S;
 
 const fn seconds(count: u64) -> Duration {
@@ -25,8 +26,17 @@ const fn hours(count: u64) -> Duration {
 pub(crate) const MISSED_TURN: Duration = hours(1);
 /// `uncertain`: how long an outage waits for an agent's first report on the target.
 pub(crate) const FIRST_REPORT: Duration = seconds(15);
-/// `uncertain`: how long an outage waits while a dependency or the line may turn out to be down.
-pub(crate) const UNCERTAIN: Duration = minutes(1);
+/// `uncertain`: how long an outage waits while a dependency or the line may turn out to be down. With the
+/// same `interval` as the target, a dependency needs up to one to fail, and half of another to confirm that.
+pub(crate) fn uncertain(interval: Duration) -> Duration {
+    (interval * 2).clamp(minutes(1), minutes(10))
+}
+/// `old-result`: how long an alert waits for the next result of a target with these `settings`.
+pub(crate) fn next_result(settings: &ProbeSettings) -> Duration {
+    (settings.interval + settings.timeout).min(minutes(6))
+}
+/// `old-result`: how long a failure counts towards a threshold without another. This is the default interval.
+pub(crate) const FAILURE_COUNTS_FOR: Duration = seconds(10);
 /// `uncertain`: how long a past outage waits for the target's other agents after one has connected.
 pub(crate) const OTHER_BACKLOGS: Duration = minutes(1);
 /// `grace`: how long things may take to return after an outage of a site, in time with a working line.

@@ -19,6 +19,8 @@ words! {
         Uncertain = "uncertain",
         /// Devices, tunnels and name servers need time to return after an outage of their site.
         Grace = "grace",
+        /// The latest failure had an excuse, so the target may be back by now.
+        OldResult = "old-result",
         /// The agents that saw the problem have no results.
         AbsentVote = "absent-vote",
         /// Only some agents fail to reach the target, and haven't for long.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::unsteady::Steadiness;
 use super::{Hold, Holds, Rule, delays};
 use crate::model::Wall;
+use crate::model::maintenance::Span;
 
 /// What is known about a change of a target that has not been announced yet.
 #[derive(Default)]
@@ -13,6 +14,7 @@ pub(crate) struct NewState {
     pub awaits_results: bool,
     /// When an outage was noticed, if a dependency or a line may yet explain it.
     pub uncertain_since: Option<Wall>,
+    pub interval: Duration,
     /// If an outage of a site took the target with it, the time at which that site was back.
     pub site_back_at: Option<Wall>,
     pub fast_again: Option<FastAgain>,
@@ -21,10 +23,41 @@ pub(crate) struct NewState {
 pub(crate) fn hold_change(target: &NewState, now: Wall) -> Option<Hold> {
     Holds::at(now)
         .when(Rule::Uncertain, target.awaits_results)
-        .after(Rule::Uncertain, target.uncertain_since, delays::UNCERTAIN)
+        .after(Rule::Uncertain, target.uncertain_since, delays::uncertain(target.interval))
         .after(Rule::Grace, target.site_back_at, delays::GRACE)
         .until(Rule::Damping, target.fast_again.as_ref().and_then(FastAgain::steady_at))
         .decisive
+}
+
+/// The latest results of the agents that see a problem.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct LatestResults {
+    /// When the latest probe started that showed the problem.
+    pub failed_at: Option<Wall>,
+    /// When the latest probe started, whatever it showed.
+    pub probed_at: Option<Wall>,
+    /// See [`delays::next_result`].
+    pub next_within: Duration,
+}
+
+impl LatestResults {
+    /// Holds a problem that was `excused_until` some past time, unless it has been seen since.
+    ///
+    /// Excuses end by the clock, when the latest result may be minutes old. A success in the meantime
+    /// renews the wait, because the next result either confirms the recovery or shows the problem again.
+    pub fn hold(&self, excused_until: Option<Wall>, now: Wall) -> Option<Hold> {
+        let end = excused_until.filter(|end| self.failed_at < Some(*end) && *end <= now)?;
+        let start = self.probed_at.max(Some(end));
+        Holds::at(now).after(Rule::OldResult, start, self.next_within).decisive
+    }
+
+    /// Returns the part of a finished `outage` that an excuse has to cover. The rest was only the wait for
+    /// the probe that found the recovery.
+    pub fn proven_part(&self, outage: Span) -> Span {
+        let last_moment = outage.until.offset_by(-1);
+        let failed_at = self.failed_at.unwrap_or(last_moment).min(last_moment);
+        Span { until: failed_at.max(outage.until.before(self.next_within)), ..outage }
+    }
 }
 
 /// Returns the hold on a target's recovery, which has left a site behind `since` that time.
@@ -79,4 +112,57 @@ pub(crate) fn hold_loss(loss: &NewLoss, steadiness: &Steadiness, now: Wall) -> O
         .when(Rule::Dependency, loss.has_lost_dependency)
         .when(Rule::Uncertain, !is_proven)
         .decisive
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::ProbeSettings;
+
+    fn at(second: u64) -> Wall {
+        Wall(second * 1000)
+    }
+
+    fn results(interval_s: u64, failed_s: u64, probed_s: u64) -> LatestResults {
+        let settings =
+            ProbeSettings::every(Duration::from_secs(interval_s), Duration::from_secs(3));
+        LatestResults {
+            failed_at: Some(at(failed_s)),
+            probed_at: Some(at(probed_s)),
+            next_within: delays::next_result(&settings),
+        }
+    }
+
+    #[test]
+    fn an_alert_waits_for_one_result_after_an_excuse() {
+        for (what, results, now_s, until_s) in [
+            ("the default interval", results(10, 999, 999), 1000, Some(1013)),
+            ("five minutes", results(300, 999, 999), 1000, Some(1303)),
+            ("a day", results(86_400, 999, 999), 1000, Some(1360)),
+            ("a newer failure", results(300, 1000, 1000), 1003, None),
+            ("a first success", results(300, 990, 1290), 1310, Some(1593)),
+            ("no result in time", results(300, 999, 999), 1303, None),
+            ("the excuse lasts", results(300, 900, 900), 999, None),
+        ] {
+            let hold = results.hold(Some(at(1000)), at(now_s));
+            assert_eq!(hold.and_then(Hold::until), until_s.map(at), "{what}");
+        }
+    }
+
+    #[test]
+    fn an_outage_is_proven_until_its_last_failure_or_the_limit_of_the_wait() {
+        let outage = Span { from: at(100), until: at(1000) };
+        for (failed_s, until) in [(800, at(800)), (200, at(640)), (2000, at(1000).offset_by(-1))] {
+            assert_eq!(results(86_400, failed_s, 2000).proven_part(outage).until, until);
+        }
+    }
+
+    #[test]
+    fn an_outage_waits_two_intervals_for_its_dependency() {
+        for (interval_s, until_s) in [(10, 60), (60, 120), (300, 600), (86_400, 600)] {
+            let interval = Duration::from_secs(interval_s);
+            let outage = NewState { uncertain_since: Some(at(0)), interval, ..NewState::default() };
+            assert_eq!(hold_change(&outage, at(0)).and_then(Hold::until), Some(at(until_s)));
+        }
+    }
 }

@@ -301,6 +301,13 @@ impl Steadiness {
         .decisive
     }
 
+    /// Returns from when a failure shows that the outage `since` that time has reached its threshold. Returns
+    /// `None` if it is part of a series, or has no threshold.
+    pub fn must_fail_at(&self, since: Wall) -> Option<Wall> {
+        let wait = self.wait(self.is_repeat(since)).checked_sub(delays::FAILURE_COUNTS_FOR)?;
+        self.series_since().is_none().then(|| since.after(wait))
+    }
+
     /// Returns when the alert or the notice may next change without any new input.
     pub fn next_change_at(&self, down_since: Option<Wall>, now: Wall) -> Option<Wall> {
         let quiet_at = self.notice.open_since.and(self.quiet_at()).filter(|at| now < *at);

@@ -21,7 +21,7 @@ use crate::base::memory;
 use crate::base::units::pluralize;
 use crate::manager::alerts::dispatcher::Receivers;
 use crate::manager::board::rounds::{self, Rounds};
-use crate::manager::board::{BoardView, Snapshot};
+use crate::manager::board::{BoardView, Perspective, Snapshot};
 use crate::manager::clock_step::{ClockAge, ClockStep, Times};
 use crate::manager::collect::link::Link;
 use crate::manager::evaluate::site::SiteContext;
@@ -367,7 +367,11 @@ impl Core {
     /// Returns a snapshot of the state of all targets and agents, including invited agents that
     /// haven't joined yet.
     pub fn snapshot(&self, now: Wall) -> Snapshot {
-        let mut snapshot = self.board().snapshot(now);
+        self.snapshot_for(Perspective::Measured, now)
+    }
+
+    pub(crate) fn snapshot_for(&self, perspective: Perspective, now: Wall) -> Snapshot {
+        let mut snapshot = self.board().snapshot_for(perspective, now);
         let can_join = |name| invitations::is_valid(self.data(), name, now);
         let fleet = self.fleet();
         snapshot.invited =

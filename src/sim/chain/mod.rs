@@ -141,6 +141,18 @@ fn silences_and_dependencies_apply_to_a_lost_target() {
 }
 
 #[test]
+fn a_loss_needs_a_newer_failure_after_a_silence() {
+    for (pattern, lasts) in [("sales", false), ("sales", true), ("group:north", false)] {
+        let mut chain = failing_chain(&sales(r#", "interval": "5m", "down_after": 1"#));
+        chain.silenced.push(pattern.parse().unwrap());
+        chain.run(960);
+        chain.failing.retain(|_| lasts);
+        chain.silenced.clear();
+        assert_eq!(chain.subjects_within(700), Vec::from_iter(lasts.then_some(LOST)), "{pattern}");
+    }
+}
+
+#[test]
 fn a_failure_must_outlast_a_reconnection() {
     for (lasts_s, expected) in
         [(24, &["sales was unreachable from North Street"][..]), (90, &[LOST, REGAINED])]

@@ -16,6 +16,7 @@
 mod accuracy;
 mod alerts;
 mod check;
+mod intervals;
 mod office;
 mod promises;
 mod restarts;

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::promises::open_alerts;
-use super::world::{END_S, MAIN_LINE, ManagerAt, Object, Server, World, second};
+use super::world::{Additions, END_S, MAIN_LINE, ManagerAt, Object, Server, World, second};
 use crate::agent::simulated::{SimAgent, SimSession};
 use crate::manager::history::report::Report;
 use crate::manager::simulated::{SimLink, SimManager};
@@ -99,8 +99,12 @@ impl<'w> Site<'w> {
     }
 
     /// Runs to the end, and returns the manager's report and alerts.
-    pub fn run(mut self) -> Outcome {
-        self.run_until(second(END_S));
+    pub fn run(self) -> Outcome {
+        self.run_for(END_S)
+    }
+
+    pub fn run_for(mut self, seconds: u64) -> Outcome {
+        self.run_until(second(seconds));
         self.outcome()
     }
 
@@ -401,18 +405,20 @@ impl<'w> Station<'w> {
 
 /// Writes the fleet file. Its editions differ only in the note on the status page.
 fn write_fleet(world: &World, edition: u64) {
+    let Additions { fleet_keys, receivers, target_keys } = &world.additions;
     let mut targets = Vec::new();
     for Server { name, ip, port, object } in &world.servers {
         let is_shared = world.has_witness && matches!(object, Object::Hoster(_));
         let witness = if is_shared { r#","witness""# } else { "" };
+        let keys = target_keys.get(name).unwrap_or(&"");
         targets.push(format!(
-            r#"{{"name":"{name}","address":"{ip}:{port}","agents":["site"{witness}]}}"#
+            r#"{{"name":"{name}","address":"{ip}:{port}","agents":["site"{witness}]{keys}}}"#
         ));
     }
     let witness =
         if world.has_witness { r#",{"name":"witness","address":"127.0.0.1:1001"}"# } else { "" };
     let fleet = format!(
-        r#"{{"page":{{"note":"{edition}"}},"agents":[{{"name":"site","address":"127.0.0.1:1000","main_line":["{MAIN_LINE}"]}}{witness}],"alerts":[{{"name":"log","run":["/log"]}}],"defaults":{{"interval":"{}s","timeout":"{}s"}},"targets":[{}]}}"#,
+        r#"{{"page":{{"note":"{edition}"}},"agents":[{{"name":"site","address":"127.0.0.1:1000","main_line":["{MAIN_LINE}"]}}{witness}],"alerts":[{{"name":"log","run":["/log"]}}{receivers}],"defaults":{{"interval":"{}s","timeout":"{}s"}},"targets":[{}]{fleet_keys}}}"#,
         world.interval_s,
         world.timeout().as_secs(),
         targets.join(",")

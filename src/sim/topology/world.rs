@@ -1,6 +1,7 @@
 //! The ground truth: which objects exist, when each is down, and what a packet meets on its way.
 
 use std::cell::Cell;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 use std::ops::Range;
@@ -110,9 +111,23 @@ pub struct Server {
     pub object: Object,
 }
 
+/// What a fleet file has besides the defaults. Each text is JSON, and begins with a comma unless it is empty.
+#[derive(Debug, Clone, Default)]
+pub struct Additions {
+    pub fleet_keys: &'static str,
+    pub receivers: &'static str,
+    /// The further keys of each target, by its name.
+    pub target_keys: BTreeMap<String, &'static str>,
+}
+
 #[derive(Debug)]
 pub struct World {
     pub servers: Vec<Server>,
+    pub additions: Additions,
+    /// The devices that respond during their faults, with the percentage of their answers that are wrong.
+    pub wrong_answers: BTreeMap<Object, u64>,
+    /// The time from which all of those answers are wrong.
+    pub all_wrong_from: Option<Mono>,
     pub hosters: u8,
     pub interval_s: u64,
     pub manager: ManagerAt,
@@ -232,6 +247,9 @@ impl World {
         faults.compact_sort_by_key(|fault| fault.from);
         World {
             servers,
+            additions: Additions::default(),
+            wrong_answers: BTreeMap::new(),
+            all_wrong_from: None,
             hosters,
             interval_s: *dice.one_of(&[5, 10, 10, 15]),
             manager,
@@ -279,6 +297,20 @@ impl World {
             faults,
             ..World::random(&mut SeededRng::new(1))
         }
+    }
+
+    /// Adds a device to the LAN, whose entry in the fleet file has these further `keys`.
+    pub fn add_device(&mut self, name: &str, keys: &'static str) -> Object {
+        let number = self.servers.len() as u8;
+        let object = Object::Device(number);
+        let ip = [192, 168, 77, 10 + number].into();
+        self.servers.push(Server { name: name.into(), ip, port: 80, object });
+        self.additions.target_keys.insert(name.into(), keys);
+        object
+    }
+
+    pub fn add_fault(&mut self, object: Object, seconds: Range<u64>) {
+        self.faults.push(Fault { object, from: second(seconds.start), until: second(seconds.end) });
     }
 
     /// Adds one or two restarts each of the agent and the manager, at any time at which faults may last.
@@ -474,6 +506,11 @@ impl World {
                 Some(Object::Portal) if port == 80 => None,
                 Some(Object::Portal) if port == 443 => Some(FailureKind::Mismatch),
                 Some(Object::Manager) => Some(FailureKind::Refused),
+                Some(device) if self.wrong_answers.contains_key(&device) => {
+                    let is_wrong = self.all_wrong_from.is_some_and(|from| from <= sent)
+                        || self.roll(100) < self.wrong_answers[&device];
+                    is_wrong.then_some(FailureKind::Mismatch)
+                }
                 Some(_) => continue,
             };
             return (

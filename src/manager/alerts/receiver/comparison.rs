@@ -345,7 +345,10 @@ impl Receiver {
         }
         // One site has regained a target, while another's loss is unconfirmed or its recovery has to last.
         let is_waiting = verdict.is_held_by(Rule::Unconfirmed) || verdict.is_held_by(Rule::Damping);
-        if is_waiting && self.development(source, subject) == Some(Development::Better) {
+        let is_better =
+            is_waiting && self.development(source, subject) == Some(Development::Better);
+        // Only a new alert needs a newer result, so an open one keeps its reminders.
+        if is_better || verdict.is_held_by(Rule::OldResult) {
             return self.state.notified.get(subject).map(|known| known.timed());
         }
         if !self.rule.has_incidents() {

@@ -104,6 +104,10 @@ pub struct LiveRow {
     pub reached_at: Option<Wall>,
     /// When a probe last succeeded.
     pub last_success_at: Option<Wall>,
+    /// When a probe last failed because of the target.
+    pub(crate) last_failure_at: Option<Wall>,
+    /// When a result last counted as slow.
+    pub(crate) last_slow_at: Option<Wall>,
     /// When the manager began tracking this pair of agent and target.
     pub created_at: Wall,
     /// Whether the agent has reported on the target since the manager began tracking this pair.
@@ -146,7 +150,7 @@ pub enum Role {
 }
 
 times!(LiveRow: timeline, present, backlog_from, last_run, last_seen, last_success_at, created_at,
-    started_at, usable_at, resumed_at, trust, own_address, reached_at, wrong_answers;
+    last_failure_at, last_slow_at, started_at, usable_at, resumed_at, trust, own_address, reached_at, wrong_answers;
     agent, target, last, earlier_failure, certificate, rotation,
     resolved, note, reported, is_skipped, is_dirty, stale_timer_at, recent, has_alerts_off, outage_after, role);
 
@@ -253,6 +257,11 @@ impl LiveRow {
             self.usable_at = Some(at);
             self.reached_at = self.reached_at.or(answered_us.map(|_| at));
             self.recent.push(answered_us);
+            if answered_us.is_none() {
+                self.last_failure_at = self.last_failure_at.max(Some(at));
+            } else if self.timeline.is_last_result_slow() {
+                self.last_slow_at = Some(at);
+            }
         }
     }
 
@@ -381,6 +390,9 @@ impl LiveRow {
         timeline.keep_latest(CHANGES_MAX);
         self.mark_seen(probed_at, is_success);
         self.set_last(result);
+        if self.last_probe_failed() {
+            self.last_failure_at = self.last_failure_at.max(Some(probed_at));
+        }
     }
 
     fn set_last(&mut self, result: RowResult) {

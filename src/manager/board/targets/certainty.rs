@@ -42,11 +42,16 @@ impl<'a> Evidence<'a> {
         NewState {
             awaits_results: self.waits_for_report(target, now),
             uncertain_since: (self.certain_state(target) != State::Down).then_some(noticed_at),
+            interval: self.rows.rules(target).interval,
             site_back_at: latest
-                .and_then(|(_, from)| self.power_cut_end(target, Span { from, until: now }))
-                .max(self.own_cut_end(target)),
+                .and_then(|(_, from)| self.site_back_at(target, Span { from, until: now })),
             fast_again: None,
         }
+    }
+
+    /// If an outage of a site explains this `part` of the target's ongoing one, returns when that site was back.
+    pub(super) fn site_back_at(&self, target: TargetNo, part: Span) -> Option<Wall> {
+        self.power_cut_end(target, part).max(self.own_cut_end(target))
     }
 
     /// Returns the end of the outage of the manager's site that explains the target's, because other sites
@@ -95,12 +100,17 @@ impl<'a> Evidence<'a> {
         if self.rows.target_config(target).kind.is_heartbeat() {
             return None;
         }
+        let unprobed = span.from.before(self.rows.rules(target).interval)..=span.from;
         let mut end = Wall::LAST;
         for row in self.rows.of_target(target) {
+            let site = &self.agent_of(row).history.timeline;
+            // With a long interval, the first probe after a restart comes late, and none may fall into it.
+            let restart = site.restarts().rfind(|it| unprobed.contains(&it.until));
+            let from = restart.map_or(span.from, |it| it.until);
             let before = self.rows.timeline(row).at(span.from.offset_by(-1));
-            let was_cut_off = before == Some(State::Unknown);
-            end =
-                end.min(self.agent_of(row).history.timeline.restart_explaining(span, was_cut_off)?);
+            let was_cut_off = before == Some(State::Unknown)
+                || restart.is_some_and(|it| unprobed.contains(&it.from));
+            end = end.min(site.restart_explaining(Span { from, ..span }, was_cut_off)?);
         }
         Some(end)
     }

@@ -23,7 +23,7 @@ use crate::manager::evaluate::layout::TargetNo;
 use crate::manager::evaluate::timeline::Timeline;
 use crate::manager::gate::target::{FastAgain, NewState, hold_change};
 use crate::manager::gate::unsteady::Steadiness;
-use crate::manager::gate::{Facts, Hold};
+use crate::manager::gate::{Facts, Hold, Rule};
 use crate::manager::silences::{Cause, Muted};
 use crate::model::alert::{Change, Condition, Subject, TimedCondition};
 use crate::model::maintenance::Span;
@@ -152,7 +152,8 @@ impl LiveTarget {
             Some(is) => self.new_response(timeline, target, is, round),
             None => NewState { awaits_results: unfinished.is_some(), ..NewState::default() },
         };
-        self.hold = hold_change(&facts, now);
+        self.hold =
+            hold_change(&facts, now).or_else(|| self.hold_after_excuse(target, condition?, round));
         if self.hold.is_some() {
             self.held_since = is_new_outage.then_some(held_since);
         } else {
@@ -240,7 +241,12 @@ impl LiveTarget {
     /// Collects what the gate needs to know of the announced condition.
     pub fn facts(&self, timeline: &Timeline, now: Wall) -> Facts {
         let mut facts = match self.announced.0 {
-            Some(is) => self.steadiness.facts(is, self.down_since(timeline), false, now),
+            Some(is) => {
+                // The log has a muted problem, which receivers may yet be spared.
+                let is_held =
+                    !is.is_fine() && self.hold.is_some_and(|hold| hold.rule() == Rule::OldResult);
+                self.steadiness.facts(is, self.down_since(timeline), is_held, now)
+            }
             None => Facts::default(),
         };
         facts.holds.extend(self.hold);
@@ -529,19 +535,27 @@ impl LiveTarget {
     ) -> Option<Change> {
         let until = outage.until;
         let rows = round.evidence.rows;
+        let proven = round.evidence.proven_part(target, outage);
         // Use the target's mute state at the end of the outage, because that is when the
-        // notification would have been sent.
-        let last_moment = until.before(Duration::from_millis(1));
-        let is_muted = round.muted.cause(rows.name_and_group(target), last_moment).is_some()
-            || rows.has_alerts_off(target)
-            || is_excused(rows, target, round.muted, outage);
+        // notification would have been sent. It has ended somewhere between these two times.
+        let ends = [proven.until, until.offset_by(-1)];
+        let is_muted =
+            ends.iter().any(|at| round.muted.cause(rows.name_and_group(target), *at).is_some())
+                || rows.has_alerts_off(target)
+                || is_excused(rows, target, round.muted, outage);
         let was_announced =
             self.announced.since(Condition::Down).is_some_and(|since| since < until);
-        let is_power_cut = !was_announced && round.evidence.power_cut_end(target, outage).is_some();
+        let is_power_cut = !was_announced && round.evidence.power_cut_end(target, proven).is_some();
+        let answered_by = round.evidence.dependencies_answered_by(target, outage.from);
+        let excused_until =
+            self.steadiness.must_fail_at(outage.from).max(answered_by.filter(|_| !was_announced));
+        let is_proven = excused_until <= Some(proven.until);
         let counts =
             !is_muted && !is_power_cut && !is_revealed(self.before_edit.as_deref(), outage);
-        let is_news =
-            counts && self.steadiness.record(outage, round.now) && !self.steadiness.is_damped();
+        let is_news = counts
+            && self.steadiness.record(outage, round.now)
+            && !self.steadiness.is_damped()
+            && is_proven;
         self.outages.record(outage, is_news, last_outage_no);
         (counts && !was_announced).then(|| self.outage_change(outage))
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::certainty::{Evidence, Round, is_revealed};
+use super::excuses::latest_results;
 use crate::base::units::AddressScope;
 use crate::manager::board::outages::FinishedOutages;
 use crate::manager::board::rows::{Role, Rows};
@@ -42,10 +43,12 @@ pub(crate) struct LostSite {
     is_pending: bool,
     /// See [`Facts::relapsed_at`].
     relapsed_at: Option<Wall>,
+    /// The end of the latest mute of the site or the target, which is [`Wall::LAST`] while it lasts.
+    muted_until: Option<Wall>,
 }
 
 times!(LostSites: by_agent);
-times!(LostSite: latest, finished, steadiness, hold, relapsed_at; is_pending);
+times!(LostSite: latest, finished, steadiness, hold, relapsed_at, muted_until; is_pending);
 
 impl LostSites {
     pub fn latest(&self) -> impl Iterator<Item = &SiteLoss> {
@@ -152,18 +155,18 @@ impl LostSites {
         let rows = evidence.rows;
         let mut facts = Facts::default();
         let mut is_confirmed = false;
-        let mut is_any_damped = false;
+        let mut is_any_held = false;
         let mut sites = Vec::new();
         for (name, site) in self.by_agent.iter().filter(|(name, _)| audience.has_agent(name)) {
             let Some(row) = site_row(rows, target, name) else { continue };
             let agent = evidence.agent_of(row);
             facts.holds.extend(site.hold);
             facts.muted_site = facts.muted_site.or(agent.muted.filter(|_| site.is_pending));
-            let is_down = rows.timeline(row).state() == State::Down;
+            let is_down = rows.timeline(row).state() == State::Down && site.hold.is_none();
             if site.lost_since().is_some() && agent.muted.is_none() {
                 let is_failing = is_down || site.steadiness.keeps_failing();
                 is_confirmed |= is_failing && rows.target_timeline(target).responds();
-                is_any_damped |= !is_down && site.hold.is_some();
+                is_any_held |= site.hold.is_some();
                 facts.stakes.is_like_outage |= is_failing && is_urgent(evidence, row);
                 facts.relapsed_at = facts.relapsed_at.max(site.relapsed_at);
             }
@@ -174,9 +177,9 @@ impl LostSites {
         let latest = sites.iter().max_by_key(|(site, _)| site.changed_at());
         let unstable = sites.iter().map(|(site, _)| &site.steadiness).filter(|it| it.has_problem());
         if let Some(since) = lost_since {
-            facts.is_unconfirmed = !is_confirmed && !is_any_damped;
+            facts.is_unconfirmed = !is_confirmed && !is_any_held;
             facts.condition =
-                (is_confirmed || !is_any_damped).then_some(Condition::Partly.since(since));
+                (is_confirmed || !is_any_held).then_some(Condition::Partly.since(since));
         } else if let Some(steadiness) = unstable.max_by_key(|it| it.recorded_until) {
             steadiness.add_notice(&mut facts, false, now);
         } else {
@@ -221,6 +224,11 @@ impl LostSite {
         let rows = evidence.rows;
         let timeline = rows.timeline(row);
         let site_row = collect_timelines(evidence, row);
+        self.muted_until = if is_muted(round, row, now) {
+            Some(Wall::LAST)
+        } else {
+            self.muted_until.min(Some(now))
+        };
         let mut outages = site_row.own_outages();
         let ongoing = outages.last().copied().filter(|it| it.span.until == ONGOING);
         outages.retain(|it| {
@@ -230,7 +238,7 @@ impl LostSite {
             // One failed probe doesn't show that the target answered others at the same time.
             let counts = downtime.length() > rows[row].target.interval * 3 / 2
                 && !is_revealed(before_edit, span)
-                && !is_muted(round, row, span)
+                && !self.ended_muted(round, row, span)
                 && now.since(span.until) < REMEMBERED_FOR;
             let is_news = counts && self.steadiness.record(downtime, now);
             if is_news
@@ -260,6 +268,8 @@ impl LostSite {
                 let facts = new_loss(evidence, row, from, site_row.has_lost_dependency());
                 self.hold = hold_loss(&facts, &self.steadiness, now);
             }
+            let results = latest_results(&[&rows[row]], Condition::Down);
+            self.hold = self.hold.or_else(|| results?.hold(self.muted_until, now));
             let is_held = self.hold.is_some() || evidence.agent_of(row).muted.is_some();
             if let Some(from) = from.filter(|_| !is_held) {
                 self.steadiness.announce(from, now);
@@ -277,7 +287,8 @@ impl LostSite {
             }
             (Some(from), None) if is_regained => {
                 let span = Span { from, until: regained_at.unwrap_or(from) };
-                let is_news = !is_muted(round, row, span) && !is_revealed(before_edit, span);
+                let is_news =
+                    !self.ended_muted(round, row, span) && !is_revealed(before_edit, span);
                 self.finished.record(span, is_news, last_no);
                 let ended = |loss| SiteLoss { until: Some(span.until), announced_at: now, ..loss };
                 self.latest = self.latest.take().map(ended);
@@ -285,6 +296,14 @@ impl LostSite {
             _ => {}
         }
         self.is_pending = is_failing && self.lost_since().is_none();
+    }
+
+    /// Returns whether a finished `loss` ended during a mute, or no probe has failed after one.
+    fn ended_muted(&self, round: Round<'_>, row: RowNo, loss: Span) -> bool {
+        let results = latest_results(&[&round.evidence.rows[row]], Condition::Down);
+        let proven = results.map_or(loss, |results| results.proven_part(loss));
+        is_muted(round, row, loss.until.offset_by(-1))
+            || self.muted_until.is_some_and(|end| proven.until < end && end <= loss.until)
     }
 }
 
@@ -310,12 +329,12 @@ fn is_needed(rows: &Rows, row: RowNo) -> bool {
     })
 }
 
-fn is_muted(round: Round<'_>, row: RowNo, loss: Span) -> bool {
+fn is_muted(round: Round<'_>, row: RowNo, at: Wall) -> bool {
     let rows = round.evidence.rows;
     let target = rows.target_of(row);
     rows.has_alerts_off(target)
         || round.evidence.agent_of(row).muted.is_some()
-        || round.muted.cause(rows.name_and_group(target), loss.until.offset_by(-1)).is_some()
+        || round.muted.cause(rows.name_and_group(target), at).is_some()
 }
 
 /// Collects the timelines that show when the failures in `row` were the site's own.

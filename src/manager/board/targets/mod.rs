@@ -2,6 +2,7 @@
 
 mod absent_votes;
 mod certainty;
+mod excuses;
 mod gaps;
 mod live_target;
 mod lost_sites;
@@ -257,7 +258,10 @@ impl Targets {
 
     pub fn update_mutes(&mut self, rows: &Rows, muted: &Muted<'_>, now: Wall) {
         for target in self.all() {
-            if self.targets[target].update_mute(rows, target, muted, now) {
+            let live = &mut self.targets[target];
+            let awaits_turn = live.update_mute(rows, target, muted, now);
+            // The problem of a target that is no longer muted may need a newer result.
+            if awaits_turn || self.failing.contains(&target) {
                 self.unsettled.insert(target);
             }
         }

@@ -3,6 +3,7 @@
 mod agents;
 mod certificates;
 mod ended;
+mod excuses;
 mod heartbeats;
 mod missed_turn;
 mod own_address;

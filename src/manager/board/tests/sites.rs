@@ -485,6 +485,7 @@ fn only_the_agents_of_a_parent_are_awaited_and_only_while_an_outage_waits() {
         assert_eq!(Vec::from_iter(play.board.awaited_agents()), awaited, "{second}");
     }
     play.one(23, "b", "router", true);
+    play.one(30, "a", "db", false);
     assert_eq!(play.announced(), ["db down from a: connect: timed out"]);
     assert!(play.board.awaited_agents().is_empty());
 }

@@ -1,0 +1,92 @@
+//! Tests that an alert needs a newer result after an excuse, with an interval of five minutes.
+
+use std::time::Duration;
+
+use super::*;
+use crate::manager::alerts::receiver::Receiver;
+use crate::model::alert::Subject;
+
+fn slow_fleet(agents: &[&str], targets: &[&str]) -> Play {
+    let mut play = Play::new(agents, targets, MAJORITY);
+    play.fleet.defaults.settings.interval = Some(Duration::from_secs(300));
+    play.show(0);
+    play
+}
+
+/// Returns what receivers may be told about `web`.
+fn told(play: &mut Play, second: u64) -> Option<Condition> {
+    play.settle(second);
+    let view = BoardView { board: &play.board, now: at(second) };
+    view.fact(&Subject::Target(name("web"))).map(|is| is.condition)
+}
+
+#[test]
+fn a_failure_at_any_agent_that_votes_down_ends_the_wait() {
+    let mut play = slow_fleet(&["a", "b", "c"], &["web"]);
+    play.muted = Some(Cause::Silence);
+    for (agent, results) in [("c", "+"), ("a", "+ x x x"), ("b", "+ x x x")] {
+        play.rows(10, agent, results);
+    }
+    play.muted = None;
+    assert_eq!(told(&mut play, 101), None);
+    play.one(111, "c", "web", false);
+    assert_eq!(told(&mut play, 112), None);
+    play.one(121, "b", "web", false);
+    assert_eq!(told(&mut play, 122), Some(Condition::Down));
+}
+
+#[test]
+fn a_slow_target_needs_a_newer_slow_result() {
+    for (latency_us, expected) in [(1_000, None), (900_000, Some(Condition::Slow))] {
+        let mut play = slow_fleet(&["a"], &["web"]);
+        play.muted = Some(Cause::Maintenance);
+        play.sees(10, "a", "web", 900_000, None);
+        play.muted = None;
+        assert_eq!(told(&mut play, 101), None);
+        play.sees(310, "a", "web", latency_us, None);
+        assert_eq!(told(&mut play, 609), expected);
+    }
+}
+
+#[test]
+fn an_open_alert_keeps_its_reminders() {
+    let text = br#"{"targets": [],
+        "alerts": [{"name": "ops", "run": ["/log"], "repeat": "1m", "group_wait": "0s"}]}"#;
+    let rule = parse_fleet(text, KeyRule::Waived).unwrap().alerts.remove(0);
+    let mut receiver = Receiver::new(rule, Default::default(), Default::default());
+    let mut play = slow_fleet(&["a"], &["web"]);
+    play.rows(10, "a", "+ x x x");
+    for (second, muted) in [(41, None), (110, Some(Cause::Silence)), (120, None)] {
+        play.muted = muted;
+        play.settle(second);
+        let now = at(second);
+        receiver.observe(&BoardView { board: &play.board, now }, &name("hq"), now, String::new);
+        let is_sent = receiver.begin_attempt(now).is_some();
+        assert_eq!(is_sent, muted.is_none(), "{second}");
+        if is_sent {
+            receiver.record_attempt(Ok(()), now);
+        }
+    }
+}
+
+#[test]
+fn a_target_must_fail_after_its_dependency_has_answered() {
+    for (is_back, expected) in [(true, Condition::Fine), (false, Condition::Down)] {
+        let mut play = slow_fleet(&["a"], &["switch", "web"]).depends("web", &["switch"]);
+        play.rows(10, "a", "++ .x .x .x");
+        play.one(310, "a", "switch", true);
+        assert_eq!(told(&mut play, 311), Some(Condition::Fine));
+        play.one(320, "a", "web", is_back);
+        assert_eq!(told(&mut play, 321), Some(expected));
+    }
+}
+
+#[test]
+fn a_target_must_fail_after_its_time_to_return_behind_a_dependency() {
+    let mut play = slow_fleet(&["a"], &["switch", "web"]).depends("web", &["switch"]);
+    play.rows(10, "a", "++ xx xx xx +x +x");
+    play.rows(800, "a", "+x");
+    assert_eq!(told(&mut play, 960), Some(Condition::Fine));
+    play.rows(1100, "a", "+x");
+    assert_eq!(told(&mut play, 1101), Some(Condition::Down));
+}
