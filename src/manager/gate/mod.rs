@@ -42,6 +42,8 @@ pub(crate) struct Facts {
     pub condition: Option<TimedCondition>,
     /// If `condition` is the notice of an [unstable](unsteady) subject, when its latest outage ended.
     pub notice_at: Option<Wall>,
+    /// In that case, when its latest announced outage ended.
+    pub recovered_at: Option<Wall>,
     /// When the ongoing outage began, if it is a relapse that [deserves a reminder](series).
     pub relapsed_at: Option<Wall>,
     /// Whether it is a line that is [chronically](damper) poor.
@@ -93,7 +95,8 @@ pub struct Announcement {
     pub(crate) urgency: Urgency,
     /// If it is the warning that stands for the short outages of an unstable subject, when the latest ended.
     pub(crate) notice_at: Option<Wall>,
-    /// See [`Facts`] for these two.
+    /// See [`Facts`] for these three.
+    pub(crate) recovered_at: Option<Wall>,
     pub(crate) relapsed_at: Option<Wall>,
     pub(crate) is_chronic: bool,
 }
@@ -106,6 +109,7 @@ pub(crate) fn decide(facts: Facts, now: Wall) -> Verdict {
             is,
             urgency: urgency::of(is.condition, facts.stakes),
             notice_at,
+            recovered_at: facts.recovered_at,
             relapsed_at: facts.relapsed_at,
             is_chronic: facts.is_chronic,
         }
@@ -146,6 +150,7 @@ impl Verdict {
                 is: Condition::Gone.since(since),
                 urgency: Urgency::Info,
                 notice_at: None,
+                recovered_at: None,
                 relapsed_at: None,
                 is_chronic: false,
             }),

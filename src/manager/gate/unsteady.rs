@@ -4,7 +4,7 @@
 //! The first outages are announced at once. Further ones are *repeats*, which have to last. Whatever
 //! adds up to three minutes of downtime within ten is announced too, as a *series*, so no pattern of
 //! failures slips through. The recovery from either has to last. Shorter repeats and frequent *blinks*
-//! share one *notice* that the subject is unstable, which is only a warning.
+//! share one *notice* that the subject is unstable, which is only a warning. Only a good period ends it.
 //!
 //! For example, a camera drops out for a minute every five. Three outages are announced, and the fourth
 //! opens the notice. If it then stays down, that is urgent after at most three minutes.
@@ -44,6 +44,8 @@ pub(crate) struct Steadiness {
     /// These two aren't saved, because they follow from the fleet.
     pub kind: Kind,
     pub outage_after: Option<Duration>,
+    /// The time after which all of a target's failures were wrong answers. This follows from its results.
+    pub only_wrong_after: Option<Wall>,
     /// The latest outages that were no blinks, oldest first.
     counted: Vec<Span>,
     /// The outages since the last announced recovery that may still add up, oldest first.
@@ -66,11 +68,11 @@ pub(crate) struct Steadiness {
     announced: Option<Span>,
 }
 
-times!(Steadiness: counted, recent, blinks, recorded_until, alert, series, notice; kind, outage_after, is_open,
-    is_series, unsteady, repeats, announced);
+times!(Steadiness: counted, recent, blinks, recorded_until, alert, series, notice, only_wrong_after;
+    kind, outage_after, is_open, is_series, unsteady, repeats, announced);
 object_fields!(Steadiness: counted or Vec::new(), recent or Vec::new(), blinks or Vec::new(), recorded_until,
     alert, is_open or false, is_series or false, series or Series::default(), notice or Damper::default(),
-    unsteady, repeats or Vec::new(), announced; kind, outage_after);
+    unsteady, repeats or Vec::new(), announced; kind, outage_after, only_wrong_after);
 
 /// Inputs.
 impl Steadiness {
@@ -224,10 +226,6 @@ impl Steadiness {
             return;
         }
         self.recent.retain(|later| later.from >= alert.until);
-        // Only a site can be back but unstable. Scripts rely on a target's outage ending with `up`.
-        if self.kind != Kind::Site {
-            self.notice.open_since = None;
-        }
     }
 }
 
@@ -269,6 +267,7 @@ impl Steadiness {
     pub fn add_notice(&self, facts: &mut Facts, is_held: bool, now: Wall) {
         facts.condition = self.notice.open_since.map(|since| Condition::Flapping.since(since));
         facts.notice_at = self.notice.seen_at.or(self.notice.open_since);
+        facts.recovered_at = self.alert.map(|alert| alert.until).or(self.recorded_until);
         if !is_held && facts.holds.is_empty() && !self.is_flapping(now) {
             facts.holds.extend(Holds::at(now).until(Rule::Lull, self.quiet_at()).decisive);
         }
@@ -385,6 +384,10 @@ impl Steadiness {
     }
 
     fn is_repeat(&self, from: Wall) -> bool {
+        // A target that often answers wrongly has streaks by chance, and the notice has said so.
+        if self.notice.open_since.is_some() && self.only_wrong_after.is_some_and(|at| at < from) {
+            return true;
+        }
         let (needed, within) = match self.kind {
             Kind::Site => (1, delays::SITE_REPEATS_WITHIN),
             Kind::Target | Kind::LostTarget => (delays::REPEATS_AFTER, delays::REPEATS_WITHIN),

@@ -33,7 +33,7 @@ use crate::model::stats::Ratio;
 use crate::model::wording::{Closure, NOT_MEASURED, Reason, STILL_UNSTABLE};
 use crate::model::{Certificate, Failure, Name, Rules, Wall};
 
-const SHORT_ONES_OMITTED: &str = "further short outages are not reported";
+pub(super) const SHORT_ONES_OMITTED: &str = "further short outages are not reported";
 
 /// Returns those of `rows` whose results `audience` may read. A job's message is the job's own,
 /// whichever agent has received it.

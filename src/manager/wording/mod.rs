@@ -21,10 +21,10 @@ use crate::model::Wall;
 use crate::model::alert::{AgentView, AlertEvent, Change, Condition, LineAlert, Subject};
 use crate::model::config::Selection;
 use crate::model::symptom::{LineCondition, LossPlace};
-use crate::model::wording::{FailedPart, Problem};
+use crate::model::wording::{FailedPart, Problem, STILL_UNSTABLE};
 use change::{
-    describe_change, describe_damping, describe_time, is_about_notice, is_between_losses,
-    lost_sites, sites_of_past_loss, unstable_sites, visible_failure,
+    SHORT_ONES_OMITTED, describe_change, describe_damping, describe_time, is_about_notice,
+    is_between_losses, lost_sites, sites_of_past_loss, unstable_sites, visible_failure,
 };
 use site::{SiteText, line_conditions};
 
@@ -123,6 +123,9 @@ impl Wording for BoardView<'_> {
         {
             let length = format_spaced_length(millis(self.now.since(since)));
             details.push(format!("the latest outage has lasted {length}"));
+        }
+        if change.is.is_fine() && change.subject.names_target() && verdict.notice().is_some() {
+            details.push(format!("it is {STILL_UNSTABLE}, and {SHORT_ONES_OMITTED}"));
         }
         details.extend(describe_damping(self.board, change));
         details.extend(describe_time(self.board, &dated, selection, self.now));

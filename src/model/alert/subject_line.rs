@@ -50,10 +50,10 @@ impl AlertEvent {
             Subject::Locations(_) if is_fine && self.was.condition == Condition::Flapping => {
                 "stable again"
             }
-            Subject::Locations(_) if is_fine && !self.sites.is_empty() => "reachable again",
             Subject::Locations(_) if self.why.is_none() && self.text.contains(STILL_UNSTABLE) => {
                 "reachable, but still unstable"
             }
+            Subject::Locations(_) if is_fine && !self.sites.is_empty() => "reachable again",
             Subject::Locations(_) if !self.sites.is_empty() => "unreachable",
             Subject::Line(_) if is_fine => "no longer poor",
             Subject::Line(_) => match self.problem {
@@ -87,6 +87,9 @@ impl AlertEvent {
             (Condition::Partly, _) => "unreachable from some sites",
             (Condition::Fine, Condition::Trouble) => "works again",
             (Condition::Fine, Condition::Flapping) => "up and stable again",
+            (Condition::Fine, Condition::Down) if self.text.contains(STILL_UNSTABLE) => {
+                "up, but still unstable"
+            }
             (Condition::Fine, Condition::Slow) => "up after being slow",
             (Condition::Fine, Condition::Partly) => "up everywhere again",
             (Condition::Fine, _) if !self.subject.names_target() => "back again",

@@ -17,6 +17,7 @@ mod accuracy;
 mod alerts;
 mod check;
 mod intervals;
+mod irregular;
 mod office;
 mod promises;
 mod restarts;

@@ -274,7 +274,8 @@ impl Receiver {
             let is_merged = subject.is_site() && !has_incidents;
             let condition = if is_merged { Condition::Flapping } else { Condition::Fine };
             let is_over = matches!(hold, None | Some(Rule::Lull)) || (is_muted && has_incidents);
-            return is_over.then_some(condition.since(now));
+            let recovered_at = notice.recovered_at.filter(|_| !subject.is_site());
+            return is_over.then_some(condition.since(recovered_at.unwrap_or(now)));
         }
         // Good news opens no incident, so after a recovery it takes another short outage.
         if let Some(told) = self.last_told(subject).filter(|told| has_incidents && told.is_over()) {
@@ -284,6 +285,18 @@ impl Receiver {
         }
         let is_stale = hold == Some(Rule::Lull) && (has_incidents || known == Condition::Flapping);
         (!is_muted && !is_stale).then_some(notice.is)
+    }
+
+    /// If `change` tells people that a target is back but still unstable, returns since when it has been that.
+    pub(super) fn remaining_warning(
+        &self,
+        source: &impl AlertSource,
+        change: &Change,
+    ) -> Option<Wall> {
+        if !change.is.is_fine() || change.subject.is_site() || self.rule.has_incidents() {
+            return None;
+        }
+        Some(self.verdict(source, &change.subject).notice()?.is.since)
     }
 
     /// Returns the gate's verdict on the part of `subject` that concerns this receiver.

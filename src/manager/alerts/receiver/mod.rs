@@ -355,9 +355,16 @@ impl Receiver {
         }
         for change in &unwanted {
             self.state.skip(&self.rule, change, now);
+            if let Some(since) = self.remaining_warning(source, change) {
+                self.state.keep_warning(change.subject.clone(), since, now);
+            }
             self.save_at = Some(now);
         }
         if !events.is_empty() {
+            let warnings = events.iter().filter_map(|event| {
+                Some((event.subject.clone(), self.remaining_warning(source, event)?))
+            });
+            self.state.warnings_in_flight = warnings.collect();
             let message = Notification {
                 id: new_id(),
                 at: now,

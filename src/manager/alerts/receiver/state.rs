@@ -69,6 +69,8 @@ pub struct ReceiverState {
     /// The sequence number of the latest outage that had ended by the time the message in flight
     /// was created. It is copied to `ended_notified` once that message is delivered.
     pub ended_in_flight: Option<u64>,
+    /// The targets that the message in flight calls back but still unstable, and since when they have been.
+    pub(crate) warnings_in_flight: Vec<(Subject, Wall)>,
     pub delivered: u64,
     pub delivered_at: Option<Wall>,
     pub failing: Option<(Wall, String)>,
@@ -102,8 +104,8 @@ pub struct ReceiverState {
 }
 
 times!(ReceiverState: notified, delivered_at, failing, not_before, latest, latest_others, incidents,
-    incidents_in_flight, recipients, site_problems; in_flight, ended_notified, ended_in_flight,
-    delivered, failing_ms, named_at, opened, server);
+    incidents_in_flight, recipients, site_problems, warnings_in_flight; in_flight, ended_notified,
+    ended_in_flight, delivered, failing_ms, named_at, opened, server);
 
 object_fields!(Notified: condition, since, at, unsure or false, unheard or false,
     is_urgent or false, is_lowered or false, alarmed_at, thread);
@@ -175,7 +177,7 @@ impl Notified {
 object_fields!(ReceiverState: notified, in_flight, ended_notified, ended_in_flight, delivered,
     delivered_at, failing, failing_ms or 0, not_before, named_at, latest, incidents or Vec::new(),
     incidents_in_flight or Vec::new(), recipients, site_problems or Vec::new(),
-    opened or BTreeMap::new(), server, latest_others or Vec::new());
+    opened or BTreeMap::new(), server, latest_others or Vec::new(), warnings_in_flight or Vec::new());
 
 impl ReceiverState {
     /// Clears the message in flight and records its contents as reported.
@@ -196,6 +198,16 @@ impl ReceiverState {
         for (subject, reported) in self.reported(rule, &message) {
             self.set_notified(rule, &subject, reported);
         }
+        for (subject, since) in std::mem::take(&mut self.warnings_in_flight) {
+            self.keep_warning(subject, since, message.at);
+        }
+    }
+
+    /// Records that `subject` is known to have been unstable `since` that time, although its latest event
+    /// was a recovery. The warning then isn't repeated, and gets its all-clear.
+    pub(super) fn keep_warning(&mut self, subject: Subject, since: Wall, now: Wall) {
+        let warning = Notified::new(Condition::Flapping.since(since), now);
+        self.notified.entry(subject).or_insert(Notified { is_lowered: true, ..warning });
     }
 
     /// Returns whether the receiver has been told about the finished `period` of a site, or will be

@@ -42,6 +42,8 @@ pub(super) struct WrongAnswers {
     pending: Window,
     pending_error: Option<Box<str>>,
     episode: Option<Box<Episode>>,
+    /// When a probe last failed in another way.
+    other_failure_at: Option<Wall>,
 }
 
 /// A period that begins with frequent wrong answers, and ends after an hour without any.
@@ -56,7 +58,7 @@ pub(crate) struct Episode {
     worst: Window,
 }
 
-times!(WrongAnswers: episode; settled, pending, pending_error);
+times!(WrongAnswers: episode, other_failure_at; settled, pending, pending_error);
 times!(Episode: frequent_at, seen_at; error, latest, worst);
 
 impl Episode {
@@ -110,12 +112,22 @@ impl WrongAnswers {
 impl LiveRow {
     /// Counts a result that the timeline already has. A success that was summarised has no `sample`.
     pub(super) fn count_answer(&mut self, at: Wall, sample: Option<&Sample>) {
+        let failure = sample.and_then(|sample| sample.failure.as_ref());
+        if failure.is_some_and(|failure| failure.why != FailureKind::Mismatch) {
+            let previous = self.wrong_answers.other_failure_at.replace(at);
+            if matches!(self.timeline.decided(), Some((State::Down, since)) if previous < Some(since))
+            {
+                // The outage may have been held as a streak of wrong answers.
+                self.mark_changed();
+            }
+        }
+
         let answers = &mut self.wrong_answers;
         let is_down = matches!(self.timeline.decided(), Some((State::Down, _)));
         if is_down || self.target.kind.is_heartbeat() {
             answers.pending = answers.settled;
             answers.pending_error = None;
-        } else if let Some(failure) = sample.and_then(|sample| sample.failure.as_ref()) {
+        } else if let Some(failure) = failure {
             let is_wrong = failure.why == FailureKind::Mismatch;
             answers.pending.push(is_wrong);
             if is_wrong {
@@ -133,6 +145,15 @@ impl LiveRow {
 }
 
 impl Rows {
+    /// Returns the time after which all failures of `target` were wrong answers, at the agents that have ever
+    /// reached it. Returns `None` if there are no such agents, or it is a heartbeat.
+    pub(crate) fn only_wrong_after(&self, target: TargetNo) -> Option<Wall> {
+        let rows = self
+            .views_of(target)
+            .filter(|row| row.reached_at.is_some() && !row.target.kind.is_heartbeat());
+        rows.map(|row| row.wrong_answers.other_failure_at.unwrap_or_default()).max()
+    }
+
     /// Iterates over the ongoing episodes of a target's rows.
     pub fn wrong_answers(&self, target: TargetNo, now: Wall) -> impl Iterator<Item = &Episode> {
         self.views_of(target).filter_map(move |row| row.wrong_answers(now))

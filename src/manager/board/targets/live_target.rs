@@ -118,6 +118,7 @@ impl LiveTarget {
         self.vote_expires_at = held_until;
         let mut changes = Vec::new();
         self.steadiness.outage_after = rows.any_row(target).outage_after;
+        self.steadiness.only_wrong_after = rows.only_wrong_after(target);
         let steadiness = self.steadiness.clone();
 
         self.update_visibility(rows, target, now);

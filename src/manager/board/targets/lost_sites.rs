@@ -182,6 +182,8 @@ impl LostSites {
                 (is_confirmed || !is_any_held).then_some(Condition::Partly.since(since));
         } else if let Some(steadiness) = unstable.max_by_key(|it| it.recorded_until) {
             steadiness.add_notice(&mut facts, false, now);
+            facts.recovered_at =
+                sites.iter().filter_map(|(site, _)| site.latest.as_ref()?.until).max();
         } else {
             let ended_at = latest.and_then(|(site, _)| site.ended_at());
             facts.condition =

@@ -26,7 +26,7 @@ impl LiveTarget {
         let is_muted = rows.has_alerts_off(target)
             || muted.cause(rows.name_and_group(target), frequent_at).is_some();
         let steadiness = &mut self.steadiness;
-        if is_current && !is_muted && !steadiness.has_problem() {
+        if is_current && !is_muted {
             steadiness.notice.open(frequent_at);
         }
 

@@ -45,7 +45,7 @@ fn five_wrong_answers_in_25_probes_outside_outages_cause_a_warning() {
         ("x+r+x+r+x+r+x+r+x+r+x+r+", false),
         ("w+w+w+w+wwwwww+w+w+++", false),
         ("w+w+w+w+wwwwww+++w+", true),
-        ("w+w+w+w+w+xxxxxxxxxx+++", false),
+        ("w+w+w+w+w+xxxxxxxxxx+++", true),
     ] {
         let mut play = healthy();
         answers(&mut play, letters);
@@ -72,6 +72,27 @@ fn the_warning_has_the_share_and_the_error_and_ends_after_a_good_hour() {
     assert!(!has_warning(&play));
     assert_eq!(play.announced().len(), 1);
     assert_eq!(play.board.timeline(&name("web")).unwrap().outages(), []);
+}
+
+#[test]
+fn only_a_streak_of_wrong_answers_during_the_warning_has_to_last() {
+    let three_minutes = "w".repeat(19);
+    for (before, streak, outage_after_s, expected) in [
+        ("w+w+w+w+w+", "wwwwwwww", None, Condition::Flapping),
+        ("w+w+w+w+w+", &three_minutes, None, Condition::Down),
+        ("w+w+w+w+w+", "wwwwwwww", Some(60), Condition::Down),
+        ("w+w+w+w+w+", "xxxxxx", None, Condition::Down),
+        ("w+w+w+w+w+", "wwwwwwr", None, Condition::Down),
+        ("w+", "www", None, Condition::Down),
+    ] {
+        let mut play = healthy();
+        play.fleet.targets[0].outage_after = outage_after_s.map(std::time::Duration::from_secs);
+        play.show(300);
+        answers(&mut play, &[before, streak].concat());
+        let view = BoardView { board: &play.board, now: at(10 * play.seq) };
+        let is = view.fact(&Subject::Target(name("web"))).unwrap();
+        assert_eq!(is.condition, expected, "{before}{streak}");
+    }
 }
 
 #[test]
