@@ -1,14 +1,12 @@
 //! The configuration keys that select a target's kind of check. They are used both in the fleet
 //! file and in an agent's configuration.
 
+use super::TCP_KEYS;
 use super::parse_context::ParseContext;
 use super::schema::Keys;
 use crate::base::json::quote;
 use crate::base::units::HostPort;
 use crate::model::{CheckKind, TargetAddress};
-
-/// The keys that only a TCP target can have.
-pub(super) const TCP_KEYS: [&str; 5] = ["want", "tls", "server_name", "cert", "script"];
 
 /// Parses or serializes the `address` key, which determines both the endpoint and the kind of
 /// check.
@@ -53,7 +51,12 @@ pub(super) fn check_kind(kind: &CheckKind, object: &mut ParseContext<'_, '_>) {
     if kind.uses_tcp() {
         return;
     }
+    let remedy = match kind {
+        CheckKind::Dns(_) => "a DNS check has \"answer\" for the record that it expects",
+        _ => "give the address that form, or do without what the key asks for",
+    };
+    let message = format!("this key only applies to a TCP address (HOST:PORT); {remedy}");
     for key in TCP_KEYS {
-        object.problem_at_key(key, "this key only applies to a TCP address (HOST:PORT); remove it");
+        object.problem_at_key(key, &message);
     }
 }

@@ -43,6 +43,24 @@ pub(crate) use unknown_keys::TARGETS_GUESSES;
 
 old_names!(in_model_config);
 
+/// The keys that only a TCP target can have.
+const TCP_KEYS: [&str; 5] = ["want", "tls", "server_name", "cert", "script"];
+
+/// The keys that are valid only for the `http` and `https` presets (built-in scripts).
+const HTTP_KEYS: [&str; 11] = [
+    "method",
+    "path",
+    "headers",
+    "request_body",
+    "password",
+    "status",
+    "body",
+    "body_absent",
+    "json",
+    "json_tests",
+    "redirects",
+];
+
 pub const AGENTS_MAX: usize = 1_000;
 /// Maximum number of targets, both per fleet and per agent.
 pub const TARGETS_MAX: usize = 100_000;

@@ -73,6 +73,24 @@ impl Problems {
         self.collected.is_empty()
     }
 
+    /// Returns whether further problems are only counted.
+    pub(super) fn is_full(&self) -> bool {
+        self.collected.len() >= PROBLEMS_MAX
+    }
+
+    /// Returns whether a message already contains `text`.
+    pub(super) fn has_said(&self, text: &str) -> bool {
+        self.collected.iter().any(|(_, problem)| problem.text.contains(text))
+    }
+
+    /// Adds problems that were found after parsing, locating each one in `root` by its key path.
+    pub(super) fn add_located(&mut self, others: Problems, root: Value<'_>) {
+        for (_, Problem { path, text, .. }) in others.collected {
+            self.add(find_by_path(root, &path).at, path, || text);
+        }
+        self.omitted += others.omitted;
+    }
+
     /// Returns the problems in source order, followed by a count of any that were omitted. Lines
     /// and columns are only filled in if `source` is given.
     pub fn into_list(mut self, source: Option<&[u8]>) -> Vec<Problem> {

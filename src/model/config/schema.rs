@@ -12,7 +12,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use super::parse_context::{KeyPath, ParseContext};
-use super::unknown_keys::unknown_key_message;
+use super::unknown_keys::report_unknown_key;
 use super::{duration_in_range, integer_in_range, synonyms};
 use crate::base::json::{self, Field, Kind, Value, quote};
 use crate::base::secret::{Template, Written};
@@ -387,7 +387,10 @@ fn read_millis(cx: &mut ParseContext<'_, '_>, range: RangeInclusive<Duration>) -
     cx.or_report(duration)
 }
 
-fn read_entries<T: Entry>(cx: &mut ParseContext<'_, '_>, len_max: usize) -> Option<Vec<T>> {
+pub(super) fn read_entries<T: Entry>(
+    cx: &mut ParseContext<'_, '_>,
+    len_max: usize,
+) -> Option<Vec<T>> {
     cx.list(len_max, |item| {
         let entry = item.entry();
         // Discard entries once any problem has been reported, because the whole configuration will
@@ -462,9 +465,10 @@ impl<'v> ParseContext<'_, 'v> {
     /// Reports unknown and duplicate keys.
     fn check_members(&mut self, names: &[&str]) {
         let mut seen = vec![false; names.len()];
-        self.value.each_member(|json::Member { at, key, .. }| {
+        let object = self.value;
+        object.each_member(|json::Member { at, key, .. }| {
             match names.iter().position(|name| *name == key) {
-                None => self.problems.add(at, self.path, || unknown_key_message(&key, names)),
+                None => report_unknown_key(self, at, &key, names),
                 Some(index) if seen[index] => {
                     let path = KeyPath::Key(&self.path, &key);
                     self.problems.add(at, path, || "this key is given twice; remove one".into());

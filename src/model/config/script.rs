@@ -6,7 +6,8 @@
 
 use std::sync::Arc;
 
-use super::http::{self, HTTP_KEYS, check_server_name};
+use super::HTTP_KEYS;
+use super::http::{self, check_server_name};
 use super::parse_context::ParseContext;
 use super::schema::{Entry, Keys, redacted_members, spaced_object, to_compact_json, to_json_line};
 use crate::base::json::{Kind, quote};

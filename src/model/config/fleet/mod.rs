@@ -143,8 +143,8 @@ impl Entry for Fleet {
 ///
 /// # Errors
 ///
-/// Returns the problems found in individual settings. If there are none, returns any problems that
-/// involve several entries.
+/// Returns the problems found in individual settings and in the targets' names. If there are none,
+/// returns any other problems that involve several entries.
 pub fn parse_fleet(text: &[u8], rule: KeyRule) -> Result<Fleet, Vec<Problem>> {
     let mut fleet = parse(&encoding::normalize_handwritten_json(text), spellings::read_fleet)?;
     fleet.inherit_group_agents();

@@ -34,8 +34,7 @@ pub(super) fn validate(fleet: &Fleet, rule: KeyRule) -> Problems {
         problems.report("defaults.timeout", || "the timeout is longer than the interval".into());
     }
 
-    let target_index: TargetIndex =
-        fleet.targets.iter().enumerate().map(|(index, target)| (&target.name, index)).collect();
+    let target_index = index_targets(fleet);
     check_agents(fleet, rule, &target_index, &mut problems);
     check_targets(fleet, &target_index, &mut problems);
     check_heartbeats(fleet, &mut problems);
@@ -46,10 +45,43 @@ pub(super) fn validate(fleet: &Fleet, rule: KeyRule) -> Problems {
     problems
 }
 
+/// Checks the names of the targets in a file that has other problems. The remaining rules have to
+/// wait, because a value that couldn't be read would make them report mistakes that aren't there.
+pub(super) fn validate_names(fleet: &Fleet) -> Problems {
+    let mut problems = Problems::default();
+    let is_nameless = |target: &FleetTarget| {
+        target.name == Name::default()
+            || (target.address == Default::default() && target.is_named_by_address())
+    };
+    if fleet.targets.iter().any(is_nameless) {
+        return problems;
+    }
+    // A name that is derived from the address may stand in for one that couldn't be read.
+    let named = fleet.targets.iter().enumerate().filter(|(_, it)| !it.is_named_by_address());
+    report_duplicates("targets", named.map(|(index, it)| (index, &it.name)), &mut problems);
+    let target_index = index_targets(fleet);
+    for index in 0..fleet.targets.len() {
+        check_parents(fleet, index, &target_index, &mut problems);
+    }
+    problems
+}
+
+fn index_targets(fleet: &Fleet) -> TargetIndex<'_> {
+    fleet.targets.iter().enumerate().map(|(index, target)| (&target.name, index)).collect()
+}
+
 /// Reports duplicate names in the top-level list called `list`.
 fn check_unique<'n>(list: &str, names: impl Iterator<Item = &'n Name>, problems: &mut Problems) {
+    report_duplicates(list, names.enumerate(), problems);
+}
+
+fn report_duplicates<'n>(
+    list: &str,
+    names: impl Iterator<Item = (usize, &'n Name)>,
+    problems: &mut Problems,
+) {
     let mut seen = HashMap::new();
-    for (index, name) in names.enumerate() {
+    for (index, name) in names {
         if let Some(previous) = seen.insert(name, index) {
             problems.report(format_args!("{list}[{index}].name"), || {
                 format!("\"{name}\" is already used by {list}[{previous}]")
@@ -120,18 +152,23 @@ fn check_targets(fleet: &Fleet, target_index: &TargetIndex, problems: &mut Probl
             }
         }
 
-        for (position, parent) in target.depends_on.iter().enumerate() {
-            if !target_index.contains_key(parent) {
-                problems.report(format_args!("targets[{index}].depends_on[{position}]"), || {
-                    fleet.no_match_message(parent.as_str())
-                });
-            }
-        }
+        check_parents(fleet, index, target_index, problems);
         if !is_bounded[index] {
             problems.report(format_args!("targets[{index}].depends_on"), || {
                 format!(
                     "the dependencies form a cycle, or a chain of more than {DEPENDS_MAX} targets"
                 )
+            });
+        }
+    }
+}
+
+/// Reports the unknown names in `depends_on` of the target at `index`.
+fn check_parents(fleet: &Fleet, index: usize, target_index: &TargetIndex, problems: &mut Problems) {
+    for (position, parent) in fleet.targets[index].depends_on.iter().enumerate() {
+        if !target_index.contains_key(parent) {
+            problems.report(format_args!("targets[{index}].depends_on[{position}]"), || {
+                fleet.no_match_message(parent.as_str())
             });
         }
     }

@@ -24,21 +24,6 @@ use crate::model::script::{PATTERNS_MAX, TEXT_BYTES_MAX};
 use crate::model::{CheckKind, Target};
 use json_keys::json_keys;
 
-/// The keys that are valid only for the `http` and `https` presets (built-in scripts).
-pub(super) const HTTP_KEYS: [&str; 11] = [
-    "method",
-    "path",
-    "headers",
-    "request_body",
-    "password",
-    "status",
-    "body",
-    "body_absent",
-    "json",
-    "json_tests",
-    "redirects",
-];
-
 const METHOD_BYTES_MAX: usize = 32;
 const REQUEST_BODY_BYTES_MAX: usize = 64 * 1024;
 /// Maximum length of a user name or password, either of which may be a long token.
@@ -47,7 +32,7 @@ const STATUSES_MAX: usize = 32;
 /// Maximum number of different values from the environment in [`HttpCheck::secrets`].
 const SECRETS_MAX: usize = 64;
 
-/// Parses or serializes the keys listed in [`HTTP_KEYS`], except for `password`.
+/// Parses or serializes the keys listed in [`HTTP_KEYS`](super::HTTP_KEYS), except for `password`.
 pub(super) fn preset_keys(keys: &mut Keys<'_, '_>, preset: &mut Preset) {
     let HttpOptions {
         method, headers, request_body, body_absent, json, json_tests, redirects, ..

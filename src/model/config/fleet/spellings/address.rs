@@ -3,17 +3,17 @@
 //! A URL means what it does for `add`, and a type what it does for the importer. Where two keys
 //! disagree, neither wins, because the result could check less than the user thinks.
 
-use super::hints::LongForm;
+use super::long_form::LongForm;
+use crate::base::json::Kind;
 use crate::base::secret::{split_login, split_user_info};
 use crate::base::units::HostPort;
 use crate::model::config::fleet::target_address::{
     PresetScheme, parse_typed_address, preset_scheme,
 };
-use crate::model::config::kind_keys::TCP_KEYS;
 use crate::model::config::parse_context::ParseContext;
 use crate::model::config::schema::Keys;
 use crate::model::config::script::Exchange;
-use crate::model::config::{integer_in_range, synonyms};
+use crate::model::config::{TCP_KEYS, integer_in_range, synonyms};
 use crate::model::script::preset;
 use crate::model::{CheckKind, TargetAddress, Want};
 
@@ -98,7 +98,13 @@ fn parse_protocol(text: &str) -> Result<Protocol, String> {
         "tls" | "ssl" | "cert" | "certificate" => {
             "for a certificate, write only \"address\": \"tls://HOST:PORT\"".to_string()
         }
-        "heartbeat" => "for a job, write only \"address\": \"heartbeat:PERIOD\"".to_string(),
+        "a" | "aaaa" | "cname" | "mx" | "ns" | "soa" | "txt" => {
+            "a record's type goes into the address: \"dns://SERVER/NAME?type=MX\"".to_string()
+        }
+        "heartbeat" | "cron" | "push" => {
+            "for a job, write \"address\": \"heartbeat:1d\" in place of \"type\" and \"interval\""
+                .to_string()
+        }
         name => match preset_scheme(name) {
             Some(scheme) => return Ok(Protocol::Preset(scheme)),
             None => preset::NAMES.join(", "),
@@ -245,6 +251,10 @@ fn refuse_overlap(
                 "{source} already sets \"{key}\"; replace both with this long form, and put your settings into it: {}",
                 LongForm::new(address, implied)
             ));
+            if key == "script" && cx.value.kind() == Kind::Object {
+                // Report the mistakes in those settings in the same round.
+                cx.entry::<preset::Preset>();
+            }
         }
     }
 

@@ -6,20 +6,22 @@
 
 mod address;
 mod hints;
+mod long_form;
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use super::{Defaults, Fleet, FleetTarget, Settings, naming};
-use crate::base::json::Kind;
+use super::{Defaults, Fleet, FleetTarget, Settings, naming, validate};
+use crate::base::json::{Kind, brief_text};
 use crate::base::units::parse_seconds;
 use crate::model::config::parse_context::ParseContext;
-use crate::model::config::schema::{Entry, Keys, read_duration};
+use crate::model::config::schema::{Entry, Keys, read_duration, read_entries};
+use crate::model::config::unknown_keys::meant_section;
 use crate::model::config::{
     INTERVAL, RETRIES, TARGETS_MAX, TIMEOUT, TIMEOUT_MIN, integer_in_range, synonyms,
 };
 
-pub(crate) use hints::refines_check;
+pub(crate) use long_form::refines_check;
 
 /// The intervals that can be written without a unit. A larger number is probably in milliseconds.
 pub(super) const PLAIN_INTERVALS: RangeInclusive<Duration> =
@@ -29,12 +31,47 @@ const PLAIN_TIMEOUTS: RangeInclusive<Duration> = TIMEOUT_MIN..=Duration::from_se
 
 /// Reads the top-level value of a fleet file.
 pub(super) fn read_fleet(cx: &mut ParseContext<'_, '_>) -> Fleet {
-    if cx.value.kind() == Kind::Array {
-        return Fleet { targets: read_targets(cx), ..Fleet::default() };
+    let mut fleet = match cx.value.kind() {
+        Kind::Array => Fleet { targets: read_targets(cx), ..Fleet::default() },
+        _ => cx.entry_with(read_fleet_keys),
+    };
+    if cx.problems.is_empty() {
+        return fleet;
     }
-    let fleet = cx.entry_with(read_fleet_keys);
     hints::explain_alerts_of_fleet(cx);
+    if !cx.problems.is_full() {
+        cx.problems.add_located(validate::validate_names(&fleet), cx.value);
+    }
+    read_misnamed_sections(&mut fleet, cx);
     fleet
+}
+
+/// Reports the mistakes inside sections such as `monitors`, whose own key has been refused.
+fn read_misnamed_sections(fleet: &mut Fleet, cx: &mut ParseContext<'_, '_>) {
+    let root = cx.value;
+    root.each_member(|member| {
+        if cx.problems.is_full() {
+            return;
+        }
+        // The key becomes part of the problems' paths, so it must be safe to print.
+        let key = brief_text(&member.key, "");
+        let cx = &mut cx.child(&key, member.value);
+        match (meant_section(&member.key), member.value.kind()) {
+            (Some("targets"), Kind::Array | Kind::Object) => fleet.targets = read_targets(cx),
+            (Some("defaults"), Kind::Object) => fleet.defaults = cx.entry_with(read_defaults_keys),
+            (Some("page"), Kind::Object) => fleet.page = cx.entry(),
+            (Some("alerts"), Kind::Array) => fleet.alerts = read_section(cx),
+            (Some("agents"), Kind::Array) => fleet.agents = read_section(cx),
+            (Some("groups"), Kind::Array) => fleet.groups = read_section(cx),
+            (Some("export"), Kind::Array) => fleet.export = read_section(cx),
+            (Some("maintenance"), Kind::Array) => fleet.maintenance = read_section(cx),
+            _ => {}
+        }
+    });
+}
+
+fn read_section<T: Entry>(cx: &mut ParseContext<'_, '_>) -> Vec<T> {
+    read_entries(cx, usize::MAX).unwrap_or_default()
 }
 
 fn read_fleet_keys(fleet: &mut Fleet, keys: &mut Keys<'_, '_>) {
@@ -61,14 +98,14 @@ fn read_defaults_keys(defaults: &mut Defaults, keys: &mut Keys<'_, '_>) {
 }
 
 fn read_targets(cx: &mut ParseContext<'_, '_>) -> Vec<FleetTarget> {
-    // After a problem, the file will be rejected, so keeping further targets would only cost memory.
-    cx.list(TARGETS_MAX, |item| Some(read_target(item)).filter(|_| item.problems.is_empty()))
+    // Once no more problems can be listed, keeping further targets would only cost memory.
+    cx.list(TARGETS_MAX, |item| Some(read_target(item)).filter(|_| !item.problems.is_full()))
         .unwrap_or_default()
 }
 
 pub(super) fn read_target(cx: &mut ParseContext<'_, '_>) -> FleetTarget {
     let target = cx.entry_with(read_target_keys);
-    hints::explain_misplaced_options(&target, cx);
+    long_form::explain_misplaced_options(&target, cx);
     hints::explain_alerts_of_target(cx);
     target
 }

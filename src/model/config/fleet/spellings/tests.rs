@@ -97,8 +97,8 @@ fn what_is_ambiguous_or_unknown_is_refused_with_its_position_and_a_remedy() {
         (r#"[{"heartbeat": "1d", "interval": 5}]"#, r#"unknown key "interval""#),
         (r#"[{"address": "heartbeat:1d", "timeout": 5}]"#, r#"unknown key "timeout""#),
         (r#"[{"ip": "h", "prot": 1}]"#, r#"did you mean "port"?"#),
-        (r#"[{"ip": "h", "host_name": "i"}]"#, r#"unless you meant "host""#),
-        (r#"{"checkIntervalSeconds": 5}"#, r#"unless you meant "interval""#),
+        (r#"[{"ip": "h", "host_name": "i"}]"#, r#"the most similar key is "host""#),
+        (r#"{"checkIntervalSeconds": 5}"#, r#"the most similar key is "interval""#),
         (r#"[{"ip": "h"}, {"host": "h"}]"#, r#"1:15: targets[1].name: "h-ping" is already"#),
         (r#"{"hosts": ["a-b h:1", {"name": "a b", "ip": "i"}]}"#, "1:32: targets[1].name"),
     ] {
