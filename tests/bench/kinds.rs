@@ -66,8 +66,13 @@ fn ping_cost(table: &mut Table) {
         return eprintln!("ping: skipped, as it needs {BLACKBOX}, fping and a network namespace");
     };
     add_ratio(table, "ping: the agent, to a loop that runs ping", 1.0, [agent_us, loop_us]);
-    add_ratio(table, "ping: the agent, to blackbox_exporter", 1.6, [agent_us, blackbox_us]);
-    add_ratio(table, "ping: the agent, to fping", 14.0, [agent_us, fping_us]);
+    // These depend on what it costs this machine to start a process.
+    for (other, reference, other_us) in
+        [("blackbox_exporter", 1.6, blackbox_us), ("fping", 14.0, fping_us)]
+    {
+        let what = format!("ping: the agent, to {other} ({agent_us:.0} µs to {other_us:.0} µs)");
+        table.timing(&what, "x", reference, agent_us / other_us);
+    }
 }
 
 fn measure_ping_cost(dir: &Dir) {
