@@ -83,3 +83,15 @@ fn an_outage_outlasts_a_restart_that_replays_only_failures() {
         Some((State::Down, at(9_000)))
     );
 }
+
+#[test]
+fn a_pause_forgets_neither_whose_address_it_is_nor_who_has_reached_it() {
+    let mut play = play("pi", false);
+    run(&mut play, 10, [("pi", "O+"), ("pc", "++")]);
+    for (second, is_paused) in [(25, true), (26, false)] {
+        play.fleet.targets[0].paused = is_paused;
+        play.show(second);
+    }
+    run(&mut play, 30, [("pi", "++++"), ("pc", "xxxx")]);
+    assert_eq!(play.verdict(61, "web"), State::Down);
+}
