@@ -1,7 +1,8 @@
-//! Notices a target that often gives a wrong answer, but never often enough in a row to be down.
+//! Notices a target that often gives a wrong answer, without staying down.
 //!
 //! That is how a broken server behind a load balancer looks. Timeouts and refusals don't count, because
-//! a lossy line causes them too. Failures count only once a success shows that they began no outage.
+//! a lossy line causes them too. Only a wrong answer outside an outage begins or prolongs an episode, because
+//! the end of an outage may have been the repair.
 
 use super::{LiveRow, Rows};
 use crate::base::units::format_age;
@@ -31,15 +32,19 @@ impl Window {
     fn count(self) -> u32 {
         self.wrong.count_ones()
     }
+
+    /// Returns whether there are too many. A streak counts as two at most, or any outage would be enough.
+    fn is_frequent(self) -> bool {
+        let after_two_others = (self.wrong >> 1) & (self.wrong >> 2);
+        (self.wrong & !after_two_others).count_ones() >= FREQUENT
+    }
 }
 
 /// One row's recent wrong answers.
 #[derive(Debug, Default)]
 pub(super) struct WrongAnswers {
-    /// The probes up to the latest success.
-    settled: Window,
-    /// The same with the failures since, and the error of the last wrong answer among those.
-    pending: Window,
+    window: Window,
+    /// The error of the last wrong answer since the latest success, unless that is part of an outage.
     pending_error: Option<Box<str>>,
     episode: Option<Box<Episode>>,
     /// When a probe last failed in another way.
@@ -58,7 +63,7 @@ pub(crate) struct Episode {
     worst: Window,
 }
 
-times!(WrongAnswers: episode, other_failure_at; settled, pending, pending_error);
+times!(WrongAnswers: episode, other_failure_at; window, pending_error);
 times!(Episode: frequent_at, seen_at; error, latest, worst);
 
 impl Episode {
@@ -88,17 +93,16 @@ impl Episode {
 impl WrongAnswers {
     /// Records a success, and returns whether the failures before it have begun or prolonged an episode.
     fn settle(&mut self, at: Wall) -> bool {
-        let before_success = self.pending;
-        self.pending.push(false);
-        self.settled = self.pending;
+        let before_success = self.window;
+        self.window.push(false);
         self.episode.take_if(|episode| episode.is_over(at));
 
         let error = self.pending_error.take();
-        if error.is_some() && before_success.count() >= FREQUENT {
+        if error.is_some() && before_success.is_frequent() {
             self.episode.get_or_insert_default().frequent_at = at;
         }
         let Some(episode) = &mut self.episode else { return false };
-        episode.latest = self.settled;
+        episode.latest = self.window;
         let Some(error) = error else { return false };
         episode.seen_at = at;
         episode.error = error;
@@ -124,12 +128,12 @@ impl LiveRow {
 
         let answers = &mut self.wrong_answers;
         let is_down = matches!(self.timeline.decided(), Some((State::Down, _)));
+        let is_wrong = failure.is_some_and(|failure| failure.why == FailureKind::Mismatch);
         if is_down || self.target.kind.is_heartbeat() {
-            answers.pending = answers.settled;
+            answers.window.push(is_wrong);
             answers.pending_error = None;
         } else if let Some(failure) = failure {
-            let is_wrong = failure.why == FailureKind::Mismatch;
-            answers.pending.push(is_wrong);
+            answers.window.push(is_wrong);
             if is_wrong {
                 answers.pending_error = Some(failure.text.as_str().into());
             }

@@ -35,13 +35,15 @@ fn has_warning(play: &Play) -> bool {
 }
 
 #[test]
-fn five_wrong_answers_in_25_probes_outside_outages_cause_a_warning() {
+fn five_wrong_answers_in_25_probes_cause_a_warning() {
     for (letters, expected) in [
         ("w+w+w+w+w+", true),
         ("ww+xw+wx+w+", true),
         ("w+++++w+++++w+++++w+++++w+", true),
         ("w++++++w+++++w+++++w+++++w+", false),
         ("w+w+w+w+", false),
+        ("www+www++w+", true),
+        ("wwwwwwww++w+w+", false),
         ("x+r+x+r+x+r+x+r+x+r+x+r+", false),
         ("w+w+w+w+wwwwww+w+w+++", false),
         ("w+w+w+w+wwwwww+++w+", true),
