@@ -307,6 +307,16 @@ impl Steadiness {
         self.series_since().is_none().then(|| since.after(wait))
     }
 
+    /// Returns the part of a finished `outage` to record. It stays just below the threshold if it last
+    /// `failed_at` too early a time to have reached that, and so still adds up with further outages.
+    pub fn counted_part(&self, outage: Span, failed_at: Wall) -> Span {
+        if self.is_open || self.must_fail_at(outage.from) <= Some(failed_at) {
+            return outage;
+        }
+        let due = outage.from.after(self.wait(self.is_repeat(outage.from)));
+        Span { until: outage.until.min(due.offset_by(-1)), ..outage }
+    }
+
     /// Returns when the alert or the notice may next change without any new input.
     pub fn next_change_at(&self, down_since: Option<Wall>, now: Wall) -> Option<Wall> {
         let quiet_at = self.notice.open_since.and(self.quiet_at()).filter(|at| now < *at);

@@ -548,15 +548,14 @@ impl LiveTarget {
             self.announced.since(Condition::Down).is_some_and(|since| since < until);
         let is_power_cut = !was_announced && round.evidence.power_cut_end(target, proven).is_some();
         let answered_by = round.evidence.dependencies_answered_by(target, outage.from);
-        let excused_until =
-            self.steadiness.must_fail_at(outage.from).max(answered_by.filter(|_| !was_announced));
-        let is_proven = excused_until <= Some(proven.until);
+        let is_own = was_announced || answered_by <= Some(proven.until);
+        let downtime = self.steadiness.counted_part(outage, proven.until);
         let counts =
             !is_muted && !is_power_cut && !is_revealed(self.before_edit.as_deref(), outage);
         let is_news = counts
-            && self.steadiness.record(outage, round.now)
+            && self.steadiness.record(downtime, round.now)
             && !self.steadiness.is_damped()
-            && is_proven;
+            && is_own;
         self.outages.record(outage, is_news, last_outage_no);
         (counts && !was_announced).then(|| self.outage_change(outage))
     }

@@ -90,3 +90,16 @@ fn a_target_must_fail_after_its_time_to_return_behind_a_dependency() {
     play.rows(1100, "a", "+x");
     assert_eq!(told(&mut play, 1101), Some(Condition::Down));
 }
+
+#[test]
+fn outages_that_no_failure_proves_long_enough_still_add_up() {
+    let mut play = slow_fleet(&["a"], &["web"]);
+    play.fleet.targets[0].outage_after = Some(Duration::from_secs(180));
+    play.show(0);
+    play.rows(10, "a", "+ x x x");
+    play.rows(210, "a", "+ +");
+    assert_eq!(told(&mut play, 221), Some(Condition::Fine));
+    assert_eq!(play.board.targets.last_outage_no, 0);
+    play.rows(260, "a", "x x x");
+    assert_eq!(told(&mut play, 281), Some(Condition::Down));
+}
