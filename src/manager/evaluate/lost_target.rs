@@ -58,10 +58,13 @@ pub(crate) fn losses(failures: impl Iterator<Item = Span>, reached: &Spans) -> V
     losses
 }
 
-/// Returns those of a site's `failures` that include one of its [`losses`].
-pub(crate) fn whole_failures(failures: impl Iterator<Item = Span>, reached: &Spans) -> Spans {
-    let has_loss = |failure: &Span| !losses([*failure].into_iter(), reached).is_empty();
-    Spans::new(failures.filter(has_loss).collect())
+/// Extends each of `parts` to the whole failure in `row` that it belongs to. That includes any time in which
+/// the target or a dependency was down for everybody.
+pub(crate) fn whole_failures(row: &[StateChange], parts: &[Span]) -> Spans {
+    let parts = Spans::new(parts.to_vec());
+    let failures = periods_in(row, &[State::Down, State::Unreachable]);
+    let whole = failures.iter().filter(|failure| parts.within(*failure).next().is_some());
+    Spans::new(whole.collect())
 }
 
 /// Returns the incidents among the sorted `losses`: those that have lasted for long enough, and each
@@ -138,8 +141,8 @@ impl SiteRow<'_> {
 
     /// Returns the start of the failure that was going on `at` that time, whatever its cause was at first.
     pub fn failed_since(&self, at: Wall) -> Wall {
-        let failure = self.failures(self.row).into_iter().find(|failure| failure.contains(at));
-        failure.map_or(at, |failure| failure.from)
+        let moment = Span { from: at, until: at.offset_by(1) };
+        whole_failures(&self.row.changes, &[moment]).iter().next().map_or(at, |it| it.from)
     }
 
     pub fn has_lost_dependency(&self) -> bool {

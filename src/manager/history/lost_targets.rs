@@ -29,8 +29,9 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
             let reached = self.reached(target);
             let losses = lost_target::losses(failures.iter().copied(), &reached);
             let incidents = lost_target::incidents(&losses, self.updated_at).intersection(periods);
-            let whole =
-                lost_target::whole_failures(failures.into_iter(), &reached).intersection(periods);
+            let from = self.scope.read.from;
+            let row = self.changes(&target.label, Some(agent), from, &Selection::default());
+            let whole = lost_target::whole_failures(&row, &losses).intersection(periods);
             for span in incidents.iter() {
                 let length = span.until.min(self.updated_at).since(span.from);
                 if length < lost_target::SITE_LOSS_MIN || span.overlap(window).is_none() {

@@ -499,10 +499,13 @@ fn describe_series_of_losses(
 /// Returns for how long the site of `agent` failed to reach `target` during its `loss`, as far as the
 /// timelines reach back. Unlike the gate's sum, this includes any part of a failure that had another cause.
 fn time_without(rows: &Rows, target: TargetNo, agent: &Name, loss: Span) -> Duration {
-    let own = rows.layout().rows_of(target).filter(|row| rows[*row].agent == *agent);
-    let failures = own.flat_map(|row| lost_target::failures(&rows.timelines().row(row).changes));
+    let Some(row) = rows.layout().rows_of(target).find(|row| rows[*row].agent == *agent) else {
+        return Duration::ZERO;
+    };
+    let changes = &rows.timelines().row(row).changes;
     let reached = lost_target::reached(&rows.timelines().target(target).changes);
-    lost_target::whole_failures(failures, &reached).within(loss).map(Span::length).sum()
+    let losses = lost_target::losses(lost_target::failures(changes), &reached);
+    lost_target::whole_failures(changes, &losses).within(loss).map(Span::length).sum()
 }
 
 /// Describes how the agents' results for `target` differ. For example, if the agent `attic`

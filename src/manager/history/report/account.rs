@@ -11,6 +11,7 @@ use super::{Replayed, ReportStats, TargetReport};
 use crate::base::sort::CompactSort;
 use crate::manager::evaluate::behind_line::RETURNS_WITHIN;
 use crate::manager::evaluate::health::State;
+use crate::manager::evaluate::lost_target::whole_failures;
 use crate::manager::evaluate::row::stale_after;
 use crate::manager::evaluate::site::{SIGNIFICANT, SiteCause, SiteTimeline};
 use crate::manager::evaluate::timeline::{StateChange, periods_in};
@@ -34,7 +35,7 @@ pub(super) struct PendingAgent {
     pub delivered_until: Option<Wall>,
 }
 
-/// A period in which one agent saw a target down while the target's overall state was up.
+/// One agent's failure to reach a target whose overall state was up for some of that time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct PartialOutage {
     pub target: Name,
@@ -370,17 +371,18 @@ impl<'w> Accountant<'w> {
         outages
     }
 
-    /// Returns the periods in which `agent` saw a target as down while the target's overall state
+    /// Returns the whole failures during which `agent` saw a target as down while its overall state
     /// was up. Maintenance periods that are excluded from reports don't count.
     fn partial_outages(&self, target: &TargetReport, agent: &Name) -> Vec<PartialOutage> {
         let label = &target.label;
-        let failures = periods_in(&self.changes(label, Some(agent)), &[State::Down]);
+        let row = self.changes(label, Some(agent));
+        let failures = periods_in(&row, &[State::Down]);
         let changes = self.changes(label, None);
         let up = periods_in(&changes, &[State::Up, State::Slow]);
         let down = periods_in(&changes, &[State::Down]);
         let counted = target.existed.clone().without(&self.history.scope.targets[label].excluded);
 
-        let mut outages = Vec::new();
+        let mut parts = Vec::new();
         let known = self.history.scope.catalogue.get(label);
         for span in failures.intersection(&up).iter() {
             if known.is_some_and(|known| known.is_on_trial_at(span.from)) {
@@ -394,6 +396,11 @@ impl<'w> Accountant<'w> {
             if adjoins_outage && span.until.since(span.from) <= self.margin(label) {
                 continue;
             }
+            parts.extend(counted.within(span));
+        }
+
+        let mut outages = Vec::new();
+        for span in whole_failures(&row, &parts).iter() {
             let causes = self.history.rows_of(label, agent).flat_map(|row| &row.causes);
             let cause = causes.filter(|(at, _)| *at <= span.from).max_by_key(|(at, _)| *at);
             for span in counted.within(span) {

@@ -538,6 +538,9 @@ fn every_report_sums_up_the_whole_time_in_which_a_site_lacked_a_target() {
 
         let report = report_on(data, &fleet, from, window.until);
         let alone = site_history(data, &fleet, &report.sites[0].name, window, Vec::new()).unwrap();
+        let partial = Spans::new(report.partial_outages.iter().map(|it| it.span).collect());
+        let total = format_length(partial.total_ms());
+        assert!(expected.ends_with(&format!("({total})")), "{own} {other}: {total}");
         for site in [&report.sites[0], &alone] {
             let incidents = site.incidents(window.until);
             let summary = site_totals::summarise(&incidents, &|_| "lost", format_length);
