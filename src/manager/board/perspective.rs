@@ -4,7 +4,7 @@
 //! rely on that, but nobody should read "all up" beside an alert that the site is gone.
 
 use super::Board;
-use super::snapshot::is_out_of_contact;
+use super::snapshot::MIN_DISCONNECTED_TIME;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{RowNo, TargetNo};
 use crate::model::Wall;
@@ -20,9 +20,11 @@ pub(crate) enum Perspective {
 
 impl Perspective {
     pub(super) fn row_state(self, board: &Board, row: RowNo, now: Wall) -> State {
+        let closed_link = board.agent_of(row).link.as_ref().filter(|link| !link.connected);
         let is_outdated = self == Perspective::Screen
             && board.rows[row].last_seen.is_some()
-            && is_out_of_contact(board.agent_of(row), now);
+            && closed_link
+                .is_some_and(|link| now.since(link.last_contact()) >= MIN_DISCONNECTED_TIME);
         if is_outdated { State::Stale } else { board.rows.timeline(row).state() }
     }
 
@@ -46,7 +48,8 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::manager::board::tests::{MAJORITY, Play, at};
+    use crate::manager::board::LinkState;
+    use crate::manager::board::tests::{MAJORITY, Play, at, name};
     use State::{Down, Stale, Up};
 
     #[test]
@@ -56,7 +59,8 @@ mod tests {
         let mut play = play.only("dead", "a").only("own", "a");
         play.rows(10, "b", "..+");
         play.rows(10, "a", "x++ x++ x++");
-        play.link("a", 40, false);
+        let link = LinkState { since: at(48), last_seen: Some(at(40)), ..LinkState::default() };
+        play.board.set_link(&name("a"), link, at(48));
         for (second, perspective, expected) in [
             (49, Perspective::Screen, [Down, Up, Up]),
             (50, Perspective::Screen, [Stale, Stale, Up]),

@@ -465,8 +465,8 @@ impl Board {
     }
 }
 
-/// Returns whether screens say that there is no contact with `agent`.
-pub(super) fn is_out_of_contact(agent: &LiveAgent, now: Wall) -> bool {
+/// Returns whether `agent` has been disconnected for longer than a restart takes.
+fn is_away(agent: &LiveAgent, now: Wall) -> bool {
     let link = agent.link.as_ref();
     link.is_some_and(|link| !link.connected && now.since(link.since) >= MIN_DISCONNECTED_TIME)
 }
@@ -488,7 +488,7 @@ fn agent_statuses(board: &Board, now: Wall) -> Vec<AgentStatus> {
             link: agent.link.clone(),
             uplink_down: agent.uplink_down,
             has_reported: agent.newest.is_some() || agent.awaited_record.is_some(),
-            is_lost: agent.uplink_down.is_some() || is_out_of_contact(agent, now),
+            is_lost: agent.uplink_down.is_some() || is_away(agent, now),
             loss: if line.state == LineState::Unknown { loss.sum() } else { line.quality.loss() },
             blindness: blindness.remove(&agent.name).unwrap_or_default(),
             is_guessing: path.is_some_and(|path| path.guessing)
