@@ -67,6 +67,12 @@ pub(crate) fn whole_failures(row: &[StateChange], parts: &[Span]) -> Spans {
     Spans::new(whole.collect())
 }
 
+/// Returns the start of the [whole failure](whole_failures) that was going on `at` that time.
+pub(crate) fn failed_since(changes: &[StateChange], at: Wall) -> Wall {
+    let moment = Span { from: at, until: at.offset_by(1) };
+    whole_failures(changes, &[moment]).iter().next().map_or(at, |failure| failure.from)
+}
+
 /// Returns the incidents among the sorted `losses`: those that have lasted for long enough, and each
 /// series whose downtime adds up.
 pub(crate) fn incidents(losses: &[Span], now: Wall) -> Spans {
@@ -137,12 +143,6 @@ impl SiteRow<'_> {
             });
         }
         own
-    }
-
-    /// Returns the start of the failure that was going on `at` that time, whatever its cause was at first.
-    pub fn failed_since(&self, at: Wall) -> Wall {
-        let moment = Span { from: at, until: at.offset_by(1) };
-        whole_failures(&self.row.changes, &[moment]).iter().next().map_or(at, |it| it.from)
     }
 
     pub fn has_lost_dependency(&self) -> bool {

@@ -102,6 +102,23 @@ fn devices_may_take_time_to_start_after_a_power_cut() {
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn devices_that_start_after_their_switch_have_the_same_time() {
+    let situation: Situation = |world, dice| {
+        let back_s = 200 + dice.below(300);
+        world.add_fault(Object::Power, 100..back_s);
+        let switch = world.add_device("switch", "");
+        world.add_fault(switch, 100..back_s + 45);
+        for device in add_devices(world, dice, BEHIND_SWITCH) {
+            world.add_fault(device, 100..back_s + 80 + dice.below(30));
+        }
+        add_dead_device(world, 100, BEHIND_SWITCH);
+        back_s + 1140
+    };
+    check(situation, &[DEAD], &[]);
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn devices_may_take_time_to_return_after_a_reboot_of_the_router() {
     check(|world, dice| restart(world, dice, Object::Switch), &[DEAD], &[]);
 }

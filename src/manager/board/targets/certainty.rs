@@ -8,6 +8,7 @@ use crate::manager::board::agents::{Agents, LiveAgent};
 use crate::manager::board::rows::Rows;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{RowNo, TargetNo};
+use crate::manager::evaluate::lost_target::failed_since;
 use crate::manager::evaluate::site::SIGNIFICANT;
 use crate::manager::gate::delays;
 use crate::manager::gate::target::NewState;
@@ -100,6 +101,9 @@ impl<'a> Evidence<'a> {
         if self.rows.target_config(target).kind.is_heartbeat() {
             return None;
         }
+        // A device's failure begins while it waits for its switch, although it only counts afterwards.
+        let from = failed_since(&self.rows.target_timeline(target).changes, span.from);
+        let span = Span { from, ..span };
         let unprobed = span.from.before(self.rows.rules(target).interval)..=span.from;
         let mut end = Wall::LAST;
         for row in self.rows.of_target(target) {

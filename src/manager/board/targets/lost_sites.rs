@@ -248,7 +248,7 @@ impl LostSite {
                 && self.lost_since().is_none()
                 && !self.finished.contains(&span)
             {
-                let from = site_row.failed_since(span.from);
+                let from = lost_target::failed_since(&timeline.changes, span.from);
                 self.finished.record(Span { from, ..span }, true, last_no);
             }
             self.steadiness.recorded_until = Some(span.until);
@@ -282,7 +282,7 @@ impl LostSite {
         match (self.lost_since(), self.steadiness.open_alert()) {
             (None, Some(alert)) => {
                 let from = ongoing.map_or(alert.from, |outage| outage.span.from.min(alert.from));
-                let from = site_row.failed_since(from);
+                let from = lost_target::failed_since(&timeline.changes, from);
                 let agent = rows[row].agent.clone();
                 self.latest =
                     Some(SiteLoss { agent, from, until: None, announced_at: now, count: 1 });
