@@ -111,6 +111,10 @@ pub fn line_announcements(run: &Outcome) -> impl Iterator<Item = &AlertEvent> {
 /// Returns whether a target's outage during `span` is the time in which it starts after a power cut
 /// or a reboot of the switch or the router, which the message about the site covers.
 pub fn is_startup(world: &World, report: &Report, span: Span) -> bool {
+    // What counts is when the target was really back, which the report only learns from the next probe.
+    let unprobed = Span { from: span.until.before(Duration::from_secs(world.interval_s)), ..span };
+    let repairs = world.faults.iter().map(|fault| wall(fault.until));
+    let back_at = repairs.filter(|at| unprobed.contains(*at)).max().unwrap_or(span.until);
     world.faults.iter().filter(|fault| fault.object <= Object::Router).any(|restart| {
         // The site's outage includes a line that is slow to return.
         let mut outages = report.sites[0].outages.iter();
@@ -120,7 +124,8 @@ pub fn is_startup(world: &World, report: &Report, span: Span) -> bool {
         let began = outage.map(|it| it.from).filter(|at| at.after(EDGE) >= wall(restart.from));
         let from = began.unwrap_or(Wall::LAST).min(wall(restart.from));
         span.from.after(GROUP_WAIT) >= from
-            && (wall(restart.from)..until.after(INCIDENT_GAP)).contains(&span.until)
+            && span.until >= wall(restart.from)
+            && back_at < until.after(INCIDENT_GAP)
     })
 }
 
