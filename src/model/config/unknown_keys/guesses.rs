@@ -341,11 +341,15 @@ fn option_remedy(key: &str, check: Check, target: Value<'_>) -> Option<String> {
     let option = http_option(key, Some(target))?;
     let is_text = matches!(target.get(key)?.kind(), Kind::String(_));
     let remedy = match (check, option) {
-        (Check::Http, "body") if !is_text => r#"move it into "script""#,
+        (Check::Http, "body") if !is_text => r#"rewrite the whole check to have it in "script""#,
         (Check::Http, "user") => {
             r#"a login goes into "script", as "user" and "password", or in "headers""#
         }
-        (Check::Http, _) => return Some(format!(r#"move it into "script", as "{option}""#)),
+        (Check::Http, _) => {
+            return Some(format!(
+                r#"rewrite the whole check to have it in "script", as "{option}""#
+            ));
+        }
         (_, "body") => r#"move it into "script"; without HTTP, that is [ { "expect": "TEXT" } ]"#,
         (_, "method") => r#"move an HTTP method into "script", or a protocol into "type""#,
         (_, "path") => r#"move it into the address's URL, or into "script""#,
