@@ -103,3 +103,14 @@ fn outages_that_no_failure_proves_long_enough_still_add_up() {
     play.rows(260, "a", "x x x");
     assert_eq!(told(&mut play, 281), Some(Condition::Down));
 }
+
+#[test]
+fn a_dependency_that_has_failed_too_may_answer_after_more_than_an_interval() {
+    let mut play = slow_fleet(&["a"], &["switch", "web"]).depends("web", &["switch"]);
+    play.rows(10, "a", "++ .x .x .x");
+    play.rows(310, "a", "x.");
+    play.rows(380, "a", ".x +.");
+    assert_eq!(told(&mut play, 391), Some(Condition::Fine));
+    play.rows(410, "a", ".x");
+    assert_eq!(told(&mut play, 411), Some(Condition::Down));
+}
