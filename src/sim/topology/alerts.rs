@@ -6,12 +6,11 @@ use std::time::Duration;
 use super::check::{Checked, EDGE, is_clear_blockade, may_be_down, must_blame_line, wall};
 use super::site::Outcome;
 use super::world::{Fault, LASTING, ManagerAt, Object, Restart, World};
-use crate::manager::history::report::Report;
 use crate::model::alert::{AlertEvent, Condition, EventKind, Subject};
 use crate::model::line::LossPlace;
 use crate::model::maintenance::Span;
 use crate::model::wording::Problem;
-use crate::model::{Mono, Wall};
+use crate::model::{Mono, Name, Wall};
 use crate::sim::announced::{check_announced, span_of};
 
 /// Faults that are less than this apart may be announced together, and this long after their end.
@@ -50,7 +49,7 @@ impl fmt::Display for Incident<'_> {
 /// each announced outage begins with a fault.
 pub fn check_targets(world: &World, run: &Outcome) -> Checked {
     for outage in &run.report.outages {
-        if !is_startup(world, &run.report, span_of(outage)) {
+        if !is_startup(world, run, &outage.target, span_of(outage)) {
             check_announced(outage, run.alerts.iter().map(|(_, event)| event), GROUP_WAIT)?;
         }
     }
@@ -110,14 +109,16 @@ pub fn line_announcements(run: &Outcome) -> impl Iterator<Item = &AlertEvent> {
 
 /// Returns whether a target's outage during `span` is the time in which it starts after a power cut
 /// or a reboot of the switch or the router, which the message about the site covers.
-pub fn is_startup(world: &World, report: &Report, span: Span) -> bool {
-    // What counts is when the target was really back, which the report only learns from the next probe.
-    let unprobed = Span { from: span.until.before(Duration::from_secs(world.interval_s)), ..span };
-    let repairs = world.faults.iter().map(|fault| wall(fault.until));
-    let back_at = repairs.filter(|at| unprobed.contains(*at)).max().unwrap_or(span.until);
+///
+/// After the grace, an alert needs a newer failure. A finished outage therefore counts only until its last
+/// failed probe, although the report ends it with the next one.
+pub fn is_startup(world: &World, run: &Outcome, target: &Name, span: Span) -> bool {
+    let failures = run.failed_probes.iter().filter(|(_, name)| name == target);
+    let last_failure = failures.map(|(at, _)| wall(*at)).filter(|at| span.contains(*at)).max();
+    let failed_until = last_failure.filter(|_| span.until < Wall::LAST).unwrap_or(span.until);
     world.faults.iter().filter(|fault| fault.object <= Object::Router).any(|restart| {
         // The site's outage includes a line that is slow to return.
-        let mut outages = report.sites[0].outages.iter();
+        let mut outages = run.report.sites[0].outages.iter();
         let outage = outages.rfind(|it| it.is_restart() && it.from < wall(restart.until));
         let until = outage.map(|it| it.until).unwrap_or_default().max(wall(restart.until));
         // The start of a power cut is only known to within a probe interval.
@@ -125,7 +126,7 @@ pub fn is_startup(world: &World, report: &Report, span: Span) -> bool {
         let from = began.unwrap_or(Wall::LAST).min(wall(restart.from));
         span.from.after(GROUP_WAIT) >= from
             && span.until >= wall(restart.from)
-            && back_at < until.after(INCIDENT_GAP)
+            && failed_until < until.after(INCIDENT_GAP)
     })
 }
 

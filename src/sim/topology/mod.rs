@@ -289,3 +289,21 @@ fn restarts_neither_hide_an_outage_nor_repeat_its_alert() {
 fn the_managers_answers_hide_no_blockade() {
     assert_exact(&[10_017_473, 10_043_713]);
 }
+
+/// In these seeds, a target's last failed probe is within its grace, and its first success is after it.
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn a_target_that_no_probe_finds_down_after_its_grace_needs_no_alert() {
+    assert_exact(&[115, 422, 427, 915]);
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn the_checks_demand_an_alert_for_a_target_that_still_fails_after_its_grace() {
+    // Without restarts, this seed has one failed probe of the device after its grace.
+    let (world, mut outcome) = simulate(422, false);
+    assert_eq!(alerts::check_targets(&world, &outcome), Ok(()));
+    outcome.alerts.retain(|(_, event)| !event.subject.names_target());
+    let problem = alerts::check_targets(&world, &outcome).unwrap_err();
+    assert!(problem.starts_with("no message covers the outage of device1"), "{problem}");
+}

@@ -108,7 +108,7 @@ fn check_targets_are_announced(world: &World, run: &Outcome) -> Checked {
     for outage in &run.report.outages {
         // When the message was due, the manager may have dated a power cut a probe earlier than the report does.
         let span = Span { from: outage.from.after(EDGE), ..span_of(outage) };
-        if !is_startup(world, &run.report, span) && !has_own_alert(outage, run) {
+        if !is_startup(world, run, &outage.target, span) && !has_own_alert(outage, run) {
             check_announced(outage, run.all_alerts().map(|(_, event)| event), LASTING)?;
         }
     }

@@ -10,7 +10,7 @@ use crate::agent::simulated::{SimAgent, SimSession};
 use crate::manager::history::report::Report;
 use crate::manager::simulated::{SimLink, SimManager};
 use crate::model::alert::AlertEvent;
-use crate::model::{Mono, Target};
+use crate::model::{Mono, Name, Target};
 use crate::net::backoff::backoff_delay;
 use crate::probe::path::{Contact, Dialled};
 use crate::sim::fleet::fleet_path;
@@ -39,6 +39,8 @@ pub struct Outcome {
     pub alerts: Vec<(Mono, AlertEvent)>,
     /// The events that it got afterwards, while an alert was still open.
     later_alerts: Vec<(Mono, AlertEvent)>,
+    /// The start and the target of each probe that the world has failed.
+    pub failed_probes: Vec<(Mono, Name)>,
 }
 
 impl Outcome {
@@ -77,6 +79,7 @@ struct Station<'w> {
     to_agent: Vec<u8>,
     dial_at: Mono,
     failed_dials: u32,
+    failed_probes: Vec<(Mono, Name)>,
 }
 
 impl<'w> Site<'w> {
@@ -137,7 +140,9 @@ impl<'w> Site<'w> {
         let manager = self.manager.program.as_ref().unwrap();
         manager.save().unwrap();
         let report = manager.report(manager.now());
-        Outcome { report, alerts: std::mem::take(&mut self.alerts), later_alerts: Vec::new() }
+        let alerts = std::mem::take(&mut self.alerts);
+        let failed_probes = self.stations.iter().flat_map(|it| it.failed_probes.clone()).collect();
+        Outcome { report, alerts, later_alerts: Vec::new(), failed_probes }
     }
 
     fn run_until(&mut self, end: Mono) {
@@ -223,6 +228,7 @@ impl<'w> Station<'w> {
             to_agent: Vec::new(),
             dial_at: Mono(0),
             failed_dials: 0,
+            failed_probes: Vec::new(),
         }
     }
 
@@ -281,18 +287,27 @@ impl<'w> Station<'w> {
         let Station { world, is_witness, .. } = *self;
         self.agent.enter();
         let Some(agent) = &mut self.agent.program else { return };
-        if is_witness {
-            agent.step_with_pings(
-                |target| world.connect_from_elsewhere(server_of(world, target).object, now),
-                |ping| world.ping_from_elsewhere(ping),
-            );
-        } else {
-            let connect = |Server { object, port, .. }: &Server| world.connect(*object, *port, now);
-            agent.step_with_pings(
-                |target| tell(is_loud, &target.name, connect(server_of(world, target))),
-                |ping| tell(is_loud, ping, world.ping(ping)),
-            );
-        }
+        agent.step_with_pings(
+            |target| {
+                let Server { object, port, .. } = *server_of(world, target);
+                let (took, failure) = if is_witness {
+                    world.connect_from_elsewhere(object, now)
+                } else {
+                    tell(is_loud, &target.name, world.connect(object, port, now))
+                };
+                if failure.is_some() {
+                    self.failed_probes.push((now, target.name.clone()));
+                }
+                (took, failure)
+            },
+            |ping| {
+                if is_witness {
+                    world.ping_from_elsewhere(ping)
+                } else {
+                    tell(is_loud, ping, world.ping(ping))
+                }
+            },
+        );
     }
 
     fn step_agent_side(&mut self, manager: &Host<SimManager>, now: Mono, dice: &mut SeededRng) {
