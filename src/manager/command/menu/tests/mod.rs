@@ -24,7 +24,7 @@ use crate::model::config::edit::{Section, Selector, Setting};
 use crate::model::config::parse_fleet;
 use crate::model::key::Key;
 use crate::model::wording::assert_plain;
-use crate::sys::terminal::lines;
+use crate::sys::terminal::{Lines, lines};
 use crate::sys::{cli, clock, files};
 
 const GLANCES: &str = r#"[
@@ -56,8 +56,6 @@ fn run_menu(
 ) -> io::Result<()> {
     let ask = |words: &[&str]| control_server::handle_request(core, words);
     let state = |words: &[&str]| match words {
-        // The built-in agent may be connected by then or not.
-        [control_client::SUMMARY] => Ok(ask(words)?.replace("(1 connected)", "(0 connected)")),
         [glance::REQUEST, ..] => Ok(GLANCES.to_string()),
         ["status" | status::RESULTS_REQUEST, ..] => Ok("(results)\n".to_string()),
         [control_client::FREE_AGENT, _] => Ok(found.to_string()),
@@ -79,17 +77,33 @@ fn run_menu(
     .run(console)
 }
 
+/// Stops this thread's clock on a day in 2026. The manager then starts no threads, so nothing is probed.
+fn stop_clock() -> clock::simulated::Simulated {
+    let time = clock::simulated::start(1);
+    clock::simulated::set_wall_at_zero(1_790_000_000_000);
+    time
+}
+
+/// Returns an input in which all lines of `text` are waiting already.
+fn typed_ahead(text: &str) -> Lines {
+    let (keyboard, input) = mpsc::channel();
+    for line in text.lines() {
+        keyboard.send(line.to_string()).unwrap();
+    }
+    input
+}
+
 /// Runs the menu with these answers, where `found` is an agent without a manager. Returns what it prints,
 /// and the files that it wrote.
 fn transcript(answers: &str, found: &str) -> (String, Vec<(String, String)>) {
+    let _time = stop_clock();
     let dir = TempDir::new().unwrap();
     let start = read_files(&data().join("start"));
     for (name, text) in &start {
         fs::write(dir.path().join(name), text).unwrap();
     }
     let place = dir.path().display().to_string();
-    let input = answers.replace("DIR", &place).into_bytes();
-    let input = lines(io::Cursor::new(input)).unwrap();
+    let input = typed_ahead(&answers.replace("DIR", &place));
     // The agent `attic` was invited, where a fleet has one.
     let (data, attic) = (dir.path().join("data"), "attic".parse().unwrap());
     fs::create_dir_all(data.join("keys")).unwrap();
@@ -101,13 +115,6 @@ fn transcript(answers: &str, found: &str) -> (String, Vec<(String, String)>) {
     console.echoes = true;
     run_menu(&core, &dir.path().join("fleet.json"), found, &mut console).unwrap();
     let out = String::from_utf8(out).unwrap().replace(&place, "DIR");
-    // What the link to an agent notices comes when it comes.
-    let out = out.split_inclusive('\n').filter(|line| {
-        !line.starts_with("agent attic")
-            && !line.contains(" was removed from the fleet: ")
-            && !line.contains(" is no longer used: ")
-    });
-    let out: String = out.collect();
     assert!(!out.contains('\x1b'), "{out:?}");
     // In these errors, the word is not a state.
     assert_plain(&out.replace("unknown key", "").replace("unknown command", ""));
