@@ -4,8 +4,21 @@
 # It fails if a part has failed, even without a failed test, as when it doesn't compile.
 set -eu
 
+# Shows that the run is alive while it prints nothing, because one build can take minutes.
+report_pauses() {
+    seconds=0 length=0
+    # A sleep that outlives this script must not keep its output open.
+    while sleep 20 >/dev/null 2>&1; do
+        seconds=$((seconds + 20)) previous=$length
+        length=$(wc -c <"$log")
+        [ "$length" -gt "$previous" ] || echo "still working after $seconds s" >&2
+    done
+}
+
 log=$(mktemp)
-trap 'rm -f "$log"' EXIT
+report_pauses &
+reporter=$!
+trap 'kill "$reporter" 2>/dev/null || :; rm -f "$log"' EXIT
 trap 'exit 130' INT TERM HUP
 tee "$log"
 awk '

@@ -323,7 +323,7 @@ fn wrap_lines(paragraph: &str) -> String {
 
 /// Writes to stdout and flushes it, ignoring errors such as a closed pipe.
 pub fn print(text: &str) {
-    let mut out = std::io::stdout().lock();
+    let mut out = terminal::streams::stdout();
     let _ = out.write_all(text.as_bytes()).and_then(|()| out.flush());
 }
 

@@ -16,7 +16,7 @@ use crate::base::time_zone::Zone;
 use crate::base::units::format_age;
 use crate::manager::command::control_client::FRAME;
 use crate::manager::command::status::RESULTS_REQUEST;
-use crate::sys::terminal::{Lines, Screen, can_draw, size};
+use crate::sys::terminal::{Lines, Screen, can_draw, size, streams};
 use crate::sys::{clock, log};
 
 const FRAME_INTERVAL: Duration = Duration::from_millis(250);
@@ -49,7 +49,7 @@ pub(super) fn show(
     zone: Option<&Zone>,
     other_input: OtherInput,
 ) -> Option<String> {
-    let out = io::stdout();
+    let out = streams::stdout();
     let last_line = if can_draw() {
         let _pause = io::stderr().is_terminal().then(log::Pause::begin);
         draw_frames(ask, lines, zone, other_input, out)

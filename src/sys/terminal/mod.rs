@@ -2,6 +2,9 @@
 
 mod input;
 mod screen;
+#[cfg(test)]
+#[path = "../../sim/fakes/streams.rs"]
+pub(crate) mod streams;
 
 use std::env;
 use std::io::{self, IsTerminal, Write};
@@ -11,6 +14,8 @@ use crate::base::text::wrap_sentences;
 
 pub use input::{Lines, lines};
 pub use screen::Screen;
+#[cfg(not(test))]
+pub(crate) use std::io as streams;
 
 const COLUMNS_DEFAULT: usize = 80;
 const ROWS_DEFAULT: usize = 24;
@@ -64,7 +69,7 @@ fn fit_to_stderr(text: &str) -> String {
 /// Prints `text` and a newline on stderr in a single write. Write errors are ignored.
 pub(crate) fn print_on_stderr(text: &str) {
     let lines = STDERR_WRAPPER.get().map_or_else(|| format!("{text}\n"), |wrap| wrap(text));
-    let _ = io::stderr().lock().write_all(lines.as_bytes());
+    let _ = streams::stderr().write_all(lines.as_bytes());
 }
 
 /// Returns whether stdout is a terminal that interprets escape sequences.
