@@ -21,6 +21,7 @@ fn power_cut(boots_at: u64, router_at: u64, line_at: u64) -> String {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_power_cut_is_told_once_with_its_whole_length_even_after_a_drop() {
     for seed in 1..=runs(40) {
         let mut dice = SeededRng::new(seed);
@@ -55,4 +56,15 @@ fn a_line_that_stays_dead_after_a_drop_and_a_power_cut_is_urgent() {
     let alert = events(&estate, "phone").into_iter().rfind(|(_, event)| event.urgency().wakes());
     let is_prompt = alert.is_some_and(|(sent_at, _)| (at(420)..=at(610)).contains(&sent_at));
     assert!(is_prompt, "{}", estate.transcript);
+}
+
+#[test]
+fn cuts_without_a_power_cut_count_before_their_records_have_all_arrived() {
+    let fleet = r#"{"local":true,"defaults":{"interval":"10s"},"agents":[{"name":"cabin","dials_in":true}],
+        "targets":["nas 10.3.0.7:80","tv 10.3.0.8:80","cam 10.3.0.9:80","till 10.3.0.10:80","pc 10.3.0.11:80"],
+        "alerts":[{"name":"phone","run":["a"]}]}"#;
+    let transcript =
+        Estate::play(fleet, "cabin cut 100-160+220-280, cabin trickle 100-300").transcript;
+    let (_, afterwards) = transcript.split_once("cabin is flapping").expect(&transcript);
+    assert!(afterwards.contains("agent cabin has caught up"), "{transcript}");
 }
