@@ -120,16 +120,18 @@ LIBRARY_TESTS = $(TESTS) --profile quick --lib
 PROGRAM_TESTS = $(TESTS) --profile quick --test it
 # The examples in the library's docs use the build that the programs' tests have made.
 EXAMPLE_TESTS = $(TESTS) --profile quick --doc
+# A whole run prints a dot for each test instead of its name.
+TEST_ARGS = $(or $(ARGS),--quiet)
 # Cargo runs one build of a profile at a time, so let that of the programs' tests go first.
 BUILD_LIBRARY_TESTS = { sleep 2; nice $(CARGO) test --profile quick --lib --no-run --quiet; }
 
 # The programs' tests mostly wait, so the library's tests are built meanwhile. Unlike a background job, a pipeline ends
 # with Ctrl-C. It ignores a failure of that build, which the next command then reports. Each part runs even if an
-# earlier one has failed.
+# earlier one has failed. The tests in `tidy` belong to `make check`.
 test: ## runs the tests that need only Rust; ARGS= selects some
 	$(if $(ARGS),{ $(LIBRARY_TESTS) -- --list && $(PROGRAM_TESTS) -- --list; } | sh tests/filters.sh check $(ARGS))
-	{ $(BUILD_LIBRARY_TESTS) | $(PROGRAM_TESTS) -- $(ARGS) || echo 'this part failed: programs'; \
-	$(LIBRARY_TESTS) -- $(ARGS) || echo 'this part failed: library'; \
+	{ $(BUILD_LIBRARY_TESTS) | $(PROGRAM_TESTS) -- $(TEST_ARGS) $(if $(ARGS),,--skip tidy::) || echo 'this part failed: programs'; \
+	$(LIBRARY_TESTS) -- $(TEST_ARGS) || echo 'this part failed: library'; \
 	$(if $(ARGS),:,$(EXAMPLE_TESTS)) || echo 'this part failed: examples'; \
 	$(if $(ARGS),:,$(MAKE_COMMAND) --no-print-directory crypto) || echo 'this part failed: cryptography'; \
 	} | sh tests/count.sh

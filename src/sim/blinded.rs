@@ -137,6 +137,7 @@ fn seeds(default: u64) -> std::ops::Range<u64> {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn every_target_is_known_to_be_up_or_its_receiver_was_told_why_not() {
     for seed in seeds(4) {
         let (_time, _disk) = (time::start(seed), disk::start());

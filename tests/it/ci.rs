@@ -88,10 +88,10 @@ fn last_line(done: &Finished) -> &str {
 #[test]
 fn the_last_line_of_ci_accounts_for_every_step() {
     for (args, failing, code, expected) in [
-        (&[][..], "", 0, "steps passed: 22; failed: none; skipped: none"),
-        (&[], "test", 1, "steps passed: 21; failed: test; skipped: none"),
-        (&[], "suite NAME=tls", 1, "steps passed: 21; failed: tls; skipped: none"),
-        (&[], "loss", 1, "steps passed: 21; failed: loss; skipped: none"),
+        (&[][..], "", 0, "steps passed: 23; failed: none; skipped: none"),
+        (&[], "test", 1, "steps passed: 22; failed: test; skipped: none"),
+        (&[], "suite NAME=tls", 1, "steps passed: 22; failed: tls; skipped: none"),
+        (&[], "loss", 1, "steps passed: 22; failed: loss; skipped: none"),
         (
             &["dist", "arm", "soak-2"],
             "",
@@ -384,8 +384,8 @@ fn make_test_runs_every_part_and_names_those_that_failed() {
         ("--doc", Some("examples")),
     ] {
         let done = make(&["test"], failing);
-        done.stdout_has("ran test --profile quick --test it --\n")
-            .stdout_has("ran test --profile quick --lib --\n")
+        done.stdout_has("ran test --profile quick --test it -- --quiet --skip tidy::\n")
+            .stdout_has("ran test --profile quick --lib -- --quiet\n")
             .stdout_has("ran test --profile quick --doc\n")
             .stdout_has("crypto\n");
         let left = "3 left to CI and the suites";

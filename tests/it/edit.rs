@@ -184,6 +184,7 @@ fn a_forgotten_agent_leaves_only_what_other_targets_need() {
 }
 
 #[test]
+#[ignore = "make suite NAME=programs"]
 fn concurrent_edits_lose_nothing_even_if_some_are_killed() {
     let site = Site::new(1);
     write_fleet(&site);

@@ -337,6 +337,7 @@ fn an_agent_is_free_until_a_manager_configures_it() {
 }
 
 #[test]
+#[ignore = "make suite NAME=programs"]
 fn a_starting_manager_that_answers_can_invite() {
     let site = Site::new(1);
     // Loading so many targets takes a while.

@@ -285,6 +285,7 @@ fn describe(value: Value<'_>, ignored: &[&str]) -> String {
 }
 
 #[test]
+#[ignore = "make suite NAME=programs"]
 fn no_operation_changes_a_finished_period() {
     let seed = std::env::var("TCPMON_SEED").map_or(1, |seed| seed.parse().unwrap());
     let mut provider = Provider::record(seed);

@@ -69,7 +69,7 @@ TCPMON_BINS=$release sh tests/filters.sh run cargo test --profile quick --test i
 say "no manager, on a host without installed services"
 hide_services='if ls -d /var/lib/tcpmon-* >/dev/null 2>&1; then mount -t tmpfs tcpmon /var/lib; fi; exec "$@"'
 TCPMON_BINS=$release unshare --mount sh -ec "$hide_services" faults \
-    sh tests/filters.sh run cargo test --profile quick --test it -- --ignored agent
+    sh tests/filters.sh run cargo test --profile quick --test it -- --ignored agent::
 
 say "a data directory of another user"
 mkdir "$dir/rooted"

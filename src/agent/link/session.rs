@@ -954,6 +954,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn the_changed_targets_are_found_however_many_there_are() {
         let (_time, _disk) = (time::start(1), disk::start());
         let (mut agent, mut session) = connected_agent();
@@ -1353,6 +1354,7 @@ mod tests {
 
     /// A manager whose disk has failed answers `compare`, but acknowledges nothing.
     #[test]
+    #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn results_keep_arriving_at_a_manager_that_cannot_store_them() {
         let _time = time::start(1);
         let _disk = disk::start();

@@ -238,6 +238,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn sums_around_the_prime_match_bitwise_arithmetic() {
         let mut key = [0; 32];
         key[0] = 1;

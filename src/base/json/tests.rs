@@ -160,6 +160,7 @@ fn compact_texts_are_written_back_byte_for_byte() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn every_character_survives_writing_and_reading() {
     let all: String = ('\0'..=char::MAX).collect();
     let mut out = String::new();

@@ -522,6 +522,7 @@ fn the_managers_own_stop_is_not_announced_but_its_power_cut_is() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_managers_reboot_is_announced_once_its_line_is_known_to_work() {
     for (unknown_s, told_s) in [(0, 40..45), (25, 60..70), (900, 90..95)] {
         let mut world = World::new(&["local"], "");
@@ -690,6 +691,7 @@ fn the_loss_of_the_managers_line_is_not_an_outage_of_the_other_sites() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_power_cut_covers_the_devices_that_start_slowly_but_not_one_that_stays_down() {
     let power_cut = ["no contact with agent branch", "branch is back after 2 min 30 s: power cut"];
     for (nas_delay, expected) in [(80, &[][..]), (400, &["nas down", "nas up"])] {
@@ -755,6 +757,7 @@ fn a_degraded_line_is_announced_once_even_across_a_restart() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_backup_line_is_announced_while_it_is_used_or_afterwards() {
     let main_line = r#","main_line":["198.51.100.0/24"]"#;
     for (keys, is_manager_running, expected) in [
@@ -792,6 +795,7 @@ fn the_status_of_a_site_says_when_the_manager_has_lost_its_own_line() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_cut_does_not_delay_the_alert_for_a_server_that_was_already_down() {
     for cut_s in [20, 90] {
         let mut world = World::new(&["branch"], "");
@@ -833,6 +837,7 @@ fn a_shared_site_has_only_the_title_of_the_receivers_own_group() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn other_sites_are_listed_only_if_that_is_news() {
     let own_line = "no other site is reachable either (shop), so check the manager's own line";
     for (agents, shop_earlier_s, expected) in crate::sim::sample([
@@ -852,6 +857,7 @@ fn other_sites_are_listed_only_if_that_is_news() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_device_that_fails_within_a_cut_is_announced_with_the_sites_return() {
     for is_restarted in [false, true] {
         let mut world = World::new(&["branch"], "");

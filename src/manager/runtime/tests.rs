@@ -242,6 +242,7 @@ fn a_fleet_is_copied_once_and_in_force_before() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_fleet_file_that_stays_rejected_causes_one_alert_across_a_restart() {
     let (_time, _disk) = (time::start(1), disk::start());
     time::set_wall_at_zero(T0);

@@ -366,6 +366,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn the_charts_of_a_row_take_little_memory() {
         let older = |charts: &Charts| {
             let medians = charts.latencies.iter().map(|of| of.medians.older.len());

@@ -435,6 +435,7 @@ mod tests {
 
     /// With `TCPMON_CERTIFICATES`, each case also goes into that directory.
     #[test]
+    #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn certificates_are_judged_as_the_table_says() {
         let (now, mut wrong, mut index) =
             (parse_utc("2027-01-01").unwrap(), String::new(), String::new());

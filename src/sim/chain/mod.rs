@@ -33,6 +33,7 @@ fn urgencies(chain: &Chain, receiver: &str) -> Vec<Urgency> {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_site_that_loses_a_target_causes_one_message_and_one_recovery() {
     let named = r#", "agents": ["north", "south", "local"], "group": "south""#;
     for (keys, urgency) in [("", Urgency::Warning), (named, Urgency::Urgent)] {
@@ -122,6 +123,7 @@ fn a_recovery_names_what_failed_with_it_and_is_still_down() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn silences_and_dependencies_apply_to_a_lost_target() {
     for pattern in ["sales", "group:north"] {
         let mut chain = failing_chain(&sales(""));
@@ -141,6 +143,7 @@ fn silences_and_dependencies_apply_to_a_lost_target() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_loss_needs_a_newer_failure_after_a_silence() {
     for (pattern, lasts) in [("sales", false), ("sales", true), ("group:north", false)] {
         let mut chain = failing_chain(&sales(r#", "interval": "5m", "down_after": 1"#));
@@ -259,6 +262,7 @@ fn an_absent_agent_keeps_its_vote_for_ten_minutes() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn an_edit_closes_an_alert_without_a_recovery() {
     let any = r#", "down_when": "any""#;
     let without_north = r#", "agents": ["south", "west"]"#;

@@ -96,6 +96,7 @@ fn switch_fails(world: &mut World, dice: &mut SeededRng, length_s: u64) -> u64 {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn devices_may_take_time_to_start_after_a_power_cut() {
     check(|world, dice| restart(world, dice, Object::Power), &[DEAD], &[]);
 }

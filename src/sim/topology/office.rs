@@ -56,6 +56,7 @@ fn a_reboot_of_the_router_includes_the_return_of_the_line() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_power_cut_includes_the_start_of_the_network() {
     check(&[(Power, 0..120), (Switch, 0..160), (Line, 0..220)], &[("host", 220)], 2);
 }
@@ -94,6 +95,7 @@ fn a_device_is_announced_only_if_it_fails_to_start_after_a_power_cut() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_report_says_which_devices_were_only_starting() {
     for (seconds, is_starting) in sample([(60..240, true), (60..480, false), (400..480, false)]) {
         let (_time, _disk) = (time::start(1), disk::start());
@@ -115,6 +117,7 @@ fn a_target_that_is_down_throughout_a_cut_has_one_outage() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn three_drops_cause_an_alert_its_recovery_and_one_notice() {
     check(&[(Line, 0..50), (Line, 115..165), (Line, 230..280)], &[("line", 50); 3], 3);
 }

@@ -119,6 +119,7 @@ fn standby(work: &Work, at: SocketAddr) -> Running {
 }
 
 #[test]
+#[ignore = "make suite NAME=programs"]
 fn a_restored_manager_gets_records_that_a_standby_already_has() {
     let _turn = take_turn_at_high_load();
     // A full spool would drop records. One target takes about half an hour to fill this one.

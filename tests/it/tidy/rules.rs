@@ -123,7 +123,7 @@ fn names_its_suite(attribute: &str, module: &str) -> bool {
     let filter = module.trim_start_matches("tests::it::");
     script.lines().any(|line| {
         line.contains("-ignored ")
-            && line.split(' ').any(|word| word == filter)
+            && line.split(' ').any(|word| word.trim_end_matches("::") == filter)
             && !line.contains(&format!("--skip {filter}"))
     })
 }

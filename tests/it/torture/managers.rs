@@ -36,6 +36,7 @@ fn a_restored_manager_fetches_its_lost_records_again() {
 }
 
 #[test]
+#[ignore = "make suite NAME=programs"]
 fn a_manager_reports_lost_records_that_its_agent_has_deleted() {
     let _turn = take_turn_at_high_load();
     let site = Site::new(20);

@@ -20,7 +20,7 @@ fn renamed(path: &Path, part: usize, text: &str) -> PathBuf {
 }
 
 /// Something that is done to a spool. The arguments are its directory, one of its middle segments,
-/// and a segment of another agent. `make test` has time for the first two.
+/// and a segment of another agent. A short run has time for the first two.
 type Change = fn(&Path, &Path, &Path);
 
 const CHANGES: [(&str, Change); 9] = [
@@ -71,6 +71,7 @@ fn segment_of_another() -> (Site, PathBuf) {
 }
 
 #[test]
+#[ignore = "make suite NAME=programs"]
 fn records_of_a_changed_spool_arrive_or_are_reported_missing() {
     let _turn = take_turn_at_high_load();
     let site = Site::new(20);

@@ -59,6 +59,7 @@ impl Baseline {
 }
 
 #[test]
+#[ignore = "make suite NAME=programs"]
 fn a_manager_needs_little_memory_for_a_broken_fleet_file() {
     let site = Site::new(1);
     let (_agent, at) = site.agent("attic", "127.0.0.1:0");
@@ -96,6 +97,7 @@ fn a_manager_needs_little_memory_for_a_broken_fleet_file() {
 }
 
 #[test]
+#[ignore = "make suite NAME=programs"]
 fn an_agent_needs_little_memory_for_a_broken_configuration() {
     // The agent has to parse each text before its link times out.
     let _turn = take_turn_at_high_load();

@@ -30,6 +30,7 @@ fn an_agent_on_a_disk_of_a_megabyte_keeps_each_outage_of_a_week() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn files_that_are_joined_lose_and_double_nothing() {
     let from = setting("TCPMON_SEED", 0);
     for seed in from..from + setting("TCPMON_SEEDS", crate::sim::scaled(10, 100)) {

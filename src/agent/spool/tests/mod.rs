@@ -513,6 +513,7 @@ fn restart(rig: &mut Rig, limit: u64) {
 
 /// The run ends less than `SAVE_EVERY` after it began. The next one has no link, and fills the spool.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_summary_after_a_restart_costs_no_result_that_a_manager_lacks() {
     const LIMIT: u64 = 1 << 20;
     for delivered in [0, 200] {
@@ -835,6 +836,7 @@ fn a_reused_reserve_contains_no_records_of_an_earlier_run() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_crash_loop_on_a_full_disk_leaves_stored_records_alone() {
     let mut rig = Rig::new(64 << 20);
     probe(&rig, 0..50, 10);

@@ -37,6 +37,7 @@ fn vectors_with_long_keys_match() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn vectors_of_wycheproof_match() {
     let cases = include_str!("wycheproof.txt").lines().filter(|line| !line.starts_with('#'));
     let mut seen = 0;

@@ -24,6 +24,7 @@ fn has_signed(case: &str) -> bool {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn only_right_signatures_are_accepted() {
     let more = std::env::var("TCPMON_SIGNATURES").map(std::fs::read_to_string);
     let more = more.map_or(String::new(), |text| text.expect("a file of signatures"));

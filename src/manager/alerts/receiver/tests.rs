@@ -633,6 +633,7 @@ fn a_failed_message_is_retried_unchanged_until_outdated() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn after_failed_deliveries_one_message_gives_the_current_state() {
     for (what, script) in [
         ("still down", "1 db down:\n2000 back:\n2400: db down<up"),

@@ -185,6 +185,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn targets_that_do_not_fit_are_counted_and_the_lines_are_used() {
         for (count, failing) in crate::sim::sample([(200, 40), (200, 2), (200, 200)]) {
             let text = fitted(count, failing, 23);

@@ -436,6 +436,7 @@ mod tests {
 
     /// Sites, the line, the cable and single hosts fail at random, for some seconds each.
     #[test]
+    #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn each_failure_is_put_down_to_what_failed() {
         let (mut own, mut theirs) = (0, 0);
         for seed in 0..2_000 {

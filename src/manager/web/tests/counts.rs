@@ -111,6 +111,7 @@ fn run_status(core: &Core, option: &str) -> String {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn every_screen_counts_and_names_targets_by_their_state_whatever_is_silenced() {
     for seed in 0..crate::sim::runs(300) {
         let _time = time::start(seed);

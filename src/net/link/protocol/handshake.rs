@@ -513,6 +513,7 @@ mod tests {
 
     /// The tests of `seal` change every bit of a sealed line. This one changes a few of each message.
     #[test]
+    #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn any_changed_message_ends_the_session() {
         let lens: Vec<usize> = another_session().iter().map(Vec::len).collect();
         for (target, len) in lens.into_iter().enumerate() {
@@ -537,6 +538,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn dropped_repeated_swapped_or_replayed_messages_end_the_session() {
         let before = another_session();
         for target in 0..MESSAGES {

@@ -565,6 +565,7 @@ fn a_public_manager_is_enough_to_measure_the_line() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_manager_in_the_lan_says_nothing_about_the_line() {
     let contact = Some((ip("192.168.1.2"), Contact::ManagerMessage));
     for start in 100..110 {

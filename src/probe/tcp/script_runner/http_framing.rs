@@ -348,6 +348,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn anything_else_passes_as_it_came() {
         let long = format!("{CHUNKED}1;{}\r\na", "x".repeat(LINE_BYTES_MAX));
         for came in [
@@ -542,6 +543,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
     fn an_answer_may_be_split_anywhere() {
         let mut dice = SeededRng::new(1);
         let ok = ["HTTP/1.1 2", "HTTP/1.0 2"];

@@ -19,6 +19,7 @@ const TWO_HOUSES: &str = r#"{"local":true,"defaults":{"interval":"10s"},
     "alerts":[{"name":"phone","run":["a"]}]}"#;
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_commonest_messages_lead_with_what_happened_and_where() {
     let mut listing = String::new();
     let mut subjects = Vec::new();

@@ -68,6 +68,7 @@ fn a_tunnel_that_works_is_not_called_unreachable() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn an_outage_lasts_until_each_site_is_back_or_has_its_own_alert() {
     for (more, up_at) in [
         ("hub@west down 100-400", 440),
@@ -93,6 +94,7 @@ fn a_short_outage_does_not_make_good_news_urgent() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn good_news_neither_delays_nor_hastens_an_outage() {
     let told_at = |script: &str| {
         let estate = Estate::play(FLEET, script);
@@ -106,6 +108,7 @@ fn good_news_neither_delays_nor_hastens_an_outage() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_warning_that_follows_an_outage_resolves_its_incident() {
     assert_states(&[
         ("till down 100-300, till slow 300-500", "down!, slow, up", "down!, up, slow, up"),
@@ -225,6 +228,7 @@ fn a_rehearsal_does_not_skip_the_reminder_about_a_site() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_chronically_poor_line_is_called_worse_once_a_day() {
     let estate =
         Estate::play(FLEET, "west congested 100-700+3000-6000, west lossy 3800-4200+5200-5600");

@@ -228,6 +228,7 @@ fn flapping_wakes_people_only_for_the_downtime_that_they_have_chosen() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn an_alert_mentions_a_late_all_clear_only_if_that_is_already_decided() {
     for (script, expected) in [
         ("cam down 100-400, cabin cut 100-400", [false, false]),
@@ -286,6 +287,7 @@ fn the_outages_of_a_series_are_listed_one_by_one() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn name_servers_get_a_grace_period_only_while_the_line_loses_packets() {
     let told_at = |script: &str| {
         let estate = Estate::play(FLEET, &format!("{script}, end 1200"));

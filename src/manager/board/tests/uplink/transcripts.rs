@@ -647,6 +647,7 @@ fn what_is_slow_to_start_after_a_power_cut_belongs_to_it() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_site_that_keeps_failing_is_flapping() {
     let cuts = "shop cut 100-150, shop cut 200-250, shop cut 300-350, shop cut 400-450";
     assert_transcripts(
@@ -776,6 +777,7 @@ fn a_lost_target_follows_silences_and_is_damped() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn targets_and_lost_targets_have_the_rule_for_repeats_too() {
     let shared = "set till agents=shop,depot,local 0";
     let short = "cam down 100-160, cam down 430-490, cam down 760-820, cam down 1090-1150";

@@ -30,6 +30,7 @@ fn named_targets(estate: &Estate) -> Vec<&str> {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_loss_of_the_last_tunnel_begins_when_that_failed() {
     for (interval_s, north, south, from, until) in [
         (10, "100-370", "110-440", 100, 650),
@@ -54,6 +55,7 @@ fn the_loss_of_the_last_tunnel_begins_when_that_failed() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_loss_neither_comes_sooner_nor_reaches_back_past_a_reply() {
     for (west, expected) in
         [("100-480", None), ("100-800", Some((550, 100))), ("100-400+450-800", Some((600, 450)))]
@@ -101,6 +103,7 @@ fn slow_returns(seed: u64) -> String {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn slow_returns_of_a_tunnel_blame_no_server_behind_it() {
     for seed in 1..=runs(30) {
         let script = slow_returns(seed);
@@ -110,6 +113,7 @@ fn slow_returns_of_a_tunnel_blame_no_server_behind_it() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_server_is_blamed_only_if_it_stays_down_after_its_tunnel_is_back() {
     for (interval_s, cuts, tunnel, server, expected) in [
         (10, "100-120", "100-250", "100-260", &[][..]),

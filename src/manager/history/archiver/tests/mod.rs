@@ -211,6 +211,7 @@ fn check_seed(seed: u64) {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn reports_are_the_same_from_the_records_and_from_the_archive() {
     seeds().for_each(check_seed);
 }
@@ -430,6 +431,7 @@ fn forgetting_a_group_erases_its_part_of_a_day_and_leaves_the_next_groups_report
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn reports_stay_the_same_after_a_rollback_has_pruned_the_catalogue() {
     for seed in 1..=crate::sim::runs(3) {
         let mut world = World::random(seed);
@@ -457,6 +459,7 @@ fn reports_stay_the_same_after_a_rollback_has_pruned_the_catalogue() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_year_on_pages_and_the_api_have_old_outages_with_their_causes() {
     let _time = time::start(1);
     time::set_wall_at_zero((END.0 + 200 * world::DAY) as i64);

@@ -13,6 +13,7 @@ fn hours_down(data: &Data, period: Span) -> u64 {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_outage_is_in_every_period_and_outlasts_the_records() {
     let data = Data::new(&World::with_unplugged_host(), None);
     let id = data.fleet.catalogue.get(&name("web")).unwrap().id;

@@ -77,6 +77,7 @@ fn the_time_before_the_first_record_is_not_replayed() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_day_that_is_not_over_leaves_its_records_to_a_reader_that_follows_them() {
     let data = archived();
     let scope = || Scope::new(hours(0, 200), &data.fleet, 100).unwrap();

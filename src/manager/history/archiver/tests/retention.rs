@@ -49,6 +49,7 @@ fn the_largest_archive_loses_its_oldest_day_above_a_quarter_of_the_limit() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn records_wait_for_the_archive_unless_the_limit_forbids_that() {
     let world = World::calm();
     for (is_archived, limit_percent, is_shrunk) in
@@ -160,6 +161,7 @@ fn a_backlog_is_summarised_before_any_of_it_is_deleted_and_the_report_says_if_so
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_backlog_for_a_day_that_was_archived_without_it_is_not_deleted_unnoticed() {
     let _time = time::start(1);
     time::set_wall_at_zero(END.0 as i64);
@@ -176,6 +178,7 @@ fn a_backlog_for_a_day_that_was_archived_without_it_is_not_deleted_unnoticed() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_former_customers_records_and_address_go_when_others_of_that_age_have_gone() {
     let _time = time::start(1);
     let later = END.after(Duration::from_secs(5 * 86_400));

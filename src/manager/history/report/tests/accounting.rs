@@ -377,6 +377,7 @@ fn summarise(data: &Path, id: Id) {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn the_parts_add_up_to_the_period_and_two_halves_to_the_whole() {
     let maintenance = format!(
         r#","maintenance":[{{"targets":["nas"],"weekly":"Sun 01:40-03:10","zone":"{BERLIN}","exclude":true}}]"#

@@ -355,6 +355,7 @@ fn edit(fleet: &mut Fleet, untouched: &mut Vec<Option<String>>, step: u32, rng: 
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_random_spelling_equals_the_canonical_form_before_and_after_random_edits() {
     for seed in 1..=crate::sim::runs(500) {
         let rng = &mut SeededRng::new(seed);

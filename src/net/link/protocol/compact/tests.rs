@@ -110,6 +110,7 @@ fn advance(status: &mut Status, last: u64, dice: &mut SeededRng) {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn any_sequence_of_lines_survives_byte_for_byte() {
     for seed in 0..crate::sim::runs(12) {
         let mut dice = SeededRng::new(seed);

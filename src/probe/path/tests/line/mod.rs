@@ -866,6 +866,7 @@ fn two_hosts_confirm_loss_behind_a_limited_router() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_single_point_is_unconfirmed() {
     let line = Line { reports_routers: false, loss: (30, ALWAYS), ..Line::new(&[host(WEB, 443)]) };
     let log = line.run(1);

@@ -234,6 +234,7 @@ fn the_figures_are_true_for_bursts_and_for_scattered_loss() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn limits_replace_the_default_rules() {
     let loss_limit = SymptomSettings { has_loss_limit: true, ..DEFAULTS };
     let off = SymptomSettings::default();
