@@ -2,9 +2,10 @@
 
 Run it in a network namespace of its own: `unshare -rn python3 scale.py MANAGER DIR [DIMENSION...]`. It writes fleets,
 catalogues and histories directly, and no agent connects. Each line of the output is tab-separated: the question, the
-dimension, and the CPU time in ms and the peak memory in MiB, first at the usual size and then at ten times that.
+dimension, the unit of work, and then the work and the peak memory in MiB, first at the usual size and then at ten times that.
 
 A question's cost is that of the command, plus the CPU time and the additional memory that the manager needs for it.
+The work of `rehearse` is its instructions, because its CPU time grows faster than they do. Without Valgrind, it is left out.
 """
 
 import contextlib
@@ -26,6 +27,7 @@ from pathlib import Path
 from typing import Any
 
 Entry = dict[str, Any]
+# The work, as CPU time in ms or as millions of instructions, and the peak memory in MiB.
 Cost = tuple[float, float]
 
 MINUTE_MS = 60_000
@@ -98,7 +100,6 @@ COMMANDS = [
     ("export --since 1h",),
     ("export --since 90d group:c0",),
     ("audit",),
-    ("rehearse --since 90d",),
     ("alert test sink",),
     ("reload",),
     ("silence t1-0", "unsilence t1-0"),
@@ -108,6 +109,7 @@ COMMANDS = [
     ("maintenance t0-0 Sun\t02:00-03:00", "maintenance t0-0 none"),
     ("invite guest --public-address 127.0.0.1:1", "revoke guest"),
 ]
+REHEARSE = "rehearse --since 90d"
 
 
 def compact(value: Entry) -> str:
@@ -301,6 +303,16 @@ class Manager:
         seconds = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
         return seconds * 1_000, int(done.stderr.split()[-1]) / 1_024
 
+    def count_instructions(self, command: str) -> int:
+        """Runs a command under Valgrind. The count leaves out the running manager."""
+        # `rehearse` reads each site on a thread of its own, and Valgrind allows only 500 by default.
+        tool = ["valgrind", "--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null", "--max-threads=1000"]
+        counted = [*tool, self.program, *command.split(" "), "--data", "data"]
+        done = subprocess.run(counted, cwd=self.folder, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
+        if done.returncode:
+            raise RuntimeError(f"{command} in {self.folder.name}: {done.stderr}")
+        return int(done.stderr.split("refs:")[1].split()[0].replace(",", ""))
+
 
 def get(url: str) -> Cost:
     request = urllib.request.Request(url, headers={"Authorization": f"Bearer {TOKEN}"})
@@ -357,6 +369,11 @@ def measure(program: str, folder: Path, dimension: str, times: int) -> dict[str,
     with Manager(program, folder) as manager:
         manager.wait_for_address("listening on")
         costs["serve"] = manager.cpu_ms(), manager.peak_mib()
+        if shutil.which("valgrind"):
+            with alone():
+                # The memory needs a run of its own, because Valgrind adds to it.
+                _, mib = manager.cost_of(manager.run, REHEARSE)
+                costs[REHEARSE] = manager.count_instructions(REHEARSE) / 1e6, mib
         for commands in COMMANDS:
             repeat(manager, manager.run, commands)
     shutil.rmtree(folder)
@@ -366,6 +383,8 @@ def measure(program: str, folder: Path, dimension: str, times: int) -> dict[str,
 def main() -> None:
     program, folder, *dimensions = sys.argv[1:]
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    if not shutil.which("valgrind"):
+        print("scale: rehearse skipped, as there is no valgrind", file=sys.stderr)
     # The workers overlap their pauses.
     with ProcessPoolExecutor(4) as pool:
         jobs = {
@@ -375,7 +394,8 @@ def main() -> None:
         for dimension, (usual, tenfold) in jobs.items():
             for question, cost in usual.result().items():
                 figures = (f"{figure:.1f}" for figure in (*cost, *tenfold.result()[question]))
-                print(question, dimension, *figures, sep="\t", flush=True)
+                unit = "million instructions" if question == REHEARSE else "ms"
+                print(question, dimension, unit, *figures, sep="\t", flush=True)
 
 
 if __name__ == "__main__":

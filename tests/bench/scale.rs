@@ -1,6 +1,6 @@
 //! How the cost of each command and route grows with its input, which `scale.py` measures.
 
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use crate::support::{Dir, MANAGER, arg};
 use crate::table::Table;
@@ -17,7 +17,9 @@ const FLOOR_MIB: f64 = 2.0;
 struct Cell<'t> {
     question: &'t str,
     dimension: &'t str,
-    ms: [f64; 2],
+    /// The unit of `work`: `ms` of CPU time, or `million instructions`.
+    unit: &'t str,
+    work: [f64; 2],
     mib: [f64; 2],
 }
 
@@ -28,15 +30,17 @@ impl Cell<'_> {
         Cell {
             question: fields[0],
             dimension: fields[1],
-            ms: [number(2), number(4)],
-            mib: [number(3), number(5)],
+            unit: fields[2],
+            work: [number(3), number(5)],
+            mib: [number(4), number(6)],
         }
     }
 
-    /// Returns the factor by which the time or the memory grows, whichever is larger.
+    /// Returns the factor by which the work or the memory grows, whichever is larger.
     fn growth(&self) -> f64 {
-        let time = self.ms[1] / self.ms[0].max(FLOOR_MS);
-        time.max(self.mib[1] / self.mib[0].max(FLOOR_MIB))
+        let floor = if self.unit == "ms" { FLOOR_MS } else { 0.0 };
+        let work = self.work[1] / self.work[0].max(floor);
+        work.max(self.mib[1] / self.mib[0].max(FLOOR_MIB))
     }
 }
 
@@ -47,9 +51,10 @@ pub fn scale(dir: &Dir, table: &mut Table) {
     }
     let output = Command::new("unshare")
         .args(["-rn", "python3", SCRIPT, MANAGER, arg(&dir.join(""))])
+        .stderr(Stdio::inherit())
         .output()
         .expect("run unshare");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    assert!(output.status.success(), "scale.py failed");
     let printed = String::from_utf8_lossy(&output.stdout);
     let cells: Vec<Cell<'_>> = printed.lines().map(Cell::parse).collect();
     let columns: Vec<&[Cell<'_>]> = cells.chunk_by(|a, b| a.dimension == b.dimension).collect();
@@ -66,13 +71,13 @@ pub fn scale(dir: &Dir, table: &mut Table) {
 /// Prints a row for each question and a column for each dimension.
 fn print_table(columns: &[&[Cell<'_>]]) {
     let headings: Vec<&str> = columns.iter().map(|column| column[0].dimension).collect();
-    println!("| CPU ms; peak MiB | {} |", headings.join(" | "));
+    println!("| work; peak MiB | {} |", headings.join(" | "));
     println!("|---|{}", "---|".repeat(columns.len()));
     for (row, first) in columns[0].iter().enumerate() {
-        print!("| `{}` |", first.question);
+        print!("| `{}` ({}) |", first.question, first.unit);
         for column in columns {
-            let Cell { ms, mib, .. } = column[row];
-            print!(" {:.0} → {:.0}; {:.0} → {:.0} |", ms[0], ms[1], mib[0], mib[1]);
+            let Cell { work, mib, .. } = column[row];
+            print!(" {:.0} → {:.0}; {:.0} → {:.0} |", work[0], work[1], mib[0], mib[1]);
         }
         println!();
     }
