@@ -188,7 +188,10 @@ fn export_fails_when_the_disk_is_full() {
     let mut export = program("tcpmon-manager");
     export.args(["export", "--data"]).arg(site.path("manager"));
     let full = File::options().write(true).open("/dev/full").unwrap();
-    assert_eq!(export.stdout(full).status().unwrap().code(), Some(1));
+    let output = export.stdout(full).output().unwrap();
+    let log = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(1), "{log}");
+    assert!(log.contains("write the output: no space left on device"), "{log}");
 }
 
 #[test]
