@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs three agents through two hours of random faults: SEED=, SOAK_S=, TEST_PROFILE=
+# Runs the services through two hours of edits, outages and faults: SEED=, SOAK_S=, TEST_PROFILE=
 set -eu
 
 cd "$(dirname "$0")/../.."

@@ -7,6 +7,7 @@ mod load;
 mod managers;
 mod segments;
 mod soak;
+mod units;
 
 use std::collections::BTreeSet;
 use std::fs;
