@@ -254,6 +254,9 @@ fn past_events_tell_everyone_no_addresses() {
     let first = format!(r#""{}","#, site.ports[0]);
     site.write_fleet(&text.replace(&first, ""));
     shows(2, 2);
-    get(http, "/").lacks("127.").lacks("was down");
+    // The events are from a cached view, so they can outlast the target's row by a moment.
+    until("the target's event to go", || {
+        (!get(http, "/").lacks("127.").body.contains("was down")).then_some(())
+    });
     get_until(http, "/", &[BEARER], "was down").has(&format!(">{}</a>", own[0]));
 }
