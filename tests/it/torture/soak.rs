@@ -35,14 +35,13 @@ const DENSE_TARGETS: usize = 100;
 
 /// The manager's anonymous memory after the dense rounds, which are 40 outages and 320 edits.
 ///
-/// On a busy x86-64 machine with glibc, it ends with about 16.5 MiB, and single samples are up to
+/// On a busy x86-64 machine with glibc, it ends with 16 to 18 MiB, and single samples are up to
 /// 2 MiB higher. It is still growing then, because it keeps up to 1,000 state changes per agent and
 /// target. The limit catches a leak of 20 KiB per edit, or of 1.5 KiB per target and outage.
 const DENSE_MANAGER_KIB_MAX: u64 = 22 * 1024;
-/// The same for an agent, which ends with about 2 MiB. The margin is for the further threads that it
-/// starts on an overloaded machine. The limit catches 14 KiB per edit, or 1.1 KiB per target and
-/// outage.
-const DENSE_AGENT_KIB_MAX: u64 = 6 * 1024;
+/// The same for an agent, which ends with about 2 MiB, or with up to 5.5 MiB on a heavily overloaded
+/// machine. The limit catches leaks of about the same size.
+const DENSE_AGENT_KIB_MAX: u64 = 8 * 1024;
 /// The manager's anonymous memory after the random faults, which was measured at 19 to 23 MiB.
 const MANAGER_KIB_MAX: u64 = 30 * 1024;
 /// What that limit rises by for each outage of all targets, whose number depends on the seed and the
