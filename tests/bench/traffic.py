@@ -120,7 +120,7 @@ class Site:
     """An agent at the site, and its manager at headquarters."""
 
     def __init__(self, agent: str, manager: str, directory: Path, targets: list[str], interval: str, *options: str) -> None:
-        directory.mkdir()
+        directory.mkdir(exist_ok=True)
         self.program = manager
         self.data = ("--data", str(directory / "manager"))
         self.fleet = directory / "fleet.json"
