@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::manager::evaluate::downtime;
 use crate::manager::evaluate::lost_target::SITE_LOSS_MIN;
 use crate::manager::evaluate::site::{EPISODE_PAUSE, SIGNIFICANT, STARTS_WITHIN};
-use crate::model::ProbeSettings;
+use crate::model::{INTERVAL_DEFAULT, ProbeSettings};
 use crate::net::link::protocol::KEEPALIVE_INTERVAL_S;
 
 const fn seconds(count: u64) -> Duration {
@@ -31,12 +31,17 @@ pub(crate) const FIRST_REPORT: Duration = seconds(15);
 pub(crate) fn uncertain(interval: Duration) -> Duration {
     (interval * 2).clamp(minutes(1), minutes(10))
 }
+/// `uncertain`: how long a target may take to return after a dependency whose failures were too few to be an
+/// outage. The default `interval` needs no such time, because it confirms all but the shortest outages.
+pub(crate) fn return_after_dependency(interval: Duration) -> Duration {
+    interval.saturating_sub(INTERVAL_DEFAULT).min(minutes(1))
+}
 /// `old-result`: how long an alert waits for the next result of a target with these `settings`.
 pub(crate) fn next_result(settings: &ProbeSettings) -> Duration {
     (settings.interval + settings.timeout).min(minutes(6))
 }
-/// `old-result`: how long a failure counts towards a threshold without another. This is the default interval.
-pub(crate) const FAILURE_COUNTS_FOR: Duration = seconds(10);
+/// `old-result`: how long a failure counts towards a threshold without another.
+pub(crate) const FAILURE_COUNTS_FOR: Duration = INTERVAL_DEFAULT;
 /// `uncertain`: how long a past outage waits for the target's other agents after one has connected.
 pub(crate) const OTHER_BACKLOGS: Duration = minutes(1);
 /// `grace`: how long things may take to return after an outage of a site, in time with a working line.

@@ -84,12 +84,14 @@ fn restart(world: &mut World, dice: &mut SeededRng, part: Object) -> u64 {
     network_s + 600
 }
 
-/// A switch fails for `length_s`, and its devices with it. Returns the second at which it is back.
+/// A switch fails for `length_s`, and its devices for up to 20 s longer, which the default interval always
+/// forgives. Returns the second at which the switch is back.
 fn switch_fails(world: &mut World, dice: &mut SeededRng, length_s: u64) -> u64 {
     let from_s = 100 + dice.below(300);
     let switch = world.add_device("switch", "");
-    for device in add_devices(world, dice, BEHIND_SWITCH).into_iter().chain([switch]) {
-        world.add_fault(device, from_s..from_s + length_s);
+    world.add_fault(switch, from_s..from_s + length_s);
+    for device in add_devices(world, dice, BEHIND_SWITCH) {
+        world.add_fault(device, from_s..from_s + length_s + dice.below(21));
     }
     add_dead_device(world, from_s, BEHIND_SWITCH);
     from_s + length_s

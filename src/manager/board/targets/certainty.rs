@@ -40,9 +40,12 @@ impl<'a> Evidence<'a> {
     /// Collects the facts about the target's ongoing outage for the gate.
     pub(super) fn new_outage(&self, target: TargetNo, noticed_at: Wall, now: Wall) -> NewState {
         let latest = self.rows.target_timeline(target).latest();
+        let excused_until =
+            latest.and_then(|(_, from)| self.dependencies_excuse_until(target, from));
+        let is_uncertain = self.certain_state(target) != State::Down || excused_until > Some(now);
         NewState {
             awaits_results: self.waits_for_report(target, now),
-            uncertain_since: (self.certain_state(target) != State::Down).then_some(noticed_at),
+            uncertain_since: is_uncertain.then_some(noticed_at),
             interval: self.rows.rules(target).interval,
             site_back_at: latest
                 .and_then(|(_, from)| self.site_back_at(target, Span { from, until: now })),

@@ -4,6 +4,8 @@
 //! may have been down, and a threshold such as `outage_after`. A heartbeat has no use for this, because its
 //! state is always current.
 
+use std::time::Duration;
+
 use super::{Evidence, LiveTarget, Round};
 use crate::manager::board::rows::LiveRow;
 use crate::manager::evaluate::health::State;
@@ -44,7 +46,7 @@ impl LiveTarget {
         if is.condition == Condition::Down && !self.announced.is(Condition::Down) {
             let outage = Span { from: is.since, until: last_seen_at };
             ends.extend(evidence.site_back_at(target, outage).map(|at| at.after(delays::GRACE)));
-            ends.extend(evidence.dependencies_answered_by(target, is.since));
+            ends.extend(evidence.dependencies_excuse_until(target, is.since));
             ends.extend(evidence.suppressed_until(target));
         }
         results.hold(ends.into_iter().filter(|end| *end <= now).max(), now)
@@ -67,25 +69,22 @@ impl Evidence<'_> {
         }
     }
 
-    /// Returns the time by which the dependencies that count as up had answered during an outage of `target`
-    /// that began at `since`. Until then, they may have been down without enough probes to confirm it.
+    /// Returns until when the dependencies that count as up excuse an outage of `target` that began at `since`.
+    /// Until they answer, they may be down without enough probes to confirm it. If one has failed too, the
+    /// target also gets time to return after it.
     ///
-    /// Rows only keep their latest results, so this may be later than the first answer. It assumes that no
+    /// Rows only keep their latest results, so this may go by a later answer than the first. It assumes that no
     /// dependency is probed less often than the target, or a daily one would excuse nearly everything.
-    pub(super) fn dependencies_answered_by(&self, target: TargetNo, since: Wall) -> Option<Wall> {
+    pub(super) fn dependencies_excuse_until(&self, target: TargetNo, since: Wall) -> Option<Wall> {
         let rows = self.rows;
-        let mut all_answered_by = None;
+        let mut latest_end = None;
         for parent in rows.layout().parents(target) {
             let interval = rows.rules(parent).interval.min(rows.rules(target).interval);
-            let mut times = Vec::new();
-            for row in rows.agreeing(parent, Condition::Fine) {
-                let intervals = if row.last_failure_at >= Some(since) { 2 } else { 1 };
-                times.push(since.after(interval * intervals));
-                times.extend(row.last_success_at.filter(|at| *at >= since));
-            }
-            all_answered_by = all_answered_by.max(times.into_iter().min());
+            let witnesses = rows.agreeing(parent, Condition::Fine);
+            let ends = witnesses.iter().map(|row| end_of_excuse(row, interval, since));
+            latest_end = latest_end.max(ends.min());
         }
-        all_answered_by
+        latest_end
     }
 
     /// If the target has stayed down after an outage of a dependency, returns when that began to count.
@@ -96,6 +95,16 @@ impl Evidence<'_> {
             }
             _ => None,
         }
+    }
+}
+
+/// Returns until when one agent's view of a `dependency` excuses an outage that began at `since`.
+fn end_of_excuse(dependency: &LiveRow, interval: Duration, since: Wall) -> Wall {
+    let answered_at = dependency.last_success_at.filter(|at| *at >= since).unwrap_or(Wall::LAST);
+    if dependency.last_failure_at >= Some(since) {
+        answered_at.min(since.after(interval * 2)).after(delays::return_after_dependency(interval))
+    } else {
+        answered_at.min(since.after(interval))
     }
 }
 

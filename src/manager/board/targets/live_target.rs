@@ -547,8 +547,8 @@ impl LiveTarget {
         let was_announced =
             self.announced.since(Condition::Down).is_some_and(|since| since < until);
         let is_power_cut = !was_announced && round.evidence.power_cut_end(target, proven).is_some();
-        let answered_by = round.evidence.dependencies_answered_by(target, outage.from);
-        let is_own = was_announced || answered_by <= Some(proven.until);
+        let excused_until = round.evidence.dependencies_excuse_until(target, outage.from);
+        let is_own = was_announced || excused_until <= Some(proven.until);
         let downtime = self.steadiness.counted_part(outage, proven.until);
         let counts =
             !is_muted && !is_power_cut && !is_revealed(self.before_edit.as_deref(), outage);

@@ -110,7 +110,44 @@ fn a_dependency_that_has_failed_too_may_answer_after_more_than_an_interval() {
     play.rows(10, "a", "++ .x .x .x");
     play.rows(310, "a", "x.");
     play.rows(380, "a", ".x +.");
-    assert_eq!(told(&mut play, 391), Some(Condition::Fine));
-    play.rows(410, "a", ".x");
-    assert_eq!(told(&mut play, 411), Some(Condition::Down));
+    assert_eq!(told(&mut play, 451), Some(Condition::Fine));
+    play.rows(460, "a", ".x");
+    assert_eq!(told(&mut play, 461), Some(Condition::Down));
+}
+
+#[test]
+fn a_target_has_a_minute_to_follow_a_dependency_whose_outage_was_not_confirmed() {
+    for (results, expected) in [(".+ .+", Condition::Fine), (".x .x", Condition::Down)] {
+        let mut play = slow_fleet(&["a"], &["switch", "web"]).depends("web", &["switch"]);
+        play.rows(10, "a", "++ xx");
+        play.rows(95, "a", "xx");
+        play.rows(160, "a", "+. .x");
+        assert_eq!(told(&mut play, 171), Some(Condition::Fine));
+        play.rows(215, "a", ".x");
+        assert_eq!(told(&mut play, 221), Some(Condition::Fine));
+        play.rows(245, "a", results);
+        assert_eq!(told(&mut play, 256), Some(expected));
+        assert_eq!(play.board.targets.last_outage_no, 0);
+    }
+}
+
+#[test]
+fn a_dependency_that_has_not_failed_or_has_the_default_interval_adds_no_wait() {
+    for (interval_s, results) in [(300, "++ +x +x +x"), (10, "++ xx +x +x")] {
+        let mut play = slow_fleet(&["a"], &["switch", "web"]).depends("web", &["switch"]);
+        play.fleet.defaults.settings.interval = Some(Duration::from_secs(interval_s));
+        play.show(0);
+        play.rows(10, "a", results);
+        assert_eq!(told(&mut play, 41), Some(Condition::Down), "{interval_s}");
+    }
+}
+
+#[test]
+fn a_daily_target_waits_ten_minutes_at_most_for_its_dependency() {
+    let mut play = slow_fleet(&["a"], &["switch", "web"]).depends("web", &["switch"]);
+    play.fleet.defaults.settings.interval = Some(Duration::from_secs(86_400));
+    play.show(0);
+    play.rows(10, "a", "++ xx .x .x");
+    assert_eq!(told(&mut play, 41), Some(Condition::Fine));
+    assert_eq!(told(&mut play, 642), Some(Condition::Down));
 }
