@@ -256,6 +256,9 @@ impl Steadiness {
             None
         } else if self.notice.open_since.is_some() {
             self.add_notice(&mut facts, is_held, now);
+            // An outage that has ended during a silence is neither recorded nor kept as an alert.
+            let ended_at = self.recorded_until.max(down_since.is_none().then_some(is.since));
+            facts.recovered_at = self.alert.map(|alert| alert.until).or(ended_at);
             facts.condition
         } else {
             (!is_held && hold.is_none()).then_some(is)
@@ -267,7 +270,6 @@ impl Steadiness {
     pub fn add_notice(&self, facts: &mut Facts, is_held: bool, now: Wall) {
         facts.condition = self.notice.open_since.map(|since| Condition::Flapping.since(since));
         facts.notice_at = self.notice.seen_at.or(self.notice.open_since);
-        facts.recovered_at = self.alert.map(|alert| alert.until).or(self.recorded_until);
         if !is_held && facts.holds.is_empty() && !self.is_flapping(now) {
             facts.holds.extend(Holds::at(now).until(Rule::Lull, self.quiet_at()).decisive);
         }

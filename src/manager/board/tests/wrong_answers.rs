@@ -1,25 +1,28 @@
 //! Tests the warning about a target that often gives wrong answers.
 
 use super::*;
+use crate::manager::alerts::receiver::Receiver;
 use crate::model::alert::Subject;
 
 /// Plays a letter every ten seconds: `+` succeeds, `w` is a wrong answer, `r` a refusal and `x` a timeout.
 fn answers(play: &mut Play, letters: &str) {
     for letter in letters.chars() {
-        play.seq += 1;
-        let second = 10 * play.seq;
-        let mut record =
-            record(play.seq, second, "web", 1_000, (letter != '+').then_some("500 Oops"));
-        if let Body::Result(Sample { failure: Some(failure), .. }) = &mut record.body {
-            failure.why = match letter {
-                'w' => FailureKind::Mismatch,
-                'r' => FailureKind::Refused,
-                _ => FailureKind::Timeout,
-            };
-        }
-        play.board.record(&name("a"), E, &record, |at| at, at(second));
-        play.settle(second);
+        answer(play, 10 * (play.seq + 1), letter);
     }
+}
+
+fn answer(play: &mut Play, second: u64, letter: char) {
+    play.seq += 1;
+    let mut record = record(play.seq, second, "web", 1_000, (letter != '+').then_some("500 Oops"));
+    if let Body::Result(Sample { failure: Some(failure), .. }) = &mut record.body {
+        failure.why = match letter {
+            'w' => FailureKind::Mismatch,
+            'r' => FailureKind::Refused,
+            _ => FailureKind::Timeout,
+        };
+    }
+    play.board.record(&name("a"), E, &record, |at| at, at(second));
+    play.settle(second);
 }
 
 fn healthy() -> Play {
@@ -95,6 +98,45 @@ fn only_a_streak_of_wrong_answers_during_the_warning_has_to_last() {
         let is = view.fact(&Subject::Target(name("web"))).unwrap();
         assert_eq!(is.condition, expected, "{before}{streak}");
     }
+}
+
+#[test]
+fn a_refusal_ends_the_wait_of_a_streak_at_once() {
+    let mut play = healthy();
+    answers(&mut play, "w+w+w+w+w+wwwwwwww");
+    // In tests, the board evaluates everything every five seconds, which this result must not wait for.
+    let second = 10 * play.seq + 2;
+    answer(&mut play, second, 'r');
+    let view = BoardView { board: &play.board, now: at(second) };
+    assert_eq!(view.fact(&Subject::Target(name("web"))).unwrap().condition, Condition::Down);
+}
+
+#[test]
+fn a_recovery_during_a_silence_keeps_its_time_while_the_target_is_unstable() {
+    let text =
+        br#"{"targets": [], "alerts": [{"name": "ops", "run": ["/log"], "group_wait": "0s"}]}"#;
+    let rule = parse_fleet(text, KeyRule::Waived).unwrap().alerts.remove(0);
+    let mut receiver = Receiver::new(rule, Default::default(), Default::default());
+    let mut play = healthy();
+    let mut events = Vec::new();
+    let successes = "+".repeat(14);
+    for (letters, muted) in
+        [("w+w+w+w+w+xxxxxx", None), (&successes, Some(Cause::Silence)), (&successes, None)]
+    {
+        play.muted = muted;
+        for letter in letters.chars() {
+            answers(&mut play, &letter.to_string());
+            let now = at(10 * play.seq);
+            receiver.observe(&BoardView { board: &play.board, now }, &name("hq"), now, String::new);
+            if let Some(message) = receiver.begin_attempt(now) {
+                receiver.record_attempt(Ok(()), now);
+                events.extend(message.events);
+            }
+        }
+    }
+    assert!(has_warning(&play));
+    let recovery = events.last().unwrap();
+    assert_eq!(recovery.is, Condition::Fine.since(at(470)), "{}", recovery.text);
 }
 
 #[test]
