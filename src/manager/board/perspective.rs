@@ -73,4 +73,24 @@ mod tests {
             assert_eq!(targets[2].rows[0].state, expected[1], "{second}");
         }
     }
+
+    #[test]
+    fn sites_without_contact_leave_no_majority_against_a_target_that_is_reached() {
+        let mut play = Play::new(&["a", "b", "c", "d", "e"], &["web"], MAJORITY);
+        play.fleet.defaults.settings.interval = Some(Duration::from_secs(300));
+        play.show(0);
+        for agent in ["a", "b", "c"] {
+            play.rows(10, agent, "+ + +");
+        }
+        for agent in ["d", "e"] {
+            play.rows(10, agent, "x x x");
+        }
+        for agent in ["a", "b"] {
+            play.link(agent, 40, false);
+        }
+        play.settle(60);
+        let snapshot = play.board.snapshot_for(Perspective::Screen, at(60));
+        let web = &snapshot.targets()[0];
+        assert_eq!((web.state, web.rows[0].state), (Up, Stale));
+    }
 }

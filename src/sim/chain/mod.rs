@@ -156,6 +156,19 @@ fn a_loss_needs_a_newer_failure_after_a_silence() {
 }
 
 #[test]
+fn a_silence_that_has_ended_hides_no_finished_loss() {
+    let mut chain = failing_chain(&sales(""));
+    chain.silenced.push("sales".parse().unwrap());
+    chain.run(30);
+    chain.silenced.clear();
+    chain.run(90);
+    chain.status.since = at(chain.second);
+    chain.run(24);
+    chain.failing.clear();
+    assert_eq!(chain.subjects_within(200), ["sales was unreachable from North Street"]);
+}
+
+#[test]
 fn a_failure_must_outlast_a_reconnection() {
     for (lasts_s, expected) in
         [(24, &["sales was unreachable from North Street"][..]), (90, &[LOST, REGAINED])]

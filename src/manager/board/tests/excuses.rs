@@ -151,3 +151,35 @@ fn a_daily_target_waits_ten_minutes_at_most_for_its_dependency() {
     assert_eq!(told(&mut play, 41), Some(Condition::Fine));
     assert_eq!(told(&mut play, 642), Some(Condition::Down));
 }
+
+#[test]
+fn a_failure_that_overtakes_a_backlog_ends_the_wait() {
+    let mut play = slow_fleet(&["a"], &["web"]);
+    play.muted = Some(Cause::Silence);
+    play.rows(10, "a", "+ x x x");
+    play.muted = None;
+    assert_eq!(told(&mut play, 101), None);
+    let latest = TargetNow {
+        target: name("web"),
+        address: "10.0.0.7:1".parse().unwrap(),
+        ok: false,
+        at: at(120),
+        us: 3_000_000,
+        since: at(20),
+        failure: Some((FailureKind::Timeout, "connect: timed out".to_string())),
+    };
+    play.board.apply_latest_results(&name("a"), E, play.seq + 10, &[latest], at(123));
+    assert_eq!(told(&mut play, 124), Some(Condition::Down));
+}
+
+#[test]
+fn a_later_answer_of_a_dependency_holds_no_open_alert() {
+    let mut play = slow_fleet(&["a"], &["switch", "web"]).depends("web", &["switch"]);
+    play.rows(10, "a", "++ +x +x +x");
+    assert_eq!(told(&mut play, 41), Some(Condition::Down));
+    play.rows(100, "a", "+.");
+    play.show(101);
+    assert_eq!(told(&mut play, 102), Some(Condition::Down));
+    let web = play.board.rows.find_target(&name("web")).unwrap();
+    assert_eq!(play.board.targets[web].hold, None);
+}

@@ -130,3 +130,44 @@ fn a_server_is_blamed_only_if_it_stays_down_after_its_tunnel_is_back() {
         assert_eq!(named_targets(&estate), expected, "{script}\n{}", estate.transcript);
     }
 }
+
+#[test]
+fn a_server_that_fails_just_before_its_tunnel_has_no_outage() {
+    let script = "north tunnelled 0-2/2, north cut 100-120, vpn down 110-250, db down 100-270";
+    // Scripted probes are simultaneous, so the tunnel's last answer has to be dated a little earlier.
+    let fleet = fleet(10).replace(r#""name":"vpn","#, r#""name":"vpn","interval":"15s","#);
+    let estate = Estate::play(&fleet, script);
+    let outages = estate.board.timeline(&name("db")).unwrap().outages();
+    assert_eq!(outages, [], "{}", estate.transcript);
+}
+
+#[test]
+fn a_server_is_excused_for_as_long_as_its_tunnel() {
+    // The server fails too late in the cut to have an excuse of its own. A run ends 130 s after its last step.
+    for (last_step_s, is_excused) in [(250, true), (400, false)] {
+        let script = format!(
+            "north tunnelled 0-2/2, north cut 100-250, hub@north down 100-101/1, \
+             erp@north down 200-201/1, end {last_step_s}"
+        );
+        let estate = Estate::play(&fleet(30), &script);
+        let rows = &estate.board.rows;
+        let erp = rows.find_target(&name("erp")).unwrap();
+        let row = rows.of_target(erp).find(|row| rows[*row].agent == name("north")).unwrap();
+        assert_eq!(rows.timelines().is_excused(row), is_excused, "{}", estate.transcript);
+    }
+}
+
+#[test]
+fn a_new_excuse_at_one_site_has_the_dependants_evaluated() {
+    let play = Play::new(&["a", "b", "c"], &["erp", "gateway", "hub"], MAJORITY);
+    let mut play = play.anchored("a", &["gateway"]).depends("erp", &["hub"]);
+    for agent in ["b", "c"] {
+        play.rows(10, agent, "+++ +++ +++ +++");
+    }
+    play.rows(10, "a", "+++ +x+ +xx +xx");
+    // This confirms the hub's failure at one site, which leaves its overall state as it was.
+    let failure = record(play.seq + 1, 42, "hub", 3_000_000, Some("connect: timed out"));
+    play.board.record(&name("a"), E, &failure, |at| at, at(42));
+    let erp = play.board.rows.find_target(&name("erp")).unwrap();
+    assert!(play.board.rows.update_timelines(at(42)).contains(&erp));
+}
