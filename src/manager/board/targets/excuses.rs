@@ -70,8 +70,8 @@ impl Evidence<'_> {
     }
 
     /// Returns until when the dependencies that count as up excuse an outage of `target` that began at `since`.
-    /// Until they answer, they may be down without enough probes to confirm it. If one has failed too, the
-    /// target also gets time to return after it.
+    /// Until they answer, they may be down without enough probes to confirm it, or without any probe that
+    /// sees it. The target therefore also gets time to return after that answer.
     ///
     /// Rows only keep their latest results, so this may go by a later answer than the first. It assumes that no
     /// dependency is probed less often than the target, or a daily one would excuse nearly everything.
@@ -101,11 +101,9 @@ impl Evidence<'_> {
 /// Returns until when one agent's view of a `dependency` excuses an outage that began at `since`.
 fn end_of_excuse(dependency: &LiveRow, interval: Duration, since: Wall) -> Wall {
     let answered_at = dependency.last_success_at.filter(|at| *at >= since).unwrap_or(Wall::LAST);
-    if dependency.last_failure_at >= Some(since) {
-        answered_at.min(since.after(interval * 2)).after(delays::return_after_dependency(interval))
-    } else {
-        answered_at.min(since.after(interval))
-    }
+    let has_failed = dependency.last_failure_at >= Some(since);
+    let answer_due_at = since.after(if has_failed { interval * 2 } else { interval });
+    answered_at.min(answer_due_at).after(delays::return_after_dependency(interval))
 }
 
 /// Sums up the results of `rows`, which see their target in this `condition`. Returns `None` if there are

@@ -70,14 +70,17 @@ fn an_open_alert_keeps_its_reminders() {
 }
 
 #[test]
-fn a_target_must_fail_after_its_dependency_has_answered() {
+fn a_target_has_a_minute_to_follow_a_dependency_whose_outage_no_probe_saw() {
     for (is_back, expected) in [(true, Condition::Fine), (false, Condition::Down)] {
         let mut play = slow_fleet(&["a"], &["switch", "web"]).depends("web", &["switch"]);
         play.rows(10, "a", "++ .x .x .x");
         play.one(310, "a", "switch", true);
         assert_eq!(told(&mut play, 311), Some(Condition::Fine));
-        play.one(320, "a", "web", is_back);
-        assert_eq!(told(&mut play, 321), Some(expected));
+        play.one(345, "a", "web", false);
+        assert_eq!(told(&mut play, 372), Some(Condition::Fine));
+        play.one(375, "a", "web", is_back);
+        assert_eq!(told(&mut play, 376), Some(expected));
+        assert_eq!(play.board.targets.last_outage_no, 0);
     }
 }
 
@@ -132,13 +135,22 @@ fn a_target_has_a_minute_to_follow_a_dependency_whose_outage_was_not_confirmed()
 }
 
 #[test]
-fn a_dependency_that_has_not_failed_or_has_the_default_interval_adds_no_wait() {
-    for (interval_s, results) in [(300, "++ +x +x +x"), (10, "++ xx +x +x")] {
+fn a_dependency_that_answers_a_minute_before_the_confirmation_adds_no_wait() {
+    let mut play = slow_fleet(&["a"], &["switch", "web"]).depends("web", &["switch"]);
+    play.rows(10, "a", "++ .x");
+    play.rows(95, "a", "+x");
+    play.rows(170, "a", ".x");
+    assert_eq!(told(&mut play, 171), Some(Condition::Down));
+}
+
+#[test]
+fn a_dependency_with_the_default_interval_adds_no_wait() {
+    for results in ["++ +x +x +x", "++ xx +x +x"] {
         let mut play = slow_fleet(&["a"], &["switch", "web"]).depends("web", &["switch"]);
-        play.fleet.defaults.settings.interval = Some(Duration::from_secs(interval_s));
+        play.fleet.targets[0].settings.interval = Some(Duration::from_secs(10));
         play.show(0);
         play.rows(10, "a", results);
-        assert_eq!(told(&mut play, 41), Some(Condition::Down), "{interval_s}");
+        assert_eq!(told(&mut play, 41), Some(Condition::Down), "{results}");
     }
 }
 
@@ -175,11 +187,12 @@ fn a_failure_that_overtakes_a_backlog_ends_the_wait() {
 #[test]
 fn a_later_answer_of_a_dependency_holds_no_open_alert() {
     let mut play = slow_fleet(&["a"], &["switch", "web"]).depends("web", &["switch"]);
-    play.rows(10, "a", "++ +x +x +x");
-    assert_eq!(told(&mut play, 41), Some(Condition::Down));
-    play.rows(100, "a", "+.");
-    play.show(101);
-    assert_eq!(told(&mut play, 102), Some(Condition::Down));
+    play.rows(10, "a", "++ +x .x");
+    play.rows(170, "a", ".x");
+    assert_eq!(told(&mut play, 171), Some(Condition::Down));
+    play.rows(320, "a", "+.");
+    play.show(321);
+    assert_eq!(told(&mut play, 322), Some(Condition::Down));
     let web = play.board.rows.find_target(&name("web")).unwrap();
     assert_eq!(play.board.targets[web].hold, None);
 }
