@@ -31,10 +31,15 @@ pub(crate) const FIRST_REPORT: Duration = seconds(15);
 pub(crate) fn uncertain(interval: Duration) -> Duration {
     (interval * 2).clamp(minutes(1), minutes(10))
 }
-/// `uncertain`: how long a target may take to return after a dependency whose outage was not confirmed, or
-/// not even seen. The default `interval` needs no such time, because it confirms all but the shortest outages.
+/// `uncertain`: how long a target may take to return after a dependency whose failures were too few to be an
+/// outage. The default `interval` needs no such time, because it confirms all but the shortest outages.
 pub(crate) fn return_after_dependency(interval: Duration) -> Duration {
     interval.saturating_sub(INTERVAL_DEFAULT).min(minutes(1))
+}
+/// `uncertain`: the same after a dependency that has failed no probe. This delays the alert for any dead device
+/// behind a healthy switch, so it only applies if a reboot, which takes a minute or more, fits into the `interval`.
+pub(crate) fn return_after_unseen_reboot(interval: Duration) -> Duration {
+    interval.saturating_sub(minutes(1)).min(minutes(1))
 }
 /// `old-result`: how long an alert waits for the next result of a target with these `settings`.
 pub(crate) fn next_result(settings: &ProbeSettings) -> Duration {

@@ -101,9 +101,11 @@ impl Evidence<'_> {
 /// Returns until when one agent's view of a `dependency` excuses an outage that began at `since`.
 fn end_of_excuse(dependency: &LiveRow, interval: Duration, since: Wall) -> Wall {
     let answered_at = dependency.last_success_at.filter(|at| *at >= since).unwrap_or(Wall::LAST);
-    let has_failed = dependency.last_failure_at >= Some(since);
-    let answer_due_at = since.after(if has_failed { interval * 2 } else { interval });
-    answered_at.min(answer_due_at).after(delays::return_after_dependency(interval))
+    if dependency.last_failure_at >= Some(since) {
+        answered_at.min(since.after(interval * 2)).after(delays::return_after_dependency(interval))
+    } else {
+        answered_at.min(since.after(interval)).after(delays::return_after_unseen_reboot(interval))
+    }
 }
 
 /// Sums up the results of `rows`, which see their target in this `condition`. Returns `None` if there are

@@ -144,13 +144,13 @@ fn a_dependency_that_answers_a_minute_before_the_confirmation_adds_no_wait() {
 }
 
 #[test]
-fn a_dependency_with_the_default_interval_adds_no_wait() {
-    for results in ["++ +x +x +x", "++ xx +x +x"] {
+fn a_dependency_that_is_probed_often_enough_adds_no_wait() {
+    for (interval_s, results) in [(60, "++ +x +x +x"), (10, "++ xx +x +x")] {
         let mut play = slow_fleet(&["a"], &["switch", "web"]).depends("web", &["switch"]);
-        play.fleet.targets[0].settings.interval = Some(Duration::from_secs(10));
+        play.fleet.targets[0].settings.interval = Some(Duration::from_secs(interval_s));
         play.show(0);
         play.rows(10, "a", results);
-        assert_eq!(told(&mut play, 41), Some(Condition::Down), "{results}");
+        assert_eq!(told(&mut play, 41), Some(Condition::Down), "{interval_s}");
     }
 }
 
