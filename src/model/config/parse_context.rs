@@ -8,6 +8,7 @@ use std::fmt;
 
 use super::PROBLEMS_MAX;
 use super::synonyms::find_written;
+use super::unknown_keys::advise;
 use crate::base::json::{self, Kind, Value, line_column};
 use crate::base::sort::CompactSort;
 use crate::base::text::{self, encoding};
@@ -38,12 +39,17 @@ impl fmt::Display for Problem {
     }
 }
 
+/// Says what to do about an unknown key of an object that can have the given keys.
+pub(super) type Adviser = fn(&ParseContext<'_, '_>, &str, &[&str]) -> String;
+
 /// Collects the first [`PROBLEMS_MAX`] problems in a configuration and counts the rest.
 #[derive(Debug, Default)]
 pub struct Problems {
     /// The collected problems, each with its byte offset in the source.
     collected: Vec<(usize, Problem)>,
     omitted: usize,
+    /// This is a pointer, so that a program that reads no fleet files doesn't contain the advice about them.
+    pub(super) adviser: Option<Adviser>,
 }
 
 impl Problems {
@@ -245,8 +251,24 @@ pub fn parse<T>(
     text: &[u8],
     read: impl FnOnce(&mut ParseContext<'_, '_>) -> T,
 ) -> Result<T, Vec<Problem>> {
+    parse_with(None, text, read)
+}
+
+/// Like [`parse`], but for a fleet file or a part of one, in which an unknown key gets advice.
+pub(super) fn parse_with_advice<T>(
+    text: &[u8],
+    read: impl FnOnce(&mut ParseContext<'_, '_>) -> T,
+) -> Result<T, Vec<Problem>> {
+    parse_with(Some(advise), text, read)
+}
+
+fn parse_with<T>(
+    adviser: Option<Adviser>,
+    text: &[u8],
+    read: impl FnOnce(&mut ParseContext<'_, '_>) -> T,
+) -> Result<T, Vec<Problem>> {
     let text = encoding::normalize_json(text);
-    let mut problems = Problems::default();
+    let mut problems = Problems { adviser, ..Problems::default() };
     match json::parse(&text) {
         Ok(value) => {
             let item =

@@ -97,7 +97,7 @@ mod tests {
                 "1:39: modules[0].timeout: expected 10ms to 2m, found \"1h\"",
                 "2:1: modules[1]: \"name\" is missing",
                 "2:30: modules[1].script: this key requires an open port, not \"want\": \"closed\"",
-                "2:39: unknown key \"more\": removing it drops what it asks for (this object takes modules)",
+                "2:39: unknown key \"more\": expected one of modules",
             ]
         );
     }

@@ -7,7 +7,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::parse_context::{Problem, locate_problems, parse};
+use super::parse_context::{Problem, locate_problems, parse_with_advice};
 use super::schema::{Entry, Keys, members_of};
 use super::{
     AGENTS_MAX, ALERTS_MAX, EXPORTS_MAX, INTERVAL_DEFAULT, MAINTENANCE_MAX, RETRIES_DEFAULT,
@@ -146,7 +146,8 @@ impl Entry for Fleet {
 /// Returns the problems found in individual settings and in the targets' names. If there are none,
 /// returns any other problems that involve several entries.
 pub fn parse_fleet(text: &[u8], rule: KeyRule) -> Result<Fleet, Vec<Problem>> {
-    let mut fleet = parse(&encoding::normalize_handwritten_json(text), spellings::read_fleet)?;
+    let mut fleet =
+        parse_with_advice(&encoding::normalize_handwritten_json(text), spellings::read_fleet)?;
     fleet.inherit_group_agents();
     fleet.imply_built_in_agent();
     let problems = validate::validate(&fleet, rule);

@@ -30,15 +30,23 @@ pub(super) fn report_unknown_key(
         // The problem is only counted.
         return object.problems.add(at, object.path, String::new);
     }
+    let remedy = match object.problems.adviser {
+        Some(advise) => advise(object, key, names),
+        None => correction_or_list(key, names),
+    };
+    object.problems.add(at, object.path, || format!("unknown key {}: {remedy}", quoted(key)));
+}
+
+/// Says what to do about `key` in an `object` of a fleet file that can have the keys `names`.
+pub(super) fn advise(object: &ParseContext<'_, '_>, key: &str, names: &[&str]) -> String {
     let subject = Subject::of(object.value, names);
     let correction = exact_remedy(key, subject)
         .or_else(|| closest_match(key, names.iter().copied()).map(did_you_mean));
-    let remedy = correction.unwrap_or_else(|| {
+    correction.unwrap_or_else(|| {
         let guess = guess(key, subject, object.value, names);
         let list = format!(" ({})", subject.describe_keys(names));
         if object.problems.has_said(&list) { guess } else { guess + &list }
-    });
-    object.problems.add(at, object.path, || format!("unknown key {}: {remedy}", quoted(key)));
+    })
 }
 
 /// Returns advice about a key that is more than misspelt.
@@ -61,12 +69,17 @@ pub(super) fn unknown_key_message(key: &str, names: &[&str]) -> String {
         "alerts=false can only be set on a target".to_string()
     } else if key == "url" && names.contains(&"webhook") {
         did_you_mean("webhook")
-    } else if let Some(name) = closest_match(key, names.iter().copied()) {
-        did_you_mean(name)
     } else {
-        format!("expected one of {}", join_distinct(names.iter().copied()))
+        correction_or_list(key, names)
     };
     format!("unknown key {}: {remedy}", quoted(key))
+}
+
+fn correction_or_list(key: &str, names: &[&str]) -> String {
+    match closest_match(key, names.iter().copied()) {
+        Some(name) => did_you_mean(name),
+        None => format!("expected one of {}", join_distinct(names.iter().copied())),
+    }
 }
 
 fn did_you_mean(name: &str) -> String {

@@ -6,7 +6,7 @@
 
 use super::Setting;
 use crate::base::json::{self, quote};
-use crate::model::config::parse_context::{Problem, parse};
+use crate::model::config::parse_context::{Problem, parse, parse_with_advice};
 use crate::model::config::schema::{Entry, compact_object, members_of};
 use crate::model::config::unknown_keys::unknown_key_message;
 use crate::model::http::compact_json;
@@ -108,7 +108,7 @@ impl Draft {
 
     /// Parses the draft. The error has one line for each problem.
     pub(super) fn finish<T: Entry>(&self) -> Result<T, String> {
-        parse(self.to_json().as_bytes(), |cx| cx.entry())
+        parse_with_advice(self.to_json().as_bytes(), |cx| cx.entry())
             .map_err(|problems| problems.iter().map(describe).collect::<Vec<_>>().join("\n"))
     }
 

@@ -9,7 +9,7 @@ use std::fmt;
 use crate::base::json::{Kind, Member, Value, quote};
 use crate::base::secret::{HIDDEN, Written};
 use crate::base::text::escape;
-use crate::model::config::parse_context::{ParseContext, parse, quoted};
+use crate::model::config::parse_context::{ParseContext, parse_with_advice, quoted};
 use crate::model::config::schema::{redacted_members, spaced_object};
 use crate::model::config::script::{Exchange, FleetScript, TlsMode};
 use crate::model::config::unknown_keys::{Check, http_option};
@@ -222,6 +222,7 @@ fn shown_value(option: &str, member: &Member<'_>) -> String {
 /// Returns why `option` can't have the value `json`, without quoting that.
 fn value_problem(option: &str, json: &str) -> Option<String> {
     let text = format!(r#"{{"preset": "http", "{option}": {json}}}"#);
-    let problems = parse(text.as_bytes(), |cx| cx.read_keys(&mut Preset::default())).err()?;
+    let problems =
+        parse_with_advice(text.as_bytes(), |cx| cx.read_keys(&mut Preset::default())).err()?;
     problems.first()?.text.split(", found ").next().map(str::to_string)
 }
