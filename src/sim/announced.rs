@@ -7,6 +7,7 @@ use crate::manager::history::window::Outage;
 use crate::model::Wall;
 use crate::model::alert::{AlertEvent, Condition, Subject};
 use crate::model::maintenance::Span;
+use crate::model::wording::STILL_UNSTABLE;
 
 /// Returns the period of `outage`, which has no end while it lasts.
 pub fn span_of(outage: &Outage) -> Span {
@@ -33,7 +34,9 @@ pub fn check_announced<'e>(
             periods.push(event.previous_span());
         }
         if !event.is_past() {
-            ongoing = is_bad(event.is.condition).then_some(event.is.since);
+            // Such a recovery leaves the warning open, until a second one ends it.
+            let is_still_unstable = event.text.contains(STILL_UNSTABLE);
+            ongoing = (is_bad(event.is.condition) || is_still_unstable).then_some(event.is.since);
         }
     }
     periods.extend(ongoing.map(|from| Span { from, until: Wall::LAST }));

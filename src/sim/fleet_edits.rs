@@ -385,6 +385,13 @@ fn page_and_report_agree_on_the_end_of_a_removed_target() {
     assert_eq!(run_seed(314), Ok(()));
 }
 
+/// This run ends while a target is known to be unstable, after one more short outage.
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn an_open_warning_covers_a_short_outage() {
+    assert_eq!(run_seed(188), Ok(()));
+}
+
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn no_edit_changes_what_was_announced() {
