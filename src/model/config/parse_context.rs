@@ -8,7 +8,6 @@ use std::fmt;
 
 use super::PROBLEMS_MAX;
 use super::synonyms::find_written;
-use super::unknown_keys::advise;
 use crate::base::json::{self, Kind, Value, line_column};
 use crate::base::sort::CompactSort;
 use crate::base::text::{self, encoding};
@@ -254,15 +253,8 @@ pub fn parse<T>(
     parse_with(None, text, read)
 }
 
-/// Like [`parse`], but for a fleet file or a part of one, in which an unknown key gets advice.
-pub(super) fn parse_with_advice<T>(
-    text: &[u8],
-    read: impl FnOnce(&mut ParseContext<'_, '_>) -> T,
-) -> Result<T, Vec<Problem>> {
-    parse_with(Some(advise), text, read)
-}
-
-fn parse_with<T>(
+/// Like [`parse`], but any `adviser` says what to do about unknown keys.
+pub(super) fn parse_with<T>(
     adviser: Option<Adviser>,
     text: &[u8],
     read: impl FnOnce(&mut ParseContext<'_, '_>) -> T,

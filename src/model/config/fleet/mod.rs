@@ -7,8 +7,9 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::parse_context::{Problem, locate_problems, parse_with_advice};
+use super::parse_context::{Problem, locate_problems};
 use super::schema::{Entry, Keys, members_of};
+use super::unknown_keys::parse_with_advice;
 use super::{
     AGENTS_MAX, ALERTS_MAX, EXPORTS_MAX, INTERVAL_DEFAULT, MAINTENANCE_MAX, RETRIES_DEFAULT,
     TARGETS_MAX, TIMEOUT_DEFAULT,

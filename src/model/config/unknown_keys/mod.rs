@@ -6,7 +6,7 @@
 mod guesses;
 mod subject;
 
-use super::parse_context::{ParseContext, quoted};
+use super::parse_context::{ParseContext, Problem, parse_with, quoted};
 use crate::base::json::Value;
 use crate::base::text::{closest_match, related_match};
 use guesses::{Words, exact_remedy, remedy_by_words};
@@ -18,6 +18,14 @@ pub(super) use subject::Check;
 
 /// Parts of the keys that people try when they want no alerts about a target.
 const MUTING_STEMS: [&str; 6] = ["alert", "alarm", "notif", "mute", "silen", "quiet"];
+
+/// Parses a fleet file or a part of one, in which an unknown key gets advice.
+pub(super) fn parse_with_advice<T>(
+    text: &[u8],
+    read: impl FnOnce(&mut ParseContext<'_, '_>) -> T,
+) -> Result<T, Vec<Problem>> {
+    parse_with(Some(advise), text, read)
+}
 
 /// Reports `key`, which is at the offset `at` in an `object` that can have the keys `names`.
 pub(super) fn report_unknown_key(
@@ -38,7 +46,7 @@ pub(super) fn report_unknown_key(
 }
 
 /// Says what to do about `key` in an `object` of a fleet file that can have the keys `names`.
-pub(super) fn advise(object: &ParseContext<'_, '_>, key: &str, names: &[&str]) -> String {
+fn advise(object: &ParseContext<'_, '_>, key: &str, names: &[&str]) -> String {
     let subject = Subject::of(object.value, names);
     let correction = exact_remedy(key, subject)
         .or_else(|| closest_match(key, names.iter().copied()).map(did_you_mean));

@@ -6,9 +6,9 @@
 
 use super::Setting;
 use crate::base::json::{self, quote};
-use crate::model::config::parse_context::{Problem, parse, parse_with_advice};
+use crate::model::config::parse_context::{Problem, parse};
 use crate::model::config::schema::{Entry, compact_object, members_of};
-use crate::model::config::unknown_keys::unknown_key_message;
+use crate::model::config::unknown_keys::{parse_with_advice, unknown_key_message};
 use crate::model::http::compact_json;
 
 /// The keys whose value is an object with free-form keys. `KEY.NAME` stands for one member.
