@@ -10,6 +10,7 @@ The work of `rehearse` is its instructions, because its CPU time grows faster th
 
 import contextlib
 import fcntl
+import functools
 import json
 import os
 import resource
@@ -314,8 +315,8 @@ class Manager:
         return int(done.stderr.split("refs:")[1].split()[0].replace(",", ""))
 
 
-def get(url: str) -> Cost:
-    request = urllib.request.Request(url, headers={"Authorization": f"Bearer {TOKEN}"})
+def get(url: str, path: str) -> Cost:
+    request = urllib.request.Request(url + path, headers={"Authorization": f"Bearer {TOKEN}"})
     with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as response:
         response.read()
     return 0, 0
@@ -324,7 +325,7 @@ def get(url: str) -> Cost:
 def wait_until_ready(url: str) -> None:
     while True:
         try:
-            get(url + "/readyz")
+            get(url, "/readyz")
             return
         except urllib.error.HTTPError:
             time.sleep(0.2)
@@ -336,6 +337,17 @@ def alone() -> Iterator[None]:
     with open(__file__) as script:
         fcntl.flock(script, fcntl.LOCK_EX)
         yield
+
+
+@contextlib.contextmanager
+def serving_http(program: str, folder: Path) -> Iterator[tuple[Manager, str]]:
+    """Starts a manager with `--http`, and yields it and its URL once it is ready."""
+    with contextlib.ExitStack() as running:
+        with alone():
+            manager = running.enter_context(Manager(program, folder, "--http", "127.0.0.1:0", "--http-token-file", "token"))
+            url = "http://" + manager.wait_for_address("http on")
+            wait_until_ready(url)
+        yield manager, url
 
 
 def measure(program: str, folder: Path, dimension: str, times: int) -> dict[str, Cost]:
@@ -359,12 +371,11 @@ def measure(program: str, folder: Path, dimension: str, times: int) -> dict[str,
         for question, found in runs.items():
             costs[question.replace("\t", " ")] = min(ms for ms, _ in found), max(mib for _, mib in found)
 
-    with Manager(program, folder, "--http", "127.0.0.1:0", "--http-token-file", "token") as manager:
-        url = "http://" + manager.wait_for_address("http on")
-        wait_until_ready(url)
-        costs["serve --http"] = manager.cpu_ms(), manager.peak_mib()
-        for route in ROUTES:
-            repeat(manager, lambda path: get(url + path), (route,), VIEW_LIFETIME_S)
+    # Each route gets a new manager. The memory that an earlier route has freed would hide much of what it needs in a small fleet.
+    for route in ROUTES:
+        with serving_http(program, folder) as (manager, url):
+            costs.setdefault("serve --http", (manager.cpu_ms(), manager.peak_mib()))
+            repeat(manager, functools.partial(get, url), (route,), VIEW_LIFETIME_S)
     # With `--http`, an edit also makes the manager read its history again in the background, as it does at its start.
     with Manager(program, folder) as manager:
         manager.wait_for_address("listening on")
