@@ -40,6 +40,8 @@ const POWER_CUT_MARGIN: Duration = Duration::from_secs(30);
 pub const SAVED_WITHIN: Duration = Duration::from_secs(10);
 /// How long a calm continues after the recovery, so that all alerts are delivered.
 const CALM_DURATION: Duration = Duration::from_secs(90);
+/// How long the alert for a repeated outage may be held back.
+const REPEAT_HELD_FOR: Duration = Duration::from_secs(180);
 /// How long a message may take once no rule holds it back. The receiver's `group_wait` is a second.
 const SENT_WITHIN: Duration = Duration::from_secs(2);
 /// How much longer the calm lasts after agents have started. After a power cut or a router's reboot
@@ -220,6 +222,17 @@ impl Fleet {
         // and so can quiet hours.
         let started = (0..AGENTS).map(|a| self.started_up_at[a].max(self.router_started_at[a]));
         let recovered_at = clock::mono().max(started.min().expect("a site"));
+        let mut damped = self.wait_for_alerts(recovered_at)?;
+        if self.has_unannounced_repeat() {
+            damped = self.wait_for_alerts(clock::mono().after(REPEAT_HELD_FOR - CALM_DURATION))?;
+        }
+        let found = self.check_calm(&damped);
+        found.map_err(|text| self.violation(text))
+    }
+
+    /// Runs until the alerts of a fleet that works from `recovered_at` on are due. Returns the
+    /// targets that were damped a moment before that, each with its manager.
+    fn wait_for_alerts(&mut self, recovered_at: Mono) -> Result<Vec<(usize, Name)>, Violation> {
         let mut damped = Vec::new();
         while clock::mono() < recovered_at.max(self.held_back_at).after(CALM_DURATION) {
             let start = recovered_at.max(self.held_back_at);
@@ -227,8 +240,7 @@ impl Fleet {
             damped.extend(self.damped_targets());
             self.run_until(start.after(CALM_DURATION))?;
         }
-        let found = self.check_calm(&damped);
-        found.map_err(|text| self.violation(text))
+        Ok(damped)
     }
 
     /// Ends the run, and checks all histories.

@@ -211,6 +211,14 @@ fn a_gap_hides_no_clock_step() {
     run(config).unwrap_or_else(|violation| panic!("{violation}"));
 }
 
+/// In this run, a target's fourth outage within an hour begins just before a calm.
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn a_repeat_that_begins_just_before_a_calm_is_announced() {
+    let config = RunConfig { seed: 11_000_136, duration: Duration::from_secs(3600) };
+    run(config).unwrap_or_else(|violation| panic!("{violation}"));
+}
+
 /// In this run, an agent in a crash loop lists its new runs before one of its host's previous boot.
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]

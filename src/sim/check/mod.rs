@@ -789,6 +789,20 @@ impl Fleet {
         damped
     }
 
+    /// Returns whether a target is down, and still reported as up because its outage is a repeat.
+    pub fn has_unannounced_repeat(&self) -> bool {
+        self.managers.iter().zip(&self.truth.managers).any(|(host, truth)| {
+            host.enter();
+            host.program.iter().any(|manager| {
+                manager.verdicts().into_iter().any(|(target, state, _)| {
+                    state == State::Down
+                        && truth.notified.state(&Subject::Target(first_name(&target))) == "up"
+                        && manager.holds_back_repeat(&Subject::Target(target))
+                })
+            })
+        })
+    }
+
     /// Checks that each manager has the right states, and has sent the right alerts. Those of the
     /// targets that were `damped` a moment ago may still be on their way.
     pub fn check_calm(&mut self, damped: &[(usize, Name)]) -> CheckResult {

@@ -317,6 +317,13 @@ impl SimManager {
         verdicts
     }
 
+    /// Returns whether the alert for `subject` waits because its outage is a repeat.
+    pub fn holds_back_repeat(&self, subject: &Subject) -> bool {
+        let board = self.core.board();
+        let view = BoardView { board: &board, now: self.core.now() };
+        view.verdict(subject, &Selection::default()).is_held_by(Rule::Unsteady)
+    }
+
     /// Returns the estimate of how far the named agent's clock is ahead of the manager's, in ms.
     pub fn clock_offset_ms(&self, agent: &Name) -> Option<i64> {
         self.core.link_named(agent)?.state().clock_offset_ms
