@@ -5,13 +5,16 @@ catalogues and histories directly, and no agent connects. Each line of the outpu
 dimension, the unit of work, and then the work and the peak memory in MiB, first at the usual size and then at ten times that.
 
 A question's cost is that of the command, plus the CPU time and the additional memory that the manager needs for it.
+The speed of a virtual machine can halve within a minute, so the two sizes are measured in turns, one right after the other.
 The work of `rehearse` is its instructions, because its CPU time grows faster than they do. Without Valgrind, it is left out.
 """
 
 import contextlib
 import fcntl
 import functools
+import itertools
 import json
+import math
 import os
 import resource
 import shutil
@@ -30,14 +33,16 @@ from typing import Any
 Entry = dict[str, Any]
 # The work, as CPU time in ms or as millions of instructions, and the peak memory in MiB.
 Cost = tuple[float, float]
+# The cost at the usual size, and right afterwards at ten times that.
+Turn = list[Cost]
 
 MINUTE_MS = 60_000
 DAY_MS = 1_440 * MINUTE_MS
 TOKEN = "a-token-for-the-benchmark"
 # The manager reuses its view of the fleet for half a second, which would hide the cost of building it.
 VIEW_LIFETIME_S = 0.55
-# A question is repeated up to three times while it has cost less than this, and the cheapest run counts.
-REPEAT_BELOW_MS = 4_000
+# How often each question is asked at each size.
+TURNS = 5
 BACKGROUND_THREADS = ("link-", "judge", "keeper", "trends", "archive")
 # By default, glibc keeps up to 64 MiB of freed memory, which would hide all that a question needs in a small fleet.
 RETURN_FREED_MEMORY = {"MALLOC_TRIM_THRESHOLD_": "131072"}
@@ -282,6 +287,9 @@ class Manager:
     def peak_mib(self) -> float:
         return int(Path(f"/proc/{self.child.pid}/status").read_text().split("VmHWM:")[1].split()[0]) / 1_024
 
+    def cost_so_far(self) -> Cost:
+        return self.cpu_ms(), self.peak_mib()
+
     def cost_of(self, ask: Callable[[str], Cost], question: str) -> Cost:
         # This resets the peak to the current size.
         Path(f"/proc/{self.child.pid}/clear_refs").write_text("5")
@@ -339,56 +347,87 @@ def alone() -> Iterator[None]:
         yield
 
 
-@contextlib.contextmanager
-def serving_http(program: str, folder: Path) -> Iterator[tuple[Manager, str]]:
-    """Starts a manager with `--http`, and yields it and its URL once it is ready."""
-    with contextlib.ExitStack() as running:
-        with alone():
-            manager = running.enter_context(Manager(program, folder, "--http", "127.0.0.1:0", "--http-token-file", "token"))
-            url = "http://" + manager.wait_for_address("http on")
-            wait_until_ready(url)
-        yield manager, url
-
-
-def measure(program: str, folder: Path, dimension: str, times: int) -> dict[str, Cost]:
-    with alone():
-        World(folder, DIMENSIONS[dimension](times))
-    # The first start completes the data directory.
-    with alone(), Manager(program, folder) as manager:
-        manager.wait_for_address("listening on")
-
-    costs: dict[str, Cost] = {}
-
-    def repeat(manager: Manager, ask: Callable[[str], Cost], questions: tuple[str, ...], pause_s: float = 0) -> None:
-        runs: dict[str, list[Cost]] = {question: [] for question in questions}
-        for _ in range(3):
-            for question in questions:
-                time.sleep(pause_s)
-                with alone():
-                    runs[question].append(manager.cost_of(ask, question))
-            if sum(ms for ms, _ in runs[questions[0]]) > REPEAT_BELOW_MS:
-                break
-        for question, found in runs.items():
-            costs[question.replace("\t", " ")] = min(ms for ms, _ in found), max(mib for _, mib in found)
-
-    # Each route gets a new manager. The memory that an earlier route has freed would hide much of what it needs in a small fleet.
+def measure_routes(program: str, folders: list[Path]) -> Iterator[tuple[str, Turn]]:
+    # Each route gets new managers. The memory that an earlier route has freed would hide much of what it needs in a small fleet.
     for route in ROUTES:
-        with serving_http(program, folder) as (manager, url):
-            costs.setdefault("serve --http", (manager.cpu_ms(), manager.peak_mib()))
-            repeat(manager, functools.partial(get, url), (route,), VIEW_LIFETIME_S)
-    # With `--http`, an edit also makes the manager read its history again in the background, as it does at its start.
+        with contextlib.ExitStack() as running:
+            managers: dict[str, Manager] = {}
+            start: Turn = []
+            with alone():
+                for folder in folders:
+                    manager = running.enter_context(Manager(program, folder, "--http", "127.0.0.1:0", "--http-token-file", "token"))
+                    url = "http://" + manager.wait_for_address("http on")
+                    wait_until_ready(url)
+                    managers[url] = manager
+                    start.append(manager.cost_so_far())
+            yield "serve --http", start
+            for _ in range(TURNS):
+                time.sleep(VIEW_LIFETIME_S)
+                with alone():
+                    turn = [manager.cost_of(functools.partial(get, url), route) for url, manager in managers.items()]
+                yield route, turn
+
+
+def measure_start(program: str, folder: Path) -> Cost:
     with Manager(program, folder) as manager:
         manager.wait_for_address("listening on")
-        costs["serve"] = manager.cpu_ms(), manager.peak_mib()
+        return manager.cost_so_far()
+
+
+def measure_rehearse(manager: Manager) -> Cost:
+    # The memory needs a run of its own, because Valgrind adds to it.
+    _, mib = manager.cost_of(manager.run, REHEARSE)
+    return manager.count_instructions(REHEARSE) / 1e6, mib
+
+
+def measure_commands(program: str, folders: list[Path]) -> Iterator[tuple[str, Turn]]:
+    for _ in range(TURNS):
+        with alone():
+            turn = [measure_start(program, folder) for folder in folders]
+        yield "serve", turn
+    with contextlib.ExitStack() as running:
+        with alone():
+            # With `--http`, an edit would also make the manager read its history again in the background.
+            managers = [running.enter_context(Manager(program, folder)) for folder in folders]
+            for manager in managers:
+                manager.wait_for_address("listening on")
         if shutil.which("valgrind"):
             with alone():
-                # The memory needs a run of its own, because Valgrind adds to it.
-                _, mib = manager.cost_of(manager.run, REHEARSE)
-                costs[REHEARSE] = manager.count_instructions(REHEARSE) / 1e6, mib
+                turn = [measure_rehearse(manager) for manager in managers]
+            yield REHEARSE, turn
         for commands in COMMANDS:
-            repeat(manager, manager.run, commands)
-    shutil.rmtree(folder)
-    return costs
+            for command in commands * TURNS:
+                with alone():
+                    turn = [manager.cost_of(manager.run, command) for manager in managers]
+                yield command.replace("\t", " "), turn
+
+
+def summarise(turns: list[Turn]) -> Turn:
+    """Returns the work of the turn with the median growth, and the most memory that each size needed in any turn."""
+
+    def growth(turn: Turn) -> float:
+        (usual, _), (tenfold, _) = turn
+        return tenfold / usual if usual else math.inf
+
+    median = sorted(turns, key=growth)[len(turns) // 2]
+    return [(work, max(turn[size][1] for turn in turns)) for size, (work, _) in enumerate(median)]
+
+
+def measure(program: str, parent: Path, dimension: str) -> dict[str, Turn]:
+    folders = []
+    for times in (1, 10):
+        folder = parent / f"{dimension}-{times}"
+        folders.append(folder)
+        with alone():
+            World(folder, DIMENSIONS[dimension](times))
+            # The first start completes the data directory.
+            measure_start(program, folder)
+    turns: dict[str, list[Turn]] = {}
+    for question, turn in itertools.chain(measure_routes(program, folders), measure_commands(program, folders)):
+        turns.setdefault(question, []).append(turn)
+    for folder in folders:
+        shutil.rmtree(folder)
+    return {question: summarise(found) for question, found in turns.items()}
 
 
 def main() -> None:
@@ -398,13 +437,10 @@ def main() -> None:
         print("scale: rehearse skipped, as there is no valgrind", file=sys.stderr)
     # The workers overlap their pauses.
     with ProcessPoolExecutor(4) as pool:
-        jobs = {
-            dimension: [pool.submit(measure, program, Path(folder, f"{dimension}-{times}"), dimension, times) for times in (1, 10)]
-            for dimension in dimensions or DIMENSIONS
-        }
-        for dimension, (usual, tenfold) in jobs.items():
-            for question, cost in usual.result().items():
-                figures = (f"{figure:.1f}" for figure in (*cost, *tenfold.result()[question]))
+        jobs = {dimension: pool.submit(measure, program, Path(folder), dimension) for dimension in dimensions or DIMENSIONS}
+        for dimension, job in jobs.items():
+            for question, (usual, tenfold) in job.result().items():
+                figures = (f"{figure:.1f}" for figure in (*usual, *tenfold))
                 unit = "million instructions" if question == REHEARSE else "ms"
                 print(question, dimension, unit, *figures, sep="\t", flush=True)
 
