@@ -79,6 +79,21 @@ pub fn start(seed: u64) -> Simulated {
     Simulated(())
 }
 
+/// The thread uses the real clock until this is dropped.
+#[derive(Debug)]
+pub struct Suspended(Option<Clock>);
+
+impl Drop for Suspended {
+    fn drop(&mut self) {
+        CLOCK.set(self.0.take());
+    }
+}
+
+/// Sets this thread's simulated clock aside, if it has one, for a wait on another process.
+pub fn suspend() -> Suspended {
+    Suspended(CLOCK.take())
+}
+
 /// Sets the time.
 pub fn set_mono(time: Mono) {
     with(|clock| clock.mono = time);

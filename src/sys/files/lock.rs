@@ -64,6 +64,10 @@ pub fn is_locked(dir: &Path) -> Result<bool> {
 
 /// Waits for the lock at `path`, runs `edit`, and removes the lock's file.
 pub(super) fn with_lock<T>(path: &Path, edit: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+    // The lock is real even in a test with a simulated clock. A child that another test is starting
+    // inherits it, and holds it until that child has executed its own program.
+    #[cfg(test)]
+    let real_time = clock::simulated::suspend();
     let deadline = clock::mono().after(EDIT_LOCK_TIMEOUT);
     let lock = loop {
         match system::acquire(path) {
@@ -74,6 +78,9 @@ pub(super) fn with_lock<T>(path: &Path, edit: impl FnOnce() -> io::Result<T>) ->
             return Err(io::Error::other("another process is still editing it; try again later"));
         }
     };
+    #[cfg(test)]
+    drop(real_time);
+
     let outcome = edit();
     // Windows can't remove a file that is open. Elsewhere, the next holder's file would be at risk.
     if cfg!(windows) {
@@ -278,22 +285,39 @@ mod tests {
         assert!(try_lock(dir.path()).unwrap().is_some());
     }
 
+    /// Binds only the abstract socket of the lock in `dir`.
     #[cfg(target_os = "linux")]
-    #[test]
-    fn nobody_can_keep_a_program_from_starting_by_taking_its_name() {
+    fn take_name(dir: &Path) -> std::os::unix::net::UnixListener {
         use std::os::linux::net::SocketAddrExt;
         use std::os::unix::fs::MetadataExt;
         use std::os::unix::net::{SocketAddr, UnixListener};
 
-        let dir = tempfile::tempdir().unwrap();
-        let found = std::fs::metadata(dir.path()).unwrap();
+        let found = std::fs::metadata(dir).unwrap();
         let name = format!("tcpmon-lock-{:x}-{:x}", found.dev(), found.ino());
-        let _taken =
-            UnixListener::bind_addr(&SocketAddr::from_abstract_name(name).unwrap()).unwrap();
+        UnixListener::bind_addr(&SocketAddr::from_abstract_name(name).unwrap()).unwrap()
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn nobody_can_keep_a_program_from_starting_by_taking_its_name() {
+        let dir = tempfile::tempdir().unwrap();
+        let _taken = take_name(dir.path());
         let held = lock(dir.path()).unwrap();
         assert!(is_locked(dir.path()).unwrap());
         drop(held);
         assert!(try_lock(dir.path()).unwrap().is_some());
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn an_edit_can_wait_for_its_lock_while_a_test_has_stopped_the_clock() {
+        let dir = tempfile::tempdir().unwrap();
+        let _taken = take_name(dir.path());
+        let _time = clock::simulated::start(1);
+        let stopped_at = clock::mono().after(Duration::from_secs(7));
+        clock::simulated::set_mono(stopped_at);
+        let edited_at = with_lock(&dir.path().join(LOCK), || Ok(clock::mono())).unwrap();
+        assert_eq!(edited_at, stopped_at);
     }
 
     #[cfg(unix)]
