@@ -253,6 +253,12 @@ mod tests {
     use super::*;
     use std::sync::Barrier;
 
+    /// Returns whether a program could start in `dir`. Unlike [`try_lock`], this waits for the child
+    /// of another test, which may have inherited a lock that was just dropped.
+    fn can_be_locked(dir: &Path) -> bool {
+        lock(dir).is_ok()
+    }
+
     #[test]
     fn a_locked_directory_cannot_be_locked_again() {
         let dir = tempfile::tempdir().unwrap();
@@ -262,13 +268,12 @@ mod tests {
         let start = format!("data directory {} is in use by another ", dir.path().display());
         assert!(error.starts_with(&start), "{error}");
         assert!(try_lock(dir.path()).unwrap().is_none());
-        assert!(try_lock(other.path()).unwrap().is_some());
         let is_locked = |dir: &Path| is_locked(dir).unwrap();
         assert!(is_locked(dir.path()) && !is_locked(other.path()));
         assert!(!is_locked(&other.path().join("missing")));
+        assert!(can_be_locked(other.path()));
         drop(held);
-        assert!(!is_locked(dir.path()));
-        assert!(try_lock(dir.path()).unwrap().is_some());
+        assert!(can_be_locked(dir.path()));
     }
 
     #[cfg(target_os = "linux")]
@@ -281,8 +286,7 @@ mod tests {
         assert!(try_lock(dir.path()).unwrap().is_none());
         // A socket that an ended program has left does not count.
         drop(listener);
-        assert!(socket.exists() && !is_locked(dir.path()).unwrap());
-        assert!(try_lock(dir.path()).unwrap().is_some());
+        assert!(socket.exists() && can_be_locked(dir.path()));
     }
 
     /// Binds only the abstract socket of the lock in `dir`.
@@ -305,7 +309,7 @@ mod tests {
         let held = lock(dir.path()).unwrap();
         assert!(is_locked(dir.path()).unwrap());
         drop(held);
-        assert!(try_lock(dir.path()).unwrap().is_some());
+        assert!(can_be_locked(dir.path()));
     }
 
     #[cfg(target_os = "linux")]
