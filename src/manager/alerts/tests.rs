@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::receiver::{Receiver, ReceiverState};
+use crate::base::error::Error;
 use crate::base::json::Field;
 use crate::base::time_zone::Zone;
 use crate::manager::board::rounds::Rounds;
@@ -193,6 +194,8 @@ struct World {
     sites: Vec<Site>,
     second: u64,
     is_manager_running: bool,
+    /// Whether deliveries fail while the manager's line is cut.
+    is_receiver_remote: bool,
     told: Vec<(u64, AlertEvent)>,
 }
 
@@ -247,6 +250,7 @@ impl World {
             sites: agents.iter().map(site).collect(),
             second: 0,
             is_manager_running: true,
+            is_receiver_remote: false,
             told: Vec::new(),
         };
         world.board.set_fleet(&world.fleet, at(0));
@@ -280,7 +284,10 @@ impl World {
             self.receiver.observe(view, &name("hq"), now, String::new);
             None
         });
-        if let Some(message) = self.receiver.begin_attempt(now) {
+        let Some(message) = self.receiver.begin_attempt(now) else { return };
+        if self.is_receiver_remote && !is_online {
+            self.receiver.record_attempt(Err(Error::new("timed out").into()), now);
+        } else {
             self.receiver.record_attempt(Ok(()), now);
             self.told.extend(message.events.into_iter().map(|event| (self.second, event)));
         }
@@ -688,6 +695,27 @@ fn the_loss_of_the_managers_line_is_not_an_outage_of_the_other_sites() {
         "no contact with agent shop",
     ];
     assert_starts(&world.finish(), &expected);
+}
+
+#[test]
+fn a_receiver_that_missed_a_repeated_cut_of_the_managers_line_hears_of_it_at_once() {
+    let mut world = World::new(&["local"], "");
+    world.is_receiver_remote = true;
+    world.cut(0, 45);
+    world.run(80);
+    world.told.clear();
+    world.cut(0, 200);
+    world.run(60);
+    let [(_, outage)] = &world.told[..] else { panic!("{:?}", world.told) };
+    assert!(
+        outage.is_past() && outage.text.starts_with("Internet was down for 3 min 20 s"),
+        "{outage:?}"
+    );
+
+    world.cut(0, 40);
+    world.finish();
+    let [_, (_, all_clear)] = &world.told[..] else { panic!("{:#?}", world.told) };
+    assert!(all_clear.is_recovery() && !all_clear.is_past(), "{all_clear:?}");
 }
 
 #[test]

@@ -188,6 +188,12 @@ impl ReceiverState {
         self.ended_notified = self.ended_in_flight;
         self.incidents = std::mem::take(&mut self.incidents_in_flight);
         for event in message.events.iter().filter(|event| event.subject.is_site()) {
+            let known = self.notified.get_mut(&event.subject);
+            if let Some(known) = known.filter(|it| event.is_past() && covers(it.timed(), event)) {
+                // The receiver has now heard of the outage, and waits for the all-clear.
+                known.unsure = false;
+                known.unheard = false;
+            }
             if is_site_problem(event.was.condition) && event.lasted().is_some() {
                 let problems = &mut self.site_problems;
                 problems.retain(|(subject, _)| *subject != event.subject);
