@@ -10,6 +10,7 @@ use super::line::LossPlace;
 use super::{CheckKind, Failure, FailureDetail, FailureKind};
 use crate::base::keyword::words;
 use crate::base::text::{capitalise, format_list};
+use crate::base::units::format_spaced_length;
 
 /// Maximum number of locations that a [`Diagnosis`] lists by name.
 const LOCATIONS_LISTED_MAX: usize = 2;
@@ -93,6 +94,16 @@ pub(crate) enum Concern {
 pub(crate) fn predicate(complement: &str, count: usize) -> String {
     let verb = if count == 1 { "is" } else { "are" };
     format!("{verb} {complement}")
+}
+
+/// Formats the length of an outage by the clock. That consists of its downtime, and any time in which a
+/// dependency was down too.
+pub(crate) fn describe_outage_length(down_ms: u64, unreachable_ms: u64) -> String {
+    let whole = format_spaced_length(down_ms + unreachable_ms);
+    if unreachable_ms == 0 {
+        return whole;
+    }
+    format!("{whole} (unreachable for {} of that)", format_spaced_length(unreachable_ms))
 }
 
 /// Why a check failed. It holds no text from a server, so its words are safe for any audience.

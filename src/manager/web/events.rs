@@ -9,14 +9,14 @@ use super::{View, sites};
 use crate::base::html::Html;
 use crate::base::sort::CompactSort;
 use crate::base::text::{format_list, with_cause};
-use crate::base::units::{format_spaced_length, millis};
+use crate::base::units::millis;
 use crate::manager::board::MIN_DISCONNECTED_TIME;
 use crate::manager::display::locations::StateClass;
 use crate::manager::history::sites::SiteReport;
 use crate::model::Wall;
 use crate::model::alert::{Change, Condition, Subject};
 use crate::model::maintenance::Span;
-use crate::model::wording::{Status, leading_site};
+use crate::model::wording::{Status, describe_outage_length, leading_site};
 
 const EVENTS_MAX: usize = 6;
 /// Maximum number of different errors that a line names.
@@ -94,7 +94,8 @@ fn item(view: &View, ended: &Ended<'_>) -> Html {
 
     let was_off = is_outage && view.find(name.as_str()).is_some_and(|it| it.overall.has_alerts_off);
     let mut text = if was_off { format!("was {}", Status::Off) } else { words.to_string() };
-    let length = format_spaced_length(millis(total));
+    let unreachable_ms = finished.iter().map(|outage| outage.unreachable_ms).sum();
+    let length = describe_outage_length(millis(total), unreachable_ms);
     if count > 1 {
         text += &format!(" {count} times, for {length} in total");
     } else if !total.is_zero() {

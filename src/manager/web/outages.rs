@@ -14,13 +14,14 @@ use crate::base::html::{Html, html};
 use crate::base::json::document;
 use crate::base::text::hex;
 use crate::base::time_zone::Zone;
-use crate::base::units::{format_spaced_length, timestamp};
+use crate::base::units::timestamp;
 use crate::manager::history::past_outages;
 use crate::manager::history::uptime::DownSpan;
 use crate::manager::history::window::{HistoryWindow, OUTAGES_MAX, Outage};
 use crate::model::config::Selection;
 use crate::model::maintenance::Span;
 use crate::model::stats::ResultAccumulator;
+use crate::model::wording::describe_outage_length;
 use crate::model::{Id, Name, Wall};
 use crate::net::http::reply::{ATOM, JSON, Reply};
 use crate::net::http::request::{Request, percent_encode};
@@ -191,7 +192,9 @@ fn entry_xml(manager: Id, outage: &Outage, public_name: &Name, title: &str) -> H
 
     let state = match outage.until {
         None => "is down".to_string(),
-        Some(_) => format!("was down for {}", format_spaced_length(outage.ms)),
+        Some(_) => {
+            format!("was down for {}", describe_outage_length(outage.ms, outage.unreachable_ms))
+        }
     };
 
     // Build a summary such as `seen from office: connect to …`. It is empty in public views.
@@ -239,6 +242,7 @@ mod tests {
             from: Wall(FROM),
             until: long_ms.map(|ms| Wall(FROM + ms)),
             ms: long_ms.unwrap_or(5_000),
+            unreachable_ms: 0,
             cause: Some(Failure {
                 why: FailureKind::Mismatch,
                 text: "expected \"<b>&\u{1b}\u{ffff}\"".into(),

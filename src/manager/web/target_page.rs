@@ -262,6 +262,12 @@ fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Html 
     if outage.until.is_none() {
         notes.push(format!("still {state}"));
     }
+    if outage.unreachable_ms > 0 {
+        notes.push(format!(
+            "unreachable for {} of that",
+            format_spaced_length(outage.unreachable_ms)
+        ));
+    }
     notes.extend(describe_cause(outage));
     if status.rows.len() > 1 || outage.agents.iter().any(|agent| *agent != status.rows[0].agent) {
         let sites = outage.agents.iter().map(|agent| view.site_title(agent.as_str()));
@@ -269,7 +275,7 @@ fn outage_item(view: &View, status: &TargetStatus<'_>, outage: &Outage) -> Html 
     }
 
     let start = element("a class=\"marker\"", time_element(outage.from, view.now, &view.zone));
-    let duration = format_spaced_length(outage.ms);
+    let duration = format_spaced_length(outage.ms + outage.unreachable_ms);
     list_item(StateClass::of(state), start, element("time", duration), notes.join(", "))
 }
 

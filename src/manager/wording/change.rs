@@ -14,7 +14,7 @@ use super::viewpoints::describe_viewpoints;
 use super::wrong_answers::describe_wrong_answers;
 use crate::base::text::{format_list, with_cause};
 use crate::base::time_zone::Zone;
-use crate::base::units::{format_duration, format_latency};
+use crate::base::units::{format_duration, format_latency, millis};
 use crate::manager::board::{
     Board, LiveRow, MAX_LISTED_NAMES, Names, Role, Rows, SiteLoss, SubjectIndex, latest_failure,
     latest_result, rows_with_other_certificate,
@@ -30,7 +30,9 @@ use crate::model::alert::{Change, Condition, Subject, Urgency};
 use crate::model::config::Selection;
 use crate::model::maintenance::Span;
 use crate::model::stats::Ratio;
-use crate::model::wording::{Closure, NOT_MEASURED, Reason, STILL_UNSTABLE};
+use crate::model::wording::{
+    Closure, NOT_MEASURED, Reason, STILL_UNSTABLE, describe_outage_length,
+};
 use crate::model::{Certificate, Failure, Name, Rules, Wall};
 
 pub(super) const SHORT_ONES_OMITTED: &str = "further short outages are not reported";
@@ -424,12 +426,13 @@ fn describe_target(
     let observers = describe_viewpoints(board, target, &rows, names);
 
     let mut suffix = duration_suffix(change, names);
+    let comma = if change.is.is_fine() { "" } else { "," };
     if let Some(downtime) = downtime_of_series(board, change, names) {
-        let comma = if change.is.is_fine() { "" } else { "," };
-        suffix = format!(
-            "{comma} after {downtime} of downtime within {}",
-            names.length(change.counted())
-        );
+        let length =
+            length_by_clock(board, change, names).unwrap_or(names.length(change.counted()));
+        suffix = format!("{comma} after {downtime} of downtime within {length}");
+    } else if let Some(length) = length_by_clock(board, change, names) {
+        suffix = format!("{comma} after {length}");
     }
     if change.is.is_fine() && !rows.is_empty() {
         suffix.extend(describe_failing_sites(board, target, names));
@@ -459,6 +462,19 @@ fn describe_target(
         }
         _ => format!("{name} up{observers}{suffix}"),
     }
+}
+
+/// Returns the length of the outage that `change` ends, if a dependency's outage interrupted it. The downtime alone
+/// would contradict the times in the message.
+fn length_by_clock(board: &Board, change: &Change, names: Names<'_>) -> Option<String> {
+    let SubjectIndex::Target(target) = board.find_subject(&change.subject)? else { return None };
+    let unreachable =
+        periods_in(&board.rows.target_timeline(target).changes, &[State::Unreachable]);
+    let unreachable_ms =
+        unreachable.overlap_ms(change.was.since, change.is.since).min(change.uncounted_ms);
+    let is_interrupted = change.was.condition == Condition::Down && unreachable_ms > 0;
+    (is_interrupted && !names.is_log())
+        .then(|| describe_outage_length(millis(change.counted()), unreachable_ms))
 }
 
 /// Returns for how long a target was down, if `change` ends an alert about several of its outages.
@@ -572,11 +588,13 @@ fn describe_past_outage(
     zone: &Zone,
 ) -> String {
     let period = zone.local(change.was.since).through(zone.local(change.is.since));
-    let mut duration = names.length(change.lasted().unwrap_or_default());
+    let by_clock = length_by_clock(board, change, names);
+    let omits_gaps = change.uncounted_ms > 0 && by_clock.is_none();
+    let mut duration = by_clock.unwrap_or(names.length(change.lasted().unwrap_or_default()));
     if let Some(downtime) = downtime_of_series(board, change, names) {
         duration = format!("{downtime} within {duration}");
     }
-    if change.uncounted_ms > 0 {
+    if omits_gaps {
         duration += ", not counting gaps";
     }
     if names.is_log() {

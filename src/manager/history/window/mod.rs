@@ -74,6 +74,8 @@ pub struct Outage {
     pub until: Option<Wall>,
     /// The observed downtime in milliseconds.
     pub ms: u64,
+    /// How many milliseconds of the outage are no downtime, because a dependency was down too.
+    pub(crate) unreachable_ms: u64,
     /// The failure that started the outage, if known. Its text is untrusted and not escaped.
     pub cause: Option<Failure>,
     /// The agents that saw the target down, sorted by name.
@@ -85,9 +87,8 @@ pub struct Outage {
 impl Outage {
     /// Returns the outage under the name `target`, without its cause and its agents.
     pub(crate) fn anonymous(&self, target: &Name) -> Outage {
-        let Outage { from, until, ms, .. } = *self;
         let target = target.clone();
-        Outage { target, from, until, ms, cause: None, agents: Vec::new(), traces: Vec::new() }
+        Outage { target, cause: None, agents: Vec::new(), traces: Vec::new(), ..*self }
     }
 
     /// Returns the hops that replied on the way to the target, or none if it wasn't traced.
@@ -859,7 +860,10 @@ impl<C: ResultAccumulator> HistoryWindow<C> {
                 traces.push((agent.clone(), hops.to_vec()));
             }
         }
-        Outage { target: target.clone(), from, until, ms, cause, agents, traces }
+        let changes = self.changes(target, None, from, selection);
+        let unreachable_ms =
+            periods_in(&changes, &[State::Unreachable]).overlap_ms(from, span.until);
+        Outage { target: target.clone(), from, until, ms, unreachable_ms, cause, agents, traces }
     }
 
     /// Returns the failure with which an `outage` began for those of its `agents` that `selection` may
