@@ -220,7 +220,10 @@ impl AlertSource for BoardView<'_> {
         let board = self.board;
         let targets = board.targets.failing.iter().map(|target| &board.targets[*target]);
         let mut subjects: Vec<Subject> = targets.flat_map(LiveTarget::failing).collect();
+        let unreachable = board.targets.unreachable.iter().map(|target| &board.targets[*target]);
+        subjects.extend(unreachable.map(|target| Subject::Target(target.name.clone())));
         subjects.compact_sort();
+        subjects.dedup();
         subjects.extend(board.agents.active().flat_map(LiveAgent::problems));
         for (subject, (condition, _)) in &board.receivers {
             if condition.is_some_and(|condition| !condition.is_fine()) {

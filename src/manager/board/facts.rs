@@ -90,13 +90,12 @@ impl Board {
             facts.condition = facts.condition.filter(|is| is.condition == Condition::Down);
             facts.holds.push(hold);
         }
-        Facts {
-            condition: self.rows.is_responding(target).and(facts.condition),
-            has_failed_dependency: state == State::Unreachable,
-            is_excused: state == State::Unknown
-                && rows.any(|row| self.rows.timelines().is_excused(row)),
-            ..facts
-        }
+        facts.condition = self.rows.is_responding(target).and(facts.condition);
+        facts.has_failed_dependency = state == State::Unreachable;
+        facts.is_excused =
+            state == State::Unknown && rows.any(|row| self.rows.timelines().is_excused(row));
+        self.hide_causes(&mut facts, target, audience, now);
+        facts
     }
 
     fn certificate_facts(&self, target: TargetNo, now: Wall) -> Facts {

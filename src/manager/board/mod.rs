@@ -28,6 +28,7 @@ mod conditions;
 mod devices;
 mod event;
 mod facts;
+mod hidden_cause;
 mod memory;
 mod networks;
 mod outages;
@@ -605,6 +606,12 @@ impl Board {
         self.rows
             .find_target(target)
             .map_or(0, |target| self.targets[target].gaps.uncounted_ms(span))
+    }
+
+    /// Returns the dependency that the alert about `subject` waits for, if any.
+    pub(crate) fn awaited_dependency(&self, subject: &Subject) -> Option<&Name> {
+        let SubjectIndex::Target(target) = self.find_subject(subject)? else { return None };
+        self.targets[target].awaited.as_ref()
     }
 
     /// Returns the recent outages and other periods of an agent's site, or `None` if there is no such

@@ -41,8 +41,8 @@ pub(super) fn alert_table(core: &Core, subjects: &[Subject], columns: usize) -> 
             let told = receiver.last_told(subject).map(|told| describe_told(subject, told, now));
             let muted_until = muted_until(&mutes, subject, &fleet, now);
             let obstacle = receiver.obstacle(&view, subject, now);
-            let reason =
-                obstacle.map(|it| describe_obstacle(it, subject, &fleet, muted_until, now));
+            let describe_rule = |rule| describe_rule(rule, subject, &fleet, &board);
+            let reason = obstacle.map(|it| describe_obstacle(it, &describe_rule, muted_until, now));
             let reason =
                 reason.or_else(|| describe_unsent_outage(&board, &fleet, receiver, subject));
             let label = format!("{}{}", receiver.rule.name, qualifier(subject, &subjects[0]));
@@ -149,14 +149,13 @@ fn describe_told(subject: &Subject, told: &Notified, now: Wall) -> String {
 
 fn describe_obstacle(
     obstacle: Obstacle,
-    subject: &Subject,
-    fleet: &Fleet,
+    describe_rule: &dyn Fn(Rule) -> String,
     muted_until: Option<Wall>,
     now: Wall,
 ) -> String {
     match obstacle {
         Obstacle::Gate { rule, until } => {
-            let reason = describe_rule(rule, subject, fleet);
+            let reason = describe_rule(rule);
             match (rule, muted_until, until) {
                 (Rule::Silence | Rule::Maintenance, Some(until), _) => {
                     format!("{reason} for another {}", time_left(until, now))
@@ -179,7 +178,14 @@ fn describe_obstacle(
     }
 }
 
-fn describe_rule(rule: Rule, subject: &Subject, fleet: &Fleet) -> String {
+fn describe_rule(rule: Rule, subject: &Subject, fleet: &Fleet, board: &Board) -> String {
+    match (rule, board.awaited_dependency(subject)) {
+        (Rule::Uncertain, Some(name)) => return format!("waiting to see whether {name} fails too"),
+        (Rule::Grace, Some(name)) => {
+            return format!("{name} may have been down, so it gets time to return");
+        }
+        _ => {}
+    }
     let parents = fleet.target(subject.name()).map_or(&[][..], |target| &target.depends_on);
     let text = match rule {
         Rule::Silence => "silenced",

@@ -14,18 +14,15 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::downtime::{OUTAGE_MIN, WINDOW, grace_end, leading_up_to};
+use super::downtime::{OUTAGE_MIN, STARTS_WITHIN, WINDOW, grace_end, grace_for, leading_up_to};
 use super::health::State;
-use super::suppression::Suppression;
+use super::suppression::{Excused, Suppression};
 use super::timeline::{StateChange, Timeline};
 use crate::base::units::{AddressScope, Cidr, Family};
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{Rules, Versioned, Wall};
 
-/// How long the line must have worked in total before a target has to be back. A tunnel needs time
-/// to reconnect, for example.
-pub(crate) const RETURNS_WITHIN: Duration = Duration::from_secs(120);
 /// The agent pings its routers at least this often, and as often as it probes any target.
 const PING_INTERVAL_MAX: Duration = Duration::from_secs(10);
 /// The uncertainty of the start of a cut, in addition to the time between two pings.
@@ -44,6 +41,8 @@ pub(crate) struct NetworkFaults {
     pub interruptions: Spans,
     /// The outages of the line, or of one family, during which the agent excused nothing by itself.
     pub doubts: Vec<(Family, Suppression)>,
+    /// The periods in which the agent's host was off.
+    pub power_cuts: Spans,
     /// The agent's current LANs, which will apply to its next cut.
     pub lans: Option<Lans>,
 }
@@ -149,14 +148,6 @@ impl Candidate<'_> {
     }
 }
 
-/// A timeline in which the outages that the line explains are unknown.
-pub(super) struct Excused {
-    pub changes: Vec<StateChange>,
-    /// If the ongoing outage is excused, the time at which it will count after all. That is
-    /// `Wall(u64::MAX)` while the line is down.
-    pub until: Option<Wall>,
-}
-
 /// The periods in which the line worked again after a cut, but one target didn't yet, oldest first.
 #[derive(Default)]
 struct SlowReturns(Vec<Span>);
@@ -190,18 +181,17 @@ impl SlowReturns {
             grace_end(back_at, later.iter().map(|cut| (cut.span, false)), remaining + interval);
         let restarts =
             later.iter().take_while(|cut| cut.span.from <= until).any(|cut| cut.is_power_cut);
-        (remaining < RETURNS_WITHIN && !restarts).then_some(Span { from: earlier.from, until })
+        (remaining < STARTS_WITHIN && !restarts).then_some(Span { from: earlier.from, until })
     }
 }
 
-/// Excuses the outages in `timeline` that one of `cuts` explains, as of `now`. Returns `None` if
-/// there are none.
+/// Makes the outages in `timeline` unknown that one of `cuts` explains, as of `now`.
 pub(super) fn excuse(
     timeline: &Timeline,
     target: &Candidate<'_>,
     cuts: &[Cut],
     now: Wall,
-) -> Option<Excused> {
+) -> Excused {
     // Each excused outage, with the time at which its line was back.
     let mut excused: Vec<(Span, Wall)> = Vec::new();
     let mut returns = SlowReturns::default();
@@ -214,26 +204,22 @@ pub(super) fn excuse(
         let new_cut = target.stopped_with(cuts, outage.from, up_until(timeline, outage.from));
         last_cut = new_cut.or(same_cut);
         let Some(first) = last_cut else { continue };
-        // The return is noticed only by the next probe.
         let interval = target.rules.at(outage.from).interval;
         let back_at = cuts[first].span.until;
         let later = cuts[first + 1..].iter().map(|cut| (cut.span, cut.is_power_cut));
         let series = returns.series(cuts, first, interval);
         let deadline = match series {
             Some(series) => series.until,
-            None => grace_end(back_at, later, RETURNS_WITHIN + interval),
+            None => grace_end(back_at, later, grace_for(outage, interval, now)),
         };
         returns.add(outage, &cuts[first..], interval);
-        if outage.until == Span::ALL.until && now < deadline {
-            until = Some(deadline);
-        } else if outage.until > deadline {
+        let is_ongoing = outage.until > now;
+        until = is_ongoing.then_some(deadline);
+        if outage.until > deadline && deadline <= now {
             let Some(series) = series else { continue };
             overdue.push(series);
         }
         excused.push((outage, back_at));
-    }
-    if excused.is_empty() {
-        return None;
     }
 
     let mut changes = timeline.changes.to_vec();
@@ -253,7 +239,7 @@ pub(super) fn excuse(
         }
     }
     changes.dedup_by_key(|(_, state)| *state);
-    Some(Excused { changes, until })
+    Excused { changes, until }
 }
 
 /// Returns the changes of `timeline`, in which a target that was down before and after one of `cuts`
@@ -322,9 +308,8 @@ mod tests {
             is_power_cut: false,
         };
         let excused =
-            excuse(&timeline, &target, &cuts.iter().map(cut).collect::<Vec<_>>(), at(1000))?;
-        assert!(excused.changes.iter().all(|(_, state)| *state != State::Down));
-        Some(excused.until)
+            excuse(&timeline, &target, &cuts.iter().map(cut).collect::<Vec<_>>(), at(1000));
+        excused.changes.iter().all(|(_, state)| *state != State::Down).then_some(excused.until)
     }
 
     #[test]
@@ -376,7 +361,7 @@ mod tests {
             ("a flapping line", (105, 420), &[(100, 200), (300, 400)], Some(None)),
             ("dead behind a flapping line", (105, 440), &[(100, 200), (300, 400)], None),
             ("a later cut", (105, 500), &[(100, 200), (350, 450)], None),
-            ("may still return", (805, NEVER), &[(800, 900)], Some(Some(at(1030)))),
+            ("may still return", (805, NEVER), &[(800, 900)], Some(Some(at(1020)))),
             ("the line is down", (805, NEVER), &[(800, NEVER)], Some(Some(at(NEVER)))),
         ] {
             assert_eq!(verdict((VPN, None), outage, cuts), expected, "{what}");
@@ -423,8 +408,7 @@ mod tests {
             let rules = Versioned::default();
             let literal = Versioned::new(VPN.parse().ok(), Vec::new());
             let target = Candidate { rules: &rules, literal: &literal, resolved: None };
-            let changes = excuse(&timeline, &target, &cuts, at(1000))
-                .map_or(timeline.changes.to_vec(), |excused| excused.changes);
+            let changes = excuse(&timeline, &target, &cuts, at(1000)).changes;
             assert_eq!(changes.iter().any(|(_, state)| *state == State::Down), counts, "{what}");
         }
     }
@@ -481,7 +465,7 @@ mod tests {
             let literal = Versioned::new(VPN.parse().ok(), Vec::new());
             let target =
                 Candidate { rules: &Versioned::default(), literal: &literal, resolved: None };
-            let changes = excuse(&timeline, &target, &cuts, at(9000)).unwrap().changes;
+            let changes = excuse(&timeline, &target, &cuts, at(9000)).changes;
             assert_eq!(periods_in(&changes, &[State::Down]).total_ms(), down_s * 1000, "{what}");
         }
     }

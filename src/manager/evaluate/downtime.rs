@@ -1,5 +1,5 @@
 //! Adds up time across interruptions: the downtime of something that keeps failing, and the time that it
-//! has had to return while its line keeps failing. Alerts and reports share these sums.
+//! has had to return while its line or a dependency keeps failing. Alerts and reports share these sums.
 
 use std::time::Duration;
 
@@ -9,6 +9,10 @@ use crate::model::maintenance::Span;
 /// Separate outages are one if they add up to this much downtime within [`WINDOW`].
 pub(crate) const OUTAGE_MIN: Duration = Duration::from_secs(180);
 pub(crate) const WINDOW: Duration = Duration::from_secs(600);
+
+/// How long anything may take to return after the dependency, site or line that it needs. A router has to
+/// boot, a camera to start, and a tunnel to reconnect.
+pub(crate) const STARTS_WITHIN: Duration = Duration::from_secs(120);
 
 /// The earlier outages that count towards a later one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,7 +38,13 @@ pub(crate) fn leading_up_to(outages: &[Span], since: Wall, threshold: Duration) 
     earlier
 }
 
-/// Returns when a line will have worked for `grace` in total since the time `from`.
+/// Returns how long a `failure` has to outlast its cause in order to count, as of `now`. A finished one gets
+/// an `interval` more, because only the next probe notices a return.
+pub(super) fn grace_for(failure: Span, interval: Duration, now: Wall) -> Duration {
+    if failure.until > now { STARTS_WITHIN } else { STARTS_WITHIN + interval }
+}
+
+/// Returns when a line or dependency will have worked for `grace` in total since the time `from`.
 ///
 /// Each of its sorted `cuts` comes with whether it was a power cut. That restarts the grace, because
 /// everything has to boot again.

@@ -10,6 +10,7 @@
 //! whose timeline changes marks its dependents dirty. Dirty targets are processed in dependency
 //! order, so each is evaluated at most once per update.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
@@ -20,8 +21,8 @@ use super::layout::{AgentNo, FleetLayout, RowNo, TargetLayout, TargetNo};
 use super::own_address::Voter;
 use super::quorum::target_state;
 use super::site::SiteContext;
-use super::suppression::{Suppression, suppressed, suppressions};
-use super::timeline::{StateChange, Timeline, periods_in};
+use super::suppression::{Excused, Suppression, suppress, suppressions, while_needed};
+use super::timeline::{StateChange, Timeline, periods_in, restrict};
 use crate::model::maintenance::Span;
 use crate::model::{DownWhen, Rules, Versioned, Wall};
 
@@ -42,8 +43,10 @@ pub struct FleetTimelines {
     /// The address that the host name of a failed row last resolved to.
     resolved: BTreeMap<RowNo, IpAddr>,
     voters: BTreeMap<RowNo, Voter>,
-    /// The rows whose ongoing outage is excused because they are behind the line.
+    /// The rows whose ongoing outage is excused by a fault of their site.
     excused: BTreeSet<RowNo>,
+    /// The rows whose ongoing failure has or had another cause, each with the end of its grace.
+    grace_ends: BTreeMap<RowNo, Wall>,
     targets: Vec<Timeline>,
     /// The agents whose uplink needs to be re-evaluated.
     dirty_uplinks: BTreeSet<AgentNo>,
@@ -132,15 +135,24 @@ impl FleetTimelines {
         faults.cuts.retain(|cut| !is_anchored(cut.span));
         faults.lan.retain(|fault| !is_anchored(fault.span));
         faults.doubts.retain(|(_, fault)| !is_anchored(fault.span));
+        if faults.power_cuts != self.faults[agent].power_cuts {
+            let targets = layout.rows_of_agent(agent).iter().map(|row| layout.target_of(*row));
+            self.dirty_ranks.extend(targets.map(|target| layout.targets[target].rank));
+        }
         if faults != self.faults[agent] {
             self.faults[agent] = faults;
             self.mark_failed_rows(layout, agent);
         }
     }
 
-    /// Returns whether a row is failing, but excused until it has had time to return after the line.
+    /// Returns whether a row is failing, but excused until it has had time to return after the line or the LAN.
     pub(crate) fn is_excused(&self, row: RowNo) -> bool {
         self.excused.contains(&row)
+    }
+
+    /// If the ongoing failure of `row` had another cause at first, returns when it began to count.
+    pub(crate) fn grace_end(&self, row: RowNo) -> Option<Wall> {
+        self.grace_ends.get(&row).copied()
     }
 
     /// Returns whether a failure of `row` at the time `at` would be excused if the line turned out
@@ -233,9 +245,8 @@ impl FleetTimelines {
         let mut has_new_excuses = false;
         for row in layout.rows_of(target) {
             let before = self.suppressed[row].take();
-            let due = self.suppress(layout, row, target_layout, &parent_outages, now);
+            self.update_row(layout, row, &parent_outages, now);
             has_new_excuses |= self.suppressed[row] != before;
-            self.rechecks.extend(due.map(|at| (at, target)));
         }
 
         let rows: Vec<&Timeline> = layout.rows_of(target).map(|row| self.row(row)).collect();
@@ -296,34 +307,57 @@ impl FleetTimelines {
         excused
     }
 
-    /// Recomputes which failures of the agent-target pair `row` are suppressed, because the agent's
-    /// uplink or one of the target's dependencies (`parents`) was down.
-    ///
-    /// Returns the time, if any, at which this must be called again even if no new results arrive.
-    fn suppress(
+    /// Recomputes which results of the agent-target pair `row` are set aside, because the agent's host was
+    /// off, or its uplink or one of the target's dependencies (`parents`) was down.
+    fn update_row(
         &mut self,
         layout: &FleetLayout,
         row: RowNo,
-        target: &TargetLayout,
         parents: &[Vec<Suppression>],
         now: Wall,
-    ) -> Option<Wall> {
-        self.suppressed[row] = None;
+    ) {
         self.excused.remove(&row);
-        if !self.measured[row].has_failed() {
-            return None;
+        self.grace_ends.remove(&row);
+        let power_cuts = &self.faults[layout.agents[row]].power_cuts;
+        if power_cuts.is_empty() && !self.measured[row].has_failed() {
+            return;
         }
-        let agent = layout.agents[row];
-        let NetworkFaults { cuts, lan, interruptions, doubts, lans } = &self.faults[agent];
-        let candidate = self.candidate(target, row);
+        // With a long interval, a result would otherwise stand for the time in which the host was off.
         let mut timeline = self.measured[row].clone();
-        let mut recheck_at = None;
-        if target.uses_network && !cuts.is_empty() {
-            if let Some(excused) = excuse(&timeline, &candidate, cuts, now) {
-                timeline.changes = excused.changes.into();
-                self.excused.extend(excused.until.map(|_| row));
-                recheck_at = excused.until.filter(|until| *until < Span::ALL.until);
+        let powered = restrict(Cow::Borrowed(&timeline.changes), &power_cuts.complement());
+        timeline.changes = powered.into_owned().into();
+        if timeline.has_failed() {
+            let grace_ends = self.suppress_failures(layout, row, &mut timeline, parents, now);
+            let pending = grace_ends.iter().filter(|end| now < **end && **end < Wall::LAST);
+            self.rechecks.extend(pending.min().map(|at| (*at, layout.target_of(row))));
+            let grace_end = grace_ends.into_iter().max();
+            self.grace_ends.extend(grace_end.map(|end| (row, end)));
+            if grace_end > Some(now) && timeline.state() != State::Unreachable {
+                self.excused.insert(row);
             }
+        }
+        self.suppressed[row] = (timeline != self.measured[row]).then(|| timeline.into());
+    }
+
+    /// Replaces the failures in the `timeline` of `row` that have another cause. Returns when each cause of
+    /// the ongoing one stops excusing it.
+    fn suppress_failures(
+        &self,
+        layout: &FleetLayout,
+        row: RowNo,
+        timeline: &mut Timeline,
+        parents: &[Vec<Suppression>],
+        now: Wall,
+    ) -> Vec<Wall> {
+        let target = &layout.targets[layout.target_of(row)];
+        let agent = layout.agents[row];
+        let NetworkFaults { cuts, lan, interruptions, doubts, lans, .. } = &self.faults[agent];
+        let candidate = self.candidate(target, row);
+        let mut grace_ends = Vec::new();
+        if target.uses_network && !cuts.is_empty() {
+            let Excused { changes, until } = excuse(timeline, &candidate, cuts, now);
+            timeline.changes = changes.into();
+            grace_ends.extend(until);
         }
 
         // The agent's own excuses don't apply to a target that doesn't need the line, so the outages
@@ -343,37 +377,37 @@ impl FleetTimelines {
             overlaps
         });
 
-        let mut suppress = |timeline: &mut Timeline, causes: &[Suppression], replacement| {
+        let mut apply = |timeline: &mut Timeline, causes: &[Suppression], replacement| {
             if !causes.is_empty() {
-                let (changes, deadline) =
-                    suppressed(timeline, &target.rules, causes, now, replacement);
-                recheck_at = recheck_at.into_iter().chain(deadline).min();
-                timeline.changes = changes.into();
+                let excused = suppress(timeline, &target.rules, causes, now, replacement);
+                timeline.changes = excused.changes.into();
+                grace_ends.extend(excused.until);
             }
         };
         let uplink = target.uses_network.then_some(&self.uplinks[agent]);
         for causes in uplink.into_iter().chain([&lan_faults, &doubts]) {
-            suppress(&mut timeline, causes, State::Unknown);
+            apply(timeline, causes, State::Unknown);
         }
-        if let Some(changes) = span_cuts(&timeline, &target.rules, interruptions) {
+        if let Some(changes) = span_cuts(timeline, &target.rules, interruptions) {
             timeline.changes = changes.into();
         }
         if target.uses_network && !cuts.is_empty() {
-            let state = timeline.state();
             for &(parent, era) in &target.parents {
                 let mut failures = self.excused_failures(layout, parent, agent, era);
                 failures.retain(|it| candidate.needs_line(lans.as_ref(), it.span.from));
-                suppress(&mut timeline, &failures, State::Unknown);
-            }
-            if timeline.state() != state {
-                self.excused.insert(row);
+                apply(timeline, &failures, State::Unknown);
             }
         }
         for outages in parents {
-            suppress(&mut timeline, outages, State::Unreachable);
+            // A heartbeat counts as up until its deadline, which shows nothing about its dependency.
+            if target.uses_network {
+                let needed = while_needed(outages, timeline, &target.rules);
+                apply(timeline, &needed, State::Unreachable);
+            } else {
+                apply(timeline, outages, State::Unreachable);
+            }
         }
-        self.suppressed[row] = (timeline != self.measured[row]).then(|| timeline.into());
-        recheck_at
+        grace_ends
     }
 }
 

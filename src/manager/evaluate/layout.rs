@@ -207,6 +207,18 @@ impl FleetLayout {
         parents.filter(|(_, span)| span.until == Span::ALL.until).map(|(parent, _)| *parent)
     }
 
+    /// Returns the targets that `target` currently depends on, directly or not.
+    pub(crate) fn ancestors(&self, target: TargetNo) -> BTreeSet<TargetNo> {
+        let mut found = BTreeSet::new();
+        let mut pending = Vec::from_iter(self.parents(target));
+        while let Some(parent) = pending.pop() {
+            if found.insert(parent) {
+                pending.extend(self.parents(parent));
+            }
+        }
+        found
+    }
+
     pub fn target_index(&self, target: &Name) -> Option<TargetNo> {
         self.target_nos.get(target).copied()
     }

@@ -9,19 +9,23 @@
 //!
 //! - The target may fail before the cause is next probed. An outage that starts after the cause's
 //!   last successful probe is therefore suppressed from its start.
-//! - The target may recover later than the cause. Failures after the cause has recovered count only
-//!   if they last for `down_after` intervals, long enough to be an outage on their own.
+//! - The target needs time to start after the cause. Its failure counts again once the cause has worked
+//!   for [`STARTS_WITHIN`] in total.
 //!
 //! ```text
 //! cause     up   up   down down down up   up   up
 //! measured  up   down down down down down up   up
 //! result    up   ---- ---- ---- ---- ---- up   up     (---- is suppressed)
 //! ```
+//!
+//! A dependency may also fail without affecting a target, as a file share does with a web server on the same
+//! machine. Such an outage [explains nothing](while_needed).
 
 use std::time::Duration;
 
+use super::downtime::{STARTS_WITHIN, grace_end, grace_for};
 use super::health::State;
-use super::timeline::{StateChange, Timeline};
+use super::timeline::{StateChange, Timeline, periods_in};
 use crate::model::maintenance::Span;
 use crate::model::{Rules, Versioned, Wall};
 
@@ -60,9 +64,13 @@ pub fn suppressions(cause: &Timeline, interval: impl Fn(Wall) -> Duration) -> Ve
             continue;
         }
         let last_answer = match outages.last_mut() {
-            Some(last) if last.span.until == span.from => {
+            Some(last) if last.span.until == span.from && state == State::Down => {
                 last.span.until = span.until;
                 continue;
+            }
+            // Something further up has failed too. That is a new cause, which may affect other targets.
+            Some(last) if last.span.until == span.from => {
+                span.from.before(interval(span.from)).max(last.span.from)
             }
             // No probe has succeeded since the previous outage; there was only a gap in the
             // results. Reuse that outage's time of the last successful probe.
@@ -80,17 +88,40 @@ pub fn suppressions(cause: &Timeline, interval: impl Fn(Wall) -> Duration) -> Ve
     outages
 }
 
-/// Returns how long a target must stay down after its uplink or dependency has recovered, for that to be
-/// an outage of its own.
-pub(crate) fn min_outage(rules: &Rules) -> Duration {
-    rules.interval.saturating_mul(rules.down_after)
+/// Returns the `outages` of a dependency, each up to the time from which the target of `timeline` went on
+/// responding for so long that it evidently doesn't need the part that has failed.
+pub(super) fn while_needed(
+    outages: &[Suppression],
+    timeline: &Timeline,
+    rules: &Versioned<Rules>,
+) -> Vec<Suppression> {
+    let responding = periods_in(&timeline.changes, &[State::Up, State::Slow]);
+    let mut needed = Vec::new();
+    // A gap in the dependency's results divides its outage into parts with the same last answer.
+    for parts in outages.chunk_by(|a, b| a.last_answer == b.last_answer) {
+        let whole = parts[0].span.hull(parts[parts.len() - 1].span);
+        let unaffected = responding
+            .within(whole)
+            .find(|span| span.length() >= STARTS_WITHIN + rules.at(span.from).interval);
+        let until = unaffected.map_or(whole.until, |span| span.from);
+        needed.extend(parts.iter().filter_map(|part| part.within(Span { until, ..Span::ALL })));
+    }
+    needed
+}
+
+/// The state changes of a timeline in which the failures that have another cause are replaced.
+pub(super) struct Excused {
+    pub changes: Vec<StateChange>,
+    /// If the ongoing failure has or had such a cause, the end of its grace, from which it counts. That
+    /// time never comes while the cause lasts.
+    pub until: Option<Wall>,
 }
 
 /// Returns the state changes of `timeline` as of `now`. Wherever an uplink or dependency outage in
 /// `causes` explains why the target is down, the state is changed to `replacement`.
 ///
 /// If the target stays down after the uplink or dependency recovers, this counts as the target's
-/// own outage after a short delay. The second return value is the time at which that delay ends, if
+/// own outage after a grace. The second return value is the time at which that grace ends, if
 /// one is running. The caller must call this function again at that time, even if there are no new
 /// results.
 pub fn suppressed(
@@ -100,53 +131,70 @@ pub fn suppressed(
     now: Wall,
     replacement: State,
 ) -> (Vec<StateChange>, Option<Wall>) {
+    let Excused { changes, until } = suppress(timeline, rules, causes, now, replacement);
+    (changes, until.filter(|end| now < *end && *end < Wall::LAST))
+}
+
+/// Like [`suppressed`], but also returns the end of a grace that is over.
+pub(super) fn suppress(
+    timeline: &Timeline,
+    rules: &Versioned<Rules>,
+    causes: &[Suppression],
+    now: Wall,
+    replacement: State,
+) -> Excused {
     let mut changes: Vec<StateChange> = Vec::new();
-    let mut recheck_at = None;
+    let mut until = None;
+    let mut answered_at = Wall(0);
     for (period, state) in timeline.periods() {
         changes.push((period.from, state));
+        let interval = rules.at(period.from).interval;
+        if state.responds() {
+            answered_at = period.until.before(interval).max(period.from);
+        }
         if state != State::Down {
             continue;
         }
 
-        let min_outage = min_outage(rules.at(period.from));
-
-        // The end of the latest uplink or dependency outage found so far that overlaps the target's
-        // outage.
-        let mut cause_end: Option<Wall> = None;
-        let first = causes.partition_point(|cause| cause.span.until <= period.from);
-        for Suppression { last_answer, span } in &causes[first..] {
-            // If the target went down after the last successful probe of its uplink or dependency,
-            // suppress the target's outage from its start. The uplink or dependency was probably
-            // down already, and its next probe just hadn't run yet.
-            let started_with_cause = cause_end.is_none() && *last_answer < period.from;
-            let from = if started_with_cause { period.from } else { span.from.max(period.from) };
-            if from >= period.until || from > now {
-                break;
-            }
-            if from == period.from {
+        let mut covered = covered_by(causes, period, answered_at, now);
+        let Some((&first, later)) = covered.split_first() else { continue };
+        let later = later.iter().map(|span| (*span, false));
+        let deadline = grace_end(first.until, later, grace_for(period, interval, now));
+        until = (period.until > now).then_some(deadline);
+        if period.until <= deadline || now < deadline {
+            covered = vec![Span { from: first.from, ..period }];
+        }
+        for part in covered.into_iter().filter_map(|span| span.overlap(period)) {
+            if changes.last().is_some_and(|(at, _)| *at == part.from) {
                 changes.pop();
             }
-            if let Some(end) = cause_end.filter(|end| from.since(*end) >= min_outage) {
-                changes.push((end, State::Down));
-            }
-            changes.push((from, replacement));
-            cause_end = Some(span.until);
-        }
-
-        // If the target stayed down for at least `min_outage` after the agent's uplink and the
-        // target's dependencies recovered, count that time as a separate outage.
-        let Some(end) = cause_end else { continue };
-        if end >= period.until || end > now {
-            continue;
-        }
-        if period.until.min(now).since(end) >= min_outage {
-            changes.push((end, State::Down));
-        } else if period.until > now {
-            recheck_at = Some(end.after(min_outage));
+            changes.push((part.from, replacement));
+            changes.extend((part.until < period.until).then_some((part.until, State::Down)));
         }
     }
     changes.dedup_by_key(|(_, state)| *state);
-    (changes, recheck_at)
+    Excused { changes, until }
+}
+
+/// Returns the periods of the `causes` that concern a target's `failure`, and have begun by `now`. The first may
+/// have ended shortly before the failure was seen, if that is after the target last answered.
+fn covered_by(causes: &[Suppression], failure: Span, answered_at: Wall, now: Wall) -> Vec<Span> {
+    let earliest_end = answered_at.max(failure.from.before(STARTS_WITHIN));
+    let first = causes.partition_point(|cause| cause.span.until <= earliest_end);
+    let mut covered: Vec<Span> = Vec::new();
+    for &Suppression { last_answer, mut span } in &causes[first..] {
+        let is_first_within = covered.last().is_none_or(|last| last.until <= failure.from);
+        if is_first_within && last_answer < failure.from {
+            // The cause was probably down already, and its next probe just hadn't run yet.
+            span.from = span.from.min(failure.from);
+            covered.clear();
+        }
+        if span.from >= failure.until || span.from > now {
+            break;
+        }
+        covered.push(span);
+    }
+    covered
 }
 
 #[cfg(test)]
@@ -156,32 +204,52 @@ mod tests {
     use crate::manager::evaluate::timeline::tests::{text, timeline};
     use crate::model::DownWhen;
 
-    /// Two failures make an outage. It is probed every second, which is a millisecond here.
+    const MINUTE: Duration = Duration::from_secs(60);
+
+    /// A target is probed every minute, which is one letter in these tests.
     fn rules() -> Versioned<Rules> {
-        let interval = Duration::from_millis(1);
-        Rules { interval, down_after: 2, down_when: DownWhen::All, ..Rules::default() }.into()
+        Rules { interval: MINUTE, down_when: DownWhen::All, ..Rules::default() }.into()
     }
 
-    fn suppressions_of(texts: &[&str]) -> Vec<Suppression> {
-        let rows: Vec<Timeline> = texts.iter().map(|text| timeline(text)).collect();
+    fn minute(count: u64) -> Wall {
+        Wall(count.saturating_mul(60_000))
+    }
+
+    fn minutes(letters: &str) -> Timeline {
+        let Timeline { changes, scheduled } = timeline(letters);
+        let changes = Vec::from_iter(changes.iter().map(|(at, state)| (minute(at.0), *state)));
+        let scale = |span: &Span| Span { from: minute(span.from.0), until: minute(span.until.0) };
+        Timeline { changes: changes.into(), scheduled: scheduled.iter().map(scale).collect() }
+    }
+
+    fn suppressions_of(rows: &[&str]) -> Vec<Suppression> {
+        let rows: Vec<Timeline> = rows.iter().map(|letters| minutes(letters)).collect();
         let cause = combine_rows(&rules(), &rows.iter().collect::<Vec<_>>());
-        suppressions(&cause, |at| rules().at(at).interval)
+        suppressions(&cause, |_| MINUTE)
+    }
+
+    /// Returns the letters of what was `seen` after the `causes` are applied, and when to look again.
+    fn applied(seen: &str, causes: &[Suppression], now: u64) -> (String, Option<Wall>) {
+        let (mut changes, recheck_at) =
+            suppressed(&minutes(seen), &rules(), causes, minute(now), State::Unreachable);
+        changes.iter_mut().for_each(|(at, _)| at.0 /= 60_000);
+        (text(&changes, seen.len() as u64), recheck_at)
     }
 
     #[test]
     fn failures_are_suppressed_while_all_rows_of_the_cause_fail() {
         // The cause's last answer, the beginning of its failures, and their end.
-        for (texts, expected) in [
+        for (rows, expected) in [
             (&[][..], &[][..]),
             (&["uuuu"], &[]),
             (&["uuddu"], &[(1, 2, 4)]),
-            // Also while the cause is unreachable.
-            (&["udbdu?d."], &[(0, 1, 4), (5, 6, 7)]),
+            // Also while the cause is unreachable, which is a new cause.
+            (&["udddbdu?d."], &[(0, 1, 4), (3, 4, 6), (7, 8, 9)]),
             // Without an answer in between, what fails later has the same cause.
             (&["uudd..dd?du"], &[(1, 2, 4), (1, 6, 8), (1, 9, 10)]),
             (&["uuddd"], &[(1, 2, 5)]),
             (&["uuddduu", "uuuddud"], &[(2, 3, 5)]),
-            (&["ududud", "uddddd"], &[(0, 1, 2), (3, 3, 4), (5, 5, 6)]),
+            (&["ududud", "uddddd"], &[(0, 1, 2), (2, 3, 4), (4, 5, 6)]),
             (&["uuddduu", "uuuddud", "uuuuuuu"], &[]),
             // A row that is stale, or that nobody probes, does not count.
             (&["uuddduu", "......."], &[(1, 2, 5)]),
@@ -190,11 +258,13 @@ mod tests {
             (&["uuddduu", "uuuu   "], &[(3, 4, 5)]),
             (&["  ddduu"], &[(1, 2, 5)]),
         ] {
-            let got: Vec<_> = suppressions_of(texts)
+            let found: Vec<_> = suppressions_of(rows)
                 .iter()
-                .map(|e| (e.last_answer.0, e.span.from.0, e.span.until.0))
-                .collect();
-            assert_eq!(got, expected, "{texts:?}");
+                .map(|it| {
+                    [it.last_answer, it.span.from, it.span.until].map(|at| at.0 / 60_000).into()
+                })
+                .collect::<Vec<(u64, u64, u64)>>();
+            assert_eq!(found, expected, "{rows:?}");
         }
     }
 
@@ -207,59 +277,79 @@ mod tests {
             ("uddddu", "dddddd", "ubbbbu"),
             ("u.d?du", "dddddd", "u.b?bu"),
             (" dddd ", "dddddd", " bbbbb"),
-            // The cause may be noticed up to an interval later.
+            // The cause still answered when the failure began.
             ("uuddddu", "uuudddu", "uudbbbu"),
-            ("uudddddu", "uuu ddddu", "uuddbbbu"),
-            // Failures after the end of the cause count only if they are enough for an outage.
-            ("udddddu", "udddduu", "ubbbbbu"),
-            ("udddddu", "udddu uu", "ubbbddu"),
-            ("uddddddddu", "udduudduuu", "ubbddbbddu"),
-            ("udddddddu", "uddudduuu", "ubbbbbddu"),
-            ("udddddddu", "uddudddu", "ubbbbbbbu"),
+            // A target has two minutes to return, and an interval to be seen.
+            ("udddddu", "udduuuu", "ubbbbbu"),
+            ("uddddddu", "udduuuuu", "ubbddddu"),
+            // Short returns of the cause add up.
+            ("udddddddddu", "uddudduuddu", "ubbbbbbbbbu"),
+            ("uddddddddddu", "uddudduudduu", "ubbdbbddbbdu"),
+            // A gap in the results doesn't end the grace.
+            ("udd.du", "udduuu", "ubb.bu"),
+            ("udd..du", "udduuuu", "ubb..du"),
+            // A target that has answered since has had its time.
+            ("uddudu", "udduuu", "ubbudu"),
             // Nobody measured for a while, and then the failure was noticed before its cause.
             ("uddd....dddddu", "uddd......dddu", "ubbb....bbbbbu"),
             // The failure is over before the cause fails.
             ("uuduuuuu", "uuudduuu", "uuduuuuu"),
         ] {
-            let causes = suppressions_of(&[cause]);
-            let end = Wall(seen.len() as u64);
-            let (got, _) = suppressed(&timeline(seen), &rules(), &causes, end, State::Unreachable);
-            let got = text(&got, seen.len() as u64);
-            assert_eq!(got, expected, "{seen} {cause}");
-        }
-        // A failure is suppressed if it began after the cause's last answer, not at the same time.
-        let cause = timeline("uuuudddduddduu");
-        for (seen, expected) in [
-            ("uuuuuuuudddduu", "uuuuuuuudbbbuu"),
-            ("uddddddddu", "udddbbbbbu"),
-            ("uudddddduu", "uubbbbbbuu"),
-            ("uuudddddduu", "uuubbbbbbuu"),
-            ("uuuduuuuuuu", "uuubuuuuuuu"),
-        ] {
-            let causes = suppressions(&cause, |_| Duration::from_millis(3));
-            let end = Wall(seen.len() as u64);
-            let (got, _) = suppressed(&timeline(seen), &rules(), &causes, end, State::Unreachable);
-            assert_eq!(text(&got, end.0), expected, "{seen}");
+            assert_eq!(applied(seen, &suppressions_of(&[cause]), 99).0, expected, "{seen} {cause}");
         }
     }
 
     #[test]
-    fn failures_are_checked_again_after_their_cause_ends() {
-        // Two failures make an outage. The cause ends at second 4.
-        let causes = suppressions_of(&["uddduuuu"]);
-        for (seen, end, expected, again_at) in [
-            ("udddd", 3, "ubb", None),
-            ("udddd", 5, "ubbbb", Some(6)),
-            ("udddd", 6, "ubbbdd", None),
-            ("uddddu", 6, "ubbbbu", None),
+    fn a_failure_that_begins_after_the_last_answer_of_its_cause_is_suppressed_from_its_start() {
+        let causes = suppressions(&minutes("uuuudddduddduu"), |_| 3 * MINUTE);
+        for (seen, expected) in [
+            ("uddddddddu", "udddbbbbbu"),
+            ("uudddddduu", "uubbbbbbuu"),
+            ("uuuduuuuuuu", "uuubuuuuuuu"),
         ] {
-            let (got, again) =
-                suppressed(&timeline(seen), &rules(), &causes, Wall(end), State::Unreachable);
-            assert_eq!(
-                (text(&got, end).as_str(), again),
-                (expected, again_at.map(Wall)),
-                "{seen} {end}"
-            );
+            assert_eq!(applied(seen, &causes, 99).0, expected, "{seen}");
+        }
+    }
+
+    #[test]
+    fn a_target_that_was_not_probed_during_an_outage_has_its_grace_too() {
+        // The cause is back 30 s before the target's first failure, or just after its last answer.
+        for (back_s, expected) in [(150, "uuubbu"), (120, "uuuddu")] {
+            let span = Span { from: Wall(100_000), until: Wall(back_s * 1000) };
+            let causes = [Suppression { last_answer: Wall(90_000), span }];
+            assert_eq!(applied("uuuddu", &causes, 99).0, expected, "{back_s}");
+        }
+    }
+
+    #[test]
+    fn an_ongoing_failure_counts_after_two_minutes() {
+        for (seen, cause, now, expected, recheck_at) in [
+            ("uddddd", "uddduuuu", 5, "ubbbbb", Some(6)),
+            ("uddddd", "uddduuuu", 6, "ubbbdd", None),
+            ("uddddddd", "udduddu", 6, "ubbbbbbb", Some(7)),
+            ("uddddddd", "udduddu", 7, "ubbdbbdd", None),
+            // It has returned within an interval after all.
+            ("uddddddu", "uddduuuu", 7, "ubbbbbbu", None),
+        ] {
+            let found = applied(seen, &suppressions_of(&[cause]), now);
+            assert_eq!(found, (expected.to_string(), recheck_at.map(minute)), "{seen} {now}");
+        }
+    }
+
+    #[test]
+    fn an_outage_explains_nothing_once_the_target_has_answered_for_two_minutes_and_an_interval() {
+        for (seen, cause, expected) in [
+            ("uuuddddu", "uddddddu", "uuubbbbu"),
+            ("uuuudddu", "uddddddu", "uuuudddu"),
+            ("udduuuddu", "udddddddu", "ubbuuuddu"),
+            ("uduuduudu", "udddddddu", "ubuubuubu"),
+            // The cause's results have a gap, something further up fails, or the cause fails anew.
+            ("uuuud..ddu", "udddd..ddu", "uuuud..ddu"),
+            ("uuuuuuddu", "udddddbbu", "uuuuuubbu"),
+            ("uuuuuuuddu", "udddduuddu", "uuuuuuubbu"),
+        ] {
+            let causes = while_needed(&suppressions_of(&[cause]), &minutes(seen), &rules());
+            assert_eq!(applied(seen, &causes, 99).0, expected, "{seen} {cause}");
         }
     }
 }

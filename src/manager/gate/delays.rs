@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::manager::evaluate::downtime;
 use crate::manager::evaluate::lost_target::SITE_LOSS_MIN;
-use crate::manager::evaluate::site::{EPISODE_PAUSE, SIGNIFICANT, STARTS_WITHIN};
+use crate::manager::evaluate::site::{EPISODE_PAUSE, SIGNIFICANT};
 use crate::model::{INTERVAL_DEFAULT, ProbeSettings};
 use crate::net::link::protocol::KEEPALIVE_INTERVAL_S;
 
@@ -31,16 +31,6 @@ pub(crate) const FIRST_REPORT: Duration = seconds(15);
 pub(crate) fn uncertain(interval: Duration) -> Duration {
     (interval * 2).clamp(minutes(1), minutes(10))
 }
-/// `uncertain`: how long a target may take to return after a dependency whose failures were too few to be an
-/// outage. The default `interval` needs no such time, because it confirms all but the shortest outages.
-pub(crate) fn return_after_dependency(interval: Duration) -> Duration {
-    interval.saturating_sub(INTERVAL_DEFAULT).min(minutes(1))
-}
-/// `uncertain`: the same after a dependency that has failed no probe. This delays the alert for any dead device
-/// behind a healthy switch, so it only applies if a reboot, which takes a minute or more, fits into the `interval`.
-pub(crate) fn return_after_unseen_reboot(interval: Duration) -> Duration {
-    interval.saturating_sub(minutes(1)).min(minutes(1))
-}
 /// `old-result`: how long an alert waits for the next result of a target with these `settings`.
 pub(crate) fn next_result(settings: &ProbeSettings) -> Duration {
     (settings.interval + settings.timeout).min(minutes(6))
@@ -49,8 +39,8 @@ pub(crate) fn next_result(settings: &ProbeSettings) -> Duration {
 pub(crate) const FAILURE_COUNTS_FOR: Duration = INTERVAL_DEFAULT;
 /// `uncertain`: how long a past outage waits for the target's other agents after one has connected.
 pub(crate) const OTHER_BACKLOGS: Duration = minutes(1);
-/// `grace`: how long things may take to return after an outage of a site, in time with a working line.
-pub(crate) const GRACE: Duration = STARTS_WITHIN;
+/// `grace`: how long things may take to return after what they need, and to stop before it.
+pub(crate) const GRACE: Duration = downtime::STARTS_WITHIN;
 /// `grace`: how long a site's lost target may take to return after the agent's connection.
 pub(crate) const GRACE_AFTER_RECONNECT: Duration = seconds(30);
 /// `absent-vote`: how long an absent agent's vote for down or slow stands.

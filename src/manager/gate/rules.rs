@@ -17,7 +17,7 @@ words! {
         Dependency = "dependency",
         /// A result that is still to come may show that the fault lies elsewhere.
         Uncertain = "uncertain",
-        /// Devices, tunnels and name servers need time to return after an outage of their site.
+        /// Devices, tunnels and name servers need time to return after what they need.
         Grace = "grace",
         /// The latest failure had an excuse, so the target may be back by now.
         OldResult = "old-result",

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::unsteady::Steadiness;
 use super::{Hold, Holds, Rule, delays};
+use crate::manager::evaluate::layout::TargetNo;
 use crate::model::Wall;
 use crate::model::maintenance::Span;
 
@@ -12,19 +13,30 @@ use crate::model::maintenance::Span;
 pub(crate) struct NewState {
     /// Whether a result that is about to arrive may undo it, such as an agent's first report.
     pub awaits_results: bool,
-    /// When an outage was noticed, if a dependency or a line may yet explain it.
+    /// When an outage was noticed, if a line may yet explain it.
     pub uncertain_since: Option<Wall>,
     pub interval: Duration,
-    /// If an outage of a site took the target with it, the time at which that site was back.
-    pub site_back_at: Option<Wall>,
+    /// The longest excuse for an outage.
+    pub excuse: Option<Excuse>,
     pub fast_again: Option<FastAgain>,
 }
 
+/// A reason why an outage may not be the target's own, unless a probe fails after the time `until`.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Excuse {
+    pub rule: Rule,
+    pub until: Wall,
+    /// The dependency that it concerns. Otherwise the timeline or an outage of a site provides it.
+    pub dependency: Option<TargetNo>,
+}
+
 pub(crate) fn hold_change(target: &NewState, now: Wall) -> Option<Hold> {
+    let excused =
+        target.excuse.and_then(|it| Holds::at(now).until(it.rule, Some(it.until)).decisive);
     Holds::at(now)
+        .and(excused)
         .when(Rule::Uncertain, target.awaits_results)
         .after(Rule::Uncertain, target.uncertain_since, delays::uncertain(target.interval))
-        .after(Rule::Grace, target.site_back_at, delays::GRACE)
         .until(Rule::Damping, target.fast_again.as_ref().and_then(FastAgain::steady_at))
         .decisive
 }
@@ -158,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn an_outage_waits_two_intervals_for_its_dependency() {
+    fn an_outage_waits_two_intervals_for_its_line() {
         for (interval_s, until_s) in [(10, 60), (60, 120), (300, 600), (86_400, 600)] {
             let interval = Duration::from_secs(interval_s);
             let outage = NewState { uncertain_since: Some(at(0)), interval, ..NewState::default() };

@@ -46,6 +46,9 @@ impl Wording for BoardView<'_> {
         let board = self.board;
         if let Some(SubjectIndex::Target(target)) = board.find_subject(&change.subject) {
             board.targets[target].extend_across_pauses(&mut change);
+            if change.was.condition == Condition::Down && change.lasted().is_some() {
+                change.was.since = board.visible_start(target, change.was.since, audience);
+            }
         }
         if let Subject::Target(name) | Subject::Locations(name) = &change.subject {
             for since in [&mut change.was.since, &mut change.is.since] {
@@ -99,7 +102,7 @@ impl Wording for BoardView<'_> {
         if matches!(subject, SubjectIndex::Certificate(_)) || event.is_past() {
             return event;
         }
-        event.agents = self.agent_views(target);
+        event.agents = self.agent_views(target, event.is.condition);
         event.agents.retain(|agent| audience.has_agent(&agent.name));
         if matches!(event.is.condition, Condition::Down | Condition::Partly) {
             let failing = board.rows.agreeing(target, Condition::Down);
@@ -217,13 +220,18 @@ impl BoardView<'_> {
     }
 
     /// Returns the target's status as seen by each agent, omitting agents that have reported
-    /// nothing about it.
-    fn agent_views(&self, target: TargetNo) -> Vec<AgentView> {
+    /// nothing about it. An unreachable target that is `announced` as down is down for its agents too.
+    fn agent_views(&self, target: TargetNo, announced: Condition) -> Vec<AgentView> {
         let rows = &self.board.rows;
+        let hides_cause = announced == Condition::Down
+            && rows.target_timeline(target).state() == State::Unreachable;
         let mut views = Vec::new();
         for row_no in rows.layout().rows_of(target) {
             let row = &rows[row_no];
-            let state = rows.timelines().row(row_no).state();
+            let state = match rows.timelines().row(row_no).state() {
+                State::Unreachable if hides_cause => State::Down,
+                state => state,
+            };
             if row.last.is_some() || state != State::Unknown {
                 views.push(AgentView {
                     name: row.agent.clone(),

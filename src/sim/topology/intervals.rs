@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::site::Site;
-use super::world::{Object, World};
+use super::world::{Object, World, second};
 use crate::model::alert::Subject;
 use crate::sim::{scaled, setting};
 use crate::sys::clock::simulated::{self as time, SeededRng};
@@ -18,6 +18,12 @@ const FOR_EVER_S: u64 = 1_000_000;
 /// The simulated clock starts at 16:00.
 const WINDOW: &str = r#","maintenance":[{"targets":["*"],"weekly":"Mon-Sun 16:00-16:15"}]"#;
 const WINDOW_END_S: u64 = 900;
+/// A camera answers up to this long after its switch.
+const START_MAX_S: u64 = 110;
+/// A dead device has to be announced this soon after the return of its switch.
+const DUE_S: u64 = 300;
+/// A healthy device could still be blamed this long after the dead one.
+const AFTERMATH_S: u64 = 600;
 const BEHIND_SWITCH: &str = r#","depends_on":["switch"]"#;
 
 /// Adds devices and faults to a world, and returns the second by which every lasting outage is announced.
@@ -51,17 +57,17 @@ fn check(situation: Situation, lasting: &[&str], brief: &[&str]) {
             let _disk = disk::start();
             let mut world = World::office(Vec::new());
             world.interval_s = interval_s;
-            let end_s = situation(&mut world, &mut SeededRng::new(seed));
-            let outcome = Site::new(&world, seed).run_for(end_s);
+            let due_s = situation(&mut world, &mut SeededRng::new(seed));
+            let outcome = Site::new(&world, seed).run_for(due_s + AFTERMATH_S);
             let context = format!("seed {seed}\n{world}{}", super::describe(&outcome));
 
             let mut urgent = BTreeSet::new();
-            for (_, event) in &outcome.alerts {
+            for (at, event) in &outcome.alerts {
                 assert!(!matches!(event.subject, Subject::Coverage(_)), "{context}");
                 let Subject::Target(name) = &event.subject else { continue };
                 let name = name.as_str();
                 assert!(lasting.contains(&name) || brief.contains(&name), "{name}: {context}");
-                if event.urgency().wakes() {
+                if event.urgency().wakes() && *at <= second(due_s) {
                     urgent.insert(name);
                 }
             }
@@ -84,17 +90,23 @@ fn restart(world: &mut World, dice: &mut SeededRng, part: Object) -> u64 {
     network_s + 600
 }
 
-/// A switch fails for `length_s`, and its devices for up to 20 s longer, which the default interval always
-/// forgives. Returns the second at which the switch is back.
+/// A switch fails for `length_s`, and its devices start after it. Returns the second at which the switch is back.
 fn switch_fails(world: &mut World, dice: &mut SeededRng, length_s: u64) -> u64 {
     let from_s = 100 + dice.below(300);
     let switch = world.add_device("switch", "");
     world.add_fault(switch, from_s..from_s + length_s);
     for device in add_devices(world, dice, BEHIND_SWITCH) {
-        world.add_fault(device, from_s..from_s + length_s + dice.below(21));
+        world.add_fault(device, from_s..from_s + length_s + dice.below(START_MAX_S + 1));
     }
     add_dead_device(world, from_s, BEHIND_SWITCH);
     from_s + length_s
+}
+
+/// Returns when a dead device is due after an outage of its switch that a long interval may not confirm. The
+/// device's own failure takes up to an interval to be seen, and so does the switch's next answer.
+fn due_after_brief_outage(world: &World, back_s: u64) -> u64 {
+    let unseen_s = if world.interval_s > 60 { 2 * world.interval_s } else { 0 };
+    back_s + unseen_s + DUE_S
 }
 
 #[test]
@@ -112,10 +124,10 @@ fn devices_that_start_after_their_switch_have_the_same_time() {
         let switch = world.add_device("switch", "");
         world.add_fault(switch, 100..back_s + 45);
         for device in add_devices(world, dice, BEHIND_SWITCH) {
-            world.add_fault(device, 100..back_s + 80 + dice.below(30));
+            world.add_fault(device, 100..back_s + 45 + dice.below(START_MAX_S + 1));
         }
         add_dead_device(world, 100, BEHIND_SWITCH);
-        back_s + 1140
+        due_after_brief_outage(world, back_s + 45)
     };
     check(situation, &[DEAD], &[]);
 }
@@ -143,17 +155,39 @@ fn devices_may_return_just_before_the_end_of_maintenance() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_dead_switch_is_blamed_for_its_devices() {
-    check(|world, dice| switch_fails(world, dice, 600) + 1080, &["switch", DEAD], &[]);
+    check(|world, dice| switch_fails(world, dice, 600) + DUE_S, &["switch", DEAD], &[]);
 }
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
 fn a_switch_that_fails_between_its_probes_gets_no_device_blamed() {
     let situation: Situation = |world, dice| {
-        let length_s = 40 + dice.below(400);
-        switch_fails(world, dice, length_s) + 1080
+        // At an interval of a minute, an outage that no probe has seen gives devices no time.
+        let shortest_s = if world.interval_s == 60 { 60 } else { 40 };
+        let length_s = shortest_s + dice.below(400);
+        let back_s = switch_fails(world, dice, length_s);
+        due_after_brief_outage(world, back_s)
     };
     check(situation, &[DEAD], &["switch"]);
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "make suite NAME=library")]
+fn services_may_stop_before_their_server_during_its_maintenance() {
+    let situation: Situation = |world, dice| {
+        world.additions.fleet_keys =
+            r#","maintenance":[{"targets":["switch"],"weekly":"Mon-Sun 16:00-18:00"}]"#;
+        let from_s = 200 + dice.below(300);
+        let back_s = from_s + 60 + dice.below(600);
+        let server = world.add_device("switch", "");
+        world.add_fault(server, from_s..back_s);
+        for service in add_devices(world, dice, BEHIND_SWITCH) {
+            world.add_fault(service, from_s - dice.below(91)..back_s + dice.below(START_MAX_S + 1));
+        }
+        add_dead_device(world, from_s, BEHIND_SWITCH);
+        due_after_brief_outage(world, back_s)
+    };
+    check(situation, &[DEAD], &[]);
 }
 
 #[test]

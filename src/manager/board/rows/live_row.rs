@@ -19,7 +19,7 @@ use crate::manager::evaluate::health::{State, Streak};
 use crate::manager::evaluate::own_address::OwnAddress;
 use crate::manager::evaluate::row::{RowRecord, RowTimeline, stale_after};
 use crate::manager::evaluate::row_driver::RowUpdate;
-use crate::manager::evaluate::timeline::Timeline;
+use crate::manager::evaluate::timeline::{Timeline, keep_latest};
 use crate::model::heartbeat::JobRun;
 use crate::model::maintenance::Span;
 use crate::model::{
@@ -30,6 +30,8 @@ use crate::model::{
 /// Maximum number of state changes kept per agent and target. This is enough for the outages of an
 /// agent that was disconnected overnight.
 const CHANGES_MAX: usize = 60;
+/// Maximum number of streaks of failed probes that are kept. Only those of the last minutes matter.
+const STREAKS_MAX: usize = 4;
 /// How long before the end of a pause a result may seem to be, and still count. This allows for the
 /// error in the estimate of the agent's clock.
 const RESUME_TOLERANCE: Duration = Duration::from_secs(1);
@@ -106,6 +108,8 @@ pub struct LiveRow {
     pub last_success_at: Option<Wall>,
     /// When a probe last failed because of the target.
     pub(crate) last_failure_at: Option<Wall>,
+    /// The latest streaks of failed probes, each until the next success, even if they were too short for an outage.
+    pub(crate) failure_streaks: Vec<Span>,
     /// When a result last counted as slow.
     pub(crate) last_slow_at: Option<Wall>,
     /// When the manager began tracking this pair of agent and target.
@@ -150,7 +154,7 @@ pub enum Role {
 }
 
 times!(LiveRow: timeline, present, backlog_from, last_run, last_seen, last_success_at, created_at,
-    last_failure_at, last_slow_at, started_at, usable_at, resumed_at, trust, own_address, reached_at, wrong_answers;
+    last_failure_at, failure_streaks, last_slow_at, started_at, usable_at, resumed_at, trust, own_address, reached_at, wrong_answers;
     agent, target, last, earlier_failure, certificate, rotation,
     resolved, note, reported, is_skipped, is_dirty, stale_timer_at, recent, has_alerts_off, outage_after, role);
 
@@ -257,11 +261,23 @@ impl LiveRow {
             self.usable_at = Some(at);
             self.reached_at = self.reached_at.or(answered_us.map(|_| at));
             self.recent.push(answered_us);
+            self.follow_streak(at, answered_us.is_some());
             if answered_us.is_none() {
                 self.last_failure_at = self.last_failure_at.max(Some(at));
             } else if self.timeline.is_last_result_slow() {
                 self.last_slow_at = Some(at);
             }
+        }
+    }
+
+    fn follow_streak(&mut self, at: Wall, is_success: bool) {
+        match self.failure_streaks.last_mut().filter(|streak| streak.until == Wall::LAST) {
+            Some(streak) if is_success => streak.until = at,
+            None if !is_success => {
+                self.failure_streaks.push(Span { from: at, until: Wall::LAST });
+                keep_latest(&mut self.failure_streaks, STREAKS_MAX);
+            }
+            _ => {}
         }
     }
 

@@ -405,10 +405,13 @@ impl Rows {
 
     /// Returns the agent-target pairs of `target` whose results are consistent with `condition`.
     pub fn agreeing(&self, target: TargetNo, condition: Condition) -> Vec<&LiveRow> {
+        let is_unreachable = self.target_timeline(target).state() == State::Unreachable;
         let agrees = |row: &RowNo| {
             let timeline = self.timelines.row(*row);
             match condition {
                 Condition::Flapping => timeline.changes.len() > 1,
+                // A receiver that doesn't hear of a dependency's outage is told that the target is down.
+                Condition::Down if is_unreachable => timeline.state() == State::Unreachable,
                 Condition::Down => timeline.state() == State::Down,
                 Condition::Slow => timeline.state() == State::Slow,
                 _ => timeline.responds(),

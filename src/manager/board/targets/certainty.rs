@@ -1,7 +1,7 @@
 //! Finds out whether the evidence for an outage is complete.
 //!
-//! Probes are not synchronized, so a target's failure may be detected before that of its dependency
-//! or of the agent's uplink. Just after startup, an agent that can reach the target may not have
+//! Probes are not synchronized, so a target's failure may be detected before that of the agent's
+//! uplink. Just after startup, an agent that can reach the target may not have
 //! reported yet. And an agent's backlog may show that a target was up after all.
 
 use crate::manager::board::agents::{Agents, LiveAgent};
@@ -37,30 +37,19 @@ impl<'a> Evidence<'a> {
         &self.agents[self.rows.agent_of(row)]
     }
 
-    /// Collects the facts about the target's ongoing outage for the gate.
+    /// Collects the facts about the target's ongoing outage for the gate, apart from its excuses.
     pub(super) fn new_outage(&self, target: TargetNo, noticed_at: Wall, now: Wall) -> NewState {
-        let latest = self.rows.target_timeline(target).latest();
-        let excused_until =
-            latest.and_then(|(_, from)| self.dependencies_excuse_until(target, from));
-        let is_uncertain = self.certain_state(target) != State::Down || excused_until > Some(now);
         NewState {
             awaits_results: self.waits_for_report(target, now),
-            uncertain_since: is_uncertain.then_some(noticed_at),
+            uncertain_since: (self.certain_state(target) != State::Down).then_some(noticed_at),
             interval: self.rows.rules(target).interval,
-            site_back_at: latest
-                .and_then(|(_, from)| self.site_back_at(target, Span { from, until: now })),
-            fast_again: None,
+            ..NewState::default()
         }
-    }
-
-    /// If an outage of a site explains this `part` of the target's ongoing one, returns when that site was back.
-    pub(super) fn site_back_at(&self, target: TargetNo, part: Span) -> Option<Wall> {
-        self.power_cut_end(target, part).max(self.own_cut_end(target))
     }
 
     /// Returns the end of the outage of the manager's site that explains the target's, because other sites
     /// lost the target with it. Their tunnels take time to return, as they do after their own outages.
-    fn own_cut_end(&self, target: TargetNo) -> Option<Wall> {
+    pub(super) fn own_cut_end(&self, target: TargetNo) -> Option<Wall> {
         let own = self.agents.built_in()?;
         let incidents = own.history.timeline.incidents();
         let tolerance = SIGNIFICANT + self.rows.rules(target).interval;
@@ -202,10 +191,10 @@ impl<'a> Evidence<'a> {
 
     /// Returns the target's state, based only on reliable evidence. An agent that reports the
     /// target as down is ignored if its latest probe succeeded. It is also ignored if the failures
-    /// could be due to an outage of its uplink or of a dependency of the target.
+    /// could be due to an outage of its uplink.
     fn certain_state(&self, target: TargetNo) -> State {
         self.state_without(target, &|row| {
-            self.rows[row].last_probe_succeeded() || self.may_have_other_cause(target, row)
+            self.rows[row].last_probe_succeeded() || self.may_be_the_uplink(row)
         })
     }
 
@@ -218,15 +207,10 @@ impl<'a> Evidence<'a> {
         !row.reported && is_expected && now.since(row.created_at) < delays::FIRST_REPORT
     }
 
-    /// Returns whether an agent's failures to reach `target` could be explained by an outage of the
-    /// agent's uplink or of one of the target's dependencies. `row` identifies the agent-target
-    /// pair.
-    fn may_have_other_cause(&self, target: TargetNo, row: RowNo) -> bool {
+    /// Returns whether an outage of the agent's uplink could explain the failures of `row`.
+    fn may_be_the_uplink(&self, row: RowNo) -> bool {
         let since = self.rows.timeline(row).latest().map(|(_, since)| since);
-        let anchors = self.anchors_for(row);
-        let mut parents = self.rows.layout().parents(target);
-        self.may_be_down(anchors.iter().copied(), since)
-            || parents.any(|parent| self.may_be_down(self.rows.of_target(parent), since))
+        self.may_be_down(self.anchors_for(row).iter().copied(), since)
             || since.is_some_and(|since| self.may_be_the_site(row, since))
     }
 
@@ -264,15 +248,18 @@ impl<'a> Evidence<'a> {
     /// Returns whether the agent-target pairs in `rows` may all be down: at least one is being
     /// probed, and none has had a successful probe since the time `since`.
     fn may_be_down(&self, rows: impl Iterator<Item = RowNo> + Clone, since: Option<Wall>) -> bool {
-        let is_probed = rows.clone().any(|row| match self.rows.timeline(row).state() {
+        rows.clone().any(|row| self.is_probed(row))
+            && !rows.clone().any(|row| self.rows[row].last_success_at >= since)
+    }
+
+    /// Returns whether the next results of `row` are likely to show whether its target is down.
+    pub(super) fn is_probed(&self, row: RowNo) -> bool {
+        match self.rows.timeline(row).state() {
             State::Stale => false,
-            // If the state is still unknown, count this agent-target pair as being probed only if
-            // its latest probe failed. In that case the target may be down, but has not yet failed
-            // often enough to confirm it.
+            // The target may be down, but has not yet failed often enough to confirm it.
             State::Unknown => self.rows[row].last_probe_failed(),
             _ => true,
-        });
-        is_probed && !rows.clone().any(|row| self.rows[row].last_success_at >= since)
+        }
     }
 }
 

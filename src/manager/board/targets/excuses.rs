@@ -1,8 +1,9 @@
-//! Finds out until when a target's problem had an excuse, and whether a probe has seen it since.
+//! Finds out until when a target's problem has an excuse, and whether a probe has seen it since.
 //!
-//! The excuses are silences and maintenance, the grace after an outage of a site, a dependency that was or
-//! may have been down, and a threshold such as `outage_after`. A heartbeat has no use for this, because its
-//! state is always current.
+//! [`Round::excuses`] lists the other causes that an outage may have. An ongoing outage waits for them and then
+//! for a newer failure, and a finished one is only news if it has outlasted them. The end of a silence or of a
+//! threshold such as `outage_after` calls for a newer failure too. A heartbeat needs none, because its state is
+//! always current.
 
 use std::time::Duration;
 
@@ -10,19 +11,148 @@ use super::{Evidence, LiveTarget, Round};
 use crate::manager::board::rows::LiveRow;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::TargetNo;
-use crate::manager::evaluate::suppression::min_outage;
-use crate::manager::gate::target::LatestResults;
-use crate::manager::gate::{Hold, delays};
+use crate::manager::evaluate::lost_target::failed_since;
+use crate::manager::gate::target::{Excuse, LatestResults};
+use crate::manager::gate::{Hold, Rule, delays};
 use crate::model::Wall;
 use crate::model::alert::{Condition, TimedCondition};
 use crate::model::maintenance::Span;
 
+/// A reboot takes at least this long, so it can only fall between two probes at a longer interval.
+const REBOOT_MIN: Duration = Duration::from_secs(60);
+
+/// An outage that has not been announced.
+#[derive(Clone, Copy)]
+pub(super) struct NewOutage {
+    /// From its first failed probe to the latest.
+    pub proven: Span,
+    /// When the manager noticed it, if it is ongoing.
+    pub noticed_at: Option<Wall>,
+}
+
+impl Round<'_> {
+    /// Lists the excuses for an `outage` of `target`, including those that have ended.
+    pub(super) fn excuses(&self, target: TargetNo, outage: NewOutage) -> Vec<Excuse> {
+        let evidence = self.evidence;
+        let rows = evidence.rows;
+        let since = outage.proven.from;
+
+        let mut site_back_at = evidence.power_cut_end(target, outage.proven);
+        let mut grace_end = None;
+        if outage.noticed_at.is_some() {
+            site_back_at = site_back_at.max(evidence.own_cut_end(target));
+            let down =
+                rows.of_target(target).filter(|row| rows.timeline(*row).state() == State::Down);
+            grace_end = down.filter_map(|row| rows.timelines().grace_end(row)).max();
+        }
+        let grace_end = grace_end.max(site_back_at.map(|at| at.after(delays::GRACE)));
+        let mut excuses = Vec::from_iter(grace_end.map(|until| Excuse {
+            rule: Rule::Grace,
+            until,
+            dependency: None,
+        }));
+        if failed_since(&rows.target_timeline(target).changes, since) < since {
+            // It has had its grace after a confirmed outage of a dependency.
+            return excuses;
+        }
+
+        // A server that shuts down stops its services first, so only a later answer shows that it is staying up.
+        let mut answer_from = since;
+        if let Some(dependency) = self.muted_dependency(target, outage.proven) {
+            answer_from = since.after(delays::GRACE);
+            excuses.push(Excuse {
+                rule: Rule::Uncertain,
+                until: answer_from,
+                dependency: Some(dependency),
+            });
+        }
+        for parent in rows.layout().parents(target) {
+            excuses.extend(self.excuse_by(parent, target, outage, answer_from));
+        }
+        excuses
+    }
+
+    /// Returns a direct or indirect dependency of `target` that was silenced or in maintenance when the `failure`
+    /// was new.
+    fn muted_dependency(&self, target: TargetNo, failure: Span) -> Option<TargetNo> {
+        let rows = self.evidence.rows;
+        let times = [failure.from, failure.until.min(failure.from.after(delays::GRACE))];
+        rows.layout().ancestors(target).into_iter().find(|dependency| {
+            times.iter().any(|at| self.muted.cause(rows.name_and_group(*dependency), *at).is_some())
+        })
+    }
+
+    /// Returns the excuse that a `dependency` gives an `outage` of `target`, because it may be down too, or may
+    /// have been. It has to answer any one of its agents after the time `answer_from`.
+    fn excuse_by(
+        &self,
+        dependency: TargetNo,
+        target: TargetNo,
+        outage: NewOutage,
+        answer_from: Wall,
+    ) -> Option<Excuse> {
+        let rows = self.evidence.rows;
+        if matches!(rows.target_timeline(dependency).state(), State::Down | State::Unreachable) {
+            // The timeline would have excused the target if it needed what has failed.
+            return None;
+        }
+        let interval = rows.rules(target).interval;
+        let wait = AnswerWait {
+            last_answer: outage.proven.from.before(interval),
+            from: answer_from,
+            until: answer_from
+                .max(outage.noticed_at.unwrap_or_default())
+                .after(delays::uncertain(interval)),
+            interval: interval.min(rows.rules(dependency).interval),
+        };
+        let witnesses = rows.of_target(dependency).filter(|row| self.evidence.is_probed(*row));
+        let ends = witnesses.map(|row| wait.end_of_excuse(&rows[row]));
+        let (until, rule) = ends.min_by_key(|(until, _)| *until)?;
+        // An alert that has waited in vain is sent at once.
+        let has_expired = outage.noticed_at.is_some() && until == wait.until && until <= self.now;
+        (!has_expired).then_some(Excuse { rule, until, dependency: Some(dependency) })
+    }
+}
+
+/// The time in which a dependency has to show whether it has failed together with a target.
+struct AnswerWait {
+    /// When the target last answered.
+    last_answer: Wall,
+    from: Wall,
+    until: Wall,
+    /// The shorter of their two intervals. A daily dependency would otherwise excuse nearly everything.
+    interval: Duration,
+}
+
+impl AnswerWait {
+    /// Returns until when one agent's view of the `dependency` excuses the target, and under which rule.
+    fn end_of_excuse(&self, dependency: &LiveRow) -> (Wall, Rule) {
+        let mut streaks = dependency.failure_streaks.iter();
+        let streak = streaks.rfind(|it| self.last_answer <= it.until && it.from <= self.until);
+        let back_at = streak.map(|streak| streak.until);
+        let answered_at = dependency.last_success_at.filter(|at| *at >= self.from);
+        let Some(answered_at) = answered_at.filter(|_| back_at != Some(Wall::LAST)) else {
+            return (self.until, Rule::Uncertain);
+        };
+        // Rows only keep their latest success, which may be later than the first.
+        let estimate = answered_at.min(self.from.after(self.interval)).min(self.until);
+        let answered_at = back_at.filter(|at| *at >= self.from).unwrap_or(estimate);
+        let unseen_return = (self.interval > REBOOT_MIN).then_some(answered_at);
+        match back_at.max(unseen_return) {
+            Some(back_at) => (back_at.after(delays::GRACE).max(answered_at), Rule::Grace),
+            None => (answered_at, Rule::Uncertain),
+        }
+    }
+}
+
 impl LiveTarget {
-    /// Returns the gate's hold if the target `is` down or slow only according to excused results.
-    pub(super) fn hold_after_excuse(
+    /// Returns the gate's hold if the target `is` down or slow only according to results from before the end of
+    /// its `excuse`, a silence or its threshold.
+    pub(super) fn hold_old_result(
         &self,
         target: TargetNo,
         is: TimedCondition,
+        excuse: Option<Excuse>,
         Round { evidence, muted, now }: Round<'_>,
     ) -> Option<Hold> {
         let rows = evidence.rows;
@@ -33,6 +163,7 @@ impl LiveTarget {
         let last_seen_at = results.failed_at.unwrap_or(is.since);
 
         let mut ends = Vec::from_iter(self.unmuted_at);
+        ends.extend(excuse.map(|excuse| excuse.until));
         let started_at = rows.any_row(target).created_at;
         if last_seen_at < started_at
             && muted.cause(rows.name_and_group(target), last_seen_at).is_some()
@@ -43,19 +174,36 @@ impl LiveTarget {
         if is.condition == Condition::Down {
             ends.extend(self.steadiness.must_fail_at(is.since));
         }
-        if is.condition == Condition::Down && !self.announced.is(Condition::Down) {
-            let outage = Span { from: is.since, until: last_seen_at };
-            ends.extend(evidence.site_back_at(target, outage).map(|at| at.after(delays::GRACE)));
-            ends.extend(evidence.dependencies_excuse_until(target, is.since));
-            ends.extend(evidence.suppressed_until(target));
-        }
         results.hold(ends.into_iter().filter(|end| *end <= now).max(), now)
     }
 }
 
 impl Evidence<'_> {
-    /// See [`LatestResults::proven_part`].
-    pub(super) fn proven_part(&self, target: TargetNo, outage: Span) -> Span {
+    /// Returns the outage of `target` that has lasted `since` that time, and was `noticed_at` another.
+    pub(super) fn ongoing_outage(
+        &self,
+        target: TargetNo,
+        since: Wall,
+        noticed_at: Wall,
+    ) -> NewOutage {
+        let failed_at = self
+            .rows
+            .agreeing(target, Condition::Down)
+            .iter()
+            .filter_map(|row| row.last_failure_at)
+            .max();
+        let proven = Span { from: since, until: failed_at.unwrap_or(since) };
+        NewOutage { proven, noticed_at: Some(noticed_at) }
+    }
+
+    /// Returns the [proven part](LatestResults::proven_part) of a finished `outage`. That ends where a dependency
+    /// has failed too, unless the target stayed down afterwards.
+    pub(super) fn proven_part(&self, target: TargetNo, mut outage: Span) -> Span {
+        let changes = &self.rows.target_timeline(target).changes;
+        let end = changes.partition_point(|(at, _)| *at < outage.until);
+        if let [.., (_, State::Down), (unreachable_at, State::Unreachable)] = changes[..end] {
+            outage.until = unreachable_at;
+        }
         let last_moment = outage.until.offset_by(-1);
         let mut voters = Vec::new();
         for row in self.rows.of_target(target) {
@@ -67,44 +215,6 @@ impl Evidence<'_> {
             Some(results) => results.proven_part(outage),
             None => Span { until: last_moment, ..outage },
         }
-    }
-
-    /// Returns until when the dependencies that count as up excuse an outage of `target` that began at `since`.
-    /// Until they answer, they may be down without enough probes to confirm it, or without any probe that
-    /// sees it. The target therefore also gets time to return after that answer.
-    ///
-    /// Rows only keep their latest results, so this may go by a later answer than the first. It assumes that no
-    /// dependency is probed less often than the target, or a daily one would excuse nearly everything.
-    pub(super) fn dependencies_excuse_until(&self, target: TargetNo, since: Wall) -> Option<Wall> {
-        let rows = self.rows;
-        let mut latest_end = None;
-        for parent in rows.layout().parents(target) {
-            let interval = rows.rules(parent).interval.min(rows.rules(target).interval);
-            let witnesses = rows.agreeing(parent, Condition::Fine);
-            let ends = witnesses.iter().map(|row| end_of_excuse(row, interval, since));
-            latest_end = latest_end.max(ends.min());
-        }
-        latest_end
-    }
-
-    /// If the target has stayed down after an outage of a dependency, returns when that began to count.
-    fn suppressed_until(&self, target: TargetNo) -> Option<Wall> {
-        match self.rows.target_timeline(target).changes[..] {
-            [.., (_, State::Unreachable), (back_at, State::Down)] => {
-                Some(back_at.after(min_outage(self.rows.rules(target))))
-            }
-            _ => None,
-        }
-    }
-}
-
-/// Returns until when one agent's view of a `dependency` excuses an outage that began at `since`.
-fn end_of_excuse(dependency: &LiveRow, interval: Duration, since: Wall) -> Wall {
-    let answered_at = dependency.last_success_at.filter(|at| *at >= since).unwrap_or(Wall::LAST);
-    if dependency.last_failure_at >= Some(since) {
-        answered_at.min(since.after(interval * 2)).after(delays::return_after_dependency(interval))
-    } else {
-        answered_at.min(since.after(interval)).after(delays::return_after_unseen_reboot(interval))
     }
 }
 

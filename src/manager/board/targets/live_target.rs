@@ -9,9 +9,10 @@ use std::time::Duration;
 
 use super::absent_votes::{AlertTimeline, has_improved};
 use super::certainty::{Round, is_revealed};
+use super::excuses::NewOutage;
 use super::gaps::Gaps;
 use super::lost_sites::LostSite;
-use super::missed_turn::is_excused;
+use super::missed_turn::has_another_turn;
 use super::partial_outage::{PARTIAL_OUTAGE_DELAY, PartialOutage};
 use crate::manager::board::announced::Announced;
 use crate::manager::board::outages::FinishedOutages;
@@ -55,6 +56,8 @@ pub(crate) struct LiveTarget {
     pub(super) held_since: Option<Wall>,
     /// The rule that keeps a change from being announced.
     pub hold: Option<Hold>,
+    /// The dependency that this rule waits for, if any.
+    pub awaited: Option<Name>,
     pub steadiness: Steadiness,
     /// The most recent finished outages, in the order in which the manager learned of them.
     pub outages: FinishedOutages,
@@ -72,7 +75,7 @@ pub(crate) struct LiveTarget {
 
 times!(LiveTarget: announced, certificate, partial_outage, unmuted_at, lost_at, visible_at,
     held_since, hold, steadiness, outages, gaps, before_edit, vote_expires_at; name, muted, timer_at, is_edited,
-    has_lapsed_certificate);
+    has_lapsed_certificate, awaited);
 
 /// The outcome of evaluating a target.
 #[derive(Debug, Default)]
@@ -87,6 +90,13 @@ pub(crate) struct Evaluation {
     /// When the certificate crosses an expiry threshold, an absent agent's vote expires, or the agents
     /// will have disagreed for long enough to count as a partial outage.
     pub(super) timer_at: Option<Wall>,
+}
+
+impl Evaluation {
+    /// Makes sure that the target is evaluated again by the time `at`, if there is one.
+    fn wake_at(&mut self, at: Option<Wall>) {
+        self.timer_at = self.timer_at.into_iter().chain(at).min();
+    }
 }
 
 impl LiveTarget {
@@ -112,16 +122,31 @@ impl LiveTarget {
         }
         let awaits_turn = rows.target_config(target).kind.is_heartbeat()
             && self.update_mute(rows, target, muted, now);
+        self.update_visibility(rows, target, now);
+        let mut evaluation = self.evaluate_state(target, round, last_outage_no);
+        evaluation.is_unsettled |= awaits_turn;
+        self.evaluate_certificate(rows, target, now, &mut evaluation);
+        self.evaluate_partial_outage(target, round, last_outage_no, &mut evaluation);
+        self.before_edit = None;
+        evaluation
+    }
+
+    /// Evaluates whether the target is or was down, slow or unstable.
+    fn evaluate_state(
+        &mut self,
+        target: TargetNo,
+        round: Round<'_>,
+        last_outage_no: &mut u64,
+    ) -> Evaluation {
+        let Round { evidence, muted, now } = round;
+        let rows = evidence.rows;
         let AlertTimeline { timeline, held_until, expired_at } =
             AlertTimeline::new(rows, target, now);
         let timeline = &*timeline;
         self.vote_expires_at = held_until;
-        let mut changes = Vec::new();
         self.steadiness.outage_after = rows.any_row(target).outage_after;
         self.steadiness.only_wrong_after = rows.only_wrong_after(target);
         let steadiness = self.steadiness.clone();
-
-        self.update_visibility(rows, target, now);
         let excluded = |span| muted.excluded(rows.name_and_group(target), span);
         let has_new_gaps = self.gaps.update(timeline, rows.delivered(target), excluded, now);
 
@@ -136,74 +161,122 @@ impl LiveTarget {
             .partition(|outage| {
                 Some(*outage) != unfinished && self.is_certain(target, outage, round)
             });
+        let mut changes = Vec::new();
         for outage in certain {
             changes.extend(self.record_outage(target, outage, round, last_outage_no));
         }
-        let before_edit = self.before_edit.take();
         changes.extend(self.announce_previous_recovery(timeline));
 
-        let condition = current_condition(timeline).filter(|_| unfinished.is_none());
+        let condition = self.current_condition(timeline).filter(|_| unfinished.is_none());
         let condition =
             condition.map(|is| self.unless_unconfirmed(rows, target, is, expired_at, now));
-        let is_new_outage = condition.is_some_and(|current| current.condition == Condition::Down)
-            && !self.announced.is(Condition::Down);
-        let held_since = self.held_since.take().unwrap_or(now).min(now);
-        let facts = match condition {
-            Some(_) if is_new_outage => evidence.new_outage(target, held_since, now),
-            Some(is) => self.new_response(timeline, target, is, round),
-            None => NewState { awaits_results: unfinished.is_some(), ..NewState::default() },
-        };
-        self.hold =
-            hold_change(&facts, now).or_else(|| self.hold_after_excuse(target, condition?, round));
-        if self.hold.is_some() {
-            self.held_since = is_new_outage.then_some(held_since);
-        } else {
+        self.update_hold(timeline, target, condition, unfinished.is_some(), round);
+        if self.hold.is_none() {
             if let Some(next) = condition.filter(|next| next.condition != Condition::Down) {
                 self.record_announced_outage(next.since);
             }
             changes.extend(self.announced.update(Subject::Target(self.name.clone()), condition));
         }
+
         self.follow_wrong_answers(target, round);
         self.follow_repeats(timeline, last_outage_no, now);
         if let Some(is) = self.announced.0 {
             let subject = Subject::Target(self.name.clone());
-            changes.extend(self.steadiness.change_in_notice(
-                subject,
-                steadiness.notice.open_since,
-                is,
-            ));
+            let was_open_since = steadiness.notice.open_since;
+            changes.extend(self.steadiness.change_in_notice(subject, was_open_since, is));
         }
         self.is_edited &= changes.is_empty();
         changes.iter_mut().for_each(|change| self.extend_across_pauses(change));
 
-        self.follow_expiry(rows, target, now);
-        let certificate = self.certificate_condition(rows, target, now);
-        let subject = Subject::Certificate(self.name.clone());
-        changes.extend(self.certificate.update(subject, certificate));
-        let has_new_losses =
-            self.partial_outage.sites.update(target, round, before_edit.as_deref(), last_outage_no);
-        let partial_outage = self.partial_outage.evaluate(rows, target, now);
-        let partial_outage_at =
-            self.partial_outage.disagreed_since.map(|since| since.after(PARTIAL_OUTAGE_DELAY));
-        let subject = Subject::Locations(self.name.clone());
-        changes.extend(self.partial_outage.announced.update(subject, partial_outage));
-
-        let warning_days = rows.rules(target).cert_days;
-        let warning_at =
-            rows.certificate(target).and_then(|cert| next_warning(cert, warning_days, now));
         let repeat_at = self.steadiness.next_change_at(self.down_since(timeline), now);
         Evaluation {
             changes,
-            is_unsaved: has_new_gaps || has_new_losses || self.steadiness != steadiness,
-            is_unsettled: !pending.is_empty()
-                || self.partial_outage.sites.is_unsettled()
-                || awaits_turn
-                || self.hold.is_some(),
-            timer_at: [warning_at, partial_outage_at, held_until, repeat_at]
-                .into_iter()
-                .flatten()
-                .min(),
+            is_unsaved: has_new_gaps || self.steadiness != steadiness,
+            is_unsettled: !pending.is_empty() || self.hold.is_some(),
+            timer_at: held_until.into_iter().chain(repeat_at).min(),
         }
+    }
+
+    fn evaluate_certificate(
+        &mut self,
+        rows: &Rows,
+        target: TargetNo,
+        now: Wall,
+        evaluation: &mut Evaluation,
+    ) {
+        self.follow_expiry(rows, target, now);
+        let condition = self.certificate_condition(rows, target, now);
+        let subject = Subject::Certificate(self.name.clone());
+        evaluation.changes.extend(self.certificate.update(subject, condition));
+        let warning_days = rows.rules(target).cert_days;
+        evaluation
+            .wake_at(rows.certificate(target).and_then(|it| next_warning(it, warning_days, now)));
+    }
+
+    fn evaluate_partial_outage(
+        &mut self,
+        target: TargetNo,
+        round: Round<'_>,
+        last_outage_no: &mut u64,
+        evaluation: &mut Evaluation,
+    ) {
+        let partial = &mut self.partial_outage;
+        evaluation.is_unsaved |=
+            partial.sites.update(target, round, self.before_edit.as_deref(), last_outage_no);
+        evaluation.is_unsettled |= partial.sites.is_unsettled();
+        let condition = partial.evaluate(round.evidence.rows, target, round.now);
+        let subject = Subject::Locations(self.name.clone());
+        evaluation.changes.extend(partial.announced.update(subject, condition));
+        evaluation.wake_at(partial.disagreed_since.map(|since| since.after(PARTIAL_OUTAGE_DELAY)));
+    }
+
+    /// Asks the gate whether the target's current `condition` has to wait. It is `None` if the state is unknown,
+    /// or if the latest outage `may_continue`.
+    fn update_hold(
+        &mut self,
+        timeline: &Timeline,
+        target: TargetNo,
+        condition: Option<TimedCondition>,
+        may_continue: bool,
+        round: Round<'_>,
+    ) {
+        let Round { evidence, now, .. } = round;
+        let noticed_at = self.held_since.unwrap_or(now).min(now);
+        let is_new_outage = condition.is_some_and(|is| is.condition == Condition::Down)
+            && !self.announced.is(Condition::Down);
+        let facts = match condition {
+            Some(is) if is_new_outage => {
+                let outage = evidence.ongoing_outage(target, is.since, noticed_at);
+                let excuse = round.excuses(target, outage).into_iter().max_by_key(|it| it.until);
+                NewState { excuse, ..evidence.new_outage(target, noticed_at, now) }
+            }
+            Some(is) => self.new_response(timeline, target, is, round),
+            None => NewState { awaits_results: may_continue, ..NewState::default() },
+        };
+        self.hold = hold_change(&facts, now)
+            .or_else(|| self.hold_old_result(target, condition?, facts.excuse, round));
+        self.held_since = (is_new_outage && self.hold.is_some()).then_some(noticed_at);
+
+        let awaited = facts.excuse.filter(|it| now < it.until).and_then(|it| it.dependency);
+        self.awaited = awaited.map(|it| evidence.rows.target_config(it).name.clone());
+    }
+
+    /// Returns the current condition of the target, or `None` if its state is unknown.
+    fn current_condition(&self, timeline: &Timeline) -> Option<TimedCondition> {
+        timeline.state().is_responding()?;
+        let (state, mut since) = timeline.latest()?;
+        if state == State::Down {
+            return Some(Condition::Down.since(since));
+        }
+        // The timeline drops an announced outage if the target returns just after its grace.
+        if let Some(failed_at) = self.announced.since(Condition::Down).filter(|at| since < *at) {
+            let mut later = timeline.periods().skip_while(|(period, _)| period.until <= failed_at);
+            let (response, _) = later.find(|(_, state)| state.responds())?;
+            if response.from > failed_at {
+                since = response.from;
+            }
+        }
+        Some(if state == State::Slow { Condition::Slow } else { Condition::Fine }.since(since))
     }
 
     /// Passes the target's state on to the [`Steadiness`], unless a rule holds it.
@@ -387,7 +460,7 @@ impl LiveTarget {
         };
         let awaits_turn = match (cause, rows.target_timeline(target).latest()) {
             (None, Some((State::Down, from))) => {
-                is_excused(rows, target, muted, Span { from, until: now })
+                has_another_turn(rows, target, muted, Span { from, until: now })
             }
             _ => false,
         };
@@ -543,19 +616,20 @@ impl LiveTarget {
         let is_muted =
             ends.iter().any(|at| round.muted.cause(rows.name_and_group(target), *at).is_some())
                 || rows.has_alerts_off(target)
-                || is_excused(rows, target, round.muted, outage);
+                || has_another_turn(rows, target, round.muted, outage);
         let was_announced =
             self.announced.since(Condition::Down).is_some_and(|since| since < until);
-        let is_power_cut = !was_announced && round.evidence.power_cut_end(target, proven).is_some();
-        let excused_until = round.evidence.dependencies_excuse_until(target, outage.from);
-        let is_own = was_announced || excused_until <= Some(proven.until);
+        let mut excuses = round.excuses(target, NewOutage { proven, noticed_at: None });
+        excuses.retain(|excuse| !was_announced && proven.until < excuse.until);
+        // A site's outages are counted as its own. Those that a dependency excuses still add up, because that
+        // dependency may never be announced.
+        let is_of_site = excuses.iter().any(|excuse| excuse.dependency.is_none());
         let downtime = self.steadiness.counted_part(outage, proven.until);
-        let counts =
-            !is_muted && !is_power_cut && !is_revealed(self.before_edit.as_deref(), outage);
+        let counts = !is_muted && !is_of_site && !is_revealed(self.before_edit.as_deref(), outage);
         let is_news = counts
             && self.steadiness.record(downtime, round.now)
             && !self.steadiness.is_damped()
-            && is_own;
+            && excuses.is_empty();
         self.outages.record(outage, is_news, last_outage_no);
         (counts && !was_announced).then(|| self.outage_change(outage))
     }
@@ -574,16 +648,6 @@ impl LiveTarget {
         self.announced = Announced(Some(Condition::Fine.since(outage.until)));
         Some(self.outage_change(outage.span()))
     }
-}
-
-/// Returns the current condition of a target, or `None` if its state is unknown.
-fn current_condition(timeline: &Timeline) -> Option<TimedCondition> {
-    timeline.state().is_responding()?;
-    Some(match timeline.latest()? {
-        (State::Down, since) => Condition::Down.since(since),
-        (State::Slow, since) => Condition::Slow.since(since),
-        (_, since) => Condition::Fine.since(since),
-    })
 }
 
 #[cfg(test)]

@@ -15,7 +15,12 @@ use crate::model::{FailureKind, Wall, millis};
 
 /// Returns whether `outage` of `target` is a check-in that was missed during planned work, and ends
 /// before the job's next turn is over.
-pub(super) fn is_excused(rows: &Rows, target: TargetNo, muted: &Muted<'_>, outage: Span) -> bool {
+pub(super) fn has_another_turn(
+    rows: &Rows,
+    target: TargetNo,
+    muted: &Muted<'_>,
+    outage: Span,
+) -> bool {
     let Some(timing) = rows.target_config(target).kind.timing() else { return false };
     let reporting: Vec<_> = rows.views_of(target).collect();
     if latest_failure(&reporting).and_then(|failure| failure.why) != Some(FailureKind::Timeout) {

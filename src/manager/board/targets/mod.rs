@@ -16,6 +16,7 @@ use std::ops::Index;
 use super::rows::Rows;
 use super::saved::{SavedAnnouncements, TargetState};
 use crate::manager::evaluate::fleet_timelines::take_due;
+use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::layout::{IndexRange, TargetNo};
 use crate::manager::silences::Muted;
 use crate::model::alert::{Condition, TimedCondition};
@@ -51,10 +52,12 @@ pub(crate) struct Targets {
     pub failing: BTreeSet<TargetNo>,
     /// The targets whose state is stale or unknown.
     pub lost: BTreeSet<TargetNo>,
+    /// The targets that have failed together with a dependency.
+    pub unreachable: BTreeSet<TargetNo>,
 }
 
 times!(Targets: targets, removed; last_outage_no, last_outage_nos, unsettled, timers,
-    failing, lost);
+    failing, lost, unreachable);
 
 impl Index<TargetNo> for Targets {
     type Output = LiveTarget;
@@ -248,6 +251,8 @@ impl Targets {
         self.last_outage_nos[index] = self.last_outage_no;
         set_member(&mut self.failing, index, target.failing().next().is_some());
         set_member(&mut self.lost, index, target.lost_at.is_some());
+        let state = round.evidence.rows.target_timeline(index).state();
+        set_member(&mut self.unreachable, index, state == State::Unreachable);
         set_member(&mut self.unsettled, index, evaluation.is_unsettled);
         if let Some(previous) = std::mem::replace(&mut target.timer_at, evaluation.timer_at) {
             self.timers.remove(&(previous, index));
@@ -272,6 +277,7 @@ impl Targets {
         self.timers.clear();
         self.failing.clear();
         self.lost.clear();
+        self.unreachable.clear();
     }
 
     pub fn all(&self) -> IndexRange<TargetNo> {

@@ -70,31 +70,6 @@ fn an_open_alert_keeps_its_reminders() {
 }
 
 #[test]
-fn a_target_has_a_minute_to_follow_a_dependency_whose_outage_no_probe_saw() {
-    for (is_back, expected) in [(true, Condition::Fine), (false, Condition::Down)] {
-        let mut play = slow_fleet(&["a"], &["switch", "web"]).depends("web", &["switch"]);
-        play.rows(10, "a", "++ .x .x .x");
-        play.one(310, "a", "switch", true);
-        assert_eq!(told(&mut play, 311), Some(Condition::Fine));
-        play.one(345, "a", "web", false);
-        assert_eq!(told(&mut play, 372), Some(Condition::Fine));
-        play.one(375, "a", "web", is_back);
-        assert_eq!(told(&mut play, 376), Some(expected));
-        assert_eq!(play.board.targets.last_outage_no, 0);
-    }
-}
-
-#[test]
-fn a_target_must_fail_after_its_time_to_return_behind_a_dependency() {
-    let mut play = slow_fleet(&["a"], &["switch", "web"]).depends("web", &["switch"]);
-    play.rows(10, "a", "++ xx xx xx +x +x");
-    play.rows(800, "a", "+x");
-    assert_eq!(told(&mut play, 960), Some(Condition::Fine));
-    play.rows(1100, "a", "+x");
-    assert_eq!(told(&mut play, 1101), Some(Condition::Down));
-}
-
-#[test]
 fn outages_that_no_failure_proves_long_enough_still_add_up() {
     let mut play = slow_fleet(&["a"], &["web"]);
     play.fleet.targets[0].outage_after = Some(Duration::from_secs(180));
@@ -105,53 +80,6 @@ fn outages_that_no_failure_proves_long_enough_still_add_up() {
     assert_eq!(play.board.targets.last_outage_no, 0);
     play.rows(260, "a", "x x x");
     assert_eq!(told(&mut play, 281), Some(Condition::Down));
-}
-
-#[test]
-fn a_dependency_that_has_failed_too_may_answer_after_more_than_an_interval() {
-    let mut play = slow_fleet(&["a"], &["switch", "web"]).depends("web", &["switch"]);
-    play.rows(10, "a", "++ .x .x .x");
-    play.rows(310, "a", "x.");
-    play.rows(380, "a", ".x +.");
-    assert_eq!(told(&mut play, 451), Some(Condition::Fine));
-    play.rows(460, "a", ".x");
-    assert_eq!(told(&mut play, 461), Some(Condition::Down));
-}
-
-#[test]
-fn a_target_has_a_minute_to_follow_a_dependency_whose_outage_was_not_confirmed() {
-    for (results, expected) in [(".+ .+", Condition::Fine), (".x .x", Condition::Down)] {
-        let mut play = slow_fleet(&["a"], &["switch", "web"]).depends("web", &["switch"]);
-        play.rows(10, "a", "++ xx");
-        play.rows(95, "a", "xx");
-        play.rows(160, "a", "+. .x");
-        assert_eq!(told(&mut play, 171), Some(Condition::Fine));
-        play.rows(215, "a", ".x");
-        assert_eq!(told(&mut play, 221), Some(Condition::Fine));
-        play.rows(245, "a", results);
-        assert_eq!(told(&mut play, 256), Some(expected));
-        assert_eq!(play.board.targets.last_outage_no, 0);
-    }
-}
-
-#[test]
-fn a_dependency_that_answers_a_minute_before_the_confirmation_adds_no_wait() {
-    let mut play = slow_fleet(&["a"], &["switch", "web"]).depends("web", &["switch"]);
-    play.rows(10, "a", "++ .x");
-    play.rows(95, "a", "+x");
-    play.rows(170, "a", ".x");
-    assert_eq!(told(&mut play, 171), Some(Condition::Down));
-}
-
-#[test]
-fn a_dependency_that_is_probed_often_enough_adds_no_wait() {
-    for (interval_s, results) in [(60, "++ +x +x +x"), (10, "++ xx +x +x")] {
-        let mut play = slow_fleet(&["a"], &["switch", "web"]).depends("web", &["switch"]);
-        play.fleet.targets[0].settings.interval = Some(Duration::from_secs(interval_s));
-        play.show(0);
-        play.rows(10, "a", results);
-        assert_eq!(told(&mut play, 41), Some(Condition::Down), "{interval_s}");
-    }
 }
 
 #[test]

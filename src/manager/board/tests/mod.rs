@@ -2,6 +2,7 @@
 
 mod agents;
 mod certificates;
+mod dependencies;
 mod ended;
 mod excuses;
 mod heartbeats;
@@ -81,6 +82,8 @@ pub struct Play {
     pub fleet: Fleet,
     pub seq: u64,
     pub muted: Option<Cause>,
+    /// The targets that are `muted`.
+    pub muted_targets: Pattern,
 }
 
 impl Play {
@@ -88,7 +91,8 @@ impl Play {
     /// are down after 3 failures, up after 2 answers, and slow over 200 ms.
     pub fn new(agents: &[&str], targets: &[&str], down_when: &str) -> Play {
         let fleet = fleet(agents, targets, down_when);
-        let mut play = Play { board: Board::default(), fleet, seq: 0, muted: None };
+        let muted_targets = Pattern::any();
+        let mut play = Play { board: Board::default(), fleet, seq: 0, muted: None, muted_targets };
         play.show(0);
         agents.iter().for_each(|agent| play.link(agent, 0, true));
         play
@@ -172,7 +176,8 @@ impl Play {
     }
 
     pub fn settle(&mut self, second: u64) {
-        self.board.settle(at(second), &Muted::always(self.muted, &[Pattern::any()]));
+        let targets = std::slice::from_ref(&self.muted_targets);
+        self.board.settle(at(second), &Muted::always(self.muted, targets));
     }
 
     /// The events since the last call, without those of links.
@@ -416,8 +421,8 @@ fn failures_seen_while_the_uplink_is_down_do_not_count() {
         play.rows(second, "b", "x.");
     }
     assert_eq!(play.announced(), ["db down from b (1 of 2): connect: timed out"]);
-    // The anchor answers again from 80 on. A target must fail for 30s more to be down.
-    for second in [80, 90, 100] {
+    // The anchor answers again from 80 on. A target must fail for two minutes more to be down.
+    for second in (80..200).step_by(10) {
         play.rows(second, "a", "x+");
         play.rows(second, "b", "+.");
     }
@@ -426,7 +431,7 @@ fn failures_seen_while_the_uplink_is_down_do_not_count() {
         "db up from b (1 of 2) after 30s",
     ];
     assert_eq!(play.announced(), back);
-    play.rows(110, "a", "x+");
+    play.rows(200, "a", "x+");
     assert_eq!(play.announced(), ["db down from a (1 of 2): connect: timed out"]);
 }
 
@@ -476,8 +481,8 @@ fn a_down_event_waits_while_an_anchor_may_be_down_too() {
         (vec![(15, true), (45, true)], Some(45)),
         // It failed once, and answers again.
         (vec![(10, true), (21, false), (50, true)], Some(50)),
-        // It is down, too, until one interval after its last result. The outage counts 30s later.
-        (vec![(10, true), (21, false), (31, false), (41, false)], Some(81)),
+        // It is down, too, until one interval after its last result. A probe has to fail two minutes later.
+        (vec![(10, true), (21, false), (31, false), (41, false)], Some(180)),
         // Its results stop: it is stale after three intervals, and does not count.
         (vec![(10, true)], Some(41)),
         // It never had a result.
@@ -485,7 +490,7 @@ fn a_down_event_waits_while_an_anchor_may_be_down_too() {
     ] {
         let mut play = Play::new(&["a"], &["db", "gateway"], MAJORITY).anchored("a", &["gateway"]);
         let mut announced_at = None;
-        for second in 10..100 {
+        for second in 10..200 {
             for (_, ok) in anchor.iter().filter(|(at, _)| *at == second) {
                 play.one(second, "a", "gateway", *ok);
             }
@@ -515,17 +520,18 @@ fn a_target_that_depends_on_a_down_target_is_unreachable() {
     play.rows(50, "a", "x+ ++ ++");
     assert_eq!(play.announced(), ["router up from a after 30s"]);
     assert_eq!(play.verdict(71, "db"), State::Up);
-    // The parent is up again from 110 on. A target must fail for 30s more to be down.
-    play.rows(80, "a", "xx xx xx x+ x+ x+");
+    // The parent is up again from 110 on. A target must fail for two minutes more to be down.
+    play.rows(80, "a", "xx xx xx");
+    play.rows(110, "a", "x+ ".repeat(12).trim_end());
     let events = play.announced();
     assert_eq!(events, ["router down from a: connect: timed out", "router up from a after 30s"]);
-    play.rows(140, "a", "x+");
+    play.rows(230, "a", "x+");
     assert_eq!(play.announced(), ["db down from a: connect: timed out"]);
-    assert_eq!(play.row(141, "a", "db").since, Some(at(110)));
+    assert_eq!(play.row(231, "a", "db").since, Some(at(110)));
     // After both were up, the next outage takes three failures, as always.
-    play.rows(160, "a", "++ ++ x+ xx xx xx x+ x+ ++ ++ ++");
+    play.rows(250, "a", "++ ++ x+ xx xx xx x+ x+ ++ ++ ++");
     play.announced();
-    play.rows(300, "a", "x+ x+ x+");
+    play.rows(360, "a", "x+ x+ x+");
     assert_eq!(play.announced(), ["db down from a: connect: timed out"]);
 }
 
@@ -548,7 +554,7 @@ fn a_down_event_waits_while_a_parent_may_be_down_too() {
     for (parent, expected) in [
         ("x x x", vec!["router down from a: connect: timed out"]),
         ("+ + +", vec!["db down from a: connect: timed out"]),
-        ("x + +", vec!["db down from a: connect: timed out"]),
+        ("x + +", vec![]),
     ] {
         let mut play = Play::new(&["a"], &["db", "router"], MAJORITY).depends("db", &["router"]);
         play.one(10, "a", "db", true);

@@ -54,6 +54,7 @@ pub mod unclassified;
 
 use std::time::Duration;
 
+use super::downtime::{STARTS_WITHIN, grace_end};
 use crate::base::json::object_fields;
 use crate::base::keyword::words;
 use crate::base::sort::CompactSort;
@@ -75,7 +76,6 @@ pub(crate) use line::{
 pub(crate) use quality::QualitySummary;
 use records::Recorded;
 pub(crate) use records::{SiteRecords, network_faults};
-pub(crate) use startup::STARTS_WITHIN;
 pub(crate) use symptoms::DegradedPeriod;
 pub(crate) use total::{Total, is_of_backup};
 
@@ -411,7 +411,7 @@ impl SiteTimeline {
     /// Returns when the site will have worked for [`STARTS_WITHIN`] in total since the time `from`.
     pub(crate) fn grace_end(&self, from: Wall) -> Wall {
         let cuts = self.outages.iter().map(|it| (it.span(), it.cause == SiteCause::Host));
-        super::downtime::grace_end(from, cuts, STARTS_WITHIN)
+        grace_end(from, cuts, STARTS_WITHIN)
     }
 
     /// If packet loss or an earlier outage can explain the failure of the name servers that was noticed

@@ -22,7 +22,7 @@ use crate::model::line::LineEvidence;
 use crate::model::maintenance::Span;
 use crate::model::record::{Body, Record, SeqSpan, SkipReason};
 use crate::model::stats::Spans;
-use crate::model::{Doubt, Epoch, PathEvidence, PathFault, PathState, Wall};
+use crate::model::{Doubt, Epoch, INTERVAL_DEFAULT, PathEvidence, PathFault, PathState, Wall};
 
 /// The maximum expected error of an agent's timestamps after they are corrected for clock skew.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(3);
@@ -571,7 +571,7 @@ fn confirmed_outage(period: &DoubtedPeriod, context: &SiteContext) -> Option<Sit
 }
 
 /// Returns the outages of the LAN and the line that the agent has measured, or that its doubts have
-/// turned out to be. Only the verdicts in `context` matter.
+/// turned out to be, and those of its host.
 pub(crate) fn network_faults(
     histories: &[&SiteRecords],
     context: &SiteContext,
@@ -579,6 +579,7 @@ pub(crate) fn network_faults(
 ) -> NetworkFaults {
     // A cut of two places excuses the same targets as one of this line alone.
     let verdicts = context.verdicts.iter().map(|of| Verdict { is_shared: false, ..*of }).collect();
+    let power_cuts = power_cuts(histories, context, now);
     let context = SiteContext { verdicts, unsettled: context.unsettled, ..SiteContext::default() };
     let Recorded { outages, routers, .. } = run_timeline(histories, &context, now);
     let periods = |cause: SiteCause| {
@@ -611,12 +612,22 @@ pub(crate) fn network_faults(
     let suppression =
         |span: Span| Suppression { last_answer: span.from.before(CLOCK_TOLERANCE), span };
     faults.lan = lan.iter().map(suppression).collect();
+    faults.power_cuts = power_cuts;
     for period in histories.iter().flat_map(|records| records.doubts()) {
         let outage = confirmed_outage(&period, &context);
         faults.doubts.extend(outage.map(|outage| (outage.family, suppression(outage.span()))));
     }
     faults.doubts.compact_sort_by_key(|(_, doubt)| doubt.span.from);
     faults
+}
+
+/// Returns the periods in which the agent's host is known to have been off. The start of such an outage is only
+/// an estimate, so the latest results stand for as long as they would at the default interval.
+fn power_cuts(histories: &[&SiteRecords], context: &SiteContext, now: Wall) -> Spans {
+    let outages = run_timeline(histories, context, now).outages;
+    let of_host = outages.iter().filter(|outage| outage.cause == SiteCause::Host);
+    let known = of_host.map(|it| Span { from: it.from.after(INTERVAL_DEFAULT), until: it.until });
+    Spans::new(known.collect())
 }
 
 /// Returns [`Cut::hidden_max`] for an outage of the LAN or the host that began at `at`. A failure that had

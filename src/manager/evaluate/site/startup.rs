@@ -12,12 +12,11 @@ use std::time::Duration;
 
 use super::{ONGOING, SIGNIFICANT, SiteCause, SiteOutage, SiteTimeline, subtract};
 use crate::base::sort::CompactSort;
+use crate::manager::evaluate::downtime::STARTS_WITHIN;
 use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 use crate::model::{PathEvidence, Router, RouterState, Wall};
 
-/// How long routers, lines, name servers and devices may take to return after an outage of their site.
-pub(crate) const STARTS_WITHIN: Duration = Duration::from_secs(120);
 /// How long after the router's return the agent may first miss the line.
 const LINE_MISSED_WITHIN: Duration = Duration::from_secs(15);
 

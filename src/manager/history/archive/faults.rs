@@ -11,7 +11,7 @@ use crate::model::maintenance::Span;
 use crate::model::stats::Spans;
 
 object_fields!(NetworkFaults: cuts or Vec::new(), lan or Vec::new(), interruptions or Spans::default(),
-    doubts or Vec::new(), lans);
+    doubts or Vec::new(), power_cuts or Spans::default(), lans);
 object_fields!(Suppression: last_answer, span);
 
 impl Field for Cut {
@@ -58,7 +58,7 @@ impl Field for Lans {
 impl NetworkFaults {
     /// Adds the parts of `other` that lie within `periods`, and joins the faults that touch.
     pub fn add_within(&mut self, other: &NetworkFaults, periods: &Spans) {
-        let NetworkFaults { cuts, lan, interruptions, doubts, lans } = other;
+        let NetworkFaults { cuts, lan, interruptions, doubts, power_cuts, lans } = other;
         for cut in cuts {
             self.cuts.extend(periods.within(cut.span).map(|span| Cut { span, ..cut.clone() }));
         }
@@ -85,6 +85,7 @@ impl NetworkFaults {
         });
 
         interruptions.intersection(periods).iter().for_each(|span| self.interruptions.insert(span));
+        power_cuts.intersection(periods).iter().for_each(|span| self.power_cuts.insert(span));
         self.lans = lans.clone().or(self.lans.take());
     }
 }
@@ -123,6 +124,7 @@ mod tests {
             lan: vec![fault],
             interruptions: Spans::new(vec![span]),
             doubts: vec![(family, fault)],
+            power_cuts: Spans::new(vec![span]),
             lans,
         }
     }

@@ -9,7 +9,7 @@ use super::comments::Comments;
 use super::ledger::{Explanation, LISTED_MIN_MS, Ledger, UnobservedCause};
 use super::{Replayed, ReportStats, TargetReport};
 use crate::base::sort::CompactSort;
-use crate::manager::evaluate::behind_line::RETURNS_WITHIN;
+use crate::manager::evaluate::downtime::STARTS_WITHIN;
 use crate::manager::evaluate::health::State;
 use crate::manager::evaluate::lost_target::whole_failures;
 use crate::manager::evaluate::row::stale_after;
@@ -184,7 +184,7 @@ impl<'w> Accountant<'w> {
         let cuts = self.site_outages(target, &[SiteCause::Line, SiteCause::Lan, SiteCause::Host]);
         let returning = cuts
             .iter()
-            .map(|span| Span { until: span.until.after(RETURNS_WITHIN + margin), ..span });
+            .map(|span| Span { until: span.until.after(STARTS_WITHIN + margin), ..span });
         explanations.extend([
             explanation(UnobservedCause::Agent, stopped.clone(), None),
             explanation(UnobservedCause::Line, Spans::new(returning.collect()), unknown),

@@ -144,10 +144,10 @@ fn a_server_that_fails_just_before_its_tunnel_has_no_outage() {
 #[test]
 fn a_server_is_excused_for_as_long_as_its_tunnel() {
     // The server fails too late in the cut to have an excuse of its own. A run ends 130 s after its last step.
-    for (last_step_s, is_excused) in [(250, true), (400, false)] {
+    for (last_step_s, is_excused) in [(180, true), (550, false)] {
         let script = format!(
-            "north tunnelled 0-2/2, north cut 100-250, hub@north down 100-101/1, \
-             erp@north down 200-201/1, end {last_step_s}"
+            "north tunnelled 0-2/2, north cut 100-180/120, hub@north down 100-101/1, \
+             erp@north down 170-171/1, end {last_step_s}"
         );
         let estate = Estate::play(&fleet(30), &script);
         let rows = &estate.board.rows;

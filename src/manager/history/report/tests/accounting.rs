@@ -131,11 +131,21 @@ fn unobserved_time_has_its_cause() {
         let report = report_on_script(&format!("uuuuuuuuuu{middle}uuuuuuuuuu"), 5);
         let causes = report.targets[1].unobserved_by_cause();
         let causes: Vec<_> = causes.iter().map(|(cause, ms)| (cause.as_str(), *ms)).collect();
-        let expected: Vec<_> = expected.iter().map(|(cause, min)| (*cause, min * MINUTE)).collect();
+        // A result doesn't last into a power cut, and the next one comes five seconds after it.
+        let ms = |cause, minutes| minutes * MINUTE + if cause == "host" { 5_000 } else { 0 };
+        let expected: Vec<_> =
+            expected.iter().map(|&(cause, min)| (cause, ms(cause, min))).collect();
         assert_eq!(causes, expected, "{middle}");
         assert!(report.is_final(), "{middle}");
         assert_eq!(report.has_lost_results, middle.contains('g'), "{middle}");
     }
+}
+
+#[test]
+fn a_power_cut_is_no_uptime_even_if_it_is_too_short_for_the_results_to_go_stale() {
+    let report = report_on_script("uuuuuuuuuuhhuuuuuuuuuu", 5);
+    let causes = Vec::from_iter(report.targets[1].unobserved_by_cause());
+    assert!(matches!(causes[..], [(cause, ms)] if cause.as_str() == "host" && ms == 2 * MINUTE));
 }
 
 #[test]
@@ -302,7 +312,7 @@ fn a_month_that_is_not_over_is_not_final() {
 
 #[test]
 fn unobserved_time_can_count_as_downtime() {
-    let mut report = report_on_script("uuuuuuuuuudddduuuuhhhhhhuuuuuu", 5);
+    let mut report = report_on_script("uuuuuuuuuudddduuuuaaaaaauuuuuu", 5);
     assert_eq!(report.uptime_of(&report.targets[1].all), Ratio(10 * MINUTE, 14 * MINUTE));
     report.request.unobserved = UnobservedRule::Down;
     assert_eq!(report.uptime_of(&report.targets[1].all), Ratio(10 * MINUTE, 20 * MINUTE));

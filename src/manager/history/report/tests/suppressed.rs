@@ -105,8 +105,8 @@ fn failures_behind_a_target_that_is_down_are_no_outage() {
             "db fails for longer",
             (500, 300),
             (500, 300),
-            (500, 200),
-            [(1, 100, 1, 100), NONE, (1, 200, 1, 200)],
+            (500, 100),
+            [(1, 200, 1, 200), NONE, (1, 200, 1, 200)],
         ),
         ("the router answers", (0, 0), (500, 300), (500, 300), [NONE, (1, 200, 1, 200), NONE]),
     ] {
@@ -146,8 +146,8 @@ fn failures_just_before_or_after_their_cause_are_suppressed() {
     for (what, phase, db, expected) in [
         ("begins and ends after its cause", 4, &[(500, 300)][..], NONE),
         ("begins just before its cause", 4, &[(510, 300)], NONE),
-        ("two more failures after its cause", 4, &[(510, 280)], NONE),
-        ("three more: enough for an outage", 4, &[(510, 270)], (1, 34, 1, 34)),
+        ("starts two minutes after its cause", 4, &[(510, 180)], NONE),
+        ("is still down for the next probe", 4, &[(510, 170)], (1, 134, 1, 134)),
         // The cause still answered after db had failed.
         ("begins before its cause", 4, &[(520, 300)], (1, 16, 1, 16)),
         ("begins long before its cause", 4, &[(600, 300)], (1, 96, 1, 96)),
@@ -170,13 +170,13 @@ fn failures_just_before_or_after_their_cause_are_suppressed() {
 }
 
 #[test]
-fn an_outage_needs_enough_failures_after_suppression_ends() {
+fn an_ongoing_failure_counts_two_minutes_after_its_cause() {
     let fleet = r#"{"agents":[{"name":"attic","address":"h:1"}],
         "defaults":{"interval":"10s"},
         "targets":[{"name":"db","address":"w:80","depends_on":["router"]},
                    {"name":"router","address":"w:80"}]}"#;
-    for (until, expected) in [(20, NONE), (40, (1, 40, 0, 0))] {
-        let sees = [("db", &[(100, 0)][..]), ("router", &[(100, until)])];
+    for (until, expected) in [(110, NONE), (120, (1, 120, 0, 0))] {
+        let sees = [("db", &[(200, 0)][..]), ("router", &[(200, until)])];
         assert_eq!(outages(fleet, &[("attic", &sees)])[0].1, expected, "{until}");
     }
 }

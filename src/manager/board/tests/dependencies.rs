@@ -1,0 +1,216 @@
+//! Tests when a target is blamed beside its dependency, and what a receiver hears that selects only the target.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use super::*;
+use crate::manager::alerts::receiver::Receiver;
+use crate::model::alert::{AlertEvent, Subject};
+
+const FOR_EVER: u64 = u64::MAX;
+
+/// The target `web` depends on `vm`, which depends on `host`. They are probed in that order.
+struct Rack {
+    play: Play,
+    interval_s: u64,
+    faults: Vec<(&'static str, Range<u64>)>,
+    receiver: Receiver,
+    second: u64,
+    /// The events that the receiver has got, and when.
+    told: Vec<(u64, AlertEvent)>,
+}
+
+impl Rack {
+    /// The receiver selects these `targets`, and has no `group_wait`.
+    fn new(interval_s: u64, targets: &str, faults: &[(&'static str, Range<u64>)]) -> Rack {
+        let play = Play::new(&["a"], &["host", "vm", "web"], MAJORITY);
+        let mut play = play.depends("web", &["vm"]).depends("vm", &["host"]);
+        play.fleet.defaults.settings.interval = Some(Duration::from_secs(interval_s));
+        play.show(0);
+        let text = format!(
+            r#"{{"targets": ["host a:1", "vm a:2", "web a:3"],
+                "alerts": [{{"name": "ops", "run": ["/log"], "group_wait": "0s", "targets": {targets}}}]}}"#
+        );
+        let rule = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap().alerts.remove(0);
+        let selection = play.fleet.select(&rule.targets);
+        let receiver = Receiver::new(rule, selection, Default::default());
+        Rack { play, interval_s, faults: faults.to_vec(), receiver, second: 0, told: Vec::new() }
+    }
+
+    fn silenced(mut self, target: &str) -> Rack {
+        self.play.muted = Some(Cause::Silence);
+        self.play.muted_targets = target.parse().unwrap();
+        self
+    }
+
+    /// Like an agent, this probes a target at least every 30 s after a failure.
+    fn run_until(&mut self, end: u64) {
+        for second in (self.second..end).step_by(2) {
+            for (target, phase) in [("web", 2), ("vm", 4), ("host", 6)] {
+                let rows = &self.play.board.rows;
+                let row = rows.any_row(rows.find_target(&name(target)).unwrap());
+                let has_failed = row.last_failure_at >= Some(at(second.saturating_sub(60)));
+                let interval_s = if has_failed { self.interval_s.min(30) } else { self.interval_s };
+                if second % interval_s == phase {
+                    let mut faults = self.faults.iter();
+                    let fails = faults.any(|(of, time)| *of == target && time.contains(&second));
+                    self.play.one(second, "a", target, !fails);
+                }
+            }
+            self.play.settle(second);
+            let now = at(second);
+            let view = BoardView { board: &self.play.board, now };
+            self.receiver.observe(&view, &name("hq"), now, String::new);
+            if let Some(message) = self.receiver.begin_attempt(now) {
+                self.receiver.record_attempt(Ok(()), now);
+                self.told.extend(message.events.into_iter().map(|event| (second, event)));
+            }
+        }
+        self.second = end;
+    }
+
+    /// Runs for 25 minutes, and returns the seconds and kinds of the events about `web`.
+    fn finish(&mut self) -> Vec<(u64, EventKind)> {
+        self.run_until(1500);
+        let of_web = self.told.iter().filter(|(_, event)| *event.subject.name() == name("web"));
+        of_web.map(|(second, event)| (*second, event.on)).collect()
+    }
+
+    fn texts(&self) -> Vec<&str> {
+        self.told.iter().map(|(_, event)| event.text.as_str()).collect()
+    }
+}
+
+const ALL: &str = r#"["*"]"#;
+const WEB: &str = r#"["web"]"#;
+
+#[test]
+fn a_target_has_two_minutes_after_its_dependency_at_any_interval() {
+    // The dependency is down from second 300 for so long. The target is due once a probe has failed two minutes
+    // after the dependency's next answer.
+    for (what, interval_s, length_s, due) in [
+        ("confirmed", 10, 100, 532),
+        ("confirmed", 60, 100, 572),
+        ("confirmed", 300, 100, 572),
+        ("too brief to confirm", 10, 12, 442),
+        ("too brief to confirm", 60, 40, 512),
+        ("too brief to confirm", 300, 40, 512),
+    ] {
+        let back = 300 + length_s;
+        for (until, expected) in [(back + 110, &[][..]), (FOR_EVER, &[(due, EventKind::Down)])] {
+            let mut rack = Rack::new(interval_s, ALL, &[("vm", 300..back), ("web", 300..until)]);
+            assert_eq!(rack.finish(), expected, "{what} at {interval_s} s");
+        }
+    }
+}
+
+#[test]
+fn a_healthy_dependency_only_delays_an_alert_if_it_may_have_rebooted_between_its_probes() {
+    for (interval_s, due) in [(10, 322), (60, 362), (300, 452)] {
+        let mut rack = Rack::new(interval_s, ALL, &[("web", 300..FOR_EVER)]);
+        assert_eq!(rack.finish(), [(due, EventKind::Down)], "{interval_s}");
+    }
+    assert_eq!(Rack::new(300, ALL, &[("web", 300..410)]).finish(), []);
+}
+
+#[test]
+fn a_dependency_that_keeps_failing_hides_no_dead_target() {
+    for (what, down_s, limit) in [("outages", 40, 700), ("lost probes", 10, 520)] {
+        let mut faults = vec![("web", 300..FOR_EVER)];
+        faults.extend((300..1500).step_by(100).map(|from| ("vm", from..from + down_s)));
+        let told = Rack::new(10, ALL, &faults).finish();
+        assert!(
+            matches!(told[..], [(second, EventKind::Down)] if second < limit),
+            "{what}: {told:?}"
+        );
+    }
+}
+
+#[test]
+fn a_target_that_returns_just_after_its_alert_gets_a_dated_recovery() {
+    let mut rack = Rack::new(300, ALL, &[("vm", 300..400), ("web", 300..600)]);
+    assert_eq!(rack.finish(), [(572, EventKind::Down), (632, EventKind::Up)]);
+    let recovery = rack.texts().pop().unwrap();
+    assert!(recovery.starts_with("web up at a after 2 min 58 s"), "{recovery}");
+}
+
+#[test]
+fn a_silenced_server_may_stop_its_services_first() {
+    for interval_s in [10, 60, 300] {
+        for silenced in ["vm", "host"] {
+            let faults = [("web", 300..1000), ("vm", 390..900), (silenced, 390..900)];
+            let mut rack = Rack::new(interval_s, ALL, &faults).silenced(silenced);
+            rack.finish();
+            assert_eq!(rack.texts(), [""; 0], "{silenced} at {interval_s} s");
+        }
+    }
+}
+
+#[test]
+fn a_silenced_dependency_that_keeps_working_delays_an_alert_by_two_minutes() {
+    for (until, expected) in [(410, &[][..]), (FOR_EVER, &[(432, EventKind::Down)])] {
+        let mut rack = Rack::new(10, ALL, &[("web", 300..until)]).silenced("host");
+        rack.run_until(350);
+        let awaited = rack.play.board.awaited_dependency(&Subject::Target(name("web")));
+        assert_eq!(awaited, Some(&name("vm")));
+        assert_eq!(rack.finish(), expected);
+        assert_eq!(rack.play.board.timeline(&name("web")).unwrap().outages().len(), 1);
+    }
+}
+
+#[test]
+fn an_old_outage_of_a_dependency_neither_excuses_nor_delays_a_new_one() {
+    for (interval_s, due) in [(10, 922), (300, 962)] {
+        let mut rack = Rack::new(interval_s, ALL, &[("vm", 300..FOR_EVER), ("web", 900..FOR_EVER)]);
+        assert_eq!(rack.finish(), [(due, EventKind::Down)], "{interval_s}");
+    }
+}
+
+#[test]
+fn a_recovery_gives_the_time_by_the_clock() {
+    let mut rack = Rack::new(10, ALL, &[("web", 300..500), ("vm", 400..450)]);
+    rack.finish();
+    let (_, recovery) = rack.told.last().unwrap();
+    let expected = "web up at a after 3 min 20 s (unreachable for 1 min 38 s of that)";
+    assert!(recovery.text.starts_with(expected), "{}", recovery.text);
+    assert_eq!(recovery.lasted(), Some(Duration::from_secs(102)));
+}
+
+#[test]
+fn a_receiver_that_selects_no_failed_dependency_hears_of_the_target_itself() {
+    for (until, up_at, length) in [(660, 672, "6 min"), (900, 912, "10 min")] {
+        let mut rack =
+            Rack::new(10, WEB, &[("host", 300..600), ("vm", 300..620), ("web", 300..until)]);
+        assert_eq!(rack.finish(), [(326, EventKind::Down), (up_at, EventKind::Up)]);
+        let [down, up] = rack.texts()[..] else { panic!("{:?}", rack.texts()) };
+        assert!(down.starts_with("web down at a: connect: timed out; since"), "{down}");
+        assert!(up.starts_with(&format!("web up at a after {length};")), "{up}");
+        assert_eq!(rack.told[0].1.agents[0].state, "down");
+    }
+}
+
+#[test]
+fn such_a_receiver_hears_nothing_of_a_target_whose_cause_it_knows_or_that_is_silenced() {
+    let faults = [("host", 300..600), ("vm", 300..600), ("web", 300..600)];
+    for targets in [r#"["web", "vm"]"#, r#"["web", "host"]"#] {
+        let mut rack = Rack::new(10, targets, &faults);
+        assert_eq!(rack.finish(), [], "{targets}");
+        assert_eq!(rack.told.len(), 2, "{:?}", rack.texts());
+    }
+    for silenced in ["host", "vm", "web"] {
+        assert_eq!(Rack::new(10, WEB, &faults).silenced(silenced).finish(), [], "{silenced}");
+    }
+}
+
+#[test]
+fn such_a_receiver_is_spared_the_repeats_of_the_cause() {
+    let mut faults = Vec::new();
+    for from in (100..1500).step_by(200) {
+        faults.extend([("vm", from..from + 100), ("web", from..from + 120)]);
+    }
+    let kinds = Rack::new(10, WEB, &faults).finish().into_iter().map(|(_, kind)| kind);
+    let mut owner = Rack::new(10, ALL, &faults);
+    owner.finish();
+    let outages = owner.told.iter().filter(|(_, event)| event.is.condition == Condition::Down);
+    assert_eq!(kinds.filter(|kind| *kind == EventKind::Down).count(), outages.count());
+}
