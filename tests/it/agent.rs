@@ -430,6 +430,18 @@ fn a_new_deny_rule_applies_to_the_stored_configuration() {
     server.stderr.line("closed after");
 }
 
+/// The agent shares the parser of keys, but reads no fleet file, so the advice would only make it larger.
+#[test]
+fn the_advice_about_fleet_files_is_only_in_the_manager() {
+    for (name, has_advice) in [("tcpmon-manager", true), ("tcpmon-agent", false)] {
+        let binary = std::fs::read(program(name).get_program()).unwrap();
+        let binary = String::from_utf8_lossy(&binary);
+        for advice in ["the keys are in docs/reference/", "write \"down_after\": 3", "YOUR-URL"] {
+            assert_eq!(binary.contains(advice), has_advice, "{name}: {advice}");
+        }
+    }
+}
+
 #[test]
 fn errors_about_options_say_what_was_expected() {
     for (args, text) in [

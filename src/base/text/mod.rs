@@ -136,16 +136,6 @@ pub fn closest_match<'a>(word: &str, candidates: impl Iterator<Item = &'a str>) 
     (distance <= distance_max).then_some(candidate)
 }
 
-/// Like [`closest_match`], for a word that is more than misspelt. A candidate has to be part of it, as
-/// `interval` is of `check_interval`, or to begin like it, as `retries` does like `retry`.
-pub(crate) fn related_match<'a>(word: &str, candidates: &[&'a str]) -> Option<&'a str> {
-    const STEM_LEN: usize = 3;
-    let word = truncate(word, HINT_LEN_MAX).to_ascii_lowercase();
-    let stem = word.get(..STEM_LEN)?;
-    let related = candidates.iter().copied().filter(|it| word.contains(it) || it.starts_with(stem));
-    related.min_by_key(|it| (!word.contains(it), edit_distance(&word, it), !it.starts_with(stem)))
-}
-
 /// Returns the Levenshtein distance between `a` and `b`, counted in bytes. If they differ only in
 /// two adjacent bytes that are swapped, that counts as one edit.
 fn edit_distance(a: &str, b: &str) -> usize {

@@ -39,7 +39,7 @@ pub use probe_modules::{
 pub use schema::{Entry, settings};
 pub use script::{Exchange, RawStep, script_json};
 pub(crate) use synonyms::{TARGETS as TARGETS_KEYS, find_written};
-pub(crate) use unknown_keys::TARGETS_GUESSES;
+pub(crate) use unknown_keys::{TARGETS_GUESSES, refines_check};
 
 old_names!(in_model_config);
 
@@ -60,6 +60,9 @@ const HTTP_KEYS: [&str; 11] = [
     "json_tests",
     "redirects",
 ];
+
+/// The keys of which a receiver has exactly one.
+const METHOD_KEYS: [&str; 4] = ["run", "webhook", "webhook_file", "smtp"];
 
 pub const AGENTS_MAX: usize = 1_000;
 /// Maximum number of targets, both per fleet and per agent.

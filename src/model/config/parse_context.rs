@@ -83,11 +83,6 @@ impl Problems {
         self.collected.len() >= PROBLEMS_MAX
     }
 
-    /// Returns whether a message already contains `text`.
-    pub(super) fn has_said(&self, text: &str) -> bool {
-        self.collected.iter().any(|(_, problem)| problem.text.contains(text))
-    }
-
     /// Adds problems that were found after parsing, locating each one in `root` by its key path.
     pub(super) fn add_located(&mut self, others: Problems, root: Value<'_>) {
         for (_, Problem { path, text, .. }) in others.collected {

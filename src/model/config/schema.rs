@@ -107,7 +107,7 @@ struct WrittenKey {
 /// further members have their keys checked, but their values are ignored.
 const MEMBERS_MAX: usize = 64;
 
-impl<'v> Keys<'_, 'v> {
+impl<'s, 'v> Keys<'s, 'v> {
     /// Returns the value of a key in the object being parsed. Always `None` when serializing.
     pub fn given(&self, name: &str) -> Option<Value<'v>> {
         let found = self.members.iter().rev().find(|member| member.key == name);
@@ -138,6 +138,11 @@ impl<'v> Keys<'_, 'v> {
             false
         });
         found.map(|(key, value)| (key, object.child(key, value)))
+    }
+
+    /// Returns the object being parsed, or `None` when serializing.
+    pub(super) fn context(&mut self) -> Option<&mut ParseContext<'s, 'v>> {
+        self.object.as_mut()
     }
 
     /// Reports a problem with the object being parsed.
@@ -329,7 +334,7 @@ impl<'v> Keys<'_, 'v> {
     }
 
     /// Parses or serializes a list of at most `len_max` strings, using [`FromStr`] to parse each
-    /// one.
+    /// one. A single string needs no brackets.
     pub fn string_list<T: FromStr<Err: Display> + Display>(
         &mut self,
         name: &'static str,
@@ -337,8 +342,13 @@ impl<'v> Keys<'_, 'v> {
         len_max: usize,
         expected: &str,
     ) {
-        let write = |items: &Vec<T>| spaced_list(items.iter().map(quoted_text));
-        self.key(name, slot, |cx| cx.list(len_max, |it| it.string(expected, parsed::<T>)), write);
+        let read_item = |cx: &mut ParseContext<'_, '_>| cx.string(expected, parsed::<T>);
+        let read = |cx: &mut ParseContext<'_, '_>| match cx.value.str() {
+            // Text with a comma is meant as several items.
+            Some(text) if !text.contains(',') => Some(vec![read_item(cx)?]),
+            _ => cx.list(len_max, read_item),
+        };
+        self.key(name, slot, read, |items| spaced_list(items.iter().map(quoted_text)));
     }
 
     pub fn object<T: Entry>(&mut self, name: &'static str, slot: &mut T) {
@@ -433,13 +443,21 @@ impl<'v> ParseContext<'_, 'v> {
             self.unexpected("expected an object");
             return item;
         }
+        self.read_into(&mut item, read);
+        item
+    }
 
+    /// Adds the values of this object to those that `item` has, and checks the result.
+    pub(super) fn read_into<T: Entry>(
+        &mut self,
+        item: &mut T,
+        read: fn(&mut T, &mut Keys<'_, '_>),
+    ) {
         let mut keys = self.visitor();
-        read(&mut item, &mut keys);
+        read(item, &mut keys);
         let names = [keys.names, keys.spellings].concat();
         self.check_members(&names);
         item.check(self);
-        item
     }
 
     /// Reads the values of this object into `item`, without checking how they combine. Returns the

@@ -352,7 +352,7 @@ fn only_the_first_problems_are_listed_and_the_others_counted() {
         (
             parse_fleet(format!(r#"{{{unknown}, "page": 7}}"#).as_bytes(), KeyRule::Waived)
                 .unwrap_err(),
-            "1:2: unknown key \"x\": removing it drops what it asks for (the file takes comment, zone, agents, local, defaults, groups, targets, maintenance, alerts, export, page, interval, timeout, retries)",
+            "1:2: unknown key \"x\": the keys are in docs/reference/fleet.md",
             "problems that are not listed: 80",
         ),
         (

@@ -60,7 +60,6 @@ pub(crate) use import::{
 };
 pub use import::{Service, SkipReason, parse_service_list};
 pub use settings::{Defaults, PageSettings, Settings};
-pub(crate) use spellings::refines_check;
 pub use target_address::default_target_name;
 pub(crate) use target_address::{
     SCHEMES_HINT, default_name_for, has_udp_scheme, parse_typed_address, require_interface,

@@ -5,6 +5,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use crate::base::json::quote;
 use crate::base::secret::{HIDDEN, Template, Written, split_user_info};
 use crate::base::units::HttpUrl;
 use crate::model::Name;
@@ -13,8 +14,8 @@ use crate::model::alert::{
     ProxyUrl, QuietHours, RECIPIENTS_MAX, SmtpUrl, UrlTemplate,
 };
 use crate::model::config::parse_context::ParseContext;
-use crate::model::config::schema::{Entry, Keys};
-use crate::model::config::{PATTERNS_MAX, TARGETS_EXPECTED};
+use crate::model::config::schema::{Entry, Keys, spaced_list};
+use crate::model::config::{METHOD_KEYS, PATTERNS_MAX, TARGETS_EXPECTED};
 use crate::model::influx::ExportRule;
 use crate::model::maintenance::Pattern;
 use crate::model::script::CertRule;
@@ -26,8 +27,6 @@ const REPEAT: RangeInclusive<Duration> = Duration::from_secs(60)..=Duration::fro
 const GROUP_WAIT: RangeInclusive<Duration> = Duration::ZERO..=Duration::from_secs(600);
 
 const PROXY_DESCRIPTION: &str = "the HTTP proxy to connect through: `http://HOST:PORT`";
-/// The keys of which a receiver has exactly one.
-pub(super) const METHOD_KEYS: [&str; 4] = ["run", "webhook", "webhook_file", "smtp"];
 /// The keys that have no meaning without `smtp`.
 const MAIL_KEYS: [&str; 5] = ["password", "password_file", "from", "to", "cert"];
 
@@ -88,7 +87,9 @@ impl MethodKeys {
             self.hide_opaque_text();
         }
         keys.describe("the program to run, and its arguments");
-        keys.string_list::<String>("run", &mut self.run, RUN_ARGS_MAX, "text in quotes");
+        keys.key("run", &mut self.run, read_command, |words| {
+            spaced_list(words.iter().map(|word| quote(word)))
+        });
         keys.describe("the URL to post messages to, instead of `run`");
         keys.url::<HttpUrl>("webhook", &mut self.webhook);
         keys.describe("a private file that contains the URL, instead of `webhook`");
@@ -131,6 +132,11 @@ impl MethodKeys {
             cert: self.cert,
         }))
     }
+}
+
+/// Reads a program and its arguments. A single string is refused, because no shell would split it.
+fn read_command(cx: &mut ParseContext<'_, '_>) -> Option<Vec<String>> {
+    cx.list(RUN_ARGS_MAX, |word| word.string("text in quotes", |text| Ok(text.to_string())))
 }
 
 impl Default for AlertRule {

@@ -112,7 +112,7 @@ pub(super) fn check_preset(preset: &Preset, object: &mut ParseContext<'_, '_>) {
         object.problem_at_key("user", &expected);
     }
     if options.headers.iter().any(|header| header.name.eq_ignore_ascii_case("authorization")) {
-        object.problem_at_key("user", "\"headers\" also has Authorization; remove one of the two");
+        object.problem_at_key("headers", "a login sets Authorization too; remove one of the two");
     }
 }
 

@@ -1,10 +1,13 @@
 //! The keys that people try, and what they usually mean by them.
+//!
+//! An entry's kind is recognised by a *mark*, a key that only such entries can have. That works even
+//! if the entry is invalid.
 
-use super::subject::{Check, Subject};
 use super::{MUTING_STEMS, did_you_mean};
 use crate::base::json::{Kind, Value};
 use crate::base::text::closest_match;
-use crate::model::config::synonyms;
+use crate::model::config::synonyms::{self, find_written};
+use crate::model::http::compact_json;
 
 /// Rows of stems, as [`Words::has_any`] takes them, and their result. The first match counts.
 type Table = &'static [(&'static [&'static str], &'static str)];
@@ -17,20 +20,43 @@ const RECEIVER_STEMS: [&str; 11] = [
     "alert", "alarm", "notif", "receiver", "webhook", "mail", "smtp", "ntfy", "slack", "discord",
     "telegram",
 ];
-const MUTING: &str = r#"did you mean "alerts"? "alerts": false turns them off"#;
+const MUTING: &str = r#"to send no alerts, write "alerts": false"#;
+const QUIET: &str = r#"give a receiver "quiet": "22:00-07:00""#;
 
-/// Whole keys that people try in a probed target, for which the most similar key would be bad advice.
-const TARGET_KEYS: &[(&[&str], &str)] = &[
-    (&["id"], r#"a target is identified by its "name"; other text fits into "comment""#),
-    (&["label"], r#"did you mean "name"?"#),
-    (&["server", "hostname"], r#"did you mean "host"?"#),
-    (&["endpoint", "target", "uri"], r#"put it into "address", which may be a URL"#),
-    (&["ports", "services"], r#"write one target for each "port""#),
-    (&["check", "kind", "preset", "proto", "scheme"], r#"did you mean "type"?"#),
-    (&["ping", "icmp"], r#"write "address": "ping://HOST" instead"#),
-    (&["http", "https"], r#"write a URL as the "address" instead"#),
-    (&["ssl", "secure"], r#"did you mean "tls"?"#),
-    (&["every", "frequency", "period"], r#"did you mean "interval"?"#),
+/// Whole keys for which the most similar key would be bad advice, each after the mark of its entry.
+const WHOLE_KEYS: &[(&str, &[&str], &str)] = &[
+    ("hosts", &["port", "ports"], r#"give each target its own "host" and "port""#),
+    ("hosts", &TARGETS_GUESSES, r#"did you mean "targets"?"#),
+    ("webhook", &["url"], r#"did you mean "webhook"?"#),
+    ("key_file", &["key"], r#"did you mean "key_file"?"#),
+    ("paused", &["alert"], MUTING),
+    ("paused", &["disabled"], r#"did you mean "paused"?"#),
+    ("paused", &["active"], r#"did you mean "enabled"?"#),
+    ("paused", &["id"], r#"write it as the "name", or as a "comment""#),
+    ("paused", &["label"], r#"did you mean "name"?"#),
+    ("want", &["server", "hostname"], r#"did you mean "host"?"#),
+    ("want", &["endpoint", "target", "uri"], r#"did you mean "address"?"#),
+    ("want", &["ports", "services"], r#"write one target for each "port""#),
+    ("want", &["check", "kind", "preset", "proto", "scheme"], r#"did you mean "type"?"#),
+    ("want", &["ping", "icmp"], r#"write "address": "ping://HOST""#),
+    ("want", &["http", "https"], r#"write a URL as the "address""#),
+    ("want", &["ssl", "secure"], r#"did you mean "tls"?"#),
+    ("want", &["every", "frequency", "period"], r#"did you mean "interval"?"#),
+    ("status", &["match"], r#"did you mean "body"?"#),
+];
+
+/// The tables of remedies, each after the mark of the entries that it applies to.
+const TABLES: [(&str, Table); 10] = [
+    ("hosts", FLEET),
+    ("hosts", LISTENING),
+    ("hide", LISTENING),
+    ("grace", HEARTBEAT),
+    ("down_when", SETTINGS),
+    ("want", CONNECTION),
+    ("paused", ANY_TARGET),
+    ("status", &[(&["regex"], r#"write plain text as "body" or "body_absent""#)]),
+    ("webhook", RECEIVER),
+    ("weekly", WINDOW),
 ];
 
 const SECTIONS: Table = &[
@@ -41,18 +67,18 @@ const SECTIONS: Table = &[
 
 const FLEET: Table = &[
     (&["timezone", "time_zone", "tz_"], r#"did you mean "zone"?"#),
-    (&["title", "name_"], r#"for a heading, write "page": { "title": "TEXT" }"#),
-    (&["quiet"], r#"give a receiver in "alerts" the key "quiet": "22:00-07:00""#),
+    (&["title", "name_"], r#"write "page": { "title": "TEXT" }"#),
+    (&["quiet"], QUIET),
 ];
 
 const LISTENING: Table = &[(
     &["port_", "listen", "bind", "host_", "address", "enable"],
-    "the page is served by the manager's option --http HOST:PORT, and not by a key",
+    "start the manager with --http HOST:PORT",
 )];
 
 /// What both a probed target and `defaults` can set.
 const SETTINGS: Table = &[
-    (&["expir", "days"], r#"for a warning before a certificate expires, write "cert_days": 30"#),
+    (&["expir", "days"], r#"write "cert_days": 30"#),
     (
         &[
             "latency",
@@ -66,13 +92,13 @@ const SETTINGS: Table = &[
             "threshold_ms",
             "degraded",
         ],
-        r#"for a limit on the response time, write "slow" with a unit, such as "200ms""#,
+        r#"write "slow": "200ms""#,
     ),
-    (&["loss"], r#"for a limit on packet loss, write "loss" as a percentage, such as 10"#),
-    (
-        &["recover", "successes", "success_threshold", "rise_"],
-        r#"for the number of successes that end an outage, write "up_after": 2"#,
-    ),
+    (&["loss"], r#"write a percentage as "loss": 10"#),
+    (&["retry_delay", "retry_interval", "retry_wait"], r#"write "retry_interval": "2s""#),
+    (&["retry", "attempts"], r#"write "retries": 2"#),
+    (&["recover", "successes", "success_threshold", "rise_", "up_after"], r#"write "up_after": 2"#),
+    (&["alert_delay", "outage"], r#"write "outage_after": "5m""#),
     (
         &[
             "failure",
@@ -80,29 +106,22 @@ const SETTINGS: Table = &[
             "fail_count",
             "fail_threshold",
             "after_",
-            "alert_delay",
             "alert_threshold",
             "consecutive",
         ],
-        r#"to wait for several failures, write "down_after": 3; to announce only longer outages, "outage_after": "5m""#,
+        r#"write "down_after": 3"#,
     ),
-    (
-        &["priority", "severity", "critical"],
-        r#"outages are urgent unless you write "urgent": false"#,
-    ),
+    (&["priority", "severity", "critical"], r#"write "urgent": true or false"#),
 ];
 
 const ANY_TARGET: Table = &[
-    (
-        &["maint", "downtime", "window"],
-        r#"move it to the top of the file, as in "maintenance": [ { "targets": ["NAME"], "weekly": "Mon-Sun 02:00-03:00", "zone": "UTC" } ]"#,
-    ),
-    (&["depend", "parent", "requires", "behind"], r#"write "depends_on": ["NAME"]"#),
-    (&["sla_", "slo_", "uptime"], r#"for an uptime goal, write "goal": 99.9"#),
-    (&["labels", "categor"], r#"write "tags": ["NAME"]"#),
+    (&["maint", "downtime", "window"], r#"list windows in "maintenance", at the top"#),
+    (&["depend", "parent", "requires", "behind"], r#"did you mean "depends_on"?"#),
+    (&["sla_", "slo_", "uptime"], r#"write "goal": 99.9"#),
+    (&["labels", "categor"], r#"did you mean "tags"?"#),
     (&["display", "friendly"], r#"did you mean "title"?"#),
-    (&["note"], r#"did you mean "comment"?"#),
-    (&["quiet_hours"], r#"give a receiver in "alerts" the key "quiet": "22:00-07:00""#),
+    (&["note", "desc_"], r#"did you mean "comment"?"#),
+    (&["quiet_hours"], QUIET),
     (&MUTING_STEMS, MUTING),
 ];
 
@@ -111,73 +130,54 @@ const CONNECTION: Table = &[
     (&["starttls"], r#"write "tls": "starttls""#),
     (
         &["insecure", "verify", "self_signed", "cert", "ssl", "tls"],
-        r#"with TLS, "cert": "warn" is the default, which accepts any issuer and only warns; "cert": "trusted" fails on a bad certificate; "cert_days": 30 warns of its expiry"#,
+        r#"write "cert": "trusted", or "warn" for any issuer"#,
     ),
-    (
-        &["closed", "invert", "upside"],
-        r#"for a port that must not be open, write "want": "closed""#,
-    ),
+    (&["closed", "invert", "upside"], r#"write "want": "closed""#),
     (&["ipv", "ip_version"], r#"write "family": "4" or "6""#),
-    (
-        &["grace"],
-        r#"that is for a job with "heartbeat": "1d" in place of an address; to announce only longer outages, write "outage_after": "5m""#,
-    ),
+    (&["grace"], r#"that is for a job with "heartbeat": "1d""#),
 ];
 
 const WITHOUT_HTTP: Table = &[
-    (
-        &["query", "record", "resolve"],
-        r#"for DNS, write "address": "dns://SERVER/NAME?type=A", and what you expect as "answer""#,
-    ),
-    (
-        &["send", "banner"],
-        r#"write steps, as in "script": [ { "send": "TEXT" }, { "expect": "TEXT" } ]"#,
-    ),
+    (&["query", "record", "resolve"], r#"write "address": "dns://SERVER/NAME?type=A""#),
+    (&["send"], r#"write "script": [ { "send": "TEXT" } ]"#),
+    (&["expect_", "banner"], r#"write "script": [ { "expect": "TEXT" } ]"#),
+    (&["user_", "username"], r#"a login needs HTTP, or a database's "script""#),
 ];
 
 const DNS: Table = &[
     (
         &["expect", "answer", "result", "value", "contain", "match", "resolves"],
-        r#"write the record that you expect as "answer": "TEXT""#,
+        r#"did you mean "answer"?"#,
     ),
     (
         &[
             "query", "record", "type", "qtype", "rr", "domain", "name", "host", "lookup",
             "resolve", "server",
         ],
-        r#"put it into the address, as in "dns://SERVER/NAME?type=AAAA""#,
+        r#"write "address": "dns://SERVER/NAME?type=A""#,
     ),
 ];
 
 const HEARTBEAT: Table = &[
-    (
-        &["grace", "timeout", "late_", "toleran"],
-        r#"a job takes "grace": "1h", beside "heartbeat": "1d" in place of "type", "address" and "interval""#,
-    ),
+    (&["grace", "timeout", "late_", "toleran"], r#"write "grace": "1h""#),
     (
         &["interval", "every", "period", "frequency", "max_age"],
-        r#"give the period once, as "heartbeat": "1d" in place of "address""#,
+        r#"give the period once, as "heartbeat": "1d""#,
     ),
-    (
-        &["schedule", "zone", "timezone", "tz_"],
-        r#"for fixed times, write "cron": "30 2 * * *" and its "zone", in place of "address" or "heartbeat""#,
-    ),
+    (&["schedule", "zone", "timezone", "tz_"], r#"write only "cron": "30 2 * * *" and its "zone""#),
 ];
 
 const RECEIVER: Table = &[
     (
         &["type", "kind", "service", "provider", "format"],
-        r#"the key "smtp", "webhook" or "run" gives the kind of receiver, and a webhook's "body", such as "ntfy" or "slack", its service"#,
+        r#"name a webhook's service as "body": "ntfy""#,
     ),
     (&["pass"], r#"did you mean "password"?"#),
     (
         &["user", "login", "host", "server", "port", "tls", "ssl"],
-        r#"put it into the URL, as in "smtp": "smtps://USER@HOST:PORT""#,
+        r#"write "smtp": "smtps://USER@HOST:PORT""#,
     ),
-    (
-        &["email", "mail", "recipient"],
-        r#"write "to": ["me@example.org"], beside "smtp" and "from""#,
-    ),
+    (&["email", "mail", "recipient"], r#"write it as "to", beside "smtp" and "from""#),
     (&["url", "topic", "chat"], r#"put it into the URL in "webhook""#),
     (&["event", "when", "on_"], r#"write "on": ["down", "up"]"#),
     (&["command", "exec", "script"], r#"write "run": ["PROGRAM", "ARGUMENT"]"#),
@@ -186,7 +186,7 @@ const RECEIVER: Table = &[
 
 const WINDOW: Table = &[(
     &["start", "end", "until", "day", "daily", "time_", "schedule", "cron", "duration"],
-    r#"write "weekly": "Mon-Sun 02:00-03:00", or "from" and "to" such as "2026-12-01T22:00Z""#,
+    r#"write "from" and "to", or "weekly": "Sun 02:00-03:00""#,
 )];
 
 /// The options of an HTTP check.
@@ -245,29 +245,41 @@ impl Words {
     }
 }
 
-/// Returns the option of an HTTP check that `key` seems to mean in `object`.
-pub(crate) fn http_option(key: &str, object: Option<Value<'_>>) -> Option<&'static str> {
+/// Returns the option of an HTTP check that `key` seems to mean. Its `value` tells `"expect": 200`
+/// from a text.
+fn http_option(key: &str, value: Value<'_>) -> Option<&'static str> {
     let words = Words::of(key);
-    let option = words.look_up(&[HTTP_OPTIONS])?;
     if words.look_up(&[SETTINGS, CONNECTION, ANY_TARGET]).is_some() {
         return None;
     }
-    if matches!(key, "body" | "json") && object.is_some_and(lacks_request_body) {
-        return Some("request_body");
-    }
     let is_negated = words.has_any(&["not_", "no_", "absent", "exclude", "forbid", "fail_if"]);
-    Some(if option == "body" && is_negated { "body_absent" } else { option })
+    Some(match words.look_up(&[HTTP_OPTIONS])? {
+        "body" if is_negated => "body_absent",
+        "body" if value.u64().is_some() => "status",
+        option => option,
+    })
 }
 
-/// Returns whether `object` has a method that sends a body, but no key that is clearly that body.
-fn lacks_request_body(object: Value<'_>) -> bool {
-    let method = object.get("method").and_then(|method| method.str()).unwrap_or_default();
-    matches!(&*method.to_ascii_uppercase(), "POST" | "PUT" | "PATCH")
-        && ["request_body", "payload", "data"].iter().all(|key| object.get(key).is_none())
+/// Returns whether a target with this member asks for more than its address would check. In an
+/// inventory, members such as `"status": "active"` and `"user"` don't.
+pub(crate) fn refines_check(key: &str, value: Value<'_>) -> bool {
+    let json = compact_json(value);
+    if matches!(key, "script" | "tls" | "ssl" | "cert" | "want") {
+        return !matches!(&*json, "null" | "false");
+    }
+    match http_option(key, value) {
+        None | Some("user" | "password") => false,
+        Some("status") => json.contains(|char: char| char.is_ascii_digit()),
+        Some("method") => matches!(
+            json.to_ascii_uppercase().trim_matches('"'),
+            "GET" | "HEAD" | "POST" | "PUT" | "PATCH" | "DELETE" | "OPTIONS"
+        ),
+        Some(_) => !matches!(&*json, "null" | "\"\""),
+    }
 }
 
 /// Returns whether `key` seems to say where alerts should go.
-pub(crate) fn is_about_alerts(key: &str) -> bool {
+pub(super) fn is_about_alerts(key: &str) -> bool {
     let key = key.to_lowercase();
     RECEIVER_STEMS.iter().any(|stem| key.contains(stem))
 }
@@ -287,74 +299,63 @@ pub(crate) fn meant_section(key: &str) -> Option<&'static str> {
         .or_else(|| Words::of(key).look_up(&[SECTIONS]))
 }
 
-/// Returns the remedy for a key whose meaning is clear.
-pub(super) fn exact_remedy(key: &str, subject: Subject) -> Option<String> {
-    let remedy = match (subject, key) {
-        (Subject::Fleet, "port" | "ports") => r#"give each target its own "host" and "port""#,
-        (Subject::Fleet, _) if TARGETS_GUESSES.contains(&key) => r#"did you mean "targets"?"#,
-        (Subject::Receiver, "url") => r#"did you mean "webhook"?"#,
-        (_, "alerts") => "alerts=false can only be set on a target",
-        (Subject::Target(_), "alert") => MUTING,
-        (Subject::Target(_), "disabled") => r#"did you mean "paused"?"#,
-        (Subject::Target(_), "active") => r#"did you mean "enabled"?"#,
-        (Subject::Target(Check::Tcp | Check::Http | Check::Ping), _) => {
-            TARGET_KEYS.iter().find(|(keys, _)| keys.contains(&key))?.1
-        }
-        _ => return None,
-    };
-    Some(remedy.to_string())
-}
-
-/// Returns the remedy that the words in `key`, which is a member of `object`, suggest.
-pub(super) fn remedy_by_words(key: &str, subject: Subject, object: Value<'_>) -> Option<String> {
-    let words = Words::of(key);
-    let tables: &[Table] = match subject {
-        Subject::Fleet => &[FLEET, LISTENING],
-        Subject::Defaults => &[SETTINGS],
-        Subject::Target(Check::Heartbeat) => &[HEARTBEAT, ANY_TARGET],
-        Subject::Target(Check::Dns) => &[SETTINGS, ANY_TARGET, DNS],
-        Subject::Target(Check::Http) => &[SETTINGS, CONNECTION, ANY_TARGET],
-        Subject::Target(_) => &[SETTINGS, CONNECTION, ANY_TARGET, WITHOUT_HTTP],
-        Subject::Receiver => &[RECEIVER],
-        Subject::Window => &[WINDOW],
-        Subject::Page => &[LISTENING],
-        Subject::Preset | Subject::Other => &[],
-    };
-    let remedy = words.look_up(tables).map(str::to_string);
-    let setting_in = |place| Some(format!("{}, {place}", words.look_up(&[SETTINGS])?));
-    match subject {
-        Subject::Fleet => setting_in("in \"defaults\"")
-            .or_else(|| meant_section(key).map(did_you_mean))
-            .or(remedy),
-        Subject::Preset => {
-            setting_in("outside \"script\"").or_else(|| http_option(key, None).map(did_you_mean))
-        }
-        Subject::Target(check @ (Check::Tcp | Check::Http | Check::Ping)) => {
-            remedy.or_else(|| option_remedy(key, check, object))
-        }
-        _ => remedy,
+/// Returns the remedy for a key whose meaning is clear, in an entry that can have the keys `names`.
+pub(super) fn exact_remedy(key: &str, names: &[&str]) -> Option<String> {
+    if key == "alerts" {
+        return Some("alerts=false can only be set on a target".to_string());
     }
+    let row = WHOLE_KEYS.iter().find(|(mark, keys, _)| names.contains(mark) && keys.contains(&key));
+    row.map(|(.., remedy)| remedy.to_string())
 }
 
-/// Returns the remedy for a key of `target` that resembles an option of an HTTP check.
-fn option_remedy(key: &str, check: Check, target: Value<'_>) -> Option<String> {
-    let option = http_option(key, Some(target))?;
-    let is_text = matches!(target.get(key)?.kind(), Kind::String(_));
-    let remedy = match (check, option) {
-        (Check::Http, "body") if !is_text => r#"rewrite the whole check to have it in "script""#,
-        (Check::Http, "user") => {
-            r#"a login goes into "script", as "user" and "password", or in "headers""#
+/// Returns the remedy that the words in `key` suggest, in an `entry` that can have the keys `names`.
+pub(super) fn remedy_by_words(key: &str, entry: Value<'_>, names: &[&str]) -> Option<String> {
+    let words = Words::of(key);
+    let setting = words.look_up(&[SETTINGS]);
+    if names.contains(&"hosts") {
+        if let Some(setting) = setting {
+            return Some(format!("{setting} in \"defaults\""));
         }
-        (Check::Http, _) => {
-            return Some(format!(
-                r#"rewrite the whole check to have it in "script", as "{option}""#
-            ));
+        if let Some(section) = meant_section(key) {
+            return Some(did_you_mean(section));
         }
-        (_, "body") => r#"move it into "script"; without HTTP, that is [ { "expect": "TEXT" } ]"#,
-        (_, "method") => r#"move an HTTP method into "script", or a protocol into "type""#,
-        (_, "path") => r#"move it into the address's URL, or into "script""#,
-        (_, "user") => r#"only HTTP and database checks have a "user", in their "script""#,
-        _ => r#"only an HTTP check has such an option, in its "script""#,
+    }
+    if let Some(setting) = setting.filter(|_| names.contains(&"preset")) {
+        return Some(format!("{setting} outside \"script\""));
+    }
+
+    let mut tables = TABLES.iter().filter(|(mark, _)| names.contains(mark));
+    let remedy = tables.find_map(|(_, table)| words.look_up(&[table]));
+    remedy.map(str::to_string).or_else(|| check_remedy(key, entry, names))
+}
+
+/// Returns the remedy for a key that seems to say what a target or preset should send or expect.
+fn check_remedy(key: &str, entry: Value<'_>, names: &[&str]) -> Option<String> {
+    let words = Words::of(key);
+    let address = find_written(entry, "address").and_then(Value::str).unwrap_or_default();
+    let is_probed = names.contains(&"want");
+    if is_probed && address.starts_with("dns://") {
+        return words.look_up(&[DNS]).map(str::to_string);
+    }
+    let value = entry.get(key)?;
+    let option = http_option(key, value);
+    if names.contains(&"status") {
+        return option.map(|option| option_remedy(option, value));
+    }
+    let needs_http = option.map(|_| "that needs an http:// or https:// URL as the address");
+    words.look_up(&[WITHOUT_HTTP]).or(needs_http).filter(|_| is_probed).map(str::to_string)
+}
+
+/// Says how to write an `option` of an HTTP check, which has this `value` under another name.
+fn option_remedy(option: &str, value: Value<'_>) -> String {
+    let remedy = match option {
+        "headers" => r#"write "headers": { "NAME": "VALUE" }"#,
+        "redirects" => r#"write "redirects": "any" or "none""#,
+        "user" => r#"write a login as "user" and "password""#,
+        "body" if value.kind() == Kind::Object => {
+            r#"write "status", "body" or "json" in its place"#
+        }
+        _ => return did_you_mean(option),
     };
-    Some(remedy.to_string())
+    remedy.to_string()
 }

@@ -1,23 +1,26 @@
-//! Says what to do about an unknown key.
+//! Says what to do about an unknown key: write a likely one, or look at the list of keys.
 //!
 //! Removing a key is never advised, because the file would then load without what its author wanted.
-//! No table foresees every guess, so the first message about each kind of entry lists its keys.
 
 mod guesses;
-mod subject;
+pub(super) mod receiver;
 
 use super::parse_context::{ParseContext, Problem, parse_with, quoted};
-use crate::base::json::Value;
-use crate::base::text::{closest_match, related_match};
+use crate::base::text::closest_match;
 use guesses::{Words, exact_remedy, remedy_by_words};
-use subject::Subject;
 
-pub(crate) use guesses::TARGETS_GUESSES;
-pub(super) use guesses::{http_option, is_about_alerts, meant_section};
-pub(super) use subject::Check;
+pub(super) use guesses::meant_section;
+pub(crate) use guesses::{TARGETS_GUESSES, refines_check};
 
 /// Parts of the keys that people try when they want no alerts about a target.
 const MUTING_STEMS: [&str; 6] = ["alert", "alarm", "notif", "mute", "silen", "quiet"];
+
+/// The pages of the reference other than `fleet`, each with keys that only its entries can have.
+const PAGES: [(&[&str], &str); 3] = [
+    (&["paused", "down_when", "preset", "send"], "checks"),
+    (&["webhook"], "alerts"),
+    (&["dials_in"], "sites"),
+];
 
 /// Parses a fleet file or a part of one, in which an unknown key gets advice.
 pub(super) fn parse_with_advice<T>(
@@ -47,26 +50,30 @@ pub(super) fn report_unknown_key(
 
 /// Says what to do about `key` in an `object` of a fleet file that can have the keys `names`.
 fn advise(object: &ParseContext<'_, '_>, key: &str, names: &[&str]) -> String {
-    let subject = Subject::of(object.value, names);
-    let correction = exact_remedy(key, subject)
-        .or_else(|| closest_match(key, names.iter().copied()).map(did_you_mean));
-    correction.unwrap_or_else(|| {
-        let guess = guess(key, subject, object.value, names);
-        let list = format!(" ({})", subject.describe_keys(names));
-        if object.problems.has_said(&list) { guess } else { guess + &list }
-    })
+    let receiver = match object.value.get(key) {
+        Some(value) if names.contains(&"hosts") => receiver::remedy_in_fleet(key, value),
+        Some(value) if names.contains(&"paused") => receiver::remedy_in_target(key, value),
+        _ => None,
+    };
+    receiver
+        .or_else(|| exact_remedy(key, names))
+        .or_else(|| closest_match(key, names.iter().copied()).map(did_you_mean))
+        .or_else(|| remedy_by_words(key, object.value, names))
+        .or_else(|| contained_name(key, names).map(did_you_mean))
+        .unwrap_or_else(|| format!("the keys are in docs/reference/{}.md", page(names)))
 }
 
-/// Returns advice about a key that is more than misspelt.
-fn guess(key: &str, subject: Subject, object: Value<'_>, names: &[&str]) -> String {
-    if let Some(remedy) = remedy_by_words(key, subject, object) {
-        return remedy;
-    }
-    let warning = "removing it drops what it asks for";
-    match related_match(key, names) {
-        Some(name) => format!("{warning}; the most similar key is \"{name}\""),
-        None => warning.to_string(),
-    }
+/// Returns the longest of `names` that is a word of `key`, as `interval` is of `checkInterval`.
+fn contained_name<'n>(key: &str, names: &[&'n str]) -> Option<&'n str> {
+    let words = Words::of(key);
+    let contained = names.iter().copied().filter(|name| words.has_any(&[&format!("{name}_")]));
+    contained.max_by_key(|name| name.len())
+}
+
+/// Returns the page of the reference that lists the keys `names`.
+fn page(names: &[&str]) -> &'static str {
+    let found = PAGES.iter().find(|(marks, _)| marks.iter().any(|mark| names.contains(mark)));
+    found.map_or("fleet", |(_, page)| page)
 }
 
 /// Returns the message for `key` in a command that can set the keys `names`.

@@ -1,6 +1,6 @@
 //! Tests that one round of errors says how to get what the file asks for.
 
-use crate::model::config::{KeyRule, parse_fleet};
+use crate::model::config::{KeyRule, Problem, parse_fleet};
 
 fn errors(text: &str) -> String {
     let problems = parse_fleet(text.as_bytes(), KeyRule::Waived).expect_err(text);
@@ -8,57 +8,48 @@ fn errors(text: &str) -> String {
 }
 
 #[test]
-fn a_guess_leads_to_the_key_that_does_what_it_asks_for() {
-    const WEB: &str = r#""url": "https://h/""#;
-    const DNS: &str = r#""address": "dns://h""#;
-    for (check, members, expected, misleading) in [
-        (WEB, r#""method": "post", "body": "hunter2""#, r#""POST", "request_body": <"#, "only an"),
-        (WEB, r#""method": "PUT", "body": {"a": "hunter2"}"#, "text in quotes", r#""json": "#),
-        (WEB, r#""body": "ok""#, r#""body": "ok""#, r#""request_body""#),
-        (WEB, r#""method": "POST", "data": "a", "body": "ok""#, r#""body": "ok""#, "only an"),
-        (WEB, r#""headers": {"A": "hunter2"}"#, r#""headers": <your "headers">"#, "only an"),
-        (WEB, r#""headers": ["A: hunter2"]"#, "expected", "only an"),
-        (WEB, r#""auth": {"user": "a", "pass": "hunter2"}"#, r#""password": <"#, "drops"),
-        (WEB, r#""auth": "a:hunter2""#, r#""password": <"#, "drops"),
-        (WEB, r#""auth": {"token": "hunter2"}"#, "Bearer", r#""user": "#),
-        (WEB, r#""user_agent": "a""#, r#""headers": <"#, r#""user": "#),
-        (WEB, r#""author": "a""#, "drops what it asks for", "whole check"),
-        (WEB, r#""status": "200-299""#, r#"<your "status": expected"#, "only an"),
-        (WEB, r#""body_regex": "a.*""#, "plain text", "a.*"),
-        (WEB, r#""certExpiryDays": 30"#, r#""cert_days": 30"#, r#""cert""#),
-        (WEB, r#""expected_latency": 200"#, r#""slow""#, r#""status""#),
-        (WEB, r#""maintenance": "02:00-03:00""#, r#""weekly""#, "drops"),
-        (WEB, r#""alert_after": 3"#, r#""down_after""#, "turns them off"),
-        (r#""url": "http://a:hunter2@h/?k=hunter2""#, r#""status": 200"#, r#""path": <"#, "drops"),
-        (DNS, r#""expect": "10.0.0.1""#, r#""answer""#, "script"),
-        (DNS, r#""record_type": "A""#, "?type=", r#""type""#),
-        (r#""address": "dns:53""#, r#""expect": "a""#, r#""script""#, "answer"),
-        (r#""type": "heartbeat""#, r#""grace": "1h""#, r#"takes "grace""#, "retries"),
+fn an_unknown_key_gets_one_remedy_that_fits_on_a_line() {
+    const WEB: &str = r#"[{"url": "https://h/", @}]"#;
+    const PORT: &str = r#"[{"address": "dns:53", @}]"#;
+    const DNS: &str = r#"[{"address": "dns://h/a", @}]"#;
+    const RECEIVER: &str = r#"{"alerts": [{"name": "a", "run": ["/n"], @}]}"#;
+    for (file, member, expected) in [
+        (WEB, r#""keyword": "hunter2""#, r#"did you mean "body"?"#),
+        (WEB, r#""match": "a""#, r#""body"?"#),
+        (WEB, r#""not_contains": "a""#, r#""body_absent"?"#),
+        (WEB, r#""body_absnt": "a""#, r#""body_absent"?"#),
+        (WEB, r#""expect": 200"#, r#""status"?"#),
+        (WEB, r#""expected_status": 200"#, r#""status"?"#),
+        (WEB, r#""expect": {"status": 200}"#, r#""status", "body" or "json""#),
+        (WEB, r#""data": "hunter2""#, r#""request_body"?"#),
+        (WEB, r#""auth": "a:hunter2""#, r#""user" and "password""#),
+        (WEB, r#""user_agent": "a""#, r#""headers": {"#),
+        (WEB, r#""follow_redirects": false"#, r#""none""#),
+        (WEB, r#""body_regex": "a.*""#, "plain text"),
+        (WEB, r#""certExpiryDays": 30"#, r#""cert_days": 30"#),
+        (WEB, r#""verify_ssl": false"#, r#""warn""#),
+        (WEB, r#""expected_latency": 200"#, r#""slow""#),
+        (WEB, r#""downtime": "02:00-03:00""#, r#""maintenance""#),
+        (WEB, r#""alert_after": 3"#, r#""down_after""#),
+        (WEB, r#""author": "a""#, "docs/reference/checks.md"),
+        (PORT, r#""retry_delay": 2"#, r#""retry_interval""#),
+        (PORT, r#""max_retries": 2"#, r#""retries"?"#),
+        (PORT, r#""expect": "a""#, r#""script""#),
+        (PORT, r#""keyword": "a""#, "URL"),
+        (PORT, r#""department": "a""#, "docs/reference/checks.md"),
+        (DNS, r#""expect": "10.0.0.1""#, r#""answer""#),
+        (DNS, r#""record_type": "A""#, "?type="),
+        (r#"[{"heartbeat": "1d", @}]"#, r#""timeout": 5"#, r#""grace""#),
+        ("{@}", r#""down_after": 5"#, r#"in "defaults""#),
+        ("{@}", r#""version": 1"#, "docs/reference/fleet.md"),
+        (RECEIVER, r#""colour": 1"#, "docs/reference/alerts.md"),
+        (r#"{"agents": [{"name": "a", "dials_in": true, @}]}"#, r#""os": 1"#, "reference/sites.md"),
     ] {
-        let errors = errors(&format!("[{{{check}, {members}}}]"));
-        assert!(errors.contains(expected), "{members}: {errors}");
-        for unwanted in [misleading, "remove it", "***", "hunter2"] {
-            assert!(!errors.contains(unwanted), "{members}: {errors}");
-        }
-    }
-}
-
-#[test]
-fn the_keys_of_each_kind_of_entry_are_listed_once() {
-    let errors = errors(
-        r#"{"page": {"x": 1}, "defaults": {"intervall": 1}, "targets": [
-            {"url": "http://a", "x": 1, "y": 1}, {"address": "http://b", "x": 1}, {"url": "ping://c", "x": 1}]}"#,
-    );
-    for (text, count) in [
-        ("drops what it asks for", 5),
-        ("an HTTP check takes name, address, interval", 1),
-        ("request_body", 1),
-        ("cert_days", 1),
-        ("a ping takes", 1),
-        ("takes title, note, hide, url, comment)", 1),
-        ("\"defaults\" takes", 0),
-    ] {
-        assert_eq!(errors.matches(text).count(), count, "{text}: {errors}");
+        let text = file.replace('@', member);
+        let problems = parse_fleet(text.as_bytes(), KeyRule::Waived).expect_err(&text);
+        let [Problem { text, .. }] = &problems[..] else { panic!("{problems:?}") };
+        assert!(text.contains(expected) && !text.contains("hunter2"), "{text}");
+        assert!(text.len() <= 80, "{text}");
     }
 }
 
@@ -70,10 +61,12 @@ fn one_mistake_neither_hides_nor_invents_another() {
         (r#"{"status_page": {"port": 80}}"#, 2, "--http"),
         (r#"{"settings": {"interval": 5, "timeout": 0}}"#, 2, "settings.timeout"),
         (r#"{"servers": [{"ip": "h", "x": 1}]}"#, 1, "servers[0]"),
-        (r#"[{"url": "http://h", "script": {"preset": "http", "keyword": "a"}}]"#, 2, r#""body"?"#),
+        (r#"[{"ip": "h:1", "script": {"preset": "http", "keyword": "a"}}]"#, 1, r#""body"?"#),
         (r#"[{"name": "a", "ip": "h", "x": 1}, "a h:1"]"#, 2, "already used"),
         (r#"[{"ip": "h", "x": 1, "depends_on": ["b"]}]"#, 2, "no target is named b"),
         (r#"["b h:0", {"ip": "h", "depends_on": ["b"]}]"#, 1, "[0]"),
+        (r#"[{"ip": "h", "notify": "me@example.org"}]"#, 1, "smtp"),
+        (r#"{"alert_after": 3}"#, 1, "down_after"),
         ("[{}, {}]", 2, "is missing"),
     ] {
         let errors = errors(text);

@@ -3,8 +3,7 @@
 //! A URL means what it does for `add`, and a type what it does for the importer. Where two keys
 //! disagree, neither wins, because the result could check less than the user thinks.
 
-use super::long_form::LongForm;
-use crate::base::json::Kind;
+use super::whole_number;
 use crate::base::secret::{split_login, split_user_info};
 use crate::base::units::HostPort;
 use crate::model::config::fleet::target_address::{
@@ -64,10 +63,7 @@ pub(super) fn take_check(keys: &mut Keys<'_, '_>) -> Option<(TargetAddress, Exch
         qualifiers.apply(key, location).map_err(|message| cx.problem(message)).ok()?;
 
     if exchange.http_preset().is_none() && cx.value.str().is_some_and(|url| has_password(&url)) {
-        cx.problem(format!(
-            "only HTTP checks use a password; to check this service without one, write {}",
-            LongForm::new(&address, &exchange)
-        ));
+        cx.problem("only HTTP checks use a password; remove it from the URL");
     }
     refuse_overlap(keys, source, &address, &exchange);
     Some((address, exchange))
@@ -114,8 +110,7 @@ fn parse_protocol(text: &str) -> Result<Protocol, String> {
 }
 
 fn read_port(cx: &mut ParseContext<'_, '_>) -> Option<u16> {
-    let number = cx.value.u64().or_else(|| cx.value.str()?.parse().ok());
-    cx.or_report(integer_in_range(number, 1..=u16::MAX))
+    cx.or_report(integer_in_range(whole_number(cx.value), 1..=u16::MAX))
 }
 
 fn parse_location(key: &str, text: &str) -> Result<Location, String> {
@@ -223,10 +218,7 @@ impl Qualifiers {
         if agrees {
             return Ok(());
         }
-        Err(format!(
-            "the type contradicts this URL, so correct one of them; the URL stands for {}",
-            LongForm::new(address, of_url.unwrap_or(&Exchange::default()))
-        ))
+        Err("the type contradicts this URL; correct one of them".to_string())
     }
 }
 
@@ -242,19 +234,18 @@ fn refuse_overlap(
     }
     let turns_tls_off = keys.given("tls").is_some_and(|tls| tls.bool() == Some(false));
     let sets_tls = implied.tls.is_some() || (implied.uses_tls() && turns_tls_off);
-    for (key, is_set) in [("script", implied.script.is_some()), ("tls", sets_tls)] {
-        if !is_set {
-            continue;
+    if sets_tls {
+        if let Some((_, mut cx)) = keys.take(&["tls"]) {
+            cx.problem(format!("{source} already sets \"tls\"; remove this key"));
         }
-        if let Some((_, mut cx)) = keys.take(&[key]) {
-            cx.problem(format!(
-                "{source} already sets \"{key}\"; replace both with this long form, and put your settings into it: {}",
-                LongForm::new(address, implied)
-            ));
-            if key == "script" && cx.value.kind() == Kind::Object {
-                // Report the mistakes in those settings in the same round.
-                cx.entry::<preset::Preset>();
-            }
+    }
+    if implied.script.is_some() {
+        if let Some((_, mut cx)) = keys.take(&["script"]) {
+            let remedy = match implied.http_preset() {
+                Some(_) => "write the script's options in its place",
+                None => "keep only one of the two",
+            };
+            cx.problem(format!("{source} already sets \"script\"; {remedy}"));
         }
     }
 

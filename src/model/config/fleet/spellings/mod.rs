@@ -5,23 +5,20 @@
 //! user wrote. Commands such as `set` use only the tables, and so only the canonical keys.
 
 mod address;
-mod hints;
-mod long_form;
+mod http_options;
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::{Defaults, Fleet, FleetTarget, Settings, naming, validate};
-use crate::base::json::{Kind, brief_text};
+use crate::base::json::{Kind, Value, brief_text};
 use crate::base::units::parse_seconds;
 use crate::model::config::parse_context::ParseContext;
 use crate::model::config::schema::{Entry, Keys, read_duration, read_entries};
-use crate::model::config::unknown_keys::meant_section;
+use crate::model::config::unknown_keys::{meant_section, receiver};
 use crate::model::config::{
     INTERVAL, RETRIES, TARGETS_MAX, TIMEOUT, TIMEOUT_MIN, integer_in_range, synonyms,
 };
-
-pub(crate) use long_form::refines_check;
 
 /// The intervals that can be written without a unit. A larger number is probably in milliseconds.
 pub(super) const PLAIN_INTERVALS: RangeInclusive<Duration> =
@@ -38,12 +35,25 @@ pub(super) fn read_fleet(cx: &mut ParseContext<'_, '_>) -> Fleet {
     if cx.problems.is_empty() {
         return fleet;
     }
-    hints::explain_alerts_of_fleet(cx);
+    explain_alerts(cx, receiver::remedy_in_fleet);
     if !cx.problems.is_full() {
         cx.problems.add_located(validate::validate_names(&fleet), cx.value);
     }
     read_misnamed_sections(&mut fleet, cx);
     fleet
+}
+
+/// Shows a valid receiver if the `alerts` of a refused `object` have a shape for which there is a `remedy`.
+fn explain_alerts(
+    object: &mut ParseContext<'_, '_>,
+    remedy: fn(&str, Value<'_>) -> Option<String>,
+) {
+    if object.problems.is_empty() {
+        return;
+    }
+    if let Some(remedy) = object.value.get("alerts").and_then(|value| remedy("alerts", value)) {
+        object.problem_at_key("alerts", &remedy);
+    }
 }
 
 /// Reports the mistakes inside sections such as `monitors`, whose own key has been refused.
@@ -82,10 +92,7 @@ fn read_fleet_keys(fleet: &mut Fleet, keys: &mut Keys<'_, '_>) {
             cx.problem_at_key(key, "this key is also at the top of the file; remove one");
         }
     }
-    take_durations(&mut fleet.defaults.settings, keys);
-    if let Some((_, mut cx)) = keys.take(&["retries"]) {
-        fleet.defaults.settings.retries = cx.or_report(integer_in_range(cx.value.u64(), RETRIES));
-    }
+    take_probe_settings(&mut fleet.defaults.settings, keys);
     if let Some((_, mut cx)) = keys.take(&synonyms::TARGETS) {
         fleet.targets = read_targets(&mut cx);
     }
@@ -93,7 +100,7 @@ fn read_fleet_keys(fleet: &mut Fleet, keys: &mut Keys<'_, '_>) {
 }
 
 fn read_defaults_keys(defaults: &mut Defaults, keys: &mut Keys<'_, '_>) {
-    take_durations(&mut defaults.settings, keys);
+    take_settings(&mut defaults.settings, keys);
     defaults.keys(keys);
 }
 
@@ -105,8 +112,7 @@ fn read_targets(cx: &mut ParseContext<'_, '_>) -> Vec<FleetTarget> {
 
 pub(super) fn read_target(cx: &mut ParseContext<'_, '_>) -> FleetTarget {
     let target = cx.entry_with(read_target_keys);
-    long_form::explain_misplaced_options(&target, cx);
-    hints::explain_alerts_of_target(cx);
+    explain_alerts(cx, receiver::remedy_in_target);
     target
 }
 
@@ -119,10 +125,13 @@ fn read_target_keys(target: &mut FleetTarget, keys: &mut Keys<'_, '_>) {
             target.address = address.endpoint;
             target.kind = address.kind;
             target.exchange = exchange;
+        } else {
+            http_options::skip(keys);
         }
     }
     if !target.has_timing_key(keys) {
-        take_durations(&mut target.settings, keys);
+        http_options::read(&mut target.exchange, keys);
+        take_settings(&mut target.settings, keys);
     }
     if let Some((key, mut cx)) = keys.take(&synonyms::PAUSED) {
         let value = cx.or_report(cx.value.bool().ok_or("expected true or false"));
@@ -151,13 +160,29 @@ fn set_name(target: &mut FleetTarget, label: &str, keys: &mut Keys<'_, '_>) {
     }
 }
 
-fn take_durations(settings: &mut Settings, keys: &mut Keys<'_, '_>) {
+fn take_settings(settings: &mut Settings, keys: &mut Keys<'_, '_>) {
+    take_probe_settings(settings, keys);
+    if let Some((_, mut cx)) = keys.take(&["retry_interval"]) {
+        settings.retry_interval = read_seconds_or_duration(&mut cx, PLAIN_INTERVALS, INTERVAL);
+    }
+}
+
+/// Takes the settings that may also be at the top of the file.
+fn take_probe_settings(settings: &mut Settings, keys: &mut Keys<'_, '_>) {
     if let Some((_, mut cx)) = keys.take(&["interval"]) {
         settings.interval = read_seconds_or_duration(&mut cx, PLAIN_INTERVALS, INTERVAL);
     }
     if let Some((_, mut cx)) = keys.take(&["timeout"]) {
         settings.timeout = read_seconds_or_duration(&mut cx, PLAIN_TIMEOUTS, TIMEOUT);
     }
+    if let Some((_, mut cx)) = keys.take(&["retries"]) {
+        settings.retries = cx.or_report(integer_in_range(whole_number(cx.value), RETRIES));
+    }
+}
+
+/// Returns a whole number, which may be in quotes.
+fn whole_number(value: Value<'_>) -> Option<u64> {
+    value.u64().or_else(|| value.str()?.parse().ok())
 }
 
 /// Reads a number of seconds in the range `plain`, which may be in quotes, or a duration in the range

@@ -68,16 +68,42 @@ fn what_is_ambiguous_or_unknown_is_refused_with_its_position_and_a_remedy() {
         (r#"[{"url": "imap://h", "type": "imaps"}]"#, "contradicts"),
         (r#"[{"url": "http://h", "type": "ping"}]"#, "contradicts"),
         (r#"[{"url": "ping://h", "type": "ssh"}]"#, "contradicts"),
-        (r#"[{"url": "http://h/a", "script": "http"}]"#, r#""path": "/a""#),
-        (r#"[{"ip": "h", "type": "ssh", "script": "ftp"}]"#, r#""address": "h:22""#),
+        (r#"[{"url": "http://h/a", "script": "http"}]"#, "options in its place"),
+        (r#"[{"ip": "h", "type": "ssh", "script": "ftp"}]"#, r#"the type already sets "script""#),
         (r#"[{"url": "imaps://h", "tls": "starttls"}]"#, r#"already sets "tls""#),
         (r#"[{"url": "https://h", "tls": false}]"#, r#"already sets "tls""#),
         (r#"[{"url": "http://h", "want": "closed"}]"#, "requires an open port"),
         (r#"[{"url": "redis://:hunter2@h"}]"#, "only HTTP checks use a password"),
-        (r#"[{"url": "postgres://h/db?password=hunter2"}]"#, r#""address": "h:5432""#),
-        (r#"[{"url": "http://me:hunter2@h/?key=hunter2", "script": "ssh"}]"#, "long form"),
-        (r#"[{"url": "ssh://h", "password": "hunter2"}]"#, "only an HTTP check"),
-        (r#"[{"address": "h:1", "status": "active"}]"#, "only an HTTP check"),
+        (r#"[{"url": "postgres://h/db?password=hunter2"}]"#, "remove it from the URL"),
+        (r#"[{"url": "http://me:hunter2@h/?key=hunter2", "script": "ssh"}]"#, "already sets"),
+        (r#"[{"url": "ssh://h", "password": "hunter2"}]"#, "needs an http"),
+        (r#"[{"address": "h:1", "status": "active"}]"#, "needs an http"),
+        (r#"[{"address": "h:443", "status": 200}]"#, "needs an http"),
+        (r#"[{"ip": "h", "type": "mysql", "user": "me"}]"#, r#"a database's "script""#),
+        (r#"[{"heartbeat": "1d", "status": 200}]"#, r#"unknown key "status""#),
+        (r#"[{"url": "http://h:0", "status": 200}]"#, "[0].url"),
+        (r#"[{"url": "http://h", "status": "active"}]"#, "1:32: [0].status: expected"),
+        (r#"[{"url": "http://h", "status": "200,204"}]"#, "[0].status: expected"),
+        (r#"[{"url": "http://h", "json.ok": true}]"#, r#"did you mean "json"?"#),
+        (r#"[{"url": "http://h", "body": "a", "body": "b"}]"#, "given twice"),
+        (r#"[{"url": "http://h/a", "path": "/b"}]"#, "the URL has a path too"),
+        (r#"[{"url": "http://h?key=hunter2", "path": "/b"}]"#, "the URL has a path too"),
+        (r#"[{"url": "http://me:a@h", "password": "hunter2"}]"#, "has a password too"),
+        (r#"[{"url": "http://me:a@h", "headers": {"authorization": "hunter2"}}]"#, "a login sets"),
+        (r#"[{"url": "http://h", "user": "hunter2"}]"#, r#"requires "password""#),
+        (r#"[{"url": "http://h", "password": "hunter2"}]"#, r#"requires "user""#),
+        (r#"[{"url": "http://h", "method": "POST", "body": "hunter2"}]"#, "request_body"),
+        (r#"[{"url": "http://h", "method": "PUT", "json": {"a": "hunter2"}}]"#, "request_body"),
+        (r#"[{"url": "http://h", "method": "PATCH", "body": {"a": 1}}]"#, "request_body"),
+        (r#"[{"url": "http://h", "method": "HEAD", "body": "a"}]"#, "has no body"),
+        (r#"[{"ip": "h:1", "script": {"preset": "http", "method": "POST"}, "body": "a"}]"#, "send"),
+        (r#"[{"ip": "h:1", "script": {"preset": "http", "body": "a"}, "method": "HEAD"}]"#, "HEAD"),
+        (r#"[{"ip": "h:1", "script": {"preset": "http", "body": "a"}, "body": "a"}]"#, "also in"),
+        (r#"[{"ip": "h", "tags": "a,b"}]"#, "expected a list"),
+        (r#"[{"ip": "h", "depends_on": "b"}]"#, "1:28: targets[0].depends_on"),
+        (r#"{"alerts": [{"name": "a", "run": "/bin/notify"}]}"#, "expected a list"),
+        (r#"[{"ip": "h", "retries": "many"}]"#, "expected a whole number"),
+        (r#"[{"ip": "h", "retry_interval": 5000}]"#, r#"write "5000ms""#),
         (r#"{"monitors": []}"#, r#"did you mean "targets"?"#),
         (r#"{"checks": []}"#, r#"did you mean "targets"?"#),
         (r#"{"agents": [{"name": "a", "address": "h:1", "url": "http://h"}]}"#, "unknown key"),
@@ -97,8 +123,8 @@ fn what_is_ambiguous_or_unknown_is_refused_with_its_position_and_a_remedy() {
         (r#"[{"heartbeat": "1d", "interval": 5}]"#, r#"unknown key "interval""#),
         (r#"[{"address": "heartbeat:1d", "timeout": 5}]"#, r#"unknown key "timeout""#),
         (r#"[{"ip": "h", "prot": 1}]"#, r#"did you mean "port"?"#),
-        (r#"[{"ip": "h", "host_name": "i"}]"#, r#"the most similar key is "host""#),
-        (r#"{"checkIntervalSeconds": 5}"#, r#"the most similar key is "interval""#),
+        (r#"[{"ip": "h", "host_name": "i"}]"#, r#"did you mean "host"?"#),
+        (r#"{"checkIntervalSeconds": 5}"#, r#"did you mean "interval"?"#),
         (r#"[{"ip": "h"}, {"host": "h"}]"#, r#"1:15: targets[1].name: "h-ping" is already"#),
         (r#"{"hosts": ["a-b h:1", {"name": "a b", "ip": "i"}]}"#, "1:32: targets[1].name"),
     ] {
@@ -116,21 +142,73 @@ fn hint(text: &str, start: &str) -> String {
     hints.next().unwrap_or_else(|| panic!("{text}: {problems:?}")).to_string()
 }
 
+/// The options of an HTTP check. Those in one group are given together or not at all.
+const HTTP_OPTIONS: [&[&str]; 9] = [
+    &[r#""method": "PUT""#, r#""request_body": "hunter2 ${env:A}""#],
+    &[r#""path": "/a?token=hunter2""#],
+    &[r#""headers": {"X-Key": "hunter2", "Accept": "${A}"}"#],
+    &[r#""user": "me""#, r#""password": "hunter2""#],
+    &[r#""status": ["2xx", 401]"#],
+    &[r#""body": "a""#, r#""body_absent": "b""#],
+    &[r#""json": {"db.ok": true}"#],
+    &[r#""json_tests": {"n": {"max": 1}}"#],
+    &[r#""redirects": "none""#],
+];
+
 #[test]
-fn the_hint_about_a_misplaced_option_gives_the_intended_check() {
-    let meant = r#"[{"ip": "h:443", "script": {"preset": "https", "path": "/a", "status": 204}}]"#;
-    for text in [
-        r#"[{"url": "https://h/a", "expected_status": 204}]"#,
-        r#"[{"url": "https://h/a", "expect": {"statusCode": 204}}]"#,
-        r#"[{"url": "https://h", "healthPath": "/a", "expect": 204}]"#,
-        r#"[{"address": "h:443", "path": "a", "status": 204}]"#,
-        r#"[{"host": "h", "type": "https", "path": "/a", "status_code": [204]}]"#,
-        r#"[{"host": "h:443", "script": {"preset": "https", "status": 204}, "path": "/a"}]"#,
-    ] {
-        assert_eq!(parse(&format!("[{{{}}}]", hint(text, "\"address\": "))), parse(meant));
+fn an_option_gives_the_same_target_beside_and_inside_script() {
+    for seed in 1..=crate::sim::runs(1000) {
+        let rng = &mut SeededRng::new(seed);
+        let chosen = HTTP_OPTIONS.into_iter().filter(|_| rng.once_in(2));
+        let options: Vec<String> = chosen.flatten().map(ToString::to_string).collect();
+        let with_script = |options: &[String]| {
+            let script = object(&[&[r#""preset": "https""#.to_string()], options].concat());
+            format!(r#""address": "h:443", "script": {script}"#)
+        };
+        let long_form = parse(&format!("[{{{}}}]", with_script(&options)));
+
+        let (inside, beside): (Vec<_>, Vec<_>) =
+            options.iter().cloned().partition(|_| rng.once_in(2));
+        for (check, mut members) in [
+            (r#""url": "https://h/""#.to_string(), options.clone()),
+            (r#""host": "h", "type": "https""#.to_string(), options.clone()),
+            (r#""address": "h:443", "script": "https""#.to_string(), options.clone()),
+            (with_script(&inside), beside),
+        ] {
+            members.insert(rng.below(members.len() as u64 + 1) as usize, check);
+            let text = format!("[{}]", object(&members));
+            assert_eq!(parse(&text), long_form, "seed {seed}: {text}");
+        }
     }
-    let secrets = r#"[{"url": "http://h", "password": "hunter2", "path": "/?key=hunter2"}]"#;
-    assert!(!hint(secrets, "write the whole").contains("hunter2"));
+}
+
+#[test]
+fn what_only_resembles_a_refused_combination_is_accepted() {
+    for members in [
+        r#""url": "http://me@h", "password": "a""#,
+        r#""url": "http://h", "user": "token", "password": """#,
+        r#""url": "http://h", "method": "POST", "request_body": "", "body": "a""#,
+        r#""url": "http://h", "method": "POST", "status": 201"#,
+        r#""url": "http://h", "method": "GET", "json": {"a": 1}"#,
+        r#""ip": "h:1", "script": {"preset": "http", "method": "POST", "body": "a", "user": "b"}"#,
+    ] {
+        parse(&format!("[{{{members}}}]"));
+    }
+}
+
+#[test]
+fn a_single_name_is_a_list() {
+    let file = r#"{"agents": [{"name": "pi", "dials_in": true, "anchors": <"a">}],
+        "groups": [{"name": "g", "agents": <"pi">}], "page": {"hide": <"b*">},
+        "targets": ["a h:1", {"name": "b", "ip": "h", "group": "g",
+                                "depends_on": <"a">, "tags": <"t">, "agents": <"pi">}],
+        "maintenance": [{"targets": <"a">, "weekly": "Sun 02:00-03:00"}],
+        "alerts": [{"name": "m", "smtp": "smtp://h", "from": "a@h.example", "to": <"b@h.example">,
+                    "on": <"down">, "targets": <"group:g">}]}"#;
+    assert_eq!(
+        parse(&file.replace(['<', '>'], "")),
+        parse(&file.replace('<', "[").replace('>', "]"))
+    );
 }
 
 #[test]
@@ -153,14 +231,19 @@ fn alerts_of_the_wrong_shape_get_a_valid_receiver() {
 
 #[test]
 fn an_edit_of_a_check_leaves_nothing_of_its_old_url() {
-    let original = r#"{"targets": [{"name": "a", "url": "http://me:old@h/", "interval": 300,},]}"#;
-    let before = parse(original);
-    for setting in ["password=new", "password=", "script=", "address=http://me:new@h/"] {
-        let mut edited = before.clone();
-        edited.set(&before.selector("a"), &Setting::parse_all(&[setting]).unwrap(), None).unwrap();
-        let text = edited.to_json_as_written(original.as_bytes(), &before);
-        assert!(!text.contains("old") && text.contains("300"), "{text}");
-        assert_eq!(parse(&text).to_json(), edited.to_json());
+    for check in [r#""http://me:old@h/""#, r#""http://h/", "user": "me", "password": "old""#] {
+        let original =
+            format!(r#"{{"targets": [{{"name": "a", "url": {check}, "interval": 300,}},]}}"#);
+        let before = parse(&original);
+        for setting in ["password=new", "password=", "script=", "address=http://me:new@h/"] {
+            let mut edited = before.clone();
+            edited
+                .set(&before.selector("a"), &Setting::parse_all(&[setting]).unwrap(), None)
+                .unwrap();
+            let text = edited.to_json_as_written(original.as_bytes(), &before);
+            assert!(!text.contains("old") && text.contains("300"), "{text}");
+            assert_eq!(parse(&text).to_json(), edited.to_json());
+        }
     }
 }
 
@@ -240,6 +323,8 @@ const NAMES_AND_ADDRESSES: &[Spellings] = &[
         r#""address": "https://h#/a""#,
         r#""url": "https://h#/a", "type": "http""#,
         r#""host": "https://h#/a", "port": 443, "protocol": "tcp""#,
+        r#""url": "https://h#", "path": "/a""#,
+        r#""address": "h#:443", "script": "https", "path": "/a""#,
     ],
     &[
         r#""name": "h#-993", "address": "h#:993", "tls": true, "script": "imap""#,
@@ -259,6 +344,9 @@ const NAMES_AND_ADDRESSES: &[Spellings] = &[
 const TARGET_SETTINGS: &[Spellings] = &[
     &[r#""interval": "1h""#, r#""interval": 3600"#, r#""interval": "3600""#],
     &[r#""timeout": "2s500ms""#, r#""timeout": 2.5"#, r#""timeout": "2.5""#],
+    &[r#""retries": 3"#, r#""retries": "3""#],
+    &[r#""retry_interval": "2s""#, r#""retry_interval": 2"#, r#""retry_interval": "2""#],
+    &[r#""tags": ["a"]"#, r#""tags": "a""#],
     &[r#""comment": "a""#, r#""description": "a""#],
 ];
 const PAUSES: &[Spellings] =
@@ -269,11 +357,12 @@ const FLEET_SETTINGS: &[Spellings] = &[
     &[
         r#""defaults": { "interval": "1m30s", "timeout": "1m", "retries": 2 }"#,
         r#""defaults": { "interval": 90, "timeout": 60, "retries": 2 }"#,
-        r#""interval": 90, "timeout": 60, "retries": 2"#,
+        r#""interval": 90, "timeout": 60, "retries": "2""#,
         r#""interval": "90s", "defaults": { "timeout": 60, "retries": 2 }"#,
     ],
 ];
-const TARGET_EDITS: [&str; 10] = [
+const TARGET_EDITS: [&str; 11] = [
+    "tags=a,b",
     "script=",
     "address=http://i/#",
     "name=new#",

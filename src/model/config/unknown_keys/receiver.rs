@@ -1,52 +1,30 @@
 //! Shows what to write in place of a receiver that has the wrong shape.
 
-use crate::base::json::{Kind, Member, Value};
+use super::guesses::is_about_alerts;
+use crate::base::json::{Kind, Value};
 use crate::base::units::HttpUrl;
 use crate::model::alert::PayloadFormat;
-use crate::model::config::fleet::receivers::METHOD_KEYS;
-use crate::model::config::parse_context::ParseContext;
-use crate::model::config::unknown_keys::is_about_alerts;
+use crate::model::config::METHOD_KEYS;
 use crate::model::http::compact_json;
 
-/// Shows a valid receiver if the top-level object has its alerts in another shape.
-pub(super) fn explain_alerts_of_fleet(fleet: &mut ParseContext<'_, '_>) {
-    explain_alerts(fleet, "write receivers like this", |key, value| {
-        let mut is_list_of_receivers = key == "alerts" && value.kind() == Kind::Array;
-        value.each_item(|item| is_list_of_receivers &= is_receiver(item));
-        !is_list_of_receivers
-    });
+/// Returns a valid receiver if this member of the top-level object has its alerts in another shape.
+pub(crate) fn remedy_in_fleet(key: &str, value: Value<'_>) -> Option<String> {
+    // A number or a switch is a setting, as in `"alert_after": 3`.
+    let mut is_valid = matches!(value.kind(), Kind::Array | Kind::Number(_) | Kind::Bool(_));
+    value.each_item(|item| is_valid &= is_receiver(item));
+    (is_about_alerts(key) && !is_valid)
+        .then(|| format!("write \"alerts\": [ {} ]", example_receiver(key, value)))
 }
 
-/// Shows a valid receiver if a target says where its alerts should go.
-pub(super) fn explain_alerts_of_target(target: &mut ParseContext<'_, '_>) {
-    explain_alerts(target, "move the receiver to the top of the file", |_, value| {
-        let json = compact_json(value);
-        json.contains("://") || json.contains('@')
-    });
-}
-
-fn explain_alerts(
-    object: &mut ParseContext<'_, '_>,
-    advice: &str,
-    is_misshapen: fn(&str, Value<'_>) -> bool,
-) {
-    if object.problems.is_empty() {
-        return;
+/// Returns a valid receiver if this member of a target says where its alerts should go.
+pub(crate) fn remedy_in_target(key: &str, value: Value<'_>) -> Option<String> {
+    if !is_about_alerts(key) {
+        return None;
     }
-    let mut first = None;
-    object.value.each_member(|member| {
-        if first.is_none()
-            && is_about_alerts(&member.key)
-            && is_misshapen(&member.key, member.value)
-        {
-            first = Some(member);
-        }
-    });
-    if let Some(Member { key, value, .. }) = first {
-        object.problems.add(value.at, object.path, || {
-            format!("{advice}: \"alerts\": [ {} ]", example_receiver(&key, value))
-        });
-    }
+    let json = compact_json(value);
+    (json.contains("://") || json.contains('@')).then(|| {
+        format!("at the top of the file, write \"alerts\": [ {} ]", example_receiver(key, value))
+    })
 }
 
 fn is_receiver(value: Value<'_>) -> bool {
