@@ -42,6 +42,20 @@ fn an_edit_is_in_effect_when_the_command_returns() {
 }
 
 #[test]
+fn a_target_without_tls_promises_no_check_of_its_certificate() {
+    let site = Site::new(1);
+    let _manager = serve(&site, &[]);
+    for (setting, has_tls) in [("cert_days=30", false), ("tls=true", true)] {
+        let done = command(&site, &["set", "t0", setting]);
+        assert_eq!(done.code(0).stdout.contains("only with tls"), !has_tls, "{}", done.stdout);
+        let status = site.reading(&["status", "t0"]);
+        for key in ["\ncert ", "\ncert_days "] {
+            assert_eq!(status.contains(key), has_tls, "{status}");
+        }
+    }
+}
+
+#[test]
 fn a_removal_can_be_undone_until_the_next_edit() {
     let site = Site::new(1);
     let _manager = serve(&site, &[]);

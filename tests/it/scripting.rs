@@ -180,6 +180,18 @@ fn validate_prints_json_and_can_do_without_secrets() {
 }
 
 #[test]
+fn validate_says_how_to_import_a_plain_list() {
+    let site = Site::new(0);
+    for (name, text, is_list) in
+        [("hosts.txt", "nas=127.0.0.1:1", true), ("my.json", r#"[{"host": "h.lan"}"#, false)]
+    {
+        fs::write(site.path(name), text).unwrap();
+        let done = run(program("tcpmon-manager").arg("validate").arg(site.path(name)));
+        assert_eq!(done.code(1).stderr.contains("add - <"), is_list, "{}", done.stderr);
+    }
+}
+
+#[test]
 fn validate_warns_about_placeholders_outside_the_body() {
     let site = Site::new(1);
     for (keys, key) in [

@@ -258,8 +258,11 @@ fn hints(before: &Fleet, after: &Fleet) -> Vec<String> {
         if new.has_credentials() && !old.has_credentials() && !names_agents {
             moved.push(new.name.as_str());
         }
-        if hints.is_empty() && (new.exchange != old.exchange || new.address != old.address) {
-            hints.extend(new.http_warnings().pop());
+        let has_other_check = new.exchange != old.exchange
+            || new.address != old.address
+            || new.settings.cert_days != old.settings.cert_days;
+        if hints.is_empty() && has_other_check {
+            hints.extend(new.check_warnings().pop());
         }
     }
     if !moved.is_empty() && !after.agents.iter().all(FleetAgent::is_built_in) {

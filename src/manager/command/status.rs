@@ -400,14 +400,17 @@ fn settings_table(fleet: &Fleet, target: &Name, columns: usize) -> String {
         return String::new();
     };
     let mut effective = settings(&fleet.in_force(&fleet.targets[index]));
-    effective.retain(|[_, value, _]| value != "-");
+    let has_certificate = fleet.targets[index].may_see_certificate();
+    let applies = |key: &str| has_certificate || !matches!(key, "cert" | "cert_days");
+    effective.retain(|[key, value, _]| value != "-" && applies(key));
     let full = fitted_table(["SETTING", "VALUE", "MEANING"], effective, &[], usize::MAX);
     if full.lines().all(|line| display_width(line) <= columns) {
         return full;
     }
 
     let written = fleet.written_settings(Section::Target, index).into_iter();
-    let rows = written.filter(|it| it.key != "name").map(|it| [it.key, it.value]).collect();
+    let listed = written.filter(|it| it.key != "name" && applies(&it.key));
+    let rows = listed.map(|it| [it.key, it.value]).collect();
     fitted_table(["SETTING", "VALUE"], rows, &[], columns)
 }
 

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use crate::base::error::Error;
 use crate::base::text::encoding;
 use crate::base::units::pluralize;
 use crate::base::{hint, json};
@@ -10,6 +11,7 @@ use crate::manager::command::args::{
     CONFIG, DATA, INSECURE, data_dir, key_rule, startup_fleet_path,
 };
 use crate::manager::command::control_client::{TOKEN_FILE, send_request};
+use crate::manager::command::list_file::List;
 use crate::manager::command::tokens;
 use crate::manager::fleet_file::{
     KeyFiles, absolute_path, effective_key_rule, exposure_warning, find_problems, list_problems,
@@ -17,7 +19,9 @@ use crate::manager::fleet_file::{
 };
 use crate::manager::webhook_format::missing_body_warning;
 use crate::model::alert::DeliveryMethod;
-use crate::model::config::{Fleet, Problem, find_written, require_interface, scheme_problem};
+use crate::model::config::{
+    Fleet, Problem, find_written, is_json, require_interface, scheme_problem,
+};
 use crate::sys::cli::{Args, EarlyExit, Program};
 use crate::sys::environment;
 
@@ -73,7 +77,7 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
         };
     }
 
-    let ValidFile { fleet, warnings } = outcome.map_err(|found| list_problems(&path, found))?;
+    let ValidFile { fleet, warnings } = outcome.map_err(|found| explain(&path, found))?;
     let file = path.display();
     let agents = pluralize(fleet.agents.len(), "agent");
     let targets = pluralize(fleet.targets.len(), "target");
@@ -89,39 +93,67 @@ pub fn command(args: &Args) -> Result<String, EarlyExit> {
     Ok(out)
 }
 
-fn check(args: &Args, path: &Path, bytes: &[u8]) -> Result<ValidFile, Vec<Problem>> {
-    let fleet = if args.flag(NO_SECRETS) {
-        find_problems(bytes, path, key_rule(args), KeyFiles::Skip)?
-    } else {
-        find_problems(bytes, path, effective_key_rule(path, key_rule(args)), KeyFiles::Open)?
-    };
+/// Lists the `problems` of the file at `path`, and says how to import it if it is a plain list.
+fn explain(path: &Path, problems: Vec<Problem>) -> Error {
+    let error = list_problems(path, problems);
+    if List::read(path).is_none_or(|list| is_json(&list.text)) {
+        return error;
+    }
+    let command = hint::manager("add -");
+    let file = hint::quote(&path.to_string_lossy());
+    Error::new(format!("{error}\nto import a list, run: {command} <{file}"))
+}
 
+fn check(args: &Args, path: &Path, bytes: &[u8]) -> Result<ValidFile, Vec<Problem>> {
+    let (rule, key_files) = if args.flag(NO_SECRETS) {
+        (key_rule(args), KeyFiles::Skip)
+    } else {
+        (effective_key_rule(path, key_rule(args)), KeyFiles::Open)
+    };
+    let fleet = find_problems(bytes, path, rule, key_files)?;
+    let data = data_dir(args).ok();
+    let mut warnings = content_warnings(&fleet, bytes, data.as_deref(), key_files);
+    warnings.extend(exposure_warning(&fleet, path, data.as_deref()));
+    Ok(ValidFile { fleet, warnings })
+}
+
+/// Returns the warnings about `fleet`, which was read from `bytes`.
+/// `secret_files` says whether to open the files that it names.
+pub(super) fn content_warnings(
+    fleet: &Fleet,
+    bytes: &[u8],
+    data: Option<&Path>,
+    secret_files: KeyFiles,
+) -> Vec<String> {
+    let opens_secrets = secret_files == KeyFiles::Open;
     let mut warnings = Vec::from_iter(fleet.unprobed_warning());
-    warnings.extend(name_warnings(&fleet));
+    warnings.extend(name_warnings(fleet));
     warnings.extend(fleet.anchor_warnings());
     warnings.extend(fleet.cron_zone_warnings());
     warnings.extend(fleet.window_zone_warnings());
-    warnings.extend(scheme_warnings(bytes, &fleet));
+    warnings.extend(scheme_warnings(bytes, fleet));
     let effect = "is disabled if the manager has the same environment as this command";
     warnings.extend(fleet.environment_warnings(&environment::variable, effect));
     warnings.extend(fleet.alerts.iter().filter_map(|rule| rule.placeholder_warning()));
     for rule in &fleet.alerts {
-        if !args.flag(NO_SECRETS) || !matches!(rule.way, DeliveryMethod::WebhookFile { .. }) {
+        if opens_secrets || !matches!(rule.way, DeliveryMethod::WebhookFile { .. }) {
             warnings.extend(missing_body_warning(rule, &fleet.base));
         }
     }
     warnings.extend(fleet.credential_warnings());
-    if !args.flag(NO_SECRETS) {
-        warnings.extend(tokens::file_warnings(&fleet));
-        warnings.extend(tokens::duplicate_warnings(&fleet, running_token_file(args).as_deref()));
+    if opens_secrets {
+        warnings.extend(tokens::file_warnings(fleet));
+        warnings.extend(tokens::duplicate_warnings(
+            fleet,
+            data.and_then(running_token_file).as_deref(),
+        ));
     }
-    let http_warnings = fleet.targets.iter().flat_map(|target| target.http_warnings());
-    warnings.extend(http_warnings.map(|warning| format!("target {warning}")));
+    let check_warnings = fleet.targets.iter().flat_map(|target| target.check_warnings());
+    warnings.extend(check_warnings.map(|warning| format!("target {warning}")));
     warnings.extend(fleet.misspelt_groups().into_values());
     warnings.extend(fleet.withheld_site_warnings());
     warnings.extend(fleet.secret_warnings());
-    warnings.extend(exposure_warning(&fleet, path, data_dir(args).ok().as_deref()));
-    Ok(ValidFile { fleet, warnings })
+    warnings
 }
 
 fn to_json(path: &Path, outcome: &Result<ValidFile, Vec<Problem>>) -> String {
@@ -142,8 +174,8 @@ fn to_json(path: &Path, outcome: &Result<ValidFile, Vec<Problem>>) -> String {
 }
 
 /// Returns the `--http-token-file` of the running manager, if there is one.
-fn running_token_file(args: &Args) -> Option<PathBuf> {
-    let path = send_request(&data_dir(args).ok()?, &[TOKEN_FILE]).ok()??;
+fn running_token_file(data: &Path) -> Option<PathBuf> {
+    let path = send_request(data, &[TOKEN_FILE]).ok()??;
     (!path.is_empty()).then(|| path.into())
 }
 
@@ -170,12 +202,14 @@ fn scheme_warnings(file: &[u8], fleet: &Fleet) -> Vec<String> {
     let targets = json::parse(&file).ok().and_then(|fleet| find_written(fleet, "targets")?.array());
     let mut warnings = Vec::new();
     for (index, target) in targets.into_iter().flatten().enumerate() {
-        let address =
-            target.get("address").or(target.get("url")).unwrap_or(target).str().unwrap_or_default();
+        let address = ["address", "url", "host", "ip"].into_iter().find_map(|key| target.get(key));
+        let address = address.unwrap_or(target).str().unwrap_or_default();
         if let Some(problem) = scheme_problem(&address) {
             warnings.push(format!("targets[{index}]: {problem}"));
         }
-        if address.starts_with("dns://") && fleet.targets[index].kind.uses_tcp() {
+        let parsed = &fleet.targets[index];
+        let only_connects = parsed.kind.uses_tcp() && parsed.exchange.http_preset().is_none();
+        if address.contains("dns://") && only_connects {
             warnings.push(format!("targets[{index}] only checks that the TCP port is open; to send a query, write dns://SERVER/NAME"));
         }
     }

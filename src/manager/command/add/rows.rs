@@ -203,7 +203,7 @@ impl AddOutcome {
         if added.iter().any(FleetTarget::has_literal_credentials) {
             self.warnings.push("the password is stored in the file; to keep it out, write ${NAME} in its place, in single quotes".to_string());
         }
-        self.warnings.extend(added.iter().find_map(|it| it.http_warnings().pop()));
+        self.warnings.extend(added.iter().find_map(|it| it.check_warnings().pop()));
     }
 
     /// Has the outcome show up to `limit` of the new targets, the last ones of `fleet`, with their addresses.

@@ -1,4 +1,4 @@
-//! Warns about HTTP checks that don't do what they seem to, such as text that is taken literally.
+//! Warns about checks that don't do what they seem to, such as text that is taken literally.
 
 use crate::base::json;
 use crate::base::secret::FreeText;
@@ -7,8 +7,26 @@ use crate::model::config::FleetTarget;
 use crate::model::script::preset::Preset;
 
 impl FleetTarget {
+    /// Returns the warnings about the target's check, each starting with its name.
+    pub(crate) fn check_warnings(&self) -> Vec<String> {
+        let awaits_expiry = self.settings.cert_days.is_some_and(|days| days > 0);
+        if awaits_expiry && !self.may_see_certificate() {
+            return vec![format!(
+                "{}: cert_days has no effect, because a certificate is checked only with tls or an \
+                 https:// URL",
+                self.name
+            )];
+        }
+        self.http_warnings()
+    }
+
+    /// Returns whether the check uses TLS, or is an HTTP check, which a redirect can lead to TLS.
+    pub(crate) fn may_see_certificate(&self) -> bool {
+        self.exchange.http_preset().is_some() || self.exchange.expand(&self.address).has_tls()
+    }
+
     /// Returns the warnings about the target's HTTP check, each starting with its name.
-    pub(crate) fn http_warnings(&self) -> Vec<String> {
+    fn http_warnings(&self) -> Vec<String> {
         let Some(preset) = self.exchange.http_preset() else { return Vec::new() };
         let mut warnings = preset.literal_warnings();
         let has_host = preset.http.headers.iter().any(|it| it.name.eq_ignore_ascii_case("host"));
@@ -113,6 +131,26 @@ mod tests {
             assert_eq!(warnings.len(), usize::from(expected.is_some()), "{options}");
             let text = warnings.concat();
             assert!(text.contains(expected.unwrap_or("")) && !text.contains("hunter2"), "{text}");
+        }
+    }
+
+    #[test]
+    fn cert_days_gets_a_warning_only_where_no_certificate_is_seen() {
+        for (members, is_warned) in [
+            (r#""address": "h:443", "cert_days": 30"#, true),
+            (r#""address": "ping://h", "cert_days": 30"#, true),
+            (r#""address": "smtp://h", "cert_days": 30"#, true),
+            (r#""address": "h:443""#, false),
+            (r#""address": "h:443", "cert_days": 0"#, false),
+            (r#""address": "tls://h", "cert_days": 30"#, false),
+            (r#""address": "http://h", "cert_days": 30"#, false),
+            (r#""address": "smtp://h", "tls": "starttls", "cert_days": 30"#, false),
+            (r#""address": "h:443", "script": [{"tls": "h"}], "cert_days": 30"#, false),
+        ] {
+            let text = format!(r#"{{"defaults": {{"cert_days": 7}}, "targets": [{{{members}}}]}}"#);
+            let fleet = parse_fleet(text.as_bytes(), KeyRule::Waived).unwrap();
+            let warnings = fleet.targets[0].check_warnings().concat();
+            assert_eq!(warnings.contains("only with tls"), is_warned, "{members}");
         }
     }
 
