@@ -74,13 +74,7 @@ impl Menu<'_> {
             },
             Err(exit) => Err(exit),
         };
-        match outcome {
-            Ok(text) | Err(EarlyExit::Printed(text, _)) => console.print_unwrapped(&text),
-            Err(EarlyExit::Failed(error)) => console.print_error(&error),
-            Err(EarlyExit::Usage(message)) => {
-                console.print_error(&Error::new(format!("{message}\nsee {} --help", words[0])))
-            }
-        }
+        print_command_outcome(console, &words[0], outcome)
     }
 
     /// Offers to accept agents, if `args` is an invitation that lacks only that. Returns whether the
@@ -125,7 +119,7 @@ impl Menu<'_> {
     }
 
     /// Parses a command line, and adds the options that point the command at this manager.
-    fn parse_command(&self, words: &[String]) -> Result<Args, EarlyExit> {
+    pub(super) fn parse_command(&self, words: &[String]) -> Result<Args, EarlyExit> {
         let program = find_program(&words[0]).ok_or_else(|| Error::new("expected a command"))?;
         let mut words: Vec<OsString> = words[1..].iter().map(OsString::from).collect();
         zone::expand_local_zone(&mut words);
@@ -210,6 +204,21 @@ impl Menu<'_> {
         }
         let entry = COMMANDS.iter().find(|(program, _)| program.command() == name);
         entry.map_or_else(|| refuse("expected a command"), |(_, command)| command(args))
+    }
+}
+
+/// Prints the output or the error of the command `name`.
+pub(super) fn print_command_outcome(
+    console: &mut Console<'_>,
+    name: &str,
+    outcome: Result<String, EarlyExit>,
+) -> io::Result<()> {
+    match outcome {
+        Ok(text) | Err(EarlyExit::Printed(text, _)) => console.print_unwrapped(&text),
+        Err(EarlyExit::Failed(error)) => console.print_error(&error),
+        Err(EarlyExit::Usage(message)) => {
+            console.print_error(&Error::new(format!("{message}\nsee {name} --help")))
+        }
     }
 }
 

@@ -104,13 +104,16 @@ impl<'a> Console<'a> {
 
     /// Asks a question whose default answer is no.
     pub(super) fn confirm(&mut self, question: &str) -> io::Result<bool> {
-        Ok(self.prompt(&format!("{question} [y/N] "), &[], parse_yes_or_no)? == Some(true))
+        Ok(self.ask(question, false)? == Some(true))
     }
 
-    /// Asks a question whose default answer is yes.
-    pub(super) fn offer(&mut self, question: &str) -> io::Result<bool> {
-        let parse = |answer: &str| Ok(answer.is_empty() || parse_yes_or_no(answer)?);
-        Ok(self.prompt(&format!("{question} [Y/n] "), &[], parse)? == Some(true))
+    /// Asks a question with the answers yes and no. Returns `None` if the user goes back.
+    pub(super) fn ask(&mut self, question: &str, default: bool) -> io::Result<Option<bool>> {
+        let choices = if default { "[Y/n]" } else { "[y/N]" };
+        self.prompt(&format!("{question} {choices} "), &[], |answer| match answer {
+            "" => Ok(default),
+            _ => parse_yes_or_no(answer),
+        })
     }
 
     /// Prints a line of input that no terminal has echoed. The output of a script often ends up in

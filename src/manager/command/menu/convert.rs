@@ -1,57 +1,65 @@
 //! Converts a list, such as a CSV file, into a fleet file of its own.
-//!
-//! The new file's comment names the list, and has a checksum of the targets. That is enough to find
-//! the file when the list is loaded again, and to tell whether its targets were edited since.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
+use super::converted_file::{conversion_path, is_edited, record_source};
 use super::host_agent::Occasion;
+use super::import::Named;
 use super::load::Attempt;
 use super::{Console, Menu, explain_refusal};
-use crate::base::crc32::crc32;
 use crate::base::error::{Error, Result};
 use crate::base::json::{self, Value};
 use crate::base::text::{encoding, limit_lines};
 use crate::base::units::pluralize;
 use crate::manager::command::add::{self, AddOutcome};
-use crate::manager::command::control_client::FLEET_FILE;
-use crate::manager::command::list_file::{FLEET_FROM_LIST, List};
-use crate::manager::fleet_file::{self, absolute_path, base_dir, is_same_file};
+use crate::manager::command::list_file::List;
+use crate::manager::fleet_file;
 use crate::model::CheckKind;
 use crate::model::config::{Fleet, KeyRule, PROBLEMS_MAX, refines_check};
 use crate::model::http::compact_json;
 use crate::sys::files;
 
-const COMMENT_START: &str = "converted from ";
-const CHECKSUM_START: &str = "; checksum of the targets: ";
 /// Maximum number of problems that are given as the reason for a conversion.
 const REASONS_MAX: usize = 5;
 
 impl Menu<'_> {
     /// Offers to convert `list`, or to replace the targets of its earlier conversion, and loads the
-    /// result.
-    pub(super) fn convert(&self, console: &mut Console<'_>, list: &List) -> io::Result<Attempt> {
-        let path = self.conversion_path(&list.path, &console.directory);
+    /// result. If the list is a fleet file too, item 1 otherwise loads the list itself.
+    pub(super) fn convert(
+        &self,
+        console: &mut Console<'_>,
+        list: &List,
+        named: Named,
+    ) -> io::Result<Attempt> {
+        let can_load = list.is_fleet_file && named == Named::InItem;
+        let path = conversion_path(&list.path, &self.fleet_path(), &console.directory);
+        if can_load && !files::exists(&path) {
+            return self.load(console, &list.path, "");
+        }
         let earlier = fleet_file::read(&path).ok();
         let problems = list.problems();
-        let mut converted = earlier.clone().unwrap_or_default();
-        let preview = match replace_targets(&mut converted, list, &path) {
+        let preview = match preview(earlier.clone().unwrap_or_default(), list, &path) {
             Ok(outcome) => outcome,
             Err(error) => {
-                console
-                    .print_error(&problems.map_or(error, |it| explain_refusal(it, &list.path)))?;
-                return Ok(Attempt::Faulty);
+                console.print_error(&error)?;
+                return if can_load {
+                    self.load(console, &list.path, "")
+                } else {
+                    Ok(Attempt::Faulty)
+                };
             }
         };
-        if let Err(error) = fleet_file::check_edited(&converted.to_json(), &path, KeyRule::Waived) {
-            let source = list.path.display();
-            console.print_error(&Error::new(format!("{source} can't be converted: {error}")))?;
-            return Ok(Attempt::Faulty);
+        console.print_lines(describe(list, problems.as_ref(), &preview))?;
+        if can_load {
+            console.print_line(&format!("To load {} itself, answer no.", list.path.display()))?;
         }
-        console.print_lines(describe(&list.path, problems.as_ref(), &preview))?;
 
-        if !agrees(console, list, &path, earlier.as_ref())? {
+        let answer = agrees(console, list, &path, earlier.as_ref())?;
+        if can_load && answer == Some(false) {
+            return self.load(console, &list.path, "");
+        }
+        if answer != Some(true) {
             console.print_line("Nothing was changed.")?;
             return match earlier {
                 Some(_) if !self.is_loaded() => self.load(console, &path, ""),
@@ -69,61 +77,52 @@ impl Menu<'_> {
                 console,
                 &fleet_file::read(&path).unwrap_or_default().targets,
             )?;
+            self.print_warnings(console, &path)?;
         }
         Ok(Attempt::Done)
     }
-
-    /// Returns the earlier conversion of the list at `source`, or else an unused name in `directory`.
-    /// The list's own directory may be no place for it, as with `/etc/hosts`.
-    fn conversion_path(&self, source: &Path, directory: &Path) -> PathBuf {
-        // Commands look for this file, and 0.9.0 wrote it without a comment.
-        if source.ends_with(FLEET_FILE) {
-            return source.with_file_name(FLEET_FROM_LIST);
-        }
-        if is_conversion_of(&self.fleet_path(), source) {
-            return self.fleet_path();
-        }
-        let directory = directory.strip_prefix(".").unwrap_or(directory);
-        let stem = source.file_stem().unwrap_or_default().to_string_lossy();
-        let mut path = directory.join(format!("{stem}-from-list.json"));
-        let mut number = 1;
-        while path.ends_with(FLEET_FROM_LIST)
-            || (files::exists(&path) && !is_conversion_of(&path, source))
-        {
-            number += 1;
-            path = directory.join(format!("{stem}-from-list-{number}.json"));
-        }
-        path
-    }
 }
 
-/// Says why the list at `source` needs a conversion, and what that would give.
-fn describe(source: &Path, problems: Option<&Error>, preview: &AddOutcome) -> Vec<String> {
-    let source = source.display();
-    let mut lines = Vec::new();
+/// Returns what `list` would give in `fleet`, or why that couldn't be saved at `path`.
+fn preview(mut fleet: Fleet, list: &List, path: &Path) -> Result<AddOutcome> {
+    let outcome = replace_targets(&mut fleet, list, path)
+        .map_err(|error| list.problems().map_or(error, |it| explain_refusal(it, &list.path)))?;
+    fleet_file::check_edited(&fleet.to_json(), path, KeyRule::Waived)
+        .map_err(|error| format!("{} can't be converted: {error}", list.path.display()))?;
+    Ok(outcome)
+}
+
+/// Says what a conversion of `list` would give, and why it is offered.
+fn describe(list: &List, problems: Option<&Error>, preview: &AddOutcome) -> Vec<String> {
+    let source = list.path.display();
+    let count = pluralize(preview.added.len(), "target");
+    let mut lines = vec![format!("Converting {source} would give {count}:")];
+    lines.extend(preview.conversion_lines());
+    // The reason comes last, because a long list would push it off the screen.
     if let Some(problems) = problems {
-        lines.extend(problems.to_string().lines().map(|line| format!("  {line}")));
-        limit_lines(&mut lines, REASONS_MAX, |_| "  and more".to_string());
-        lines.insert(0, format!("{source} can't be the configuration unless you correct it:"));
+        let mut reasons = problems.to_string().lines().map(|line| format!("  {line}")).collect();
+        limit_lines(&mut reasons, REASONS_MAX, |_| "  and more".to_string());
+        lines.push(format!("{source} can't be the configuration unless you correct it:"));
+        lines.extend(reasons);
+    } else if list.is_fleet_file {
+        lines.push(format!("{source} was converted before."));
     } else {
         lines.push(format!("{source} can't be the configuration, because it isn't JSON."));
     }
-    lines.push(format!("Converting it would give {}:", pluralize(preview.added.len(), "target")));
-    lines.extend(preview.conversion_lines());
-    lines.push(format!(
-        "{source} stays as it is and isn't watched, so load it again after an edit."
-    ));
+    lines.push(
+        "A converted list stays as it is and isn't watched, so load it after each edit.".into(),
+    );
     lines
 }
 
 /// Asks whether to write the file at `path`, which has the `earlier` conversion if there is one. The
-/// default is no if anything would be lost.
+/// default is no if anything would be lost. Returns `None` if the user goes back.
 fn agrees(
     console: &mut Console<'_>,
     list: &List,
     path: &Path,
     earlier: Option<&Fleet>,
-) -> io::Result<bool> {
+) -> io::Result<Option<bool>> {
     let path = path.display();
     let mut losses = Vec::new();
     if has_member(list, refines_check) {
@@ -139,11 +138,7 @@ fn agrees(
         Some(_) => format!("Rewrite {path} to replace its targets?"),
         None => format!("Convert it into the new file {path}?"),
     };
-    if losses.is_empty() { console.offer(&question) } else { console.confirm(&question) }
-}
-
-fn is_edited(conversion: &Fleet) -> bool {
-    read_comment(conversion).is_none_or(|(_, saved)| saved != checksum(conversion))
+    console.ask(&question, losses.is_empty())
 }
 
 /// Shortens `error` to as many lines as `validate` would print.
@@ -165,13 +160,7 @@ fn replace_targets(fleet: &mut Fleet, list: &List, path: &Path) -> Result<AddOut
         return Err(Error::new("a conversion would check none of its ports"));
     }
     outcome.is_from_menu = true;
-
-    // A relative path stays right if both files move.
-    let source = absolute_path(&list.path);
-    let source = source.strip_prefix(base_dir(&absolute_path(path))).unwrap_or(&source).display();
-    if fleet.comment.is_none() || read_comment(fleet).is_some() {
-        fleet.comment = Some(format!("{COMMENT_START}{source}{CHECKSUM_START}{}", checksum(fleet)));
-    }
+    record_source(fleet, path, &list.path);
     Ok(outcome)
 }
 
@@ -192,19 +181,4 @@ fn contains_member(value: Value<'_>, is_wanted: MemberTest) -> bool {
 
 fn is_port(key: &str, value: Value<'_>) -> bool {
     matches!(key, "port" | "ports") && compact_json(value).contains(|it| matches!(it, '1'..='9'))
-}
-
-fn is_conversion_of(path: &Path, source: &Path) -> bool {
-    let Ok(fleet) = fleet_file::read(path) else { return false };
-    read_comment(&fleet).is_some_and(|(list, _)| is_same_file(&fleet.base.join(list), source))
-}
-
-/// Returns the list from which `fleet` was converted, and the checksum that its targets had then.
-fn read_comment(fleet: &Fleet) -> Option<(&str, &str)> {
-    fleet.comment.as_ref()?.strip_prefix(COMMENT_START)?.rsplit_once(CHECKSUM_START)
-}
-
-fn checksum(fleet: &Fleet) -> String {
-    let only_targets = Fleet { targets: fleet.targets.clone(), ..Fleet::default() };
-    format!("{:08x}", crc32(only_targets.to_json().as_bytes()))
 }

@@ -5,6 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
+use super::converted_file::conversion_path;
 use crate::base::error::Result;
 use crate::manager::command::args;
 use crate::manager::command::control_client::FLEET_FILE;
@@ -46,9 +47,15 @@ pub(in crate::manager::command) fn find(args: &Args, start: Start) -> Result<Fir
     {
         return Ok(FirstFile { path, list: None });
     }
-    let list = List::read(&path).filter(|list| !(list.is_fleet_file && start.is_terminal));
-    if list.is_none() {
-        return Ok(FirstFile { path, list });
+    let Some(list) = List::read(&path) else { return Ok(FirstFile { path, list: None }) };
+    if list.is_fleet_file && start.is_terminal {
+        // An earlier conversion may have receivers and other settings that the list lacks.
+        let last = args::last_fleet_path(args).unwrap_or_default();
+        let conversion = conversion_path(&path, &last, ".".as_ref());
+        if start.runs_manager && conversion.is_file() && !was_used_last(args, &path) {
+            return Ok(FirstFile { path: conversion, list: Some(list) });
+        }
+        return Ok(FirstFile { path, list: None });
     }
     let destination = if start.runs_manager && path.ends_with(FLEET_FILE) {
         path.with_file_name(FLEET_FROM_LIST)
@@ -61,7 +68,7 @@ pub(in crate::manager::command) fn find(args: &Args, start: Start) -> Result<Fir
     if was_used_last(args, &path) && !may_be_added {
         return Ok(FirstFile { path, list: None });
     }
-    Ok(FirstFile { path: destination, list })
+    Ok(FirstFile { path: destination, list: Some(list) })
 }
 
 fn find_default(args: &Args, start: Start) -> Result<PathBuf, EarlyExit> {

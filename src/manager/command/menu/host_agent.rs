@@ -131,7 +131,28 @@ impl Menu<'_> {
         if occasion != Occasion::Created {
             console.print_line(&format!("Added it to {}.", path.display()))?;
         }
+        self.mention_targets_with_passwords(console, &fleet)?;
         Ok(true)
+    }
+
+    /// Names the targets that a new agent doesn't get, because they have credentials.
+    fn mention_targets_with_passwords(
+        &self,
+        console: &mut Console<'_>,
+        fleet: &Fleet,
+    ) -> io::Result<()> {
+        let kept = fleet.targets.iter().filter(|target| {
+            target.has_credentials() && target.agents.is_none() && target.group_agents.is_none()
+        });
+        let names: Vec<&str> = kept.map(|target| target.name.as_str()).collect();
+        if names.is_empty() {
+            return Ok(());
+        }
+        let names = format_list(&names, MAX_LISTED_NAMES);
+        let process = if self.core.is_some() { "the menu" } else { "it" };
+        console.print_line(&format!(
+            "Targets with a password stay with the manager, and stop with {process}: {names}"
+        ))
     }
 
     /// Offers to correct the address of `agent`, which the file at `path` has under the same name.

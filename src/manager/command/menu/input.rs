@@ -12,7 +12,7 @@ use crate::base::error::{Error, Result};
 use crate::base::json;
 use crate::base::text::closest_match;
 use crate::base::text::redact::redact_input;
-use crate::manager::command::add::is_setting;
+use crate::manager::command::add::{ADD, is_setting};
 use crate::manager::command::set::address_with_port;
 use crate::model::Name;
 use crate::model::config::edit::{Section, Selector, Setting, SettingRow, is_target_key};
@@ -75,7 +75,7 @@ impl View<'_> {
         if let Some(("urgent", rest)) = line.split_once([' ', '=']) {
             let rest = rest.trim();
             if rest.contains(['.', ':']) && !rest.contains([' ', '=']) {
-                return Ok(add_request(line));
+                return add_command(line).map(Request::Command);
             }
         }
         if let Some(entry) = self.selected {
@@ -142,7 +142,7 @@ impl View<'_> {
             _ if has_settings(&words) => self.parse_setting(&entry?, after_first_word(line)),
             _ => {
                 require_target(line)?;
-                Ok(add_request(line))
+                add_command(line).map(Request::Command)
             }
         }
     }
@@ -387,8 +387,22 @@ pub(super) fn require_target(line: &str) -> Result<()> {
     Ok(())
 }
 
-fn add_request(line: &str) -> Request {
-    Request::Command(["add", "--", line].map(str::to_string).into())
+/// Returns the command that adds the targets in `line`, with any options that follow them.
+pub(super) fn add_command(line: &str) -> Result<Vec<String>> {
+    let (targets, options) = line.split_at(find_add_option(line).unwrap_or(line.len()));
+    let mut words = vec!["add".to_string()];
+    words.extend(split_words(options)?);
+    words.extend(["--", targets.trim_end()].map(str::to_string));
+    Ok(words)
+}
+
+pub(super) fn has_add_option(line: &str) -> bool {
+    find_add_option(line).is_some()
+}
+
+/// Returns the position in `line` at which the options of `add` begin.
+fn find_add_option(line: &str) -> Option<usize> {
+    ADD.options().filter_map(|option| line.find(&format!(" {}", option.name))).min()
 }
 
 fn after_first_word(line: &str) -> &str {
@@ -403,7 +417,8 @@ fn is_number(word: &str) -> bool {
 /// has several words. A misspelled name or command must not create a target.
 fn has_settings(words: &[&str]) -> bool {
     let Some((first, rest)) = words.split_first() else { return false };
-    let mut pairs = rest.iter().filter_map(|word| word.split_once('='));
+    let before_options = rest.iter().take_while(|word| ADD.options().all(|it| it.name != **word));
+    let mut pairs = before_options.filter_map(|word| word.split_once('='));
     let is_pair = |(key, value): (&str, &str)| {
         let is_key = !key.is_empty() && !key.contains([':', '/']);
         is_key && (is_target_key(key) || !value.contains(':') || is_number(first))

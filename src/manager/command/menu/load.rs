@@ -10,12 +10,14 @@ use crate::base::error::{Error, Result};
 use crate::base::json::{self, Kind};
 use crate::base::sort::CompactSort;
 use crate::base::text;
+use crate::manager::command::editor::{Caller, FleetEditor};
 use crate::manager::command::list_file::{List, describe_problems, lacks_targets};
-use crate::manager::command::{add, args, chosen_file, control_client, editor};
-use crate::manager::fleet_file;
+use crate::manager::command::{add, args, chosen_file, control_client, editor, validate};
+use crate::manager::fleet_file::{self, KeyFiles};
 use crate::model::Name;
 use crate::model::config::edit::{Section, Selector, Setting};
 use crate::model::config::{Fleet, FleetTarget, KeyRule, parse_fleet};
+use crate::sys::cli::EarlyExit;
 use crate::sys::files;
 
 const FILE_HELP: &str =
@@ -25,6 +27,8 @@ const TARGETS_HELP: &str =
 const TARGETS_EXAMPLE: &str =
     "A URL works too: web=https://example.org/health, or tv=ping://192.168.1.9";
 pub(super) const UNSAVED: &str = "No configuration was saved.";
+/// Maximum number of warnings that are printed about a loaded file.
+const WARNINGS_MAX: usize = 8;
 /// Maximum number of files that item 1 names.
 const LISTED_FILES_MAX: usize = 10;
 /// Maximum number of JSON files to read in search of those.
@@ -81,8 +85,8 @@ impl Menu<'_> {
             Some(list) if !self.confirms => {
                 self.import(console, &list, Named::InItem).map(|()| Attempt::Done)
             }
-            Some(list) if !list.is_fleet_file => self.convert(console, &list),
-            _ => self.load(console, path, target),
+            Some(list) => self.convert(console, &list, Named::InItem),
+            None => self.load(console, path, target),
         }
     }
 
@@ -109,8 +113,29 @@ impl Menu<'_> {
                 console
                     .print_line("It has no targets yet. To add one, type: add NAME=HOST:PORT")?;
             }
+            self.print_warnings(console, path)?;
         }
         Ok(Attempt::Done)
+    }
+
+    /// Prints the warnings that `validate` has for the fleet file at `path`.
+    pub(super) fn print_warnings(&self, console: &mut Console<'_>, path: &Path) -> io::Result<()> {
+        let bytes = fleet_file::read_bytes(path).unwrap_or_default();
+        let Ok(fleet) = fleet_file::parse_and_check(&bytes, path, KeyRule::Waived) else {
+            return Ok(());
+        };
+        if let Some(warning) = fleet_file::exposure_warning(&fleet, path, Some(&self.data)) {
+            // An edit gives this warning too, and a notice is printed only once.
+            fleet_file::print_notice(&format!("warning: {warning}"));
+        }
+        let warnings = validate::content_warnings(&fleet, &bytes, Some(&self.data), KeyFiles::Open);
+        let mut lines: Vec<_> = warnings.iter().map(|text| format!("warning: {text}")).collect();
+        text::limit_lines(&mut lines, WARNINGS_MAX, |count| {
+            format!("and {count} more; type validate")
+        });
+        // The manager logs some of them too.
+        console.known_changes.extend(lines.clone());
+        console.print_lines(lines)
     }
 
     /// Creates a fleet file from the targets that the user types, and then opens the live view.
@@ -127,11 +152,15 @@ impl Menu<'_> {
         while let Some(text) =
             console.prompt_for_lines("Target: ", &[TARGETS_HELP], self.confirms)?
         {
-            if !table.is_empty() || import::starts_list(&text) {
+            if !table.is_empty() || (import::starts_list(&text) && !input::has_add_option(&text)) {
                 table += &format!("{text}\n");
             } else {
                 for line in text.lines().map(str::trim).filter(|line| !line.starts_with("# ")) {
-                    console.print_outcome(save(line).map(|it| it.join("\n")))?;
+                    if input::has_add_option(line) {
+                        self.add_to_new_file(console, path, line)?;
+                    } else {
+                        console.print_outcome(save(line).map(|it| it.join("\n")))?;
+                    }
                 }
             }
             if text.ends_with('\n') {
@@ -163,6 +192,25 @@ impl Menu<'_> {
             self.show_results(console);
         }
         Ok(())
+    }
+
+    /// Runs `add` with a `line` that has options, for a file that the manager doesn't use yet.
+    fn add_to_new_file(
+        &self,
+        console: &mut Console<'_>,
+        path: &Path,
+        line: &str,
+    ) -> io::Result<()> {
+        let editor = FleetEditor {
+            path: path.to_path_buf(),
+            ask: None,
+            caller: Caller::Menu { core: None, zone: self.zone.clone() },
+            ..self.editor()
+        };
+        let outcome = input::add_command(line.strip_prefix("add ").unwrap_or(line))
+            .map_err(EarlyExit::from)
+            .and_then(|words| add::run(&self.parse_command(&words)?, &editor));
+        commands::print_command_outcome(console, "add", outcome)
     }
 
     /// Adds a target that was typed at the first prompt. If there is no fleet file yet, this creates
@@ -322,6 +370,9 @@ fn parse_file_answer(text: &str, default: &Path) -> Result<(PathBuf, String)> {
     let named = typed_path(text);
     if text.contains([':', '=']) && !files::exists(&named) {
         input::require_target(text)?;
+        if input::has_add_option(text) {
+            return Err(Error::new("name the file first; options such as --set come after that"));
+        }
     }
     let is_target = !files::exists(&named) && add_line(&mut Fleet::default(), text).is_ok();
     let path = if is_target { default.to_path_buf() } else { named };

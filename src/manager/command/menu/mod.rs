@@ -7,6 +7,7 @@
 mod commands;
 mod console;
 mod convert;
+mod converted_file;
 mod edit;
 pub(super) mod first_file;
 mod host_agent;
@@ -85,10 +86,13 @@ impl Menu<'_> {
         hint::IS_IN_MENU.set(true);
         let offered = match list {
             Some(list) if self.confirms && self.core.is_some() => {
-                self.convert(console, &list).map(drop)
+                self.convert(console, &list, import::Named::AtStart).map(drop)
             }
             Some(list) => self.import(console, &list, import::Named::AtStart),
-            None => Ok(()),
+            None => match self.core.and_then(|core| core.fleet_path()) {
+                Some(path) => self.print_warnings(console, &path),
+                None => Ok(()),
+            },
         };
         let outcome = offered.and_then(|()| self.run_items(console));
         hint::IS_IN_MENU.set(false);
@@ -149,6 +153,9 @@ impl Menu<'_> {
             return Err(Error::new("expected a number from 1 to 4, a command, or NAME=HOST:PORT"));
         }
         input::require_target(text)?;
+        if input::has_add_option(text) {
+            return input::add_command(text).map(MainInput::Command);
+        }
         Ok(MainInput::Target(text.to_string()))
     }
 

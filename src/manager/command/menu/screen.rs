@@ -127,7 +127,7 @@ fn list_row(
         found.next().map_or(String::new(), |row| row.value.clone())
     };
     let address = match entry.section {
-        Section::Target => fleet.targets[index].full_address().to_string(),
+        Section::Target => fleet.targets[index].shown_address(),
         Section::Window => first_set(&["weekly", "from"]),
         _ => first_set(&["address", "webhook", "webhook_file", "to", "run", "influx"]),
     };

@@ -39,16 +39,28 @@ impl FleetTarget {
         if conditions.is_empty() { Vec::new() } else { vec![("Expects", conditions.join("; "))] }
     }
 
+    /// Returns the URL of an HTTP check without its secrets, or else the target's address.
+    pub(crate) fn shown_address(&self) -> String {
+        match self.exchange.http_preset() {
+            Some(preset) => self.shown_url(self.address.host.clone(), preset).to_string(),
+            None => self.full_address().to_string(),
+        }
+    }
+
+    fn shown_url(&self, host: Host, preset: &Preset) -> HttpUrl {
+        HttpUrl {
+            is_secure: self.exchange.uses_tls(),
+            address: HostPort { host, port: self.address.port },
+            target: Written::Path(preset.path.as_deref().unwrap_or("/")).shown().into(),
+        }
+    }
+
     /// Describes the method and the URL, and names what else is sent without giving its value.
     fn describe_request(&self, preset: &Preset) -> String {
         let options = &preset.http;
         let server_name = self.exchange.server_name.as_deref();
         let host = server_name.map_or(self.address.host.clone(), Host::from);
-        let url = HttpUrl {
-            is_secure: self.exchange.uses_tls(),
-            address: HostPort { host, port: self.address.port },
-            target: Written::Path(preset.path.as_deref().unwrap_or("/")).shown().into(),
-        };
+        let url = self.shown_url(host, preset);
         let method = preset.method();
 
         let mut extras = Vec::new();

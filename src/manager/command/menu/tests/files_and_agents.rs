@@ -166,6 +166,93 @@ fn loading_a_list_again_replaces_the_targets_unless_edits_would_be_lost() {
 }
 
 #[test]
+fn a_converted_list_that_has_become_a_fleet_file_can_still_be_refreshed() {
+    let refused = SERVERS.replace(r#""port""#, r#""owner": "Anna", "port""#);
+    for (is_terminal, answers, port, has_receiver) in [
+        (true, "", 5, true),
+        (true, "q", 4, true),
+        (true, "n|n", 4, true),
+        (true, "n|y", 5, false),
+        (false, "2", 5, false),
+    ] {
+        let mut desk = Desk::new(&[("lab.json", &refused)]);
+        desk.run("1|DIR/lab.json||set alert:log run=/n");
+        fs::write(desk.path("lab.json"), SERVERS.replace('4', "5")).unwrap();
+        desk.is_terminal = is_terminal;
+        let out = desk.run(&format!("1|DIR/lab.json|{answers}"));
+        assert_eq!(desk.monitored(), format!("web=127.0.0.1:{port}"), "{out}");
+        assert_eq!(
+            desk.core.as_ref().unwrap().fleet().alerts.len(),
+            usize::from(has_receiver),
+            "{out}"
+        );
+        assert_eq!(out.contains("Rewrite"), is_terminal, "{out}");
+    }
+}
+
+#[test]
+fn the_mistakes_of_a_long_list_are_on_the_screen_with_the_question() {
+    let server = |port| format!(r#"{{"host": "127.0.0.1", "port": {port}}}"#);
+    let servers: Vec<String> = (1..40).map(server).collect();
+    let list = format!("[{}]", servers.join(",")).replacen('}', r#", "count": 4}"#, 3);
+    let out = Desk::new(&[("my.json", &list)]).run("1|DIR/my.json|n");
+    let shown = &out[out.find("unknown key").unwrap()..out.find("[Y/n]").unwrap()];
+    let rows: usize = shown.lines().map(|line| line.len().div_ceil(80)).sum();
+    assert!(rows <= 24, "{out}");
+}
+
+#[test]
+fn a_loaded_file_gets_the_warnings_of_validate() {
+    let warned = r#"{"targets": ["ns dns://127.0.0.1:1"]}"#;
+    let desk = Desk::new(&[("a.json", warned), ("b.json", ALONE)]);
+    assert!(desk.run("1|DIR/a.json").contains("warning: targets[0] only checks that the TCP port"));
+    assert!(desk.run("4").contains("warning: "));
+    desk.run("1|DIR/b.json");
+    assert!(!desk.run("1|DIR/b.json").contains("warning"));
+}
+
+#[test]
+fn a_web_check_is_listed_by_its_url_without_secrets() {
+    let fleet = r#"{"targets": ["shop http://me:hunter2@127.0.0.1:1/a?key=hunter2"]}"#;
+    let out = Desk::new(&[("my.json", fleet)]).run("1|DIR/my.json|2");
+    assert!(out.contains(" http://127.0.0.1:1/a?key=*** ") && !out.contains("hunter2"), "{out}");
+}
+
+#[test]
+fn targets_that_a_new_agent_does_not_get_are_named() {
+    let with_password = r#"{"targets": ["nas 127.0.0.1:1", "shop http://me:pw@127.0.0.1:1/"]}"#;
+    for (fleet, answer, is_named) in
+        [(with_password, "y", true), (with_password, "n", false), (ALONE, "y", false)]
+    {
+        let desk = Desk { has_waiting_agent: true, ..Desk::new(&[("my.json", fleet)]) };
+        let out = desk.run(&format!("1|DIR/my.json|{answer}"));
+        assert_eq!(out.contains("and stop with the menu: shop\n"), is_named, "{out}");
+        assert_eq!(out.contains("Targets with a password"), is_named, "{out}");
+    }
+}
+
+#[test]
+fn a_new_target_takes_the_options_of_add_at_every_prompt() {
+    for prompt in ["1||", "1||2|", "1||2|nas|", "1|DIR/new.json|nas=127.0.0.1:1|"] {
+        for line in [
+            "ssh=127.0.0.1:2 --set depends_on=nas --set 'title=The NAS' --set tags=a,b",
+            "ssh=127.0.0.1 2 --group home --set=depends_on=nas",
+        ] {
+            let desk = Desk::new(&[("fleet.json", ALONE)]);
+            let out = desk.run(&format!("{prompt}{line}|"));
+            assert_eq!(desk.monitored(), "nas=127.0.0.1:1 ssh=127.0.0.1:2", "{out}");
+            assert_eq!(desk.core.as_ref().unwrap().fleet().targets[1].depends_on.len(), 1, "{out}");
+        }
+    }
+    for (line, is_added) in [("ssh 127.0.0.1:2 --set slow=1s", true), ("nsa --set slow=1s", false)]
+    {
+        let desk = Desk::new(&[("fleet.json", ALONE)]);
+        let out = desk.run(&format!("1||2|{line}"));
+        assert_eq!(desk.monitored().contains(' '), is_added, "{out}");
+    }
+}
+
+#[test]
 fn a_mistake_in_the_file_in_use_is_no_reason_to_convert_it() {
     let desk = Desk::new(&[("my.json", SERVERS)]);
     desk.run("1|DIR/my.json");
